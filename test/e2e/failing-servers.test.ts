@@ -160,7 +160,8 @@ describe('Five SIP servers behind two peers without an application', { timeout: 
       return taken.length === count;
     });
     await endPeerProcess(peers[0]!, 'SIGKILL');
-    const { failed, successful, complaints } = await calls.done;
+    const { failed, successful, retransmissions, complaints } = await calls.done;
+    t.diagnostic(`${retransmissions} requests came again`);
     const logged = await calls.logged();
     const unfinished = logged.filter(({ received }) => !received.includes('BYE 200'));
     const words = [complaints, ...unfinished.map(told)].join('\n');

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { Child } from '../cli/child.ts';
-import { endPeerProcess, startPeers, type PeerProcess } from '../support/peers.ts';
+import {
+  endPeerProcess,
+  ringOf,
+  startPeerProcess,
+  startPeers,
+  type PeerProcess,
+} from '../support/peers.ts';
 import { request } from '../support/sip-text.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -108,8 +114,8 @@ describe('the commands of an operator', { timeout: 60_000 }, () => {
 
   it('tell why a call went where it did, and leave no trace of that', async (t) => {
     const sip = { listeners: [{ transport: 'udp', address: '127.0.0.1', port: 0 }] };
-    const { peers } = await startPeers(t, [{ ...config, sip }]);
-    const [one] = peers as [PeerProcess];
+    const one = await startPeerProcess(t, 'peer-1', { ...config, sip });
+    await ringOf([one.admin], 1);
     const page = async (path: string, body?: string): Promise<Record<string, unknown>> => {
       const init = body === undefined ? {} : { method: 'POST', body };
       return (await (await fetch(`http://${one.admin}${path}`, init)).json()) as never;

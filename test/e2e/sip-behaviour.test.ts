@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { describe, it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { metric, startCluster, type ClusterAddresses } from '../support/cluster.ts';
-import { startPeers } from '../support/peers.ts';
+import { ringOf, startPeerProcess } from '../support/peers.ts';
 import { runSipp, scenario, type LoggedCall, type SippResult } from '../support/sipp.ts';
 import { requireTool } from '../support/tools.ts';
 
@@ -127,8 +127,9 @@ describe('SIP over IPv6', { timeout: 60_000 }, () => {
       const address = '::1';
       const listeners = ['udp', 'tcp'].map((each) => ({ transport: each, address, port: 0 }));
       const application = { kind: 'embedded', module: 'demo' };
-      const { peers } = await startPeers(t, [{ sip: { listeners }, application }]);
-      const target = peers[0]!.sip[transport];
+      const peer = await startPeerProcess(t, 'peer-1', { sip: { listeners }, application });
+      await ringOf([peer.admin], 1);
+      const target = peer.sip[transport];
       assert.match(target, /^\[::1\]:\d+$/);
       const all = await play(t, target, 'dialog', ['-i', address, ...args]);
       servedByOne(all);

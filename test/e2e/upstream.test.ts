@@ -5,7 +5,7 @@ import { createServer, type Server } from 'node:http';
 import { connect, type AddressInfo } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { stop } from '../support/cluster.ts';
-import { freeSipPorts, freeTcpPort, freeUdpPort } from '../support/free-port.ts';
+import { freeTcpPort, freeUdpPort } from '../support/free-port.ts';
 import { startPeers } from '../support/peers.ts';
 import { listens } from '../support/sipp-process.ts';
 import { runSipp, type SippResult } from '../support/sipp.ts';
@@ -67,17 +67,9 @@ describe('An upstream application beside each of three peers', { timeout: 120_00
       if (!requireTool('sipp', t)) return;
       const ports = [];
       for (let peer = 0; peer < 3; peer++) ports.push(await startUas(t, transport));
-      // The sprayer has one port for both transports, and so must the peers behind it.
-      const doors = await freeSipPorts(3);
       const cluster = await startPeers(
         t,
-        ports.map((port, at) => ({
-          sip: {
-            listeners: ['udp', 'tcp'].map((each) => ({
-              ...{ transport: each, address: host, port: doors[at] },
-            })),
-            internal: { address: host, port: 0 },
-          },
+        ports.map((port) => ({
           application: { kind: 'upstream', sip: { host, port, transport }, http: unused },
         })),
       );

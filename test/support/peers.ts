@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -10,6 +11,7 @@ import { stringify } from 'yaml';
 import { Counters } from '../../src/base/counters.ts';
 import { Sprayer, type SprayerAddresses } from '../../src/io/sprayer/sprayer.ts';
 import { firstLine, stopAfter } from './cluster.ts';
+import { freeSipPorts } from './free-port.ts';
 import { asked } from './waiting.ts';
 
 const main = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
@@ -41,16 +43,14 @@ export async function startPeerProcess(
   const folder = await mkdtemp(join(tmpdir(), 'sailring-peer-'));
   t.after(() => rm(folder, { recursive: true, force: true }));
   const file = join(folder, 'peer.yaml');
+  const [sipPort] = await freeSipPorts(1);
   const complete = {
     name,
     gossip: { listen: anyPort },
     link: { listen: anyPort },
     stamps: { keys: [{ id: 'test', secret: 'a secret of the tests alone' }] },
     sip: {
-      listeners: [
-        { transport: 'udp', ...anyPort },
-        { transport: 'tcp', ...anyPort },
-      ],
+      listeners: ['udp', 'tcp'].map((transport) => ({ transport, ...anyPort, port: sipPort })),
       internal: anyPort,
     },
     http: { listeners: [anyPort] },
@@ -131,6 +131,10 @@ export async function startSprayer(
   t: TestContext,
   peers: readonly Pick<PeerProcess, 'sip' | 'http'>[],
 ): Promise<SprayerAddresses> {
+  // It tells by TCP whether a peer lives. At another port it would take the living for dead, and a stranger for a peer.
+  for (const { sip } of peers) {
+    assert.equal(sip.tcp, sip.udp, 'a peer behind the sprayer needs one port for UDP and TCP');
+  }
   const sprayer = new Sprayer({
     mode: 'per-packet',
     sip: anyPort,
