@@ -87,8 +87,9 @@ module.exports = {
         pathNot: [
           `^src/io/${room}/`,
           '^src/(base|view|pipeline|config)/',
-          // What all of them share: the end of a turn of the event loop, how sockets write addresses, TLS files, who looks on.
-          '^src/io/(address|turn|certificate-files|sip-mirror)\\.ts$',
+          // What all of them share: the end of a turn of the event loop, how sockets write addresses, TLS files,
+          // connections that reach themselves, who looks on.
+          '^src/io/(address|turn|certificate-files|self-connection|sip-mirror)\\.ts$',
           ...adapts[room].map((name) => `^src/${name}/`),
         ],
       },

@@ -26,6 +26,7 @@ import {
   tunnelBody,
   tunnelProtocol,
 } from '../../http/index.ts';
+import { refuseSelfConnection } from '../self-connection.ts';
 import { atTurnEnd } from '../turn.ts';
 import type { RequestCarrier, UpstreamExchange } from './upstream-exchange.ts';
 import { UpstreamHttpClock } from './upstream-http-clock.ts';
@@ -195,6 +196,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   }
 
   #connected(): void {
+    if (refuseSelfConnection(this.#socket)) return;
     this.#isConnected = true;
     this.#pool.reached();
     // Given up meanwhile: nothing of it was sent, so the connection is as good as new.

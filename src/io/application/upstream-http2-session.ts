@@ -8,6 +8,7 @@ import { connect as connectTcp, type Socket } from 'node:net';
 import { formatHostPort } from '../../config/address.ts';
 import type { UpstreamHttpConfig, UpstreamHttpTimeoutsConfig } from '../../config/config.ts';
 import { upstreamHttp2Limits } from '../../config/defaults.ts';
+import { refuseSelfConnection } from '../self-connection.ts';
 import type { UpstreamExchange } from './upstream-exchange.ts';
 import type { PooledConnection } from './upstream-http-pool.ts';
 import { requestFields } from './upstream-http2-head.ts';
@@ -62,6 +63,10 @@ export class UpstreamHttp2Session implements PooledConnection {
     this.#waiting = new UpstreamQueue(limits.openingMax);
     this.#deadlineMs = pool.nowMs() + timeouts.connectMs;
     this.#socket = connectTcp({ host, port, noDelay: true });
+    // Before the session takes the socket over.
+    this.#socket.once('connect', () => {
+      this.#isConnected = !refuseSelfConnection(this.#socket);
+    });
     this.#session = connect(`http://${this.#authority}`, sessionOptions(this.#socket));
     this.#listen(this.#session);
   }
@@ -180,9 +185,6 @@ export class UpstreamHttp2Session implements PooledConnection {
   }
 
   #listen(session: ClientHttp2Session): void {
-    session.on('connect', () => {
-      this.#isConnected = true;
-    });
     session.on('remoteSettings', () => {
       if (this.#state === 'opening') this.#ready();
       else if (this.#state === 'ready') this.#pool.fill();

@@ -2,6 +2,7 @@ import { connect, isIPv6, type LookupFunction, type Socket } from 'node:net';
 import type { Counters } from '../../base/counters.ts';
 import { isWildcard } from '../../config/address.ts';
 import { sipSocketLimits, upstreamLimits } from '../../config/defaults.ts';
+import { refuseSelfConnection } from '../self-connection.ts';
 import type { UpstreamAddresses } from './upstream-addresses.ts';
 import type { UpstreamSipConnection } from './upstream-sip-connection.ts';
 import type { UpstreamSipConnections } from './upstream-sip-connections.ts';
@@ -94,6 +95,7 @@ export class UpstreamSipTcp implements SipWay {
     socket.on('error', failed);
     socket.on('close', closed);
     socket.once('connect', () => {
+      if (refuseSelfConnection(socket)) return;
       const connection = connections.add(socket, this.#options.server.instance);
       if (connection === undefined) return;
       socket.setTimeout(0);

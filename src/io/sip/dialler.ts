@@ -1,5 +1,6 @@
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
+import { refuseSelfConnection } from '../self-connection.ts';
 import type { ConnectionTable } from './connection-table.ts';
 import type { SipConnection } from './connection.ts';
 import { Generations } from '../../pipeline/generations.ts';
@@ -162,6 +163,7 @@ export class Dialler {
     for (const part of new Set([tcp, socket])) part.on('error', noteFault);
     socket.once('close', failed);
     socket.once(socket === tcp ? 'connect' : 'secureConnect', () => {
+      if (refuseSelfConnection(socket)) return;
       socket.off('close', failed);
       clearTimeout(timer);
       this.#dials.delete(key);

@@ -3,6 +3,7 @@ import type { AddressInfo, Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
 import type { Counters } from '../../base/counters.ts';
 import { sprayerLimits } from '../../config/defaults.ts';
+import { refuseSelfConnection } from '../self-connection.ts';
 import type { Rotation } from './rotation.ts';
 import type { Endpoint, Target } from './target.ts';
 
@@ -79,6 +80,7 @@ export class StreamRelay {
     client.once('close', gone);
     upstream.once('close', failed);
     upstream.once('connect', () => {
+      if (refuseSelfConnection(upstream)) return;
       client.off('close', gone);
       upstream.off('close', failed);
       upstream.setTimeout(0);

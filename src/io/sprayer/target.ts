@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { formatHostPort, parseHostPort } from '../../config/address.ts';
 import { sprayerLimits } from '../../config/defaults.ts';
+import { refuseSelfConnection } from '../self-connection.ts';
 import type { Candidate } from './rotation.ts';
 
 /** An address that connections and datagrams go to. */
@@ -62,6 +63,7 @@ export class Target implements Candidate {
     this.#watch = socket;
     socket.setTimeout(sprayerLimits.connectTimeoutMs, () => socket.destroy());
     socket.on('connect', () => {
+      if (refuseSelfConnection(socket)) return;
       isConnected = true;
       this.#isAlive = true;
       socket.setTimeout(0);

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
+import { portThatEchoes } from '../../support/self-connection.ts';
 import { closedPort, startOrigin, startRawOrigin } from '../http/http-rig.ts';
 import { Inbox } from '../sip/sip-rig.ts';
 import { Http2Rig, requestOf, startHttp2Origin, startRawHttp2 } from './upstream-http2-rig.ts';
@@ -48,6 +49,12 @@ describe('an HTTP/2 server that cannot be spoken to', () => {
       rig.logged.map(({ message }) => message),
       ['Upstream HTTP server is out of reach'],
     );
+  });
+
+  it('is out of reach when a connection leads to itself', async (t) => {
+    const rig = new Http2Rig(t, await portThatEchoes(t));
+    assert.equal((await rig.ask().over).code, 'refused');
+    assert.equal(rig.count('unreachable'), 1);
   });
 
   it('refuses when it speaks HTTP/1, and is told of once', async (t) => {

@@ -13,6 +13,7 @@ import {
   type WaitingPlace,
 } from '../../../src/io/application/upstream-queue.ts';
 import type { Envelope } from '../../../src/pipeline/envelope.ts';
+import { portThatEchoes } from '../../support/self-connection.ts';
 import {
   closedPort,
   startRawOrigin,
@@ -117,6 +118,12 @@ async function turns(count: number): Promise<void> {
 
 describe('a server that keeps failing', () => {
   const ejection = { failures: 3, baseMs: 3_600_000, maxMs: 3_600_000 };
+
+  it('is not reached by a connection to itself: another may have the request', async (t) => {
+    const { upstream, counters } = startPool(t, await portThatEchoes(t), { ejection });
+    assert.equal(await ask(upstream).outcome, 'refused');
+    assert.equal(counters.get('http_upstream', 'unreachable'), 1);
+  });
 
   it('gets no requests: they are refused at once, without a connection', async (t) => {
     const { upstream, counters, log } = startPool(t, await closedPort(), { ejection });

@@ -10,6 +10,7 @@ import {
   upstreamLimits,
 } from '../../../src/config/defaults.ts';
 import { buildResponse, parseSipMessage } from '../../../src/sip/index.ts';
+import { portThatEchoes } from '../../support/self-connection.ts';
 import { request } from '../../support/sip-text.ts';
 import { readText } from '../sip/sip-rig.ts';
 import {
@@ -208,6 +209,17 @@ describe('Upstream SIP over TCP', () => {
     assert.equal(await responses.take(), ok.toString('latin1'));
     assert.equal(await readText(socket, 2), '\r\n');
   });
+
+  it(
+    'does not take a connection to itself for one to the server',
+    { timeout: 10_000 },
+    async (t) => {
+      const rig = await started(t, { transport: 'tcp', port: await portThatEchoes(t) });
+      assert.ok(rig.sip.deliver(instance, invite));
+      assert.equal(await rig.refused.take(), text);
+      assert.deepEqual(rig.health, ['gone']);
+    },
+  );
 
   it('takes large responses, and what follows one that is larger than any', async (t) => {
     const { port, accepted } = await tcpNode(t);

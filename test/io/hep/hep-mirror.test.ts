@@ -15,6 +15,7 @@ import { hepLimits } from '../../../src/config/defaults.ts';
 import { HepMirror } from '../../../src/io/hep/index.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
 import { readHep, startCapture, type HepPacket } from '../../support/hep.ts';
+import { portThatEchoes } from '../../support/self-connection.ts';
 import { request } from '../../support/sip-text.ts';
 import { asked } from '../../support/waiting.ts';
 import { Certificates, withoutOpenssl } from '../accept/certificates.ts';
@@ -180,6 +181,16 @@ describe('A capture server', { timeout: 20_000 }, () => {
     await listening(t, createTcpServer(take), port);
     return packets;
   }
+
+  it('is out of reach when a connection leads to itself', async (t) => {
+    const rig = new Rig(t, `tcp:127.0.0.1:${await portThatEchoes(t)}`);
+    await asked(() => {
+      rig.mirror.copy?.(message, 'udp', client, peer);
+      return rig.logged.length + rig.count('sent') > 0;
+    });
+    assert.equal(rig.count('sent'), 0);
+    assert.match(rig.logged[0]!, /out of reach.*ECONNREFUSED/u);
+  });
 
   it('that takes nothing holds no more than a bounded backlog', async (t) => {
     const accepted = new Inbox<Socket>();

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { describe, it } from 'node:test';
 import { sipSocketLimits } from '../../../src/config/defaults.ts';
+import { portThatEchoes } from '../../support/self-connection.ts';
 import { request } from '../../support/sip-text.ts';
 import { sipClient } from './sip-client.ts';
 import {
@@ -232,6 +233,14 @@ describe('SipListeners', () => {
     rig.nowMs = sipSocketLimits.optionalRetryMs;
     await failure(true);
     assert.equal(rig.counters.get('sip_dials', 'refused'), 3);
+  });
+
+  it('do not take a connection to itself for one to the target', { timeout: 10_000 }, async (t) => {
+    const rig = await listening(t, [listener({ transport: 'tcp' })]);
+    const port = await portThatEchoes(t);
+    const target = { transport: 'TCP', address: '127.0.0.1', port, serverName: '' } as const;
+    await new Promise<void>((failed) => rig.listeners.send(target, Buffer.from(text), failed));
+    assert.equal(rig.counters.get('sip_dials', 'refused'), 1);
   });
 
   it('look up no name to answer a client that is gone', async (t) => {

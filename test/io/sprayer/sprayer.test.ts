@@ -9,8 +9,13 @@ import { describe, it } from 'node:test';
 import type { TestContext } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
 import { parseHostPort } from '../../../src/config/address.ts';
+import { Rotation } from '../../../src/io/sprayer/rotation.ts';
 import type { SprayerAddresses, SprayerMode } from '../../../src/io/sprayer/sprayer.ts';
 import { Sprayer } from '../../../src/io/sprayer/sprayer.ts';
+import { StreamRelay } from '../../../src/io/sprayer/streams.ts';
+import { Target } from '../../../src/io/sprayer/target.ts';
+import { portThatEchoes } from '../../support/self-connection.ts';
+import { asked } from '../../support/waiting.ts';
 import { FakePeer } from './fake-peer.ts';
 
 interface Setup {
@@ -131,6 +136,17 @@ describe('the sprayer, datagrams', () => {
     assert.equal(await client.next(), 'from the third');
   });
 
+  it('a connection to itself is no sign that a peer lives', { timeout: 10_000 }, async (t) => {
+    const address = `127.0.0.1:${await portThatEchoes(t)}`;
+    const target = new Target(address, address);
+    target.start();
+    t.after(() => {
+      target.stop();
+    });
+    await asked(() => !target.isAlive || t.signal.aborted);
+    assert.equal(target.isAlive, false);
+  });
+
   it('a stranger cannot send to a client', async (t) => {
     const { addresses, peers, counters } = await setUp(t, 'flow');
     const client = new Client(t, addresses.sip.udp);
@@ -193,6 +209,18 @@ describe('the sprayer, connections', () => {
     await peers[1]!.stop();
     for (const text of ['1', '2', '3']) assert.equal(await ask(addresses.http, text), `c ${text}`);
     assert.equal(counters.get('sprayer_http_connections', 'joined'), 3);
+  });
+
+  it('one that leads to itself goes to another', async (t) => {
+    const peer = new FakePeer('a');
+    await peer.start();
+    t.after(() => peer.stop());
+    const targets = [`127.0.0.1:${await portThatEchoes(t)}`, peer.http].map(
+      (http) => new Target(peer.sip, http),
+    );
+    const relay = new StreamRelay('http', new Rotation(targets), new Counters());
+    t.after(() => relay.stop());
+    assert.equal(await ask(`127.0.0.1:${await relay.start('127.0.0.1', 0)}`, 'x'), 'a x');
   });
 
   it('one that every peer refuses is reset', async (t) => {
