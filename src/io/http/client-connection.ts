@@ -23,6 +23,7 @@ import { type HttpClient, lose, type OpenClient } from './client.ts';
 import { type Activity, ConnectionClock } from './connection-clock.ts';
 import { dialledAuthority } from './dialled-authority.ts';
 import { errorResponse } from './error-response.ts';
+import { lendBytes, owned } from './lent-bytes.ts';
 import type { ListenerContext } from './listener-context.ts';
 import { ResponseWriter } from './response-writer.ts';
 import { WaitingBytes } from './waiting-bytes.ts';
@@ -30,18 +31,21 @@ import { WaitingBytes } from './waiting-bytes.ts';
 /** Serves HTTP/1.1 on a connection. */
 export const openHttp1: OpenClient = (socket, remote, context) => {
   const connection = new ClientConnection(socket, remote, context);
-  const on = (event: string, step: (bytes: Buffer) => void): void => {
-    socket.on(event, (bytes: Buffer) => {
+  const guarded =
+    (step: (bytes: Buffer) => void) =>
+    (bytes: Buffer): void => {
       try {
         step(bytes);
       } catch (error) {
         lose(connection, context, error);
       }
-    });
-  };
-  on('data', (bytes) => connection.receive(bytes));
-  on('drain', () => connection.writable());
-  on('end', () => connection.ended());
+    };
+  const receive = guarded((bytes) => connection.receive(bytes));
+  const writable = guarded(() => connection.writable());
+  const ended = guarded(() => connection.ended());
+  lendBytes(socket, receive);
+  socket.on('drain', writable);
+  socket.on('end', ended);
   socket.resume();
   return connection;
 };
@@ -95,7 +99,7 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
     return this.#socket.writableLength + this.output.pendingBytes + this.#waiting.bytes;
   }
 
-  /** Bytes that the client sent. */
+  /** Bytes that the client sent. They are lent: of a head only its text is kept. */
   receive(bytes: Buffer): void {
     if (this.#isLingering) {
       this.progressed(true);
@@ -307,14 +311,16 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
   }
 
   /** Goes through bytes as far as it may now; the rest waits. */
-  #advance(bytes: Buffer): void {
+  #advance(lent: Buffer): void {
     this.#isAdvancing = true;
+    let bytes = lent;
     let at = 0;
     while (at < bytes.length && !this.#isLingering && !this.#socket.destroyed) {
       if (this.#mustWait()) {
         this.#waiting.add(at === 0 ? bytes : bytes.subarray(at));
         break;
       }
+      if (this.#body !== undefined) bytes = owned(bytes);
       at = this.#body === undefined ? this.#takeHead(bytes, at) : this.#takeBody(bytes, at);
     }
     this.#isAdvancing = false;

@@ -1,4 +1,5 @@
 import { httpLimits } from '../../config/defaults.ts';
+import { owned } from './lent-bytes.ts';
 
 /**
  * Bytes of a client that wait until something before them is done. Joined once, when they are taken up:
@@ -19,7 +20,7 @@ export class WaitingBytes {
   }
 
   add(piece: Buffer): void {
-    this.#pieces.push(piece);
+    this.#pieces.push(owned(piece));
     this.#bytes += piece.length;
   }
 

@@ -38,6 +38,34 @@ const silent: ServeHttp = () => nothing;
 const close = 'Connection: close\r\n';
 
 describe('one client connection', () => {
+  it('keeps its body and its next request while other clients are read', async (t) => {
+    const body: Uint8Array[] = [];
+    const held = Promise.withResolvers<() => void>();
+    const serve: ServeHttp = (...given) => {
+      const answer = (): RequestReceiver | undefined => answering()(...given);
+      if (given[1].method !== 'POST') return answer();
+      return { ...nothing, data: (chunk) => body.push(chunk), end: () => held.resolve(answer) };
+    };
+    const { port } = await startRig(t, { instances: { a: serve } });
+    const get = (path: string): string => `GET /${path} HTTP/1.1\r\nHost: h\r\n\r\n`;
+    const [client, other] = [new RawClient(t, port), new RawClient(t, port)];
+    for (const each of [client, other]) {
+      each.send(get('first'));
+      await each.until(/first/u);
+    }
+    client.send('POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\nmine');
+    const answer = await held.promise;
+    client.send(get('next'));
+    for (const letter of 'xy') {
+      other.send(get(letter.repeat(100)));
+      await other.until(new RegExp(letter.repeat(100), 'u'));
+    }
+    answer();
+    client.socket.end();
+    assert.match(await client.end(), /GET \/next\n$/u);
+    assert.equal(Buffer.concat(body).toString(), 'mine');
+  });
+
   it('is kept and answers pipelined requests in their order', async (t) => {
     const late: ResponseReceiver[] = [];
     const answer = (response: ResponseReceiver, text: string): void => {
