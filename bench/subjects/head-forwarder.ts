@@ -17,6 +17,8 @@ import {
   serializeRequestHead,
   serializeResponseHead,
 } from '../../src/http/index.ts';
+import { lendBytes } from '../../src/io/http/lent-bytes.ts';
+import { atTurnEnd } from '../../src/io/turn.ts';
 
 const [listenPort, originPort] = process.argv.slice(2).map(Number);
 
@@ -32,7 +34,7 @@ function dial(): Upstream {
   const socket = connect({ port: originPort!, host: '127.0.0.1', noDelay: true });
   const upstream: Upstream = { socket, client: undefined };
   const parser = createResponseHeadParser();
-  socket.on('data', (bytes) => {
+  lendBytes(socket, (bytes) => {
     const progress = parser.feed(bytes, 0);
     if (progress.kind !== 'head')
       throw new Error('the answers of this measurement come in one piece');
@@ -41,7 +43,9 @@ function dial(): Upstream {
     if (isFault(framing) || framing.kind === 'close') throw new Error('an answer without length');
     const kept = endToEndResponseHeaders(headers, connectionOptions);
     const head = serializeResponseHead({ status, reason, headers: kept, framing }, framing, '');
-    upstream.client?.write(head + bytes.toString('latin1', progress.next), 'latin1');
+    const text = head + bytes.toString('latin1', progress.next);
+    const { client } = upstream;
+    atTurnEnd(() => client?.write(text, 'latin1'));
     idle.push(upstream);
   });
   socket.on('error', () => undefined);
@@ -50,7 +54,7 @@ function dial(): Upstream {
 
 const server = createServer({ noDelay: true }, (client) => {
   const parser = createRequestHeadParser();
-  client.on('data', (bytes) => {
+  lendBytes(client, (bytes) => {
     const progress = parser.feed(bytes, 0);
     if (progress.kind !== 'head')
       throw new Error('the requests of this measurement come in one piece');
@@ -59,7 +63,7 @@ const server = createServer({ noDelay: true }, (client) => {
     const upstream = idle.pop() ?? dial();
     upstream.client = client;
     const head = { method, target, headers: kept, framing };
-    upstream.socket.write(serializeRequestHead(head, ''), 'latin1');
+    atTurnEnd(() => upstream.socket.write(serializeRequestHead(head, ''), 'latin1'));
   });
   client.on('error', () => undefined);
 });

@@ -1,33 +1,41 @@
 /**
  * The least that Node can do for HTTP: looks for the end of a head, passes the bytes on unchanged over kept
- * connections, passes back what comes. It reads nothing, checks nothing, chooses nothing.
+ * connections, passes back what comes. It reads nothing, checks nothing, chooses nothing, and uses its sockets
+ * as a peer does.
  *
  * Usage: tcp-forwarder.ts PORT ORIGIN_PORT...
  */
 import { connect, createServer } from 'node:net';
 import type { Socket } from 'node:net';
+import { lendBytes } from '../../src/io/http/lent-bytes.ts';
+import { atTurnEnd } from '../../src/io/turn.ts';
 
 const [listenPort, originPort] = process.argv.slice(2).map(Number);
 const idle: Socket[] = [];
 const askers = new Map<Socket, Socket>();
 
+function pass(bytes: Buffer, to: Socket): void {
+  const text = bytes.toString('latin1');
+  atTurnEnd(() => to.write(text, 'latin1'));
+}
+
 function dial(): Socket {
   const origin = connect({ port: originPort!, host: '127.0.0.1', noDelay: true });
-  origin.on('data', (bytes) => {
+  lendBytes(origin, (bytes) => {
     const asker = askers.get(origin);
     idle.push(origin);
-    asker?.write(bytes);
+    if (asker !== undefined) pass(bytes, asker);
   });
   origin.on('error', () => undefined);
   return origin;
 }
 
 const server = createServer({ noDelay: true }, (client) => {
-  client.on('data', (bytes) => {
+  lendBytes(client, (bytes) => {
     if (bytes.indexOf('\r\n\r\n') < 0) return;
     const origin = idle.pop() ?? dial();
     askers.set(origin, client);
-    origin.write(bytes);
+    pass(bytes, origin);
   });
   client.on('error', () => undefined);
 });
