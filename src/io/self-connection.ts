@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 
 /**
  * Who dials a port of this machine where nobody listens may be given that very port to dial from, and is then connected
- * to itself (simultaneous open, RFC 9293 section 3.5). Such a socket would pass for the server, and keep that from
+ * to itself (simultaneous open, RFC 9293 section 3.5). Such a socket would pass for the server, and may keep that from
  * binding its port again. It ends here as one that was refused, with `error` and `close`.
  *
  * @param socket that has just connected
