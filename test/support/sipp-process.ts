@@ -83,7 +83,10 @@ export async function startSipp(t: TestContext, options: SippOptions): Promise<S
     await done;
     await rm(folder, { recursive: true, force: true });
   });
-  if (target === undefined) await listens(port, address);
+  if (target === undefined) {
+    await listens(port, address, () => hasEnded(child));
+    if (hasEnded(child)) throw new Error(`SIPp did not start: ${(await done).complaints}`);
+  }
   return {
     port,
     pid: child.pid ?? 0,
@@ -127,8 +130,12 @@ function counts(csv: string): SippCounts {
 }
 
 /** A datagram to a port where nobody listens is refused. */
-export async function listens(port: number, address = '127.0.0.1'): Promise<void> {
-  for (;;) {
+export async function listens(
+  port: number,
+  address = '127.0.0.1',
+  isInVain = (): boolean => false,
+): Promise<void> {
+  while (!isInVain()) {
     const socket = createSocket('udp4');
     socket.connect(port, address);
     await once(socket, 'connect');
