@@ -7,7 +7,7 @@ import { makeCertificate } from '../support/certificate.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { startKamailio } from '../support/kamailio.ts';
 import { ringOf, startPeerProcess, type PeerProcess } from '../support/peers.ts';
-import { startSipp } from '../support/sipp-process.ts';
+import { sendsOnce, startSipp } from '../support/sipp-process.ts';
 import { startDatagramSpray, startStreamSpray, type Spray } from '../support/spray.ts';
 import { requireTool, type ToolName } from '../support/tools.ts';
 import { openWebPhones } from '../support/web-phone.ts';
@@ -68,6 +68,9 @@ async function startRig(t: TestContext): Promise<Rig> {
   return { web, peers, calls };
 }
 
+/** The browser repeats its 200 until the ACK comes (RFC 3261 section 13.3.1.4). */
+const ignoresCopies = ['-default_behaviors', 'all,-abortunexp'];
+
 const tools: readonly ToolName[] = ['chromium', 'kamailio', 'openssl', 'sipp'];
 
 describe('JsSIP in Chromium', { timeout: 120_000 }, () => {
@@ -86,12 +89,12 @@ describe('JsSIP in Chromium', { timeout: 120_000 }, () => {
 
       const call = async (scenario: string): Promise<() => Promise<void>> => {
         const target = rig.calls.address;
-        const args = ['-m', '1', '-key', 'user', user, '-recv_timeout', '10000'];
+        const args = ['-m', '1', '-key', 'user', user, ...sendsOnce, ...ignoresCopies];
         const desk = await startSipp(t, { scenario, target, args });
         await phones.hear(`${user} confirmed remote`);
         return async () => {
-          const { exitCode, failed, retransmissions, strays, complaints } = await desk.done;
-          assert.deepEqual([exitCode, failed, retransmissions, strays], [0, 0, 0, 0], complaints);
+          const { exitCode, failed, strays, complaints } = await desk.done;
+          assert.deepEqual([exitCode, failed, strays], [0, 0, 0], complaints);
         };
       };
       const hungUp = await call('desk-hangs-up');

@@ -5,13 +5,17 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { freeSipPorts } from '../support/free-port.ts';
 import { ringOf, startPeerProcess, type PeerProcess } from '../support/peers.ts';
-import { startSipp, type SippOutcome, type SippProcess } from '../support/sipp-process.ts';
+import {
+  sendsOnce,
+  startSipp,
+  type SippOutcome,
+  type SippProcess,
+} from '../support/sipp-process.ts';
 import { startDatagramSpray, type Spray } from '../support/spray.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
 const callsPerSecond = 50;
-const load = ['-r', String(callsPerSecond), '-recv_timeout', '15000'];
 /** Requests before the cluster changes, and after it has. */
 const [requestsBefore, requestsAfter] = [100, 500];
 
@@ -123,7 +127,8 @@ async function play(
   caller: string,
 ): Promise<{ callees: readonly SippOutcome[]; caller: SippProcess; calls: number }> {
   const callees: SippProcess[] = [];
-  for (let at = 0; at < 4; at++) callees.push(await startSipp(t, { scenario: callee }));
+  for (let at = 0; at < 4; at++)
+    callees.push(await startSipp(t, { scenario: callee, args: sendsOnce }));
   const rig = await startRig(
     t,
     callees.map(({ port }) => port),
@@ -131,7 +136,7 @@ async function play(
   const process = await startSipp(t, {
     scenario: caller,
     target: rig.spray.address,
-    args: load,
+    args: ['-r', String(callsPerSecond), ...sendsOnce],
     logMessages: true,
   });
   const made = sum(await changeUnder(rig, [process]));
@@ -145,10 +150,10 @@ async function play(
   return { callees: taken, caller: process, calls };
 }
 
-const none = { failed: 0, retransmissions: 0, strays: 0, late: 0 };
+const none = { failed: 0, strays: 0, late: 0 };
 
-function clean({ successful, failed, retransmissions, strays, late }: SippOutcome): object {
-  return { successful, failed, retransmissions, strays, late };
+function clean({ successful, failed, strays, late }: SippOutcome): object {
+  return { successful, failed, strays, late };
 }
 
 function sum(all: readonly SippOutcome[]): SippOutcome {
@@ -157,7 +162,6 @@ function sum(all: readonly SippOutcome[]): SippOutcome {
     calls: total.calls + each.calls,
     successful: total.successful + each.successful,
     failed: total.failed + each.failed,
-    retransmissions: total.retransmissions + each.retransmissions,
     strays: total.strays + each.strays,
     late: total.late + each.late,
   }));
@@ -183,7 +187,7 @@ describe(
       );
     });
 
-    it('refused: each ACK meets the 486, which never comes again', async (t) => {
+    it('refused: each ACK meets its 486', async (t) => {
       if (!requireTool('sipp', t)) return;
       await play(t, 'refused-callee', 'refused');
     });
@@ -203,7 +207,10 @@ describe(
       const applications = await freeSipPorts(4);
       const rig = await startRig(t, applications);
       // Whatever the friend sends goes to the sprayer, not to the peer that called.
-      const friend = await startSipp(t, { scenario: 'friend', args: ['-rsa', rig.spray.address] });
+      const friend = await startSipp(t, {
+        scenario: 'friend',
+        args: ['-rsa', rig.spray.address, ...sendsOnce],
+      });
       const callers = [];
       for (const at of [0, 1, 2]) {
         callers.push(
@@ -213,9 +220,8 @@ describe(
             port: applications[at]!,
             args: [
               ...['-r', String(Math.ceil(callsPerSecond / 3))],
-              ...['-recv_timeout', '15000', '-key', 'callee', `127.0.0.1:${friend.port}`],
-              // A 180 that comes behind the 200, on the way of another peer, is no fault of a call.
-              ...['-default_behaviors', 'all,-abortunexp'],
+              ...['-key', 'callee', `127.0.0.1:${friend.port}`],
+              ...sendsOnce,
             ],
           }),
         );

@@ -4,6 +4,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { metric, startCluster, type ClusterAddresses } from '../support/cluster.ts';
 import { ringOf, startPeerProcess } from '../support/peers.ts';
+import { sendsOnce } from '../support/sipp-process.ts';
 import { runSipp, scenario, type LoggedCall, type SippResult } from '../support/sipp.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
@@ -12,9 +13,6 @@ const run = promisify(execFile);
 
 const calls = 20;
 const load = ['-r', '20', '-m', String(calls)];
-
-/** SIPp repeats no request: what a peer loses fails the call, and what a busy machine delays does not. */
-const once = ['-nr', '-recv_timeout', '30000'];
 
 /** Runs a scenario and wants every call to succeed. */
 async function play(
@@ -27,7 +25,7 @@ async function play(
     '-sf',
     scenario(name),
     ...load,
-    ...once,
+    ...sendsOnce,
     ...args,
   ]);
   assert.deepEqual([result.successful, result.failed], [calls, 0], result.complaints);

@@ -50,6 +50,9 @@ export interface SippOptions {
   readonly logMessages?: boolean;
 }
 
+/** SIPp repeats no message: what a peer loses fails the call, and what a busy machine delays does not. */
+export const sendsOnce: readonly string[] = ['-nr', '-recv_timeout', '30000'];
+
 /** Longest life of a process that nobody ends, in seconds. */
 const lifetimeSeconds = 240;
 

@@ -1,9 +1,8 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- The application calls [callee] (a key of the command line) through its peer, and is hung up.
-     Retransmissions begin after 2 s instead of 500 ms: a message that got lost still shows as one, a
-     machine that is busy for a moment does not. -->
+     The 180 and the 200 go by different peers, and may come in either order. -->
 <scenario name="application that calls">
-  <send retrans="2000">
+  <send>
     <![CDATA[
 INVITE sip:friend[call_number]@[callee] SIP/2.0
 Via: SIP/2.0/[transport] [local_ip]:[local_port];branch=[branch];rport
@@ -26,8 +25,12 @@ m=audio [media_port] RTP/AVP 0
 ]]>
   </send>
   <recv response="100" optional="true"/>
-  <recv response="180" optional="true"/>
-  <recv response="200" rrs="true"/>
+  <recv response="200" optional="true" rrs="true" next="answeredFirst"/>
+  <recv response="180"/>
+  <recv response="200" rrs="true" next="acknowledge"/>
+  <label id="answeredFirst"/>
+  <recv response="180"/>
+  <label id="acknowledge"/>
   <send>
     <![CDATA[
 ACK [next_url] SIP/2.0

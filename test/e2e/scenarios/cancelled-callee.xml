@@ -1,7 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Rings until it is cancelled; the 487 bears the Vias of the INVITE, not those of the CANCEL.
-     Retransmissions begin after 2 s instead of 500 ms: a message that got lost still shows as one, a
-     machine that is busy for a moment does not. -->
+<!-- Rings until it is cancelled; the 487 bears the Vias of the INVITE, not those of the CANCEL. -->
 <scenario name="callee who is cancelled">
   <recv request="INVITE">
     <action>
@@ -37,7 +35,7 @@ Content-Length: 0
 
 ]]>
   </send>
-  <send retrans="2000">
+  <send>
     <![CDATA[
 SIP/2.0 487 Request Terminated
 [$head]From:[$from]

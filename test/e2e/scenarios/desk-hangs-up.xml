@@ -2,7 +2,7 @@
 <!-- Calls the browser of [user] (a key of the command line) with an offer that WebRTC accepts, and
      hangs up. No media flows: nobody listens at the candidate. -->
 <scenario name="desk that hangs up">
-  <send retrans="2000">
+  <send>
     <![CDATA[
 INVITE sip:[user]@example.test SIP/2.0
 Via: SIP/2.0/[transport] [local_ip]:[local_port];branch=[branch];rport
@@ -53,7 +53,7 @@ Content-Length: 0
   </send>
   <!-- The ACK gets no answer, and the BYE goes by another peer: it must not overtake the ACK. -->
   <pause milliseconds="1000"/>
-  <send retrans="2000">
+  <send>
     <![CDATA[
 BYE [next_url] SIP/2.0
 Via: SIP/2.0/[transport] [local_ip]:[local_port];branch=[branch];rport

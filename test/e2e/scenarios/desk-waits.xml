@@ -2,7 +2,7 @@
 <!-- Calls the browser of [user] (a key of the command line) with an offer that WebRTC accepts, and
      waits until it hangs up. No media flows: nobody listens at the candidate. -->
 <scenario name="desk that waits">
-  <send retrans="2000">
+  <send>
     <![CDATA[
 INVITE sip:[user]@example.test SIP/2.0
 Via: SIP/2.0/[transport] [local_ip]:[local_port];branch=[branch];rport

@@ -1,8 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- The other side of dialog.xml: rings reliably, answers after the PRACK, then takes INFO, UPDATE,
-     re-INVITE and BYE.
-     Retransmissions begin after 2 s instead of 500 ms: a message that got lost still shows as one, a
-     machine that is busy for a moment does not. -->
+     re-INVITE and BYE. An ACK and the request behind it go by different peers, and may come in either order. -->
 <scenario name="callee who talks">
   <recv request="INVITE">
     <action>
@@ -13,7 +11,7 @@
     </action>
   </recv>
   <Reference variables="match"/>
-  <send retrans="2000">
+  <send>
     <![CDATA[
 SIP/2.0 180 Ringing
 [$head]From:[$from]
@@ -40,7 +38,7 @@ Content-Length: 0
 
 ]]>
   </send>
-  <send retrans="2000">
+  <send>
     <![CDATA[
 SIP/2.0 200 OK
 [$head]From:[$from]
@@ -60,16 +58,27 @@ m=audio [media_port] RTP/AVP 0
 
 ]]>
   </send>
+  <recv request="INFO" optional="true" next="infoFirst">
+    <action>
+      <ereg regexp="(Via:.*)From:" search_in="msg" check_it="true" assign_to="match,head"/>
+    </action>
+  </recv>
   <recv request="ACK"/>
-  <recv request="INFO"/>
+  <recv request="INFO" next="informed">
+    <action>
+      <ereg regexp="(Via:.*)From:" search_in="msg" check_it="true" assign_to="match,head"/>
+    </action>
+  </recv>
+  <label id="infoFirst"/>
+  <recv request="ACK"/>
+  <label id="informed"/>
   <send>
     <![CDATA[
 SIP/2.0 200 OK
-[last_Via:]
-[last_From:]
-[last_To:]
-[last_Call-ID:]
-[last_CSeq:]
+[$head]From:[$from]
+To:[$to];tag=[pid]callee[call_number]
+Call-ID: [call_id]
+CSeq: 3 INFO
 Content-Length: 0
 
 ]]>
@@ -89,7 +98,7 @@ Content-Length: 0
 ]]>
   </send>
   <recv request="INVITE"/>
-  <send retrans="2000">
+  <send>
     <![CDATA[
 SIP/2.0 200 OK
 [last_Via:]
@@ -111,16 +120,27 @@ m=audio [media_port] RTP/AVP 0
 
 ]]>
   </send>
+  <recv request="BYE" optional="true" next="byeFirst">
+    <action>
+      <ereg regexp="(Via:.*)From:" search_in="msg" check_it="true" assign_to="match,head"/>
+    </action>
+  </recv>
   <recv request="ACK"/>
-  <recv request="BYE"/>
+  <recv request="BYE" next="hungUp">
+    <action>
+      <ereg regexp="(Via:.*)From:" search_in="msg" check_it="true" assign_to="match,head"/>
+    </action>
+  </recv>
+  <label id="byeFirst"/>
+  <recv request="ACK"/>
+  <label id="hungUp"/>
   <send>
     <![CDATA[
 SIP/2.0 200 OK
-[last_Via:]
-[last_From:]
-[last_To:]
-[last_Call-ID:]
-[last_CSeq:]
+[$head]From:[$from]
+To:[$to];tag=[pid]callee[call_number]
+Call-ID: [call_id]
+CSeq: 6 BYE
 Content-Length: 0
 
 ]]>

@@ -1,9 +1,7 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- The application of a subscription: it tells the state at once and when the subscriber leaves. Its
-     NOTIFY goes to its peer, and from there along the route set to the subscriber; after a pause, since
-     it takes another way than the 200 before it and must not overtake it.
-     Retransmissions begin after 2 s instead of 500 ms: a message that got lost still shows as one, a
-     machine that is busy for a moment does not. -->
+     NOTIFY goes to its peer, and from there along the route set to the subscriber. The answer to it and the
+     next SUBSCRIBE go by different peers, and may come in either order. -->
 <scenario name="notifier">
   <recv request="SUBSCRIBE" rrs="true">
     <action>
@@ -26,8 +24,7 @@ Content-Length: 0
 
 ]]>
   </send>
-  <pause milliseconds="1000"/>
-  <send retrans="2000">
+  <send>
     <![CDATA[
 NOTIFY [next_url] SIP/2.0
 Via: SIP/2.0/[transport] [local_ip]:[local_port];branch=[branch];rport
@@ -44,24 +41,34 @@ Content-Length: 0
 
 ]]>
   </send>
+  <recv request="SUBSCRIBE" optional="true" next="leftFirst">
+    <action>
+      <ereg regexp="(Via:.*)From:" search_in="msg" check_it="true" assign_to="match,head"/>
+    </action>
+  </recv>
   <recv response="200"/>
-  <recv request="SUBSCRIBE"/>
+  <recv request="SUBSCRIBE" next="left">
+    <action>
+      <ereg regexp="(Via:.*)From:" search_in="msg" check_it="true" assign_to="match,head"/>
+    </action>
+  </recv>
+  <label id="leftFirst"/>
+  <recv response="200"/>
+  <label id="left"/>
   <send>
     <![CDATA[
 SIP/2.0 200 OK
-[last_Via:]
-[last_From:]
-[last_To:]
-[last_Call-ID:]
-[last_CSeq:]
+[$head]From:[$from]
+To:[$to];tag=[pid]callee[call_number]
+Call-ID: [call_id]
+CSeq: 2 SUBSCRIBE
 Contact: <sip:[local_ip]:[local_port];transport=[transport]>
 Expires: 0
 Content-Length: 0
 
 ]]>
   </send>
-  <pause milliseconds="1000"/>
-  <send retrans="2000">
+  <send>
     <![CDATA[
 NOTIFY [next_url] SIP/2.0
 Via: SIP/2.0/[transport] [local_ip]:[local_port];branch=[branch];rport

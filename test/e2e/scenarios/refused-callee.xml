@@ -1,10 +1,8 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Is busy, and waits for the ACK to its 486.
-     Retransmissions begin after 2 s instead of 500 ms: a message that got lost still shows as one, a
-     machine that is busy for a moment does not. -->
+<!-- Is busy, and waits for the ACK to its 486. -->
 <scenario name="callee who refuses">
   <recv request="INVITE"/>
-  <send retrans="2000">
+  <send>
     <![CDATA[
 SIP/2.0 486 Busy Here
 [last_Via:]
