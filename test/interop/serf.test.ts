@@ -53,9 +53,9 @@ async function standsStillUnnoticed(
       await process.answers();
       const ms = performance.now() - stoppedAt;
       t.diagnostic(`stood still for ${seconds(ms)}`);
-      const reached = await cluster.agents[0]!.run('reachability');
+      const reached = await cluster.agents[0]!.reaches();
       if (ms <= stillMs + 500) {
-        assert.match(reached.output, /Successfully contacted all live nodes/u);
+        assert.match(reached, /Successfully contacted all live nodes/u);
         cluster.nobodyFailedBut();
         break;
       }
@@ -82,9 +82,9 @@ describe('with agents of serf, a peer', { concurrency: true }, () => {
     for (const agent of cluster.agents) {
       await agent.shows('p1', (member) => member?.tags['state'] === 'draining', 'new tags');
     }
-    const reached = await a4!.run('reachability', '-verbose');
-    assert.match(reached.output, /Ack from 'p1'/u);
-    assert.match(reached.output, /Successfully contacted all live nodes/u);
+    const reached = await a4!.reaches();
+    assert.match(reached, /Ack from 'p1'/u);
+    assert.match(reached, /Successfully contacted all live nodes/u);
     assert.equal((await a1!.run('leave')).code, 0);
     await p1!.sees('a1', 'left');
     const leave = async (): Promise<void> => {
@@ -100,8 +100,8 @@ describe('with agents of serf, a peer', { concurrency: true }, () => {
   scenario('and three more are joined by one that dials them, and that leaves', async (t) => {
     const cluster = await MixedCluster.start(t, { peers: 4, agents: 1, seed: 'peer' });
     const [a1] = cluster.agents;
-    const reached = await a1!.run('reachability');
-    assert.match(reached.output, /Successfully contacted all live nodes/u);
+    const reached = await a1!.reaches();
+    assert.match(reached, /Successfully contacted all live nodes/u);
     await cluster.nobodyComplains();
     await cluster.peers[3]!.leave();
     await a1!.sees('p4', 'left');

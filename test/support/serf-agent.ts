@@ -96,6 +96,17 @@ export class SerfAgent {
     });
   }
 
+  /**
+   * What `serf reachability` prints. Each member tells the question to four others by chance, so now and then one is
+   * not asked, among agents alone as well: it is put again then.
+   */
+  async reaches(): Promise<string> {
+    for (let attempt = 1; ; attempt++) {
+      const { output } = await this.run('reachability', '-verbose');
+      if (!output.includes('Missing acks') || attempt === 3) return output;
+    }
+  }
+
   async members(): Promise<readonly SerfMember[]> {
     const { code, output } = await this.run('members', '-format=json');
     if (code !== 0) throw new Error(`serf members at ${this.name}: ${output}`);
