@@ -8,6 +8,7 @@ const [firstCopyMs, copiesMs] = [500, 4_000];
 interface Call {
   readonly accepted: string;
   copy: NodeJS.Timeout | undefined;
+  isAcknowledged: boolean;
 }
 
 /**
@@ -23,6 +24,11 @@ export class CallServer {
   /** Calls that began here. */
   get calls(): number {
     return this.#calls.size;
+  }
+
+  /** Those of them whose answer has reached the caller. */
+  get acknowledged(): number {
+    return [...this.#calls.values()].filter(({ isAcknowledged }) => isAcknowledged).length;
   }
 
   async start(t: TestContext): Promise<number> {
@@ -42,13 +48,18 @@ export class CallServer {
     const call = this.#calls.get(id);
     if (method === 'INVITE') return this.#invited(request, id, source);
     if (method !== 'OPTIONS' && call === undefined) this.strays.push(request);
+    if (method === 'ACK' && call !== undefined) call.isAcknowledged = true;
     if (method === 'ACK' || method === 'BYE') clearTimeout(call?.copy);
     if (method !== 'ACK') this.#send(this.#answer(request), source);
   }
 
   #invited(request: string, id: string, source: RemoteInfo): void {
     const known = this.#calls.get(id);
-    const call = known ?? { accepted: this.#answer(request), copy: undefined };
+    const call = known ?? {
+      accepted: this.#answer(request),
+      copy: undefined,
+      isAcknowledged: false,
+    };
     this.#calls.set(id, call);
     this.#send(call.accepted, source);
     if (known === undefined) this.#repeat(call, firstCopyMs, source);

@@ -112,10 +112,14 @@ export async function ringOf(admins: readonly string[], count: number): Promise<
 export async function startPeers(
   t: TestContext,
   configs: readonly Readonly<Record<string, unknown>>[],
+  gossip: Readonly<Record<string, unknown>> = {},
 ): Promise<{ peers: PeerProcess[]; public: SprayerAddresses }> {
   const [first, ...others] = configs.map(
     (config, index) => (seeds: readonly string[]) =>
-      startPeerProcess(t, `peer-${index + 1}`, { gossip: { listen: anyPort, seeds }, ...config }),
+      startPeerProcess(t, `peer-${index + 1}`, {
+        gossip: { listen: anyPort, seeds, ...gossip },
+        ...config,
+      }),
   );
   const seed = await first!([]);
   const peers = [seed, ...(await Promise.all(others.map((start) => start([seed.gossip]))))];
