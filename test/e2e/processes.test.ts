@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { CallServer } from '../support/call-server.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { linesOf, startPeerProcess, type PeerProcess } from '../support/peers.ts';
+import { RingingServer } from '../support/ringing-server.ts';
 import { startSipp } from '../support/sipp-process.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
@@ -32,19 +33,18 @@ async function statusOf(admin: string): Promise<Status> {
   return (await (await fetch(`http://${admin}/status`)).json()) as Status;
 }
 
-/** A peer with a SIP server of its own. Ports of the further process are 100 higher. */
+/** A peer beside the SIP server at this port. Ports of the further process are 100 higher. */
 async function startBeside(
   t: TestContext,
   name: string,
+  serverPort: number,
   config: object,
-): Promise<{ peer: PeerProcess; server: CallServer }> {
-  const server = new CallServer();
-  const serverPort = await server.start(t);
+): Promise<PeerProcess> {
   const [gossip, link, admin, internal, udp] = (await freeSipPorts(5)).map((port) => ({
     address: host,
     port,
   }));
-  const peer = await startPeerProcess(t, name, {
+  return startPeerProcess(t, name, {
     gossip: { listen: gossip },
     link: { listen: link },
     admin: { listen: admin },
@@ -55,18 +55,33 @@ async function startBeside(
     drainQuietMs: 0,
     ...config,
   });
-  return { peer, server };
 }
+
+/** Has the processes restart in turn. @returns their names in that order */
+async function restart(peer: PeerProcess): Promise<string[]> {
+  const lines = linesOf(peer);
+  process.kill(peer.pid, 'SIGUSR2');
+  const restarted: string[] = [];
+  while (restarted.length < (peer as Doubled).processes.length) {
+    const { value } = (await lines.next()) as { value: string };
+    restarted.push((JSON.parse(value) as { restarted: string }).restarted);
+  }
+  return restarted;
+}
+
+/** Each call has a port of its own: the system chooses the process by it. */
+const portEach = ['-t', 'un', '-max_socket', '1000'];
 
 describe('Two processes of one peer', { timeout: 120_000 }, () => {
   it('lose no call of their server when one is killed, when they restart in turn, and when they drain', async (t) => {
     if (!requireTool('sipp', t)) return;
-    const { peer, server } = await startBeside(t, 'peer-1', { processes: 2 });
+    const [server, otherServer] = [new CallServer(), new CallServer()];
+    const peer = await startBeside(t, 'peer-1', await server.start(t), { processes: 2 });
     const { processes } = peer as Doubled;
     assert.equal(processes.length, 2);
     const seeds = [peer.gossip];
     const [gossip = 0] = await freeSipPorts(1);
-    const { peer: other, server: otherServer } = await startBeside(t, 'peer-2', {
+    const other = await startBeside(t, 'peer-2', await otherServer.start(t), {
       gossip: { listen: { address: host, port: gossip }, seeds },
     });
     const areAll = async (): Promise<boolean> => {
@@ -85,8 +100,7 @@ describe('Two processes of one peer', { timeout: 120_000 }, () => {
       [peer, other].map(({ sip }) =>
         startSipp(t, {
           ...{ scenario: 'call', target: sip.udp },
-          // Each call has a port of its own: the system chooses the process by it.
-          args: '-t un -max_socket 1000 -r 10 -d 1000'.split(' '),
+          args: [...portEach, '-r', '10', '-d', '1000'],
         }),
       ),
     );
@@ -107,14 +121,7 @@ describe('Two processes of one peer', { timeout: 120_000 }, () => {
       });
       await backAgain();
     }
-    const lines = linesOf(peer);
-    process.kill(peer.pid, 'SIGUSR2');
-    const restarted: string[] = [];
-    while (restarted.length < processes.length) {
-      const { value } = (await lines.next()) as { value: string };
-      restarted.push((JSON.parse(value) as { restarted: string }).restarted);
-    }
-    assert.deepEqual(restarted, ['peer-1', 'peer-1.2']);
+    assert.deepEqual(await restart(peer), ['peer-1', 'peer-1.2']);
     await backAgain();
     // A drain takes the instance off the ring: from here on keys may move, but no call.
     await asked(async () => (await statusOf(peer.admin)).calls > 0);
@@ -136,4 +143,26 @@ describe('Two processes of one peer', { timeout: 120_000 }, () => {
     assert.deepEqual([server.strays, otherServer.strays], [[], []], 'calls stay at their server');
     assert.deepEqual([...versions], [ring.version], 'no key has moved');
   });
+
+  for (const end of ['killed', 'restarted'] as const)
+    it(`lose no call that rings while they are ${end}`, async (t) => {
+      if (!requireTool('sipp', t)) return;
+      const server = await RingingServer.open(t);
+      const peer = await startBeside(t, 'peer-1', server.port, { processes: 2 });
+      const calls = 30;
+      const caller = await startSipp(t, {
+        ...{ scenario: 'hung-up-on', target: peer.sip.udp },
+        args: [...portEach, '-r', '50', '-m', String(calls)],
+      });
+      await asked(() => server.givers.length === calls);
+      assert.equal(new Set(server.givers).size, 2, 'both processes have calls');
+      if (end === 'restarted') await restart(peer);
+      else for (const pid of (peer as Doubled).processes) process.kill(pid, 'SIGKILL');
+      // It answers the process that gave it the call, and repeats that until the process is back.
+      server.answer();
+      await asked(() => server.talking === calls);
+      server.hangUp();
+      const { successful, complaints } = await caller.done;
+      assert.equal(successful, calls, complaints);
+    });
 });
