@@ -16,6 +16,7 @@ const root = join(import.meta.dirname, '../..');
 export const releaseLevels: Readonly<Record<string, number>> = {
   aae319b: 1, // 0.1.0
   c4db91b: 3, // 0.2.0
+  '744800e8': 4, // 0.3.0
 };
 
 /** Released commits. Their peers must work in one cluster with peers of this version. */
@@ -62,7 +63,7 @@ async function unpackRelease(t: TestContext, commit: string): Promise<string | u
 
 /** What a later version may do that this one has never heard of: a place in the source, and what stands there then. */
 const novelties: readonly (readonly [file: string, now: string, later: string])[] = [
-  ['cluster/features.ts', 'export const ownLevel = 4;', 'export const ownLevel = 7;'],
+  ['cluster/features.ts', 'export const ownLevel = 5;', 'export const ownLevel = 7;'],
   ['cluster/view/announcement.ts', 'ver: String(', "novelty: 'yes', ver: String("],
   ['io/link/lane.ts', 'protocol: protocolVersion,', 'protocol: 7,'],
   ['io/link/frame.ts', 'fallback: 8,', 'fallback: 99,'],
