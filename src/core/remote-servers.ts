@@ -29,7 +29,10 @@ export interface RemoteServersOptions {
   readonly clock: Clock;
   readonly counters: Counters;
   /** The replicated cluster state, which stores the registrations and the runtime overrides. */
-  readonly state: Pick<SharedState, 'servers' | 'server' | 'instances' | 'setServer'>;
+  readonly state: Pick<
+    SharedState,
+    'servers' | 'server' | 'instances' | 'setServer' | 'isMisplaced'
+  >;
   /** Returns all members that gossip knows, including dead ones. */
   readonly members: () => readonly AnnouncedMember[];
   /** Returns the health of an instance in the view, or undefined if the view has no such instance. */
@@ -58,6 +61,8 @@ export class RemoteServers {
   #registered: readonly RegisteredServer[] = [];
   /** The registered servers by address, because each heartbeat looks its server up. */
   #registeredAt: ReadonlyMap<string, readonly Server[]> = new Map();
+  /** The registrations that must be written again, so that a peer which is rolled back does not misread them. */
+  #misplaced: readonly RegisteredServer[] = [];
   #decided: readonly DecidedInstance[] = [];
   /** The servers behind each DNS name. */
   readonly #found = new Map<string, readonly Server[]>();
@@ -101,6 +106,7 @@ export class RemoteServers {
       this.#registered.map(({ server }) => server),
       serverAddressText,
     );
+    this.#misplaced = this.#registered.filter(({ server }) => state.isMisplaced(server));
     this.#decided = state.instances();
     this.#renewals.update(this.#registered, this.#options.clock.now());
     this.membersChanged();
@@ -129,6 +135,7 @@ export class RemoteServers {
       this.#options.clock.now(),
     );
     this.#timer.set(Math.min(this.#roster.dueMs, this.#renewals.dueMs));
+    if (this.#mayMoveEntries) this.#timer.set(this.#options.clock.now());
     const text = JSON.stringify(servers);
     if (text === this.#text) return;
     this.#text = text;
@@ -247,9 +254,23 @@ export class RemoteServers {
     return new Set(this.#peers().flatMap(({ announced }) => announced!.applications));
   }
 
-  /** Renews the stale registrations of healthy servers, and removes the expired ones. */
+  /** A peer of 0.3.0 would move an entry back with each heartbeat, so the entries stay until it has left. */
+  get #mayMoveEntries(): boolean {
+    const movesBack = (peer: AnnouncedMember): boolean =>
+      isLiving(peer) && peer.announced!.level === featureLevels.serverTls;
+    return (
+      this.#misplaced.length > 0 && this.#options.hasJoined() && !this.#peers().some(movesBack)
+    );
+  }
+
+  /** Moves misplaced registrations, renews the stale ones of healthy servers, and removes the expired ones. */
   #renew(): void {
     const { state, log, healthOf } = this.#options;
+    if (this.#mayMoveEntries) {
+      const misplaced = this.#misplaced;
+      this.#misplaced = [];
+      for (const each of misplaced) void state.setServer(each.server.name, each);
+    }
     const { stale, expired } = this.#renewals.take(this.#options.clock.now());
     for (const name of stale.filter((one) => healthOf(one) === 'up')) {
       const server = state.server(name)?.server;

@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { Counters } from '../../src/base/counters.ts';
 import type { Server } from '../../src/base/server.ts';
 import { ClusterState } from '../../src/cluster/state/index.ts';
+import { StateMap } from '../../src/cluster/state/state-map.ts';
 import { serverLimits } from '../../src/cluster/state/limits.ts';
 import { parseConfig } from '../../src/config/index.ts';
 import { RemoteServers } from '../../src/core/remote-servers.ts';
@@ -41,6 +42,7 @@ class Given {
         servers: () => state.servers(),
         server: (name) => state.server(name),
         instances: () => state.instances(),
+        isMisplaced: (server) => state.isMisplaced(server),
         setServer: (name, server) => {
           state.setServer(name, server);
           this.side.stateChanged();
@@ -191,5 +193,39 @@ describe('a heartbeat without a pool', () => {
     given.side.heartbeat(beat(5082), '127.0.0.1', false);
     given.side.discovered([{ ...fs2, pool: 'a' }]);
     assert.deepEqual(poolsOf(given), ['a']);
+  });
+});
+
+describe('a server that has registered with TLS', () => {
+  const secure: Server = { name: 'tls-1', sip: { ...fs2.sip!, transport: 'tls' }, weight: 1 };
+  const liveKeys = ({ state }: Given): string[] =>
+    state.entries().flatMap(({ key, value }) => (value === undefined ? [] : key));
+
+  it('is stored where 0.2.0 does not look and 0.3.0 does, and is in no pool', async (t) => {
+    const given = new Given(t);
+    await given.side.register(secure);
+    assert.deepEqual(liveKeys(given), ['pooled/tls-1']);
+    assert.partialDeepStrictEqual(given.state.entries()[0]!.value, { pool: 'default' });
+    assert.deepEqual(given.side.servers[1], secure);
+    assert.equal(await given.side.register(secure), 'known');
+    await given.side.register({ ...secure, sip: fs2.sip });
+    assert.deepEqual(liveKeys(given), ['server/tls-1']);
+  });
+
+  it('is moved there from the entry of 0.3.0 when the last such peer has left', (t) => {
+    const given = new Given(t);
+    const older = announcing('b', '127.0.0.1:5999');
+    given.members = [{ ...older, announced: { ...older.announced!, level: 4 } }];
+    const stored = new StateMap();
+    stored.set('server/tls-1', { sip: { ...secure.sip }, weight: 1, renewal: 7 }, 'b');
+    given.state.receive(stored.bytes);
+    given.side.stateChanged();
+    given.pass(1_000);
+    assert.deepEqual(liveKeys(given), ['server/tls-1']);
+    given.members = [];
+    given.side.membersChanged();
+    given.pass(1);
+    assert.deepEqual(liveKeys(given), ['pooled/tls-1']);
+    assert.deepEqual(given.state.servers(), [{ server: secure, renewal: 7 }]);
   });
 });

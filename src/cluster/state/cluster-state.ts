@@ -1,4 +1,6 @@
 import { isRecord } from '../../base/is-record.ts';
+import { defaultPool } from '../../base/pool.ts';
+import type { Server } from '../../base/server.ts';
 import { tagOfDigest } from '../../ring/index.ts';
 import { stateDigest, type StateFault } from './codec.ts';
 import { clusterLimits } from './limits.ts';
@@ -96,8 +98,14 @@ export class ClusterState {
   /** Returns the remote server that registered itself under this name, if any. */
   server(name: string): RegisteredServer | undefined {
     const pooled = readServer(name, this.#map.get(pooledServerKey(name)));
-    if (pooled?.server.pool !== undefined) return pooled;
-    return readServer(name, this.#map.get(serverKey(name)));
+    if (pooled?.server.pool === undefined) return readServer(name, this.#map.get(serverKey(name)));
+    const { pool, ...server } = pooled.server;
+    return pool === defaultPool ? { ...pooled, server } : pooled;
+  }
+
+  /** Whether 0.3.0 has stored a server where 0.2.0 would misread it. {@link setServer} moves such an entry. */
+  isMisplaced(server: Server): boolean {
+    return isHidden(server) && this.#map.get(serverKey(server.name)) !== undefined;
   }
 
   /** Returns all remote servers that registered themselves, sorted by name. */
@@ -132,11 +140,13 @@ export class ClusterState {
   }
 
   setServer(name: string, registered: RegisteredServer | undefined): ChangeFault | undefined {
-    const [key, other] =
-      registered?.server.pool === undefined
-        ? [serverKey(name), pooledServerKey(name)]
-        : [pooledServerKey(name), serverKey(name)];
-    return this.#set(key, registered && writeServer(registered)) ?? this.#set(other, undefined);
+    const [plain, pooled] = [serverKey(name), pooledServerKey(name)];
+    const value = registered && writeServer(registered);
+    if (registered === undefined || !isHidden(registered.server))
+      return this.#set(plain, value) ?? this.#set(pooled, undefined);
+    // 0.3.0 reads this key only if the entry names a pool.
+    const { pool = defaultPool } = registered.server;
+    return this.#set(pooled, { ...value, pool }) ?? this.#set(plain, undefined);
   }
 
   /** @param digest the digest of the pinned routing key */
@@ -207,10 +217,12 @@ export function serverKey(name: string): string {
   return `server/${name}`;
 }
 
-/**
- * Returns the key of a registered server of a named pool. Older peers ignore this key, so they can neither put the
- * server on their only ring nor overwrite its pool.
- */
+/** Whether 0.2.0 must not see a server. It would put a pool's server on its only ring, and read `tls` as `udp`. */
+function isHidden({ pool, sip }: Server): boolean {
+  return pool !== undefined || sip?.transport === 'tls';
+}
+
+/** Returns the key of a registered server that 0.2.0 must not see. That release preserves the key but ignores it. */
 function pooledServerKey(name: string): string {
   return `pooled/${name}`;
 }
