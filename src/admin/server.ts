@@ -31,6 +31,9 @@ import { type AdminSource, floatingUnreadyReasons, unreadyReasons } from './stat
  * audit log. A handler that throws produces a 500 response and a log line, and does not affect traffic.
  */
 
+/** A change of the peer's own status, named like its route. */
+type LifeStep = 'drain' | 'undrain' | 'handover';
+
 /** Serves the built-in routes, the dashboard and the routes of `source`. */
 export class AdminServer {
   readonly #config: AdminConfig;
@@ -59,6 +62,7 @@ export class AdminServer {
       { method: 'GET', path: '/openapi.json', serve: () => this.#description() },
       this.#movePage('drain'),
       this.#movePage('undrain'),
+      this.#movePage('handover'),
       ...source.routes,
       { method: 'GET', path: '/', serve: (request) => this.#dashboard('show', request) },
       // The read-only token may submit the dashboard's query forms. The dashboard rejects its attempts to change state.
@@ -220,15 +224,19 @@ export class AdminServer {
     return new Dashboard(this.#source, request)[action]();
   }
 
-  #movePage(step: 'drain' | 'undrain'): Route {
+  #movePage(step: LifeStep): Route {
     const serve = ({ by }: AdminRequest): Answer => this.#move(step, by);
     return { method: 'POST', path: `/${step}`, isForEach: true, serve };
   }
 
-  #move(step: 'drain' | 'undrain', by: string): Answer {
+  #move(step: LifeStep, by: string): Answer {
     this.#audit(`admin: ${step} requested by ${by}`);
     this.#source.counters.count('admin_requests', step);
-    this.#source[step]();
+    const obstacle = this.#source[step]();
+    if (typeof obstacle === 'string') {
+      const error = `no handover is possible, because ${obstacle}; SIGTERM will drain the instance instead`;
+      return json(409, { error });
+    }
     return json(202, { state: this.#source.status().state });
   }
 }

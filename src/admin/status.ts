@@ -38,6 +38,8 @@ export interface AdminSource {
   drain(): void;
   /** Cancels a drain, so that the peer accepts new sessions again, unless it is shutting down. */
   undrain(): void;
+  /** Returns the reason if no handover is possible. */
+  handover(): string | undefined;
   /** The other worker processes of this peer. */
   readonly others?: readonly OtherProcess[];
   /** The routes that the peer's subsystems contribute. */

@@ -19,6 +19,7 @@ import { addPolicy } from './commands/policy-command.ts';
 import { exitProcess, processOutput } from './start/process-output.ts';
 import type { StartOptions } from './start/start.ts';
 import { addInstance } from './commands/instance-command.ts';
+import { addHandover } from './commands/handover-command.ts';
 import { addReload } from './commands/reload-command.ts';
 import { addRules } from './commands/rules-command.ts';
 import { addSpray } from './commands/spray-command.ts';
@@ -91,6 +92,7 @@ function createProgram(out: CliOutput, done: Done): Command {
   addConfig(program, out, done);
   program.commandsGroup('Change one peer:');
   addReload(program, out, done);
+  addHandover(program, out, done);
   addLog(program, out, done);
   program.commandsGroup('Change the whole cluster:');
   addInstance(program, out, done);

@@ -10,7 +10,7 @@ import { SipLogs } from '../diagnostics/logs/sip-logs.ts';
 import { SessionRouter } from '../replication/session-router.ts';
 import { Stamper } from '../routing/stamp.ts';
 import { DirectUpstreams } from './direct-upstreams.ts';
-import { mayHandOver } from './handover.ts';
+import { handoverObstacle } from './handover.ts';
 import { Floating } from './floating.ts';
 import { LifeCycle } from './life-cycle.ts';
 import { Membership } from './membership.ts';
@@ -189,8 +189,8 @@ export class ClusterNode {
       served: () => dialogs.requests,
       hasOtherWorker: () =>
         membership.otherWorkers.some(({ announced }) => announced?.status === 'ready'),
-      mayHandOver: () =>
-        mayHandOver(config, view(), membership.members(), world.rules.keys.hasRules),
+      handoverObstacle: () =>
+        handoverObstacle(config, view(), membership.members(), world.rules.keys.hasRules),
       handOverSessions: (isDraining) => this.sessions?.store.handOver(isDraining),
       announce: (status) => membership.announce(status),
       turnAway: (isLeaving) => world.turnAway(isLeaving),

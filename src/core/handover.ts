@@ -15,27 +15,28 @@ import type { Config } from '../config/index.ts';
  * It adds the mark `isHandingOver`, and all peers then treat the instance as ready. The other peers adopt its SIP server
  * (direct-upstreams.ts) and deliver to it until the new process has joined. That process skips its ramp-up.
  *
- * A drain that an operator has requested is meant to empty the server, so it is never a handover.
+ * A stop signal does not show whether the server will keep running, so the operator must ask for a handover, with
+ * `sailring handover` or `shutdown: handover`.
  */
 
-/**
- * Whether other peers can serve the local instance without this peer. They cannot reach a loopback address, an HTTP
- * server or stored session values. Without rules, no routing key outlives its call, so a drain loses nothing.
- */
-export function mayHandOver(
+/** Returns why other peers cannot serve the local instance without this peer, or undefined if they can. */
+export function handoverObstacle(
   { application }: Config,
   { level, instance }: ClusterView,
   members: readonly AnnouncedMember[],
   hasRules: boolean,
-): boolean {
-  if (level < featureLevels.restarts || !hasRules || application.kind !== 'upstream') return false;
+): string | undefined {
+  if (application.kind !== 'upstream' || application.sip === undefined)
+    return 'this peer has no SIP server of its own';
   const { sip, http, proxyKeep } = application;
-  if (sip === undefined || isLoopback(sip.host) || http !== undefined || proxyKeep === true)
-    return false;
-  return members.some(
-    (member) =>
-      isLiving(member) && member.announced !== undefined && instanceNameOf(member) !== instance,
-  );
+  if (isLoopback(sip.host)) return `other peers cannot reach the SIP server at ${sip.host}`;
+  if (http !== undefined) return "other peers cannot deliver to this peer's HTTP server";
+  if (proxyKeep === true) return "other peers cannot supply the server's session values";
+  if (!hasRules) return 'without routing rules, no routing key outlives its call';
+  if (level < featureLevels.restarts) return 'a peer runs a release before 0.3.0';
+  const isOther = (member: AnnouncedMember): boolean =>
+    isLiving(member) && member.announced !== undefined && instanceNameOf(member) !== instance;
+  return members.some(isOther) ? undefined : 'no other peer is running';
 }
 
 /** Shows the peers that are handing over as ready, unless a ready worker process of their instance can take the load. */

@@ -35,7 +35,7 @@ interface Drain {
 
 /** The calls that a handover waits for. The instance keeps getting new calls, so it never becomes idle. */
 interface Handover {
-  /** Counts the remaining calls of those that were active when the shutdown began. */
+  /** Counts the remaining calls of those that were active when the handover began. */
   readonly active: () => number;
   /** Counts the calls that still ring, of those that rang when the other peers took over. */
   ringing?: () => number;
@@ -49,7 +49,7 @@ interface Relaying {
 }
 
 export interface LifeCycleOptions {
-  readonly config: Pick<Config, 'drainTimeoutMs' | 'drainQuietMs'>;
+  readonly config: Pick<Config, 'drainTimeoutMs' | 'drainQuietMs' | 'shutdown'>;
   readonly log: Log<'info' | 'warn'>;
   readonly dialogs: Dialogs;
   /** Returns the number of active HTTP exchanges and tunnels of the application. */
@@ -58,8 +58,8 @@ export interface LifeCycleOptions {
   readonly served: () => number;
   /** Whether another ready worker process serves this instance, so that its calls survive the end of this process. */
   readonly hasOtherWorker: () => boolean;
-  /** Whether other peers can deliver to the instance's server while this peer is away; see `handover.ts`. */
-  readonly mayHandOver?: () => boolean;
+  /** Returns why other peers cannot deliver to the instance's server while this peer is away; see `handover.ts`. */
+  readonly handoverObstacle: () => string | undefined;
   /** Called periodically, so that a draining instance can move its module's sessions to their replicas. */
   readonly handOverSessions?: (isDraining: boolean) => void;
   /** Publishes a new status of the instance to the cluster. */
@@ -128,7 +128,7 @@ export class LifeCycle {
     return this.#isEnding;
   }
 
-  /** Whether the peer is shutting down while its instance stays on the ring. */
+  /** Whether the peer is about to stop while its instance stays on the ring. */
   get isHandingOver(): boolean {
     return this.#handover !== undefined;
   }
@@ -143,6 +143,25 @@ export class LifeCycle {
   drain(): void {
     this.#cancelHandover();
     this.#beginDrain();
+  }
+
+  /**
+   * Prepares a restart of this peer during which its server keeps running. The peer stops being ready, as in a drain,
+   * but its instance stays on the ring. Returns the reason if that is impossible.
+   */
+  handOver(): string | undefined {
+    const { handoverObstacle, dialogs, log } = this.#options;
+    if (this.#handover !== undefined) return undefined;
+    const obstacle =
+      this.#status === 'ready' ? handoverObstacle() : `the instance is ${this.#status}`;
+    if (obstacle !== undefined) return obstacle;
+    this.#handover = { active: dialogs.watch('active') };
+    log.info(
+      {},
+      'the SIP server keeps its routing keys and gets new calls through the other peers; run "sailring instance drain" if it will stop too',
+    );
+    this.#beginDrain();
+    return undefined;
   }
 
   /** Turns a handover into an ordinary drain, because an operator wants to empty the server. */
@@ -163,6 +182,7 @@ export class LifeCycle {
   undrain(): void {
     if (!this.#isDrained || this.#drain !== undefined || this.#isEnding) return;
     this.#isDrained = false;
+    this.#handover = undefined;
     this.#settle();
     this.#options.turnAway(false);
   }
@@ -194,18 +214,11 @@ export class LifeCycle {
    * disabled, so that its HTTP sessions fail over. The promise settles when its last HTTP exchange has ended, after
    * `drainTimeoutMs`, or when {@link end} is called.
    *
-   * A ready instance whose server the other peers can reach is handed over instead. The peer then waits only for the
-   * calls that are active now, and at the end for those that ring through it.
+   * After {@link handOver}, the peer waits only for the calls that were active then, and at the end for those that ring
+   * through it.
    */
   async drained(): Promise<void> {
-    const { mayHandOver, dialogs, log } = this.#options;
-    if (this.#status === 'ready' && mayHandOver?.() === true) {
-      this.#handover = { active: dialogs.watch('active') };
-      log.info(
-        {},
-        'the SIP server keeps its routing keys and gets new calls through the other peers; run "sailring instance drain" if it will stop too',
-      );
-    }
+    if (this.#options.config.shutdown === 'handover') this.handOver();
     this.#beginDrain();
     const nowMs = this.#options.clock.now();
     const { drainTimeoutMs } = this.#options.config;

@@ -80,6 +80,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
     measureLinks: (): void => links.measure(),
     drain: (): void => life.drain(),
     undrain: (): void => life.undrain(),
+    handover: (): string | undefined => life.handOver(),
     routes: [
       ...overviewPages(overview),
       ...keyPages(peer.gossipIo.keys, audit),

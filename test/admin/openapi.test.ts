@@ -90,6 +90,7 @@ const requests: readonly (readonly [place: string, url: string, status: number, 
     ['GET /status', '/status', 200],
     ['GET /readyz', '/readyz', 503],
     ['POST /undrain', '/undrain', 202],
+    ['POST /handover', '/handover', 409],
   ];
 
 const ask = (

@@ -82,6 +82,10 @@ class Source implements AdminSource {
   undrain(): void {
     this.drains--;
   }
+
+  handover(): string | undefined {
+    return this.drains > 0 ? 'the instance is draining' : undefined;
+  }
 }
 
 interface Given {
@@ -285,6 +289,15 @@ describe('the admin server', () => {
     assert.deepEqual(audit, ['admin: drain requested by 127.0.0.1']);
     assert.equal((await ask('POST', '/undrain')).status, 202);
     assert.equal(source.drains, 0);
+  });
+
+  it('begins a handover, or names the reason why it cannot', async (t) => {
+    const { ask } = await setUp(t);
+    assert.equal((await ask('POST', '/handover')).status, 202);
+    await ask('POST', '/drain');
+    const { status: code, body } = await ask('POST', '/handover');
+    assert.equal(code, 409);
+    assert.match(body, /because the instance is draining; SIGTERM will drain/);
   });
 
   it('knows no other page and no other method', async (t) => {

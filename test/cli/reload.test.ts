@@ -71,6 +71,17 @@ ${more}
   }
 }
 
+describe('sailring handover', { timeout: 30_000 }, () => {
+  it('fails with the reason if the peer has no server to hand over', async (t) => {
+    const given = new Given(t);
+    await given.ready();
+    const { exitCode, err } = await given.ask('handover');
+    assert.equal(exitCode, 1);
+    assert.match(err, /no handover is possible, because this peer has no SIP server of its own/);
+    assert.equal((await given.json('/status'))['state'], 'ready');
+  });
+});
+
 describe('a configuration that is read again', { timeout: 30_000 }, () => {
   it('is in force by SIGHUP or command, as far as it can be, and not at all with a fault', async (t) => {
     const given = new Given(t);

@@ -123,6 +123,7 @@ describe('a configuration with little in it', () => {
       rampUp: { loadIncreaseFactor: 1, periodMs: 0 },
       drainTimeoutMs: 600_000,
       drainQuietMs: 32_000,
+      shutdown: 'drain',
       log: { level: 'info' },
     });
     assert.equal(stamps.keys.length, 1);

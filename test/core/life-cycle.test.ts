@@ -26,7 +26,8 @@ function given(t: TestContext, drainTimeoutMs = 600_000, drainQuietMs = 32_000):
   const dialogs = new Dialogs(() => undefined);
   const tell = (_fields: object, line: string): void => void lines.push(line);
   const life = new LifeCycle({
-    config: { drainTimeoutMs, drainQuietMs },
+    config: { drainTimeoutMs, drainQuietMs, shutdown: 'drain' },
+    handoverObstacle: () => undefined,
     log: { info: tell, warn: tell },
     dialogs,
     exchanges: () => work.exchanges,

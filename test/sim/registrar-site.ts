@@ -39,14 +39,14 @@ export class RegistrarSite {
   readonly #calledAt = new Map<string, string>();
   #requestCount = 0;
 
-  constructor(mode: Mode, seed: number) {
+  constructor(mode: Mode, seed: number, keys: ConfigKeys = {}) {
     this.cluster = new SimulatedCluster(
       {
         seed,
         peers: 3,
         sprayer: 'per-packet',
         rules: byCallee,
-        config: (name) => configOf(mode, name),
+        config: (name) => ({ ...configOf(mode, name), ...keys }),
         createSipIo: ({ address, name }, { sip, sipServers, application }) => ({
           sip,
           application,

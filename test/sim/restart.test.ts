@@ -8,8 +8,8 @@ import { RegistrarSite, type Mode } from './registrar-site.ts';
 const users = Array.from({ length: 9 }, (_, at) => `user${at}`);
 const peers = ['p1', 'p2', 'p3'];
 
-function siteWith(mode: Mode, seed = 1): RegistrarSite {
-  const site = new RegistrarSite(mode, seed);
+function siteWith(mode: Mode, seed = 1, shutdown?: 'handover'): RegistrarSite {
+  const site = new RegistrarSite(mode, seed, { shutdown });
   site.register(users);
   assert.deepEqual(site.unreachable(users), []);
   return site;
@@ -43,6 +43,7 @@ describe('a rolling restart of all peers', () => {
           site.register([users[Math.floor(cluster.random() * users.length)]!]);
         };
         for (const name of peers) {
+          if (how === 'shutdown') cluster.peer(name).core.life.handOver();
           if (how === 'shutdown') await stop(site, name, check);
           else cluster.kill(name, 'process', 500);
           // A link reports its reset at once, whereas the simulation would wait for gossip.
@@ -70,14 +71,34 @@ describe('a rolling restart of all peers', () => {
       assert.deepEqual(site.unreachable(users), []);
     }
   });
+});
 
-  it('empties the server if a drain was requested first', async () => {
-    const site = siteWith('sidecar');
-    site.cluster.drain('p1');
-    await stop(site, 'p1', () => site.cluster.clock.run(1_000));
-    site.cluster.settle();
-    assert.ok(!site.serversOf(users.map((user) => `idle-${user}`)).includes('p1'));
-    assert.deepEqual(site.unreachable(users), []);
+describe('a peer that stops', () => {
+  type Step = 'handOver' | 'drain' | 'undrain';
+  const rows: readonly [what: string, keepsKeys: boolean, steps: Step[], shutdown?: 'handover'][] =
+    [
+      ['by default', false, []],
+      ['after a handover', true, ['handOver']],
+      ['with "shutdown: handover"', true, [], 'handover'],
+      ['with "shutdown: handover" after a drain', false, ['drain'], 'handover'],
+      ['after a handover that a drain has ended', false, ['handOver', 'drain']],
+      ['after a handover that was reversed', false, ['handOver', 'undrain']],
+    ];
+  for (const [what, keepsKeys, steps, shutdown] of rows) {
+    it(`${keepsKeys ? 'keeps the routing keys of' : 'empties'} its server ${what}`, async () => {
+      const site = siteWith('sidecar', 1, shutdown);
+      for (const step of steps) assert.equal(site.cluster.peer('p1').core.life[step](), undefined);
+      await stop(site, 'p1', () => site.cluster.clock.run(1_000));
+      site.cluster.settle();
+      assert.equal(site.serversOf(users.map((user) => `idle-${user}`)).includes('p1'), keepsKeys);
+      assert.deepEqual(site.unreachable(users), []);
+    });
+  }
+
+  it('names the reason why it cannot hand its server over, and stays ready', () => {
+    const { life } = siteWith('loopback').cluster.peer('p1').core;
+    assert.match(life.handOver() ?? '', /cannot reach the SIP server at 127\./);
+    assert.equal(life.status, 'ready');
   });
 });
 

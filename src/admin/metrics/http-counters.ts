@@ -11,8 +11,8 @@ const resets = 'refused broken timeout cancelled limit';
 
 /** The counters of the HTTP path, from the listeners to the application. */
 export const httpCounters: CounterTexts = {
-  admin_requests: `Admin requests that drained or undrained the peer, failed or were rejected.
-    accept_failed defect drain undrain refused_401 refused_403 refused_413`,
+  admin_requests: `Admin requests that drained, undrained or handed over the peer, failed or were rejected.
+    accept_failed defect drain undrain handover refused_401 refused_403 refused_413`,
   application_http: `HTTP requests that an embedded application did not receive or failed to handle.
     body-limit exchange-limit handler-error websocket-message-limit websocket-protocol websocket-slow-reader`,
   http2_goaways: `HTTP/2 connections that were closed because the client misbehaved.

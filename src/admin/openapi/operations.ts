@@ -65,6 +65,11 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
     summary: 'Accept new sessions again, unless the peer is shutting down',
     answers: { 202: 'State' },
   },
+  'POST /handover': {
+    id: 'handover',
+    summary: 'Leave the SIP server to the other peers, before a restart of this peer',
+    answers: { 202: 'State', 409: 'Fault' },
+  },
   'GET /gossip/keys': {
     id: 'getGossipKeys',
     summary: 'List the ids of the gossip keys of each member',

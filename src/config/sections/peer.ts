@@ -122,6 +122,13 @@ export const drainKeys = {
       "Quiet period of a drain: it lasts at least this long, and this long after the instance's last call and SIP request.",
     )
     .meta({ reloadable: true }),
+  shutdown: z
+    .enum(['drain', 'handover'])
+    .default('drain')
+    .describe(
+      'What SIGTERM does with a sidecar SIP server. `drain` waits until the server has no calls. `handover` leaves the running server to the other peers if they can reach it, as after `sailring handover`.',
+    )
+    .meta({ reloadable: true }),
 };
 
 export const log = z.strictObject({
