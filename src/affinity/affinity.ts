@@ -7,7 +7,7 @@ import { HoldAnnouncer } from './hold-announcer.ts';
 import { followsHolds } from './holds.ts';
 import { KeysInUse } from './keys-in-use.ts';
 import { LeaseAnnouncer } from './lease-announcer.ts';
-import { Leases } from './leases.ts';
+import { Leases, type PinTable } from './leases.ts';
 import { OpenConnections, type OpenConnectionsParts } from './open-connections.ts';
 import { RegistrationAnnouncer } from './registration-announcer.ts';
 import { Registrations } from './registrations.ts';
@@ -63,6 +63,7 @@ export class Affinity {
   readonly #options: AffinityOptions;
   /** The routing keys that this peer knows to be in use, by instance. */
   readonly #keys = new Map<string, KeysInUse>();
+  readonly #registered: Registrations;
   readonly #timer: Timer;
 
   constructor(options: AffinityOptions) {
@@ -72,7 +73,7 @@ export class Affinity {
     const notify = (peer: string, message: Notification): void => {
       if (links().isUp(peer)) messenger.notify(peer, message);
     };
-    const registrations = new Registrations(clock.now);
+    const registrations = (this.#registered = new Registrations(clock.now));
     this.leases = new Leases(registrations);
     const common = { leases: this.leases, view, counters, clock, notify };
     this.registrations = new RegistrationAnnouncer({
@@ -146,8 +147,20 @@ export class Affinity {
     this.#schedule();
   }
 
-  /** Replaces the operators' pins, which map the digest of a routing key to an instance. */
-  pin(pins: ReadonlyMap<string, string>): void {
+  /** Lists the digests that this peer knows to be in use, except registrations that expire within the given time. */
+  *digestsInUse(registrationMsMin: number): Generator<string> {
+    const { now } = this.#options.clock;
+    yield* this.leases.holds.digests();
+    for (const { digest } of this.leases.all(now)) yield digest;
+    for (const keys of this.#keys.values()) for (const [digest] of keys.all(now)) yield digest;
+    for (const digest of this.#registered.digests()) {
+      const seconds = this.#registered.reportOf(digest)?.expiresSeconds ?? 0;
+      if (seconds * 1_000 > registrationMsMin) yield digest;
+    }
+  }
+
+  /** Replaces the operators' pins. */
+  pin(pins: PinTable): void {
     this.leases.pin(pins);
     this.announcer.ownersChanged();
     this.holds.rescan();

@@ -24,6 +24,9 @@ export interface Lease {
   readonly sinceMs: number;
 }
 
+/** Maps the digest of each pinned routing key to its instance. */
+export type PinTable = Pick<ReadonlyMap<string, string>, 'get' | 'size'>;
+
 /** A lease in the lease table. It is updated in place, because peers announce their leases again periodically. */
 interface StoredLease {
   instance: string;
@@ -46,7 +49,7 @@ export function followsLeases({ level }: ClusterView): boolean {
 export class Leases {
   readonly holds: Holds = new Holds();
   readonly #leases = new Map<string, StoredLease>();
-  #pins: ReadonlyMap<string, string> = new Map();
+  #pins: PinTable = new Map();
   readonly #registrations: Registrations | undefined;
 
   constructor(registrations?: Registrations) {
@@ -58,8 +61,7 @@ export class Leases {
     return this.holds.size + this.#leases.size + this.#pins.size + (this.#registrations?.size ?? 0);
   }
 
-  /** Replaces the pins, which map digests of routing keys to instances. */
-  pin(pins: ReadonlyMap<string, string>): void {
+  pin(pins: PinTable): void {
     this.#pins = pins;
   }
 

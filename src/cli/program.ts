@@ -246,6 +246,7 @@ function addDcr(program: Command, out: CliOutput, done: Done): void {
     .argument('[message]', 'file with a SIP or HTTP request; - reads standard input', '-')
     .option('--json', 'print one JSON object')
     .option('--remote <host:port>', 'client address, for client.host and the HTTP fallback key')
+    .option('--merge-similar-keys', 'derive routing keys as with rules.mergeSimilarKeys')
     .option('--enum-suffix <domain>', 'resolve telephone numbers with ENUM in this zone')
     .option('--enum-servers <list>', 'name servers as ip:port, separated by commas')
     .addHelpText('after', '\nExample:\n  sailring dcr explain rules.xml invite.sip')
@@ -261,6 +262,7 @@ function addDcr(program: Command, out: CliOutput, done: Done): void {
     )
     .argument('<file...>', 'rule files or their test cases files')
     .option('--cases <file>', 'test cases file with another name or location')
+    .option('--merge-similar-keys', 'derive routing keys as with rules.mergeSimilarKeys')
     .option('--json', 'print one JSON object for each rule file')
     .addHelpText(
       'after',

@@ -47,8 +47,8 @@ export const featureLevels = {
   ruleAdditions: 2,
   /** Several worker processes can serve one instance. */
   workers: 3,
-  /** All routing keys of a rule file are normalized in the same way. */
-  normalizedKeys: 4,
+  /** All routing keys of a rule file are normalized in the same way (the key scheme `merged`). */
+  mergedKeys: 4,
   /**
    * The whole digest of the routing key, rather than one character of it, selects the worker process. All peers must
    * select the same worker, because a retransmission may enter the cluster at a different peer than the original
@@ -105,4 +105,9 @@ export const featureLevels = {
   reports: 4,
   /** A draining instance hands the sessions of its embedded module over to their replicas. */
   sessionHandover: 4,
+  /**
+   * Only numbers, addresses and domain names are normalized (the key scheme `distinct`). Peers exchange the routing
+   * keys that keep their former spelling because they were in use when the scheme changed.
+   */
+  distinctKeys: 5,
 } as const;

@@ -1,8 +1,10 @@
 import { Affinity } from '../affinity/affinity.ts';
+import { KeySelector } from '../affinity/key-selector.ts';
 import { Availability } from '../availability/availability.ts';
 import type { Algorithm } from '../base/algorithm.ts';
 import { CallLimits } from '../calls/call-limits.ts';
 import { Dialogs } from '../calls/dialogs.ts';
+import { featureLevels } from '../cluster/features.ts';
 import { createMessenger, type Messenger } from '../cluster/messages/index.ts';
 import { livingPeers, type ClusterView, type LivingPeer } from '../cluster/view/index.ts';
 import { instanceOf, type Config } from '../config/index.ts';
@@ -37,6 +39,7 @@ export class ClusterNode {
   readonly servers: RemoteServers;
   readonly membership: Membership;
   readonly affinity: Affinity;
+  readonly keySelector: KeySelector;
   /** The calls of the local instance. */
   readonly dialogs: Dialogs;
   readonly calls: CallLimits;
@@ -87,7 +90,8 @@ export class ClusterNode {
       onPolicy: () => this.membership.startConverging(),
       onInstances: () => this.servers.stateChanged(),
       onPins: (pins) => {
-        this.affinity.pin(pins);
+        this.keySelector.setPins(pins);
+        this.affinity.pin(this.keySelector);
         this.sessions?.store.viewChanged();
         this.membership.startConverging();
       },
@@ -141,6 +145,7 @@ export class ClusterNode {
       floatingSince: () => this.floating?.heldSince,
       onView: () => {
         this.floating?.membersChanged();
+        this.keySelector.review();
         this.affinity.viewChanged();
         this.sessions?.viewChanged();
       },
@@ -154,6 +159,16 @@ export class ClusterNode {
         view().instances.get(name)?.isServer !== true ||
         world.httpServers.poolOf(name) !== undefined,
       isShuttingDown: () => this.life.leftMs > 0,
+    });
+    this.keySelector = new KeySelector({
+      ...common,
+      base: () => world.rules.keys,
+      level: () => view().level,
+      mergesSimilarKeys: () => config.rules.mergeSimilarKeys,
+      digestsInUse: (registrationMsMin) => [
+        ...this.affinity.digestsInUse(registrationMsMin),
+        ...(this.sessions?.store.keys() ?? []),
+      ],
     });
     const notifyWorkers = (call: string, dialog: string): void => {
       const message = { kind: 'dialog-ended', instance, call, dialog } as const;
@@ -234,6 +249,7 @@ export class ClusterNode {
       this.messenger.notify(peer, { kind: 'server-adopted', instance: peer });
     this.membership.peerUp();
     this.affinity.peerUp(peer);
+    this.keySelector.formerKeys.peerUp(peer);
     this.sessions?.store.linkUp(peer);
     this.calls.countExchange.peerUp();
   }
@@ -245,6 +261,7 @@ export class ClusterNode {
   stop(): void {
     const { affinity, calls, availability, sessions, servers, membership } = this;
     for (const each of [affinity, calls, availability, sessions, servers, membership]) each?.stop();
+    this.keySelector.stop();
     this.overload.stop();
     this.sipLogs?.stop();
     this.floating?.stop();
@@ -255,6 +272,11 @@ export class ClusterNode {
     this.sipLogs?.peersChanged(living);
     const names = living.map(({ name }) => name);
     this.affinity.holds.setPeers(names.filter((name) => name !== this.config.name));
+    this.keySelector.formerKeys.setPeers(
+      living.flatMap(({ name, announced: { level } }) =>
+        name === this.config.name || level < featureLevels.distinctKeys ? [] : name,
+      ),
+    );
     this.servers.membersChanged();
     this.state.membersChanged(
       living.flatMap(({ name, announced: { stateDigest: digest } }) =>

@@ -51,6 +51,7 @@ export class Core extends ClusterNode {
       holds: this.affinity.holds,
       remoteCalls: this.affinity.remoteCalls,
       registrations: this.affinity.registrations,
+      formerKeys: this.keySelector.formerKeys,
       membership: this.membership,
       windows: () => sip.windows,
       dialogs: this.dialogs,

@@ -54,7 +54,7 @@ export class HttpProxy {
       newTraceIds,
       leases: node.affinity.leases,
       connections: node.affinity.connections,
-      keys: () => world.rules.keys,
+      keys: () => node.keySelector.keys,
       routing: httpRoutingOf(http, stamps.onInvalid),
       turn: { next: 0 },
       algorithm: () => node.state.policy.httpAlgorithm,

@@ -1,3 +1,4 @@
+import { formerKeysRequest, type FormerKeys } from '../affinity/former-keys.ts';
 import type { HoldAnnouncer } from '../affinity/hold-announcer.ts';
 import type { LeaseAnnouncer } from '../affinity/lease-announcer.ts';
 import type { RegistrationAnnouncer } from '../affinity/registration-announcer.ts';
@@ -45,6 +46,7 @@ export interface MessageReceivers {
   readonly holds?: Pick<HoldAnnouncer, 'receive'>;
   readonly remoteCalls?: Pick<RemoteCalls, 'receive'>;
   readonly registrations?: Pick<RegistrationAnnouncer, 'receive'>;
+  readonly formerKeys?: Pick<FormerKeys, 'receive'>;
   readonly membership?: Pick<Membership, 'skipRampUp'>;
   readonly dialogs: Pick<Dialogs, 'endedElsewhere'>;
   readonly callCounts: Pick<CallCountExchange, 'receiveCount' | 'receiveEvent'> | undefined;
@@ -78,7 +80,7 @@ export class MessageDispatcher {
 
   /** Handles an HTTP exchange whose envelope names no instance. An unknown path throws, which resets the exchange. */
   request(head: RequestHead, response: ResponseReceiver): RequestReceiver {
-    const { sessions, trace, report } = this.#to;
+    const { sessions, trace, report, formerKeys } = this.#to;
     switch (head.target.split('?', 1)[0]) {
       case replicationRequest.path:
         if (sessions === undefined) return rejectRequest(response);
@@ -89,6 +91,9 @@ export class MessageDispatcher {
           response,
           (batch) => this.#to.sipLogs?.receive(batch) ?? false,
         );
+      case formerKeysRequest.path:
+        if (formerKeys === undefined) return rejectRequest(response);
+        return formerKeysRequest.serve(head, response, (entries) => formerKeys.receive(entries));
       case traceRequest.path:
         return traceRequest.serve(head, response, (query) => answerTo(query, trace));
       case reportRequest.path:

@@ -49,8 +49,8 @@ export interface SharedStateOptions {
   readonly onPolicy: (policy: Policy) => void;
   /** Called when a server registration or the runtime override of any instance changes. */
   readonly onInstances: () => void;
-  /** Called when the pins change, with the instance for each digest of a pinned routing key. */
-  readonly onPins: (pins: ReadonlyMap<string, string>) => void;
+  /** Called when the pins change. */
+  readonly onPins: (pins: readonly Pin[]) => void;
 }
 
 /** The operations by which gossip spreads the cluster state (runtime overrides, rules, pins and registrations). */
@@ -279,10 +279,7 @@ export class SharedState {
     if (keys.has('rules')) onRules(this.#state.rules);
     if (keys.has(instanceKey(instanceOf(config)))) onFlags(this.flags);
     if ([...keys].some((key) => /^(?:server|pooled|instance)\//.test(key))) onInstances();
-    if ([...keys].some(isPinKey)) {
-      const pins = [...this.#state.pins()].map(([key, { instance }]) => [key, instance] as const);
-      onPins(new Map(pins));
-    }
+    if ([...keys].some(isPinKey)) onPins(this.pins());
     this.#lookAhead();
     gossip().shareState();
   }

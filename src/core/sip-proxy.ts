@@ -91,7 +91,7 @@ export class SipProxy implements ApplicationOutlet {
   start(listeners: readonly ListenerNames[], aliases: readonly string[]): void {
     const node = this.#node;
     const { config, world, membership, affinity, calls, dialogs, life } = node;
-    const { counters, clock, sip: sockets, rules } = world;
+    const { counters, clock, sip: sockets } = world;
     const { name, sip } = config;
     const log = new LimitedLog(world.log, clock.now);
     const allListeners = [...listeners, ...(world.sipServers?.listeners ?? [])];
@@ -123,7 +123,7 @@ export class SipProxy implements ApplicationOutlet {
       config,
       algorithm: node.algorithm,
       view: node.view,
-      keys: () => rules.keys,
+      keys: () => node.keySelector.keys,
       now: clock.now,
       schedule: clock.schedule,
       memory:

@@ -80,6 +80,7 @@ export interface StateStore {
 
 /** The active Data Centric Rules; see `peer/rules.ts`. */
 export interface Rules {
+  /** The deriver in the default key scheme. Requests are routed with that of `KeySelector`. */
   readonly keys: KeyDeriver;
   /** The hash of the active rules, which the peer announces to other peers. */
   readonly digest: string;

@@ -5,6 +5,7 @@ import { createKeyNormalizer, type KeyNormalizer } from './key-normalizer.ts';
 import { Resolution } from './resolution.ts';
 import type {
   KeyResult,
+  KeyScheme,
   PendingKey,
   PoolResult,
   Rules,
@@ -27,21 +28,22 @@ import type { Variable } from './variable.ts';
  * Compiles a rule document to closures. Evaluation is stateless: the same request and the same ENUM results always give
  * the same routing key.
  *
- * @param values how far values are normalized, which depends on the cluster protocol level. `written` reads values
- *   exactly as they appear in the request. `uniform` converts equivalent spellings to one form, and applies from
- *   `featureLevels.uniformRuleValues` on. `normalized` also normalizes the resulting routing key, and applies from
- *   `featureLevels.normalizedKeys` on.
+ * @param misread the document as 0.1.0 reads a file that declares the wrong encoding, for the scheme `written`
  */
 export function compileRules(
-  document: RuleDocument,
+  parsed: RuleDocument,
   tools: RuleTools,
-  values: 'normalized' | 'uniform' | 'written' = 'normalized',
+  scheme: KeyScheme = 'distinct',
+  misread: RuleDocument = parsed,
 ): Rules {
-  const isUniform = values !== 'written';
+  const isUniform = scheme !== 'written';
+  const document = isUniform ? parsed : misread;
   const addresses = isUniform ? uniformAddresses(tools.uris) : writtenAddresses(tools.uris);
   const resolution = new Resolution(addresses, tools.numbers);
   const normalize: KeyNormalizer =
-    values === 'normalized' ? createKeyNormalizer(document, resolution) : (key) => key;
+    scheme === 'merged' || scheme === 'distinct'
+      ? createKeyNormalizer(document, resolution, scheme)
+      : (key) => key;
   const { sip, http, sipPools, httpPools } = document;
   const sipSources = isUniform ? uniformSipSources(addresses) : writtenSipSources(addresses);
   const sipKey = compileSection(sip, sipSources, resolution);
@@ -63,6 +65,7 @@ export function compileRules(
     sipKey: (subject, trace) => keyOf(sipKey(subject, trace)),
     httpKey: (subject, trace) => keyOf(httpKey(subject, trace)),
     normalizedKey,
+    inScheme: (other) => compileRules(parsed, tools, other, misread),
     sipPool: compilePools(sipPools, uniformSipSources(forPools.addresses), forPools),
     httpPool: compilePools(httpPools, poolHttpSources, forPools),
     selectsOnlyPools: sip.length + http.length === 0 && sipPools.length + httpPools.length > 0,

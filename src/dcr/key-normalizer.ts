@@ -3,8 +3,9 @@
  * (`parameter.n`). The same text in a call and in a page would then give two routing keys. The normalizer applies each
  * normalization that a variable of the rule file performs to every routing key of that file.
  *
- * The result depends only on the key, not on the rule that produced it, so equal keys always stay equal. Every step also
- * merges keys that may be unrelated, so a file gets only the steps that its variables require.
+ * The result depends only on the key, not on the rule that produced it, so equal keys always stay equal. Every step can
+ * also merge unrelated keys, such as the rooms `2-23` and `22-3`, which would then share a session. A file therefore gets
+ * only the steps that its variables require, and by default only for keys whose form shows what they are.
  */
 import { percentDecoded } from '../base/unicode.ts';
 import { dcrLimits } from './limits.ts';
@@ -25,6 +26,14 @@ const escapedCharacter =
 /** An IPv6 reference or a host name (RFC 3261 section 25.1), with an optional port. */
 const leadingHost = /^(?:\[[\dA-F:.]+\]|\w[\w.-]*)(?::\d+)?(?=$|[;?])/i;
 const ipv4Address = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
+
+const domainName = String.raw`(?:\[[\dA-F:.]+\]|(?:[\w-]+\.)+[A-Z][A-Z\d-]+\.?)(?::\d+)?`;
+/** Matches a global number (RFC 3966 section 3), a URI, or a user at a domain name. */
+const numberOrAddress = new RegExp(
+  String.raw`^(?:(?:\+|%2B)[\d(). -]+$|(?:sips?|tel|pres|im|xmpp|mailto|acct):|[^@]+@${domainName}(?:$|[;?]))`,
+  'i',
+);
+const bareDomainName = new RegExp(`^${domainName}$`, 'i');
 
 /** The normalization steps for routing keys, in the order in which they run. */
 const steps = {
@@ -72,11 +81,21 @@ interface Requirement {
 }
 
 /** Builds the normalizer for the routing keys of a rule file. */
-export function createKeyNormalizer(document: RuleDocument, resolution: Resolution): KeyNormalizer {
-  const requirements = [
-    ...document.sip.flatMap((node) => requirementsOf(node, 'sip')),
-    ...document.http.flatMap((node) => requirementsOf(node, 'http')),
-  ];
+export function createKeyNormalizer(
+  document: RuleDocument,
+  resolution: Resolution,
+  scheme: 'merged' | 'distinct',
+): KeyNormalizer {
+  const sections = (['sip', 'http'] as const).map((protocol) =>
+    document[protocol].flatMap((node) => requirementsOf(node, protocol)),
+  );
+  const requirements = sections.flat();
+  // `John.Smith` has the form of a domain name. It is taken for one only if a protocol is routed by nothing else.
+  const isRoutedByHost = sections.some(
+    (section) => section.length > 0 && section.every(({ names }) => names.includes('host')),
+  );
+  const mayChange = (text: string): boolean =>
+    numberOrAddress.test(text) || (isRoutedByHost && bareDomainName.test(text));
   // With a single rule, no two variables can spell the same routing key differently, so only the idempotent steps run.
   const allowed = requirements.length > 1 ? (Object.keys(steps) as StepName[]) : idempotentSteps;
   const plan = [...Map.groupBy(requirements, ({ prefix }) => prefix)]
@@ -86,7 +105,11 @@ export function createKeyNormalizer(document: RuleDocument, resolution: Resoluti
         .filter((name) => group.some(({ names }) => names.includes(name)))
         .map((name): readonly [string, Step] => [prefix, steps[name]]),
     );
+  const prefixes = [...new Set(plan.map(([prefix]) => prefix))];
   return (original) => {
+    const isChangeable = (prefix: string): boolean =>
+      original.startsWith(prefix) && mayChange(original.slice(prefix.length));
+    if (scheme === 'distinct' && !prefixes.some(isChangeable)) return original;
     let key = original;
     for (let pass = 0; pass < dcrLimits.keyNormalizationPassesMax; pass++) {
       const before = key;

@@ -51,6 +51,17 @@ export interface RuleTools {
   readonly numbers: NumberResolver;
 }
 
+/**
+ * How far rules treat different spellings as one routing key. All peers must use the same scheme, so it depends on the
+ * cluster protocol level.
+ *
+ * - `written` reads values exactly as they appear in the request.
+ * - `uniform` converts the hosts, numbers and escapes that a variable reads to one form.
+ * - `merged` also applies these conversions to every routing key of the file, so that `2-23` can equal `22-3`.
+ * - `distinct` applies them only to routing keys that are evidently a global number, an address or a domain name.
+ */
+export type KeyScheme = 'written' | 'uniform' | 'merged' | 'distinct';
+
 /** Loaded rules: a compiled XML file or a plug-in module. */
 export interface Rules {
   readonly kind: 'rule' | 'plugin';
@@ -63,4 +74,6 @@ export interface Rules {
   readonly selectsOnlyPools?: boolean | undefined;
   /** Normalizes a routing key that no rule produced, so that it matches the keys of the rules. Plug-ins omit it. */
   normalizedKey?(key: string): string | PendingKey;
+  /** Compiles the same rules for another scheme. Plug-ins omit it, because their routing keys are never changed. */
+  inScheme?(scheme: KeyScheme): Rules;
 }

@@ -63,7 +63,8 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
         ? explain(text, source, known)
         : 'this peer is still starting; try again in a moment';
     },
-    locate: (key, pool) => locateText(key, pool, view(), core.affinity.leases),
+    locate: (key, pool) =>
+      locateText(core.keySelector.keys.spellingOf(key), pool, view(), core.affinity.leases),
   };
   const trace = { self: config.name, clock, counters, links, members, view, local: core.trace };
   const overview = overviewSource({ clock, counters, links, monitor: core.monitor });

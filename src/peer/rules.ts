@@ -34,7 +34,7 @@ export interface PeerRulesOptions {
   readonly counters: Counters;
   /** The most ENUM lookups that the file descriptor limit allows at a time. */
   readonly dnsLookupsMax?: number;
-  /** Returns the cluster protocol level, which decides how routing keys are normalized. */
+  /** Returns the cluster protocol level, which decides what rules may contain. */
   readonly level: () => number;
   /** Called when different rules become active. */
   readonly onReplaced: () => void;
@@ -43,15 +43,6 @@ export interface PeerRulesOptions {
 /** A compiled set of rules. */
 interface Runnable {
   readonly keys: KeyDeriver;
-  /**
-   * Derives routing keys in place of `keys` while the cluster protocol level is below `featureLevels.normalizedKeys`.
-   */
-  readonly uniformKeys: KeyDeriver;
-  /**
-   * Derives routing keys in place of both `keys` and `uniformKeys` while the cluster protocol level is below
-   * `featureLevels.uniformRuleValues`.
-   */
-  readonly writtenKeys: KeyDeriver;
   readonly source: 'none' | 'file' | 'cluster';
   /** The hash of the rules that the peer announces to other peers ({@link announcedDigest}). */
   readonly digest: string;
@@ -62,14 +53,7 @@ interface Runnable {
   readonly poolErrors?: readonly string[];
 }
 
-const noKeys = new KeyDeriver(undefined);
-const noRules: Runnable = {
-  keys: noKeys,
-  uniformKeys: noKeys,
-  writtenKeys: noKeys,
-  source: 'none',
-  digest: 'none',
-};
+const noRules: Runnable = { keys: new KeyDeriver(undefined), source: 'none', digest: 'none' };
 
 /**
  * Loads the Data Centric Rules and holds the active ones, with the ENUM resolver that they use. Cluster-wide rules take
@@ -103,12 +87,9 @@ export class PeerRules {
     this.#mismatchTimer = new Timer(systemClock, () => this.#logMismatch());
   }
 
-  /** The deriver of routing keys for the active rules, at the current cluster protocol level. */
+  /** The deriver of routing keys for the active rules, in the default scheme. */
   get keys(): KeyDeriver {
-    const { keys, uniformKeys, writtenKeys } = this.#running;
-    const level = this.#options.level();
-    if (level >= featureLevels.normalizedKeys) return keys;
-    return level >= featureLevels.uniformRuleValues ? uniformKeys : writtenKeys;
+    return this.#running.keys;
   }
 
   /** The hash of the active rules, which the peer announces to other peers. */
@@ -274,20 +255,11 @@ export class PeerRules {
 }
 
 function runnable(
-  {
-    rules,
-    uniformRules,
-    writtenRules,
-    digest,
-    text,
-    document,
-  }: Extract<LoadedRules, { readonly ok: true }>,
+  { rules, digest, text, document }: Extract<LoadedRules, { readonly ok: true }>,
   source: Runnable['source'],
 ): Runnable {
   return {
     keys: new KeyDeriver(rules),
-    uniformKeys: new KeyDeriver(uniformRules),
-    writtenKeys: new KeyDeriver(writtenRules),
     source,
     digest: announcedDigest(digest),
     text,

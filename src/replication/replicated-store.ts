@@ -83,6 +83,11 @@ export class ReplicatedStore implements SessionStore {
     return this.#records.size > 0;
   }
 
+  /** Lists the keys of the sessions and replicas. */
+  *keys(): Generator<string> {
+    for (const { key, isOver } of this.#records.values()) if (!isOver) yield key;
+  }
+
   attach(owner: SessionOwner): void {
     this.#owner = owner;
   }

@@ -107,6 +107,12 @@ export class KeyDeriver {
     return this.#key(this.#normalized(value));
   }
 
+  /** Returns the routing key for a text that an operator has typed, or the text itself while an ENUM lookup is pending. */
+  spellingOf(text: string): string {
+    const key = this.#normalized(text);
+    return typeof key === 'string' ? key : text;
+  }
+
   #normalized(key: string): Exclude<KeyResult, null> {
     return this.rules?.normalizedKey?.(key) ?? key;
   }

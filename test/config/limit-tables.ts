@@ -1,6 +1,11 @@
 /** The tables of docs/reference/limits.md. Every value is read from the source, so that the page cannot go stale. */
 import { adminLimits } from '../../src/admin/limits.ts';
-import { connectionLimits, leaseLimits, registrationLimits } from '../../src/affinity/limits.ts';
+import {
+  connectionLimits,
+  formerKeyLimits,
+  leaseLimits,
+  registrationLimits,
+} from '../../src/affinity/limits.ts';
 import { windowLimits } from '../../src/availability/limits.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
@@ -83,6 +88,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Ringing call without a final response', time(dialogLimits.earlyMs), 'The call is no longer counted.'],
     ['Answered call without a BYE', time(dialogLimits.confirmedMs), 'The call is no longer counted.'],
     ['Routing keys in use at an instance', count(leaseLimits.keysMax), 'Further keys get no affinity lease, so their sessions may be split when the ring changes.', 'claims{keys-full}'],
+    ['Routing keys that keep their spelling after an upgrade', count(formerKeyLimits.keysMax), 'Further keys change their spelling at once, and may start a new session.', 'claims{former-keys-full}'],
     ['Affinity lease of an unused routing key', `${time(leaseLimits.emptyMs)} after a call, ${time(leaseLimits.sessionMs)} after HTTP`, 'The routing key follows the ring again.'],
     ['Routing keys with a registration', count(registrationLimits.keysMax), 'Further keys follow the ring, so their phones may be unreachable after a ring change until they register again.', 'claims{registrations-full}'],
     ['Call of a remote server without a BYE', time(leaseLimits.remoteCallMs), 'The call stops holding its routing key.'],

@@ -104,7 +104,7 @@ describe('a configuration with little in it', () => {
         },
         retries: { attemptsMax: 3, budgetPercent: 20 },
       },
-      rules: {},
+      rules: { mergeSimilarKeys: false },
       application: { kind: 'embedded', module: 'demo' },
       instances: { list: [], register: { from: ['127.0.0.0/8', '::1'] } },
       health: {

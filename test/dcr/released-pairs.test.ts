@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { describe, it } from 'node:test';
+import { describe, it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import fc from 'fast-check';
 import { dcrLimits } from '../../src/dcr/limits.ts';
-import type { KeyResult } from '../../src/dcr/index.ts';
+import type { KeyResult, KeyScheme } from '../../src/dcr/index.ts';
 import { KeyDeriver } from '../../src/routing/routing-key.ts';
-import { releases, sourceOfRelease } from '../support/versions.ts';
+import { sourceOfRelease } from '../support/versions.ts';
 import * as today from './request.ts';
 
 type Engine = Pick<typeof today, 'http' | 'rulesOf' | 'sip' | 'toolsOf'>;
@@ -32,8 +32,9 @@ const file = (sip: string, http: string): string =>
 
 const answers = { '+3120': 'sip:Known@ENUM.example' };
 
-function keysOf(engine: Engine, xml: string): (request: string) => KeyResult {
-  const rules = engine.rulesOf(xml, engine.toolsOf(answers));
+function keysOf(engine: Engine, xml: string, scheme?: KeyScheme): (request: string) => KeyResult {
+  const compiled = engine.rulesOf(xml, engine.toolsOf(answers));
+  const rules = scheme === undefined ? compiled : compiled.inScheme!(scheme);
   return (request) =>
     request.includes(' SIP/2.0')
       ? rules.sipKey(engine.sip(request))
@@ -101,37 +102,78 @@ const texts = fc.oneof(
   fc.constantFrom('+31-20', '[2001:DB8::A]'),
 );
 
-describe('requests that share a routing key in a release', () => {
-  for (const commit of releases) {
-    it(`share a routing key today: ${commit}`, async (t) => {
-      const folder = await sourceOfRelease(t, commit);
-      if (folder === undefined) return;
-      const module = pathToFileURL(join(folder, 'test/dcr/request.ts'));
-      const release = (await import(module.href)) as Engine;
+async function engineOf(t: TestContext, commit: string): Promise<Engine | undefined> {
+  const folder = await sourceOfRelease(t, commit);
+  if (folder === undefined) return undefined;
+  return (await import(pathToFileURL(join(folder, 'test/dcr/request.ts')).href)) as Engine;
+}
+
+/** Calls `check` with many rule files, each with calls and pages that carry the same texts. */
+function forAllFiles(check: (xml: string, requests: readonly string[]) => void): void {
+  const property = fc.property(
+    fc.constantFrom(...sipReaders),
+    fc.constantFrom(...httpReaders),
+    fc.array(texts, { minLength: 8, maxLength: 8 }),
+    ([sipRule, call], [httpRule, page], values) =>
+      check(file(sipRule, httpRule), [...values.map(call), ...values.map(page)]),
+  );
+  fc.assert(property, { seed: 1, numRuns: 2_000 });
+}
+
+describe('the routing keys of releases', () => {
+  for (const [commit, scheme] of [
+    ['aae319b', 'merged'],
+    ['c4db91b', 'merged'],
+    ['c4db91b', 'distinct'],
+  ] as const) {
+    it(`that met in ${commit} meet in the scheme ${scheme}`, async (t) => {
+      const release = await engineOf(t, commit);
+      if (release === undefined) return;
       let pairs = 0;
-      const property = fc.property(
-        fc.constantFrom(...sipReaders),
-        fc.constantFrom(...httpReaders),
-        fc.array(texts, { minLength: 8, maxLength: 8 }),
-        ([sipRule, call], [httpRule, page], values) => {
-          const xml = file(sipRule, httpRule);
-          const [before, now] = [keysOf(release, xml), keysOf(today, xml)];
-          const groups = Map.groupBy([...values.map(call), ...values.map(page)], before);
-          groups.delete(null);
-          for (const requests of groups.values()) {
-            const calls = requests.filter((request) => request.startsWith('INVITE'));
-            if (calls.length === 0 || calls.length === requests.length) continue;
-            pairs++;
-            const keys = requests.map(now);
-            const shown = JSON.stringify({ xml, requests, keys });
-            assert.ok(keys[0] !== null && new Set(keys).size === 1, shown);
-          }
-        },
-      );
-      fc.assert(property, { seed: 1, numRuns: 2_000 });
+      forAllFiles((xml, all) => {
+        const groups = Map.groupBy(all, keysOf(release, xml));
+        const now = keysOf(today, xml, scheme);
+        groups.delete(null);
+        for (const requests of groups.values()) {
+          const calls = requests.filter((request) => request.startsWith('INVITE'));
+          if (calls.length === 0 || calls.length === requests.length) continue;
+          pairs++;
+          const keys = requests.map(now);
+          const shown = JSON.stringify({ xml, requests, keys });
+          assert.ok(keys[0] !== null && new Set(keys).size === 1, shown);
+        }
+      });
       assert.ok(pairs > 1_000, `only ${pairs} pairs were compared`);
     });
   }
+
+  it('are those of 0.3.0 in the scheme merged', async (t) => {
+    const release = await engineOf(t, '744800e8');
+    if (release === undefined) return;
+    forAllFiles((xml, requests) =>
+      assert.deepEqual(
+        requests.map(keysOf(today, xml, 'merged')),
+        requests.map(keysOf(release, xml)),
+      ),
+    );
+  });
+
+  it('are those of 0.2.0, except for global numbers, addresses and domain names', async (t) => {
+    const release = await engineOf(t, 'c4db91b');
+    if (release === undefined) return;
+    let changed = 0;
+    forAllFiles((xml, requests) => {
+      const [before, now] = [keysOf(release, xml), keysOf(today, xml)];
+      for (const request of requests.filter((each) => before(each) !== now(each))) {
+        changed++;
+        assert.match(
+          before(request) as string,
+          /^(?:Room-)?(?:\+|%2B|sip:|tel:|.*\.[a-z]{3}|.*\[)/i,
+        );
+      }
+    });
+    assert.ok(changed > 100, `only ${changed} routing keys have changed`);
+  });
 });
 
 describe('normalized routing keys', () => {
@@ -152,7 +194,12 @@ describe('normalized routing keys', () => {
     ['keep escapes if no rule decodes them', byHeader, 'a%41', query('a%41')],
     ['keep case if an expression reads the user', file(match('^sip:([^@]+)@a\\.example'), parameter()), 'Lobby', query('Lobby')],
     ['keep separators if an expression reads a name', file(match('^sip:conf-([0-9-]+)@'), parameter()), '1-23', query('1-23')],
-    ['have a subdomain in lower case', file(match('([^@.]+)\\.example'), parameter()), 'acme', invite('sip:a@ACME.example'), query('ACME')],
+    ['keep the separators of a number without a plus sign', byUser, '2-23', to('sip:2-23@a.example'), query('2-23')],
+    ['keep the parameters of a number', byUser, '+31-20;ext=1', query('+31-20;ext=1')],
+    ['keep the case of a name without a dot', byHost, 'aB3xZ', query('aB3xZ')],
+    ['keep the case of a dotted name if rules also read users', file(header('From', '.uri.host') + header('To', '.uri.user'), parameter()), 'John.Smith', query('John.Smith')],
+    ['keep escapes and slashes', file(header('Room'), match('^/(.+)')), 'a%20b//c', invite('sip:r@r.example', 'Room: a%20b//c')],
+    ['have the domain of an address in lower case', file(header('To', '.uri'), parameter()), 'Al@pbx.example', query('Al@PBX.example')],
     ['keep the result of <upper>', file(`<upper>${header('To', '.uri.host')}</upper>`, parameter()), 'A.EXAMPLE', to('sip:a@a.example'), query('A.EXAMPLE')],
   ]; // prettier-ignore
 
@@ -169,7 +216,7 @@ describe('normalized routing keys', () => {
   });
 
   it('decode a limited number of nested escapes', () => {
-    const keyOf = keysOf(today, file(header('Room'), match('^/(.+)')));
+    const keyOf = keysOf(today, file(header('Room'), match('^/(.+)')), 'merged');
     const nested = (depth: number): string =>
       invite('sip:r@r.example', `Room: %${'25'.repeat(depth - 1)}41`);
     assert.equal(keyOf(nested(dcrLimits.keyNormalizationPassesMax)), 'A');
@@ -183,8 +230,8 @@ describe('normalized routing keys', () => {
 
   it('include the Call-ID of a call without a rule key, which a page may name', () => {
     const keys = new KeyDeriver(today.rulesOf(file(match('^sip:conf-(.+)'), parameter())));
-    assert.deepEqual(keys.sip(today.sip(invite('sip:r@r.example')), 'a84@PC33'), {
-      ...keys.http(today.http(query('a84@PC33')), '192.0.2.1', 1),
+    assert.deepEqual(keys.sip(today.sip(invite('sip:r@r.example')), 'a84@PC33.example'), {
+      ...keys.http(today.http(query('a84@PC33.example')), '192.0.2.1', 1),
       reason: 'fallback',
     });
   });

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { compileRules, parseRules } from '../../src/dcr/index.ts';
-import type { KeyResult } from '../../src/dcr/index.ts';
+import type { KeyResult, KeyScheme } from '../../src/dcr/index.ts';
 import { releaseLevels, sourceOfRelease } from '../support/versions.ts';
 import { http, section, sip, toolsOf } from './request.ts';
 import type { rulesOf } from './request.ts';
-import { featureLevels } from '../../src/cluster/features.ts';
+import { keySchemeAt } from '../../src/affinity/key-selector.ts';
 
 const invite = (uri: string, ...headers: string[]): string =>
   [`INVITE ${uri} SIP/2.0`, 'To: <sip:to@to.example>', 'Call-ID: id-1', ...headers].join('\n');
@@ -29,7 +29,7 @@ type KeyOf = (request: string) => KeyResult;
 const isSip = (request: string): boolean => request.includes(' SIP/2.0');
 
 /** Asks rules for the protocol of the example. */
-function asked(rules: string, example: string, values?: 'uniform' | 'written'): KeyOf {
+function asked(rules: string, example: string, values?: KeyScheme): KeyOf {
   const parsed = parseRules(Buffer.from(section(isSip(example) ? 'sip' : 'http', rules)), 'f.xml');
   assert.ok(parsed.ok, parsed.ok ? '' : JSON.stringify(parsed.errors));
   const compiled = compileRules(parsed.document, toolsOf(answers), values);
@@ -121,11 +121,7 @@ describe('values while a peer of an earlier release lives', () => {
       for (const [what, rules, , example = ''] of rows) {
         const protocol = isSip(example) ? 'sip' : 'http';
         const released = release.rulesOf(section(protocol, rules), release.toolsOf(answers));
-        const keyOf = asked(
-          rules,
-          example,
-          level < featureLevels.uniformRuleValues ? 'written' : 'uniform',
-        );
+        const keyOf = asked(rules, example, keySchemeAt(level, false));
         for (const request of requests) {
           if (isSip(request) !== isSip(example)) continue;
           const key = isSip(request)

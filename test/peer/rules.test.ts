@@ -4,11 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import type { Logger } from 'pino';
+import { keySchemeAt } from '../../src/affinity/key-selector.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { clusterLimits } from '../../src/cluster/state/limits.ts';
 import type { Config } from '../../src/config/index.ts';
 import { PeerRules } from '../../src/peer/rules.ts';
-import { digestOf } from '../../src/routing/routing-key.ts';
+import { digestOf, KeyDeriver } from '../../src/routing/routing-key.ts';
 import { section, sip } from '../dcr/request.ts';
 
 const rule = (header: string): string =>
@@ -184,46 +185,14 @@ describe('the rules that a peer runs', () => {
     assert.equal(replaced.times, 0);
   });
 
-  it('read values as all living peers do', async (t) => {
-    const level = { now: 1 };
-    const host = '<header name="From" return="request.from.uri.host"><exist/></header>';
-    const { side } = given(t, section('sip', host), level);
-    await side.start();
-    const digestOf = (name: string): unknown => {
-      const key = side.keys.sip(
-        sip(`INVITE sip:a@b SIP/2.0\nFrom: <sip:a@${name}>\nCall-ID: 1`),
-        'c',
-      );
-      return key.kind === 'key' && key.digest;
-    };
-    assert.notEqual(digestOf('A.example'), digestOf('a.example'));
-    level.now = 2;
-    assert.equal(digestOf('A.example'), digestOf('a.example'));
-  });
-
-  it('normalize every routing key only from cluster protocol level 4 on', async (t) => {
-    const level = { now: 3 };
-    const byHost = '<header name="To" return="request.to.uri.host"><exist/></header>';
-    const { side } = given(t, section('sip', when + byHost), level);
-    await side.start();
-    const call = sip('INVITE sip:a@b SIP/2.0\nRoom: A.example\nCall-ID: 1');
-    const keyOf = (text: string): object => ({
-      kind: 'key',
-      digest: digestOf(text),
-      reason: 'rule',
-    });
-    assert.deepEqual(side.keys.sip(call, 'c'), keyOf('A.example'));
-    level.now = 4;
-    assert.deepEqual(side.keys.sip(call, 'c'), keyOf('a.example'));
-  });
-
   it('are read as all living peers do, where a file declares another encoding than it has', async (t) => {
     const keyBy = async (declared: string, level: number): Promise<unknown> => {
       const rules = section('sip', '<request-uri><match prefix="é-">a</match></request-uri>');
       const text = `<?xml version="1.0" encoding="${declared}"?>${rules}`;
       const { side } = given(t, text, { now: level });
       await side.start();
-      return side.keys.sip(message, 'c');
+      const compiled = side.keys.rules!.inScheme!(keySchemeAt(level, false));
+      return new KeyDeriver(compiled).sip(message, 'c');
     };
     const right = await keyBy('UTF-8', 1);
     assert.deepEqual(await keyBy('ISO-8859-1', 2), right);

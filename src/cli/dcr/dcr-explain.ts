@@ -1,7 +1,7 @@
 import { Counters } from '../../base/counters.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { digestInPool } from '../../ring/pool-digest.ts';
-import { poolOf, routingKeyOf } from './evaluate.ts';
+import { poolOf, routingKeyOf, rulesFor } from './evaluate.ts';
 import { readBoundedFile } from '../../config/bounded-file.ts';
 import { cliLimits } from '../limits.ts';
 import { enumLimits } from '../../io/dns/limits.ts';
@@ -18,6 +18,7 @@ import { readRequest, titleOf, type ExplainedRequest } from '../explain/request-
 export interface ExplainOptions {
   /** Whether to print one JSON object instead of text. */
   readonly json?: boolean;
+  readonly mergeSimilarKeys?: boolean;
   /**
    * The client's `host:port`. It is needed by rules that read `client.host`, and to derive the routing key of an HTTP
    * request that matches no rule.
@@ -71,13 +72,11 @@ export async function dcrExplain(
     return 1;
   }
   const { request } = read;
-  const evaluated = await evaluate((trace) => routingKeyOf(loaded.rules, request, trace), resolver);
-  const pool = await evaluate((trace) => poolOf(loaded.rules, request, trace), resolver);
+  const rules = rulesFor(loaded.rules, options);
+  const evaluated = await evaluate((trace) => routingKeyOf(rules, request, trace), resolver);
+  const pool = await evaluate((trace) => poolOf(rules, request, trace), resolver);
   for (const fault of faults) out.err(`${file}: plug-in error: ${fault}\n`);
-  const explanation = withPool(
-    explain(file, loaded.rules, request, evaluated, options.remote),
-    pool,
-  );
+  const explanation = withPool(explain(file, rules, request, evaluated, options.remote), pool);
   out.out(
     options.json === true ? `${JSON.stringify(explanation)}\n` : formatExplanation(explanation),
   );

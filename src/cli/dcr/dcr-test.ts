@@ -1,5 +1,5 @@
 import { defaultPool } from '../../base/pool.ts';
-import { poolOf, routingKeyOf } from './evaluate.ts';
+import { poolOf, routingKeyOf, rulesFor } from './evaluate.ts';
 import { readBoundedFile } from '../../config/bounded-file.ts';
 import { cliLimits } from '../limits.ts';
 import { formatProblem } from '../../config/index.ts';
@@ -16,6 +16,7 @@ import { basename, dirname, extname, join } from 'node:path';
 export interface TestOptions {
   /** Whether to print one line of JSON for each rule file instead of text. */
   readonly json?: boolean;
+  readonly mergeSimilarKeys?: boolean;
   /**
    * The path of the test cases file. By default, the cases for `NAME.xml` are read from `NAME.cases.yaml` next to it.
    */
@@ -63,7 +64,8 @@ async function testPair(pair: RulePair, options: TestOptions, out: CliOutput): P
   }
   for (const warning of loaded.warnings) out.err(`${formatRuleWarning(warning)}\n`);
   const coverage = new Coverage();
-  const wrong = cases.cases.flatMap((given) => wrongResults(given, loaded.rules, coverage));
+  const rules = rulesFor(loaded.rules, options);
+  const wrong = cases.cases.flatMap((given) => wrongResults(given, rules, coverage));
   const branches = loaded.document === undefined ? [] : coverage.branches(loaded.document);
   for (const fault of new Set(faults)) out.err(`${pair.rules}: error: plug-in error: ${fault}\n`);
   report({ ...pair, ...countsOf(cases, branches), wrong }, options, out);

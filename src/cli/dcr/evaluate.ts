@@ -16,3 +16,8 @@ export function poolOf(rules: Rules, request: ExplainedRequest, trace: Trace): P
       : rules.httpPool?.(request.subject, trace);
   return result ?? null;
 }
+
+/** Returns the rules in the key scheme that the command's options select. */
+export function rulesFor(rules: Rules, options: { readonly mergeSimilarKeys?: boolean }): Rules {
+  return (options.mergeSimilarKeys === true ? rules.inScheme?.('merged') : undefined) ?? rules;
+}

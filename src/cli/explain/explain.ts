@@ -98,7 +98,8 @@ export async function locateKey(
   }
   const known = await offlinePeerOf(config, options, out);
   if (known === undefined) return 1;
-  const located = locateText(key, pool ?? defaultPool, known.sip.view(), undefined);
+  const spelling = known.sip.keys().spellingOf(key);
+  const located = locateText(spelling, pool ?? defaultPool, known.sip.view(), undefined);
   print(located, (it) => locatedText(it, config), options, out);
   return 0;
 }

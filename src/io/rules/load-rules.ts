@@ -23,16 +23,6 @@ export type LoadedRules =
       /** The parsed XML. Undefined for a plug-in. */
       readonly document: RuleDocument | undefined;
       /**
-       * The variant of the rules for clusters with older peers, which do not normalize all routing keys in the same
-       * way. It applies below the cluster protocol level `featureLevels.normalizedKeys`.
-       */
-      readonly uniformRules: Rules;
-      /**
-       * The variant of the rules that compares values exactly as they are written, as older peers do. It applies below
-       * the cluster protocol level `featureLevels.uniformRuleValues`.
-       */
-      readonly writtenRules: Rules;
-      /**
        * The number of top-level rules in the SIP section; `httpRules` counts the HTTP section. Both are 0 for a
        * plug-in.
        */
@@ -93,9 +83,7 @@ export function readRules(bytes: Uint8Array, name: string, tools: RuleTools): Lo
   const written = misread === undefined ? parsed : parseRules(misread, name);
   return {
     ok: true,
-    rules: compileRules(document, tools),
-    uniformRules: compileRules(document, tools, 'uniform'),
-    writtenRules: compileRules(written.ok ? written.document : document, tools, 'written'),
+    rules: compileRules(document, tools, 'distinct', written.ok ? written.document : document),
     document,
     sipRules: document.sip.length,
     httpRules: document.http.length,
@@ -166,8 +154,6 @@ async function loadPlugin(
   return {
     ok: true,
     rules,
-    uniformRules: rules,
-    writtenRules: rules,
     document: undefined,
     sipRules: 0,
     httpRules: 0,
