@@ -1,15 +1,12 @@
-import { OldestFirstMap } from '../base/oldest-first-map.ts';
-import { own } from '../base/own-text.ts';
-import { defaultPool } from '../base/pool.ts';
 import { Timer } from '../base/timer.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { Pin } from '../cluster/state/index.ts';
 import type { KeyResult, KeyScheme, Rules } from '../dcr/index.ts';
-import { digestInPool } from '../ring/index.ts';
 import { digestOf, KeyDeriver } from '../routing/routing-key.ts';
 import { FormerKeys, type FormerKeysParts } from './former-keys.ts';
 import type { PinTable } from './leases.ts';
 import { formerKeyLimits } from './limits.ts';
+import { PinnedKeys } from './pinned-keys.ts';
 
 export interface KeySelectorParts extends Pick<FormerKeysParts, 'clock' | 'counters' | 'links'> {
   /** Returns the deriver of the active rules in the default scheme. */
@@ -36,7 +33,7 @@ const schemesByAge: readonly KeyScheme[] = ['distinct', 'merged', 'uniform', 'wr
  *
  * The key scheme follows the cluster protocol level. When it changes, a routing key that is in use keeps its former
  * spelling until it falls out of use (`former-keys.ts`), so its calls, registrations and session values stay together.
- * A pin stores the text of its routing key, and applies to the spellings that this text had in any scheme.
+ * Pins apply in the spelling of every scheme (`pinned-keys.ts`).
  */
 export class KeySelector implements PinTable {
   readonly formerKeys: FormerKeys;
@@ -69,8 +66,7 @@ export class KeySelector implements PinTable {
   }
 
   get(digest: string): string | undefined {
-    const { pinned, pinnedSpellings } = this.#selected();
-    return pinned.get(digest) ?? pinnedSpellings.get(digest);
+    return this.#selected().pins.get(digest);
   }
 
   setPins(pins: readonly Pin[]): void {
@@ -116,95 +112,61 @@ export class KeySelector implements PinTable {
   #selected(): Selection {
     const base = this.#parts.base();
     if (this.#selection?.base === base) return this.#selection;
-    const formerKeys = this.#isCarrying ? this.formerKeys : undefined;
-    return (this.#selection = new Selection(base, this.#scheme, this.#pins, formerKeys));
+    const { rules } = base;
+    const isCarrying = this.#isCarrying;
+    const pins = new PinnedKeys(this.#pins);
+    const current = rules && inScheme(rules, this.#scheme);
+    const routed = rules?.inScheme && isCarrying ? this.#carrying(rules, pins) : current;
+    const keys = routed === rules ? base : new KeyDeriver(routed);
+    return (this.#selection = { base, isCarrying, keys, pins });
   }
-}
 
-/** The routing keys and pins that result from one set of rules, one scheme and one set of pins. */
-class Selection {
-  readonly base: KeyDeriver;
-  readonly isCarrying: boolean;
-  readonly keys: KeyDeriver;
-  /** The instance of each pinned digest. */
-  readonly pinned = new Map<string, string>();
-  /** The instance of each digest that follows the pin of its merged spelling. Requests reveal these spellings. */
-  readonly pinnedSpellings = new OldestFirstMap<string, string>(formerKeyLimits.pinnedSpellingsMax);
-
-  /** @param formerKeys undefined while older peers are in the cluster */
-  constructor(base: KeyDeriver, scheme: KeyScheme, pins: readonly Pin[], formerKeys?: FormerKeys) {
-    this.base = base;
-    this.isCarrying = formerKeys !== undefined;
-    for (const pin of pins) this.pinned.set(digestOfPin(pin, pin.key), pin.instance);
-    const current = base.rules && inScheme(base.rules, scheme);
-    if (current?.inScheme === undefined || formerKeys === undefined) {
-      this.keys = current === base.rules ? base : new KeyDeriver(current);
-      return;
-    }
-    for (const pin of pins) {
-      const key = current.normalizedKey?.(pin.key);
-      const digest = typeof key === 'string' ? digestOfPin(pin, key) : '';
-      if (digest !== '' && !this.pinned.has(digest)) this.pinned.set(digest, pin.instance);
-    }
+  /** Returns the rules of the current scheme, wrapped so that they honour former spellings and the pins on them. */
+  #carrying(rules: Rules, pins: PinnedKeys): Rules {
+    const { formerKeys } = this;
+    const current = inScheme(rules, this.#scheme);
     const former = schemesByAge
-      .filter((each) => each !== scheme && formerKeys.schemes.includes(each))
-      .map((each) => [each, inScheme(base.rules!, each)] as const);
-    const followPin =
-      scheme === 'distinct' ? this.#pinFollower(current, pins, formerKeys) : undefined;
-    const spelling = <Result extends KeyResult>(
+      .filter((scheme) => scheme !== this.#scheme && formerKeys.schemes.includes(scheme))
+      .map((scheme) => [scheme, inScheme(rules, scheme)] as const);
+    pins.respell((key) => normalized(current, key));
+    const merged = pins.size > 0 && current === rules ? inScheme(rules, 'merged') : undefined;
+    if (former.length === 0 && merged === undefined) return current;
+    // A routing key that was in use in 0.2.0 must not move to the pin of a similar one.
+    const mayFollowPin = (key: string): boolean => !formerKeys.use('uniform', digestOf(key));
+    const spelled = <Result extends KeyResult>(
       key: Result,
       derive: (rules: Rules) => KeyResult,
     ): Result | string => {
       if (typeof key !== 'string') return key;
-      for (const [each, rules] of former) {
-        const before = derive(rules);
+      for (const [scheme, older] of former) {
+        const before = derive(older);
         if (typeof before !== 'string' || before === key) continue;
-        if (formerKeys.use(each, digestOf(before))) return before;
+        if (formerKeys.use(scheme, digestOf(before))) return before;
       }
-      followPin?.(key);
+      if (merged !== undefined) pins.follow(key, normalized(merged, key), mayFollowPin);
       return key;
     };
-    const normalized = (rules: Rules, key: string): Exclude<KeyResult, null> =>
-      rules.normalizedKey?.(key) ?? key;
-    this.keys = new KeyDeriver(
-      former.length === 0 && followPin === undefined
-        ? current
-        : {
-            ...current,
-            sipKey: (subject, trace) =>
-              spelling(current.sipKey(subject, trace), (rules) => rules.sipKey(subject)),
-            httpKey: (subject, trace) =>
-              spelling(current.httpKey(subject, trace), (rules) => rules.httpKey(subject)),
-            normalizedKey: (key) =>
-              spelling(normalized(current, key), (rules) => normalized(rules, key)),
-          },
-    );
-  }
-
-  /**
-   * Returns a function that extends a pin such as `5550100` to the routing key `555-0100`, which had that spelling in
-   * the scheme `merged`. The two keep separate sessions. A routing key that was in use in 0.2.0 is not moved.
-   */
-  #pinFollower(
-    rules: Rules,
-    pins: readonly Pin[],
-    formerKeys: FormerKeys,
-  ): ((key: string) => void) | undefined {
-    if (pins.length === 0) return undefined;
-    const merged = inScheme(rules, 'merged');
-    const pinsByKey = Map.groupBy(pins, ({ key }) => key);
-    return (key) => {
-      const before = merged.normalizedKey?.(key);
-      const found =
-        typeof before === 'string' && before !== key ? pinsByKey.get(before) : undefined;
-      if (found === undefined || formerKeys.use('uniform', digestOf(key))) return;
-      for (const pin of found) this.pinnedSpellings.set(own(digestOfPin(pin, key)), pin.instance);
+    return {
+      ...current,
+      sipKey: (subject, trace) =>
+        spelled(current.sipKey(subject, trace), (it) => it.sipKey(subject)),
+      httpKey: (subject, trace) =>
+        spelled(current.httpKey(subject, trace), (it) => it.httpKey(subject)),
+      normalizedKey: (key) => spelled(normalized(current, key), (it) => normalized(it, key)),
     };
   }
 }
 
-function digestOfPin({ pool = defaultPool }: Pin, key: string): string {
-  return digestInPool(digestOf(key), pool);
+/** The deriver and the pins that result from one set of rules, one scheme and one list of pins. */
+interface Selection {
+  readonly base: KeyDeriver;
+  readonly isCarrying: boolean;
+  readonly keys: KeyDeriver;
+  readonly pins: PinnedKeys;
+}
+
+function normalized(rules: Rules, key: string): Exclude<KeyResult, null> {
+  return rules.normalizedKey?.(key) ?? key;
 }
 
 /** Compiling takes about 1 ms per KiB of rules, so each scheme of a set of rules is compiled once. */

@@ -23,8 +23,8 @@ describe('pool rules', () => {
     const rules = rulesOf(
       pools('sip', always('request.X-Pool')).replace('<sip-pools>', `${keys}<sip-pools>`),
     );
-    assert.equal(rules.normalizedKey?.('10-2'), '102');
-    assert.equal(rules.sipPool?.(sip(invite('sip:b@b', 'X-Pool: 10-2'))), '10-2');
+    assert.equal(rules.normalizedKey?.('+10-2'), '+102');
+    assert.equal(rules.sipPool?.(sip(invite('sip:b@b', 'X-Pool: +10-2'))), '+10-2');
     assert.equal(rules.sipPool(sip(invite('sip:b@b', 'X-Pool: Berlin'))), 'berlin');
   });
 

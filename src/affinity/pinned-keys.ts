@@ -1,0 +1,56 @@
+import { OldestFirstMap } from '../base/oldest-first-map.ts';
+import { defaultPool } from '../base/pool.ts';
+import type { Pin } from '../cluster/state/index.ts';
+import type { KeyResult } from '../dcr/index.ts';
+import { digestInPool } from '../ring/index.ts';
+import { digestOf } from '../routing/routing-key.ts';
+import type { PinTable } from './leases.ts';
+import { formerKeyLimits } from './limits.ts';
+
+/**
+ * The operators' pins by digest. A pin stores its routing key as the release of that time spelled it, so it also
+ * applies to the routing keys that had this spelling. A pin on the exact text always takes precedence.
+ */
+export class PinnedKeys implements PinTable {
+  readonly #pins: readonly Pin[];
+  readonly #pinsByKey: ReadonlyMap<string, readonly Pin[]>;
+  readonly #instances = new Map<string, string>();
+  /** A merged key has countless spellings, so this table has only those that requests have carried. */
+  readonly #followers = new OldestFirstMap<string, string>(formerKeyLimits.pinnedSpellingsMax);
+
+  constructor(pins: readonly Pin[]) {
+    this.#pins = pins;
+    this.#pinsByKey = Map.groupBy(pins, ({ key }) => key);
+    this.respell((key) => key);
+  }
+
+  get size(): number {
+    return this.#pins.length;
+  }
+
+  get(digest: string): string | undefined {
+    return this.#instances.get(digest) ?? this.#followers.get(digest);
+  }
+
+  /** Extends each pin to another spelling of its text, for example from `+31-20` to `+3120`. */
+  respell(spell: (key: string) => KeyResult): void {
+    for (const pin of this.#pins) {
+      const key = spell(pin.key);
+      if (typeof key !== 'string') continue;
+      const digest = digestFor(pin, key);
+      if (!this.#instances.has(digest)) this.#instances.set(digest, pin.instance);
+    }
+  }
+
+  /** Extends the pins on a merged spelling, such as `5550100`, to the routing key of a request, such as `555-0100`. */
+  follow(key: string, merged: KeyResult, mayFollow: (key: string) => boolean): void {
+    if (typeof merged !== 'string' || merged === key) return;
+    const pins = this.#pinsByKey.get(merged);
+    if (pins === undefined || !mayFollow(key)) return;
+    for (const pin of pins) this.#followers.set(digestFor(pin, key), pin.instance);
+  }
+}
+
+function digestFor({ pool = defaultPool }: Pin, key: string): string {
+  return digestInPool(digestOf(key), pool);
+}
