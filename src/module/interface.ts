@@ -91,8 +91,8 @@ export interface OutgoingCall extends Content, Pick<OutgoingRequest, 'credential
   /**
    * The longest time in ms to wait for the first response, even 100 Trying. After it, the call resolves with status 408,
    * so that you can try another destination. It never limits ringing. If `uri` has several gateways or addresses, the
-   * peer first gives each 2 s, and this time applies to the last. The default is 4,000 for
-   * {@link EmbeddedSipRequest.connect}, and otherwise the SIP timeout of 32,000.
+   * peer first gives each 2 s, and this time applies to the last. The default is the SIP timeout of 32,000,
+   * because a phone that a push notification wakes needs several seconds.
    */
   readonly responseMs?: number;
   /** Aborting this signal while the call rings cancels the call, which then resolves with status 487. */

@@ -2,11 +2,6 @@
 export const applicationLimits = {
   /** An unanswered outgoing call is cancelled after this time, unless the module passes `ringMs`. */
   ringMsDefault: 180_000,
-  /**
-   * `request.connect` gives up a destination that has sent no response at all within this time, unless the module passes
-   * `responseMs`. Over UDP, the INVITE has been sent four times by then.
-   */
-  responseMsDefault: 4_000,
   /** The number of times that one request is sent again after a digest challenge or a 422. */
   retriesMax: 5,
   /** The shortest session interval that a caller may ask for (RFC 4028 section 4). */

@@ -25,7 +25,12 @@ import {
   pipelineLimits,
   slowLinkLimits,
 } from '../../src/sip-proxy/limits.ts';
-import { serverTransactionLimits, sipLimits, sipSocketLimits } from '../../src/sip/limits.ts';
+import {
+  serverTransactionLimits,
+  sipLimits,
+  sipSocketLimits,
+  transactionLimits,
+} from '../../src/sip/limits.ts';
 import { configDefaults } from './defaults.ts';
 
 type Row = readonly [limit: string, value: string, effect: string, metricOrKey?: string];
@@ -125,7 +130,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Wait for the `relaySdp` of a module', time(applicationLimits.relaySdpMs), 'The request gets 500.', 'application_sip{sdp-timeout}'],
     ['Early dialogs of one bridged INVITE', count(applicationLimits.earlyResponsesMax), 'Further provisional responses are dropped.', 'application_sip{early-response-limit}'],
     ['Retries of a module\'s request after a challenge or a 422', count(applicationLimits.retriesMax), 'The module receives the last response.', 'application_sip{retry-limit}'],
-    ['`request.connect` without any response', time(applicationLimits.responseMsDefault), 'It resolves with 408. `responseMs` changes the time.', 'application_sip{callee-silent}'],
+    ['A module\'s call without any response', time(transactionLimits.timeoutMs), 'It resolves with 408. `responseMs` shortens the time, and only such calls are counted.', 'application_sip{callee-silent}'],
     ['Body of a SIP response from a module', bytes(applicationLimits.sipBodyBytesMax), '`respond` throws.'],
     ['WebSocket message to a module', bytes(applicationLimits.webSocketMessageBytesMax), 'The connection is closed with 1009.', 'application_http{websocket-message-limit}'],
     ['Unsent WebSocket data of a module', bytes(applicationLimits.webSocketUnsentBytesMax), 'The connection is dropped.', 'application_http{websocket-slow-reader}'],

@@ -124,6 +124,25 @@ describe('reliable provisional responses', () => {
   });
 });
 
+describe('a callee that sends no response', () => {
+  it('is connected if it wakes up before the INVITE times out', async () => {
+    const [end, invite] = await bridged([]);
+    assert.deepEqual(statuses(await end.advance(31_000)), [100]);
+    await end.answer(invite, 200, { body: sdp(5000) });
+    assert.deepEqual(statuses(end.bench.responses()), [200]);
+  });
+
+  it('is given up after `responseMs`', async () => {
+    const end = await FarEnd.with({
+      sip: async (request) => void (await request.connect({ uri, responseMs: 4_000 })),
+    });
+    await end.send('INVITE', { body: sdp(4000) });
+    assert.deepEqual(statuses(await end.advance(3_999)), [100]);
+    assert.deepEqual(statuses(await end.advance(1)), [408]);
+    assert.equal(end.bench.counters.get('application_sip', 'callee-silent'), 1);
+  });
+});
+
 describe('a session timer', () => {
   it('is negotiated on each leg, and refreshed there', async () => {
     const [end, first] = await bridged(['Supported: timer', 'Session-Expires: 600']);

@@ -89,10 +89,7 @@ export class IncomingBridge {
       : content.headers;
     this.#invitation = this.#calls.invite({
       key,
-      call: {
-        ...this.#call,
-        responseMs: this.#call.responseMs ?? applicationLimits.responseMsDefault,
-      },
+      call: this.#call,
       from: this.#call.from ?? callerOf(message),
       content: { ...content, headers },
       cancelHeaders: () => this.#cancelHeaders(),
