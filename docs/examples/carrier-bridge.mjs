@@ -75,5 +75,8 @@ export const createApplication = ({ log }) => {
       });
       session.set(callId, undefined);
     },
+
+    // The module has no timers to restart. Having this handler lets a drain hand the sessions over.
+    resumed() {},
   };
 };

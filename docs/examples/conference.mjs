@@ -53,6 +53,8 @@ export const createApplication = () => ({
   },
   refreshed: ({ session }) => tell(session),
   ended: ({ session }) => tell(session),
+  // The module has no timers to restart. Having this handler lets a drain hand the sessions over.
+  resumed() {},
   async http({ method, target, session, isWebSocket }) {
     if (isWebSocket) return { status: 101, webSocket: (socket) => follow(socket, session) };
     const kicked = new URL(target, 'http://page.invalid').searchParams.get('kick');

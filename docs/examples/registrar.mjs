@@ -92,4 +92,6 @@ export const createApplication = () => ({
     if (request.method === 'INVITE') return ringAll(request);
     request.respond({ status: request.method === 'OPTIONS' ? 200 : 405, headers: [allow] });
   },
+  // The module has no timers to restart. Having this handler lets a drain hand the sessions over.
+  resumed() {},
 });

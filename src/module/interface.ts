@@ -469,6 +469,9 @@ export interface EmbeddedApplication {
   /**
    * Called when this instance has taken over a session from an instance that failed, drained or stopped. The session's dialogs
    * and values are restored, but timers are not: start them again here.
+   *
+   * A drain hands sessions over only if the module has this handler, even an empty one. Otherwise the draining instance
+   * keeps its sessions, so that their timers still run.
    */
   resumed?(session: Session): void;
   /**

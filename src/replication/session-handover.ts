@@ -8,6 +8,10 @@ import type { SessionActivity } from './store.ts';
  * The primary asks one replica to promote itself. The new primary then replicates the session back, which demotes the
  * old one, and from then on the draining instance forwards the session's requests (`session-router.ts`).
  *
+ * The timers of a module are not replicated, so only the sessions of a module that can restart them are moved. Even a
+ * session without calls may have a timer. The other sessions stay until the instance is disabled or stops, and then
+ * fail over.
+ *
  * Ringing calls and requests in progress are not replicated, so a session moves when it has none. A session that always
  * has some, such as a busy queue, moves once those from the start of the drain have ended. A call that is answered at
  * the old primary after that takes the session back, and the session is handed over again.
@@ -26,6 +30,7 @@ export class SessionHandover {
   readonly #beganMs: number;
   /** The work that was in progress when the first sessions were offered. */
   #earlyWork: WeakSet<object> | undefined;
+  #hasBegun = false;
 
   constructor(parts: SessionHandoverParts) {
     this.#parts = parts;
@@ -37,7 +42,9 @@ export class SessionHandover {
     const { records, now, offer } = this.#parts;
     const elapsedMs = now() - this.#beganMs;
     if (elapsedMs < sessionLimits.handoverDelayMs) return;
-    if (this.#earlyWork === undefined) activity.handoverBegan();
+    if (!this.#hasBegun) activity.drainBegan();
+    this.#hasBegun = true;
+    if (!activity.canResume) return;
     const work = [...activity.work()];
     const early = (this.#earlyWork ??= new WeakSet(work.map(([, each]) => each)));
     const isPatient = elapsedMs < sessionLimits.handoverPatienceMs;

@@ -25,10 +25,12 @@ export interface SessionOwner {
 
 /** The part of an application's state that is not replicated, which a drain must take into account. */
 export interface SessionActivity {
+  /** Whether the application can restart a session's timers at another instance. If not, its sessions stay in a drain. */
+  readonly canResume: boolean;
   /** Lists the ringing calls and the requests in progress, each with the key of its session. */
   work(): Iterable<readonly [key: string, work: object]>;
-  /** Called when a drain begins to hand sessions over. */
-  handoverBegan(): void;
+  /** Called once the other peers have had time to learn of a drain, before the first session is handed over. */
+  drainBegan(): void;
   /** Called when another instance has become the primary of a session, for any reason. */
   moved(key: string): void;
 }

@@ -37,7 +37,10 @@ export interface Cluster extends Browser {
   holderOf(call: Call): string;
   /** Kills the process of an instance, like `kill -9`. The other peers declare it dead three seconds later. */
   kill(instance: string): void;
-  /** Drains an instance, which keeps running and hands its sessions over to other instances as time advances. */
+  /**
+   * Drains an instance, which keeps running. If the module has a `resumed` handler, the instance hands its sessions over
+   * to other instances as time advances.
+   */
   drain(instance: string): void;
   /** Makes an instance leave the cluster and stop cleanly. */
   leave(instance: string): void;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { it } from 'node:test';
+import { describe, it } from 'node:test';
 import type { CreateApplication } from '../../src/module/interface.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import { simulate } from '../../src/testing/index.ts';
@@ -12,8 +12,8 @@ import type { Call, Cluster, Phone } from '../../src/testing/interface.ts';
 const rules = readFileSync(new URL('../../dcr-examples/conference.xml', import.meta.url), 'utf8');
 const room = 'sip:42@example.com';
 
-async function* events(instance: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  yield Buffer.from(instance);
+async function* events(text: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  yield Buffer.from(text);
   await new Promise((resolve) => signal.addEventListener('abort', resolve));
 }
 
@@ -136,7 +136,7 @@ it('a call that was handed over is counted at its new primary until it ends', as
   const cluster = new SimulatedCluster(
     { seed: 1, peers: 2, sprayer: 'per-packet', config: moduleConfig },
     hostModule(
-      () => ({ sip: (request) => void request.accept() }),
+      () => ({ sip: (request) => void request.accept(), resumed: () => undefined }),
       () => undefined,
     ),
   );
@@ -153,4 +153,57 @@ it('a call that was handed over is counted at its new primary until it ends', as
   call.bye();
   await time.run(500);
   assert.deepEqual(counts(), [0, 0]);
+});
+
+describe('a drain of a module without `resumed`', () => {
+  const timerMs = 60_000;
+
+  /** Hangs up each call after a minute, and marks a session a minute after a MESSAGE. */
+  const timed: CreateApplication = ({ instance }) => ({
+    sip(request) {
+      const { method, session } = request;
+      if (method === 'INVITE') {
+        const dialog = request.accept();
+        setTimeout(() => void dialog.end(), timerMs);
+      } else if (method === 'MESSAGE') {
+        session.set('state', 'waiting');
+        setTimeout(() => session.set('state', 'due'), timerMs);
+        request.respond({ status: 200, headers: [['X-Instance', instance]] });
+      }
+    },
+    http: ({ method, session, signal }) =>
+      method === 'POST'
+        ? { status: 200, body: `${instance} ${String(session.get('state'))}` }
+        : {
+            status: 200,
+            headers: [['Content-Type', 'text/event-stream']],
+            body: events('data: open\n\n', signal),
+          },
+  });
+
+  it('keeps a call and its event stream until the timer ends the call', async () => {
+    const cluster = await simulate(timed, { rules });
+    const call = cluster.phone('sip:ann@192.0.2.1').call(room);
+    await cluster.run(500);
+    const first = cluster.holderOf(call);
+    const reader = (await cluster.fetch('/?ConferenceName=42')).body!.getReader();
+    await reader.read();
+    cluster.drain(first);
+    assert.equal((await reader.read()).done, true);
+    assert.equal(call.state, 'ended');
+  });
+
+  it('keeps a session without calls, whose values survive the end of the instance', async () => {
+    const cluster = await simulate(timed, { rules });
+    const ann = cluster.phone('sip:ann@192.0.2.1');
+    const first = (await ann.send({ method: 'MESSAGE', uri: room })).header('X-Instance')!;
+    const state = async (): Promise<string> =>
+      (await cluster.fetch('/?ConferenceName=42', { method: 'POST' })).text();
+    cluster.drain(first);
+    await cluster.run(timerMs + 1_000);
+    assert.equal(await state(), `${first} due`);
+    cluster.leave(first);
+    await cluster.run(1_000);
+    assert.match(await state(), /^p\d due$/);
+  });
 });

@@ -151,9 +151,10 @@ export class EmbeddedApplicationHost implements Application {
     const dialogs = new DialogRequests(calls, unixMs);
     const shared = { application, schedule, now: () => clock.now(), errors: this.#errors };
     sessions.observe({
+      canResume: application.resumed !== undefined,
       work: () => this.#work(),
       // The connections of a session follow it later. The others have no reason to stay.
-      handoverBegan: () => this.#endConnections((key) => sessions.find(key) === undefined),
+      drainBegan: () => this.#endConnections((key) => sessions.find(key) === undefined),
       moved: (key) => this.#sessionMoved(key),
     });
     const authenticator = new DigestAuthenticator({
