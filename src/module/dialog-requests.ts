@@ -43,8 +43,9 @@ export class DialogRequests implements RequestActions {
     this.#unixMs = unixMs;
   }
 
-  session(key: string): Session {
-    return this.#calls.dialogs.session(key);
+  session({ key, method, dialog }: IncomingRequest): Session {
+    const isOfCall = (dialog?.method ?? method) === 'INVITE';
+    return this.#calls.dialogs.session(key, isOfCall ? 'call' : 'other');
   }
 
   // --- Initial requests

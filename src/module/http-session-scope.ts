@@ -55,7 +55,7 @@ export class HttpSessionScope {
       this.#cookie = `${applicationCookies.moduleSession}=${this.#newToken()}${this.#newToken()}`;
       this.#key = digestInPool(digestOf(this.#cookie), this.#pool);
     }
-    return (this.#session ??= this.#dialogs.session(this.#key));
+    return (this.#session ??= this.#dialogs.session(this.#key, 'other'));
   }
 }
 

@@ -18,7 +18,7 @@ import { readSource } from '../sip-proxy/rewrite/source-parameter.ts';
 
 /** The operations on sessions and dialogs that an {@link IncomingRequest} delegates to the user agent. */
 export interface RequestActions {
-  session(key: string): Session;
+  session(request: IncomingRequest): Session;
   accept(request: IncomingRequest, answer: Content): Dialog;
   connect(request: IncomingRequest, call: BridgedCall): Promise<CallAnswer>;
   /** Returns a response to an in-dialog request as it must be sent in that dialog. */
@@ -110,7 +110,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
   }
 
   get session(): Session {
-    return this.#parts.actions.session(this.key);
+    return this.#parts.actions.session(this);
   }
 
   /** The To tag for responses to this request. */

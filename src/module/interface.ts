@@ -191,7 +191,8 @@ export interface Session {
    * another instance has taken over the session.
    *
    * With `lifeMs`, the value expires after that time, and its session lives at least as long. Without it, the value
-   * expires with its session, two hours after the session was last used.
+   * expires with its session, two hours after the session was last used. A session in which only calls have stored
+   * values expires 30 minutes after its last call.
    *
    * @throws {RangeError} if the name, the value, the session or the number of sessions exceeds its limit
    * @throws {TypeError} if the value cannot be serialised as JSON

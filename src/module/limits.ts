@@ -42,6 +42,11 @@ export const applicationLimits = {
    * A session without dialogs or timed values expires this long after its last use, or earlier if it is evicted for a new session.
    */
   sessionIdleMs: 7_200_000,
+  /**
+   * If only calls have stored the values of a session, it expires this long after its last call instead, so that a later
+   * meeting in the same room starts afresh.
+   */
+  sessionAfterCallMs: 1_800_000,
   /** The time for which a digest nonce is accepted. A client with an older one is challenged again with `stale=true`. */
   nonceMs: 300_000,
   /** The number of most recently used nonces whose count an instance is guaranteed to remember, to detect replays. */

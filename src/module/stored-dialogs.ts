@@ -28,6 +28,9 @@ import { Timer } from '../base/timer.ts';
  */
 const prefixes = { dialog: 'd:', answer: 'a:', ended: 'x:' } as const;
 
+/** The kind of request through which the module uses a session. */
+export type SessionUser = 'call' | 'other';
+
 export interface StoredDialogsOptions {
   readonly store: SessionStore;
   readonly application: Pick<EmbeddedApplication, 'ended' | 'refreshed' | 'resumed'>;
@@ -71,6 +74,8 @@ export class StoredDialogs implements SessionOwner {
   readonly #idle = new Map<string, number>();
   /** The Unix time at which the next value of a session expires, by session key, least recently used first. */
   readonly #timed = new Map<string, number>();
+  /** The sessions that may have a value from outside a call, such as a registration, whose life a call must not shorten. */
+  readonly #outlivingCalls = new WeakSet<HeldSession>();
   readonly #sweepTimer: Timer;
 
   constructor(options: StoredDialogsOptions) {
@@ -94,8 +99,14 @@ export class StoredDialogs implements SessionOwner {
     }
   }
 
-  session(key: string): Session {
-    return new SessionView(key, this.#options, this);
+  /** @param user `other` if the module gets the session from an HTTP request or from a SIP request outside a call */
+  session(key: string, user: SessionUser = 'call'): Session {
+    return new SessionView(key, user, this.#options, this);
+  }
+
+  /** Records that a session has a value from outside a call. */
+  outliveCalls(held: HeldSession): void {
+    this.#outlivingCalls.add(held);
   }
 
   /**
@@ -217,7 +228,7 @@ export class StoredDialogs implements SessionOwner {
       this.#ended.set(id, { key: session.key, atMs: now() });
     }
     guard(() => application.ended?.(dialog, dialogEndOf(ending)));
-    this.settle(session.key);
+    this.settle(session.key, true);
   }
 
   /** Calls `done` once all changes to the session have been replicated. */
@@ -244,8 +255,10 @@ export class StoredDialogs implements SessionOwner {
   /**
    * Updates a session's expiry after the session was used. An empty session is ended at once. A session with values but
    * no dialogs expires after `sessionIdleMs`, which starts once no value with its own lifetime is left.
+   *
+   * @param hasCallEnded whether the use was the end of a dialog, after which `sessionAfterCallMs` may apply instead
    */
-  settle(key: string): void {
+  settle(key: string, hasCallEnded = false): void {
     const { store, now, unixMs } = this.#options;
     this.#idle.delete(key);
     this.#timed.delete(key);
@@ -253,9 +266,11 @@ export class StoredDialogs implements SessionOwner {
     if (held === undefined) return;
     const expiryMs = expireValues(held, unixMs());
     if (isEmpty(held)) return store.release(held);
+    const { sessionAfterCallMs, sessionIdleMs } = applicationLimits;
+    const isShort = hasCallEnded && !this.#outlivingCalls.has(held);
     if (expiryMs !== undefined) this.#timed.set(key, expiryMs);
     else if (this.#bySession.has(key)) return;
-    else this.#idle.set(key, now() + applicationLimits.sessionIdleMs);
+    else this.#idle.set(key, now() + (isShort ? sessionAfterCallMs : sessionIdleMs));
     this.#sweepLater();
   }
 
@@ -327,6 +342,8 @@ export class StoredDialogs implements SessionOwner {
 
   /** Creates and returns the dialogs of a session that this instance does not have yet. */
   #load(held: HeldSession): readonly StoredDialog[] {
+    // The origin of a value is not replicated, so the values of another primary get the longer life.
+    this.outliveCalls(held);
     const loaded: StoredDialog[] = [];
     for (const entry of held.names()) {
       const name = entry.slice(prefixes.dialog.length);
@@ -425,13 +442,20 @@ export class StoredDialogs implements SessionOwner {
 /** The implementation of {@link Session}. It has no state of its own and reads and writes the session store. */
 class SessionView implements Session {
   readonly key: string;
+  readonly #user: SessionUser;
   readonly #store: SessionStore;
   readonly #dialogs: StoredDialogs;
   readonly #unixMs: () => number;
 
-  constructor(key: string, { store, unixMs }: StoredDialogsOptions, dialogs: StoredDialogs) {
+  constructor(
+    key: string,
+    user: SessionUser,
+    { store, unixMs }: StoredDialogsOptions,
+    dialogs: StoredDialogs,
+  ) {
     this.#unixMs = unixMs;
     this.key = key;
+    this.#user = user;
     this.#store = store;
     this.#dialogs = dialogs;
   }
@@ -460,6 +484,7 @@ class SessionView implements Session {
       throw new RangeError('Cannot create a session: the limit on stored sessions was reached');
     }
     if (held !== undefined) writeValue(held, name, text, untilMs);
+    if (held !== undefined && this.#user === 'other') this.#dialogs.outliveCalls(held);
     this.#dialogs.settle(this.key);
   }
 

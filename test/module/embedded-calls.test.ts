@@ -578,7 +578,7 @@ describe('what a module keeps', () => {
     assert.equal(end.bench.sessions.sessions.size, 0);
   });
 
-  it('ends two hours after its last call, or earlier when others need its room', async () => {
+  it('ends half an hour after its last call, or earlier when others need its room', async () => {
     const end = await FarEnd.with({
       sip(request) {
         request.accept();
@@ -593,7 +593,7 @@ describe('what a module keeps', () => {
       assert.equal(ended?.status, 200);
     };
     await call('one');
-    await end.advance(7_100_000);
+    await end.advance(1_700_000);
     assert.equal(sessions.sessions.size, 1);
     await end.advance(200_000);
     assert.equal(sessions.sessions.size, 0);
@@ -602,6 +602,37 @@ describe('what a module keeps', () => {
     assert.equal(sessions.makeRoom(), true);
     assert.equal(sessions.sessions.size, 0);
   });
+
+  const otherUses: Record<string, (end: FarEnd) => Promise<unknown>> = {
+    'a REGISTER': (end) => end.send('REGISTER', { callId: 'other' }),
+    'a web request': (end) => end.bench.fetch('/'),
+    'another instance': async (end) => {
+      const former = await FarEnd.with({ sip: ({ session }) => session.set('a', 1) });
+      await former.send('REGISTER');
+      end.bench.sessions.resume(former.bench.sessions);
+    },
+  };
+  for (const [name, store] of Object.entries(otherUses)) {
+    it(`ends two hours after its last call if ${name} has stored a value`, async () => {
+      const end = await FarEnd.with({
+        sip(request) {
+          if (request.method === 'INVITE') request.accept();
+          else request.session.set('a', 1);
+        },
+        http({ session }) {
+          session.set('a', 1);
+          return { status: 204 };
+        },
+      });
+      const [taken] = await end.send('INVITE', { body: offer });
+      await store(end);
+      await end.send('BYE', { toTag: taken?.toTag, cseq: 2 });
+      await end.advance(7_100_000);
+      assert.equal(end.bench.sessions.sessions.size, 1);
+      await end.advance(200_000);
+      assert.equal(end.bench.sessions.sessions.size, 0);
+    });
+  }
 
   it('is what JSON can say', async () => {
     const errors: unknown[] = [];
