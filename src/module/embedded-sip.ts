@@ -13,6 +13,7 @@ import type { DigestAuthenticator } from './digest-authenticator.ts';
 import type { EmbeddedCalls } from './embedded-calls.ts';
 import { UnknownDialogError, UnknownDialogs } from './unknown-dialogs.ts';
 import { IncomingRequest } from './incoming-request.ts';
+import { applicationLimits } from './limits.ts';
 import type { ModuleErrorLog } from './module-error-log.ts';
 import type { ApplicationContext, EmbeddedApplication } from './interface.ts';
 import type { Clock } from '../base/clock.ts';
@@ -155,9 +156,17 @@ export class EmbeddedSip {
       () => application.sip?.(request),
       () => {
         request.handled();
-        if (request.isDialogUnknown && this.#unknownDialogs.isResponseDue)
-          this.#answerForModule(request, { status: 481 });
+        if (request.isDialogUnknown && request.isOpen) this.#rejectLater(request);
       },
+    );
+  }
+
+  /** Responds with 481, unless a module that keeps its dialogs in a database responds from a callback first. */
+  #rejectLater(request: IncomingRequest): void {
+    const { schedule, now } = this.#options;
+    if (!this.#unknownDialogs.isResponseDue) return;
+    schedule(now() + applicationLimits.unknownDialogMs, () =>
+      this.#answerForModule(request, { status: 481 }),
     );
   }
 

@@ -16,6 +16,8 @@ export const applicationLimits = {
   probeIntervalMsMin: 1_000,
   /** The pause after a failed probe, in which a phone can reconnect. */
   probeRetryMs: 15_000,
+  /** The time in which a callback of the module can still respond to a request of an unknown dialog, before it gets 481. */
+  unknownDialogMs: 2_000,
   /** The longest duration of a subscription, and the default when a SUBSCRIBE has no Expires header. */
   subscriptionSecondsMax: 3_600,
   /**

@@ -239,9 +239,23 @@ describe('a request for an unknown dialog', () => {
     it(`gets 481 from a module that ${name}`, async () => {
       const end = await FarEnd.with(module);
       for (const method of ['INVITE', 'BYE', 'OPTIONS', 'UPDATE', 'PRACK']) {
-        assert.deepEqual(statuses(await end.send(method, { toTag: 'unknown' })), [481], method);
+        const prompt = await end.send(method, { toTag: 'unknown', callId: method });
+        const responses = [...prompt, ...(await end.advance(applicationLimits.unknownDialogMs))];
+        assert.deepEqual(
+          statuses(responses.filter(({ callId }) => callId === method).slice(0, 1)),
+          [481],
+          method,
+        );
       }
       assert.deepEqual([end.bench.logs, end.requests()], [[], []]);
     });
   }
+
+  it('gets the response that the module sends from a callback', async () => {
+    const end: FarEnd = await FarEnd.with({
+      sip: (request) => void end.bench.time.schedule(500, () => request.respond({ status: 200 })),
+    });
+    assert.deepEqual(await end.send('INFO', { toTag: 'in-the-database' }), []);
+    assert.deepEqual(statuses(await end.advance(32_000)), [200]);
+  });
 });
