@@ -1,6 +1,6 @@
 import type { Clock } from '../base/clock.ts';
 import { Timer } from '../base/timer.ts';
-import type { ResponseParts, SipMessage } from '../sip/index.ts';
+import { readRouteUri, type ResponseParts, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { TransactionTimers, type Timed } from '../sip/transaction-timers.ts';
 import { isSuccess } from './call-answer.ts';
@@ -23,6 +23,8 @@ export interface CallSupervisorOptions {
   readonly client: DialogClient;
   /** Returns the module's `probeIntervalMs`. */
   readonly probeIntervalMs: () => number | undefined;
+  /** Called when a probe has been sent although the module sets no `probeIntervalMs`. */
+  readonly defaultProbeSent?: ((callId: string, sequence: number) => void) | undefined;
   readonly count: (reason: string) => void;
   readonly now: () => number;
   readonly unixMs: () => number;
@@ -200,7 +202,11 @@ export class CallSupervisor {
     // The two clocks may differ by a rounding error.
     if (timer?.refresher === 'local' && this.#timerLeftMs(dialog) < 1_000)
       return this.#refresh(watch, timer);
+    const isDefault = this.#options.probeIntervalMs() === undefined;
     this.#options.client.probe(dialog, probeMethods[watch.method] ?? 'OPTIONS', (response) => {
+      // A NAT binding can close while the parties still talk, so only the module or a session timer may end such a call.
+      if (response === undefined && isDefault && timer === undefined && usesFlow(dialog))
+        return this.#alive(watch, 0);
       if (isGone(response)) {
         watch.method = (watch.method + 1) % probeMethods.length;
         return this.#failed(watch, response, false);
@@ -209,6 +215,8 @@ export class CallSupervisor {
         dialog.record.timer?.refresher === 'remote' && this.#timerLeftMs(dialog) < 1_000;
       this.#alive(watch, isOverdue ? (timer?.seconds ?? 0) * 500 : 0);
     });
+    const { callId, sequence } = dialog.record.state;
+    if (isDefault) this.#options.defaultProbeSent?.(callId, sequence);
   }
 
   #refresh(watch: Watch, timer: SessionTimer): void {
@@ -273,6 +281,11 @@ export class CallSupervisor {
       cause: response?.status === 481 ? 'lost' : unanswered,
     });
   }
+}
+
+/** Returns whether the route set has a flow token, which a party behind NAT or on a connection gets (RFC 5626 section 5.3). */
+function usesFlow({ record }: StoredDialog): boolean {
+  return record.state.routes.some((route) => (readRouteUri(route)?.user ?? '') !== '');
 }
 
 function isGone(response: SipMessage | undefined): boolean {

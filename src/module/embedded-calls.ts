@@ -14,7 +14,7 @@ import { DialogBridge } from './bridge/dialog-bridge.ts';
 import { addressOfRecordOf } from './bridge/registered-contacts.ts';
 import { Relay } from './bridge/relay.ts';
 import { originOf } from './sdp-origin.ts';
-import { CallSupervisor } from './call-supervisor.ts';
+import { CallSupervisor, type CallSupervisorOptions } from './call-supervisor.ts';
 import { EarlyDialogs } from './early-dialogs.ts';
 import { withTag } from './option-tags.ts';
 import { requestFieldsWith } from './session-timer.ts';
@@ -64,6 +64,7 @@ export interface EmbeddedCallsOptions extends Omit<StoredDialogsOptions, 'store'
   readonly send: (message: Buffer) => void;
   /** Returns the time since which the proxy has waited for the last target of an INVITE, if it has its transaction. */
   readonly lastTargetSinceMs: (invite: Buffer) => number | undefined;
+  readonly defaultProbeSent?: CallSupervisorOptions['defaultProbeSent'];
   /** Returns the cluster's public `host:port`. */
   readonly publicAddress: () => string;
   /** Returns 64 random bits as a SIP token. */
@@ -154,7 +155,14 @@ export class EmbeddedCalls implements DialogActions {
       after: (delayMs, callback) => this.after(delayMs, callback),
     });
     const probeIntervalMs = (): number | undefined => application.probeIntervalMs;
-    this.supervisor = new CallSupervisor({ ...shared, dialogs, client, unixMs, probeIntervalMs });
+    this.supervisor = new CallSupervisor({
+      ...shared,
+      dialogs,
+      client,
+      unixMs,
+      probeIntervalMs,
+      defaultProbeSent: options.defaultProbeSent,
+    });
   }
 
   /**

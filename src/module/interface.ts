@@ -429,6 +429,7 @@ export interface EmbeddedApplication {
   /**
    * The interval in ms at which the peer checks with an in-dialog request that each party still has its call. The peer
    * hangs up after three failed probes in a row. The default is 300,000 (five minutes), and 0 turns the probes off.
+   * Unless you set it, mere silence does not end the call of a party that may be behind NAT and has no session timer.
    */
   readonly probeIntervalMs?: number;
   /**

@@ -83,7 +83,10 @@ export interface Phone {
   credentials: { readonly user: string; readonly password: string } | undefined;
   /** The incoming calls, oldest first. */
   readonly calls: readonly Call[];
-  /** The received requests other than INVITE, ACK, CANCEL and BYE, such as MESSAGE, NOTIFY and INFO. */
+  /**
+   * The received requests other than INVITE, ACK, CANCEL and BYE, such as MESSAGE, NOTIFY and INFO. The peer's call
+   * probes are listed only if the module sets `probeIntervalMs` or the phone has {@link Phone.whenRequested}.
+   */
   readonly requests: readonly PhoneRequest[];
   /** Sends an INVITE. Time does not advance. */
   call(uri: string, content?: Content): Call;

@@ -9,7 +9,7 @@ import type { Browser, Call, Cluster, ClusterOptions, Phone } from './interface.
 import { hostModule, moduleConfig, type HostedModule } from './module-host.ts';
 import { SimulatedPhone } from './phone.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
-import type { UserAgent } from './user-agent.ts';
+import type { UserAgent, UserAgentOptions } from './user-agent.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 /** The time until gossip declares a killed or stalled peer dead. */
@@ -27,6 +27,8 @@ export class ModuleCluster implements Cluster {
   readonly #agents = new Map<string, UserAgent>();
   /** The user agent that responds 404 for every user who has no phone. */
   readonly #unknownUser: UserAgent;
+  /** The CSeq number and Call-ID of each probe that the module has not asked for. */
+  readonly #defaultProbes = new Set<string>();
 
   constructor(module: CreateApplication, options: ClusterOptions) {
     const { peers = 3, seed = 1, rules } = options;
@@ -38,7 +40,9 @@ export class ModuleCluster implements Cluster {
         config: moduleConfig,
         ...(rules === undefined ? {} : readRules(rules)),
       },
-      hostModule(module, logFaults),
+      hostModule(module, logFaults, (callId, sequence) => {
+        this.#defaultProbes.add(`${sequence} ${callId}`);
+      }),
     );
     this.#time = new VirtualTime(this.#cluster.clock);
     this.#browser = new SimulatedBrowser(this.#cluster, this.#time, false);
@@ -75,11 +79,14 @@ export class ModuleCluster implements Cluster {
       const [, called = ''] = bytes.toString('latin1', 0, 1_024).split(' ', 2);
       return this.#agents.get(`${userOf(called)} ${address}`) ?? this.#unknownUser;
     });
-    return new SimulatedPhone(uri, this.#time, (options) => {
+    const create = (options: Partial<UserAgentOptions>): UserAgent => {
       const agent = this.#cluster.phone(options);
       this.#agents.set(`${userOf(uri)} ${address}`, agent);
       return agent;
-    });
+    };
+    return new SimulatedPhone(uri, this.#time, create, ({ cseqNumber, callId }) =>
+      this.#defaultProbes.has(`${cseqNumber} ${callId}`),
+    );
   }
 
   async fetch(path: string, request?: RequestInit): Promise<Response> {

@@ -26,6 +26,7 @@ export const moduleConfig = (): ConfigKeys => ({
 export function hostModule(
   module: CreateApplication,
   log: (instance: string, ...line: Parameters<ApplicationContext['log']>) => void,
+  defaultProbeSent?: (callId: string, sequence: number) => void,
 ): (peer: SimulatedPeer<HostedModule>) => Hosted<HostedModule> {
   return (peer) => {
     const { name, counters, core } = peer;
@@ -60,6 +61,7 @@ export function hostModule(
       schedule: clock.schedule,
       unixMs: clock.unixMs,
       newTag: () => word() + word(),
+      defaultProbeSent,
     });
     const web = new WebEntry(core);
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();

@@ -38,6 +38,7 @@ export class SimulatedPhone implements Phone {
     uri: string,
     time: VirtualTime,
     create: (options: Partial<UserAgentOptions>) => UserAgent,
+    isDefaultProbe: (request: SipMessage) => boolean = () => false,
   ) {
     this.uri = uri;
     const agent = create({
@@ -46,6 +47,8 @@ export class SimulatedPhone implements Phone {
       behaviour: (request) => this.#behaviour(request),
       reply: (request) => this.#reply(request),
       observe: (request) => this.#observe(request),
+      // A test that neither sets the probe interval nor chooses the responses is about the module's own requests.
+      isUnlisted: (request) => this.whenRequested === undefined && isDefaultProbe(request),
       // The transaction layer sends 100 and 408 by itself, which a silent phone must not do.
       discards: (response) => this.#ignored.has(branchOf(response)),
       credentials: () => this.credentials,

@@ -47,6 +47,8 @@ export interface UserAgentOptions {
   readonly reply?: (request: SipMessage) => ResponseParts | 'silent' | undefined;
   /** Called for each request that arrives, including retransmissions. */
   readonly observe?: (request: SipMessage) => void;
+  /** Returns whether a request is left out of {@link UserAgent.received}. */
+  readonly isUnlisted?: (request: SipMessage) => boolean;
   /** Returns whether a response is discarded instead of sent. */
   readonly discards?: (response: SipMessage) => boolean;
   /** Returns the credentials for digest challenges. Without them, a 401 or 407 is the final response. */
@@ -471,7 +473,8 @@ export class UserAgent implements Host, CallAgent {
   #onRequest(request: SipMessage, transaction: ServerTransaction | undefined): void {
     if (transaction === undefined) return; // An ACK has no transaction.
     const { method, callId, toTag } = request;
-    if (method !== 'INVITE' && method !== 'BYE') this.received.push(request);
+    const isUnlisted = this.options.isUnlisted?.(request) === true;
+    if (method !== 'INVITE' && method !== 'BYE' && !isUnlisted) this.received.push(request);
     if (toTag === undefined) return this.#onFirst(request, transaction);
     const dialog = this.#dialogOf(request);
     if (dialog !== undefined) return this.#onNext(request, transaction, dialog);

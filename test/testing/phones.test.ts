@@ -2,9 +2,15 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { CreateApplication, EmbeddedSipRequest } from '../../src/module/interface.ts';
+import type {
+  Content,
+  CreateApplication,
+  EmbeddedApplication,
+  EmbeddedSipRequest,
+} from '../../src/module/interface.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { simulate } from '../../src/testing/index.ts';
+import type { Call } from '../../src/testing/interface.ts';
 import { phoneMedia, SimulatedPhone } from '../../src/testing/phone.ts';
 import { UserAgent } from '../../src/testing/user-agent.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
@@ -188,6 +194,57 @@ describe('a simulated phone', () => {
     await cluster.run(100);
     assert.equal(ringing.status, 487);
   });
+});
+
+describe('the probes of a call', () => {
+  async function called(settings: Pick<EmbeddedApplication, 'probeIntervalMs'>, content?: Content) {
+    const { cluster, ann } = await phonesOf(() => ({
+      ...settings,
+      sip(request) {
+        const dialog = request.accept();
+        if (request.user === 'ping')
+          setTimeout(() => void dialog.send({ method: 'OPTIONS' }), 1_000);
+      },
+    }));
+    return { cluster, ann, call: ann.call('sip:42@example.com', content) };
+  }
+  const methods = ({ requests }: Pick<Call, 'requests'>): string[] =>
+    requests.map(({ method }) => method);
+
+  it('are not among the requests of a phone by default, unlike an OPTIONS of the module', async () => {
+    const { cluster, ann, call } = await called({});
+    ann.call('sip:ping@example.com');
+    await cluster.run(310_000);
+    assert.deepEqual([methods(ann), methods(call)], [['OPTIONS'], ['OPTIONS']]);
+    assert.notEqual(ann.requests[0]?.header('Call-ID'), call.callId);
+  });
+
+  it('are among them if the module sets their interval', async () => {
+    const { cluster, ann } = await called({ probeIntervalMs: 60_000 });
+    await cluster.run(70_000);
+    assert.deepEqual(methods(ann), ['OPTIONS']);
+  });
+
+  it('are among them if the test chooses the responses, and end a call that ignores them', async () => {
+    const { cluster, ann, call } = await called({});
+    ann.whenRequested = () => 'silent';
+    await cluster.run(450_000);
+    assert.deepEqual([methods(ann), call.state], [['OPTIONS', 'UPDATE', 'INFO'], 'ended']);
+  });
+
+  for (const [settings, state] of [
+    [{}, 'established'],
+    [{ probeIntervalMs: 300_000 }, 'ended'],
+  ] as const) {
+    it(`leave the call of a silent phone behind NAT ${state} with ${JSON.stringify(settings)}`, async () => {
+      const { cluster, ann, call } = await called(settings, {
+        headers: [['Contact', '<sip:ann@10.0.0.9>']],
+      });
+      ann.whenRequested = () => 'silent';
+      await cluster.run(450_000);
+      assert.equal(call.state, state);
+    });
+  }
 });
 
 describe('a streamed response in a simulated cluster', () => {

@@ -12,7 +12,7 @@ import type { Application, ApplicationOutlet } from '../../core/application.ts';
 import { DialogRequests } from '../../module/dialog-requests.ts';
 import { DigestAuthenticator } from '../../module/digest-authenticator.ts';
 import type { Stamper } from '../../routing/stamp.ts';
-import { EmbeddedCalls } from '../../module/embedded-calls.ts';
+import { EmbeddedCalls, type EmbeddedCallsOptions } from '../../module/embedded-calls.ts';
 import { EmbeddedExchange, type HttpHandler } from './embedded-http.ts';
 import { EmbeddedSip } from '../../module/embedded-sip.ts';
 import { lateApplication } from '../../module/late-application.ts';
@@ -50,6 +50,8 @@ export interface EmbeddedApplicationHostOptions {
   readonly unixMs?: () => number;
   /** Returns a unique token for a tag, a branch or a Call-ID. The default is 64 random bits. */
   readonly newTag?: () => string;
+  /** Lets the simulator tell the probes that the module has not asked for from the module's own requests. */
+  readonly defaultProbeSent?: EmbeddedCallsOptions['defaultProbeSent'];
 }
 
 const tokenBytes = 8;
@@ -189,6 +191,7 @@ export class EmbeddedApplicationHost implements Application {
       newToken: newTag,
       send: (message) => outlet.sipRequest(message),
       lastTargetSinceMs: (invite) => outlet.lastTargetSinceMs?.(invite),
+      defaultProbeSent: this.#options.defaultProbeSent,
       publicAddress: () => outlet.publicAddress(),
       callResumed: (dialog) => outlet.callResumed?.(dialog),
       callTaken: (callId) => outlet.callTaken?.(callId),
