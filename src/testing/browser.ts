@@ -7,6 +7,11 @@ import type { Page, Visit } from './web-entry.ts';
 
 /** The time for which a request waits for its response, and a read for the next chunk. */
 const patienceMs = 600_000;
+/**
+ * The time for which `fetch` waits for the end of a body, so that a test sees the effects of the whole response. A body
+ * that takes longer may never end.
+ */
+const bodyMs = 3_000;
 /** The one-way delay between the browser and a peer. */
 const latencyMs = 1;
 
@@ -42,11 +47,15 @@ export class SimulatedBrowser implements Browser {
       () => download.head !== undefined || download.state !== 'open',
       patienceMs,
     );
+    const isLive = isEventStream(download);
     // The rest of a response that was written in one piece arrives at the same instant as its headers.
-    await this.#time.run(latencyMs);
+    await this.#time.until(() => download.state !== 'open', isLive ? latencyMs : bodyMs);
     init?.signal?.throwIfAborted();
     const what = `${asked.method} ${path}`;
-    if (download.head === undefined) throw new Error(`No response to ${what}`);
+    if (download.head === undefined || (download.state === 'broken' && !isLive)) {
+      // The tests of modules match this message by either wording.
+      throw new Error(`No response to ${what} (No answer to ${what})`);
+    }
     const { status, headers } = download.head;
     const isEmpty = download.state === 'complete' && download.chunks.length === 0;
     const response = new Response(isEmpty ? null : this.#bodyOf(download, what), {
@@ -135,4 +144,10 @@ export class SimulatedBrowser implements Browser {
       else this.#cookies?.set(name, value);
     }
   }
+}
+
+function isEventStream({ head }: Download): boolean {
+  return (head?.headers ?? []).some(
+    ([name, value]) => /^content-type$/i.test(name) && /^text\/event-stream/i.test(value),
+  );
 }

@@ -55,8 +55,9 @@ export interface Cluster extends Browser {
 
 export interface Browser {
   /**
-   * Sends an HTTP request and advances time until the response headers have arrived. Successive requests go to
-   * different peers. Each read of the body advances time until the next chunk, and cancelling the body disconnects.
+   * Sends an HTTP request and advances time until the response is complete. For an event stream it resolves with the
+   * headers, and for any other body at most 3 s after them. Each read of an unfinished body advances time until the next
+   * chunk, and cancelling the body disconnects. Successive requests go to different peers.
    * @param path the path and the query string
    * @throws {Error} if the connection breaks or no response arrives within ten minutes
    */

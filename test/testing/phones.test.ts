@@ -248,6 +248,41 @@ describe('the probes of a call', () => {
 });
 
 describe('a streamed response in a simulated cluster', () => {
+  /** Returns a cluster whose response takes a second, and a list of the steps that the module has completed. */
+  async function slowPage(type: string, last: () => Uint8Array = () => Buffer.from('b')) {
+    const steps: string[] = [];
+    async function* body(): AsyncGenerator<Uint8Array> {
+      yield Buffer.from('a');
+      await sleep(1_000);
+      yield last();
+      steps.push('done');
+    }
+    const cluster = await simulate(() => ({
+      http: () => ({ status: 200, headers: [['Content-Type', type]], body: body() }),
+    }));
+    return { cluster, steps };
+  }
+
+  it('is complete when fetch resolves, and can be read after a crash', async () => {
+    const { cluster, steps } = await slowPage('text/csv');
+    const page = await cluster.fetch('/');
+    assert.deepEqual(steps, ['done']);
+    for (const instance of cluster.instances) cluster.kill(instance);
+    assert.equal(await page.text(), 'ab');
+  });
+
+  it('makes fetch reject if it breaks meanwhile', async () => {
+    const { cluster } = await slowPage('text/csv', () => assert.fail('the export has failed'));
+    await assert.rejects(cluster.fetch('/'), /No response to GET \/.*No answer to GET \//);
+  });
+
+  it('is not awaited if it is an event stream', async () => {
+    const { cluster, steps } = await slowPage('text/event-stream');
+    const page = await cluster.fetch('/');
+    assert.deepEqual(steps, []);
+    assert.equal(await page.text(), 'ab');
+  });
+
   async function openStream() {
     const signals: AbortSignal[] = [];
     async function* ticks(): AsyncGenerator<Uint8Array> {
