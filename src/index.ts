@@ -19,6 +19,7 @@ export type {
   EmbeddedSipRequest,
   EmbeddedSipResponse,
   EmbeddedWebSocket,
+  OptionalInStubs,
   OutgoingCall,
   OutgoingRequest,
   RelayedMessage,

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { dirname, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
@@ -64,4 +64,69 @@ describe('the types of the package', () => {
     const root = exportsOf(index).filter(({ name }) => name === 'CreateApplication');
     assert.ok([...reachableFrom(root)].some(({ name }) => name === 'Dialog'));
   });
+});
+
+describe('the types of the package under `strict`', () => {
+  const imports = `
+    import type { Address, Dialog, DialogEnd, EmbeddedApplication, EmbeddedHttpRequest, EmbeddedSipRequest, Session } from './index.ts';
+    import type { Call, Cluster, Phone, PhoneRequest } from './testing/interface.ts';
+    declare const session: Session, application: EmbeddedApplication, body: Uint8Array, unused: () => never;`;
+  const programs: Record<string, string> = {
+    'accept stubs that omit the optional members': `
+      const dialog: Dialog = { id: '', session, method: 'INVITE', isCaller: true, remoteUri: '', send: unused, connect: unused, end: unused };
+      application.sip?.({ method: '', requestUri: '', header: unused, headers: unused, user: '', callId: '', fromTag: '', toTag: '', body,
+        session, dialog, accept: () => dialog, connect: unused, respond() {}, onCancel() {} });
+      class Page implements EmbeddedHttpRequest {
+        method = ''; target = ''; header = unused; cookie = unused; session = session; body = unused(); signal = unused();
+      }
+      application.http?.(new Page());
+      const received: PhoneRequest = { method: '', header: unused, body };
+      const call: Call = { callId: '', state: 'ended', answer() {}, hangUp: unused };
+      const phone: Phone = { uri: '', whenCalled: 486, calls: [call], requests: [received], call: () => call,
+        send: async () => ({ status: 200, header: unused, body }) };
+      const cluster: Cluster = { instances: [], run: unused, phone: () => phone, browser: unused, holderOf: unused, kill() {}, leave() {},
+        standStill() {}, start: unused, fetch: unused };`,
+    'let a module read those members without a check': `
+      interface Logged extends EmbeddedSipRequest { readonly log: string }
+      async function read(sip: Logged, { isWebSocket }: EmbeddedHttpRequest, dialog: Dialog) {
+        const values: [boolean, Address, string, string[], string | undefined] = [isWebSocket, sip.from, dialog.callId,
+          sip.addresses('Contact').map(({ uri }) => uri), await sip.authenticate({ realm: '', password: (user) => user })];
+        // @ts-expect-error
+        sip.source.address;
+        // @ts-expect-error
+        const wrong: number = sip.to.user;
+      }
+      async function test(cluster: Cluster, phone: Phone, call: Call) {
+        cluster.drain('');
+        phone.unplug();
+        phone.whenRequested = ({ requestUri }) => ({ status: requestUri.length });
+        const values: [string, number] = [(await call.send({ method: '' })).reason, call.responses.length];
+      }`,
+    'let a wrapper call `ended` with one argument, and a handler rely on two': `
+      const wrapper: EmbeddedApplication = { ended: (dialog) => application.ended?.(dialog) };
+      const inferred: EmbeddedApplication = { ended: (dialog, end) => application.ended?.(dialog, { ...end, cause: end.cause }) };
+      const declared: EmbeddedApplication = { ended(dialog: Dialog, end: DialogEnd) {} };`,
+  };
+
+  function errorsOf(text: string): string[] {
+    const file = join(sourceFolder, 'user.ts');
+    const options = {
+      strict: true,
+      target: ts.ScriptTarget.ES2024,
+      module: ts.ModuleKind.NodeNext,
+      allowImportingTsExtensions: true,
+      noEmit: true,
+      types: [],
+    };
+    const host = ts.createCompilerHost(options);
+    host.readFile = (name) => (name === file ? imports + text : ts.sys.readFile(name));
+    const user = ts.createProgram([file], options, host);
+    return user
+      .getSemanticDiagnostics(user.getSourceFile(file))
+      .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, ' '));
+  }
+
+  for (const [name, text] of Object.entries(programs)) {
+    it(name, () => assert.deepEqual(errorsOf(text), []));
+  }
 });

@@ -11,6 +11,17 @@
  */
 
 /**
+ * Members that the peer always provides, but that a stub in a unit test may omit. Add every new member of a released
+ * interface in this way, so that existing stubs still compile.
+ *
+ * The members are optional, yet reading one never yields undefined. TypeScript adds undefined to an optional member of
+ * a mapped type only if its type does not mention `void`, and the intersection mentions it without having any value.
+ */
+export type OptionalInStubs<Members> = {
+  [Name in keyof Partial<Members>]: Members[Name] | (void & { is: true } & { is: false });
+};
+
+/**
  * The services that the peer offers to the module, passed to `createApplication` at startup. `call` and `send` work
  * at once, also inside `createApplication`, and reject once the peer stops.
  */
@@ -201,7 +212,12 @@ export interface Session {
 }
 
 /** An established call or subscription. The peer stores it in its session, so it survives a failover. */
-export interface Dialog {
+export interface Dialog extends OptionalInStubs<{
+  /** The Call-ID of this dialog. Each leg of a bridge has its own. */
+  readonly callId: string;
+  /** The other leg if this call is bridged. In {@link EmbeddedApplication.ended}, it may have ended already. */
+  readonly partner: Dialog | undefined;
+}> {
   /** The identifier of the dialog. It stays the same when another instance takes over the session. */
   readonly id: string;
   /** The replicated {@link Session} object in which this dialog and the module's values are stored. */
@@ -215,10 +231,6 @@ export interface Dialog {
   readonly isCaller: boolean;
   /** The URI of the remote party: the From URI of an incoming dialog, or the To URI of an outgoing one. */
   readonly remoteUri: string;
-  /** The Call-ID of this dialog. Each leg of a bridge has its own. */
-  readonly callId: string;
-  /** The other leg if this call is bridged. In {@link EmbeddedApplication.ended}, it may have ended already. */
-  readonly partner: Dialog | undefined;
   /**
    * Sends an in-dialog request, such as NOTIFY, INFO, REFER or a re-INVITE, and resolves with the final response. The
    * status is 408 if no response arrives in time, and 481 if the dialog has ended or moved to another instance. For
@@ -285,18 +297,7 @@ export interface Authentication {
 }
 
 /** An incoming SIP request, as passed to {@link EmbeddedApplication.sip}. */
-export interface EmbeddedSipRequest {
-  readonly method: string;
-  readonly requestUri: string;
-  /**
-   * Returns the first value of the named header, or undefined if there is none. The name is case-insensitive and also
-   * matches the header's compact form.
-   */
-  header(name: string): string | undefined;
-  /** Returns all values of the named header, in the order of the message. */
-  headers(name: string): readonly string[];
-  /** The unescaped user part of the Request-URI, or an empty string if the URI has none. */
-  readonly user: string;
+export interface EmbeddedSipRequest extends OptionalInStubs<{
   /** The parsed Request-URI. */
   readonly target: Address;
   readonly from: Address;
@@ -311,6 +312,18 @@ export interface EmbeddedSipRequest {
    * meanwhile. Every instance accepts the nonces of every other. `connect` does not forward the verified credentials.
    */
   authenticate(settings: Authentication): Promise<string | undefined>;
+}> {
+  readonly method: string;
+  readonly requestUri: string;
+  /**
+   * Returns the first value of the named header, or undefined if there is none. The name is case-insensitive and also
+   * matches the header's compact form.
+   */
+  header(name: string): string | undefined;
+  /** Returns all values of the named header, in the order of the message. */
+  headers(name: string): readonly string[];
+  /** The unescaped user part of the Request-URI, or an empty string if the URI has none. */
+  readonly user: string;
   readonly callId: string;
   readonly fromTag: string;
   /** The tag of the To header, or undefined for an out-of-dialog request. */
@@ -367,7 +380,10 @@ export interface EmbeddedSipResponse {
 }
 
 /** An incoming HTTP request, as passed to {@link EmbeddedApplication.http}. */
-export interface EmbeddedHttpRequest {
+export interface EmbeddedHttpRequest extends OptionalInStubs<{
+  /** Whether the client asks to open a WebSocket. See {@link EmbeddedHttpResponse.webSocket}. */
+  readonly isWebSocket: boolean;
+}> {
   readonly method: string;
   /** The request target (path and query string), exactly as the client sent it. */
   readonly target: string;
@@ -383,8 +399,6 @@ export interface EmbeddedHttpRequest {
   readonly body: AsyncIterable<Uint8Array>;
   /** A signal that is aborted when the client disconnects, or when the peer ends an event stream whose session has moved. */
   readonly signal: AbortSignal;
-  /** Whether the client asks to open a WebSocket. See {@link EmbeddedHttpResponse.webSocket}. */
-  readonly isWebSocket: boolean;
 }
 
 /**
@@ -439,8 +453,11 @@ export interface EmbeddedApplication {
   sip?(request: EmbeddedSipRequest): void | Promise<void>;
   /** Handles an HTTP request. If the handler throws or rejects, the peer logs the error and responds with 500. */
   http?(request: EmbeddedHttpRequest): EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>;
-  /** Called when a stored dialog has ended, whether the module, the remote party or a timeout ended it. */
-  ended?(dialog: Dialog, end: DialogEnd): void;
+  /**
+   * Called when a stored dialog has ended, whether the module, the remote party or a timeout ended it. Write the handler
+   * as `ended(dialog, end)`. The peer always passes one `end`, and the rest parameter only lets a wrapper omit it.
+   */
+  ended?(dialog: Dialog, ...end: DialogEnd[]): void;
   /**
    * Returns the headers to relay with a message that crosses a bridge. Without this handler, all end-to-end headers
    * cross, including a `P-Asserted-Identity` that the caller wrote. The `headers` of `connect` are added afterwards.

@@ -2,7 +2,7 @@
  * The API of `sailring/testing`, with which the author of a module tests it in a simulated cluster. The cluster runs in
  * one process without sockets and in virtual time, and all its randomness comes from a seed.
  */
-import type { Content, CreateApplication } from '../module/interface.ts';
+import type { Content, CreateApplication, OptionalInStubs } from '../module/interface.ts';
 
 export interface ClusterOptions {
   /** The number of peers. Default: 3. */
@@ -21,7 +21,16 @@ export type Simulate = (module: CreateApplication, options?: ClusterOptions) => 
 
 export declare const simulate: Simulate;
 
-export interface Cluster extends Browser {
+export interface Cluster
+  extends
+    Browser,
+    OptionalInStubs<{
+      /**
+       * Drains an instance, which keeps running. If the module has a `resumed` handler, the instance hands its sessions over
+       * to other instances as time advances.
+       */
+      drain(instance: string): void;
+    }> {
   /** The names of the running instances. */
   readonly instances: readonly string[];
   /**
@@ -37,11 +46,6 @@ export interface Cluster extends Browser {
   holderOf(call: Call): string;
   /** Kills the process of an instance, like `kill -9`. The other peers declare it dead three seconds later. */
   kill(instance: string): void;
-  /**
-   * Drains an instance, which keeps running. If the module has a `resumed` handler, the instance hands its sessions over
-   * to other instances as time advances.
-   */
-  drain(instance: string): void;
   /** Makes an instance leave the cluster and stop cleanly. */
   leave(instance: string): void;
   /** Stalls the process of an instance for the given time, after which it resumes. */
@@ -68,13 +72,7 @@ export interface Browser {
  * A SIP user agent. The headers that you give it replace its own Contact, Content-Type, Supported, From and To. Without
  * a `body`, an INVITE and its 2xx carry a fixed SDP; pass an empty body to send none.
  */
-export interface Phone {
-  readonly uri: string;
-  /**
-   * The phone's reaction to a call. Default: `answer`. With `ring` it sends 180, with `wait` only 100, and with `silent`
-   * no response at all, until you use {@link Call.respond}. A number is the status with which it rejects the call.
-   */
-  whenCalled: 'answer' | 'ring' | 'wait' | 'silent' | number | PhoneResponse;
+export interface Phone extends OptionalInStubs<{
   /**
    * Chooses the response to any request but an initial INVITE, an ACK and a CANCEL. If it returns undefined, the phone
    * responds as usual: with 200, or with 481 for an unknown dialog.
@@ -82,6 +80,15 @@ export interface Phone {
   whenRequested: ((request: PhoneRequest) => PhoneResponse | 'silent' | undefined) | undefined;
   /** The credentials with which the phone answers digest challenges. Without them, a 401 or 407 is the final response. */
   credentials: { readonly user: string; readonly password: string } | undefined;
+  /** Disconnects the phone for good, without a BYE. It then sends and receives no messages. */
+  unplug(): void;
+}> {
+  readonly uri: string;
+  /**
+   * The phone's reaction to a call. Default: `answer`. With `ring` it sends 180, with `wait` only 100, and with `silent`
+   * no response at all, until you use {@link Call.respond}. A number is the status with which it rejects the call.
+   */
+  whenCalled: 'answer' | 'ring' | 'wait' | 'silent' | number | PhoneResponse;
   /** The incoming calls, oldest first. */
   readonly calls: readonly Call[];
   /**
@@ -95,28 +102,35 @@ export interface Phone {
   send(
     request: Content & { readonly method: string; readonly uri: string },
   ): Promise<ReceivedResponse>;
-  /** Disconnects the phone for good, without a BYE. It then sends and receives no messages. */
-  unplug(): void;
 }
 
 /** The headers and body of a message that a phone has received. */
-export interface ReceivedMessage {
-  /** Returns the first value of a header. */
-  header(name: string): string | undefined;
+export interface ReceivedMessage extends OptionalInStubs<{
   /** Returns all values of a header. */
   headers(name: string): readonly string[];
+}> {
+  /** Returns the first value of a header. */
+  header(name: string): string | undefined;
   readonly body: Uint8Array;
 }
 
 /** A request that a phone has received. */
-export interface PhoneRequest extends ReceivedMessage {
+export interface PhoneRequest
+  extends
+    ReceivedMessage,
+    OptionalInStubs<{
+      readonly requestUri: string;
+    }> {
   readonly method: string;
-  readonly requestUri: string;
 }
 
-export interface ReceivedResponse extends ReceivedMessage {
+export interface ReceivedResponse
+  extends
+    ReceivedMessage,
+    OptionalInStubs<{
+      readonly reason: string;
+    }> {
   readonly status: number;
-  readonly reason: string;
 }
 
 /** A response for a phone to send. */
@@ -129,9 +143,7 @@ export interface PhoneResponse extends Content {
 }
 
 /** A call, as the phone at one end sees it. */
-export interface Call {
-  readonly callId: string;
-  readonly state: 'calling' | 'ringing' | 'established' | 'refused' | 'ending' | 'ended' | 'failed';
+export interface Call extends OptionalInStubs<{
   /** The status of the caller's final response, which is 408 after a timeout. It is undefined until then. */
   readonly status: number | undefined;
   /** The reason phrase of the caller's final response. */
@@ -144,8 +156,6 @@ export interface Call {
   readonly invite: PhoneRequest | undefined;
   /** The later requests that the phone has received in this call, including ACK, CANCEL, re-INVITE and BYE. */
   readonly requests: readonly PhoneRequest[];
-  /** Answers a call that is ringing at this phone. */
-  answer(content?: Content): void;
   /**
    * Sends a provisional or final response to the INVITE that this phone has received.
    * @throws {Error} if the INVITE already has a final response
@@ -156,6 +166,11 @@ export interface Call {
    * response. A timeout yields the status 408. The phone acknowledges the response to a re-INVITE.
    */
   send(request: Content & { readonly method: string }): Promise<ReceivedResponse>;
+}> {
+  readonly callId: string;
+  readonly state: 'calling' | 'ringing' | 'established' | 'refused' | 'ending' | 'ended' | 'failed';
+  /** Answers a call that is ringing at this phone. */
+  answer(content?: Content): void;
   /**
    * Sends BYE, or CANCEL while the call is ringing, and advances time until the final response.
    * @returns the status of that response, or 408 after a timeout
