@@ -127,6 +127,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Memory for the SIP server transactions of a module', bytes(serverTransactionLimits.bytesMax), 'The oldest completed transaction is evicted.', 'application_sip{transaction-evicted}'],
     ['Memory for the unfinished ones among them', bytes(serverTransactionLimits.bytesMax), 'An initial request gets 503. In-dialog requests and CANCEL have 50 % more.', 'application_sip{transaction-limit}'],
     ['INVITE without a final response from a module', time(serverTransactionLimits.inviteAnswerMsMax), 'The INVITE gets 408.', 'application_sip{answer-missing}'],
+    ['Request of an unknown dialog that a module leaves without a response', time(applicationLimits.unknownDialogMs), 'The request gets 481.'],
     ['Wait for the `relaySdp` of a module', time(applicationLimits.relaySdpMs), 'The request gets 500.', 'application_sip{sdp-timeout}'],
     ['Early dialogs of one bridged INVITE', count(applicationLimits.earlyResponsesMax), 'Further provisional responses are dropped.', 'application_sip{early-response-limit}'],
     ['Retries of a module\'s request after a challenge or a 422', count(applicationLimits.retriesMax), 'The module receives the last response.', 'application_sip{retry-limit}'],
