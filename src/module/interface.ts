@@ -18,6 +18,7 @@
  * a mapped type only if its type does not mention `void`, and the intersection mentions it without having any value.
  */
 export type OptionalInStubs<Members> = {
+  // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- The comment above explains the need for `void`.
   [Name in keyof Partial<Members>]: Members[Name] | (void & { is: true } & { is: false });
 };
 

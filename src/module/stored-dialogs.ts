@@ -483,9 +483,13 @@ class SessionView implements Session {
     if (text !== undefined && held === undefined) {
       throw new RangeError('Cannot create a session: the limit on stored sessions was reached');
     }
-    if (held !== undefined) writeValue(held, name, text, untilMs);
-    if (held !== undefined && this.#user === 'other') this.#dialogs.outliveCalls(held);
+    if (held !== undefined) this.#write(held, name, text, untilMs);
     this.#dialogs.settle(this.key);
+  }
+
+  #write(held: HeldSession, name: string, text: string | undefined, untilMs?: number): void {
+    writeValue(held, name, text, untilMs);
+    if (this.#user === 'other') this.#dialogs.outliveCalls(held);
   }
 
   #expiryOf(name: string, lifeMs: number): number {

@@ -134,7 +134,9 @@ describe('a callee that sends no response', () => {
 
   it('is given up after `responseMs`', async () => {
     const end = await FarEnd.with({
-      sip: async (request) => void (await request.connect({ uri, responseMs: 4_000 })),
+      async sip(request) {
+        await request.connect({ uri, responseMs: 4_000 });
+      },
     });
     await end.send('INVITE', { body: sdp(4000) });
     assert.deepEqual(statuses(await end.advance(3_999)), [100]);
