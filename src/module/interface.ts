@@ -11,6 +11,18 @@
  */
 
 /**
+ * Members that the peer always provides, but that a stub in a unit test may omit. Add every new member of a released
+ * interface in this way, so that existing stubs still compile.
+ *
+ * The members are optional, yet reading one never yields undefined. TypeScript adds undefined to an optional member of
+ * a mapped type only if its type does not mention `void`, and the intersection mentions it without having any value.
+ */
+export type OptionalInStubs<Members> = {
+  // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- The comment above explains the need for `void`.
+  [Name in keyof Partial<Members>]: Members[Name] | (void & { is: true } & { is: false });
+};
+
+/**
  * The services that the peer offers to the module, passed to `createApplication` at startup. `call` and `send` work
  * at once, also inside `createApplication`, and reject once the peer stops.
  */
@@ -91,8 +103,8 @@ export interface OutgoingCall extends Content, Pick<OutgoingRequest, 'credential
   /**
    * The longest time in ms to wait for the first response, even 100 Trying. After it, the call resolves with status 408,
    * so that you can try another destination. It never limits ringing. If `uri` has several gateways or addresses, the
-   * peer first gives each 2 s, and this time applies to the last. The default is 4,000 for
-   * {@link EmbeddedSipRequest.connect}, and otherwise the SIP timeout of 32,000.
+   * peer first gives each 2 s, and this time applies to the last. The default is the SIP timeout of 32,000,
+   * because a phone that a push notification wakes needs several seconds.
    */
   readonly responseMs?: number;
   /** Aborting this signal while the call rings cancels the call, which then resolves with status 487. */
@@ -191,7 +203,8 @@ export interface Session {
    * another instance has taken over the session.
    *
    * With `lifeMs`, the value expires after that time, and its session lives at least as long. Without it, the value
-   * expires with its session, two hours after the session was last used.
+   * expires with its session, two hours after the session was last used. A session in which only calls have stored
+   * values expires 30 minutes after its last call.
    *
    * @throws {RangeError} if the name, the value, the session or the number of sessions exceeds its limit
    * @throws {TypeError} if the value cannot be serialised as JSON
@@ -200,7 +213,12 @@ export interface Session {
 }
 
 /** An established call or subscription. The peer stores it in its session, so it survives a failover. */
-export interface Dialog {
+export interface Dialog extends OptionalInStubs<{
+  /** The Call-ID of this dialog. Each leg of a bridge has its own. */
+  readonly callId: string;
+  /** The other leg if this call is bridged. In {@link EmbeddedApplication.ended}, it may have ended already. */
+  readonly partner: Dialog | undefined;
+}> {
   /** The identifier of the dialog. It stays the same when another instance takes over the session. */
   readonly id: string;
   /** The replicated {@link Session} object in which this dialog and the module's values are stored. */
@@ -214,10 +232,6 @@ export interface Dialog {
   readonly isCaller: boolean;
   /** The URI of the remote party: the From URI of an incoming dialog, or the To URI of an outgoing one. */
   readonly remoteUri: string;
-  /** The Call-ID of this dialog. Each leg of a bridge has its own. */
-  readonly callId: string;
-  /** The other leg if this call is bridged. In {@link EmbeddedApplication.ended}, it may have ended already. */
-  readonly partner: Dialog | undefined;
   /**
    * Sends an in-dialog request, such as NOTIFY, INFO, REFER or a re-INVITE, and resolves with the final response. The
    * status is 408 if no response arrives in time, and 481 if the dialog has ended or moved to another instance. For
@@ -284,18 +298,7 @@ export interface Authentication {
 }
 
 /** An incoming SIP request, as passed to {@link EmbeddedApplication.sip}. */
-export interface EmbeddedSipRequest {
-  readonly method: string;
-  readonly requestUri: string;
-  /**
-   * Returns the first value of the named header, or undefined if there is none. The name is case-insensitive and also
-   * matches the header's compact form.
-   */
-  header(name: string): string | undefined;
-  /** Returns all values of the named header, in the order of the message. */
-  headers(name: string): readonly string[];
-  /** The unescaped user part of the Request-URI, or an empty string if the URI has none. */
-  readonly user: string;
+export interface EmbeddedSipRequest extends OptionalInStubs<{
   /** The parsed Request-URI. */
   readonly target: Address;
   readonly from: Address;
@@ -310,6 +313,18 @@ export interface EmbeddedSipRequest {
    * meanwhile. Every instance accepts the nonces of every other. `connect` does not forward the verified credentials.
    */
   authenticate(settings: Authentication): Promise<string | undefined>;
+}> {
+  readonly method: string;
+  readonly requestUri: string;
+  /**
+   * Returns the first value of the named header, or undefined if there is none. The name is case-insensitive and also
+   * matches the header's compact form.
+   */
+  header(name: string): string | undefined;
+  /** Returns all values of the named header, in the order of the message. */
+  headers(name: string): readonly string[];
+  /** The unescaped user part of the Request-URI, or an empty string if the URI has none. */
+  readonly user: string;
   readonly callId: string;
   readonly fromTag: string;
   /** The tag of the To header, or undefined for an out-of-dialog request. */
@@ -366,7 +381,10 @@ export interface EmbeddedSipResponse {
 }
 
 /** An incoming HTTP request, as passed to {@link EmbeddedApplication.http}. */
-export interface EmbeddedHttpRequest {
+export interface EmbeddedHttpRequest extends OptionalInStubs<{
+  /** Whether the client asks to open a WebSocket. See {@link EmbeddedHttpResponse.webSocket}. */
+  readonly isWebSocket: boolean;
+}> {
   readonly method: string;
   /** The request target (path and query string), exactly as the client sent it. */
   readonly target: string;
@@ -382,8 +400,6 @@ export interface EmbeddedHttpRequest {
   readonly body: AsyncIterable<Uint8Array>;
   /** A signal that is aborted when the client disconnects, or when the peer ends an event stream whose session has moved. */
   readonly signal: AbortSignal;
-  /** Whether the client asks to open a WebSocket. See {@link EmbeddedHttpResponse.webSocket}. */
-  readonly isWebSocket: boolean;
 }
 
 /**
@@ -428,6 +444,7 @@ export interface EmbeddedApplication {
   /**
    * The interval in ms at which the peer checks with an in-dialog request that each party still has its call. The peer
    * hangs up after three failed probes in a row. The default is 300,000 (five minutes), and 0 turns the probes off.
+   * Unless you set it, mere silence does not end the call of a party that may be behind NAT and has no session timer.
    */
   readonly probeIntervalMs?: number;
   /**
@@ -437,8 +454,11 @@ export interface EmbeddedApplication {
   sip?(request: EmbeddedSipRequest): void | Promise<void>;
   /** Handles an HTTP request. If the handler throws or rejects, the peer logs the error and responds with 500. */
   http?(request: EmbeddedHttpRequest): EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>;
-  /** Called when a stored dialog has ended, whether the module, the remote party or a timeout ended it. */
-  ended?(dialog: Dialog, end: DialogEnd): void;
+  /**
+   * Called when a stored dialog has ended, whether the module, the remote party or a timeout ended it. Write the handler
+   * as `ended(dialog, end)`. The peer always passes one `end`, and the rest parameter only lets a wrapper omit it.
+   */
+  ended?(dialog: Dialog, ...end: DialogEnd[]): void;
   /**
    * Returns the headers to relay with a message that crosses a bridge. Without this handler, all end-to-end headers
    * cross, including a `P-Asserted-Identity` that the caller wrote. The `headers` of `connect` are added afterwards.
@@ -469,6 +489,9 @@ export interface EmbeddedApplication {
   /**
    * Called when this instance has taken over a session from an instance that failed, drained or stopped. The session's dialogs
    * and values are restored, but timers are not: start them again here.
+   *
+   * A drain hands sessions over only if the module has this handler, even an empty one. Otherwise the draining instance
+   * keeps its sessions, so that their timers still run.
    */
   resumed?(session: Session): void;
   /**

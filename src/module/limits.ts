@@ -2,11 +2,6 @@
 export const applicationLimits = {
   /** An unanswered outgoing call is cancelled after this time, unless the module passes `ringMs`. */
   ringMsDefault: 180_000,
-  /**
-   * `request.connect` gives up a destination that has sent no response at all within this time, unless the module passes
-   * `responseMs`. Over UDP, the INVITE has been sent four times by then.
-   */
-  responseMsDefault: 4_000,
   /** The number of times that one request is sent again after a digest challenge or a 422. */
   retriesMax: 5,
   /** The shortest session interval that a caller may ask for (RFC 4028 section 4). */
@@ -21,6 +16,8 @@ export const applicationLimits = {
   probeIntervalMsMin: 1_000,
   /** The pause after a failed probe, in which a phone can reconnect. */
   probeRetryMs: 15_000,
+  /** The time in which a callback of the module can still respond to a request of an unknown dialog, before it gets 481. */
+  unknownDialogMs: 2_000,
   /** The longest duration of a subscription, and the default when a SUBSCRIBE has no Expires header. */
   subscriptionSecondsMax: 3_600,
   /**
@@ -47,6 +44,11 @@ export const applicationLimits = {
    * A session without dialogs or timed values expires this long after its last use, or earlier if it is evicted for a new session.
    */
   sessionIdleMs: 7_200_000,
+  /**
+   * If only calls have stored the values of a session, it expires this long after its last call instead, so that a later
+   * meeting in the same room starts afresh.
+   */
+  sessionAfterCallMs: 1_800_000,
   /** The time for which a digest nonce is accepted. A client with an older one is challenged again with `stale=true`. */
   nonceMs: 300_000,
   /** The number of most recently used nonces whose count an instance is guaranteed to remember, to detect replays. */

@@ -124,6 +124,27 @@ describe('reliable provisional responses', () => {
   });
 });
 
+describe('a callee that sends no response', () => {
+  it('is connected if it wakes up before the INVITE times out', async () => {
+    const [end, invite] = await bridged([]);
+    assert.deepEqual(statuses(await end.advance(31_000)), [100]);
+    await end.answer(invite, 200, { body: sdp(5000) });
+    assert.deepEqual(statuses(end.bench.responses()), [200]);
+  });
+
+  it('is given up after `responseMs`', async () => {
+    const end = await FarEnd.with({
+      async sip(request) {
+        await request.connect({ uri, responseMs: 4_000 });
+      },
+    });
+    await end.send('INVITE', { body: sdp(4000) });
+    assert.deepEqual(statuses(await end.advance(3_999)), [100]);
+    assert.deepEqual(statuses(await end.advance(1)), [408]);
+    assert.equal(end.bench.counters.get('application_sip', 'callee-silent'), 1);
+  });
+});
+
 describe('a session timer', () => {
   it('is negotiated on each leg, and refreshed there', async () => {
     const [end, first] = await bridged(['Supported: timer', 'Session-Expires: 600']);
@@ -220,9 +241,23 @@ describe('a request for an unknown dialog', () => {
     it(`gets 481 from a module that ${name}`, async () => {
       const end = await FarEnd.with(module);
       for (const method of ['INVITE', 'BYE', 'OPTIONS', 'UPDATE', 'PRACK']) {
-        assert.deepEqual(statuses(await end.send(method, { toTag: 'unknown' })), [481], method);
+        const prompt = await end.send(method, { toTag: 'unknown', callId: method });
+        const responses = [...prompt, ...(await end.advance(applicationLimits.unknownDialogMs))];
+        assert.deepEqual(
+          statuses(responses.filter(({ callId }) => callId === method).slice(0, 1)),
+          [481],
+          method,
+        );
       }
       assert.deepEqual([end.bench.logs, end.requests()], [[], []]);
     });
   }
+
+  it('gets the response that the module sends from a callback', async () => {
+    const end: FarEnd = await FarEnd.with({
+      sip: (request) => void end.bench.time.schedule(500, () => request.respond({ status: 200 })),
+    });
+    assert.deepEqual(await end.send('INFO', { toTag: 'in-the-database' }), []);
+    assert.deepEqual(statuses(await end.advance(32_000)), [200]);
+  });
 });

@@ -2,9 +2,15 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { CreateApplication, EmbeddedSipRequest } from '../../src/module/interface.ts';
+import type {
+  Content,
+  CreateApplication,
+  EmbeddedApplication,
+  EmbeddedSipRequest,
+} from '../../src/module/interface.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { simulate } from '../../src/testing/index.ts';
+import type { Call } from '../../src/testing/interface.ts';
 import { phoneMedia, SimulatedPhone } from '../../src/testing/phone.ts';
 import { UserAgent } from '../../src/testing/user-agent.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
@@ -190,7 +196,93 @@ describe('a simulated phone', () => {
   });
 });
 
+describe('the probes of a call', () => {
+  async function called(settings: Pick<EmbeddedApplication, 'probeIntervalMs'>, content?: Content) {
+    const { cluster, ann } = await phonesOf(() => ({
+      ...settings,
+      sip(request) {
+        const dialog = request.accept();
+        if (request.user === 'ping')
+          setTimeout(() => void dialog.send({ method: 'OPTIONS' }), 1_000);
+      },
+    }));
+    return { cluster, ann, call: ann.call('sip:42@example.com', content) };
+  }
+  const methods = ({ requests }: Pick<Call, 'requests'>): string[] =>
+    requests.map(({ method }) => method);
+
+  it('are not among the requests of a phone by default, unlike an OPTIONS of the module', async () => {
+    const { cluster, ann, call } = await called({});
+    ann.call('sip:ping@example.com');
+    await cluster.run(310_000);
+    assert.deepEqual([methods(ann), methods(call)], [['OPTIONS'], ['OPTIONS']]);
+    assert.notEqual(ann.requests[0]?.header('Call-ID'), call.callId);
+  });
+
+  it('are among them if the module sets their interval', async () => {
+    const { cluster, ann } = await called({ probeIntervalMs: 60_000 });
+    await cluster.run(70_000);
+    assert.deepEqual(methods(ann), ['OPTIONS']);
+  });
+
+  it('are among them if the test chooses the responses, and end a call that ignores them', async () => {
+    const { cluster, ann, call } = await called({});
+    ann.whenRequested = () => 'silent';
+    await cluster.run(450_000);
+    assert.deepEqual([methods(ann), call.state], [['OPTIONS', 'UPDATE', 'INFO'], 'ended']);
+  });
+
+  for (const [settings, state] of [
+    [{}, 'established'],
+    [{ probeIntervalMs: 300_000 }, 'ended'],
+  ] as const) {
+    it(`leave the call of a silent phone behind NAT ${state} with ${JSON.stringify(settings)}`, async () => {
+      const { cluster, ann, call } = await called(settings, {
+        headers: [['Contact', '<sip:ann@10.0.0.9>']],
+      });
+      ann.whenRequested = () => 'silent';
+      await cluster.run(450_000);
+      assert.equal(call.state, state);
+    });
+  }
+});
+
 describe('a streamed response in a simulated cluster', () => {
+  /** Returns a cluster whose response takes a second, and a list of the steps that the module has completed. */
+  async function slowPage(type: string, last: () => Uint8Array = () => Buffer.from('b')) {
+    const steps: string[] = [];
+    async function* body(): AsyncGenerator<Uint8Array> {
+      yield Buffer.from('a');
+      await sleep(1_000);
+      yield last();
+      steps.push('done');
+    }
+    const cluster = await simulate(() => ({
+      http: () => ({ status: 200, headers: [['Content-Type', type]], body: body() }),
+    }));
+    return { cluster, steps };
+  }
+
+  it('is complete when fetch resolves, and can be read after a crash', async () => {
+    const { cluster, steps } = await slowPage('text/csv');
+    const page = await cluster.fetch('/');
+    assert.deepEqual(steps, ['done']);
+    for (const instance of cluster.instances) cluster.kill(instance);
+    assert.equal(await page.text(), 'ab');
+  });
+
+  it('makes fetch reject if it breaks meanwhile', async () => {
+    const { cluster } = await slowPage('text/csv', () => assert.fail('the export has failed'));
+    await assert.rejects(cluster.fetch('/'), /No response to GET \/.*No answer to GET \//);
+  });
+
+  it('is not awaited if it is an event stream', async () => {
+    const { cluster, steps } = await slowPage('text/event-stream');
+    const page = await cluster.fetch('/');
+    assert.deepEqual(steps, []);
+    assert.equal(await page.text(), 'ab');
+  });
+
   async function openStream() {
     const signals: AbortSignal[] = [];
     async function* ticks(): AsyncGenerator<Uint8Array> {
