@@ -8,10 +8,10 @@ import {
   encodeNotification,
   encodeQuery,
   rejectRequest,
-  type Notification,
-  type Query,
   type RequestLinks,
 } from '../../../src/cluster/messages/index.ts';
+import { logReportsRequest } from '../../../src/diagnostics/logs/sip-logs.ts';
+import { reportRequest } from '../../../src/diagnostics/overview/report.ts';
 import { traceRequest } from '../../../src/diagnostics/trace/index.ts';
 import {
   HeaderBlock,
@@ -22,78 +22,16 @@ import {
 import { BatchEncoder } from '../../../src/io/link/batch-encoder.ts';
 import { replicationRequest } from '../../../src/replication/index.ts';
 import { digestOf } from '../../../src/routing/routing-key.ts';
-import { hash64, type Assignment } from '../../../src/sip/index.ts';
+import type { Assignment } from '../../../src/sip/index.ts';
 import { callName } from '../../../src/calls/call-names.ts';
+import { notifications, queries } from '../recorded/messages.ts';
 
-// The expected bytes, heads and envelope in this file were produced by the code of commit c4db91b. Released peers
-// depend on them, so never update them to match the current code.
+// Released peers depend on the heads and the envelope in this file, so never update them to match the current code.
 
 const digest = digestOf('room-7');
 const call = callName('call-1@client');
-const transaction = `i${hash64('t')}`;
-const invite = hash64('i');
 const instance = 'b';
 const assignment = { instance, keyDigest: digest };
-
-const notifications: readonly (readonly [Notification, hex: string])[] = [
-  [
-    { kind: 'directory-entry', transaction, assignment },
-    '0a2f522d0a0e69736531706d6966683167757136121b0a016212164d3370596f7066314f5f385541656f765f6765693041',
-  ],
-  [
-    { kind: 'lease', digest, instance, sinceMs: 1_797_000_000_123 },
-    '0a40523e0a1f6b4d3370596f7066314f5f385541656f765f67656930416d786a3365693633121b0a016212164d3370596f7066314f5f385541656f765f6765693041',
-  ],
-  [
-    { kind: 'dialog-ended', instance, call, dialog: hash64('d') },
-    '0a2652240a0e6535696e7262396b39326b636c7312120a0162120d6b326764316566313167693736',
-  ],
-  [
-    { kind: 'call-count', reporter: hash64('a'), instance: 'a', calls: 42 },
-    '0a1b52190a0e6c716d33346c38373431676b696f12070a016112023432',
-  ],
-  [
-    { kind: 'call-event', instance, event: { type: 'began', call, invite } },
-    '0a2752250a0f736235696e7262396b39326b636c7312120a0162120d75727375733237633167717338',
-  ],
-  [
-    { kind: 'call-event', instance, event: { type: 'answered', call, invite } },
-    '0a2752250a0f736135696e7262396b39326b636c7312120a0162120d75727375733237633167717338',
-  ],
-  [
-    { kind: 'call-event', instance, event: { type: 'rejected', call, invite } },
-    '0a2752250a0f737235696e7262396b39326b636c7312120a0162120d75727375733237633167717338',
-  ],
-  [
-    { kind: 'call-event', instance, event: { type: 'ended', call, invite: '' } },
-    '0a1852160a0f736535696e7262396b39326b636c7312030a0162',
-  ],
-];
-
-const queries: readonly (readonly [Query, hex: string])[] = [
-  [
-    { kind: 'find-transaction', transaction, proposed: undefined },
-    '0a145a120801120e69736531706d6966683167757136',
-  ],
-  [
-    { kind: 'find-transaction', transaction, proposed: assignment },
-    '0a315a2f0801120e69736531706d69666831677571361a1b0a016212164d3370596f7066314f5f385541656f765f6765693041',
-  ],
-  [{ kind: 'find-call', call }, '0a145a120801120e6335696e7262396b39326b636c73'],
-  [{ kind: 'find-key', digest }, '0a1d5a1b080112176b4d3370596f7066314f5f385541656f765f6765693041'],
-  [
-    { kind: 'find-primary', digest, unreachable: undefined },
-    '0a1d5a1b08011217684d3370596f7066314f5f385541656f765f6765693041',
-  ],
-  [
-    { kind: 'find-primary', digest, unreachable: instance },
-    '0a3a5a3808011217684d3370596f7066314f5f385541656f765f67656930411a1b0a016212164d3370596f7066314f5f385541656f765f6765693041',
-  ],
-  [
-    { kind: 'find-issuer', digest },
-    '0a1d5a1b08011217734d3370596f7066314f5f385541656f765f6765693041',
-  ],
-];
 
 function batchOf(write: (encoder: BatchEncoder) => void): string {
   let hex = '';
@@ -270,6 +208,18 @@ describe('A request to a peer itself', () => {
       '[]',
     ]);
   });
+
+  for (const [request, target] of [
+    [logReportsRequest, '/log-reports'],
+    [reportRequest, '/report'],
+  ] as const) {
+    it(`carries the released POST ${target}`, () => {
+      const { links, wire } = linksTo((_head, response) => rejectRequest(response));
+      request.send(links, 'b', {} as never, () => undefined);
+      const framing = { kind: 'length', bytes: 2 };
+      assert.deepEqual(wire[0], { method: 'POST', target, headers, framing });
+    });
+  }
 
   it('has no reply from a peer that does not run the feature', () => {
     const replies: unknown[] = [];

@@ -1,0 +1,293 @@
+import { callName } from '../../../src/calls/call-names.ts';
+import type { Notification, Query } from '../../../src/cluster/messages/index.ts';
+import { digestOf } from '../../../src/routing/routing-key.ts';
+import { hash64 } from '../../../src/sip/index.ts';
+
+/*
+ * Notifications and queries, each with the bytes of a batch that holds only its frame, as 0.3.0 writes them.
+ * Released peers depend on them, so never change a row to match the current code. Add rows for whatever is new.
+ */
+
+// Peers must also agree on these hashes, so the rows compute them with the current code.
+const digest = digestOf('room-7');
+const call = callName('call-1@client');
+const transaction = `i${hash64('t')}`;
+const invite = hash64('i');
+const reporter = hash64('a');
+const branch = '0123456789abcdefghijkl';
+const instance = 'b';
+const assignment = { instance, keyDigest: digest };
+const sinceMs = 1_797_000_000_123;
+
+export const notifications: readonly (readonly [Notification, hex: string])[] = [
+  [
+    { kind: 'directory-entry', transaction, assignment },
+    '0a2f522d0a0e69736531706d6966683167757136121b0a016212164d3370596f7066314f5f385541656f765f6765693041',
+  ],
+  [
+    { kind: 'lease', digest, instance, sinceMs },
+    '0a40523e0a1f6b4d3370596f7066314f5f385541656f765f67656930416d786a3365693633121b0a016212164d3370596f7066314f5f385541656f765f6765693041',
+  ],
+  [
+    { kind: 'hold', reporter, digest, instance, state: 'calls', sinceMs },
+    '0a3852360a206f634d3370596f7066314f5f385541656f765f67656930416d786a336569363312120a0162120d716d33346c38373431676b696f',
+  ],
+  [
+    { kind: 'hold', reporter, digest, instance, state: 'connections', sinceMs },
+    '0a3852360a206f6f4d3370596f7066314f5f385541656f765f67656930416d786a336569363312120a0162120d716d33346c38373431676b696f',
+  ],
+  [
+    { kind: 'hold', reporter, digest, instance, state: 'yielding', sinceMs },
+    '0a3852360a206f794d3370596f7066314f5f385541656f765f67656930416d786a336569363312120a0162120d716d33346c38373431676b696f',
+  ],
+  [
+    { kind: 'hold', reporter, digest, instance, state: 'calls-ended', sinceMs },
+    '0a3852360a206f434d3370596f7066314f5f385541656f765f67656930416d786a336569363312120a0162120d716d33346c38373431676b696f',
+  ],
+  [
+    { kind: 'hold', reporter, digest, instance, state: 'connections-ended', sinceMs },
+    '0a3852360a206f4f4d3370596f7066314f5f385541656f765f67656930416d786a336569363312120a0162120d716d33346c38373431676b696f',
+  ],
+  [
+    { kind: 'hold', reporter, digest, instance, state: 'moving', sinceMs },
+    '0a3852360a206f6d4d3370596f7066314f5f385541656f765f67656930416d786a336569363312120a0162120d716d33346c38373431676b696f',
+  ],
+  [
+    { kind: 'holds-reset', reporter },
+    '0a2652240a026f72121e0a0d716d33346c38373431676b696f120d716d33346c38373431676b696f',
+  ],
+  [
+    { kind: 'keyed-call', instance, call, invite, digest },
+    '0a3d523b0a1c6f6a35696e7262396b39326b636c7375727375733237633167717338121b0a016212164d3370596f7066314f5f385541656f765f6765693041',
+  ],
+  [
+    { kind: 'keyed-call', instance, call, invite, digest: '' },
+    '0a2552230a1c6f6a35696e7262396b39326b636c737572737573323763316771733812030a0162',
+  ],
+  [
+    { kind: 'keyed-call', instance, call, invite: '', digest: '' },
+    '0a1852160a0f6f6a35696e7262396b39326b636c7312030a0162',
+  ],
+  [
+    {
+      kind: 'registration',
+      digest,
+      instance,
+      atMs: sinceMs,
+      expiresSeconds: 3_600,
+      soleClient: call,
+    },
+    '0a3d523b0a206f674d3370596f7066314f5f385541656f765f67656930416d786a336569363312170a01621212333630302e35696e7262396b39326b636c73',
+  ],
+  [
+    { kind: 'registration', digest, instance, atMs: sinceMs, expiresSeconds: 0, soleClient: '' },
+    '0a2d522b0a206f674d3370596f7066314f5f385541656f765f67656930416d786a336569363312070a01621202302e',
+  ],
+  [{ kind: 'server-adopted', instance }, '0a0b52090a026f6112030a0162'],
+  [
+    { kind: 'dialog-ended', instance, call, dialog: hash64('d') },
+    '0a2652240a0e6535696e7262396b39326b636c7312120a0162120d6b326764316566313167693736',
+  ],
+  [
+    { kind: 'call-count', reporter, instance: 'a', calls: 42 },
+    '0a1b52190a0e6c716d33346c38373431676b696f12070a016112023432',
+  ],
+  [
+    { kind: 'call-event', instance, event: { type: 'began', call, invite } },
+    '0a2752250a0f736235696e7262396b39326b636c7312120a0162120d75727375733237633167717338',
+  ],
+  [
+    { kind: 'call-event', instance, event: { type: 'answered', call, invite } },
+    '0a2752250a0f736135696e7262396b39326b636c7312120a0162120d75727375733237633167717338',
+  ],
+  [
+    { kind: 'call-event', instance, event: { type: 'rejected', call, invite } },
+    '0a2752250a0f737235696e7262396b39326b636c7312120a0162120d75727375733237633167717338',
+  ],
+  [
+    { kind: 'call-event', instance, event: { type: 'ended', call, invite: '' } },
+    '0a1852160a0f736535696e7262396b39326b636c7312030a0162',
+  ],
+  [
+    { kind: 'gateway-health', trunk: hash64('carrier'), address: '203.0.113.5:5060', isUp: true },
+    '0a2a52280a0e67386131377463656e346765666512160a103230332e302e3131332e353a3530363012027570',
+  ],
+  [
+    { kind: 'gateway-health', trunk: hash64('carrier'), address: '203.0.113.5:5060', isUp: false },
+    '0a2c522a0a0e67386131377463656e346765666512180a103230332e302e3131332e353a353036301204646f776e',
+  ],
+  [
+    { kind: 'registered-flow', client: hash64('c'), peer: 'a', flow: 'w1f' },
+    '0a1c521a0a0e77686b6c396a756e3631676d353412080a01611203773166',
+  ],
+  [
+    { kind: 'invite-diverted', transaction, call, instance, peer: reporter },
+    '0a3452320a1c7635696e7262396b39326b636c7369736531706d696668316775713612120a0162120d716d33346c38373431676b696f',
+  ],
+  [
+    { kind: 'invite-conflict', transaction, instance },
+    '0a1852160a0f7869736531706d696668316775713612030a0162',
+  ],
+  [
+    { kind: 'detour', peer: 'c', via: reporter },
+    '0a1952170a016412120a0163120d716d33346c38373431676b696f',
+  ],
+  [
+    { kind: 'issuer-entry', digest, instance, isUsed: false, hasMoved: false },
+    '0a2352210a176a4d3370596f7066314f5f385541656f765f676569304112060a016212016e',
+  ],
+  [
+    { kind: 'issuer-entry', digest, instance, isUsed: true, hasMoved: false },
+    '0a2352210a176a4d3370596f7066314f5f385541656f765f676569304112060a0162120175',
+  ],
+  [
+    { kind: 'issuer-entry', digest, instance, isUsed: false, hasMoved: true },
+    '0a2452220a176a4d3370596f7066314f5f385541656f765f676569304112070a016212026e6d',
+  ],
+  [
+    { kind: 'issuer-entry', digest, instance, isUsed: true, hasMoved: true },
+    '0a2452220a176a4d3370596f7066314f5f385541656f765f676569304112070a01621202756d',
+  ],
+  [
+    {
+      kind: 'window-gate',
+      instance,
+      gate: { size: Infinity, fullness: 0, hotKeys: [], isRejectingAll: false },
+    },
+    '0a0d520b0a047130303012030a0162',
+  ],
+  [
+    {
+      kind: 'window-gate',
+      instance,
+      gate: { size: 40, fullness: 1, hotKeys: [], isRejectingAll: false },
+    },
+    '0a0e520c0a05713130313412030a0162',
+  ],
+  [
+    {
+      kind: 'window-gate',
+      instance,
+      gate: { size: 40, fullness: 2, hotKeys: ['M3pY'], isRejectingAll: false },
+    },
+    '0a1452120a05713230313412090a016212044d337059',
+  ],
+  [
+    {
+      kind: 'window-gate',
+      instance,
+      gate: { size: 40, fullness: 3, hotKeys: ['M3pY', 'a-_9'], isRejectingAll: false },
+    },
+    '0a1852160a057133303134120d0a016212084d337059612d5f39',
+  ],
+  [
+    {
+      kind: 'window-gate',
+      instance,
+      gate: { size: 1, fullness: 4, hotKeys: [], isRejectingAll: true },
+    },
+    '0a0d520b0a047134313112030a0162',
+  ],
+  [
+    { kind: 'window-report', instance, event: { type: 'late', usualMs: 0 } },
+    '0a0e520c0a05716c302d3112030a0162',
+  ],
+  [
+    { kind: 'window-report', instance, event: { type: 'late', usualMs: 250 } },
+    '0a0f520d0a06716c302d367a12030a0162',
+  ],
+  [
+    { kind: 'window-report', instance, event: { type: 'late', usualMs: Infinity } },
+    '0a0e520c0a05716c302d3012030a0162',
+  ],
+  [
+    { kind: 'window-report', instance, event: { type: 'turned-away', count: 70 } },
+    '0a0f520d0a067174302d317912030a0162',
+  ],
+  [
+    { kind: 'window-report', instance, event: { type: 'sent', id: 123_456, key: 'M3pY' } },
+    '0a1752150a087169326e39632d3012090a016212044d337059',
+  ],
+  [
+    { kind: 'window-report', instance, event: { type: 'sent', id: 123_456, key: '' } },
+    '0a11520f0a087169326e39632d3012030a0162',
+  ],
+  [
+    { kind: 'window-report', instance, event: { type: 'sent', id: -123_456, key: undefined } },
+    '0a1452120a0b7173317a31316570732d3012030a0162',
+  ],
+  [
+    {
+      kind: 'window-report',
+      instance,
+      event: { type: 'responded', id: -123_456, isPrompt: true, outcome: 'pending' },
+    },
+    '0a1452120a0b7170317a31316570732d3112030a0162',
+  ],
+  [
+    {
+      kind: 'window-report',
+      instance,
+      event: { type: 'responded', id: -123_456, isPrompt: false, outcome: 'pending' },
+    },
+    '0a1452120a0b7170317a31316570732d3012030a0162',
+  ],
+  [
+    {
+      kind: 'window-report',
+      instance,
+      event: { type: 'responded', id: -123_456, isPrompt: false, outcome: 'accepted' },
+    },
+    '0a1452120a0b7161317a31316570732d3012030a0162',
+  ],
+  [
+    {
+      kind: 'window-report',
+      instance,
+      event: { type: 'responded', id: -123_456, isPrompt: true, outcome: 'rejected' },
+    },
+    '0a1452120a0b7172317a31316570732d3112030a0162',
+  ],
+];
+
+/** Each query has the ID 1. */
+export const queries: readonly (readonly [Query, hex: string])[] = [
+  [
+    { kind: 'find-transaction', transaction, proposed: undefined },
+    '0a145a120801120e69736531706d6966683167757136',
+  ],
+  [
+    { kind: 'find-transaction', transaction, proposed: assignment },
+    '0a315a2f0801120e69736531706d69666831677571361a1b0a016212164d3370596f7066314f5f385541656f765f6765693041',
+  ],
+  [{ kind: 'find-call', call }, '0a145a120801120e6335696e7262396b39326b636c73'],
+  [{ kind: 'find-key', digest }, '0a1d5a1b080112176b4d3370596f7066314f5f385541656f765f6765693041'],
+  [
+    { kind: 'find-primary', digest, unreachable: undefined },
+    '0a1d5a1b08011217684d3370596f7066314f5f385541656f765f6765693041',
+  ],
+  [
+    { kind: 'find-primary', digest, unreachable: instance },
+    '0a3a5a3808011217684d3370596f7066314f5f385541656f765f67656930411a1b0a016212164d3370596f7066314f5f385541656f765f6765693041',
+  ],
+  [
+    { kind: 'find-issuer', digest },
+    '0a1d5a1b08011217734d3370596f7066314f5f385541656f765f6765693041',
+  ],
+  [
+    { kind: 'find-detour', from: reporter, to: 'c' },
+    '0a1b5a1908011201641a120a0163120d716d33346c38373431676b696f',
+  ],
+  [
+    { kind: 'cancel-forwarded', branch },
+    '0a1d5a1b0801121778303132333435363738396162636465666768696a6b6c',
+  ],
+  [
+    { kind: 'claim-forwarded', branch, peer: 'a' },
+    '0a225a200801121778303132333435363738396162636465666768696a6b6c1a030a0161',
+  ],
+  [
+    { kind: 'call-moved', transaction, call, assignment },
+    '0a3f5a3d0801121c6d35696e7262396b39326b636c7369736531706d69666831677571361a1b0a016212164d3370596f7066314f5f385541656f765f6765693041',
+  ],
+];

@@ -1,0 +1,104 @@
+import type { Announcement } from '../../../src/cluster/view/index.ts';
+
+/*
+ * Announcements, each with the gossip tags that 0.3.0 writes for it.
+ * Released peers depend on them, so never change a row to match the current code. Add rows for whatever is new.
+ */
+
+const plain = {
+  level: 4,
+  epoch: 1_797_000_000,
+  status: 'ready',
+  weight: 1,
+  link: '192.0.2.1:7947',
+  sipInternal: '192.0.2.1:5065',
+  sipTransport: 'UDP',
+  applications: [],
+} as const;
+const plainTags = {
+  ver: '4',
+  epoch: '1797000000',
+  state: 'ready',
+  weight: '1',
+  grpc: '192.0.2.1:7947',
+  sip: 'udp:192.0.2.1:5065',
+};
+
+export const announcements: readonly (readonly [Announcement, tags: Record<string, string>])[] = [
+  [plain, plainTags],
+  [
+    {
+      ...plain,
+      status: 'draining',
+      isHandingOver: true,
+      weight: 2.5,
+      share: 0.25,
+      sipTransport: 'TLS',
+      applications: ['192.0.2.1:5080', 'pbx.example:5080'],
+      jvmRoute: 'node1',
+      health: 'avoided',
+      fallbacksDigest: 'Fb-_0123',
+      priority: 2,
+      group: 'east',
+      heir: 'peer-2',
+      stateDigest: 'Cs-_0123',
+      rulesDigest: 'Dc-_0123',
+      stampKey: 'Sk-_0123',
+      isOverloaded: true,
+      floatingSince: 1_797_000_100,
+    },
+    {
+      ...plainTags,
+      state: 'draining',
+      ho: '1',
+      app: '192.0.2.1:5080,pbx.example:5080',
+      jvm: 'node1',
+      pr: '2',
+      gr: 'east',
+      hr: 'peer-2',
+      weight: '2.5',
+      share: '0.25',
+      sip: 'tcp:192.0.2.1:5065',
+      tls: '1',
+      dn: '1',
+      cs: 'Cs-_0123',
+      dcr: 'Dc-_0123',
+      sk: 'Sk-_0123',
+      pf: 'Fb-_0123',
+      ol: '1',
+      fl: 'tpvy5g',
+    },
+  ],
+  [
+    { ...plain, status: 'joining', sipTransport: 'TCP', health: 'gone', rulesDigest: 'none' },
+    { ...plainTags, state: 'joining', sip: 'tcp:192.0.2.1:5065', dn: '2', dcr: 'none' },
+  ],
+  [
+    { ...plain, status: 'disabled' },
+    { ...plainTags, state: 'disabled' },
+  ],
+  [
+    { ...plain, selectsPools: true },
+    { ...plainTags, state: 'draining', ps: 'r' },
+  ],
+  [
+    { ...plain, pool: 'acme', applications: ['192.0.2.1:5080'], jvmRoute: 'node1' },
+    { ...plainTags, state: 'disabled', ps: 'r', po: 'acme', pa: '192.0.2.1:5080', pj: 'node1' },
+  ],
+  [
+    { ...plain, pool: 'acme', status: 'draining', isFurtherWorker: true },
+    { ...plainTags, state: 'disabled', in: 'x', ps: 'd', po: 'acme' },
+  ],
+  [
+    { ...plain, status: 'joining', isFurtherWorker: true },
+    { ...plainTags, state: 'disabled', in: 'j' },
+  ],
+  [
+    { ...plain, status: 'ready', isFurtherWorker: true },
+    { ...plainTags, state: 'disabled', in: 'r' },
+  ],
+  [
+    { ...plain, status: 'draining', isFurtherWorker: true },
+    { ...plainTags, state: 'disabled', in: 'd' },
+  ],
+];
