@@ -66,7 +66,7 @@ const sections: readonly (readonly [title: string, names: RegExp])[] = [
 ];
 
 /** The values of these labels depend on the cluster or are bucket bounds, so the page does not list them. */
-const openLabels = new Set('served_by pool peer version digest source use file le'.split(' '));
+export const openLabels = new Set('served_by pool peer version digest source use file le'.split(' '));
 
 const member = { state: 'alive', address: '', status: 'ready', weight: 1 } as const;
 
@@ -88,12 +88,18 @@ const status: PeerStatus = {
   addresses: {},
 };
 
+/** The parts of a peer with that status from which the metrics are made, except for its counters. */
+export const fullSource = {
+  status: () => status,
+  httpWindows: (): HttpWindowStatus[] => [{ instance: 'MEMBER', waiting: 0, size: 0 }],
+  routes: [],
+  drain: () => undefined,
+  undrain: () => undefined,
+};
+
 /** Returns the content that docs/reference/metrics.md must have. */
 export async function metricsReference(): Promise<string> {
-  const ignore = (): void => undefined;
-  const httpWindows = (): HttpWindowStatus[] => [{ instance: 'MEMBER', waiting: 0, size: 0 }];
-  const source = { status: () => status, counters: new Counters(), routes: [], httpWindows };
-  const page = await createMetrics({ ...source, drain: ignore, undrain: ignore }).page();
+  const page = await createMetrics({ ...fullSource, counters: new Counters() }).page();
   const metrics = page.matchAll(
     /^# HELP sailring_(\w+) (.*)\n# TYPE \w+ (\w+)\n((?:sailring_.*\n)*)/gmu,
   );

@@ -5,22 +5,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
+import { recordedReleases } from '../releases/recorded.ts';
 
 const run = promisify(execFile);
 const root = join(import.meta.dirname, '../..');
 
-/**
- * The cluster protocol level of each released commit. Tests identify a release by its commit, because 0.2.0 reports
- * its version as 0.1.0.
- */
-export const releaseLevels: Readonly<Record<string, number>> = {
-  aae319b: 1, // 0.1.0
-  c4db91b: 3, // 0.2.0
-  '744800e8': 4, // 0.3.0
-};
+/** The cluster protocol level of each released commit. `npm run record-release` adds a release. */
+export const releaseLevels: Readonly<Record<string, number>> = Object.fromEntries(
+  recordedReleases.map(({ commit, level }) => [commit, level]),
+);
 
 /** Released commits. Their peers must work in one cluster with peers of this version. */
-export const releases: readonly string[] = Object.keys(releaseLevels);
+export const releases: readonly string[] = recordedReleases.map(({ commit }) => commit);
 
 /**
  * Takes a release out of git's history and installs it in a folder of its own.

@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { sourceOfRelease } from '../support/versions.ts';
+import { writeRelease } from './recorded.ts';
+import { surfaceOf } from './surface/surface.ts';
+
+/*
+ * Records the public surface of a release from git: `npm run record-release -- VERSION COMMIT`. It runs as a test
+ * because the helpers that unpack a release and start a peer clean up when their test ends.
+ */
+
+const [version = '', commit = ''] = process.argv.slice(2);
+
+// A branch or a tag could move, so only the hash of a commit is accepted.
+if (/^\d+\.\d+\.\d+$/u.test(version) && /^[0-9a-f]{7,40}$/u.test(commit)) {
+  test(`records ${commit} in test/releases/${version}.txt`, async (t) => {
+    const tree = (await sourceOfRelease(t, commit)) ?? assert.fail(`unknown commit ${commit}`);
+    writeRelease({ version, commit, ...(await surfaceOf(t, tree)) });
+  });
+} else {
+  console.error('expected a version and a commit hash: npm run record-release -- 0.3.0 744800e8');
+  process.exitCode = 1;
+}

@@ -1,0 +1,33 @@
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { it } from 'node:test';
+import { contradictions } from './contradictions.ts';
+import { breaks } from './facts.ts';
+import { recordedReleases } from './recorded.ts';
+import { surfaceOf } from './surface/surface.ts';
+
+const newest = recordedReleases.at(-1)!;
+
+it('the public surface', { timeout: 120_000 }, async (t) => {
+  const { facts: today } = await surfaceOf(t, join(import.meta.dirname, '../..'));
+  const needed = new Set<RegExp>();
+
+  for (const { version, facts } of recordedReleases) {
+    const contradicted = new Set(breaks(facts, newest.facts));
+    const unexcused = breaks(facts, today).filter((line) => {
+      const [pattern] = contradictions.find(([one]) => one.test(line)) ?? [];
+      if (pattern === undefined || !contradicted.has(line)) return true;
+      needed.add(pattern);
+      return false;
+    });
+    await t.test(`keeps all that ${version} offers`, () => {
+      const lines = [`see "Releases" in CONTRIBUTING.md; ${version} is broken by:`, ...unexcused];
+      assert.ok(unexcused.length === 0, lines.join('\n'));
+    });
+  }
+
+  await t.test('needs every entry of contradictions.ts', () => {
+    const unneeded = contradictions.filter(([pattern]) => !needed.has(pattern));
+    assert.deepEqual(unneeded, []);
+  });
+});
