@@ -1,0 +1,137 @@
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { globSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { describe, it } from 'node:test';
+import { promisify } from 'node:util';
+import ts from 'typescript';
+import { recordedReleases } from '../releases/recorded.ts';
+import { typeEntries } from '../releases/surface/tree.ts';
+import { sourceOfRelease } from '../support/versions.ts';
+
+/* The examples and the `sailring/testing` tests of a release stand for the programs that its users have written. */
+
+const root = join(import.meta.dirname, '../..');
+const testingEntry = 'src/testing/index.ts';
+const read = (file: string): string => readFileSync(file, 'utf8');
+
+/** Saves the complete programs on the manual's pages beside the examples, which they may import. */
+function extractPrograms(folder: string): void {
+  for (const page of globSync(['README.md', 'docs/**/*.md'], { cwd: folder })) {
+    const blocks = read(join(folder, page)).matchAll(/^```(js|ts)\n(.*?)^```$/gmsu);
+    for (const { 1: language, 2: text = '', index } of blocks) {
+      if (!/^(?:import|export) /mu.test(text)) continue;
+      const kind = text.includes("'node:test'") ? '.test' : '';
+      const name = `${page.replaceAll(/\W/gu, '-')}-${index}${kind}.m${language!}`;
+      writeFileSync(join(folder, 'docs/examples', name), text);
+    }
+  }
+}
+
+/** Makes the name `sailring` lead to today's source, and the release's tests import that name as users do. */
+function useTodaysPackage(folder: string): void {
+  symlinkSync(root, join(folder, 'today'));
+  const exports = {
+    '.': `./today/${typeEntries.sailring}`,
+    './testing': `./today/${testingEntry}`,
+  };
+  const manifest = { name: 'sailring', type: 'module', exports };
+  writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest));
+  for (const file of globSync(join(folder, 'test/testing/*.ts'))) {
+    const text = read(file)
+      .replaceAll(/'\.\.\/\.\.\/src\/testing\/(?:index|interface)\.ts'/gu, "'sailring/testing'")
+      .replaceAll(
+        /'\.\.\/\.\.\/src\/(?:module\/interface|io\/application\/module)\.ts'/gu,
+        "'sailring'",
+      );
+    writeFileSync(file, text);
+  }
+}
+
+/** Runs Node, and fails with its output unless it succeeds. */
+async function node(...args: string[]): Promise<string> {
+  // With this variable, a nested test runner would report to this one and print nothing.
+  const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
+  const { stdout } = await promisify(execFile)(process.execPath, args, { env }).catch(
+    (error: unknown) => {
+      const { stdout: out, stderr } = error as { stdout: string; stderr: string };
+      assert.fail(out.replace(/^.*failing tests:/su, '') + stderr);
+    },
+  );
+  return stdout;
+}
+
+/** Compiles programs against the types of a source tree, as the manual says. Returns the errors by position. */
+function typeErrors(folder: string, files: readonly string[], tree: string): Map<string, string> {
+  const paths = Object.entries(typeEntries).map(
+    ([name, file]) => [name, [join(tree, file)]] as const,
+  );
+  const program = ts.createProgram(files, {
+    strict: true,
+    checkJs: true,
+    noEmit: true,
+    allowImportingTsExtensions: true,
+    target: ts.ScriptTarget.ES2024,
+    module: ts.ModuleKind.NodeNext,
+    types: ['node'],
+    typeRoots: [join(root, 'node_modules/@types')],
+    paths: Object.fromEntries(paths),
+  });
+  const errors = files.flatMap((file) =>
+    program.getSemanticDiagnostics(program.getSourceFile(file)),
+  );
+  return new Map(
+    errors.map(({ file, start = 0, code, messageText }) => {
+      const { line, character } = file!.getLineAndCharacterOfPosition(start);
+      const position = `${relative(folder, file!.fileName)}:${line + 1}:${character + 1} TS${code}`;
+      return [position, ts.flattenDiagnosticMessageText(messageText, ' ')];
+    }),
+  );
+}
+
+describe("The programs of a release, with today's package", () => {
+  for (const { version, commit, facts } of recordedReleases) {
+    if (!facts.includes('package: exports ./testing')) continue;
+
+    it(version, { timeout: 240_000 }, async (t) => {
+      const folder = await sourceOfRelease(t, commit);
+      if (folder === undefined) return;
+      extractPrograms(folder);
+      useTodaysPackage(folder);
+      const programs = globSync(['docs/examples/*.m[jt]s', 'test/testing/*.ts'], { cwd: folder })
+        .map((file) => join(folder, file))
+        .sort();
+      const matching = (pattern: RegExp): string[] => {
+        const files = programs.filter((file) => pattern.test(read(file)));
+        assert.notEqual(files.length, 0, `no program matches ${pattern.source}`);
+        return files;
+      };
+
+      for (const file of matching(/from 'sailring\/testing'/u)) {
+        await t.test(`passes ${relative(folder, file)}`, async () => {
+          assert.match(await node('--test-reporter=spec', file), /^ℹ pass [1-9]/mu);
+        });
+      }
+
+      await t.test('has example modules that respond as they did in the release', async () => {
+        const main = join(root, 'test/support/try-modules-main.ts');
+        const modules = matching(/^export (?:const|function) createApplication\b/mu);
+        const before = await node(main, join(folder, testingEntry), ...modules);
+        const today = await node(main, join(root, testingEntry), ...modules);
+        assert.match(before, /"established"/u);
+        assert.deepEqual(JSON.parse(today), JSON.parse(before));
+      });
+
+      await t.test('has typed programs that compile', () => {
+        const typed = matching(/(?:from |import\()'sailring[/']/u);
+        // The JavaScript examples have untyped helpers, which fail the strict check with the release's own types too.
+        const scripts = typed.filter((file) => file.endsWith('.mjs'));
+        const known = typeErrors(folder, scripts, folder);
+        const added = [...typeErrors(folder, typed, root)].filter(
+          ([position]) => !known.has(position),
+        );
+        assert.deepEqual(added, []);
+      });
+    });
+  }
+});
