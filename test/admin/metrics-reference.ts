@@ -66,7 +66,9 @@ const sections: readonly (readonly [title: string, names: RegExp])[] = [
 ];
 
 /** The values of these labels depend on the cluster or are bucket bounds, so the page does not list them. */
-export const openLabels = new Set('served_by pool peer version digest source use file le'.split(' '));
+export const openLabels = new Set(
+  'served_by pool peer version digest source use file le'.split(' '),
+);
 
 const member = { state: 'alive', address: '', status: 'ready', weight: 1 } as const;
 

@@ -63,9 +63,10 @@ async function node(...args: string[]): Promise<string> {
 
 /** Compiles programs against the types of a source tree, as the manual says. Returns the errors by position. */
 function typeErrors(folder: string, files: readonly string[], tree: string): Map<string, string> {
-  const paths = Object.entries(typeEntries).map(
-    ([name, file]) => [name, [join(tree, file)]] as const,
-  );
+  const paths = Object.entries(typeEntries).map(([name, file]): [string, string[]] => [
+    name,
+    [join(tree, file)],
+  ]);
   const program = ts.createProgram(files, {
     strict: true,
     checkJs: true,

@@ -33,7 +33,9 @@ export async function configFacts(tree: string): Promise<string[]> {
   const module = await importFrom<typeof ConfigModule>(tree, 'src/config/index.ts');
   const schema = module.configJsonSchema() as Schema & { $defs?: Record<string, Schema> };
   // `GET /config` shows this form. 0.1.0 does not have that route.
-  const { shownConfig = (config): object => config } = module as Partial<typeof ConfigModule>;
+  const { shownConfig = (config: object): object => config } = module as Partial<
+    typeof ConfigModule
+  >;
   const effective = minimalFiles.flatMap(([title, section, keys]) => {
     if (section !== '' && schema.properties?.[section] === undefined) return [];
     const result = module.parseConfig(JSON.stringify({ ...base, ...keys }), '/peer.yaml');
