@@ -1,4 +1,3 @@
-import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sourceOfRelease } from '../support/versions.ts';
 import { writeRelease } from './recorded.ts';
@@ -11,10 +10,13 @@ import { surfaceOf } from './surface/surface.ts';
 
 const [version = '', commit = ''] = process.argv.slice(2);
 
+// An unknown commit must fail the command, and not skip it.
+process.env['SAILRING_REQUIRE_TOOLS'] = '1';
+
 // A branch or a tag could move, so only the hash of a commit is accepted.
 if (/^\d+\.\d+\.\d+$/u.test(version) && /^[0-9a-f]{7,40}$/u.test(commit)) {
   test(`records ${commit} in test/releases/${version}.txt`, async (t) => {
-    const tree = (await sourceOfRelease(t, commit)) ?? assert.fail(`unknown commit ${commit}`);
+    const tree = (await sourceOfRelease(t, commit))!;
     writeRelease({ version, commit, ...(await surfaceOf(t, tree)) });
   });
 } else {
