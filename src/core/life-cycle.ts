@@ -72,9 +72,10 @@ export interface LifeCycleOptions {
 /**
  * Tracks the status of the local instance: joining, ready, draining or disabled.
  *
- * A draining instance gets no new sessions. It keeps those of a server and hands over those of a module. The sessions of a disabled instance fail over. In both
- * states the peer still relays requests for other instances. The status is derived from three inputs, of which the most
- * restrictive wins: a local drain (a signal or the admin API), a runtime override, and the end of the process.
+ * A draining instance gets no new sessions. It keeps its existing ones, unless its module can resume them at another
+ * instance. The sessions of a disabled instance fail over. In both states the peer still relays requests for other
+ * instances. The status is derived from three inputs, of which the most restrictive wins: a local drain (a signal or the
+ * admin API), a runtime override, and the end of the process.
  */
 export class LifeCycle {
   readonly #options: LifeCycleOptions;

@@ -7,7 +7,7 @@ import { loadRules } from '../../src/io/rules/index.ts';
 import { http, sip, toolsOf } from '../dcr/request.ts';
 import { startPeerProcess } from '../support/peers.ts';
 import { releaseLevels, releases, sourceOfRelease } from '../support/versions.ts';
-import { featureLevels } from '../../src/cluster/features.ts';
+import { keySchemeAt } from '../../src/affinity/key-selector.ts';
 
 /* `test/releases/surface.test.ts` compares the names, types and defaults of each release with today's. */
 
@@ -30,8 +30,7 @@ async function otherKeys(examples: string, level: number): Promise<string[]> {
     });
     assert.ok(loaded.ok, file);
     // These are the rules that run while a peer of the release is alive.
-    const rules =
-      level < featureLevels.uniformRuleValues ? loaded.writtenRules : loaded.uniformRules;
+    const rules = loaded.rules.inScheme?.(keySchemeAt(level, false)) ?? loaded.rules;
     for (const example of given.cases) {
       const keys = (example.same ?? [example]).map((message) =>
         message.sip === undefined

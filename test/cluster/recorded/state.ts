@@ -18,7 +18,7 @@ export type Change =
   | { readonly digest: string; readonly pin: Pin }
   | { readonly registered: RegisteredServer };
 
-export const changes: readonly (readonly [Change, state: string])[] = [
+export const changes: readonly (readonly [Change, state: string, writtenToday?: string])[] = [
   [
     { rules: { format: 'xml', text: '<user-centric-rules/>' } },
     '{"format":1,"entries":[["rules",1,"a",{"format":"xml","text":"<user-centric-rules/>"}]]}',
@@ -84,6 +84,8 @@ export const changes: readonly (readonly [Change, state: string])[] = [
       },
     },
     '{"format":1,"entries":[["server/s1",1,"a",{"renewal":7,"sip":{"host":"192.0.2.9","port":5061,"transport":"tls"},"weight":1}]]}',
+    // 0.2.0 would read the entry of 0.3.0 as a UDP server. It ignores this one, and 0.3.0 reads both.
+    '{"format":1,"entries":[["pooled/s1",1,"a",{"pool":"default","renewal":7,"sip":{"host":"192.0.2.9","port":5061,"transport":"tls"},"weight":1}]]}',
   ],
   [
     {

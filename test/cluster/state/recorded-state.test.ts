@@ -32,9 +32,10 @@ function contentOf(state: ClusterState): Change[] {
 }
 
 describe('The released cluster state', () => {
-  for (const [change, text] of changes) {
-    it(`is written: ${text}`, () => assert.equal(written(change), text));
-    it(`is read: ${text}`, () => assert.deepEqual(contentOf(received(text)), [change]));
+  for (const [change, released, today = released] of changes) {
+    it(`is written: ${today}`, () => assert.equal(written(change), today));
+    for (const text of new Set([released, today]))
+      it(`is read: ${text}`, () => assert.deepEqual(contentOf(received(text)), [change]));
   }
 
   it('keeps its tombstones, its bytes and its digest', () => {
