@@ -1,5 +1,6 @@
 import { formatHostPort } from './address.ts';
 import type { Config, SipListenerConfig } from './config.ts';
+import { defaultProbePath } from './sections/health.ts';
 import type { Server } from '../base/server.ts';
 
 const mask = '(secret)';
@@ -42,6 +43,7 @@ export function shownConfig({
     ...(application.kind === 'none' ? {} : { application }),
     instances: { ...instances, list: instances.list.map(shownServer) },
     ...rest,
+    health: { ...rest.health, path: rest.health.path ?? defaultProbePath },
   };
   return withoutSecrets(shown, secretKeys) as object;
 }

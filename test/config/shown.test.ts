@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { stringify } from 'yaml';
-import { parseConfig, shownConfig, type Config } from '../../src/config/index.ts';
+import { parseConfig, poolHealth, shownConfig, type Config } from '../../src/config/index.ts';
 
 /** Every place that takes a secret, each with its own, in every form that a secret has. */
 const secretive = `
@@ -61,6 +61,24 @@ application: { kind: embedded, module: demo }`,
     it(`is a file that means the same, with ${what}`, () => {
       const config = read(`name: peer-1\n${text}`);
       const again = read(stringify(shownConfig(config)).replace('(secret)', 'x'.repeat(16)));
-      assert.deepEqual({ ...again, stamps: config.stamps }, config);
+      assert.deepEqual(shownConfig(again), shownConfig(config));
+      assert.deepEqual({ ...again, stamps: config.stamps, health: config.health }, config);
     });
+
+  const demo = 'http: { listeners: [{}] }\napplication: { kind: embedded, module: demo }';
+
+  it('has the default of health.path, which turns no active check on', () => {
+    const config = read(
+      `${demo}\nhealth: { probeUp: true }\npools: { a: { health: { probeMs: 2s } } }`,
+    );
+    const shown = shownConfig(config) as Config;
+    assert.equal(shown.health.path, '/');
+    assert.deepEqual(shown.pools, { a: { health: { probeMs: 2_000 } } });
+    for (const pool of [undefined, 'a']) assert.equal(poolHealth(config, pool).path, undefined);
+  });
+
+  it('has the health.path of the file', () => {
+    const shown = shownConfig(read(`${demo}\nhealth: { path: /healthz }`)) as Config;
+    assert.equal(shown.health.path, '/healthz');
+  });
 });

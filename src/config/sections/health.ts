@@ -2,6 +2,9 @@ import { z } from 'zod';
 import { healthLimits } from '../../availability/limits.ts';
 import { absolutePath, milliseconds, type Parsed } from '../values.ts';
 
+/** The path that probes request unless the file sets `health.path`. */
+export const defaultProbePath = '/';
+
 export const health = z.strictObject({
   probeMs: milliseconds(250, 3_600_000)
     .default(1_000)
@@ -32,11 +35,13 @@ export const health = z.strictObject({
     .describe(
       'Active health checks: also probes servers that are up. SIP servers get OPTIONS. HTTP servers are probed only if `path` is set too.',
     ),
+  // Parsing does not fill in this default, because only a path that the file sets allows active checks.
   path: absolutePath
     .exactOptional()
     .describe(
-      'Path that a probe requests from an HTTP server. Any status outside `statuses` passes. Without it, `/` is requested, and only from a server that is suspect or down.',
-    ),
+      'Path that a probe requests from an HTTP server. Any status outside `statuses` passes. Unless the file sets this key, only a server that is suspect or down is probed.',
+    )
+    .meta({ default: defaultProbePath }),
 });
 
 export type HealthConfig = Parsed<typeof health>;

@@ -5,6 +5,7 @@ import type { Counters } from '../../base/counters.ts';
 import type { Health, HealthState } from '../../base/health.ts';
 import { LimitWarning } from '../../base/limit-warning.ts';
 import type { HealthConfig, UpstreamHttpConfig } from '../../config/config.ts';
+import { defaultProbePath } from '../../config/sections/health.ts';
 import { httpTimeouts } from '../../http/limits.ts';
 import {
   discardBody,
@@ -347,7 +348,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     if (this.#check === undefined) return undefined;
     return new UpstreamHttpProbe({
       config,
-      path: health?.path ?? '/',
+      path: health?.path ?? defaultProbePath,
       health: this.#check,
       ejection: this.#ejection,
       count: (reason) => this.count(reason),
