@@ -1,7 +1,8 @@
 import { formatHostPort } from './address.ts';
-import type { Config, SipListenerConfig } from './config.ts';
+import type { ApplicationConfig, Config, SipListenerConfig } from './config.ts';
 import { defaultProbePath } from './sections/health.ts';
 import type { Server } from '../base/server.ts';
+import { httpLimits } from '../http/limits.ts';
 
 const mask = '(secret)';
 /** Matches the names of keys whose values are masked. */
@@ -40,12 +41,18 @@ export function shownConfig({
     sip: { ...sip, listeners: sip.listeners.map(shownListener) },
     http,
     rules,
-    ...(application.kind === 'none' ? {} : { application }),
+    ...(application.kind === 'none' ? {} : { application: shownApplication(application) }),
     instances: { ...instances, list: instances.list.map(shownServer) },
     ...rest,
     health: { ...rest.health, path: rest.health.path ?? defaultProbePath },
   };
   return withoutSecrets(shown, secretKeys) as object;
+}
+
+function shownApplication(application: ApplicationConfig): object {
+  if (application.kind !== 'upstream' || application.http === undefined) return application;
+  const { connectionsMax = httpLimits.upstreamConnectionsMax } = application.http;
+  return { ...application, http: { ...application.http, connectionsMax } };
 }
 
 function shownListener({ advertise, advertisedTransport, ...listener }: SipListenerConfig): object {

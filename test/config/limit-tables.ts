@@ -17,6 +17,7 @@ import { acceptLimits } from '../../src/io/accept/limits.ts';
 import { hepLimits } from '../../src/io/hep/limits.ts';
 import { http2Limits } from '../../src/io/http/limits.ts';
 import { descriptorLimits } from '../../src/io/limits.ts';
+import { softLimits } from '../../src/io/upstream-http/limits.ts';
 import { applicationLimits } from '../../src/module/limits.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import {
@@ -109,9 +110,11 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
   'http-backends': [
     ['Pools with stamp cookies in one browser, besides the default pool', count(poolCookieLimits.poolsMax), 'The oldest stamps are deleted.', 'http_overlooked{pool-stamps}'],
     ['Growth of the response time while a queue builds up', time(httpWindowLimits.growthMsMin), 'New sessions go to another instance, or get 503.', 'http_spills{full} http_overload_rejections{all-full}'],
-    ['Connections to an upstream server', count(backend.connectionsMax), 'Further requests wait in a queue.', 'application.http.connectionsMax'],
+    ['Connections to an upstream server', count(httpLimits.upstreamConnectionsMax), 'Further requests wait in a queue.', 'application.http.connectionsMax'],
     ['Requests in that queue', count(backend.queueMax), 'The request gets 503.', 'application.http.queueMax http_upstream{queue-full}'],
     ['Time in that queue', time(backend.timeouts.queueMs), 'The request gets 504.', 'application.http.timeouts.queueMs http_upstream{queue-timeout}'],
+    ['HTTP/1.1 connections to a server without a configured `connectionsMax` (soft limit)', `${count(softLimits.initial)} at first`, 'Further requests wait. The limit rises if the queue does not shrink and the server accepts more connections.', 'http_upstream{soft-limit-reached} http_upstream{soft-limit-raised} http_upstream{soft-limit-held}'],
+    ['Wait for that soft limit', time(softLimits.queueMsMin), 'The request gets 504. A longer `timeouts.queueMs` takes precedence.', 'http_upstream{queue-timeout}'],
     ['Wait for the response headers', time(backend.timeouts.responseMs), 'The request gets 504. Raise `http.timeouts.responseMs` together with this key.', 'application.http.timeouts.responseMs http_upstream{timeout-response}'],
     ['Tunnels to an upstream server', count(httpLimits.upstreamTunnelsMax), 'The upgrade request gets 503.', 'http_upstream{tunnels-full}'],
     ['Instances tried for one request', count(http.retries.attemptsMax), 'The client gets an error.', 'http.retries.attemptsMax'],

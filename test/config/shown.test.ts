@@ -62,7 +62,8 @@ application: { kind: embedded, module: demo }`,
       const config = read(`name: peer-1\n${text}`);
       const again = read(stringify(shownConfig(config)).replace('(secret)', 'x'.repeat(16)));
       assert.deepEqual(shownConfig(again), shownConfig(config));
-      assert.deepEqual({ ...again, stamps: config.stamps, health: config.health }, config);
+      const { stamps, health, application } = config;
+      assert.deepEqual({ ...again, stamps, health, application }, config);
     });
 
   const demo = 'http: { listeners: [{}] }\napplication: { kind: embedded, module: demo }';
@@ -76,6 +77,18 @@ application: { kind: embedded, module: demo }`,
     assert.deepEqual(shown.pools, { a: { health: { probeMs: 2_000 } } });
     for (const pool of [undefined, 'a']) assert.equal(poolHealth(config, pool).path, undefined);
   });
+
+  for (const [setting, shown, parsed] of [
+    ['', 16_384, undefined],
+    [', connectionsMax: 9', 9, 9],
+  ] as const)
+    it(`has a connectionsMax of ${shown}`, () => {
+      const application = `application: { kind: upstream, http: { host: a${setting} } }`;
+      const config = read(`http: { listeners: [{}] }\n${application}`);
+      const valueIn = ({ application: own }: Config): unknown =>
+        own.kind === 'upstream' && own.http?.connectionsMax;
+      assert.deepEqual([valueIn(shownConfig(config) as Config), valueIn(config)], [shown, parsed]);
+    });
 
   it('has the health.path of the file', () => {
     const shown = shownConfig(read(`${demo}\nhealth: { path: /healthz }`)) as Config;

@@ -77,14 +77,16 @@ export const upstreamHttp = z.strictObject({
     })
     .exactOptional()
     .describe('Connects to the server with TLS. `{}` verifies the server against the public CAs.'),
+  // Parsing does not fill in this default, because a value that the file sets turns the soft limit off.
   connectionsMax: z
     .int()
     .min(1)
     .max(65_536)
-    .default(httpLimits.upstreamConnectionsMax)
+    .exactOptional()
     .describe(
-      'Maximum number of connections to the server. Over HTTP/1.1, each event stream or long poll occupies one.',
-    ),
+      'Maximum number of connections to the server. Over HTTP/1.1, each event stream or long poll occupies one. Unless the file sets this key, a soft limit applies too, which starts at 256 and rises while the server accepts more.',
+    )
+    .meta({ default: httpLimits.upstreamConnectionsMax }),
   queueMax: z
     .int()
     .min(0)

@@ -49,6 +49,8 @@ interface Http1Pool extends UpstreamHttpPool<UpstreamHttpConnection> {
  * parsing the response. After an upgrade, the tunnel occupies the connection until it closes.
  */
 export class UpstreamHttpConnection implements PooledConnection, RequestCarrier, BodySink {
+  /** Whether the pool has opened this connection only to find out if the server accepts it. See `soft-limit.ts`. */
+  isUnderTest = false;
   readonly #socket: Socket;
   readonly #direct: DirectWriter;
   readonly #pool: Http1Pool;
@@ -94,7 +96,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
     this.#on('end', () => this.#ended());
     this.#on('close', () => this.#closed());
     this.#socket.on('error', (error) => {
-      if (!this.#isConnected) this.#pool.unreachable(error, true);
+      if (!this.#isConnected && !this.isUnderTest) this.#pool.unreachable(error, true);
       if (!isCertificateRejected(error)) return;
       // The server has not read the request, so it can fail over.
       this.#failure = 'refused';
@@ -119,7 +121,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   /** The number of active exchanges, 0 or 1. An ended tunnel counts until its last bytes are written. */
   get exchanges(): number {
     const { activity } = this.#clock;
-    return activity === 'idle' || activity === 'login' ? 0 : 1;
+    return activity === 'idle' || activity === 'login' || this.isUnderTest ? 0 : 1;
   }
 
   /**
@@ -158,6 +160,8 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
 
   sweep(): void {
     if (!this.#clock.isOver || this.#isWaitingForRequester()) return;
+    // A test may last longer than the idle timeout, and would take this close for a rejection by the server.
+    if (this.isUnderTest && this.#isConnected) return;
     this.#pool.count(`timeout-${this.#clock.activity}`);
     this.#failure = this.#clock.activity === 'connect' ? 'refused' : 'timeout';
     this.#socket.destroy();

@@ -1,11 +1,15 @@
 import { httpLimits } from '../../http/limits.ts';
 import type { UpstreamExchange } from './exchange.ts';
 import { UpstreamHttpConnection } from './http1-connection.ts';
+import { softLimits } from './limits.ts';
 import { type UpstreamHttpOptions, UpstreamHttpPool } from './pool.ts';
+import { SoftLimit, type SoftLimits } from './soft-limit.ts';
 
 export interface UpstreamHttp1Options extends UpstreamHttpOptions {
   /** The maximum number of concurrent tunnels. Default `httpLimits.upstreamTunnelsMax`. */
   readonly tunnelsMax?: number;
+  /** Overrides for the constants of the soft limit. Default `softLimits`. */
+  readonly softLimits?: Partial<SoftLimits>;
 }
 
 /**
@@ -18,10 +22,14 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   readonly #idle: UpstreamHttpConnection[] = [];
   /** The idle connections that are authenticated for one client, indexed by {@link UpstreamHttpConnection.client}. */
   readonly #loggedIn = new Map<string, UpstreamHttpConnection>();
+  /** Undefined if the configuration sets `connectionsMax`. */
+  readonly #softLimit: SoftLimit<UpstreamHttpConnection> | undefined;
 
   constructor(options: UpstreamHttp1Options) {
     super(options);
     this.#tunnelsMax = options.tunnelsMax ?? httpLimits.upstreamTunnelsMax;
+    if (options.config.connectionsMax === undefined)
+      this.#softLimit = this.#createSoftLimit({ ...softLimits, ...options.softLimits });
   }
 
   /** The number of connections that carry a tunnel. */
@@ -31,6 +39,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
 
   /** Takes back a connection that is ready for another request. */
   free(connection: UpstreamHttpConnection): void {
+    if (connection.isUnderTest) return this.#softLimit?.connected(connection);
     const { client } = connection;
     if (client === '' || (client !== undefined && this.#loggedIn.has(client))) {
       void connection.close();
@@ -53,6 +62,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   }
 
   override gone(connection: UpstreamHttpConnection): void {
+    if (connection.isUnderTest) this.#softLimit?.closed(connection);
     const at = this.#idle.indexOf(connection);
     if (at >= 0) this.#idle.splice(at, 1);
     const { client = '' } = connection;
@@ -70,7 +80,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     } else if (this.leaving.size >= this.#tunnelsMax) {
       this.limitReached('tunnels-full', this.#tunnelsMax);
       exchange.giveUp('limit');
-    } else if (this.mayConnect()) {
+    } else if (this.#mayConnectUntested()) {
       // Send an upgrade request on a new connection. An idle connection would be lost to the pool as a tunnel, and if
       // the server had already closed it, the upgrade could not be retried.
       this.#connect().begin(exchange);
@@ -83,12 +93,64 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     let idle = this.#idle.pop();
     while (idle?.isUsable === false) idle = this.#idle.pop();
     if (idle !== undefined) return idle;
-    if (this.mayConnect()) return this.#connect();
+    if (this.#mayConnectUntested()) return this.#connect();
+    if (!this.#lacksOneSlot()) return undefined;
     // Close the authenticated connection that has been idle longest, to free its slot. Its client must authenticate
     // again.
     const [longest] = this.#loggedIn.keys();
     if (longest !== undefined) void this.#takeLoggedIn(longest)?.close();
     return undefined;
+  }
+
+  protected override enqueue(exchange: UpstreamExchange): void {
+    super.enqueue(exchange);
+    this.#softLimit?.queued();
+  }
+
+  protected override sweepQueue(): void {
+    const soft = this.#softLimit;
+    if (soft === undefined || !this.mayConnect()) return super.sweepQueue();
+    // The configured timeout is meant for a pool that has reached `connectionsMax`, so here it only lengthens the wait.
+    const { queueMs } = this.options.config.timeouts;
+    const silentMs = Math.max(queueMs, soft.limits.silentMsMin);
+    // A dead host fails the tests just as a full server does, but it sends no responses either.
+    if (soft.isHeld && this.nowMs() - this.aliveAtMs >= silentMs)
+      this.expire(silentMs, (late) => late.fail('refused'));
+    this.expire(Math.max(queueMs, soft.limits.queueMsMin), (late) => late.giveUp('timeout'));
+  }
+
+  protected override sweep(): void {
+    super.sweep();
+    this.#softLimit?.sweep();
+  }
+
+  #mayConnectUntested(): boolean {
+    return (this.#softLimit?.hasRoom !== false || this.isProbing) && this.mayConnect();
+  }
+
+  /** Returns whether closing a connection is the only way to make room for another, and is enough. */
+  #lacksOneSlot(): boolean {
+    const soft = this.#softLimit;
+    return !this.mayConnect() || (soft?.isHeld === true && this.open.size === soft.value);
+  }
+
+  #createSoftLimit(limits: SoftLimits): SoftLimit<UpstreamHttpConnection> {
+    const soft: SoftLimit<UpstreamHttpConnection> = new SoftLimit(limits, {
+      nowMs: () => this.nowMs(),
+      waiting: () => this.waiting,
+      size: () => this.open.size,
+      connect: () => (this.mayConnect() ? this.#connect() : undefined),
+      passed: (connections) => {
+        this.count('soft-limit-raised');
+        this.#idle.push(...connections);
+        this.fill();
+      },
+      failed: () => {
+        if (!this.isStopped) this.limitReached('soft-limit-held', soft.value);
+        this.fill();
+      },
+    });
+    return soft;
   }
 
   #takeLoggedIn(client: string): UpstreamHttpConnection | undefined {

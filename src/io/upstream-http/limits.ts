@@ -33,3 +33,35 @@ export const upstreamHttp2Limits = {
    */
   pingAgainMs: 310_000,
 } as const;
+
+/** The soft limit on HTTP/1.1 connections to a server without a configured `connectionsMax`. See `soft-limit.ts`. */
+export const softLimits = {
+  /** The number of connections that every server is assumed to accept. */
+  initial: 256,
+  /**
+   * The time in which the queue must shrink to `shrunkShareMax` of its peak, or the limit rises. It is shorter than the
+   * 2 s after which overload control takes a growing queue for an overloaded server.
+   */
+  patienceMs: 1_500,
+  shrunkShareMax: 0.75,
+  /** The number of waiting requests above which the limit rises at once. */
+  waitingMax: 1_024,
+  /** The least number of connections that one test adds, so that the next requests need not wait for another test. */
+  stepMin: 32,
+  /** The most connections that one test adds. They fit in the listen backlog of 511 that nginx and Node use. */
+  stepMax: 480,
+  /** The further connections that a test opens and closes again, to prove that room remains for health probes. */
+  headroom: 8,
+  /** The time for which the server must keep all connections of a test open, and that it gets to notice their end. */
+  testMs: 200,
+  /** A test that takes longer halves the next step, so that TLS handshakes do not run into the connect timeout. */
+  slowTestMs: 1_000,
+  /** The time between a failed test and the next one. */
+  pauseMs: 2_000,
+  /** The time without a need for more than `initial` connections, after which the limit returns to that number. */
+  resetMs: 60_000,
+  /** The time that a request may wait for the soft limit, unless `timeouts.queueMs` is longer. */
+  queueMsMin: 30_000,
+  /** The same time if a test has failed and the server neither connects nor responds. The request then fails over. */
+  silentMsMin: 5_000,
+} as const;

@@ -6,7 +6,7 @@ import type { Health, HealthState } from '../../base/health.ts';
 import { LimitWarning } from '../../base/limit-warning.ts';
 import type { HealthConfig, UpstreamHttpConfig } from '../../config/config.ts';
 import { defaultProbePath } from '../../config/sections/health.ts';
-import { httpTimeouts } from '../../http/limits.ts';
+import { httpLimits, httpTimeouts } from '../../http/limits.ts';
 import {
   discardBody,
   type RequestHead,
@@ -28,7 +28,7 @@ import { UpstreamQueue } from './queue.ts';
  *
  * A request uses an open connection with free capacity, or a new connection up to `connectionsMax`. Otherwise it waits
  * in a FIFO queue that is bounded in length and time. One periodic sweep enforces all timeouts, so a request costs no
- * timer.
+ * timer. An HTTP/1.1 pool without a configured `connectionsMax` also has a soft limit: see `soft-limit.ts`.
  *
  * Each admitted request reports its outcome exactly once to the passive health check, which ejects a failing server.
  * While the server is ejected, requests are reset with `refused` without being sent, so that the ingress peer can
@@ -69,6 +69,8 @@ const limitMessages = {
     'Upstream HTTP server has reached connectionsMax, so requests wait in a queue; raise it in application.http or instances.defaults.http',
   'queue-full':
     'The queue of an upstream HTTP server has reached queueMax, so requests are rejected; raise connectionsMax or add servers',
+  'soft-limit-held':
+    'Upstream HTTP server accepts no further connections, so requests wait in a queue; raise its connection limit, or set connectionsMax below it',
   'tunnels-full':
     'Upstream HTTP server has reached the limit of WebSocket connections, so upgrades are rejected; add servers or worker processes',
 } as const;
@@ -95,6 +97,11 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** The connections that only finish their current requests or tunnel. */
   protected readonly leaving: Set<Connection> = new Set<Connection>();
   protected isStopped = false;
+  /** Whether a probe is being dispatched, which may open one connection beyond the limits. */
+  protected isProbing = false;
+  /** The latest time at which the server accepted a connection or responded to a request. */
+  protected aliveAtMs = -Infinity;
+  readonly #connectionsMax: number;
   readonly #queue: UpstreamQueue<UpstreamExchange>;
   readonly #ejection: Ejection;
   readonly #check: HttpHealth | undefined;
@@ -104,6 +111,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   readonly #judge: Judge = (admission, outcome, status, exchange) => {
     const check = this.#check;
     const nowMs = this.#nowMs;
+    if (status > 0) this.aliveAtMs = nowMs;
     const verdict = status >= 500 && check !== undefined ? check.verdictOf(status, false) : outcome;
     if (verdict === 'answered') {
       if (check === undefined) this.#ejection.answered(admission, nowMs);
@@ -112,14 +120,13 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     else if (check === undefined) this.#ejection.failed(admission, nowMs, verdict);
     else check.failed(admission, verdict, nowMs, witnessOf(exchange));
   };
-  /** The number of connections that may be opened beyond `connectionsMax`: one while a probe is dispatched. */
-  #spareConnections = 0;
   #nowMs = performance.now();
   #isReachable = true;
   readonly #limitWarning: LimitWarning;
 
   constructor(options: UpstreamHttpOptions) {
     this.options = options;
+    this.#connectionsMax = options.config.connectionsMax ?? httpLimits.upstreamConnectionsMax;
     this.#limitWarning = new LimitWarning(options.log, () => this.#nowMs);
     this.#queue = new UpstreamQueue(options.config.queueMax);
     this.#ejection = new Ejection(options.config.ejection, reportEjection(options), this.#nowMs);
@@ -127,7 +134,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     this.#timeoutsOf = timeoutsByRoot(options.contextRoots ?? [], options.config.timeouts);
     this.#probe = this.#createProbe();
     this.#sweeper = setInterval(
-      () => this.#sweep(),
+      () => this.sweep(),
       options.sweepIntervalMs ?? httpTimeouts.sweepIntervalMs,
     );
     this.#sweeper.unref();
@@ -253,6 +260,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
 
   reached(): void {
     this.#isReachable = true;
+    this.aliveAtMs = this.#nowMs;
   }
 
   /**
@@ -281,11 +289,10 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** Returns a connection with free capacity, opening a new one if the limits allow. */
   protected abstract connectionWithRoom(): Connection | undefined;
 
-  /** Whether the pool may open another connection. */
+  /** Whether `connectionsMax` and the file descriptor limit allow another connection. */
   protected mayConnect(): boolean {
     return (
-      this.open.size < this.options.config.connectionsMax + this.#spareConnections &&
-      this.#hasDescriptor()
+      this.open.size < this.#connectionsMax + (this.isProbing ? 1 : 0) && this.#hasDescriptor()
     );
   }
 
@@ -313,13 +320,39 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** Sends an admitted request on a connection with free capacity, or queues it. */
   dispatch(exchange: UpstreamExchange): void {
     const connection = this.connectionWithRoom();
-    if (connection !== undefined) return connection.begin(exchange);
+    if (connection === undefined) this.enqueue(exchange);
+    else connection.begin(exchange);
+  }
+
+  /** Queues a request for which no connection is free, or rejects it if the queue is full. */
+  protected enqueue(exchange: UpstreamExchange): void {
     const { config, descriptors } = this.options;
-    if (this.#hasDescriptor()) this.limitReached('connections-full', config.connectionsMax);
+    // A request that only the soft limit holds back takes one of the unused places of `connectionsMax`.
+    const extraPlaces = this.mayConnect() ? this.#connectionsMax - this.open.size : 0;
+    if (extraPlaces > 0) this.count('soft-limit-reached');
+    else if (this.#hasDescriptor()) this.limitReached('connections-full', this.#connectionsMax);
     else descriptors?.reached('outgoing');
-    if (!this.#queue.push(exchange, this.#nowMs)) {
+    if (!this.#queue.push(exchange, this.#nowMs, extraPlaces)) {
       this.limitReached('queue-full', config.queueMax);
       exchange.giveUp('limit');
+    }
+  }
+
+  protected sweepQueue(): void {
+    this.expire(this.options.config.timeouts.queueMs, (late) => late.giveUp('timeout'));
+  }
+
+  /** Removes and ends the requests that have waited in the queue for `waitedMs`. */
+  protected expire(waitedMs: number, end: (late: UpstreamExchange) => void): void {
+    for (;;) {
+      const late = this.#queue.shiftOlder(this.#nowMs - waitedMs);
+      if (late === undefined) break;
+      this.count('queue-timeout');
+      try {
+        end(late);
+      } catch (error) {
+        this.defect(error);
+      }
     }
   }
 
@@ -336,9 +369,9 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
 
   /** Sends a probe even if the pool is full, as the pool of a hung server soon is. */
   #dispatchProbe(exchange: UpstreamExchange): void {
-    this.#spareConnections = 1;
+    this.isProbing = true;
     const connection = this.connectionWithRoom();
-    this.#spareConnections = 0;
+    this.isProbing = false;
     if (connection === undefined) this.dispatch(exchange);
     else connection.begin(exchange);
   }
@@ -360,20 +393,10 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     return [...this.open, ...this.leaving];
   }
 
-  #sweep(): void {
+  protected sweep(): void {
     this.#nowMs = performance.now();
     this.#probe?.sweep(this.#nowMs);
-    const tooOldMs = this.#nowMs - this.options.config.timeouts.queueMs;
-    for (;;) {
-      const late = this.#queue.shiftOlder(tooOldMs);
-      if (late === undefined) break;
-      this.count('queue-timeout');
-      try {
-        late.giveUp('timeout');
-      } catch (error) {
-        this.defect(error);
-      }
-    }
+    this.sweepQueue();
     for (const connection of this.#all()) connection.sweep();
     // Connections outside this pool may have freed file descriptors.
     this.fill();

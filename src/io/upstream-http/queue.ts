@@ -45,9 +45,12 @@ export class UpstreamQueue<T extends Waiting> {
     return this.#length;
   }
 
-  /** Appends an item. Returns false if the queue is full. */
-  push(item: T, nowMs: number): boolean {
-    if (this.#length >= this.#lengthMax) return false;
+  /**
+   * Appends an item. Returns false if the queue is full.
+   * @param extraPlaces the number of items that may wait in addition to the capacity
+   */
+  push(item: T, nowMs: number, extraPlaces = 0): boolean {
+    if (this.#length >= this.#lengthMax + extraPlaces) return false;
     const entry = new Entry(item, nowMs, this);
     entry.before = this.#last;
     if (this.#last === undefined) this.#first = entry;
