@@ -3,6 +3,7 @@ import {
   appendFileSync,
   existsSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statSync,
@@ -12,6 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { parse } from 'yaml';
+import type { SetUp } from '../../src/cli/init/set-up.ts';
 import { withoutSeeds } from '../../src/cli/init/yaml-edits.ts';
 import { forHost, shippedFile } from '../support/namespace-site.ts';
 import { run } from './recorded-output.ts';
@@ -55,6 +57,9 @@ async function tlsOptions(): Promise<string> {
   const other = await generated('a=192.0.2.1 --http-server 80');
   return `--tls-certificate ${other.path('a/link.pem')} --tls-key ${other.path('a/link.key')}`;
 }
+
+const adminOf = (output: Output, host: string): unknown =>
+  (parse(output.read(`${host}/peer.yaml`)) as { admin?: unknown }).admin;
 
 const withoutComments = (text: string): string => text.replaceAll(/ *#.*/gu, '');
 
@@ -163,6 +168,20 @@ describe('sailring init on an existing site', () => {
     await output.init('--renew');
   });
 
+  it('gives a new host the admin server that the site began with', async () => {
+    const [single, several] = [
+      await generated('peer-1=192.0.2.11 --http-server 80'),
+      await generated(`${hosts} --http-server 80`),
+    ];
+    for (const output of [single, several]) await output.init('peer-4=192.0.2.14');
+    assert.equal(adminOf(single, 'peer-4'), undefined);
+    assert.deepEqual(adminOf(several, 'peer-4'), {
+      listen: { address: '192.0.2.14' },
+      token: { file: 'admin.token' },
+      readToken: { file: 'read.token' },
+    });
+  });
+
   it('removes a seed from a list in block style', () => {
     for (const indent of ['  ', '    ']) {
       const text = `gossip:\n  seeds:\n${indent}- a:1\n${indent}- b:1\n  keys: []\n`;
@@ -176,37 +195,6 @@ describe('sailring init on an existing site', () => {
     const output = await generated(`${hosts} ${floating} --rules ${root}/dcr-examples/callee.xml`);
     await output.init(`--rules ${root}/dcr-examples/conference.xml`);
     assert.equal(output.read('peer-3/rules.xml'), shippedFile('dcr-examples/conference.xml'));
-  });
-
-  it('extends a folder of release 0.2.0, and says how its configuration must change', async () => {
-    const output = await generated('peer-1=192.0.2.11 --public sip.example.com --sip-server 5062');
-    for (const name of [
-      'authority/admin.token',
-      'authority/read.token',
-      'peer-1/install.sh',
-      'peer-1/sailring.service',
-      'prometheus.yml',
-      'alerts.yaml',
-      'sailring-token',
-    ])
-      rmSync(output.path(name));
-    const saved = {
-      publicAddress: 'sip.example.com:5060',
-      servers: { sip: '127.0.0.1:5062' },
-      hosts: [{ name: 'peer-1', address: '192.0.2.11' }],
-    };
-    writeFileSync(output.path('authority/cluster.json'), JSON.stringify(saved));
-    const released = output.read('peer-1/peer.yaml').replace(/^dataDir: .*/mu, 'dataDir: data');
-    writeFileSync(output.path('peer-1/peer.yaml'), released);
-    const printed = await output.init('peer-2=192.0.2.12');
-    assert.equal(output.read('peer-1/peer.yaml'), released);
-    assert.equal(output.read('peer-2/gossip.key'), output.read('peer-1/gossip.key'));
-    assert.match(
-      printed,
-      /peer-1\/peer\.yaml has its admin server on loopback.*\n.*has a dataDir/u,
-    );
-    assert.doesNotMatch(await output.init('--overwrite'), /warning/u);
-    assert.equal(output.read('peer-1/admin.token'), output.read('peer-2/admin.token'));
   });
 
   for (const [line, error] of [
@@ -230,4 +218,96 @@ describe('sailring init on an existing site', () => {
       assert.match((await run(['init', '-o', output.folder, ...line.split(' ')])).err, error);
       assert.equal(output.read('authority/cluster.json'), before);
     });
+});
+
+/** Returns a site with one host and only the files that 0.2.0 wrote. */
+async function siteOfSecondRelease(options = '--sip-server 5062'): Promise<Output> {
+  const output = await generated(`peer-1=192.0.2.11 --public sip.example.com ${options}`);
+  for (const name of [
+    'authority/admin.token',
+    'authority/read.token',
+    'peer-1/install.sh',
+    'peer-1/sailring.service',
+    'prometheus.yml',
+    'alerts.yaml',
+    'sailring-token',
+  ])
+    rmSync(output.path(name));
+  const { publicAddress, servers, hosts } = JSON.parse(
+    output.read('authority/cluster.json'),
+  ) as SetUp;
+  writeFileSync(
+    output.path('authority/cluster.json'),
+    JSON.stringify({ publicAddress, servers, hosts }),
+  );
+  const released = output.read('peer-1/peer.yaml').replace(/^dataDir: .*/mu, 'dataDir: data');
+  writeFileSync(output.path('peer-1/peer.yaml'), released);
+  return output;
+}
+
+describe('sailring init on a site of release 0.2.0', () => {
+  for (const lines of [
+    ['peer-2=192.0.2.12'],
+    ['--renew', 'peer-2=192.0.2.12', 'peer-3=192.0.2.13', '--remove peer-3'],
+    ['peer-2=192.0.2.12', 'peer-1=192.0.2.21 --overwrite'],
+  ])
+    it(`keeps the admin servers on loopback, without tokens: ${lines.join('; ')}`, async () => {
+      const output = await siteOfSecondRelease();
+      for (const line of lines)
+        assert.doesNotMatch(await output.init(line), /password|has its admin/u);
+      for (const host of ['peer-1', 'peer-2']) {
+        assert.equal(adminOf(output, host), undefined);
+        assert.ok(!existsSync(output.path(`${host}/admin.token`)));
+      }
+      assert.equal(output.read('peer-2/gossip.key'), output.read('peer-1/gossip.key'));
+    });
+
+  it('opens the admin servers in the way that its warning describes', async () => {
+    const output = await siteOfSecondRelease();
+    assert.match(await output.init('peer-2=192.0.2.12'), /warning: .*"isAdminOpen": true/u);
+    assert.match(output.read('prometheus.yml'), /targets: \['127\.0\.0\.1:7948'\]/u);
+    const saved = JSON.parse(output.read('authority/cluster.json')) as SetUp;
+    // Release 0.2.0 rejects a description with any other member.
+    assert.deepEqual(Object.keys(saved), ['publicAddress', 'servers', 'hosts']);
+    writeFileSync(
+      output.path('authority/cluster.json'),
+      JSON.stringify({ ...saved, isAdminOpen: true }),
+    );
+    await output.init('--overwrite');
+    assert.match(output.read('peer-1/peer.yaml'), /token: \{ file: admin\.token/u);
+    assert.match(output.read('prometheus.yml'), /'192\.0\.2\.11:7948', '192\.0\.2\.12:7948'/u);
+  });
+
+  it('gives a new host of the demo the same rule file as the others', async () => {
+    const output = await siteOfSecondRelease('--demo');
+    appendFileSync(output.path('peer-1/rules.xml'), '<!-- The comment of another release. -->\n');
+    await output.init('peer-2=192.0.2.12');
+    assert.equal(output.read('peer-2/rules.xml'), output.read('peer-1/rules.xml'));
+    await output.init('--overwrite');
+    assert.equal(output.read('peer-1/rules.xml'), shippedFile('dcr-examples/conference.xml'));
+  });
+
+  it('neither overwrites nor deletes the files that the operator has added', async () => {
+    const output = await siteOfSecondRelease();
+    const own = ['cert.pem', 'install.sh', 'keepalived.conf', 'key.pem', 'rules.xml'];
+    const paths = [...own.map((name) => `peer-1/${name}`), 'prometheus.yml'];
+    for (const path of paths) writeFileSync(output.path(path), 'mine');
+    await output.init('peer-2=192.0.2.12 --overwrite');
+    await output.init('--remove peer-1');
+    assert.deepEqual(readdirSync(output.path('peer-1')).sort(), own);
+    for (const path of paths) assert.equal(output.read(path), 'mine', path);
+  });
+
+  it('opens the admin servers for a front end, and says how a kept file must change', async () => {
+    const output = await siteOfSecondRelease();
+    const released = output.read('peer-1/peer.yaml');
+    const printed = await output.init('peer-2=192.0.2.12 --front-end haproxy');
+    assert.equal(output.read('peer-1/peer.yaml'), released);
+    assert.match(
+      printed,
+      /peer-1\/peer\.yaml has its admin server on loopback.*\n.*has a dataDir/u,
+    );
+    assert.doesNotMatch(await output.init('--overwrite'), /warning/u);
+    assert.equal(output.read('peer-1/admin.token'), output.read('peer-2/admin.token'));
+  });
 });

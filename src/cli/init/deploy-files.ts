@@ -16,6 +16,8 @@ import type { Host, SetUp } from './set-up.ts';
 export interface Site {
   readonly setUp: SetUp;
   readonly inputs: Inputs;
+  /** The rule file that the hosts of a demo site already have. Peers compare rule files byte by byte. */
+  readonly demoRules?: string | undefined;
 }
 
 /** File contents by file name. */
@@ -50,10 +52,13 @@ function shipped(name: string, ...edits: readonly Edit[]): string {
 }
 
 /** Returns the files of a host's folder, apart from its configuration and the cluster's own secrets. */
-export function hostDeployFiles(host: Host, { setUp, inputs }: Site): Files {
+export function hostDeployFiles(host: Host, { setUp, inputs, demoRules }: Site): Files {
   const files: Files = new Map();
   if (isDemo(setUp))
-    files.set(hostFiles.rules, readFileSync(packageFile('dcr-examples/conference.xml'), 'utf8'));
+    files.set(
+      hostFiles.rules,
+      demoRules ?? readFileSync(packageFile('dcr-examples/conference.xml'), 'utf8'),
+    );
   for (const name of ['rules', 'tlsCertificate', 'tlsKey'] as const)
     if (inputs[name] !== undefined) files.set(hostFiles[name], inputs[name]);
   if (!isRemote(host)) return files;
@@ -84,10 +89,10 @@ function keepalived(host: Host, setUp: SetUp): string {
 /** Returns the files for machines other than the hosts: Prometheus and the front end. */
 export function siteDeployFiles(site: Site, readToken: string): Files {
   const { setUp } = site;
-  const targets = setUp.hosts.map((host) => `'${adminAddress(host, setUp)}'`).join(', ');
+  const targets = new Set(setUp.hosts.map((host) => `'${adminAddress(host, setUp)}'`));
   const prometheus = shipped(
     'monitoring/prometheus.yml',
-    [/(?<=targets: ).*/u, `[${targets}]`],
+    [/(?<=targets: ).*/u, `[${[...targets].join(', ')}]`],
     [/# authorization: .*/u, `authorization: { credentials_file: ${prometheusToken} }`],
   );
   return new Map([

@@ -7,7 +7,7 @@ import type { AuthorityFolder } from './authority-folder.ts';
 import { hostDeployFiles, type Site } from './deploy-files.ts';
 import { type NewFile, readText } from './files.ts';
 import { dataDirLine, hostFiles, peerYaml } from './peer-yaml.ts';
-import { type Host, type SetUp, isRemote } from './set-up.ts';
+import { type Host, type SetUp, isRemote, mayHaveOwnDeployFiles } from './set-up.ts';
 
 const secrets: readonly string[] = [
   hostFiles.gossipKey,
@@ -60,6 +60,17 @@ export function hostFolder(
     }
     return [{ path, content, isSecret: isSecretFile(name) }];
   });
+}
+
+/** Returns the names of the files that `sailring init` has written to a host's folder. */
+export function generatedNames(folder: string, host: Host, site: Site): string[] {
+  const { configuration, key, certificate, adminToken, readToken } = hostFiles;
+  const tokens = site.setUp.isAdminOpen === true ? [adminToken, readToken] : [];
+  const deployed = [...hostDeployFiles(host, site)].flatMap(([name, content]) => {
+    const isOwn = mayHaveOwnDeployFiles(site.setUp) && readText(join(folder, name)) !== content;
+    return isOwn ? [`${name}.generated`] : [name, `${name}.generated`];
+  });
+  return [configuration, key, certificate, ...shared, ...tokens, ...deployed];
 }
 
 /** Returns warnings about a kept configuration that does not fit the unit, the health checks or Prometheus. */

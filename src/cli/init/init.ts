@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import { printError, type CliOutput } from '../output.ts';
 import { openAuthorityFolder } from './authority-folder.ts';
-import { removeFiles, writeFiles } from './files.ts';
+import type { Site } from './deploy-files.ts';
+import { readText, removeFiles, writeFiles } from './files.ts';
+import { generatedNames } from './host-folder.ts';
 import { inputCopies, readInputs, rejectNewInputs, savedInputs } from './inputs.ts';
 import {
   authorityWarning,
@@ -58,7 +60,8 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
   const { output } = options;
   const isOverwriting = options.overwrite === true;
   const saved = openAuthorityFolder(output, now);
-  const before = saved.setUp && { setUp: saved.setUp, inputs: savedInputs(output) };
+  const demoRules = isOverwriting ? undefined : rulesOfHosts(output, saved.setUp?.hosts ?? []);
+  const before = saved.setUp && { setUp: saved.setUp, inputs: savedInputs(output), demoRules };
   if (texts.length === 0) requireChange(options, before !== undefined);
   if (saved.oldCertificate !== undefined && saved.oldCertificate !== saved.authority.certificate)
     throw new Error(
@@ -72,11 +75,17 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
     output,
     saved,
     before,
-    after: { setUp, inputs },
+    after: { setUp, inputs, demoRules },
     generated: setUp.hosts.filter((host) => isOverwriting || requested.hosts.includes(host)),
     removed: saved.setUp?.hosts.filter(({ name }) => requested.removed.includes(name)) ?? [],
     isOverwriting,
   };
+}
+
+function rulesOfHosts(output: string, hosts: readonly Host[]): string | undefined {
+  return hosts
+    .map(({ name }) => readText(join(output, name, hostFiles.rules)))
+    .find((text) => text !== undefined);
 }
 
 /** Without hosts, a run needs an existing site and an option that changes it. */
@@ -91,7 +100,7 @@ function requireChange({ output, ...options }: InitOptions, hasSite: boolean): v
 
 /** Writes the files, and returns the lines to print. */
 function apply(change: SiteChange): string[] {
-  const { output, saved, after, generated, removed } = change;
+  const { output, saved, before, after, generated, removed } = change;
   const { files, warnings, changedHosts } = new SitePlan(change);
   writeFiles([...saved.files(after.setUp), ...inputCopies(output, after.inputs), ...files]);
   const shown = after.setUp.hosts.filter(
@@ -101,7 +110,7 @@ function apply(change: SiteChange): string[] {
     ...shown.map(
       (host) => `${join(output, host.name)}: ${changedHosts.includes(host) ? 'written' : 'kept'}`,
     ),
-    ...removed.map((host) => removeFolder(output, host)),
+    ...removed.map((host) => removeFolder(output, host, before ?? after)),
     ...warnings.map((text) => `warning: ${text}`),
     ...removed.flatMap(stepsToRemove),
     ...stepsToInstall(output, shown),
@@ -117,9 +126,8 @@ function apply(change: SiteChange): string[] {
 }
 
 /** Deletes the generated files of a host. Files that the operator has added stay. */
-function removeFolder(output: string, { name }: Host): string {
-  const folder = join(output, name);
-  const names = Object.values(hostFiles).flatMap((file) => [file, `${file}.generated`]);
-  const remaining = removeFiles(folder, names);
+function removeFolder(output: string, host: Host, site: Site): string {
+  const folder = join(output, host.name);
+  const remaining = removeFiles(folder, generatedNames(folder, host, site));
   return `${folder}: deleted${remaining.length === 0 ? '' : `, except for ${remaining.join(', ')}`}`;
 }

@@ -47,8 +47,8 @@ export interface SetUp extends SiteOptions {
   readonly servers: Servers;
   readonly hosts: readonly Host[];
   /**
-   * Whether the admin servers listen on the network, for health checks and Prometheus. Only a single host without a
-   * front end does without. The value is saved, because the configurations stay as they are when hosts are removed.
+   * Whether the admin servers listen on the network, for health checks and Prometheus. The value is saved, so that
+   * adding or removing a host does not change it. It is undefined in a site of release 0.2.0, which used loopback.
    */
   readonly isAdminOpen?: boolean | undefined;
 }
@@ -90,6 +90,14 @@ export const authorityFolder = 'authority';
 /** Returns whether the set-up runs the demo application, which serves both protocols. */
 export function isDemo({ servers }: SetUp): boolean {
   return servers.sip === undefined && servers.http === undefined;
+}
+
+/**
+ * Returns whether release 0.2.0 generated the site. It wrote no files for systemd, Prometheus or a front end, so files
+ * with those names may be the operator's own.
+ */
+export function mayHaveOwnDeployFiles({ isAdminOpen }: SetUp): boolean {
+  return isAdminOpen === undefined;
 }
 
 /** Returns whether the peers have listeners for a protocol. */
@@ -135,7 +143,8 @@ export function extendSetUp(
     );
   const options = mergedOptions(known ?? {}, requested);
   const hosts = mergedHosts(known?.hosts ?? [], requested);
-  const isAdminOpen = known?.isAdminOpen === true || needsOpenAdmin(options, hosts);
+  const isAdminOpen =
+    needsOpenAdmin(options) || (known === undefined ? hosts.length > 1 : known.isAdminOpen);
   const extended: SetUp = { ...options, servers, hosts, isAdminOpen };
   requirePublicAddress(extended);
   if (known !== undefined && !isOverwriting) rejectChanges(known, extended);
@@ -144,10 +153,8 @@ export function extendSetUp(
   return extended;
 }
 
-function needsOpenAdmin(options: SiteOptions, hosts: readonly Host[]): boolean {
-  return (
-    hosts.length > 1 || options.frontEnd !== undefined || floatingAddresses(options).length > 0
-  );
+function needsOpenAdmin(options: SiteOptions): boolean {
+  return options.frontEnd !== undefined || floatingAddresses(options).length > 0;
 }
 
 function mergedOptions(known: SiteOptions, requested: SiteOptions): SiteOptions {

@@ -7,7 +7,7 @@ import type { Files, Site } from './deploy-files.ts';
 import { type NewFile, readText } from './files.ts';
 import { hostFolder, isSecretFile, misfits } from './host-folder.ts';
 import { hostFiles } from './peer-yaml.ts';
-import type { Host } from './set-up.ts';
+import { type Host, authorityFolder, isRemote, mayHaveOwnDeployFiles } from './set-up.ts';
 import { withoutSeeds } from './yaml-edits.ts';
 
 /** One run of `sailring init`. */
@@ -22,6 +22,9 @@ export interface SiteChange {
   readonly removed: readonly Host[];
   readonly isOverwriting: boolean;
 }
+
+/** The files that an option or the demo supplies, and that must be the same on all hosts. */
+const inputFiles: readonly string[] = [hostFiles.rules, hostFiles.tlsCertificate, hostFiles.tlsKey];
 
 /** Computes which files of the output folder a run has to write, without writing any. */
 export class SitePlan {
@@ -45,6 +48,10 @@ export class SitePlan {
       siteDeployFiles(after, saved.readToken),
       before && siteDeployFiles(before, saved.readToken),
     );
+    if (after.setUp.isAdminOpen !== true && after.setUp.hosts.filter(isRemote).length > 1)
+      this.warnings.push(
+        `the admin servers of this cluster stay on loopback, where Prometheus cannot reach them from another machine; to open them with tokens, set "isAdminOpen": true in ${join(output, authorityFolder, 'cluster.json')} and run "sailring init --overwrite"`,
+      );
   }
 
   #planHost(host: Host): void {
@@ -83,14 +90,17 @@ export class SitePlan {
    * changed, its new version is written next to it.
    */
   #update(folder: string, wanted: Files, previous: Files | undefined): void {
+    const { before, isOverwriting } = this.#change;
+    const mayBeOwn = before !== undefined && mayHaveOwnDeployFiles(before.setUp);
     for (const [name, content] of wanted) {
       const path = join(folder, name);
       const [present, earlier] = [readText(path), previous?.get(name)];
       const isSecret = isSecretFile(name) || name === prometheusToken;
       if (present === content) continue;
-      if (present === undefined || present === earlier || this.#change.isOverwriting)
+      const isForced = isOverwriting && (!mayBeOwn || inputFiles.includes(name));
+      if (present === undefined || present === earlier || isForced)
         this.files.push({ path, content, isSecret });
-      else if (content !== earlier) {
+      else if (content !== earlier || isOverwriting) {
         this.files.push({ path: `${path}.generated`, content, isSecret });
         this.warnings.push(
           `${path} was edited and is kept, but it is out of date; merge ${name}.generated into it`,
