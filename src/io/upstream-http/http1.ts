@@ -1,7 +1,7 @@
 import { httpLimits } from '../../http/limits.ts';
 import type { UpstreamExchange } from './exchange.ts';
 import { UpstreamHttpConnection } from './http1-connection.ts';
-import { softLimits } from './limits.ts';
+import { softLimits, tlsSoftLimits } from './limits.ts';
 import { type UpstreamHttpOptions, UpstreamHttpPool } from './pool.ts';
 import { SoftLimit, type SoftLimits } from './soft-limit.ts';
 
@@ -29,7 +29,11 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     super(options);
     this.#tunnelsMax = options.tunnelsMax ?? httpLimits.upstreamTunnelsMax;
     if (options.config.connectionsMax === undefined)
-      this.#softLimit = this.#createSoftLimit({ ...softLimits, ...options.softLimits });
+      this.#softLimit = this.#createSoftLimit({
+        ...softLimits,
+        ...(options.connectTls && tlsSoftLimits),
+        ...options.softLimits,
+      });
   }
 
   /** The number of connections that carry a tunnel. */

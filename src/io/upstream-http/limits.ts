@@ -52,8 +52,10 @@ export const softLimits = {
   stepMax: 480,
   /** The further connections that a test opens and closes again, to prove that room remains for health probes. */
   headroom: 8,
-  /** The time for which the server must keep all connections of a test open, and that it gets to notice their end. */
+  /** The time for which the server must keep all connections of a test open. */
   testMs: 200,
+  /** The time that the server gets to notice that the connections of a failed test have closed. */
+  closingMs: 200,
   /** A test that takes longer halves the next step, so that TLS handshakes do not run into the connect timeout. */
   slowTestMs: 1_000,
   /** The time between a failed test and the next one. */
@@ -65,3 +67,9 @@ export const softLimits = {
   /** The same time if a test has failed and the server neither connects nor responds. The request then fails over. */
   silentMsMin: 5_000,
 } as const;
+
+/**
+ * The values that differ over TLS. Hundreds of handshakes at once would stall the peer until it rejects requests as
+ * overloaded. A shorter test is enough, because a handshake shows that the server has accepted the connection.
+ */
+export const tlsSoftLimits = { stepMax: 96, testMs: 50 } as const;

@@ -121,7 +121,7 @@ export class SoftLimit<Connection extends TestedConnection> {
     setTimeout(() => {
       this.#isServerFull = false;
       this.#pool.failed();
-    }, this.limits.testMs).unref();
+    }, this.limits.closingMs).unref();
   }
 
   #watchQueue(): void {

@@ -140,7 +140,7 @@ describe('The soft limit on connections', () => {
     pool.queue(waitingMax + 1);
     pool.rejectOne();
     pool.busy--;
-    await pool.pass(testMs - 1);
+    await pool.pass(softLimits.closingMs - 1);
     assert.equal(pool.limit.hasRoom, false);
     await pool.pass(1);
     assert.equal(pool.limit.hasRoom, true);
