@@ -147,6 +147,8 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
       passed: (connections) => {
         this.count('soft-limit-raised');
         this.#idle.push(...connections);
+        // A short request would otherwise wait until thousands of earlier long polls have got their connections.
+        this.fillWithNewest(Math.floor(connections.length / 2));
         this.fill();
       },
       failed: () => {

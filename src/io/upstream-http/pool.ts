@@ -244,6 +244,12 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     }
   }
 
+  /** Dispatches up to `count` queued requests ahead of their turn, the newest first. */
+  protected fillWithNewest(count: number): void {
+    for (let left = count; left > 0 && !this.isStopped && this.#queue.length > 0; left--)
+      this.connectionWithRoom()?.begin(this.#queue.pop()!);
+  }
+
   /** Stops giving requests to a connection. Its current requests continue. */
   leaves(connection: Connection): void {
     this.open.delete(connection);

@@ -69,6 +69,14 @@ export class UpstreamQueue<T extends Waiting> {
     return first.item;
   }
 
+  /** Removes and returns the newest item. */
+  pop(): T | undefined {
+    const last = this.#last;
+    if (last === undefined) return undefined;
+    this.remove(last);
+    return last.item;
+  }
+
   /** Removes and returns the oldest item if it was queued at or before `thanMs`. */
   shiftOlder(thanMs: number): T | undefined {
     return this.#first === undefined || this.#first.sinceMs > thanMs ? undefined : this.shift();

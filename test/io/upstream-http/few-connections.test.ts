@@ -123,6 +123,14 @@ describe('An HTTP server without a configured connectionsMax', { timeout: 60_000
     assert.ok(site.counted('soft-limit-raised') > 0);
   });
 
+  it('gets a short request before all the long polls that were queued earlier', async (t) => {
+    const site = await new Site().start(t, {}, { softLimits: { ...limits, stepMax: 4 } });
+    void site.burst(20);
+    // The server responds to a login at once.
+    assert.equal(await site.post('client'), 200);
+    assert.ok(site.pool.waiting > 0);
+  });
+
   it('lets a request time out that has waited too long for the soft limit', async (t) => {
     const waiting = { ...limits, patienceMs: Infinity, queueMsMin: 1 };
     const site = await new Site().start(t, { timeouts: { queueMs: 1 } }, { softLimits: waiting });
