@@ -85,22 +85,26 @@ export class SitePlan {
     this.warnings.push(...misfits(path, text, host, after.setUp));
   }
 
+  /** Returns whether this run replaces a file even if it has been edited. */
+  #overwrites(name: string): boolean {
+    const { before, isOverwriting } = this.#change;
+    const mayBeOwn = before !== undefined && mayHaveOwnDeployFiles(before.setUp);
+    return isOverwriting && (!mayBeOwn || inputFiles.includes(name));
+  }
+
   /**
    * Replaces each file that still has the content of the previous run. An edited file is kept, and if the site has
    * changed, its new version is written next to it.
    */
   #update(folder: string, wanted: Files, previous: Files | undefined): void {
-    const { before, isOverwriting } = this.#change;
-    const mayBeOwn = before !== undefined && mayHaveOwnDeployFiles(before.setUp);
     for (const [name, content] of wanted) {
       const path = join(folder, name);
       const [present, earlier] = [readText(path), previous?.get(name)];
       const isSecret = isSecretFile(name) || name === prometheusToken;
       if (present === content) continue;
-      const isForced = isOverwriting && (!mayBeOwn || inputFiles.includes(name));
-      if (present === undefined || present === earlier || isForced)
+      if (present === undefined || present === earlier || this.#overwrites(name))
         this.files.push({ path, content, isSecret });
-      else if (content !== earlier || isOverwriting) {
+      else if (content !== earlier || this.#change.isOverwriting) {
         this.files.push({ path: `${path}.generated`, content, isSecret });
         this.warnings.push(
           `${path} was edited and is kept, but it is out of date; merge ${name}.generated into it`,
