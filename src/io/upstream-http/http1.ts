@@ -139,7 +139,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   }
 
   #createSoftLimit(limits: SoftLimits): SoftLimit<UpstreamHttpConnection> {
-    const soft: SoftLimit<UpstreamHttpConnection> = new SoftLimit(limits, {
+    const soft = new SoftLimit<UpstreamHttpConnection>(limits, {
       nowMs: () => this.nowMs(),
       waiting: () => this.waiting,
       size: () => this.open.size,

@@ -72,4 +72,4 @@ export const softLimits = {
  * The values that differ over TLS. Hundreds of handshakes at once would stall the peer until it rejects requests as
  * overloaded. A shorter test is enough, because a handshake shows that the server has accepted the connection.
  */
-export const tlsSoftLimits = { stepMax: 96, testMs: 50 } as const;
+export const tlsSoftLimits = { stepMax: 32, headroom: 2, testMs: 25 } as const;
