@@ -30,9 +30,11 @@ const ipv4Address = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
 const domainName = String.raw`(?:\[[\dA-F:.]+\]|(?:[\w-]+\.)+[A-Z][A-Z\d-]+\.?)(?::\d+)?`;
 /** Matches a global number (RFC 3966 section 3), a URI, or a user at a domain name. */
 const numberOrAddress = new RegExp(
-  String.raw`^(?:(?:\+|%2B)[\d(). -]+$|(?:sips?|tel|pres|im|xmpp|mailto|acct):|[^@]+@${domainName}(?:$|[;?]))`,
+  String.raw`^(?:(?:\+|%2B)[\d().-]+$|(?:sips?|tel|pres|im|xmpp|mailto|acct):|[^@]+@${domainName}(?:$|[;?]))`,
   'i',
 );
+/** RFC 3966 allows no spaces in a number, but people type them into web forms. */
+const typedNumber = /^\+[\d(). -]+$/;
 const bareDomainName = new RegExp(`^${domainName}$`, 'i');
 
 /** The normalization steps for routing keys, in the order in which they run. */
@@ -95,7 +97,9 @@ export function createKeyNormalizer(
     (section) => section.length > 0 && section.every(({ names }) => names.includes('host')),
   );
   const mayChange = (text: string): boolean =>
-    numberOrAddress.test(text) || (isRoutedByHost && bareDomainName.test(text));
+    numberOrAddress.test(text) ||
+    (document.http.length > 0 && typedNumber.test(text)) ||
+    (isRoutedByHost && bareDomainName.test(text));
   // With a single rule, no two variables can spell the same routing key differently, so only the idempotent steps run.
   const allowed = requirements.length > 1 ? (Object.keys(steps) as StepName[]) : idempotentSteps;
   const plan = [...Map.groupBy(requirements, ({ prefix }) => prefix)]

@@ -458,7 +458,7 @@ export interface EmbeddedApplication {
    * Called when a stored dialog has ended, whether the module, the remote party or a timeout ended it. Write the handler
    * as `ended(dialog, end)`. The peer always passes one `end`, and the rest parameter only lets a wrapper omit it.
    */
-  ended?(dialog: Dialog, ...end: DialogEnd[]): void;
+  ended?(...parameters: [dialog: Dialog, ...end: DialogEnd[]]): void;
   /**
    * Returns the headers to relay with a message that crosses a bridge. Without this handler, all end-to-end headers
    * cross, including a `P-Asserted-Identity` that the caller wrote. The `headers` of `connect` are added afterwards.

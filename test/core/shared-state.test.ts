@@ -77,11 +77,11 @@ function foreign(change: (state: ClusterState) => void): { bytes: Uint8Array; di
 }
 
 describe('what a peer does with the state that all share', () => {
-  it('says which keys are pinned, by their digests, whoever has decided it', async (t) => {
+  it('reports the pins, whichever peer has set them', async (t) => {
     const { side, told } = given(t);
     const pin = { key: 'room-7', instance: 'b' };
     side.received(foreign((state) => state.setPin(digestOf(pin.key), pin)).bytes);
-    assert.deepEqual(told, [{ pins: [[digestOf('room-7'), 'b']] }, 'share']);
+    assert.deepEqual(told, [{ pins: [pin] }, 'share']);
     assert.deepEqual(side.pins(), [pin]);
     await side.setPin('room-7', undefined);
     assert.deepEqual(told.slice(2), [{ pins: [] }, 'share']);

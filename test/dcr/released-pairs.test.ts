@@ -195,6 +195,7 @@ describe('normalized routing keys', () => {
     ['keep case if an expression reads the user', file(match('^sip:([^@]+)@a\\.example'), parameter()), 'Lobby', query('Lobby')],
     ['keep separators if an expression reads a name', file(match('^sip:conf-([0-9-]+)@'), parameter()), '1-23', query('1-23')],
     ['keep the separators of a number without a plus sign', byUser, '2-23', to('sip:2-23@a.example'), query('2-23')],
+    ['keep the spaces of a number if no rule reads pages', file(header('Room') + header('To', '.uri.user'), ''), '+31 20', invite('sip:r@r.example', 'Room: +31 20')],
     ['keep the parameters of a number', byUser, '+31-20;ext=1', query('+31-20;ext=1')],
     ['keep the case of a name without a dot', byHost, 'aB3xZ', query('aB3xZ')],
     ['keep the case of a dotted name if rules also read users', file(header('From', '.uri.host') + header('To', '.uri.user'), parameter()), 'John.Smith', query('John.Smith')],

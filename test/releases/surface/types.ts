@@ -119,7 +119,13 @@ class TypeWalk {
     yield offer;
     if (required > 0) yield demand(offer, `at least ${required} arguments`);
     for (const signature of overloads) {
-      for (const at of signature.parameters.keys())
+      // A rest parameter with a tuple type declares one parameter for each item.
+      const positions = signature.parameters.flatMap((parameter) => {
+        const type = checker.getTypeOfSymbol(parameter);
+        const isSpread = !isRequired(parameter) && checker.isTupleType(type);
+        return isSpread ? checker.getTypeArguments(type as ts.TypeReference) : type;
+      });
+      for (const at of positions.keys())
         yield* this.#part(`${subject}(${at + 1})`, signature.getTypeParameterAtPosition(at));
       yield* this.#value(`${subject}()`, signature.getReturnType());
     }
