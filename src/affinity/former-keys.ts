@@ -10,6 +10,9 @@ import { formerKeyLimits } from './limits.ts';
 /** A key scheme, the end of a digest, and the Unix time in ms at which the entry expires. */
 type Entry = readonly [scheme: KeyScheme, digestEnd: string, untilMs: number];
 
+/** Stands for all digests in an entry. */
+const anyDigest = '';
+
 export const formerKeysRequest = new PeerRequest<readonly Entry[], true>(
   'POST',
   '/former-keys',
@@ -67,12 +70,25 @@ export class FormerKeys {
     for (const digest of digests) this.#renew(scheme, endOf(digest));
   }
 
-  /** Returns whether a digest of a scheme is listed. The entry is then renewed, because a request is using it. */
-  use(scheme: KeyScheme, digest: string): boolean {
+  /** Records that any digest of a scheme may be in use. Those that are used before this entry expires get their own. */
+  addAll(scheme: KeyScheme): void {
+    this.#renew(scheme, anyDigest);
+  }
+
+  hasAll(scheme: KeyScheme): boolean {
+    return this.#has(scheme, anyDigest);
+  }
+
+  /**
+   * Returns whether a digest of a scheme is listed. The entry is then renewed, because a request is using it.
+   * @param isLasting whether a digest that only {@link addAll} covers deserves an entry of its own
+   */
+  use(scheme: KeyScheme, digest: string, isLasting = true): boolean {
     const end = endOf(digest);
-    const isListed = (this.#tables.get(scheme)?.get(end) ?? 0) > this.#parts.clock.unixMs();
-    if (isListed) this.#renew(scheme, end);
-    return isListed;
+    const isListed = this.#has(scheme, end);
+    if (!isListed && !this.hasAll(scheme)) return false;
+    if (isListed || isLasting) this.#renew(scheme, end);
+    return true;
   }
 
   receive(entries: readonly Entry[]): true {
@@ -104,6 +120,10 @@ export class FormerKeys {
     this.#sweepTimer.stop();
   }
 
+  #has(scheme: KeyScheme, end: string): boolean {
+    return (this.#tables.get(scheme)?.get(end) ?? 0) > this.#parts.clock.unixMs();
+  }
+
   /** Extends an entry unless that was done recently, so that a busy routing key causes few messages. */
   #renew(scheme: KeyScheme, end: string): void {
     const { clock } = this.#parts;
@@ -123,7 +143,7 @@ export class FormerKeys {
     const { clock, counters, onSchemes } = this.#parts;
     const table = this.#tables.get(scheme) ?? new Map<string, number>();
     const knownMs = table.get(end);
-    if (knownMs === undefined && this.size >= formerKeyLimits.keysMax) {
+    if (knownMs === undefined && end !== anyDigest && this.size >= formerKeyLimits.keysMax) {
       counters.count('claims', 'former-keys-full');
       return false;
     }

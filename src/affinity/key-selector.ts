@@ -14,6 +14,8 @@ export interface KeySelectorParts extends Pick<FormerKeysParts, 'clock' | 'count
   readonly level: () => number;
   /** Returns `rules.mergeSimilarKeys`. */
   readonly mergesSimilarKeys: () => boolean;
+  /** Whether the cluster has servers, whose state outlives a peer and may therefore be unknown to all peers. */
+  readonly hasServers: () => boolean;
   /** Lists the digests in use at this peer, without registrations that expire within the given time. */
   readonly digestsInUse: (registrationMsMin: number) => Iterable<string>;
 }
@@ -33,6 +35,9 @@ const schemesByAge: readonly KeyScheme[] = ['distinct', 'merged', 'uniform', 'wr
  *
  * The key scheme follows the cluster protocol level. When it changes, a routing key that is in use keeps its former
  * spelling until it falls out of use (`former-keys.ts`), so its calls, registrations and session values stay together.
+ * The peers know all sessions of embedded modules, but not those that a server has kept while they restarted. With
+ * servers, every routing key therefore counts as in use at first.
+ *
  * Pins apply in the spelling of every scheme (`pinned-keys.ts`).
  */
 export class KeySelector implements PinTable {
@@ -76,7 +81,7 @@ export class KeySelector implements PinTable {
 
   /** Must be called when the cluster protocol level or `rules.mergeSimilarKeys` may have changed. */
   review(): void {
-    const { clock, level, digestsInUse } = this.#parts;
+    const { clock, level, digestsInUse, hasServers } = this.#parts;
     if (this.#selection?.isCarrying !== this.#isCarrying) this.#selection = undefined;
     if (this.#wanted === this.#scheme) return;
     // Older peers switch as soon as they see the new level.
@@ -84,6 +89,8 @@ export class KeySelector implements PinTable {
     if (this.#isSwitching) return;
     this.#isSwitching = true;
     this.formerKeys.add(this.#scheme, digestsInUse(0));
+    // If all routing keys still have the spelling of the wanted scheme, none has had that of the present one.
+    if (hasServers() && !this.formerKeys.hasAll(this.#wanted)) this.formerKeys.addAll(this.#scheme);
     this.#switchTimer.set(clock.now() + formerKeyLimits.switchDelayMs);
   }
 
@@ -128,7 +135,8 @@ export class KeySelector implements PinTable {
     const former = schemesByAge
       .filter((scheme) => scheme !== this.#scheme && formerKeys.schemes.includes(scheme))
       .map((scheme) => [scheme, inScheme(rules, scheme)] as const);
-    pins.respell((key) => normalized(current, key));
+    for (const each of [current, ...former.map(([, older]) => older)])
+      pins.respell((key) => each.offlineKey?.(key) ?? key);
     const merged = pins.size > 0 && current === rules ? inScheme(rules, 'merged') : undefined;
     if (former.length === 0 && merged === undefined) return current;
     // A routing key that was in use in 0.2.0 must not move to the pin of a similar one.
@@ -136,12 +144,15 @@ export class KeySelector implements PinTable {
     const spelled = <Result extends KeyResult>(
       key: Result,
       derive: (rules: Rules) => KeyResult,
+      isLasting = true,
     ): Result | string => {
       if (typeof key !== 'string') return key;
       for (const [scheme, older] of former) {
         const before = derive(older);
         if (typeof before !== 'string' || before === key) continue;
-        if (formerKeys.use(scheme, digestOf(before))) return before;
+        if (!formerKeys.use(scheme, digestOf(before), isLasting)) continue;
+        pins.follow(before, key);
+        return before;
       }
       if (merged !== undefined) pins.follow(key, normalized(merged, key), mayFollowPin);
       return key;
@@ -152,7 +163,8 @@ export class KeySelector implements PinTable {
         spelled(current.sipKey(subject, trace), (it) => it.sipKey(subject)),
       httpKey: (subject, trace) =>
         spelled(current.httpKey(subject, trace), (it) => it.httpKey(subject)),
-      normalizedKey: (key) => spelled(normalized(current, key), (it) => normalized(it, key)),
+      // Most of these keys are Call-IDs, which would fill the table. The others are added while they are in use.
+      normalizedKey: (key) => spelled(normalized(current, key), (it) => normalized(it, key), false),
     };
   }
 }

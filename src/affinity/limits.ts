@@ -58,8 +58,8 @@ export const formerKeyLimits = {
   keysMax: 524_288,
   /** The lifetime of an entry. Three quarters of it exceed the time for which a session outlives its last call. */
   lifeMs: 14_400_000,
-  /** The interval at which the entries of routing keys in use are renewed, and expired entries are deleted. */
-  sweepMs: 600_000,
+  /** The interval at which the entries of routing keys in use are renewed. It is below `leaseLimits.sessionMs`. */
+  sweepMs: 240_000,
   /** The time for which peers keep the former scheme, so that they all have the entries before any needs them. */
   switchDelayMs: 1_000,
   /** The number of entries in one message, and the size limit of a received message. */

@@ -33,19 +33,17 @@ export class PinnedKeys implements PinTable {
   }
 
   /** Extends each pin to another spelling of its text, for example from `+31-20` to `+3120`. */
-  respell(spell: (key: string) => KeyResult): void {
+  respell(spell: (key: string) => string): void {
     for (const pin of this.#pins) {
-      const key = spell(pin.key);
-      if (typeof key !== 'string') continue;
-      const digest = digestFor(pin, key);
+      const digest = digestFor(pin, spell(pin.key));
       if (!this.#instances.has(digest)) this.#instances.set(digest, pin.instance);
     }
   }
 
-  /** Extends the pins on a merged spelling, such as `5550100`, to the routing key of a request, such as `555-0100`. */
-  follow(key: string, merged: KeyResult, mayFollow: (key: string) => boolean): void {
-    if (typeof merged !== 'string' || merged === key) return;
-    const pins = this.#pinsByKey.get(merged);
+  /** Extends the pins on another spelling, such as `5550100`, to the routing key of a request, such as `555-0100`. */
+  follow(key: string, other: KeyResult, mayFollow: (key: string) => boolean = () => true): void {
+    if (typeof other !== 'string' || other === key) return;
+    const pins = this.#pinsByKey.get(other);
     if (pins === undefined || !mayFollow(key)) return;
     for (const pin of pins) this.#followers.set(digestFor(pin, key), pin.instance);
   }

@@ -165,6 +165,9 @@ export class ClusterNode {
       base: () => world.rules.keys,
       level: () => view().level,
       mergesSimilarKeys: () => config.rules.mergeSimilarKeys,
+      hasServers: () =>
+        config.application.kind === 'upstream' ||
+        [...view().instances.values()].some((it) => it.isServer ?? it.applications.length > 0),
       digestsInUse: (registrationMsMin) => [
         ...this.affinity.digestsInUse(registrationMsMin),
         ...(this.sessions?.store.keys() ?? []),

@@ -115,7 +115,11 @@ export class RemoteServers {
   /** Rebuilds the list of servers, and calls `onChange` only if it differs. */
   membersChanged(): void {
     const { config, hasJoined, counters, log, onChange } = this.#options;
-    const registered = this.#registered.map(({ server }) => server);
+    // A peer of 0.2.0 does not see a server that has registered with TLS, and the rings of all peers must agree.
+    const hidesTls = this.#peerBelow(featureLevels.serverTls) !== undefined;
+    const registered = this.#registered.map(({ server }): Server =>
+      hidesTls && server.sip?.transport === 'tls' ? { ...server, status: 'draining' } : server,
+    );
     // The names are sorted, so that the order in which lookups finish cannot make peers differ.
     const found = [...this.#found.keys()].sort().flatMap((name) => this.#found.get(name)!);
     // A server that sends heartbeats without a pool must not leave the pool of its DNS name.

@@ -2,6 +2,7 @@ import { uniformAddresses, writtenAddresses } from './address-reader.ts';
 import type { ElseNode, ElementPosition, RuleDocument, RuleNode } from './rule-document.ts';
 import { compileVariable, type MatchScope } from './compiled-variable.ts';
 import { createKeyNormalizer, type KeyNormalizer } from './key-normalizer.ts';
+import { unresolvedNumbers } from './number.ts';
 import { Resolution } from './resolution.ts';
 import type {
   KeyResult,
@@ -40,10 +41,12 @@ export function compileRules(
   const document = isUniform ? parsed : misread;
   const addresses = isUniform ? uniformAddresses(tools.uris) : writtenAddresses(tools.uris);
   const resolution = new Resolution(addresses, tools.numbers);
-  const normalize: KeyNormalizer =
+  const normalizerWith = (resolver: Resolution): KeyNormalizer =>
     scheme === 'merged' || scheme === 'distinct'
-      ? createKeyNormalizer(document, resolution, scheme)
+      ? createKeyNormalizer(document, resolver, scheme)
       : (key) => key;
+  const normalize = normalizerWith(resolution);
+  const normalizeOffline = normalizerWith(new Resolution(addresses, unresolvedNumbers));
   const { sip, http, sipPools, httpPools } = document;
   const sipSources = isUniform ? uniformSipSources(addresses) : writtenSipSources(addresses);
   const sipKey = compileSection(sip, sipSources, resolution);
@@ -65,6 +68,7 @@ export function compileRules(
     sipKey: (subject, trace) => keyOf(sipKey(subject, trace)),
     httpKey: (subject, trace) => keyOf(httpKey(subject, trace)),
     normalizedKey,
+    offlineKey: (key) => normalizeOffline(key) ?? key,
     inScheme: (other) => compileRules(parsed, tools, other, misread),
     sipPool: compilePools(sipPools, uniformSipSources(forPools.addresses), forPools),
     httpPool: compilePools(httpPools, poolHttpSources, forPools),

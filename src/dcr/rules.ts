@@ -74,6 +74,8 @@ export interface Rules {
   readonly selectsOnlyPools?: boolean | undefined;
   /** Normalizes a routing key that no rule produced, so that it matches the keys of the rules. Plug-ins omit it. */
   normalizedKey?(key: string): string | PendingKey;
+  /** Normalizes a routing key as far as that is possible without ENUM, whose results differ between peers and times. */
+  offlineKey?(key: string): string;
   /** Compiles the same rules for another scheme. Plug-ins omit it, because their routing keys are never changed. */
   inScheme?(scheme: KeyScheme): Rules;
 }

@@ -363,7 +363,8 @@ export class StoredDialogs implements SessionOwner {
   }
 
   #create(name: string, key: string, record: DialogRecord): StoredDialog {
-    return new StoredDialog(name, this.session(key), record, this.#options.actions);
+    const session = this.session(key, record.method === 'INVITE' ? 'call' : 'other');
+    return new StoredDialog(name, session, record, this.#options.actions);
   }
 
   #track(dialog: StoredDialog): void {

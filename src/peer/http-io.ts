@@ -3,7 +3,7 @@ import { LimitedLog } from '../base/limited-log.ts';
 import { NetworkSet } from '../base/network.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { Server } from '../base/server.ts';
-import { acceptsNewSessions, ringsFor } from '../cluster/view/index.ts';
+import { acceptsNewSessions, livingPeers, ringsFor } from '../cluster/view/index.ts';
 import { formatHostPort, parseHostPort } from '../config/address.ts';
 import type { HealthConfig, UpstreamHttpConfig } from '../config/index.ts';
 import { upstreamHttp } from '../config/sections/application.ts';
@@ -196,6 +196,11 @@ export class HttpIo implements HttpServers {
       counters: world.counters,
       log,
       descriptors: this.#descriptors,
+      // Only the worker processes of this peer deliver to its sidecar server.
+      sharers: (): number =>
+        instance === peer.name
+          ? membership.otherWorkers.length
+          : livingPeers(membership.members()).length - 1,
     };
     if (instance === undefined) return createUpstreamHttp(options);
     const healthChanged = (): void => membership.healthChanged(instance);

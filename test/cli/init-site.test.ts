@@ -298,6 +298,17 @@ describe('sailring init on a site of release 0.2.0', () => {
     for (const path of paths) assert.equal(output.read(path), 'mine', path);
   });
 
+  it("saves the operator's own unit when it no longer knows that the site is of 0.2.0", async () => {
+    const output = await siteOfSecondRelease();
+    writeFileSync(output.path('peer-1/sailring.service'), 'mine');
+    await output.init('--front-end haproxy --overwrite');
+    assert.match(
+      await output.init('--overwrite'),
+      /its content is in .*sailring\.service\.replaced/u,
+    );
+    assert.equal(output.read('peer-1/sailring.service.replaced'), 'mine');
+  });
+
   it('opens the admin servers for a front end, and says how a kept file must change', async () => {
     const output = await siteOfSecondRelease();
     const released = output.read('peer-1/peer.yaml');

@@ -212,6 +212,23 @@ describe('a server that has registered with TLS', () => {
     assert.deepEqual(liveKeys(given), ['server/tls-1']);
   });
 
+  it('gets no new calls while a peer of 0.2.0 runs, and yields to a later registration there', async (t) => {
+    const given = new Given(t);
+    await given.side.register(secure);
+    const older = announcing('b', '127.0.0.1:5999');
+    given.members = [{ ...older, announced: { ...older.announced!, level: 3 } }];
+    given.side.membersChanged();
+    assert.equal(given.side.servers[1]?.status, 'draining');
+    const stored = new StateMap();
+    stored.merge(given.state.bytes);
+    stored.set('server/tls-1', { sip: { ...fs2.sip }, weight: 1, renewal: 1 }, 'b');
+    given.state.receive(stored.bytes);
+    given.side.stateChanged();
+    given.pass(1);
+    assert.deepEqual(given.side.servers[1], { ...secure, sip: fs2.sip });
+    assert.deepEqual(liveKeys(given), ['server/tls-1']);
+  });
+
   it('is moved there from the entry of 0.3.0 when the last such peer has left', (t) => {
     const given = new Given(t);
     const older = announcing('b', '127.0.0.1:5999');

@@ -605,6 +605,8 @@ describe('what a module keeps', () => {
 
   const otherUses: Record<string, (end: FarEnd) => Promise<unknown>> = {
     'a REGISTER': (end) => end.send('REGISTER', { callId: 'other' }),
+    'a subscription': (end) =>
+      end.send('SUBSCRIBE', { callId: 'other', headers: ['Event: presence', 'Expires: 0'] }),
     'a web request': (end) => end.bench.fetch('/'),
     'another instance': async (end) => {
       const former = await FarEnd.with({ sip: ({ session }) => session.set('a', 1) });
@@ -617,6 +619,7 @@ describe('what a module keeps', () => {
       const end = await FarEnd.with({
         sip(request) {
           if (request.method === 'INVITE') request.accept();
+          else if (request.method === 'SUBSCRIBE') request.accept().session.set('a', 1);
           else request.session.set('a', 1);
         },
         http({ session }) {

@@ -11,7 +11,8 @@ import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/m
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import type { UserAgent } from '../../src/testing/user-agent.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
-import { rulesOf, section } from '../dcr/request.ts';
+import { rulesOf, section, toolsOf } from '../dcr/request.ts';
+import { RegistrarSite } from './registrar-site.ts';
 
 const rules = rulesOf(
   section(
@@ -21,6 +22,15 @@ const rules = rulesOf(
      <header name="To" return="request.to.uri.user"><exist/></header>`,
   ),
 );
+
+function announceLevel(cluster: SimulatedCluster<unknown>, name: string, level: number): void {
+  const { world, membership } = cluster.peer(name).core;
+  const gossip = world.gossip!;
+  const setTags = gossip.setTags.bind(gossip);
+  gossip.setTags = (tags) => setTags({ ...tags, ver: String(level) });
+  membership.announce();
+  cluster.settle();
+}
 
 interface Visit {
   readonly instance: string;
@@ -51,12 +61,7 @@ class Rooms {
     );
     this.time = new VirtualTime(this.cluster.clock);
     this.#phone = this.cluster.phone();
-    const { world, membership } = this.cluster.peer('p1').core;
-    const gossip = world.gossip!;
-    const setTags = gossip.setTags.bind(gossip);
-    gossip.setTags = (tags) => setTags({ ...tags, ver: String(level) });
-    membership.announce();
-    this.cluster.settle();
+    announceLevel(this.cluster, 'p1', level);
   }
 
   async visit(room: string): Promise<Visit> {
@@ -148,6 +153,39 @@ describe('a routing key that was in use before an upgrade', () => {
     assert.deepEqual(await rooms.counts(['22-3', '2-23']), [2, 1]);
   });
 
+  it('follows a pin on the spelling that 0.2.0 and this version have', async () => {
+    const rooms = new Rooms(4);
+    await rooms.time.run(100);
+    const names = [1, 2, 3, 4, 5, 6].map((at) => `555-010-${at}`);
+    await rooms.counts(names);
+    await rooms.restart('p1');
+    for (const name of names) rooms.pin(name, 'p2');
+    for (const { core } of rooms.cluster.running)
+      for (const name of names)
+        assert.equal(core.keySelector.get(digestOf(name.replaceAll('-', ''))), 'p2');
+  });
+
+  for (const mode of ['sidecar', 'remote'] as const) {
+    it(`stays at its ${mode} server although no peer knows of its use`, () => {
+      const site = new RegistrarSite(mode, 1, {}, rules);
+      const { cluster } = site;
+      const users = Array.from({ length: 24 }, (_, at) => `415-${at}`);
+      announceLevel(cluster, 'p1', 4);
+      // The servers reject these calls, so the peers keep no trace of them.
+      const before = site.serversOf(users);
+      cluster.clock.run(60_000);
+      cluster.leave('p1');
+      cluster.settle();
+      cluster.join('p1');
+      cluster.clock.run(formerKeyLimits.lifeMs / 2);
+      const [busy, idle] = [users.slice(0, 12), users.slice(12)];
+      assert.deepEqual(site.serversOf(busy), before.slice(0, 12));
+      cluster.clock.run(formerKeyLimits.lifeMs * 0.7);
+      assert.deepEqual(site.serversOf(busy), before.slice(0, 12));
+      assert.notDeepEqual(site.serversOf(idle), before.slice(12));
+    });
+  }
+
   it('gets its own spelling once it is out of use', async () => {
     const rooms = new Rooms(4);
     await rooms.time.run(100);
@@ -178,6 +216,14 @@ it('rules.mergeSimilarKeys keeps the routing keys of 0.3.0', async () => {
   const rooms = new Rooms(4, true);
   await rooms.restart('p1');
   assert.deepEqual(await rooms.counts(['020-555', '020555']), [1, 2]);
+});
+
+it('a pin is spelled without ENUM, whose results differ between peers', () => {
+  const resolving = '<header name="To" return="request.to.uri.resolve.user"><exist/></header>';
+  const tools = toolsOf({ '+3120': 'sip:ann@enum.example' });
+  const compiled = rulesOf(section('sip', resolving + resolving), tools);
+  assert.equal(compiled.normalizedKey?.('+31-20'), 'ann');
+  assert.equal(compiled.offlineKey?.('+31-20'), '+3120');
 });
 
 describe('the table of former routing keys', () => {

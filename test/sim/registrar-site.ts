@@ -39,13 +39,13 @@ export class RegistrarSite {
   readonly #calledAt = new Map<string, string>();
   #requestCount = 0;
 
-  constructor(mode: Mode, seed: number, keys: ConfigKeys = {}) {
+  constructor(mode: Mode, seed: number, keys: ConfigKeys = {}, rules: Rules = byCallee) {
     this.cluster = new SimulatedCluster(
       {
         seed,
         peers: 3,
         sprayer: 'per-packet',
-        rules: byCallee,
+        rules,
         config: (name) => ({ ...configOf(mode, name), ...keys }),
         createSipIo: ({ address, name }, { sip, sipServers, application }) => ({
           sip,

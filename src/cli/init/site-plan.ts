@@ -85,6 +85,14 @@ export class SitePlan {
     this.warnings.push(...misfits(path, text, host, after.setUp));
   }
 
+  /** Saves a file that this run replaces, because it may be the operator's own work and not an edited copy. */
+  #backUp(path: string, content: string, isSecret: boolean): void {
+    this.files.push({ path: `${path}.replaced`, content, isSecret });
+    this.warnings.push(
+      `${path} differed from the generated file; its content is in ${path}.replaced`,
+    );
+  }
+
   /** Returns whether this run replaces a file even if it has been edited. */
   #overwrites(name: string): boolean {
     const { before, isOverwriting } = this.#change;
@@ -102,9 +110,12 @@ export class SitePlan {
       const [present, earlier] = [readText(path), previous?.get(name)];
       const isSecret = isSecretFile(name) || name === prometheusToken;
       if (present === content) continue;
-      if (present === undefined || present === earlier || this.#overwrites(name))
+      if (present === undefined || present === earlier) {
         this.files.push({ path, content, isSecret });
-      else if (content !== earlier || this.#change.isOverwriting) {
+      } else if (this.#overwrites(name)) {
+        this.files.push({ path, content, isSecret });
+        if (!inputFiles.includes(name)) this.#backUp(path, present, isSecret);
+      } else if (content !== earlier || this.#change.isOverwriting) {
         this.files.push({ path: `${path}.generated`, content, isSecret });
         this.warnings.push(
           `${path} was edited and is kept, but it is out of date; merge ${name}.generated into it`,

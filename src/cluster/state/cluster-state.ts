@@ -98,14 +98,17 @@ export class ClusterState {
   /** Returns the remote server that registered itself under this name, if any. */
   server(name: string): RegisteredServer | undefined {
     const pooled = readServer(name, this.#map.get(pooledServerKey(name)));
-    if (pooled?.server.pool === undefined) return readServer(name, this.#map.get(serverKey(name)));
+    const plain = readServer(name, this.#map.get(serverKey(name)));
+    if (pooled?.server.pool === undefined) return plain;
     const { pool, ...server } = pooled.server;
-    return pool === defaultPool ? { ...pooled, server } : pooled;
+    // A peer that hides an entry removes the plain one, so a plain one beside it is a later registration at 0.2.0.
+    return pool === defaultPool ? (plain ?? { ...pooled, server }) : pooled;
   }
 
-  /** Whether 0.3.0 has stored a server where 0.2.0 would misread it. {@link setServer} moves such an entry. */
+  /** Whether a server has an entry that an older release would misread. {@link setServer} removes that entry. */
   isMisplaced(server: Server): boolean {
-    return isHidden(server) && this.#map.get(serverKey(server.name)) !== undefined;
+    const wrongKey = isHidden(server) ? serverKey(server.name) : pooledServerKey(server.name);
+    return server.pool === undefined && this.#map.get(wrongKey) !== undefined;
   }
 
   /** Returns all remote servers that registered themselves, sorted by name. */

@@ -8,6 +8,8 @@ import { SoftLimit, type SoftLimits } from './soft-limit.ts';
 export interface UpstreamHttp1Options extends UpstreamHttpOptions {
   /** The maximum number of concurrent tunnels. Default `httpLimits.upstreamTunnelsMax`. */
   readonly tunnelsMax?: number;
+  /** Returns the number of other processes that deliver to the same server. Default 0. */
+  readonly sharers?: () => number;
   /** Overrides for the constants of the soft limit. Default `softLimits`. */
   readonly softLimits?: Partial<SoftLimits>;
 }
@@ -29,11 +31,10 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     super(options);
     this.#tunnelsMax = options.tunnelsMax ?? httpLimits.upstreamTunnelsMax;
     if (options.config.connectionsMax === undefined)
-      this.#softLimit = this.#createSoftLimit({
-        ...softLimits,
-        ...(options.connectTls && tlsSoftLimits),
-        ...options.softLimits,
-      });
+      this.#softLimit = this.#createSoftLimit(
+        { ...softLimits, ...(options.connectTls && tlsSoftLimits), ...options.softLimits },
+        options.sharers ?? (() => 0),
+      );
   }
 
   /** The number of connections that carry a tunnel. */
@@ -138,11 +139,12 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     return !this.mayConnect() || (soft?.isHeld === true && this.open.size === soft.value);
   }
 
-  #createSoftLimit(limits: SoftLimits): SoftLimit<UpstreamHttpConnection> {
+  #createSoftLimit(limits: SoftLimits, sharers: () => number): SoftLimit<UpstreamHttpConnection> {
     const soft = new SoftLimit<UpstreamHttpConnection>(limits, {
       nowMs: () => this.nowMs(),
       waiting: () => this.waiting,
       size: () => this.open.size,
+      sharers,
       connect: () => (this.mayConnect() ? this.#connect() : undefined),
       passed: (connections) => {
         this.count('soft-limit-raised');

@@ -52,6 +52,10 @@ export const softLimits = {
   stepMax: 480,
   /** The further connections that a test opens and closes again, to prove that room remains for health probes. */
   headroom: 8,
+  /** The most connections that a test adds to its headroom, to leave room for the initial connections of other peers. */
+  sharedHeadroomMax: 768,
+  /** The number of connections from which a server is assumed to have room for those of other peers too. */
+  largeServer: 2_048,
   /** The time for which the server must keep all connections of a test open. */
   testMs: 200,
   /** The time that the server gets to notice that the connections of a failed test have closed. */
@@ -60,7 +64,7 @@ export const softLimits = {
   slowTestMs: 1_000,
   /** The time between a failed test and the next one. */
   pauseMs: 2_000,
-  /** The time without a need for more than `initial` connections, after which the limit returns to that number. */
+  /** The time without a need for more than `initial` connections, after which the step has its full size again. */
   resetMs: 60_000,
   /** The time that a request may wait for the soft limit, unless `timeouts.queueMs` is longer. */
   queueMsMin: 30_000,
@@ -72,4 +76,9 @@ export const softLimits = {
  * The values that differ over TLS. Hundreds of handshakes at once would stall the peer until it rejects requests as
  * overloaded. A shorter test is enough, because a handshake shows that the server has accepted the connection.
  */
-export const tlsSoftLimits = { stepMax: 32, headroom: 2, testMs: 25 } as const;
+export const tlsSoftLimits = {
+  stepMax: 32,
+  headroom: 2,
+  sharedHeadroomMax: 0,
+  testMs: 25,
+} as const;

@@ -27,6 +27,8 @@ export interface SoftLimitPool<Connection> {
   waiting(): number;
   /** Returns the number of connections that count towards the limit, including those under test. */
   size(): number;
+  /** Returns the number of other processes that may open their initial connections to this server without a test. */
+  sharers(): number;
   /** Opens a connection, unless a hard limit forbids it. */
   connect(): Connection | undefined;
   /** Receives the connections of a test that has passed. */
@@ -93,11 +95,9 @@ export class SoftLimit<Connection extends TestedConnection> {
     const { initial, resetMs, stepMax } = this.limits;
     const nowMs = this.#pool.nowMs();
     if (this.#pool.size() >= initial) this.#neededAtMs = nowMs;
-    else if (nowMs - this.#neededAtMs >= resetMs) {
-      // The server may have been replaced, or other peers may now use its connections.
-      this.#value = initial;
-      this.#stepMax = stepMax;
-    }
+    else if (nowMs - this.#neededAtMs >= resetMs) this.#stepMax = stepMax;
+    // Tunnels and other peers may take the place of a connection that has closed, so its place must be tested again.
+    this.#value = Math.max(initial, Math.min(this.#value, this.#pool.size()));
     this.#testIfDue();
   }
 
@@ -144,7 +144,9 @@ export class SoftLimit<Connection extends TestedConnection> {
   #startTest(waiting: number): void {
     const step = Math.min(Math.max(waiting, this.limits.stepMin), this.#stepMax);
     const connections: Connection[] = [];
-    while (connections.length < step + this.limits.headroom) {
+    const { initial, headroom, sharedHeadroomMax, largeServer } = this.limits;
+    const forOthers = this.#value < largeServer ? initial * this.#pool.sharers() : 0;
+    while (connections.length < step + headroom + Math.min(forOthers, sharedHeadroomMax)) {
       const connection = this.#pool.connect();
       if (connection === undefined) break;
       connection.isUnderTest = true;

@@ -3,8 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { softLimits } from '../../../src/io/upstream-http/limits.ts';
 import { SoftLimit, type TestedConnection } from '../../../src/io/upstream-http/soft-limit.ts';
 
-const { initial, patienceMs, waitingMax, stepMin, stepMax, headroom, testMs, pauseMs, resetMs } =
-  softLimits;
+const { initial, patienceMs, waitingMax, stepMin, stepMax, headroom, testMs, pauseMs } = softLimits;
 
 /** A pool without sockets, on virtual time. All of its initial connections are busy. */
 class Pool {
@@ -13,6 +12,7 @@ class Pool {
   busy: number = initial;
   waiting = 0;
   hardLimit = Infinity;
+  sharers = 0;
   #nowMs = 0;
   readonly #t: TestContext;
 
@@ -23,6 +23,7 @@ class Pool {
       nowMs: () => this.#nowMs,
       waiting: () => this.waiting,
       size: () => this.busy + this.tested.size,
+      sharers: () => this.sharers,
       connect: () => (this.busy + this.tested.size < this.hardLimit ? this.#connect() : undefined),
       passed: (connections) => {
         for (const connection of connections) this.tested.delete(connection);
@@ -159,11 +160,22 @@ describe('The soft limit on connections', () => {
     pool.queue(stepMin);
     await pool.pass(patienceMs);
     await pool.acceptAll();
-    await pool.pass(resetMs);
-    pool.busy = initial - 1;
-    await pool.pass(resetMs - 1);
+    await pool.pass(1);
     assert.equal(pool.limit.value, initial + stepMin);
+    pool.busy = initial + 1;
+    await pool.pass(1);
+    assert.equal(pool.limit.value, initial + 1);
+    pool.busy = 0;
     await pool.pass(1);
     assert.equal(pool.limit.value, initial);
+  });
+
+  it('leaves room for the initial connections of the other peers', async (t) => {
+    const pool = new Pool(t);
+    pool.sharers = 2;
+    pool.queue(waitingMax + 1);
+    assert.equal(pool.tested.size, stepMax + headroom + 2 * initial);
+    await pool.acceptAll();
+    assert.equal(pool.busy, initial + stepMax);
   });
 });
