@@ -266,6 +266,15 @@ function asRequestUri(uri: RouteUri | undefined): string | undefined {
   return headers < 0 ? uri.uri : uri.uri.slice(0, headers);
 }
 
+/** Whether a URI has a stamp that the cluster has signed for this call. */
+export function hasDialogStamp(
+  uri: RouteUri | undefined,
+  callId: string,
+  stamper: Stamper,
+): boolean {
+  return uri?.besig !== undefined && stamper.verifyDialog(stampIn(uri), callId, uri.besig);
+}
+
 /** Verifies the stamp of a Route, which comes from a dialog's Record-Route or from a registration's Path. */
 function verify(stamper: Stamper, stamp: Stamp, callId: string, signature: string): boolean {
   return (

@@ -21,6 +21,8 @@ export interface SipTarget {
   readonly serverName: string;
   /** The name of the trunk to which the target belongs. A TLS connection uses that trunk's `tls` settings. */
   readonly trunk?: string;
+  /** Set if the address is a carrier's although `trunk` is not: a gateway outside all `sources`, or a shared source. */
+  readonly isCarrier?: true;
   /** The entry of the trunk's `gateways` that resolved to this target, if the request named the trunk. */
   readonly gateway?: string;
   /**

@@ -189,6 +189,17 @@ describe('The site of examples/kamailio', { timeout: 300_000 }, () => {
       await assert.rejects(carrier.call('+15550177'), /404/);
     });
 
+    await step('a re-INVITE reaches the carrier, but an invented To tag does not', async () => {
+      for (const placed of [await call(bob, carrier), await call(carrier, alice, '+15550100')]) {
+        for (const party of [placed.caller, placed.callee])
+          assert.equal(await party.send('INVITE', placed.callId), 200, party.user);
+        await hangUp(placed);
+      }
+      const intruder = open('erin', await udp(), '', 'wrong');
+      for (const host of ['acme.trunk.invalid', '198.51.100.1', '203.0.113.2'])
+        assert.equal(await intruder.inventCall(`sip:+1@${host}`, '<sip:192.0.2.11:5062;lr>'), 403);
+    });
+
     const survivors = hosts.filter((host) => host !== holder);
     await step('calls survive the death of the host with the floating addresses', async () => {
       const held = [...(await callAll([alice, bob])), await call(carrier, alice, '+15550100')];
@@ -199,6 +210,7 @@ describe('The site of examples/kamailio', { timeout: 300_000 }, () => {
         const texts = await Promise.all(survivors.map((host) => site.admin(host, '/status')));
         return texts.every((text) => ringSize(text) === survivors.length);
       });
+      for (const { callee, callId } of held) assert.equal(await callee.send('INVITE', callId), 200);
       await hangUpAll(held);
       await reconnect();
       await hangUpAll(connected);

@@ -90,11 +90,24 @@ export class Phone {
   }
 
   /** Gives the final status. */
-  async hangUp(callId: string): Promise<number> {
+  hangUp(callId: string): Promise<number> {
+    return this.send('BYE', callId);
+  }
+
+  /** Sends a request in a call, and returns its final status. */
+  async send(method: string, callId: string): Promise<number> {
     const dialog = this.#dialogs.get(callId);
     if (dialog === undefined) throw new Error(`${this.#options.user} has no call ${callId}`);
     dialog.cseq++;
-    return (await this.#request('BYE', dialog)).status;
+    const { status } = await this.#request(method, dialog);
+    if (method === 'INVITE' && status < 300) this.#write(this.#message('ACK', dialog, newBranch()));
+    return status;
+  }
+
+  /** Sends an INVITE with a To tag although no such call exists, and returns its final status. */
+  async inventCall(target: string, route: string): Promise<number> {
+    const dialog = { ...this.#newDialog(`<${target}>;tag=invented`), target, routes: [route] };
+    return (await this.#request('INVITE', dialog)).status;
   }
 
   /** Settles when a request of a call has come, now or before. */
@@ -122,7 +135,8 @@ export class Phone {
   }
 
   #invited(invite: SipMessage): void {
-    if (!this.isAnswering) {
+    if (invite.toTag !== undefined) this.#respond(invite, 200, this.#options.sdp);
+    else if (!this.isAnswering) {
       this.#ringing.set(invite.callId, invite);
       this.#respond(invite, 180);
       this.#awaitedAt('ring').resolve(invite);

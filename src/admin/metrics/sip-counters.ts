@@ -12,7 +12,7 @@ const rejections =
   'start-line bare-line-break nul header-line missing-header repeated-header via call-id tag cseq ' +
   'cseq-method uri content-length max-forwards version uri-too-long header-too-large body-too-large ' +
   'datagram-too-large loop stamp flow-token flow-gone no-instance not-the-application overload ' +
-  'window-full unknown-pool pool-undecided instance-silent not-a-trunk trunk-unknown trunk-unusable ' +
+  'window-full unknown-pool pool-undecided instance-silent not-a-trunk trunk-dialog trunk-unknown trunk-unusable ' +
   'outgoing-scheme outgoing-unreachable untaken';
 
 const rejectedAcks = rejections.replaceAll(/[^ ]+/gu, 'ack-$&');

@@ -1,5 +1,4 @@
 import { parseAddress } from '../../base/network.ts';
-import type { Stamper } from '../../routing/stamp.ts';
 import {
   Edits,
   HeaderId,
@@ -12,6 +11,7 @@ import {
 import type { Arrival, SipNames } from '../arrival.ts';
 import { destinationOf } from '../outgoing/next-hop.ts';
 import type { PipelineOptions } from '../ports.ts';
+import { hasDialogStamp } from '../recognise.ts';
 import { listenerToRemember } from './caller-far-end.ts';
 import {
   farEndParameter,
@@ -68,7 +68,7 @@ function findOwnValues(
   { names, stamper }: PipelineOptions,
 ): { outer: number; count: number } {
   const isInner = (uri: RouteUri | undefined): boolean =>
-    uri !== undefined && !isOuter(uri, names) && isStamped(uri, scope.callId, stamper);
+    uri !== undefined && !isOuter(uri, names) && hasDialogStamp(uri, scope.callId, stamper);
   const outer = uris.findIndex(
     (uri, at) =>
       uri !== undefined &&
@@ -81,11 +81,6 @@ function findOwnValues(
 
 function isOuter({ hostPort }: RouteUri, { listeners }: SipNames): boolean {
   return listeners.some(({ advertised }) => advertised.toLowerCase() === hostPort.toLowerCase());
-}
-
-function isStamped(uri: RouteUri, callId: string, stamper: Stamper): boolean {
-  const { bekey = '', beroute = '', besig } = uri;
-  return besig !== undefined && stamper.verifyDialog({ bekey, beroute }, callId, besig);
 }
 
 /** Returns the source of a response, unless the next hop's URI already names it or the source may be a sprayer. */

@@ -7,6 +7,7 @@ import type { SipTarget } from '../sip-target.ts';
 import type { OtherPeers } from '../transactions/other-peers.ts';
 import { cancelAccepted, type TransactionTable } from '../transactions/table.ts';
 import type { Destination } from '../transactions/transaction.ts';
+import { trunkDialogRejection } from '../trunks/trunk-dialogs.ts';
 import { writeFor, type Hop } from './leg.ts';
 import { findTargets, hostPortOf, listenerFor } from './next-hop.ts';
 import { keyOf, type TargetHistory } from './target-history.ts';
@@ -57,6 +58,11 @@ function resolveAndSend(request: SipRequest, options: PipelineOptions, outgoing:
     const { message } = request;
     // An earlier copy of the request may have waited for the same DNS lookup.
     if (outgoing.table.request(request)) return;
+    const rejection = trunkDialogRejection(request, found, options.stamper);
+    if (rejection !== undefined) {
+      options.trunkMonitor?.dialogRejected(request);
+      return outgoing.refuse(request, rejection);
+    }
     const targets = outgoing.history.order(found, message, options.now());
     const hops = targets.flatMap((target) => hopTo(target, targets.length, options.names) ?? []);
     if (hops.length === 0) outgoing.refuse(request, unreachable);

@@ -110,7 +110,8 @@ export function routeOut(
   const inner = innerInterface(instance, '', tools.config);
   const callee = calleeParameter(target, message, tools);
   if (inner === undefined) return recordRoute(routeInterface, signed + callee);
-  const isBare = isKnownToAll(routeInterface, tools);
+  // Without a trunk in the `fe` parameter, only the stamp can prove the dialog; see `trunks/trunk-dialogs.ts`.
+  const isBare = isKnownToAll(routeInterface, tools) && target?.isCarrier !== true;
   const outer = recordRoute(routeInterface, (isBare ? '' : signed) + callee);
   return isBare && isPassedOn(message, instance, tools)
     ? outer

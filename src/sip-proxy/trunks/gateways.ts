@@ -54,8 +54,19 @@ export function withTrunksOfAddresses(
     // The target of an in-dialog request already names the trunk of its call.
     const [trunk, other] =
       target.trunk === undefined ? trunks.at(target.address) : [trunks.named(target.trunk)];
-    return trunk === undefined || other !== undefined ? target : onTrunk(target, trunk, names);
+    if (trunk !== undefined && other === undefined) return onTrunk(target, trunk, names);
+    const isCarrier = trunk !== undefined || namesOf(target).some((name) => trunks.isGateway(name));
+    return isCarrier ? { ...target, isCarrier } : target;
   });
+}
+
+/** Returns the spellings that `gateways` may use for a target. */
+function namesOf(target: SipTarget): string[] {
+  const { address, port, serverName } = target;
+  const withPort = [addressOf(target), `${serverName}:${port}`];
+  return port === 5060 || port === 5061
+    ? [...withPort, address, uriHost(address), serverName]
+    : withPort;
 }
 
 /** Returns the `ip:port` of a target. */

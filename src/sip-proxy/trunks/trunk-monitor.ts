@@ -1,6 +1,7 @@
 import type { Log } from '../../base/log.ts';
 import type { Rejection } from '../../sip/index.ts';
 import type { Arrival } from '../arrival.ts';
+import type { SipRequest } from '../request.ts';
 import type { GatewayHealth, Trunks } from './trunks.ts';
 
 /** The state of one trunk, as `status` and the metrics show it. */
@@ -56,6 +57,13 @@ export class TrunkMonitor {
     this.#log.warn(
       { trunk, instance, reason },
       "a server's request cannot be sent through the trunk that it names; correct the request or the trunks section",
+    );
+  }
+
+  dialogRejected({ message, sender }: SipRequest): void {
+    this.#log.warn(
+      { instance: sender, method: message.method },
+      'a server sent a request with a To tag to a trunk, but its Route headers show no call on that trunk; if the server is a proxy, make it authenticate in-dialog requests, because somebody may be trying to call at your expense',
     );
   }
 

@@ -10,6 +10,7 @@ import { trunkLimits } from '../limits.ts';
  * trunk's name in a header that the peer removes from all other requests (trunk-headers.ts). A server calls out by
  * naming a trunk (dialled-trunk.ts), and the request then goes to the trunk's gateways (gateways.ts). OPTIONS probes
  * move the gateways that are down to the end of that list (gateway-probes.ts).
+ * trunk-dialogs.ts keeps requests with an invented To tag away from the carrier.
  * trunk-routing.ts has the steps that the pipeline calls, and trunk-monitor.ts counts and logs.
  */
 
@@ -49,6 +50,7 @@ export class Trunks {
   #sources: readonly (readonly [Trunk, NetworkSet])[] = [];
   /** The trunks of recently seen addresses, which saves parsing the address of every request. */
   #byAddress = new BoundedCache<readonly Trunk[]>(trunkLimits.addressesCachedMax);
+  #gateways = new Set<string>();
   readonly #health = new Map<string, readonly GatewayHealth[]>();
 
   constructor(all: readonly Trunk[]) {
@@ -65,6 +67,7 @@ export class Trunks {
     this.#byName = new Map(all.map((trunk) => [trunk.name, trunk]));
     this.#sources = all.map((trunk) => [trunk, new NetworkSet(trunk.sources)]);
     this.#byAddress = new BoundedCache(trunkLimits.addressesCachedMax);
+    this.#gateways = new Set(all.flatMap(({ gateways }) => gateways.map((it) => it.toLowerCase())));
     for (const name of this.#health.keys()) {
       if ((this.named(name)?.probeIntervalMs ?? 0) === 0) this.#health.delete(name);
     }
@@ -88,6 +91,14 @@ export class Trunks {
     const found = this.#sources.flatMap(([trunk, set]) => (groups && set.has(groups) ? trunk : []));
     this.#byAddress.set(address, found);
     return found;
+  }
+
+  /** Whether a `host` or `host:port` is a configured gateway, or an address to which the probes have resolved one. */
+  isGateway(name: string): boolean {
+    if (this.#gateways.has(name.toLowerCase())) return true;
+    return [...this.#health.values()].some((health) =>
+      health.some(({ address }) => address === name),
+    );
   }
 
   /** Returns the health of a trunk's gateways in the configured order, with at least one entry for each gateway. */

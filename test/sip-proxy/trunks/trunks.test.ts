@@ -177,6 +177,72 @@ describe('requests through a trunk', () => {
   });
 });
 
+describe('a request with a To tag for a trunk', () => {
+  const relayed = ['Via: SIP/2.0/UDP 198.51.100.7:5070;branch=z9hG4bKstranger'];
+  const outside = { ...acme, gateways: ['203.0.113.1', '192.0.2.77:5062'] };
+  const inDialog = { cseq: 2, toTag: 'invented', branch: 'z9hG4bKsecond' };
+
+  /** Places a call, and returns the Routes that its caller would use. */
+  function routesOfCall({ peer, lastSent }: ReturnType<typeof setUp>, uri: string): string[] {
+    peer.hear({ uri }, server);
+    const routes = routesOf(lastSent()).map((line) => line.replace('10.0.0.1:5090', cluster));
+    peer.sent.length = 0;
+    return routes;
+  }
+
+  for (const host of ['acme.trunk.invalid', '203.0.113.9', '192.0.2.77:5062']) {
+    const uri = `sip:+1@${host}`;
+    it(`gets 403 for ${host} without our Routes, unless it can only end a call`, () => {
+      const { peer, logged } = setUp(outside);
+      peer.hear({ ...inDialog, uri }, server);
+      for (const method of ['INVITE', 'MESSAGE', 'REFER', 'BYE'])
+        peer.hear({ ...inDialog, uri, method, extra: relayed }, server);
+      assert.deepEqual(
+        peer.answered.map(({ message }) => message.status),
+        [403, 403, 403, 403],
+      );
+      assert.deepEqual(
+        peer.sent.map(({ message }) => parsed(message).method),
+        ['BYE'],
+      );
+      assert.equal(logged.length, 4);
+    });
+
+    it(`passes for ${host} with the Routes of its own call only`, () => {
+      const site = setUp(outside);
+      const extra = [...relayed, ...routesOfCall(site, uri)];
+      site.peer.hear({ ...inDialog, uri, extra, callId: 'another' }, server);
+      assert.equal(site.peer.sent.length, 0);
+      site.peer.hear({ ...inDialog, uri, extra }, server);
+      assert.equal(site.peer.sent.length, 1);
+    });
+  }
+
+  it('is not relayed with the stamp of a call to a stranger', () => {
+    const site = setUp();
+    const extra = [...relayed, ...routesOfCall(site, 'sip:me@198.51.100.7')];
+    site.peer.hear({ ...inDialog, uri: 'sip:+1@203.0.113.1', extra }, server);
+    assert.deepEqual([site.peer.sent.length, site.peer.answered[0]?.message.status], [0, 403]);
+  });
+
+  it('passes from a server whose call is older than the trunk', () => {
+    const site = setUp();
+    site.trunks.replace([]);
+    const extra = routesOfCall(site, 'sip:+1@203.0.113.1');
+    site.trunks.replace([acme]);
+    site.peer.hear({ ...inDialog, uri: 'sip:+1@203.0.113.1', extra }, server);
+    assert.equal(site.lastSent().header('X-Account'), '4711');
+  });
+
+  it('is not accepted with the stamp of a Path', () => {
+    const { peer } = setUp();
+    peer.route({ method: 'REGISTER' });
+    const extra = [`Route: ${peer.last.message.header('path')}`];
+    peer.hear({ ...inDialog, uri: 'sip:+1@203.0.113.1', extra }, server);
+    assert.deepEqual([peer.sent.length, peer.answered[0]?.message.status], [0, 403]);
+  });
+});
+
 describe('gateway probes', () => {
   function probing(self: string, isProber = true) {
     const [clock, trunks] = [new Clock(), new Trunks([{ ...acme, gateways: ['203.0.113.1'] }])];
