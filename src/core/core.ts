@@ -1,10 +1,8 @@
-import { Counters } from '../base/counters.ts';
 import type { Config } from '../config/index.ts';
 import type { KnownPeer } from '../diagnostics/explain/index.ts';
 import { traceResultOf, type TraceResult } from '../diagnostics/trace/index.ts';
 import type { LinkHandler } from '../io/link/link.ts';
 import { compareRings } from '../routing/ring-comparison.ts';
-import { Admission } from '../sip-proxy/admission/admission.ts';
 import { callTableFlow } from '../sip-proxy/flows/flow-id.ts';
 import { ClusterNode } from './cluster-node.ts';
 import { HttpProxy } from './http-proxy.ts';
@@ -124,10 +122,6 @@ export class Core extends ClusterNode {
     if (options === undefined) return undefined;
     const isDirect = (instance: string): boolean =>
       instance === view().instance || view().instances.get(instance)?.isServer === true;
-    // `explain` gets its own admission control. The peer's real one would count an explained request as a dropped
-    // request.
-    const counters = new Counters();
-    const admission = new Admission({ ...config.sip, counters });
     return {
       surroundings: {
         self: config.name,
@@ -138,8 +132,10 @@ export class Core extends ClusterNode {
       stampKeys: config.stamps.keys,
       sip: {
         ...options,
-        ignores: (message) => admission.dropsUserAgent(message),
-        dropsStale: () => false,
+        shedding: {
+          rejectionOf: (request) => options.shedding?.rejectionOf(request),
+          dropsStale: () => false,
+        },
       },
       http: {
         parts: http.options,

@@ -18,7 +18,8 @@ import {
 import { Admission } from '../sip-proxy/admission/admission.ts';
 import { Shedding } from '../sip-proxy/admission/shedding.ts';
 import { sipNames, type Arrival, type ListenerNames } from '../sip-proxy/arrival.ts';
-import { loopDetected, returnedBy } from '../sip-proxy/classify.ts';
+import { loopDetected, returnedBy, unknownSource } from '../sip-proxy/classify.ts';
+import { combineEvents, requestMetrics, type SipEvents } from '../sip-proxy/events.ts';
 import { answerRequest } from '../sip-proxy/local-response.ts';
 import { callTableFlow, isApplicationFlow } from '../sip-proxy/flows/flow-id.ts';
 import { InstanceWindows } from '../sip-proxy/instance-windows.ts';
@@ -93,7 +94,6 @@ export class SipProxy implements ApplicationOutlet {
     const { config, world, membership, affinity, calls, dialogs, life } = node;
     const { counters, clock, sip: sockets } = world;
     const { name, sip } = config;
-    const log = new LimitedLog(world.log, clock.now);
     const allListeners = [...listeners, ...(world.sipServers?.listeners ?? [])];
     const windows = new InstanceWindows({
       view: node.view,
@@ -131,46 +131,26 @@ export class SipProxy implements ApplicationOutlet {
         new TransactionMemory(undefined, (kind, entries) =>
           counters.count('transactions_forgotten', kind, entries),
         ),
-      traceBuffer: this.traceBuffer,
-      sipLog: node.sipLogs?.observer,
       trunks: this.trunks.table,
-      trunkMonitor: this.trunks.monitor,
       takesProbeResponse: (response) => this.trunks.probes?.takeResponse(response) === true,
       callCounts: calls.countExchange.counts,
       hasCall: (call) => dialogs.has(call, clock.now()),
       callsAtServers: new BoundedCache(dialogLimits.callsMax),
       leases: affinity.leases,
       holderOf: (digest) => affinity.announcer.holderOf(digest),
-      sent: (instance, message) => this.#sentBy(instance, message),
-      missedBye: (instance, bye) => this.#missedBye(instance, bye),
-      registered: (response) => {
-        if (readReturnPath(response, node.stamper)?.ingressPeer === name)
-          affinity.registrations.accepted(response);
+      sessionValues: this.#stored,
+      shedding,
+      events: this.#events(),
+      peer: {
+        isOfApplication: (arrival) =>
+          isApplicationFlow(arrival.flow) || sockets.isApplication(arrival),
+        isUnready: () => node.isUnready,
+        acceptsCalls: (instance) =>
+          world.sipServers?.healthOf(instance) === 'up' && !calls.isFull(instance),
+        isEnding: () => life.isEnding,
+        isResuming: () => sockets.stalls.isResuming(),
+        signsWithOtherKey: (peer) => membership.signsWithUnknownKey(peer),
       },
-      keeps: this.#stored?.take,
-      rejectsNew: (request) => shedding.rejectionOf(request),
-      dropsStale: (message, queue) => shedding.dropsStale(message, queue),
-      ignores: (message) => this.#admission.dropsUserAgent(message),
-      isOfApplication: (arrival) =>
-        isApplicationFlow(arrival.flow) || sockets.isApplication(arrival),
-      isUnready: () => node.isUnready,
-      acceptsCalls: (instance) =>
-        world.sipServers?.healthOf(instance) === 'up' && !calls.isFull(instance),
-      isEnding: () => life.isEnding,
-      isResuming: () => sockets.stalls.isResuming(),
-      signsWithOtherKey: (peer) => membership.signsWithUnknownKey(peer),
-      otherRingSeen: () => membership.otherRingSeen(),
-      requestReturnedBy: (instance) => membership.requestReturnedBy(instance),
-      unknownSourceRejected: ({ address, port, listener }) =>
-        log.warn(
-          { address, port, listener: listener.own },
-          'an internal listener rejected a request from an unknown source; if the source is your application, add its address to application.sip.extraServerNodes',
-        ),
-      loopDetectedAt: (address) =>
-        log.warn(
-          { address },
-          'routing loop: this address leads back to the cluster; add it to sip.aliases on every peer',
-        ),
       ports:
         node.floating === undefined
           ? this.#ports()
@@ -188,6 +168,7 @@ export class SipProxy implements ApplicationOutlet {
     if (keys.some((key) => key === 'trunks' || key.startsWith('sip.protection.'))) {
       this.#admission = this.#createAdmission();
     }
+    this.pipeline?.reload();
   }
 
   /**
@@ -227,7 +208,7 @@ export class SipProxy implements ApplicationOutlet {
   serverUnreachable(message: Buffer, instance: string): void {
     const parsed = parseSipMessage(message);
     if (parsed.ok) this.#undelivered(instance, parsed.message);
-    this.pipeline?.refuse(message, instance);
+    this.pipeline?.undelivered(message, instance);
   }
 
   /** Receives a request that another peer has routed, for the local instance or on a detour to another one. */
@@ -237,7 +218,7 @@ export class SipProxy implements ApplicationOutlet {
     if (this.detours.passOn(message, envelope)) return;
     const parsed = parseSipMessage(message);
     if (parsed.ok && !isRetransmitted(parsed.message))
-      this.pipeline?.refuse(message, envelope.instance);
+      this.pipeline?.undelivered(message, envelope.instance);
     else this.#world.counters.count('sip_drops', 'instance-silent');
   }
 
@@ -263,7 +244,7 @@ export class SipProxy implements ApplicationOutlet {
     if (!parsed.ok || !parsed.message.isRequest || !isAnswerable(parsed.message)) return undefined;
     const name = returnedBy(parsed.message, this.#node.stamper);
     if (name === undefined) return undefined;
-    this.options?.loopDetectedAt(name);
+    this.options?.events.loopDetectedAt(name);
     if (parsed.message.method === 'ACK') return undefined;
     this.#world.counters.count('sip_refusals', loopDetected.cause);
     return answerRequest(parsed.message, undefined, loopDetected);
@@ -302,6 +283,44 @@ export class SipProxy implements ApplicationOutlet {
       protection: { ...sip.protection, allow },
       counters: this.#world.counters,
     });
+  }
+
+  /** Combines the observers of the pipeline. */
+  #events(): SipEvents {
+    const { config, stamper, membership, affinity, sipLogs } = this.#node;
+    const { counters, clock } = this.#world;
+    const log = new LimitedLog(this.#world.log, clock.now);
+    const peer: Partial<SipEvents> = {
+      sentBy: (instance, message) => this.#sentBy(instance, message),
+      missedBye: (instance, bye) => this.#missedBye(instance, bye),
+      registered: (response) => {
+        if (readReturnPath(response, stamper)?.ingressPeer === config.name)
+          affinity.registrations.accepted(response);
+      },
+      otherRingSeen: () => membership.otherRingSeen(),
+      requestReturnedBy: (instance) => membership.requestReturnedBy(instance),
+      rejected: ({ arrival: { address, port, listener } }, rejection) => {
+        if (rejection !== unknownSource) return;
+        log.warn(
+          { address, port, listener: listener.own },
+          'an internal listener rejected a request from an unknown source; if the source is your application, add its address to application.sip.extraServerNodes',
+        );
+      },
+      loopDetectedAt: (address) =>
+        log.warn(
+          { address },
+          'routing loop: this address leads back to the cluster; add it to sip.aliases on every peer',
+        ),
+    };
+    const metrics = requestMetrics(counters.requests, clock.now);
+    return combineEvents(
+      [sipLogs?.observer, this.traceBuffer, metrics, this.trunks.monitor, peer],
+      (err) =>
+        log.error(
+          { err },
+          'internal error while recording a SIP message, which was still forwarded',
+        ),
+    );
   }
 
   #ports(): PipelinePorts {
@@ -430,7 +449,6 @@ export class SipProxy implements ApplicationOutlet {
   }
 
   #sentBy(instance: string, message: SipMessage): void {
-    this.#node.sipLogs?.observer.sentBy(instance, message);
     const { instance: own, calls } = this.#node;
     if (instance !== own) {
       calls.countExchange.receivedFrom(instance, message);

@@ -12,7 +12,7 @@ import {
 import type { Envelope } from '../routing/envelope.ts';
 import { BoundedCache } from '../base/bounded-cache.ts';
 import { digestOf } from '../routing/routing-key.ts';
-import type { StoreValuesOfMessage } from '../sip-proxy/ports.ts';
+import type { SessionValues } from '../sip-proxy/ports.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import { defaultPool } from '../base/pool.ts';
 import { digestInPool } from '../ring/index.ts';
@@ -31,7 +31,7 @@ export interface StoredValueMessagesOptions {
  * and stores its values, and it adds the values to a request after a failover. The field never leaves the cluster, and
  * a field from any other sender is removed before it reaches the server.
  */
-export class StoredValueMessages {
+export class StoredValueMessages implements SessionValues {
   readonly #options: StoredValueMessagesOptions;
   /**
    * The routing key of each request that was delivered to the server, indexed by {@link nameOf}. A response's routing
@@ -46,28 +46,30 @@ export class StoredValueMessages {
     this.#options = options;
   }
 
+  mustWait(message: SipMessage): boolean {
+    return hasFields(message) || (this.#queues.size > 0 && this.#queues.has(message.callId));
+  }
+
   /**
    * Stores the session values from the `proxy-keep` headers of a server's message, and holds the message until they are
    * replicated.
    */
-  readonly take: StoreValuesOfMessage = (message, instance, goOn) => {
+  store(message: SipMessage, instance: string, stored: (rest: Buffer) => void): void {
     const { callId } = message;
     const isKeeping = hasFields(message);
-    if (!isKeeping && (this.#queues.size === 0 || !this.#queues.has(callId))) return false;
     const rest = isKeeping ? withField(message, '') : message.bytes;
     const keep = (done: () => void): void =>
       isKeeping
         ? this.#options.values.keep(this.#keyOf(message, instance), fieldsOf(message), done)
         : done();
     if (this.#waiting < sessionLimits.waitingMessagesMax) {
-      this.#enqueue(callId, keep, () => goOn(rest));
+      this.#enqueue(callId, keep, () => stored(rest));
     } else {
       this.#options.count('unwaited');
       keep(() => undefined);
-      goOn(rest);
+      stored(rest);
     }
-    return true;
-  };
+  }
 
   /**
    * Returns a request as it is delivered to the server, with the session's values if they have to be handed over.

@@ -1,6 +1,6 @@
 import type { HttpSubject, SipSubject, UriReader } from '../dcr/index.ts';
 import type { HeaderBlock, RequestHead } from '../http/index.ts';
-import { fieldName, HeaderId, parseNameAddress, parseUri, type SipMessage } from '../sip/index.ts';
+import { parseNameAddress, parseUri, type SipMessage } from '../sip/index.ts';
 import { queryReader } from './query-string.ts';
 
 /** The SIP URI parser, which the rules use for both SIP and HTTP requests. */
@@ -11,45 +11,13 @@ export const uriReader: UriReader = { uri: parseUri, nameAddr: parseNameAddress 
  * @param clientHost {@link SipSubject.clientHost}
  */
 export function sipSubject(message: SipMessage, clientHost?: string): SipSubject {
-  return new ReceivedSip(message, clientHost, message.header('X-Sailring-Trunk'));
-}
-
-/** Adapts a request that a peer has received. Its trunk header is the one that the peer writes, never the sender's. */
-export function receivedSubject(request: {
-  readonly message: SipMessage;
-  readonly arrival: { readonly address: string };
-  readonly trunk?: { readonly name: string } | undefined;
-}): SipSubject {
-  return new ReceivedSip(request.message, request.arrival.address, request.trunk?.name);
-}
-
-class ReceivedSip implements SipSubject {
-  readonly #message: SipMessage;
-  readonly #trunk: string | undefined;
-  readonly clientHost: string | undefined;
-
-  constructor(message: SipMessage, clientHost: string | undefined, trunk: string | undefined) {
-    this.#message = message;
-    this.#trunk = trunk;
-    this.clientHost = clientHost;
-  }
-
-  get method(): string {
-    return this.#message.method;
-  }
-
-  get requestUri(): string {
-    return this.#message.requestUri;
-  }
-
-  header(name: string): string | undefined {
-    return fieldName(name).id === HeaderId.trunk ? this.#trunk : this.#message.header(name);
-  }
-
-  headers(name: string): readonly string[] {
-    if (fieldName(name).id !== HeaderId.trunk) return this.#message.headers(name);
-    return this.#trunk === undefined ? [] : [this.#trunk];
-  }
+  return {
+    method: message.method,
+    requestUri: message.requestUri,
+    clientHost,
+    header: (name) => message.header(name),
+    headers: (name) => message.headers(name),
+  };
 }
 
 type HttpHead = Omit<RequestHead, 'framing'>;

@@ -7,33 +7,75 @@ import {
   type SipMessage,
 } from '../sip/index.ts';
 import { pipelineLimits } from './limits.ts';
-import { acknowledgesOwnAnswer, answerLastHop } from './local-response.ts';
-import { isOwn, type Arrival } from './arrival.ts';
+import { acknowledgesOwnAnswer, answerLastHop, answerOptions } from './local-response.ts';
+import { isOwn } from './arrival.ts';
 import { looseRoute } from './outgoing/next-hop.ts';
 import type { PipelineOptions } from './ports.ts';
+import { recognise } from './recognise.ts';
+import type { SipRequest } from './request.ts';
 import { ownBranch } from './rewrite/branch.ts';
 import { readReturnPath } from './rewrite/return-path.ts';
+import type { SipStage, Verdict } from './stage.ts';
 
-/** The outcome for a request that this peer does not forward. */
-export type Verdict =
-  | { readonly kind: 'drop'; readonly reason: string }
-  /** The peer sends its own response. An ACK is dropped instead. */
-  | { readonly kind: 'answer'; readonly answer: Rejection };
+const badStamp: Rejection = { status: 403, reason: 'Forbidden', cause: 'stamp' };
+const badToken: Rejection = { status: 403, reason: 'Forbidden', cause: 'flow-token' };
+
+/** The rejection of a request that reached an internal listener from a source that is not a known application. */
+export const unknownSource: Rejection = {
+  status: 403,
+  reason: 'Forbidden',
+  cause: 'not-the-application',
+};
+
+/** Reports a request to the observers, and ends it if it is malformed, loops, or acknowledges the peer's own response. */
+export function validationStage(options: PipelineOptions): SipStage {
+  return {
+    name: 'validation',
+    request: (request) => {
+      options.events.received(request);
+      return classify(request, options) ?? request;
+    },
+  };
+}
+
+/** Reads our stamps and flow tokens in the Routes of a request, and rejects forged ones. */
+export function routeStage(options: PipelineOptions): SipStage {
+  const { names, stamper, counters, config } = options;
+  return {
+    name: 'routes',
+    request: (request) => {
+      const recognised = recognise(request.message, names, stamper);
+      if (recognised === request.recognised) return request;
+      if (recognised.isFlowForged) return { kind: 'answer', answer: badToken };
+      if (recognised.isForged) {
+        counters.count('stamps_invalid', 'route');
+        if (config.stamps.onInvalid === 'reject') return { kind: 'answer', answer: badStamp };
+      }
+      return { ...request, recognised };
+    },
+  };
+}
 
 /**
- * Validates a request and detects loops and the ACKs for the peer's own responses.
- *
- * @returns undefined if the request is to be routed
+ * Admits only known applications on an internal listener. An OPTIONS ping is still served, because a load balancer in
+ * front of that listener needs it for health checks.
  */
-export function classify(
-  message: SipMessage,
-  arrival: Arrival,
-  options: PipelineOptions,
-): Verdict | undefined {
+export function internalListenerStage(options: PipelineOptions): SipStage {
+  return {
+    name: 'internal-listener',
+    request: (request) =>
+      request.sender === undefined && request.arrival.listener.type === 'internal'
+        ? { kind: 'answer', answer: answerOptions(request, options) ?? unknownSource }
+        : request,
+  };
+}
+
+function classify(request: SipRequest, options: PipelineOptions): Verdict | undefined {
+  const { message } = request;
   if (!isAnswerable(message)) return { kind: 'drop', reason: 'unanswerable' };
   const rejection = validateRequest(message, options.config.sip.bodyBytesMax);
   if (rejection !== undefined) {
-    const answer = rejection.status === 483 ? answerLastHop(message, arrival, options) : undefined;
+    const answer = rejection.status === 483 ? answerLastHop(request, options) : undefined;
     return { kind: 'answer', answer: answer ?? rejection };
   }
   if (isLooping(message, options)) return { kind: 'answer', answer: loopDetected };
@@ -62,7 +104,7 @@ function isLooping(message: SipMessage, options: PipelineOptions): boolean {
   const isTooOften = ours.length > pipelineLimits.ownViasMax;
   const route = looseRoute(message);
   if (isTooOften || (route !== undefined && !isOwn(options.names, route)))
-    options.loopDetectedAt(name);
+    options.events.loopDetectedAt(name);
   return isTooOften;
 }
 

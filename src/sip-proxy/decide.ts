@@ -5,7 +5,7 @@ import { addressedInstance, namedCall } from './addressed.ts';
 import { answerOptions } from './local-response.ts';
 import { exchangesCallCounts } from '../calls/call-count-exchange.ts';
 import { followsLeases, locateLeased } from '../affinity/leases.ts';
-import { followsAnother, type Verdict } from './classify.ts';
+import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
 import type { Directory } from './directory/directory.ts';
 import { isFreeChoice } from '../routing/envelope.ts';
@@ -26,7 +26,8 @@ import { windowFull } from './instance-windows.ts';
 import type { PipelineOptions } from './ports.ts';
 import type { Pending, SipRoute, SipRequest, QueryResult } from './request.ts';
 import type { Searcher } from './directory/search.ts';
-import { receivedSubject } from '../routing/rule-subjects.ts';
+import { RuleSubject } from './rule-subject.ts';
+import type { Verdict } from './stage.ts';
 import type { WaitingRequests } from './directory/waiting-requests.ts';
 import { digestInPool, tagOfDigest } from '../ring/index.ts';
 import { digestAt, isPoolKnown } from '../routing/instance-pool.ts';
@@ -108,7 +109,9 @@ export class Decider {
   #assign(request: SipRequest, transaction: string): SipDecision {
     const known = this.#directory.recall(transaction);
     const rejection =
-      known === undefined && isNew(request) ? this.#options.rejectsNew(request.message) : undefined;
+      known === undefined && isNew(request)
+        ? this.#options.shedding?.rejectionOf(request.message)
+        : undefined;
     if (rejection !== undefined) return { kind: 'answer', answer: rejection };
     const located =
       this.#addressed(request, known) ?? (known && locateKnown(known, this.#options.view()));
@@ -363,8 +366,9 @@ export class Decider {
     const { toTag } = message;
     const fallback = fallbackKey(message, this.#options.config.sip.fallbackKey, view.level, callId);
     const keys = this.#options.keys();
-    const plain = keys.sip(receivedSubject(request), fallback);
-    const key = plain.kind === 'key' ? keyInPool(request, plain, keys, view) : plain;
+    const subject = new RuleSubject(request);
+    const plain = keys.sip(subject, fallback);
+    const key = plain.kind === 'key' ? keyInPool(subject, plain, keys, view) : plain;
     if (key.kind === 'pending') return key;
     // Requests of an existing transaction or dialog are routed by their routing key. `sip.algorithm` and the
     // availability of instances apply only to new sessions.
@@ -438,10 +442,11 @@ export class Decider {
       this.#options.config.sip.fallbackKey,
       this.#options.view().level,
     );
-    const key = keys.sip(receivedSubject(request), fallback);
+    const subject = new RuleSubject(request);
+    const key = keys.sip(subject, fallback);
     const digest = key.kind === 'key' ? key.digest : keys.fallbackDigest(fallback);
     const pooled = keyInPool(
-      request,
+      subject,
       { kind: 'key', digest, reason: 'fallback' },
       keys,
       this.#options.view(),

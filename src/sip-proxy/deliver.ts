@@ -1,12 +1,13 @@
 import { assignmentKey, type Rejection, type SipMessage } from '../sip/index.ts';
 import { mayServe, workersOf, type ClusterView, type InstanceView } from '../cluster/view/index.ts';
-import { followsAnother, type Verdict } from './classify.ts';
+import { followsAnother } from './classify.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { successorsOf } from '../routing/locate.ts';
 import type { PipelineOptions } from './ports.ts';
 import { readdress } from './rewrite/readdress.ts';
 import type { SipRoute, SipRequest } from './request.ts';
 import { rewriteRequest } from './rewrite/rewrite.ts';
+import type { Verdict } from './stage.ts';
 
 export const noInstance: Rejection = {
   status: 500,
@@ -42,7 +43,7 @@ export function deliver(
   }
   // This peer is shutting down, and closed its links while the request waited for a lookup. Another peer can serve the
   // retransmission.
-  if (options.isEnding() && request.arrival.transport === 'UDP') {
+  if (options.peer.isEnding() && request.arrival.transport === 'UDP') {
     return { kind: 'drop', reason: 'not-serving' };
   }
   return { kind: 'answer', answer: noInstance };
@@ -78,7 +79,7 @@ export function isForOwnInstance(
   );
 }
 
-/** Delivers a request to one instance. Returns false if nothing was sent. */
+/** Delivers a request to one instance. Returns false if the instance neither got it nor still has an earlier copy. */
 export function deliverTo(
   name: string,
   request: SipRequest,
@@ -87,7 +88,6 @@ export function deliverTo(
 ): boolean {
   const instance = options.view().instances.get(name);
   if (instance === undefined) return false;
-  options.sipLog?.given(request.message, route.located, name);
   const workers = workersOf(instance, route.located.keyDigest);
   return workers.some((worker) => deliverBy(worker, request, route, options));
 }
@@ -102,7 +102,7 @@ function deliverBy(
   route: SipRoute,
   options: PipelineOptions,
 ): boolean {
-  const { names, ports, counters, traceBuffer } = options;
+  const { names, ports, counters, events } = options;
   const view = options.view();
   const { name, peer = name } = instance;
   const { keyDigest, reason, instance: chosen } = route.located;
@@ -118,7 +118,6 @@ function deliverBy(
     hop: name === view.instance ? 0 : 1,
     transaction: transactionAt(name, request, route),
   };
-  counters.requests.given(request.message, name, options.now());
   if (
     options.windows?.sent(request, name, route.located) === true &&
     isRepeated(request, instance)
@@ -127,11 +126,10 @@ function deliverBy(
     counters.count('sip_drops', 'still-queued');
     return true;
   }
-  // The request is traced first, because a module may respond synchronously.
-  const hop = traceBuffer?.given(request, route.located, name);
+  events.delivering(request, route.located, name);
   const isDelivered = ports.deliver(final, withMovedFlow(envelope, request), request.message, peer);
   if (isDelivered) counters.count('sip_requests', reason);
-  else if (hop !== undefined) traceBuffer?.unreached(hop);
+  else events.unreached();
   return isDelivered;
 }
 

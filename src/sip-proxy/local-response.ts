@@ -10,10 +10,10 @@ import {
 } from '../sip/index.ts';
 import { isOwn, type Arrival, type SipNames } from './arrival.ts';
 import { listeningPort } from './flows/client-address.ts';
+import { isApplicationFlow } from './flows/flow-id.ts';
 import type { PipelineOptions } from './ports.ts';
 import type { SipRequest } from './request.ts';
 import { recordSource } from './rewrite/received-parameter.ts';
-import { applicationOf } from './sender.ts';
 import { sha256Of16 } from '../routing/sha256.ts';
 import type { ResponseTarget } from './sip-target.ts';
 
@@ -36,6 +36,30 @@ export function answerRequest(
     toTag: ownTag(request),
     ...(rejection.headers === undefined ? {} : { headers: rejection.headers }),
   });
+}
+
+/**
+ * Sends a stateless response of the peer itself. An ACK gets none.
+ *
+ * @returns the reason if no response was sent
+ */
+export function sendOwnResponse(
+  request: SipRequest,
+  rejection: Rejection,
+  { counters, events, ports }: PipelineOptions,
+): string | undefined {
+  const { message, arrival } = request;
+  if (message.method === 'ACK') return `ack-${rejection.cause}`;
+  counters.count('sip_refusals', rejection.cause);
+  events.rejected(request, rejection);
+  const answer = answerTarget(message, arrival, rejection);
+  if (answer === undefined) return 'unanswerable';
+  // A UDP source address may be forged, so the response may not be much larger than the request.
+  const isUnverified = arrival.transport === 'UDP' && !isApplicationFlow(arrival.flow);
+  if (isUnverified && isAmplifying(message.bytes.length, answer.response.bytes.length))
+    return 'amplification';
+  ports.answer(arrival.flow, answer.target, answer.response);
+  return undefined;
 }
 
 /**
@@ -86,12 +110,11 @@ export function answerOptions(
  * @returns undefined for other methods and for an in-dialog OPTIONS
  */
 export function answerLastHop(
-  message: SipMessage,
-  arrival: Arrival,
+  { message, sender }: SipRequest,
   options: PipelineOptions,
 ): Rejection | undefined {
   if (message.method !== 'OPTIONS' || message.toTag !== undefined) return undefined;
-  return readiness(applicationOf(message, arrival, options.view()), options);
+  return readiness(sender, options);
 }
 
 /**
@@ -100,9 +123,9 @@ export function answerLastHop(
  */
 function readiness(sender: string | undefined, options: PipelineOptions): Rejection {
   const { instances, ring } = options.view();
-  const isUnready = options.isUnready();
+  const isUnready = options.peer.isUnready();
   const takesCalls = ({ name }: RingMember): boolean =>
-    instances.get(name)?.health === undefined || options.acceptsCalls(name);
+    instances.get(name)?.health === undefined || options.peer.acceptsCalls(name);
   const isReady = !isUnready && ring.members.some(takesCalls);
   if (isReady || sender !== undefined) {
     return { status: 200, reason: 'OK', cause: 'options' };

@@ -1,9 +1,8 @@
-import type { InputQueue } from '../availability/backlog.ts';
 import type { Algorithm } from '../base/algorithm.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import type { PipelineConfig } from './settings.ts';
-import type { Rejection, SipMessage, TransactionMemory } from '../sip/index.ts';
+import type { SipMessage, TransactionMemory } from '../sip/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { Arrival, SipNames } from './arrival.ts';
 import type { CallCounts } from '../calls/call-counts.ts';
@@ -13,26 +12,23 @@ import type { BoundedCache } from '../base/bounded-cache.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { ResponseTarget, SipDestination, SipTarget } from './sip-target.ts';
 import type { Stamper } from '../routing/stamp.ts';
-import type { SipObserver } from '../diagnostics/logs/sip-observer.ts';
-import type { SipTraceBuffer } from '../diagnostics/trace/sip-trace-buffer.ts';
+import type { Shedding } from './admission/shedding.ts';
+import type { SipEvents } from './events.ts';
 import type { Messenger } from '../cluster/messages/index.ts';
 import type { PipelineWindows } from './instance-windows.ts';
 import type { FlowId } from './flows/flow-id.ts';
-import type { TrunkMonitor } from './trunks/trunk-monitor.ts';
 import type { Trunks } from './trunks/trunks.ts';
 
-/**
- * Stores the session values that an application attached to a message, and removes them from the message.
- *
- * @param instance the instance whose application sent the message
- * @param goOn receives the message without the values, synchronously or later
- * @returns false if the message has no values and continues unchanged
- */
-export type StoreValuesOfMessage = (
-  message: SipMessage,
-  instance: string,
-  goOn: (rest: Buffer) => void,
-) => boolean;
+/** The store for the session values that an application attaches to its messages. */
+export interface SessionValues {
+  /** Whether a message has values, or must stay behind a message of its call that has. */
+  mustWait(message: SipMessage): boolean;
+  /**
+   * @param instance the instance whose application sent the message
+   * @param stored receives the message without the values, synchronously or later
+   */
+  store(message: SipMessage, instance: string, stored: (rest: Buffer) => void): void;
+}
 
 /**
  * The I/O that the pipeline performs. A real peer implements it with sockets and links, and the simulator in memory.
@@ -109,6 +105,8 @@ export interface PipelineOptions {
   readonly now: () => number;
   readonly schedule: Clock['schedule'];
   readonly ports: PipelinePorts;
+  readonly events: SipEvents;
+  readonly peer: PeerState;
 
   /** The instance of each transaction that this peer has routed or holds a directory entry for. */
   readonly memory: TransactionMemory;
@@ -123,12 +121,19 @@ export interface PipelineOptions {
   /** Returns the instance that has the routing key with this digest in use, as far as this peer knows. */
   readonly holderOf: (digest: string) => string | undefined;
 
-  /** Returns the rejection for an initial request while the peer is overloaded. In-dialog requests are not checked. */
-  readonly rejectsNew: (request: SipMessage) => Rejection | undefined;
-  /** Whether a UDP client's message must be dropped because it has waited in this queue for longer than T1. */
-  readonly dropsStale: (message: SipMessage, queue: InputQueue) => boolean;
-  /** Whether a request must be dropped because its User-Agent is that of a known scanner. */
-  readonly ignores: (message: SipMessage) => boolean;
+  // The following features are absent in some peers, and in a dry run.
+  /** Rejects or drops initial requests while this peer is overloaded. */
+  readonly shedding?: Pick<Shedding, 'rejectionOf' | 'dropsStale'> | undefined;
+  /** The overload window of each instance. Without it, no instance counts as overloaded. */
+  readonly windows?: PipelineWindows | undefined;
+  readonly trunks?: Trunks | undefined;
+  /** Handles the response to a gateway probe, and returns false for any other response. */
+  readonly takesProbeResponse?: (response: SipMessage) => boolean;
+  readonly sessionValues?: SessionValues | undefined;
+}
+
+/** The facts about its own peer that the pipeline reads. */
+export interface PeerState {
   /** Whether a request on an internal listener comes from a known application. */
   readonly isOfApplication: (arrival: Arrival) => boolean;
   /** Whether the peer responds 503 to OPTIONS probes, to get less traffic. */
@@ -150,38 +155,4 @@ export interface PipelineOptions {
    * that peer.
    */
   readonly signsWithOtherKey: (peer: string) => boolean;
-
-  /** Observes each message from an application that this peer delivers to, before the message is routed. */
-  readonly sent: (instance: string, message: SipMessage) => void;
-  /** Observes a BYE that did not go to the instance that its stamp names, for example because that server is down. */
-  readonly missedBye?: ((instance: string, bye: SipMessage) => void) | undefined;
-  /** Observes each 2xx to a REGISTER. Its Via has not been verified yet. */
-  readonly registered?: (response: SipMessage) => void;
-  /**
-   * Stores the session values that an application's SIP message carries; undefined unless the application stores such
-   * values in its peer.
-   */
-  readonly keeps: StoreValuesOfMessage | undefined;
-  /** Reports a request on an internal listener that got 403 because its source is not a known application. */
-  readonly unknownSourceRejected: (arrival: Arrival) => void;
-  /** Reports that an instance has returned a request undelivered. */
-  readonly requestReturnedBy: (instance: string) => void;
-  /** Reports that another peer has routed a request with a version of the ring that this peer does not know. */
-  readonly otherRingSeen: () => void;
-  /** Reports a loop through a `host` or `host:port` that leads to the cluster but is not one of its `names`. */
-  readonly loopDetectedAt: (name: string) => void;
-  /** The overload window of each instance. Without it, no instance counts as overloaded. */
-  readonly windows?: PipelineWindows | undefined;
-  /** The named trunks. */
-  readonly trunks?: Trunks | undefined;
-  /** Counts and logs the requests of trunks. Undefined in a dry run. */
-  readonly trunkMonitor?: TrunkMonitor | undefined;
-  /** Handles the response to a gateway probe, and returns false for any other response. */
-  readonly takesProbeResponse?: (response: SipMessage) => boolean;
-  /** Observes messages for the access log and the call records. Undefined if both are off, and in a dry run. */
-  readonly sipLog?: SipObserver | undefined;
-  /** Records where requests went. Undefined if tracing is off. */
-  readonly traceBuffer:
-    | Pick<SipTraceBuffer, 'given' | 'unreached' | 'answered' | 'dropped' | 'sent' | 'responded'>
-    | undefined;
 }

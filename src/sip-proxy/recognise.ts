@@ -60,7 +60,8 @@ type Routing = Pick<
   'removed' | 'nextRoute' | 'requestUri' | 'appendedRoute' | 'onward'
 >;
 
-const nothing: Recognised = {
+/** The result for a request without Routes, and the value that a request has until its Routes are read. */
+export const noRoutes: Recognised = {
   stamp: undefined,
   isForged: false,
   flow: undefined,
@@ -95,7 +96,7 @@ function readRoutes(
   names: SipNames,
   stamper: Stamper,
 ): Recognised {
-  if (strict === undefined && message.line(HeaderId.route) < 0) return nothing;
+  if (strict === undefined && message.line(HeaderId.route) < 0) return noRoutes;
   const values = routeValues(message, HeaderId.route);
   const removed: RouteValue[] = [];
   const found = new OwnUris(message, stamper);

@@ -5,11 +5,11 @@ import { digestInPool, tagOfDigest, tagOfPool } from '../ring/index.ts';
 import { digestAt, isPoolKnown } from '../routing/instance-pool.ts';
 import type { Located } from '../routing/locate.ts';
 import type { Key, KeyDeriver, PendingKey } from '../routing/routing-key.ts';
-import { receivedSubject } from '../routing/rule-subjects.ts';
 import type { Rejection } from '../sip/index.ts';
 import { namedInstance } from './addressed.ts';
 import { followsAnother } from './classify.ts';
 import type { SipRequest } from './request.ts';
+import { RuleSubject } from './rule-subject.ts';
 
 /*
  * Finds the pool of a SIP request that has no stamp.
@@ -31,16 +31,16 @@ export const noPool = '?';
 
 /** Moves a request's routing key into the pool that the rules select, or into that of the server that it addresses. */
 export function keyInPool(
-  request: SipRequest,
+  subject: RuleSubject,
   key: Key,
   keys: KeyDeriver,
   view: ClusterView,
 ): Key | PendingKey {
   if (!keys.hasSipPools && view.pools === undefined) return key;
-  const pool = keys.hasSipPools ? keys.sipPool(receivedSubject(request)) : defaultPool;
+  const pool = keys.hasSipPools ? keys.sipPool(subject) : defaultPool;
   if (typeof pool !== 'string') return pool;
   const digest = digestInPool(key.digest, isPoolName(pool) ? pool : noPool);
-  const named = trustedAddressee(request, pool, view);
+  const named = trustedAddressee(subject.request, pool, view);
   return { ...key, digest: named === undefined ? digest : digestAt(view, named, digest) };
 }
 
@@ -108,7 +108,7 @@ class FollowingRequest implements SipSubject {
   readonly #subject: SipSubject;
 
   constructor(request: SipRequest) {
-    this.#subject = receivedSubject(request);
+    this.#subject = new RuleSubject(request);
     this.clientHost = this.#subject.clientHost;
   }
 

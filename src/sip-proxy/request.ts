@@ -1,18 +1,31 @@
-import type { Assignment, SipMessage } from '../sip/index.ts';
-import type { Arrival } from './arrival.ts';
+import type { Assignment, Edits, SipMessage } from '../sip/index.ts';
+import type { Arrival, SipNames } from './arrival.ts';
 import type { Located } from '../routing/locate.ts';
-import type { Recognised } from './recognise.ts';
+import type { Stamper } from '../routing/stamp.ts';
+import { recognise, type Recognised } from './recognise.ts';
 import type { Trunk } from './trunks/trunks.ts';
 
-/** A SIP request in the pipeline, with the results of the steps so far. */
-export interface SipRequest {
-  readonly message: SipMessage;
+/**
+ * What the peer knows about a request besides its text. The ingress peer creates the context once, and the transaction
+ * carries it, so a retransmission, a failover and a CANCEL are treated like the first copy even after a reload. The
+ * pool is part of the routing key that the transaction's destination keeps.
+ */
+export interface RequestContext {
   readonly arrival: Arrival;
-  readonly recognised: Recognised;
   /** The instance whose application sent the request; undefined for a request from outside the cluster. */
   readonly sender: string | undefined;
   /** The trunk from whose source networks the request has arrived. */
-  readonly trunk?: Trunk | undefined;
+  readonly trunk: Trunk | undefined;
+  /** The `edit` functions of the stages that were configured when the request arrived. */
+  readonly editors: readonly RequestEditor[];
+  /** The text that follows the branch in our Via, to tell the responses of several attempts apart. */
+  readonly attempt: string;
+}
+
+/** A SIP request in the pipeline, with the results of the stages so far. */
+export interface SipRequest extends RequestContext {
+  readonly message: SipMessage;
+  readonly recognised: Recognised;
   /** The token of the client's new flow, if the client has reconnected during the call. */
   readonly movedTo?: string | undefined;
   /**
@@ -21,11 +34,33 @@ export interface SipRequest {
    */
   readonly lookedUp?: LookupResults | undefined;
   /** The time at which the request was first held for an unreachable instance; undefined if it never was. */
-  readonly heldSinceMs?: number;
+  readonly heldSinceMs?: number | undefined;
   /** The replacement for a Route header that names an instance which is out of service. */
   readonly readdress?: Readdress;
-  /** The text that follows the branch in our Via, to tell the responses of several attempts apart. */
-  readonly attempt?: string;
+}
+
+/**
+ * Records changes to one copy of a request. It runs for each attempt, and for the CANCEL and ACK that the peer sends
+ * itself. Two editors may remove the same header line, but other ranges must not overlap.
+ *
+ * @param outside the receiver if the request leaves the cluster; undefined if an instance receives it
+ */
+export type RequestEditor = (edits: Edits, request: SipRequest, outside?: OutsideReceiver) => void;
+
+/** The receiver of a request that leaves the cluster. */
+export interface OutsideReceiver {
+  readonly trunk: Trunk | undefined;
+  /** The entry of the trunk's `gateways` that receives the request, if the request named the trunk. */
+  readonly gateway?: string | undefined;
+}
+
+/** Returns a request with the given context and text, whose Routes have been read. */
+export function withMessage(
+  context: RequestContext,
+  message: SipMessage,
+  { names, stamper }: { readonly names: SipNames; readonly stamper: Stamper },
+): SipRequest {
+  return { ...context, message, recognised: recognise(message, names, stamper) };
 }
 
 /** The results of the lookups that a request has waited for. */

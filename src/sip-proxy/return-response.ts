@@ -18,6 +18,7 @@ import {
   readReturnPath,
   type ReturnPath,
 } from './rewrite/return-path.ts';
+import { withoutRetryAfter } from './transactions/retry-after.ts';
 import type { TransactionTable } from './transactions/table.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { isApplicationFlow, isWebSocketFlow } from './flows/flow-id.ts';
@@ -34,11 +35,12 @@ import type { InstanceView } from '../cluster/view/index.ts';
  * @returns the reason if the response was dropped
  */
 export function returnResponse(
-  message: SipMessage,
+  response: SipMessage,
   options: PipelineOptions,
   table?: ResponseTable,
   isFromApplication = false,
 ): string | undefined {
+  const message = withoutRetryAfter(response);
   const peer = isFromApplication ? verifyingPeer(message, options, table) : undefined;
   if (peer !== undefined && relay(peer, message.bytes, options)) return undefined;
   if (isBadResponse(message)) return 'bad-response';
@@ -95,12 +97,9 @@ function returnForOtherPeer(
 
 /** Forwards the response to a request that entered the cluster at this peer. */
 function answerHere(popped: Popped, path: ReturnPath, options: PipelineOptions): void {
-  const { counters, ports } = options;
-  const message = popped.response;
+  const { counters, ports, events } = options;
   counters.count('sip_responses', 'answered');
-  if (message.status >= 200) counters.requests.answered(popped.next, message, options.now());
-  options.traceBuffer?.responded(message, path.flow);
-  options.sipLog?.responded(message);
+  events.responded(popped.response, popped.next, path.flow);
   if (!failsOver(popped, path, options)) answerClient(path, popped, ports);
 }
 
@@ -110,7 +109,7 @@ function answerHere(popped: Popped, path: ReturnPath, options: PipelineOptions):
  */
 function passUnread(message: SipMessage, options: PipelineOptions): boolean {
   const peer = message.topVia && readUnverified(message.topVia).ingressPeer;
-  if (peer === undefined || !options.signsWithOtherKey(peer)) return false;
+  if (peer === undefined || !options.peer.signsWithOtherKey(peer)) return false;
   return relay(peer, message.bytes, options);
 }
 
@@ -139,7 +138,7 @@ function answerForLostPeer(
 ): string | undefined {
   const { counters, ports } = options;
   const view = options.view();
-  options.sipLog?.responded(popped.response);
+  options.events.responded(popped.response, popped.next, path.flow);
   const sentBy = popped.next.sentBy.toLowerCase();
   // A phone behind NAT may have the same private address as an application.
   const isClient = readAnsweredAt(path.stamp.beroute, popped.next) !== undefined;
@@ -177,11 +176,11 @@ function failsOver(popped: Popped, path: ReturnPath, options: PipelineOptions): 
   return giveToFailoverTarget(popped, senderStamp(path, popped.response), options);
 }
 
-function isServerGone(name: string, { view, acceptsCalls }: PipelineOptions): boolean {
+function isServerGone(name: string, { view, peer }: PipelineOptions): boolean {
   const instance = view().instances.get(name);
   if (instance === undefined) return true;
   // The health in the view also covers the instance's HTTP server, whose failure does not end the calls.
-  return instance.health === 'gone' && instance.applications.length > 0 && !acceptsCalls(name);
+  return instance.health === 'gone' && instance.applications.length > 0 && !peer.acceptsCalls(name);
 }
 
 /** Delivers a response to the instance that sent the request or, if that fails, to its failover target. */

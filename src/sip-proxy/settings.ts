@@ -17,6 +17,8 @@ export interface PipelineConfig {
     readonly pathUnasked: boolean;
     /** The responses of a server to a new call after which the next instance is tried. */
     readonly failover: { readonly statuses: readonly number[] };
+    /** Requests whose User-Agent starts with one of `droppedUserAgents` are dropped. Case is ignored. */
+    readonly protection: { readonly droppedUserAgents: readonly string[] };
     /** The header in which servers receive the source address of a request from outside. */
     readonly sourceHeader?: string;
     /** `internal` is the `host:port` at which the servers reach whichever peer holds the floating addresses. */

@@ -18,7 +18,7 @@ interface Splice {
 
 /**
  * Records changes to a message's start line and headers against the original offsets, and applies them in one copy.
- * Ranges must not overlap. Insertions at the same offset keep the order in which they were recorded.
+ * Ranges must not overlap, except that the same range may be removed twice. Insertions at the same offset keep the order in which they were recorded.
  */
 export class Edits {
   readonly #message: Editable;
@@ -27,6 +27,10 @@ export class Edits {
 
   constructor(message: Editable) {
     this.#message = message;
+  }
+
+  get isEmpty(): boolean {
+    return this.#splices.length === 0;
   }
 
   /** Replaces `start`..`end` with latin1 text. Equal offsets insert, and empty text removes. */

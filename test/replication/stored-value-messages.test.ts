@@ -37,7 +37,7 @@ class KeepingPeer {
     count: (reason) => this.counted.push(reason),
   });
   readonly peer = new PipelinePeer('a', clusterView('a', { a: 'ready' }), {
-    keeps: this.messages.take,
+    sessionValues: this.messages,
   });
 
   /** A request from outside. @returns it as the server gets it */

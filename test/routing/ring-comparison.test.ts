@@ -74,7 +74,9 @@ describe('The ring of a relayed request', () => {
   it('does not keep the request from being served here, and an unknown one is told of', () => {
     const ports = new RecordedPorts();
     let seen = 0;
-    const options = pipelineOptions('a', ports, () => present, { otherRingSeen: () => seen++ });
+    const options = pipelineOptions('a', ports, () => present, {
+      events: { otherRingSeen: () => seen++ },
+    });
     const pipeline = new Pipeline(options);
     const digest = digestWith('c', 'b');
     for (const ring of [present.ring, past, strange]) {

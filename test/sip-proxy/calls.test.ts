@@ -2,9 +2,14 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { transactionLimits } from '../../src/sip/limits.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
-import type { PipelineOptions } from '../../src/sip-proxy/ports.ts';
 import type { InstanceStatus } from '../../src/cluster/view/index.ts';
-import { configWith, arrivalOf, clusterView, parsed } from '../support/pipeline-parts.ts';
+import {
+  configWith,
+  arrivalOf,
+  clusterView,
+  parsed,
+  type PipelineOverrides,
+} from '../support/pipeline-parts.ts';
 import { connected, PipelinePeer, roomRules } from '../support/pipeline-peer.ts';
 import { sip, type RequestOptions } from '../support/sip-text.ts';
 
@@ -17,7 +22,7 @@ function ready(of: readonly string[]): Readonly<Record<string, InstanceStatus>> 
 
 /** Peers that are joined, with rules on a header that only an INVITE bears. */
 function cluster(
-  overrides: Partial<PipelineOptions> = {},
+  overrides: PipelineOverrides = {},
   of: readonly string[] = names,
 ): readonly PipelinePeer[] {
   const peers = of.map((name) => new PipelinePeer(name, clusterView(name, ready(of)), overrides));
@@ -69,7 +74,7 @@ describe('The answer to a challenge', () => {
       assert.equal(new Set(chosen).size, names.length, 'it takes no turn from others');
     });
 
-  const others: readonly (readonly [string, Partial<PipelineOptions>, number])[] = [
+  const others: readonly (readonly [string, PipelineOverrides, number])[] = [
     ['while a peer of the first release lives', {}, 1],
     [
       'where the From tag is configured to count',

@@ -3,10 +3,9 @@ import { describe, it } from 'node:test';
 import { pipelineLimits } from '../../src/sip-proxy/limits.ts';
 import { transactionLimits } from '../../src/sip/limits.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
-import type { PipelineOptions } from '../../src/sip-proxy/ports.ts';
 import type { Rejection } from '../../src/sip/index.ts';
 import type { InstanceStatus } from '../../src/cluster/view/index.ts';
-import { clusterView } from '../support/pipeline-parts.ts';
+import { clusterView, type PipelineOverrides } from '../support/pipeline-parts.ts';
 import { callOf, PipelinePeer, roomRules, routesOf } from '../support/pipeline-peer.ts';
 import type { RequestOptions } from '../support/sip-text.ts';
 
@@ -363,7 +362,7 @@ describe('OPTIONS for the peer itself', () => {
 
   it('tells at each process of a peer that the peer is ready', () => {
     const view = clusterView('a.2', three);
-    const hear = (options: Partial<PipelineOptions>, instance: string): number | undefined => {
+    const hear = (options: PipelineOverrides, instance: string): number | undefined => {
       const peer = new PipelinePeer('a.2', { ...view, instance }, options);
       peer.hear(own);
       return peer.answered[0]?.message.status;
@@ -409,8 +408,8 @@ describe('Refusal of what is new', () => {
 
   function refusing(): { peer: PipelinePeer; turn: (isOn: boolean) => void } {
     let refusal: Rejection | undefined;
-    const rejectsNew = (): Rejection | undefined => refusal;
-    const peer = new PipelinePeer('a', clusterView('a', three), { rejectsNew });
+    const shedding = { rejectionOf: () => refusal, dropsStale: () => false };
+    const peer = new PipelinePeer('a', clusterView('a', three), { shedding });
     return { peer, turn: (isOn) => (refusal = isOn ? busy : undefined) };
   }
 

@@ -21,7 +21,9 @@ function peerA(): { peer: PipelinePeer; refused: string[] } {
   const refused: string[] = [];
   const peer = new PipelinePeer('a', clusterView('a', { a: 'ready', b: 'ready' }), {
     isOfApplication: ({ address }) => address === application,
-    unknownSourceRejected: ({ address }) => refused.push(address),
+    events: {
+      rejected: ({ arrival }, { status }) => status === 403 && refused.push(arrival.address),
+    },
   });
   peer.targets = [{ transport: 'UDP', address: '203.0.113.9', port: 5060, serverName: '' }];
   return { peer, refused };
@@ -46,7 +48,7 @@ describe('A listener for applications alone', () => {
     );
     assert.equal(peer.sent.length + peer.delivered.length, 0);
     assert.equal(peer.counters.get('sip_refusals', 'not-the-application'), 2);
-    assert.deepEqual(refused, ['198.51.100.7', '198.51.100.7', '198.51.100.7']);
+    assert.deepEqual(refused, ['198.51.100.7', '198.51.100.7']);
   });
 
   it('tells everybody whether the peer is ready', () => {

@@ -26,7 +26,7 @@ class Cluster {
 
   constructor(level = 1) {
     this.peer = new PipelinePeer('a', clusterView('a', { a: 'ready' }, { level }), {
-      loopDetectedAt: (name) => this.told.push(name),
+      events: { loopDetectedAt: (name) => this.told.push(name) },
     });
     this.peer.targets = [{ transport: 'UDP', address: '192.0.2.1', port: 5060, serverName: '' }];
   }

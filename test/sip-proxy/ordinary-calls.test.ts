@@ -3,7 +3,6 @@ import { describe, it } from 'node:test';
 import { buildResponse } from '../../src/sip/index.ts';
 import type { Health } from '../../src/base/health.ts';
 import type { Arrival } from '../../src/sip-proxy/arrival.ts';
-import type { PipelineOptions } from '../../src/sip-proxy/ports.ts';
 import type { SipTarget } from '../../src/sip-proxy/sip-target.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
@@ -13,6 +12,7 @@ import {
   listenerNames,
   parsed,
   sipNamesOf,
+  type PipelineOverrides,
 } from '../support/pipeline-parts.ts';
 import { callOf, PipelinePeer } from '../support/pipeline-peer.ts';
 import type { RequestOptions } from '../support/sip-text.ts';
@@ -39,7 +39,7 @@ function loopbackView(self: string): ClusterView {
   return { ...view, instances, applications: new Map() };
 }
 
-function peerNamed(name: string, overrides: Partial<PipelineOptions> = {}): PipelinePeer {
+function peerNamed(name: string, overrides: PipelineOverrides = {}): PipelinePeer {
   const names = sipNamesOf(name, {
     own: new Set(['sip.example.net:5060', `${sprayer}:5060`, '127.0.0.1:5070']),
     listeners: [listenerNames(), listenerNames({ transport: 'TCP' })],
@@ -220,7 +220,7 @@ describe("A server's BYE to a UDP client whose Contact differs from its source a
 });
 
 describe('OPTIONS for the cluster', () => {
-  function ping(view: ClusterView, overrides: Partial<PipelineOptions> = {}): number | undefined {
+  function ping(view: ClusterView, overrides: PipelineOverrides = {}): number | undefined {
     const peer = peerNamed('a', { isUnready: () => false, ...overrides });
     peer.view = view;
     peer.hear({ method: 'OPTIONS', uri: 'sip:sip.example.net' });

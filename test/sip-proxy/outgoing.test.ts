@@ -22,6 +22,7 @@ import {
   pipelineOptions,
   RecordedPorts,
   sipNamesOf,
+  type PipelineOverrides,
 } from '../support/pipeline-parts.ts';
 import { request, sip, type RequestOptions } from '../support/sip-text.ts';
 
@@ -35,6 +36,8 @@ const inner: Arrival = {
   flow: 'a0',
   listener: listenerNames({ type: 'internal', advertised: '10.0.0.1:5090', own: '10.0.0.1:5090' }),
 };
+
+const plainContext = { trunk: undefined, editors: [], attempt: '' };
 
 const remote: SipTarget = { transport: 'UDP', address: '203.0.113.9', port: 5062, serverName: '' };
 
@@ -60,11 +63,7 @@ class Peer {
   readonly options: PipelineOptions;
   readonly #pipeline: Pipeline;
 
-  constructor(
-    self: string,
-    overrides: Partial<PipelineOptions> = {},
-    view = clusterView(self, three),
-  ) {
+  constructor(self: string, overrides: PipelineOverrides = {}, view = clusterView(self, three)) {
     this.ports.targets = [remote];
     this.options = pipelineOptions(self, this.ports, () => view, {
       names: sipNamesOf(self, {
@@ -81,9 +80,9 @@ class Peer {
     const message = parsed(request(options));
     const recognised = recognise(message, this.options.names, this.options.stamper);
     const sender = applicationOf(message, arrival, this.options.view());
-    const sent = { message, arrival, recognised, sender };
+    const sent = { ...plainContext, message, arrival, recognised, sender };
     const hasLeft = sendIfOutgoing(sent, this.options, {
-      refuse: (_request, refusal) => this.refusals.push(refusal),
+      reject: (_request, refusal) => this.refusals.push(refusal),
       table: this.#pipeline.transactions,
       otherPeers: this.#pipeline.otherPeers,
       history: new TargetHistory(),
@@ -97,7 +96,7 @@ class Peer {
     const recognised = recognise(message, this.options.names, this.options.stamper);
     const stamp = { bekey: digestOf('k'), beroute: instance.name };
     const sender = applicationOf(message, arrival, this.options.view());
-    const input = { message, arrival, recognised, sender };
+    const input = { ...plainContext, message, arrival, recognised, sender };
     return parsed(rewriteRequest(input, stamp, instance, this.options));
   }
 
@@ -555,11 +554,14 @@ describe('the whole journey', () => {
   });
 
   it('says nothing to a program that is ignored, but hears its application', () => {
-    const peer = new Peer('a', { ignores: () => true });
+    const peer = new Peer('a', {
+      config: configWith({ protection: { droppedUserAgents: ['scanner'] } }),
+    });
     const pipeline = new Pipeline(peer.options);
-    pipeline.receive(request(), arrivalOf());
+    const extra = ['User-Agent: scanner'];
+    pipeline.receive(request({ extra }), arrivalOf());
     assert.equal(peer.ports.delivered.length + peer.ports.answered.length, 0);
-    pipeline.receive(request(fromApplication), inner);
+    pipeline.receive(request({ ...fromApplication, extra }), inner);
     assert.equal(peer.ports.sent.length, 1);
   });
 

@@ -512,11 +512,11 @@ describe('Pipeline, responses', () => {
     peer.receive({});
     for (let returnCount = 0; returnCount <= pipelineLimits.returnsMax; returnCount++) {
       assert.equal(peer.answered.length, 0);
-      peer.pipeline.refuse(peer.last.message.bytes);
+      peer.pipeline.undelivered(peer.last.message.bytes);
     }
     assert.equal(peer.answered[0]?.message.status, 500);
     peer.receive({ method: 'ACK', toTag: 'x' });
-    peer.pipeline.refuse(peer.last.message.bytes);
+    peer.pipeline.undelivered(peer.last.message.bytes);
     assert.equal(peer.answered.length, 1);
   });
 
@@ -534,7 +534,7 @@ describe('Pipeline, responses', () => {
   it('are 513 from the owner when no datagram to its application holds the request', () => {
     const peer = new Peer('a', three);
     peer.receive({ body: 'x'.repeat(65_500) });
-    peer.pipeline.refuse(peer.last.message.bytes);
+    peer.pipeline.undelivered(peer.last.message.bytes);
     assert.equal(peer.answered[0]?.message.status, 513);
   });
 });

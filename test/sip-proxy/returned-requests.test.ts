@@ -11,7 +11,7 @@ const three = { a: 'ready', b: 'ready', c: 'ready' } as const;
 function given(...refusing: readonly string[]): Readonly<Record<string, PipelinePeer>> {
   const peers = Object.keys(three).map((name): PipelinePeer => {
     const peer: PipelinePeer = new PipelinePeer(name, clusterView(name, three), {
-      requestReturnedBy: (instance) => (peer.view = without(instance, peer.view)),
+      events: { requestReturnedBy: (instance) => (peer.view = without(instance, peer.view)) },
     });
     return peer;
   });

@@ -1,9 +1,8 @@
 import { Counters } from '../../src/base/counters.ts';
 import { callCountLimits } from '../../src/calls/limits.ts';
 import { CallCountExchange } from '../../src/calls/call-count-exchange.ts';
-import type { PipelineOptions } from '../../src/sip-proxy/ports.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
-import { parsed } from './pipeline-parts.ts';
+import { parsed, type PipelineOverrides } from './pipeline-parts.ts';
 import { PipelinePeer, connected } from './pipeline-peer.ts';
 import { request } from './sip-text.ts';
 
@@ -20,7 +19,7 @@ export class CensusPeers {
   constructor(names: readonly string[], viewOf: (name: string) => ClusterView) {
     for (const name of names) {
       const countExchange = this.#censusOf(name);
-      const overrides: Partial<PipelineOptions> = {
+      const overrides: PipelineOverrides = {
         algorithm: () => 'least-calls',
         callCounts: countExchange.counts,
       };

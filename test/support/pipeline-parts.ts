@@ -10,7 +10,8 @@ import { linkLimits } from '../../src/cluster/limits.ts';
 import type { Arrival, ListenerNames, SipNames } from '../../src/sip-proxy/arrival.ts';
 import type { Envelope } from '../../src/routing/envelope.ts';
 import { KeyDeriver } from '../../src/routing/routing-key.ts';
-import type { PipelineOptions, PipelinePorts } from '../../src/sip-proxy/ports.ts';
+import { combineEvents, requestMetrics, type SipEvents } from '../../src/sip-proxy/events.ts';
+import type { PeerState, PipelineOptions, PipelinePorts } from '../../src/sip-proxy/ports.ts';
 import type { ResponseTarget, SipDestination, SipTarget } from '../../src/sip-proxy/sip-target.ts';
 import { Stamper } from '../../src/routing/stamp.ts';
 import { createRing } from '../../src/ring/index.ts';
@@ -284,6 +285,7 @@ export function configWith(
     fallbackKey: 'call-id',
     useIpLoadBalancerAddressInViaHeaders: false,
     pathUnasked: true,
+    protection: { droppedUserAgents: [] },
     failover: { statuses: [503] },
   } as const;
   return { sip: { ...defaults, ...sip }, stamps: { onInvalid } };
@@ -291,18 +293,25 @@ export function configWith(
 
 const ignore = (): undefined => undefined;
 
+/** The options that a test replaces, with the members of `peer` at the top level and only the observed events. */
+export type PipelineOverrides = Partial<Omit<PipelineOptions, 'events' | 'peer'> & PeerState> & {
+  readonly events?: Partial<SipEvents>;
+};
+
 /** Returns pipeline options for a healthy peer without rules, calls or leases. */
 export function pipelineOptions(
   self: string,
   ports: PipelinePorts,
   view: () => ClusterView,
-  overrides: Partial<PipelineOptions> = {},
+  overrides: PipelineOverrides = {},
 ): PipelineOptions {
   const keys = new KeyDeriver(undefined);
+  const { counters = new Counters(), now = () => 0 } = overrides;
+  const observers = [requestMetrics(counters.requests, now), overrides.events];
   return {
     names: sipNamesOf(self),
     stamper: stamperOf(),
-    counters: new Counters(),
+    counters,
     config: configWith(),
     algorithm: () => 'consistent-hash',
     hasCall: () => false,
@@ -310,29 +319,23 @@ export function pipelineOptions(
     callsAtServers: new BoundedCache(dialogLimits.callsMax),
     leases: new Leases(),
     holderOf: ignore,
-    rejectsNew: ignore,
-    dropsStale: () => false,
-    ignores: () => false,
-    isOfApplication: () => true,
-    isUnready: () => view().instances.get(view().instance)?.status !== 'ready',
-    acceptsCalls: () => false,
-    isEnding: () => false,
-    isResuming: () => false,
-    signsWithOtherKey: () => false,
-    sent: ignore,
-    keeps: undefined,
-    unknownSourceRejected: ignore,
-    requestReturnedBy: ignore,
-    otherRingSeen: ignore,
-    loopDetectedAt: ignore,
-    traceBuffer: undefined,
     keys: () => keys,
     view,
     memory: new TransactionMemory(),
-    now: () => 0,
+    now,
     schedule: () => ignore,
     ports,
     ...overrides,
+    events: combineEvents(observers, (error) => ports.defect(error)),
+    peer: {
+      isOfApplication: () => true,
+      isUnready: () => view().instances.get(view().instance)?.status !== 'ready',
+      acceptsCalls: () => false,
+      isEnding: () => false,
+      isResuming: () => false,
+      signsWithOtherKey: () => false,
+      ...overrides,
+    },
   };
 }
 

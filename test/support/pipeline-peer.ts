@@ -6,7 +6,6 @@ import { Dialogs } from '../../src/calls/dialogs.ts';
 import { returnedEnvelope, type Envelope } from '../../src/routing/envelope.ts';
 import { digestOf, KeyDeriver } from '../../src/routing/routing-key.ts';
 import { Pipeline } from '../../src/sip-proxy/pipeline.ts';
-import type { PipelineOptions } from '../../src/sip-proxy/ports.ts';
 import { TransactionMemory, type Assignment, type SipMessage } from '../../src/sip/index.ts';
 import type { ClusterView, InstanceStatus } from '../../src/cluster/view/index.ts';
 import {
@@ -15,6 +14,7 @@ import {
   pipelineOptions,
   RecordedPorts,
   type Delivered,
+  type PipelineOverrides,
 } from './pipeline-parts.ts';
 import { request, type RequestOptions } from './sip-text.ts';
 import { MessageDispatcher } from '../../src/core/messages.ts';
@@ -49,7 +49,7 @@ export class PipelinePeer extends RecordedPorts {
     trace: undefined,
   });
 
-  constructor(name: string, view: ClusterView, overrides: Partial<PipelineOptions> = {}) {
+  constructor(name: string, view: ClusterView, overrides: PipelineOverrides = {}) {
     super();
     this.name = name;
     this.view = view;
@@ -96,7 +96,7 @@ export class PipelinePeer extends RecordedPorts {
 
   /** The application here says what it did not take. */
   refuseWaiting(): void {
-    for (const message of this.#untaken.splice(0)) this.pipeline.refuse(message);
+    for (const message of this.#untaken.splice(0)) this.pipeline.undelivered(message);
   }
 
   override returnRequest(peer: string, message: Buffer): boolean {

@@ -9,6 +9,7 @@ import {
   type SipMessage,
 } from '../../sip/index.ts';
 import type { Arrival } from '../../sip-proxy/arrival.ts';
+import { noEvents } from '../../sip-proxy/events.ts';
 import { Pipeline } from '../../sip-proxy/pipeline.ts';
 import type { PipelineOptions } from '../../sip-proxy/ports.ts';
 import { recognise } from '../../sip-proxy/recognise.ts';
@@ -96,11 +97,7 @@ export async function explainSip(
     ring: ringOf(view.ring),
     asks: first.queried,
     ...(first.overloaded === undefined ? {} : { overloaded: first.overloaded }),
-    outcome: withDialledTrunk(
-      first.outcome,
-      { message, arrival, recognised, sender },
-      options.trunks,
-    ),
+    outcome: withDialledTrunk(first.outcome, { message, recognised, sender }, options.trunks),
     ...(await whatIfOutcomes(first.outcome, view, (changed) =>
       run(message, arrival, { ...options, view: () => changed }, scene),
     )),
@@ -121,7 +118,9 @@ async function run(
   let overloaded: string | undefined;
   const pipeline = new Pipeline({
     ...options,
-    ...unobserved,
+    events: noEvents,
+    schedule: () => () => undefined,
+    sessionValues: undefined,
     ports,
     counters,
     keys: () => keys,
@@ -141,29 +140,6 @@ async function run(
 function isRemembered({ outcome }: TracedRun): boolean {
   return outcome.kind === 'instance' && outcome.by === 'memory';
 }
-
-const ignored = (): void => undefined;
-/** No-op observers, so that the dry run does not appear in traces, health state or warnings. */
-const unobserved: Partial<PipelineOptions> = {
-  schedule: () => ignored,
-  sent: ignored,
-  missedBye: undefined,
-  keeps: undefined,
-  trunkMonitor: undefined,
-  sipLog: undefined,
-  unknownSourceRejected: ignored,
-  requestReturnedBy: ignored,
-  otherRingSeen: ignored,
-  loopDetectedAt: ignored,
-  traceBuffer: {
-    given: () => -1,
-    unreached: ignored,
-    answered: ignored,
-    dropped: ignored,
-    sent: ignored,
-    responded: ignored,
-  },
-};
 
 function withoutMemory(options: SilentOptions): SilentOptions {
   const callsAtServers = new ReadOnlyCalls(undefined);

@@ -1,6 +1,5 @@
 import type { Arrival } from '../../sip-proxy/arrival.ts';
-import type { SipRequest } from '../../sip-proxy/request.ts';
-import { dialledTrunk } from '../../sip-proxy/trunks/dialled-trunk.ts';
+import { dialledTrunk, type Dialling } from '../../sip-proxy/trunks/dialled-trunk.ts';
 import type { Trunks } from '../../sip-proxy/trunks/trunks.ts';
 import type { Outcome } from './explanation.ts';
 
@@ -16,7 +15,7 @@ export function sourceTrunk(arrival: Arrival, trunks: Trunks | undefined): { tru
  */
 export function withDialledTrunk(
   outcome: Outcome,
-  request: SipRequest,
+  request: Dialling,
   trunks: Trunks | undefined,
 ): Outcome {
   const trunk = trunks?.named(dialledTrunk(request));

@@ -7,7 +7,8 @@ import {
   type Rejection,
   type SipMessage,
 } from '../../sip/index.ts';
-import type { Arrival } from '../../sip-proxy/arrival.ts';
+import type { SipEvents } from '../../sip-proxy/events.ts';
+import type { SipRequest } from '../../sip-proxy/request.ts';
 import { concernsCall } from './call-record.ts';
 import { clipped } from './line.ts';
 import type { Facts, Report } from './report.ts';
@@ -23,25 +24,16 @@ export interface SipObserverParts {
 }
 
 /** Turns what the SIP pipeline sees into reports. Only the fields that are read here can ever reach a log. */
-export class SipObserver {
+export class SipObserver implements Partial<SipEvents> {
   readonly #parts: SipObserverParts;
 
   constructor(parts: SipObserverParts) {
     this.#parts = parts;
   }
 
-  /**
-   * Observes a request that enters the cluster, before it is validated.
-   *
-   * @param sender the instance that sent it; undefined for a request from outside
-   */
-  received(
-    message: SipMessage,
-    { address, port, transport }: Arrival,
-    sender: string | undefined,
-    trunk: string | undefined,
-  ): void {
+  received({ message, arrival, sender, trunk }: SipRequest): void {
     if (!this.#isWanted(message)) return;
+    const { address, port, transport } = arrival;
     const request = {
       atMs: this.#parts.unixMs(),
       peer: this.#parts.peer,
@@ -51,7 +43,7 @@ export class SipObserver {
       uri: shownUri(message.requestUri),
       source: address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`,
       transport,
-      trunk,
+      trunk: trunk?.name,
       sender,
       party: hash64(message.fromTag ?? ''),
       dialog: message.toTag === undefined ? undefined : dialogOf(message),
@@ -60,22 +52,23 @@ export class SipObserver {
     this.#report(message, { request });
   }
 
-  /** Observes an attempt to deliver a request to an instance. */
-  given(message: SipMessage, { reason }: Located, instance: string): void {
+  delivering({ message }: SipRequest, { reason }: Located, instance: string): void {
     this.#report(message, { routes: [{ atMs: this.#parts.unixMs(), instance, reason }] });
   }
 
-  /** Observes a request that leaves the cluster. */
-  sent(message: SipMessage, destination: string, trunk: string | undefined): void {
+  sent({ message }: SipRequest, destination: string, trunk: string | undefined): void {
     this.#report(message, { routes: [{ atMs: this.#parts.unixMs(), destination, trunk }] });
   }
 
-  dropped(message: SipMessage, dropCause: string): void {
+  dropped({ message }: SipRequest, dropCause: string): void {
     this.#report(message, { dropCause });
   }
 
-  /** Observes a response of the peer itself to a request. */
-  rejected(request: SipMessage, { status, cause }: Rejection): void {
+  rejected({ message }: SipRequest, rejection: Rejection): void {
+    this.failed(message, rejection);
+  }
+
+  failed(request: SipMessage, { status, cause }: Rejection): void {
     const response = { atMs: this.#parts.unixMs(), status, dialog: '', cause };
     this.#report(request, { responses: [response] });
   }

@@ -2,6 +2,7 @@ import { traceLimits } from './limits.ts';
 import { HeaderId, type Rejection, type SipMessage } from '../../sip/index.ts';
 import type { Arrival } from '../../sip-proxy/arrival.ts';
 import type { Located } from '../../routing/locate.ts';
+import type { SipEvents } from '../../sip-proxy/events.ts';
 import type { SipRequest } from '../../sip-proxy/request.ts';
 import { fnv1aBytes, fnv1aText } from '../../base/fnv1a.ts';
 import type { HopKind } from './hop.ts';
@@ -22,7 +23,7 @@ export type SipTraceLimits = Readonly<Record<'callsKept' | 'requestsKept', numbe
  * A ring buffer of the SIP requests that entered at this peer, with their destination, routing reason and responses.
  * Initial INVITEs have their own section, so that other traffic does not evict them.
  */
-export class SipTraceBuffer {
+export class SipTraceBuffer implements Partial<SipEvents> {
   readonly table: HopTable;
   /** Returns the Unix time in ms. */
   readonly #now: () => number;
@@ -32,6 +33,8 @@ export class SipTraceBuffer {
   readonly #slots = new Int32Array(indexBits + 1).fill(-1);
   #calls = 0;
   #requests = 0;
+  /** The slot of the last request for an instance, or -1 if that was a retransmission. */
+  #delivering = -1;
 
   constructor(now: () => number, { callsKept, requestsKept }: SipTraceLimits = traceLimits) {
     this.table = new HopTable(callsKept + requestsKept);
@@ -46,38 +49,31 @@ export class SipTraceBuffer {
     return this.table.at[this.#calls % this.#callsKept]! || this.#startedAt;
   }
 
-  /**
-   * Records a request that is delivered to an instance. Returns its slot for {@link unreached}, or -1 for a
-   * retransmission.
-   */
-  given({ message, arrival }: SipRequest, located: Located, taker: string): number {
+  delivering({ message, arrival }: SipRequest, located: Located, receiver: string): void {
     const { keyDigest, reason } = located;
     const instance = located.spilledFrom ?? located.instance ?? '';
     // The routing reason `memory` marks a possible retransmission, because a retransmission without a stamp is routed
     // by its transaction directory entry.
     const mayRepeat = reason === 'memory';
-    const slot = this.#begin(message, arrival, 'given', taker, mayRepeat);
-    if (slot < 0) return slot;
+    const slot = (this.#delivering = this.#begin(message, arrival, 'given', receiver, mayRepeat));
+    if (slot < 0) return;
     this.table.reason[slot] = reasons.indexOf(reason);
-    this.#describe(message, arrival, keyDigest, instance === taker ? '' : instance);
-    return slot;
+    this.#describe(message, arrival, keyDigest, instance === receiver ? '' : instance);
   }
 
-  /** Records that a request did not reach its instance after all. */
-  unreached(given: number): void {
-    if (given >= 0) this.table.failure[given] = failures.indexOf('unreached') + 1;
+  unreached(): void {
+    if (this.#delivering >= 0)
+      this.table.failure[this.#delivering] = failures.indexOf('unreached') + 1;
   }
 
-  /** Records a request to which this peer responds itself. */
-  answered(message: SipMessage, arrival: Arrival, { status, cause }: Rejection): void {
+  rejected({ message, arrival }: SipRequest, { status, cause }: Rejection): void {
     const slot = this.#begin(message, arrival, 'answered', '', true);
     if (slot < 0) return;
     this.table.answer(slot, status, this.table.at[slot]!);
     this.#describe(message, arrival, '', cause);
   }
 
-  /** Records a dropped request. */
-  dropped(message: SipMessage, arrival: Arrival, cause: string): void {
+  dropped({ message, arrival }: SipRequest, cause: string): void {
     // The original of this retransmitted request is still waiting for a query to other peers, and will be recorded when
     // it is routed.
     if (cause === 'retransmitted-while-asking') return;
@@ -85,18 +81,12 @@ export class SipTraceBuffer {
     if (slot >= 0) this.#describe(message, arrival, '', cause);
   }
 
-  /**
-   * Records a request from an application to a client or another host.
-   *
-   * @param to A peer's name or `host:port`.
-   */
   sent({ message, arrival }: SipRequest, to: string): void {
     const slot = this.#begin(message, arrival, 'sent', to, true);
     if (slot >= 0) this.#describe(message, arrival, '', '');
   }
 
-  /** Records a response that returns on the flow of its request. */
-  responded(response: SipMessage, flow: string): void {
+  responded(response: SipMessage, _sender: unknown, flow: string): void {
     const { table } = this;
     if (response.status <= 100) return;
     const identity = identityOf(response, flow);
@@ -110,13 +100,13 @@ export class SipTraceBuffer {
     message: SipMessage,
     { flow, transport, port }: Arrival,
     kind: HopKind,
-    taker: string,
+    receiver: string,
     mayRepeat: boolean,
   ): number {
     const { table } = this;
     const identity = identityOf(message, flow);
     const now = this.#now();
-    if (mayRepeat && this.#isRepeated(identity, kind, taker, now)) return -1;
+    if (mayRepeat && this.#isRepeated(identity, kind, receiver, now)) return -1;
     const slot = this.#nextSlot(message);
     this.#slots[identity & indexBits] = slot;
     table.begin(slot, now, identity);
@@ -125,16 +115,16 @@ export class SipTraceBuffer {
     table.transport[slot] = transports.indexOf(transport);
     table.port[slot] = port;
     table.isInDialog[slot] = message.toTag === undefined ? 0 : 1;
-    table.write(taker);
+    table.write(receiver);
     return slot;
   }
 
-  #isRepeated(identity: number, kind: HopKind, taker: string, now: number): boolean {
+  #isRepeated(identity: number, kind: HopKind, receiver: string, now: number): boolean {
     const { table } = this;
     const slot = this.#slots[identity & indexBits]!;
     if (slot < 0 || table.identity[slot] !== identity) return false;
     if (kinds[table.kind[slot]!] !== kind || now - table.at[slot]! >= repeatMs) return false;
-    if (table.text(slot, fields.taker) !== taker) return false;
+    if (table.text(slot, fields.taker) !== receiver) return false;
     table.repeats[slot] = Math.min(table.repeats[slot]! + 1, 255);
     table.changedAt[slot] = now;
     return true;

@@ -1,8 +1,8 @@
 import type { Counters } from '../../base/counters.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import type { Assignment, SipMessage } from '../../sip/index.ts';
-import type { Verdict } from '../classify.ts';
 import type { Pending, SipRequest } from '../request.ts';
+import type { Verdict } from '../stage.ts';
 
 /** The requests of one transaction that are waiting for the result of a query to other peers. */
 interface Waiting {

@@ -2,6 +2,7 @@ import { parseAddress } from '../../base/network.ts';
 import {
   Edits,
   HeaderId,
+  parseSipMessage,
   readRouteUri,
   routeValues,
   type RouteUri,
@@ -12,6 +13,7 @@ import type { Arrival, SipNames } from '../arrival.ts';
 import { destinationOf } from '../outgoing/next-hop.ts';
 import type { PipelineOptions } from '../ports.ts';
 import { hasDialogStamp } from '../recognise.ts';
+import type { SipStage } from '../stage.ts';
 import { listenerToRemember } from './caller-far-end.ts';
 import {
   farEndParameter,
@@ -22,6 +24,24 @@ import {
   type FarEndScope,
 } from './far-end.ts';
 import { mayBeSprayer } from './hidden-client.ts';
+import { restoreContacts } from './registered-contact.ts';
+
+/** Edits a response from outside the cluster for the server that sent the request. */
+export function farEndStage(options: PipelineOptions): SipStage {
+  return {
+    name: 'far-end',
+    response: (response) => {
+      const { message, arrival } = response;
+      if (arrival === undefined || arrival.listener.type === 'internal') return response;
+      const bytes =
+        message.cseqMethod === 'REGISTER'
+          ? restoreContacts(message, options.stamper)
+          : learnFarEnd(message, arrival, options);
+      const edited = bytes && parseSipMessage(bytes);
+      return edited?.ok === true ? { ...response, message: edited.message } : response;
+    },
+  };
+}
 
 /**
  * Records the far end of an outgoing call (see `far-end.ts`) in a response that may create a dialog. RFC 3261 section
@@ -30,7 +50,7 @@ import { mayBeSprayer } from './hidden-client.ts';
  *
  * @returns the edited response, or undefined if the response needs no change
  */
-export function learnFarEnd(
+function learnFarEnd(
   response: SipMessage,
   arrival: Arrival,
   options: PipelineOptions,

@@ -8,6 +8,7 @@ import type { SipRequest } from '../request.ts';
 import { rewriteOutgoing } from '../rewrite/rewrite.ts';
 import { schemeOf } from '../rewrite/route-uri.ts';
 import type { SipTarget } from '../sip-target.ts';
+import type { Trunk } from '../trunks/trunks.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
 
 /** A next hop, and the listener that sends to it. */
@@ -16,6 +17,8 @@ export interface Hop {
   readonly listener: ListenerNames;
   /** The suffix of our branch in the requests to this hop. */
   readonly id: string;
+  /** The trunk that the target names. The hop keeps it, because a reload may remove the trunk while a call rings. */
+  readonly trunk: Trunk | undefined;
 }
 
 /** Builds the bytes of a request for one next hop. */
@@ -24,6 +27,8 @@ export function writeFor(hop: Hop, request: SipRequest, options: PipelineOptions
   const leg = {
     transport: hop.target.transport,
     target: hop.target,
+    trunk: hop.trunk,
+    gateway: hop.target.gateway,
     sentBy: sentByOf(hop, options),
     routeInterface: { scheme: schemeOf(request), user: '', address: advertised, transport },
   };

@@ -13,8 +13,8 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { isForSips } from '../rewrite/route-uri.ts';
 import type { SipDestination, SipTarget } from '../sip-target.ts';
-import { withTrunksOfAddresses } from '../trunks/gateways.ts';
-import { findGateways } from '../trunks/trunk-routing.ts';
+import { dialledTrunk } from '../trunks/dialled-trunk.ts';
+import { byHealth, resolveGateways, withTrunksOfAddresses } from '../trunks/gateways.ts';
 import { dialogTargets, farEndOf } from './dialog-targets.ts';
 import { namedListener } from './named-listener.ts';
 
@@ -27,7 +27,7 @@ const supportedTransports: ReadonlySet<string> = new Set<SipTransport>([
 ]);
 
 /**
- * Finds the targets of a server's request (RFC 3263), in the order in which they are to be tried. All requests of a
+ * Finds the targets of a server's request (RFC 3263) or the gateways of the trunk that it names, in the order in which they are to be tried. All requests of a
  * call order the DNS results with the same seed. Every peer therefore sends a CANCEL to the target of its INVITE, and
  * the answer to a challenge to the machine that sent the challenge.
  *
@@ -38,12 +38,17 @@ export function findTargets(
   options: PipelineOptions,
   found: (targets: readonly SipTarget[]) => void,
 ): boolean {
-  if (findGateways(request, options, found)) return true;
   const { ports, stamper, trunks, names } = options;
+  const { callId } = request.message;
+  const trunk = trunks?.named(dialledTrunk(request));
+  if (trunks !== undefined && trunk !== undefined) {
+    resolveGateways(trunk, callId, options, (targets) => found(byHealth(targets, trunks)));
+    return true;
+  }
   const destination = destinationOf(nextHopOf(request), isForSips(request));
   if (destination === undefined) return false;
   const farEnd = farEndOf(request, stamper);
-  ports.resolve(destination, request.message.callId, (resolved) => {
+  ports.resolve(destination, callId, (resolved) => {
     const targets = farEnd === undefined ? resolved : dialogTargets(farEnd, destination, resolved);
     found(withTrunksOfAddresses(targets, trunks, names));
   });

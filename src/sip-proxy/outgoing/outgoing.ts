@@ -63,7 +63,8 @@ function copyToSource(request: SipRequest, options: PipelineOptions): void {
     const listener = target && listenerFor(target, options.names);
     if (!target || !listener || target.transport === 'TLS') return;
     if (target.transport !== first?.transport) return;
-    const copy = writeFor({ target, listener, id: '' }, request, options);
+    const trunk = options.trunks?.named(target.trunk);
+    const copy = writeFor({ target, listener, id: '', trunk }, request, options);
     options.ports.send(target, copy, () => undefined);
   });
 }

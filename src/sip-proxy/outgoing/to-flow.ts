@@ -43,7 +43,7 @@ export function sendToFlow(
   options: PipelineOptions,
   outgoing: Outgoing,
 ): void {
-  const { refuse } = outgoing;
+  const { reject } = outgoing;
   const { transport } = token;
   const isOutside = request.sender === undefined;
   const final = writeForFlow(token, request, options);
@@ -52,10 +52,11 @@ export function sendToFlow(
     const send = (own: SipRequest): void =>
       void sendFinal(token, writeForFlow(token, own, options), options);
     outgoing.table.track(request, soleDestination(transport !== 'UDP', send));
-    traceSent(request, token, options);
+    const destination = token.target === undefined ? token.peer : hostPortOf(token.target);
+    options.events.sent(request, destination, trunkOf(request, options));
     if (!isOutside) copyToContact(request, token, final, options);
-  } else if (isOutside || !mayReconnect(request.message, transport)) refuse(request, flowGone);
-  else sendOut(request, options, { ...outgoing, refuse: () => refuse(request, flowGone) });
+  } else if (isOutside || !mayReconnect(request.message, transport)) reject(request, flowGone);
+  else sendOut(request, options, { ...outgoing, reject: () => reject(request, flowGone) });
 }
 
 function writeForFlow(token: FlowToken, request: SipRequest, options: PipelineOptions): Buffer {
@@ -79,12 +80,14 @@ function writeForFlow(token: FlowToken, request: SipRequest, options: PipelineOp
   const user = isOutside
     ? token.text
     : dialogTokenOf(token, request.message.callId, options.stamper);
+  const trunk = trunkOf(request, options);
   const routeInterface = { scheme: schemeOf(request), user, address, transport };
   const leg = {
     transport,
     sentBy,
     routeInterface,
-    target: trunkOf(request, options),
+    trunk: options.trunks?.named(trunk),
+    target: trunk === undefined ? undefined : { trunk },
   };
   return rewriteOutgoing(
     request,
@@ -96,12 +99,8 @@ function writeForFlow(token: FlowToken, request: SipRequest, options: PipelineOp
 }
 
 /** Returns the trunk that a dialog remembers for the receiver of a request, whose header changes then apply. */
-function trunkOf(
-  request: SipRequest,
-  { trunks, stamper }: PipelineOptions,
-): { trunk: string } | undefined {
-  const trunk = (trunks?.all.length ?? 0) > 0 ? farEndOf(request, stamper)?.trunk : undefined;
-  return trunk === undefined ? undefined : { trunk };
+function trunkOf(request: SipRequest, { trunks, stamper }: PipelineOptions): string | undefined {
+  return (trunks?.all.length ?? 0) > 0 ? farEndOf(request, stamper)?.trunk : undefined;
 }
 
 /**
@@ -158,21 +157,6 @@ function sendFinal(
  */
 export function mayReconnect({ toTag }: SipMessage, transport: string): boolean {
   return toTag !== undefined && (transport === 'TCP' || transport === 'TLS');
-}
-
-/** Traces and logs the request with the client's UDP address, or with the peer that holds the client's connection. */
-function traceSent(
-  request: SipRequest,
-  { peer, target }: FlowToken,
-  options: PipelineOptions,
-): void {
-  const { traceBuffer, sipLog } = options;
-  sipLog?.sent(
-    request.message,
-    target === undefined ? peer : hostPortOf(target),
-    trunkOf(request, options)?.trunk,
-  );
-  traceBuffer?.sent(request, target === undefined ? peer : hostPortOf(target));
 }
 
 /** Returns the listener that accepted a flow's connection, or else a local listener with the same transport. */

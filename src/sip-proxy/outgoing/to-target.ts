@@ -7,6 +7,7 @@ import type { SipTarget } from '../sip-target.ts';
 import type { OtherPeers } from '../transactions/other-peers.ts';
 import { cancelAccepted, type TransactionTable } from '../transactions/table.ts';
 import type { Destination } from '../transactions/transaction.ts';
+import { trunkRejection } from '../trunks/dialled-trunk.ts';
 import { trunkDialogRejection } from '../trunks/trunk-dialogs.ts';
 import { writeFor, type Hop } from './leg.ts';
 import { findTargets, hostPortOf, listenerFor } from './next-hop.ts';
@@ -17,7 +18,7 @@ export type Reject = (request: SipRequest, rejection: Rejection) => void;
 
 /** The state and callback that outgoing requests need in addition to the pipeline's options. */
 export interface Outgoing {
-  readonly refuse: Reject;
+  readonly reject: Reject;
   readonly table: TransactionTable;
   readonly otherPeers: OtherPeers;
   readonly history: TargetHistory;
@@ -46,7 +47,7 @@ export function sendOut(request: SipRequest, options: PipelineOptions, outgoing:
   if (request.message.method !== 'CANCEL') return resolveAndSend(request, options, outgoing);
   // The table would have handled the CANCEL if this peer had forwarded its INVITE.
   outgoing.otherPeers.cancel(request.message, (isCancelled) => {
-    if (isCancelled) return outgoing.refuse(request, cancelAccepted);
+    if (isCancelled) return outgoing.reject(request, cancelAccepted);
     options.counters.count('sip_outgoing', 'cancel-unmatched');
     outgoing.table.cancelledWithoutState(request);
     resolveAndSend(request, options, outgoing);
@@ -54,32 +55,35 @@ export function sendOut(request: SipRequest, options: PipelineOptions, outgoing:
 }
 
 function resolveAndSend(request: SipRequest, options: PipelineOptions, outgoing: Outgoing): void {
+  const unusable = trunkRejection(request, options.trunks);
+  if (unusable !== undefined) return outgoing.reject(request, unusable);
   const isRoutable = findTargets(request, options, (found) => {
     const { message } = request;
     // An earlier copy of the request may have waited for the same DNS lookup.
-    if (outgoing.table.request(request)) return;
+    if (outgoing.table.request(request) === undefined) return;
     const rejection = trunkDialogRejection(request, found, options.stamper);
-    if (rejection !== undefined) {
-      options.trunkMonitor?.dialogRejected(request);
-      return outgoing.refuse(request, rejection);
-    }
+    if (rejection !== undefined) return outgoing.reject(request, rejection);
     const targets = outgoing.history.order(found, message, options.now());
-    const hops = targets.flatMap((target) => hopTo(target, targets.length, options.names) ?? []);
-    if (hops.length === 0) outgoing.refuse(request, unreachable);
+    const hops = targets.flatMap((target) => hopTo(target, targets.length, options) ?? []);
+    if (hops.length === 0) outgoing.reject(request, unreachable);
     else if (message.method === 'CANCEL') cancelEverywhere(request, hops, options);
     else new TargetDestination(hops, 0, options, outgoing).begin(request);
   });
-  if (!isRoutable) outgoing.refuse(request, notRoutable);
+  if (!isRoutable) outgoing.reject(request, notRoutable);
 }
 
 /**
  * Each target gets its own branch (RFC 3263 section 4.3). The branch depends on the target and not on the order of the
  * attempts, so every peer computes the same one.
  */
-function hopTo(target: SipTarget, targetCount: number, names: SipNames): Hop | undefined {
+function hopTo(
+  target: SipTarget,
+  targetCount: number,
+  { names, trunks }: PipelineOptions,
+): Hop | undefined {
   const listener = listenerFor(target, names);
   const id = targetCount === 1 ? '' : `.${hash64(keyOf(target)).slice(-6)}`;
-  return listener && { target, listener, id };
+  return listener && { target, listener, id, trunk: trunks?.named(target.trunk) };
 }
 
 /**
@@ -93,9 +97,13 @@ function cancelEverywhere(
 ): void {
   const byTcp = hops.flatMap((hop) => overTcp(hop, options.names) ?? []);
   for (const hop of [...hops, ...byTcp]) {
-    options.traceBuffer?.sent(request, hostPortOf(hop.target));
+    reportSent(request, hop, options);
     options.ports.send(hop.target, writeFor(hop, request, options), () => undefined);
   }
+}
+
+function reportSent(request: SipRequest, { target }: Hop, { events }: PipelineOptions): void {
+  events.sent(request, hostPortOf(target), target.trunk);
 }
 
 /** Returns the TCP variant of a UDP hop, for a request that risks fragmentation (RFC 3261 section 18.1.1). */
@@ -141,8 +149,7 @@ class TargetDestination implements Destination {
   begin(request: SipRequest): void {
     const options = this.#options;
     options.counters.count('sip_outgoing', this.#index === 0 ? 'resolved' : 'next-target');
-    options.traceBuffer?.sent(request, hostPortOf(this.#hop.target));
-    options.sipLog?.sent(request.message, hostPortOf(this.#hop.target), this.#hop.target.trunk);
+    reportSent(request, this.#hop, options);
     const final = writeFor(this.#hop, request, options);
     const isTooLarge = final.length > pipelineLimits.datagramBytesMax;
     const hop = isTooLarge ? overTcp(this.#hop, options.names) : undefined;
@@ -156,7 +163,7 @@ class TargetDestination implements Destination {
   send(request: SipRequest): void {
     const options = this.#options;
     options.counters.count('sip_outgoing', 'resolved');
-    options.traceBuffer?.sent(request, hostPortOf(this.#hop.target));
+    reportSent(request, this.#hop, options);
     options.ports.send(this.#hop.target, writeFor(this.#hop, request, options), () =>
       this.#sendFailed(request),
     );
@@ -204,6 +211,6 @@ class TargetDestination implements Destination {
   #unreachable(request: SipRequest): void {
     const isCancelled = this.#outgoing.table.isCancelled(request);
     if (isCancelled || !this.failOver(request, 'silence'))
-      this.#outgoing.refuse(request, unreachable);
+      this.#outgoing.reject(request, unreachable);
   }
 }

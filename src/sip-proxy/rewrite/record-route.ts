@@ -7,7 +7,6 @@ import { innerInterface, outerInterface, routeValue, type RouteInterface } from 
 import { callerFarEnd } from '../flows/caller-far-end.ts';
 import { farEndParameter } from '../flows/far-end.ts';
 import { dialogToken, pathToken } from '../flows/flow-token.ts';
-import type { Trunks } from '../trunks/trunks.ts';
 import type { SipRequest } from '../request.ts';
 import type { PipelineConfig } from '../settings.ts';
 import type { SipTarget } from '../sip-target.ts';
@@ -17,7 +16,6 @@ import { featureLevels } from '../../cluster/features.ts';
 /** The names, signing keys and settings needed to write Record-Route and Path. */
 export interface RecordTools {
   readonly names: SipNames;
-  readonly trunks?: Trunks | undefined;
   readonly stamper: Stamper;
   readonly view: () => ClusterView;
   readonly config: PipelineConfig;

@@ -13,14 +13,11 @@ import { moduleFlow, sessionKeyOf } from '../module-flow.ts';
 import { recordSource } from './received-parameter.ts';
 import type { OnwardRoute } from '../recognise.ts';
 import { routeBack, routeOut, type RecordTools } from './record-route.ts';
-import type { Readdress, SipRequest } from '../request.ts';
+import type { OutsideReceiver, Readdress, SipRequest } from '../request.ts';
 import { stampParameters, type Stamp } from '../../routing/stamp.ts';
 import { shortReturnPath, returnPathParameters } from './return-path.ts';
 import { sourceParameter } from './source-parameter.ts';
-import { writeTrustedHeaders } from './trusted-headers.ts';
 import type { SipTarget } from '../sip-target.ts';
-import { editTrunkHeaders } from '../trunks/trunk-headers.ts';
-import { editForCarrier } from '../trunks/trunk-routing.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { tagOfDigest } from '../../ring/index.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
@@ -93,8 +90,14 @@ function homeStamp(request: SipRequest, { view }: RecordTools): Stamp | undefine
   return { bekey, beroute: sender };
 }
 
+/** The hop on which a request reaches an instance. */
+interface InstanceLeg extends Pick<OutgoingLeg, 'transport' | 'sentBy'> {
+  /** The Via parameter that gives an embedded module the request's source, or an empty string. */
+  readonly source: string;
+}
+
 /** The hop on which a request leaves the cluster. */
-export interface OutgoingLeg {
+export interface OutgoingLeg extends OutsideReceiver {
   readonly transport: SipTransport;
   /** The `host:port` in our Via, followed by `;rport` if the response must go to the datagram's source. */
   readonly sentBy: string;
@@ -125,16 +128,18 @@ export function rewriteOutgoing(
 function rewrite(
   request: SipRequest,
   stamp: Stamp,
-  leg: Omit<OutgoingLeg, 'routeInterface'> & Partial<OutgoingLeg> & { readonly source?: string },
+  leg: OutgoingLeg | InstanceLeg,
   recorded: string,
   tools: RecordTools,
   changes: readonly (Readdress | undefined)[],
 ): Buffer {
   const { message, arrival, recognised } = request;
-  const { transport, sentBy, source = '' } = leg;
+  const { transport, sentBy } = leg;
+  const outside = 'source' in leg ? undefined : leg;
+  const source = 'source' in leg ? leg.source : '';
   const via = usableVia(message);
   const edits = new Edits(message);
-  const branch = branchOf(message, via) + (request.attempt ?? '');
+  const branch = branchOf(message, via) + request.attempt;
   const back = returnPath(request, stamp, tools);
   edits.insert(
     message.headersStart,
@@ -145,9 +150,7 @@ function rewrite(
     if (change !== undefined) edits.replace(change.start, change.end, change.text);
   }
   recordSource(edits, via, arrival);
-  writeTrustedHeaders(edits, request, tools.config, leg.routeInterface ? 'outside' : 'instance');
-  if (leg.routeInterface) editForCarrier(edits, request, leg.target, tools);
-  else editTrunkHeaders(edits, message, request.trunk, undefined);
+  for (const edit of request.editors) edit(edits, request, outside);
   countHop(edits, message);
   if (transport !== 'UDP') stateLength(edits, message);
   return edits.toBuffer();

@@ -3,7 +3,7 @@ import { withoutBrackets } from '../flows/client-address.ts';
 import { flowTransports, type SipTransport } from '../flows/flow-id.ts';
 import { addressText, readAddress } from '../flows/flow-token.ts';
 import type { SipRequest } from '../request.ts';
-import { trunkHeader } from '../trunks/trunk-headers.ts';
+import { trunkHeader } from './trusted-headers.ts';
 import { readUnverified } from './return-path.ts';
 
 /*

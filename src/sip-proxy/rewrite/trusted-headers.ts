@@ -1,36 +1,44 @@
 import { HeaderId, isHeaderNamed, type Edits, type SipMessage } from '../../sip/index.ts';
-import type { SipRequest } from '../request.ts';
-import type { PipelineConfig } from '../settings.ts';
+import type { PipelineOptions } from '../ports.ts';
+import type { SipStage } from '../stage.ts';
 
 /*
- * Trusted headers state what only the ingress peer can know about a request: its source address and the client's TLS
- * certificate. Servers authorise calls by them, so the peer removes every copy that it did not write. An incoming copy
- * could be forged, and an outgoing copy would disclose one client to another (compare RFC 3325 section 5).
+ * Trusted headers state what only the ingress peer can know about a request: its source address, its trunk and the
+ * client's TLS certificate. Servers authorise calls by them, so the peer removes every copy that it did not write. An
+ * incoming copy could be forged, and an outgoing copy would disclose one client to another (compare RFC 3325 section 5).
+ * FreeSWITCH passes only headers that start with `X-` or `P-` to its dialplan.
  */
 
+/** The header that gives servers and rules the name of the trunk from which a request has come. */
+export const trunkHeader = 'X-Sailring-Trunk';
+
+/** Writes the headers for the client certificate and the trunk. It runs even if neither is configured. */
+export const trustedHeaderStage: SipStage = {
+  name: 'trusted-headers',
+  edit: (edits, { message, arrival, trunk }, outside) => {
+    const certificate = outside ? undefined : arrival.clientCertificate;
+    if (certificate !== undefined || message.line(HeaderId.clientCertificate) >= 0)
+      setHeader(edits, message, 'X-Client-Certificate', certificate);
+    const name = outside ? undefined : trunk?.name;
+    if (name !== undefined || message.line(HeaderId.trunk) >= 0)
+      setHeader(edits, message, trunkHeader, name);
+  },
+};
+
 /**
- * Removes all trusted headers from a request, and writes the peer's own if the request goes to an instance.
- *
- * A request from one server to another gets no source header. Keeping the sender's copy would extend a carrier's
- * privileges to a call that the server made, and the server's own address is usually just loopback.
+ * Writes `sip.sourceHeader`. A request from one server to another gets none. Keeping the sender's copy would extend a
+ * carrier's privileges to a call that the server made, and the server's own address is usually just loopback.
  */
-export function writeTrustedHeaders(
-  edits: Edits,
-  { message, arrival, sender }: SipRequest,
-  config: PipelineConfig,
-  destination: 'instance' | 'outside',
-): void {
-  const isForInstance = destination === 'instance';
+export function sourceHeaderStage({ config }: PipelineOptions): SipStage | undefined {
   const { sourceHeader } = config.sip;
-  if (sourceHeader !== undefined) {
-    const isFromOutside = isForInstance && sender === undefined;
-    setHeader(edits, message, sourceHeader, isFromOutside ? arrival.address : undefined);
-  }
-  const certificate = isForInstance ? arrival.clientCertificate : undefined;
-  if (certificate !== undefined || message.line(HeaderId.clientCertificate) >= 0) {
-    // FreeSWITCH passes only headers that start with `X-` or `P-` to its dialplan.
-    setHeader(edits, message, 'X-Client-Certificate', certificate);
-  }
+  if (sourceHeader === undefined) return undefined;
+  return {
+    name: 'source-header',
+    edit: (edits, { message, arrival, sender }, outside) => {
+      const isIncoming = outside === undefined && sender === undefined;
+      setHeader(edits, message, sourceHeader, isIncoming ? arrival.address : undefined);
+    },
+  };
 }
 
 /** Removes every spelling of a header, and appends one line with the given value unless that is undefined. */

@@ -19,6 +19,7 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
 import { branchOf } from '../rewrite/branch.ts';
 import { isRetransmitted, readReturnPath } from '../rewrite/return-path.ts';
+import type { Verdict } from '../stage.ts';
 import { OwnRequests } from './own-requests.ts';
 import { attemptParameter, soleDestination, type TransactionTable } from './table.ts';
 import { attemptAt, Transaction, type Destination } from './transaction.ts';
@@ -184,13 +185,15 @@ export class DivertedInvites {
    * Absorbs a retransmission of an INVITE whose copy this peer has cancelled. The responses of both instances have the
    * same branch, so those of the remaining instance must not come through this peer.
    */
-  absorbs({ message }: SipRequest): boolean {
+  request(request: SipRequest): SipRequest | Verdict {
+    const { message } = request;
     if (this.#ours.size === 0 || (message.method !== 'INVITE' && message.method !== 'CANCEL'))
-      return false;
+      return request;
     const diverted = this.#ours.get(nameOf(message));
-    if (diverted?.loser !== 'ours') return false;
-    if (message.method === 'CANCEL') diverted.transaction.isCancelled = true;
-    return message.method === 'INVITE';
+    if (diverted?.loser !== 'ours') return request;
+    if (message.method === 'INVITE') return { kind: 'drop', reason: 'duplicate-invite' };
+    diverted.transaction.isCancelled = true;
+    return request;
   }
 
   /** Observes a response. Returns true if it belongs to a cancelled copy and must not reach the caller. */

@@ -44,6 +44,7 @@ export class OwnRequests {
   cancel(transaction: Transaction, attempt: Attempt): void {
     const client = this.#clientOf(transaction, attempt);
     if (client === undefined) return;
+    attempt.isCancelled = true;
     this.#apply(this.#clients.handle({ kind: 'cancel', transaction: client }, this.#options.now()));
   }
 

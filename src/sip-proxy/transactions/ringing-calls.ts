@@ -2,9 +2,9 @@ import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { transactionName, type ClientVia } from '../../base/open-requests.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
-import type { Verdict } from '../classify.ts';
 import { shutdownLimits } from '../limits.ts';
 import type { SipRequest } from '../request.ts';
+import type { Verdict } from '../stage.ts';
 
 const retransmissionWanted: Verdict = { kind: 'drop', reason: 'not-serving' };
 const shuttingDown: Verdict = {
@@ -45,7 +45,7 @@ export class RingingCalls {
 
   /** Records an INVITE that is about to be forwarded. Returns a verdict if it must not be forwarded. */
   admit({ message, arrival }: SipRequest): Verdict | undefined {
-    if (message.topVia === undefined) return undefined;
+    if (message.method !== 'INVITE' || message.topVia === undefined) return undefined;
     const name = transactionName(message.topVia, message.callId, 'INVITE');
     if (this.#untilMs.has(name)) return undefined;
     const nowMs = this.#now();

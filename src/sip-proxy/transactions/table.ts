@@ -156,19 +156,15 @@ export class TransactionTable {
 
   /**
    * Handles a retransmission, a CANCEL or the ACK of a failure response, if the table has its transaction.
-   * @returns false if the request is to be routed
+   * @returns the request if it is still to be routed, with the context of its transaction if there is one
    */
-  request(request: SipRequest): boolean {
-    if (this.#byName.size === 0) return false;
-    const { method } = request.message;
-    const branch = branchOf(request.message, usableVia(request.message));
-    const transaction = this.#of(request, branch);
-    if (transaction === undefined) return false;
-    if (method === 'ACK') return this.#ack(transaction, request);
-    if (method === 'CANCEL') return this.#cancelRequest(transaction, request);
-    if (transaction.status === 0) return sendIfPinned(transaction, request);
-    this.#repeatFinal(transaction);
-    return true;
+  request(received: SipRequest): SipRequest | undefined {
+    if (this.#byName.size === 0) return received;
+    const branch = branchOf(received.message, usableVia(received.message));
+    const transaction = this.#of(received, branch);
+    if (transaction === undefined) return received;
+    const request = transaction.adopt(received);
+    return this.#absorbs(transaction, request) ? undefined : request;
   }
 
   /**
@@ -287,7 +283,7 @@ export class TransactionTable {
   /** Looks a transaction up. A client cannot act on the transaction of a server by copying its Via, or the reverse. */
   #of({ sender }: SipRequest, name: string): Transaction | undefined {
     const found = this.#byName.get(name);
-    return (found?.sender === undefined) === (sender === undefined) ? found : undefined;
+    return (found?.context.sender === undefined) === (sender === undefined) ? found : undefined;
   }
 
   /** A CANCEL has a transaction of its own if the sender made it, and belongs to its INVITE if this peer made it. */
@@ -343,6 +339,15 @@ export class TransactionTable {
     this.#schedule(transaction);
   }
 
+  #absorbs(transaction: Transaction, request: SipRequest): boolean {
+    const { method } = request.message;
+    if (method === 'ACK') return this.#ack(transaction, request);
+    if (method === 'CANCEL') return this.#cancelRequest(transaction, request);
+    if (transaction.status === 0) return sendIfPinned(transaction, request);
+    this.#repeatFinal(transaction);
+    return true;
+  }
+
   #ack(transaction: Transaction, request: SipRequest): boolean {
     if (transaction.status === 0) return sendIfPinned(transaction, request);
     // An RFC 2543 client uses the INVITE's branch for the ACK of a 2xx too, and that ACK must reach the callee.
@@ -353,13 +358,13 @@ export class TransactionTable {
   }
 
   #cancelRequest(transaction: Transaction, request: SipRequest): boolean {
-    const { running, status, attempts } = transaction;
+    const { running, attempts } = transaction;
     transaction.isCancelled = true;
     if (mayBeCopy(transaction)) return false;
     // The provisional response that allowed the CANCEL came from an earlier attempt, so the CANCEL could overtake the
     // INVITE of this one.
     const isEarly = attempts.length > 1 && !running.hasResponded;
-    if (isEarly || (status === 0 && running.client !== undefined)) {
+    if (isEarly || running.client !== undefined) {
       this.cancel(transaction.name);
       this.#host.answer(request, cancelAccepted);
       return true;
@@ -374,7 +379,7 @@ export class TransactionTable {
   #passesThrough(transaction: Transaction, { status, cseqMethod }: SipMessage): boolean {
     const { running } = transaction;
     if (cseqMethod === 'CANCEL' && transaction.isInvite) {
-      return transaction.attempts.every(({ client }) => client === undefined);
+      return !transaction.attempts.some(({ isCancelled }) => isCancelled);
     }
     if (transaction.isHopByHop || running.destination.failoverStatuses.includes(status))
       return false;
@@ -385,8 +390,8 @@ export class TransactionTable {
 
   #receive(transaction: Transaction, attempt: Attempt, response: SipMessage): boolean {
     if (response.cseqMethod === 'CANCEL' && transaction.isInvite) {
-      if (attempt.client !== undefined) this.#own.response(transaction, attempt, response);
-      return attempt.client !== undefined;
+      if (attempt.isCancelled) this.#own.response(transaction, attempt, response);
+      return attempt.isCancelled;
     }
     attempt.destination.responded?.(response);
     if (isRevived(transaction, attempt, response)) transaction.running = attempt;

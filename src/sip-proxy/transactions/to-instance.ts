@@ -32,7 +32,8 @@ export function trackDelivery(
   tools: InstanceTools,
 ): void {
   const { table, options } = tools;
-  const running = request.attempt === undefined ? undefined : table.destinationOf(request);
+  const isRetry = request.attempt !== '' && request.message.method === 'INVITE';
+  const running = isRetry ? table.destinationOf(request) : undefined;
   const rejectedBy = running instanceof InstanceDestination ? running.rejectedBy : none;
   const statuses = mayFailOver(request, route, options)
     ? options.config.sip.failover.statuses

@@ -1,10 +1,8 @@
 import { parseSipMessage, type ClientTransaction, type SipMessage } from '../../sip/index.ts';
 import type { Timed } from '../../sip/transaction-timers.ts';
-import type { Arrival } from '../arrival.ts';
 import { forwardingLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
-import { recognise } from '../recognise.ts';
-import type { SipRequest } from '../request.ts';
+import { withMessage, type RequestContext, type SipRequest } from '../request.ts';
 
 /** A place to which a request is forwarded: an instance, a client's flow or a resolved target. */
 export interface Destination {
@@ -35,18 +33,27 @@ export interface Destination {
 export interface Attempt {
   destination: Destination;
   hasResponded: boolean;
+  /** Whether the peer has cancelled the attempt itself. Responses to a CANCEL are then not meant for the sender. */
+  isCancelled: boolean;
   /** The client transaction that cancels or acknowledges the attempt, once the peer has to do that itself. */
   client: ClientTransaction | undefined;
   /** The To tags of the unwanted dialogs that have been ended with a BYE. */
   endedTags: string[] | undefined;
 }
 
+/** Clears the members that belong to one copy of a request. They would keep its receive buffer alive. */
+const ofOneCopy = {
+  message: undefined,
+  recognised: undefined,
+  lookedUp: undefined,
+  heldSinceMs: undefined,
+};
+
 /** The state of one forwarded request. Times are in ms on the pipeline's clock. */
 export class Transaction implements Timed {
   readonly name: string;
   readonly isInvite: boolean;
-  readonly arrival: Arrival;
-  readonly sender: string | undefined;
+  readonly context: RequestContext;
   readonly attempts: Attempt[];
   /** The attempt whose responses are forwarded to the sender. */
   running: Attempt;
@@ -74,11 +81,12 @@ export class Transaction implements Timed {
   dueAt = Infinity;
   queueIndex = -1;
 
-  constructor(name: string, { message, arrival, sender }: SipRequest, destination: Destination) {
+  constructor(name: string, request: SipRequest, destination: Destination) {
+    const { message } = request;
     this.name = name;
     this.isInvite = message.method === 'INVITE';
-    this.arrival = arrival;
-    this.sender = sender;
+    const context = { ...request, ...ofOneCopy };
+    this.context = context;
     this.running = attemptAt(destination);
     this.attempts = [this.running];
     this.#text = textOf(message);
@@ -91,7 +99,7 @@ export class Transaction implements Timed {
 
   /** Whether the sender uses a connection, and so neither retransmits requests nor loses responses. */
   get isSenderReliable(): boolean {
-    return this.arrival.transport !== 'UDP';
+    return this.context.arrival.transport !== 'UDP';
   }
 
   /**
@@ -104,15 +112,33 @@ export class Transaction implements Timed {
   }
 
   /** Returns the stored request, or another one that is to be forwarded as if it came from the same sender. */
-  request({ names, stamper }: PipelineOptions, bytes?: Buffer): SipRequest {
+  request(options: PipelineOptions, bytes?: Buffer): SipRequest {
     const message = messageOf(bytes ?? Buffer.from(this.#text, 'latin1'));
-    const { arrival, sender } = this;
-    return { message, arrival, sender, recognised: recognise(message, names, stamper) };
+    return withMessage({ ...this.context, attempt: this.#attempt }, message, options);
+  }
+
+  /** Gives a retransmission, CANCEL or ACK the context of the transaction. Its responses return on its own flow. */
+  adopt(request: SipRequest): SipRequest {
+    const { message, recognised, arrival } = request;
+    // A callee sees the Via that names the transaction, and must not gain the caller's trunk by copying it.
+    const context = arrival.address === this.context.arrival.address ? this.context : request;
+    return { ...context, message, recognised, arrival, attempt: this.#attempt };
+  }
+
+  /** A CANCEL has only one attempt, which repeats the Via of its INVITE (RFC 3261 section 9.1). */
+  get #attempt(): string {
+    return this.running.destination.id || this.context.attempt;
   }
 }
 
 export function attemptAt(destination: Destination): Attempt {
-  return { destination, hasResponded: false, client: undefined, endedTags: undefined };
+  return {
+    destination,
+    hasResponded: false,
+    isCancelled: false,
+    client: undefined,
+    endedTags: undefined,
+  };
 }
 
 export function textOf({ text, bytes }: SipMessage): string {

@@ -2,7 +2,7 @@ import { readRouteUri, readUri, uriParameter, type Rejection } from '../../sip/i
 import { isOwn, type SipNames } from '../arrival.ts';
 import type { Readdress, SipRequest } from '../request.ts';
 import { isForSips } from '../rewrite/route-uri.ts';
-import type { Trunk } from './trunks.ts';
+import type { Trunks } from './trunks.ts';
 
 /*
  * A server names the trunk of an outgoing request in one of two places. Both are repeated in a CANCEL and in the ACK to
@@ -16,13 +16,16 @@ import type { Trunk } from './trunks.ts';
 
 const trunkHost = /^([^:]*)\.trunk\.invalid\.?(?::\d+)?$/iu;
 
+/** The parts of a request that can name a trunk. */
+export type Dialling = Pick<SipRequest, 'message' | 'recognised' | 'sender'>;
+
 /** Returns the name of the trunk through which a server sends a request, or undefined if it names none. */
-export function dialledTrunk(request: SipRequest): string | undefined {
+export function dialledTrunk(request: Dialling): string | undefined {
   if (request.sender === undefined) return undefined;
   return (nameInRoute(request) ?? nameInRequestUri(request))?.toLowerCase();
 }
 
-function nameInRoute({ message, recognised }: SipRequest): string | undefined {
+function nameInRoute({ message, recognised }: Dialling): string | undefined {
   // Some servers put their outbound proxy on top of every request. An in-dialog request must follow its route set.
   const isAckToFailure = message.method === 'ACK' && recognised.stamp === undefined;
   if (message.toTag !== undefined && !isAckToFailure) return undefined;
@@ -34,7 +37,7 @@ function nameInRoute({ message, recognised }: SipRequest): string | undefined {
   return undefined;
 }
 
-function nameInRequestUri({ message, recognised }: SipRequest): string | undefined {
+function nameInRequestUri({ message, recognised }: Dialling): string | undefined {
   if (recognised.nextRoute !== undefined || recognised.requestUri !== undefined) return undefined;
   const text = message.text.slice(message.uriStart, message.uriEnd);
   if (!/\.trunk\.invalid/iu.test(text)) return undefined;
@@ -44,8 +47,11 @@ function nameInRequestUri({ message, recognised }: SipRequest): string | undefin
 /** Returns the response to a request that cannot be sent through the trunk that it names, or else undefined. */
 export function trunkRejection(
   request: SipRequest,
-  trunk: Trunk | undefined,
+  trunks: Trunks | undefined,
 ): Rejection | undefined {
+  const name = dialledTrunk(request);
+  if (name === undefined) return undefined;
+  const trunk = trunks?.named(name);
   if (trunk === undefined) return { status: 404, reason: 'Unknown Trunk', cause: 'trunk-unknown' };
   const cause = 'trunk-unusable';
   if (trunk.gateways.length === 0) return { status: 404, reason: 'Trunk Has No Gateways', cause };

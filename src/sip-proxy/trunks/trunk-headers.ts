@@ -1,14 +1,5 @@
-import {
-  canonicalName,
-  HeaderId,
-  isHeaderNamed,
-  type Edits,
-  type SipMessage,
-} from '../../sip/index.ts';
+import { canonicalName, isHeaderNamed, type Edits, type SipMessage } from '../../sip/index.ts';
 import type { HeaderChanges, Trunk } from './trunks.ts';
-
-/** The header that gives servers and rules the trunk's name. FreeSWITCH passes `X-` headers to its dialplan. */
-export const trunkHeader = 'X-Sailring-Trunk';
 
 /** Header changes in the form in which they are applied. */
 interface Compiled {
@@ -20,30 +11,12 @@ interface Compiled {
 
 const compiled = new WeakMap<HeaderChanges, Compiled>();
 
-/**
- * Applies the header changes of the trunks that a request comes from or goes to. The trunk header is removed from every
- * request, even if no trunk is configured, so that a server can trust it.
- *
- * @param from the trunk from which the request has arrived
- * @param to the trunk through which the request leaves the cluster
- */
-export function editTrunkHeaders(
+/** Applies the `incomingHeaders` or `outgoingHeaders` of a trunk to a request. */
+export function applyHeaderChanges(
   edits: Edits,
   message: SipMessage,
-  from: Trunk | undefined,
-  to: Trunk | undefined,
+  changes: HeaderChanges,
 ): void {
-  const id = HeaderId.trunk;
-  for (let line = message.line(id); line >= 0; line = message.line(id, line + 1)) {
-    edits.remove(message.lineStart(line), message.lineEnd(line));
-  }
-  if (to !== undefined) return apply(edits, message, to.outgoingHeaders);
-  if (from === undefined) return;
-  apply(edits, message, from.incomingHeaders);
-  edits.insert(message.bodyStart - 2, `${trunkHeader}: ${from.name}\r\n`);
-}
-
-function apply(edits: Edits, message: SipMessage, changes: HeaderChanges): void {
   const { removed, lines } = compiled.get(changes) ?? compile(changes);
   if (removed.length === 0) return;
   for (let line = 0; line < message.lineCount; line++) {

@@ -1,7 +1,8 @@
 import type { Log } from '../../base/log.ts';
 import type { Rejection } from '../../sip/index.ts';
-import type { Arrival } from '../arrival.ts';
+import type { SipEvents } from '../events.ts';
 import type { SipRequest } from '../request.ts';
+import { dialledTrunk } from './dialled-trunk.ts';
 import type { GatewayHealth, Trunks } from './trunks.ts';
 
 /** The state of one trunk, as `status` and the metrics show it. */
@@ -15,7 +16,7 @@ export interface TrunkStatus {
 }
 
 /** Counts the requests of each trunk, and logs the requests that are rejected because of the trunk settings. */
-export class TrunkMonitor {
+export class TrunkMonitor implements Partial<SipEvents> {
   readonly #trunks: Trunks;
   readonly #log: Log<'warn'>;
   readonly #counts = new Map<string, { requestsIn: number; requestsOut: number }>();
@@ -47,30 +48,29 @@ export class TrunkMonitor {
     );
   }
 
-  count(trunk: string, direction: 'requestsIn' | 'requestsOut'): void {
+  trunkUsed(trunk: string, direction: 'requestsIn' | 'requestsOut'): void {
     let counts = this.#counts.get(trunk);
     if (counts === undefined) this.#counts.set(trunk, (counts = { requestsIn: 0, requestsOut: 0 }));
     counts[direction]++;
   }
 
-  dialRejected(trunk: string, instance: string | undefined, { reason }: Rejection): void {
-    this.#log.warn(
-      { trunk, instance, reason },
-      "a server's request cannot be sent through the trunk that it names; correct the request or the trunks section",
-    );
-  }
-
-  dialogRejected({ message, sender }: SipRequest): void {
-    this.#log.warn(
-      { instance: sender, method: message.method },
-      'a server sent a request with a To tag to a trunk, but its Route headers show no call on that trunk; if the server is a proxy, make it authenticate in-dialog requests, because somebody may be trying to call at your expense',
-    );
-  }
-
-  strangerRejected({ address, port, listener }: Arrival): void {
-    this.#log.warn(
-      { address, port, listener: listener.own },
-      'a trunksOnly listener rejected a request from an unknown source; if the source is your carrier, add its address to the sources of its trunk',
-    );
+  rejected(request: SipRequest, { cause, reason }: Rejection): void {
+    const { message, arrival, sender: instance } = request;
+    if (cause === 'trunk-unknown' || cause === 'trunk-unusable') {
+      this.#log.warn(
+        { trunk: dialledTrunk(request), instance, reason },
+        "a server's request cannot be sent through the trunk that it names; correct the request or the trunks section",
+      );
+    } else if (cause === 'trunk-dialog') {
+      this.#log.warn(
+        { instance, method: message.method },
+        'a server sent a request with a To tag to a trunk, but its Route headers show no call on that trunk; if the server is a proxy, make it authenticate in-dialog requests, because somebody may be trying to call at your expense',
+      );
+    } else if (cause === 'not-a-trunk') {
+      this.#log.warn(
+        { address: arrival.address, port: arrival.port, listener: arrival.listener.own },
+        'a trunksOnly listener rejected a request from an unknown source; if the source is your carrier, add its address to the sources of its trunk',
+      );
+    }
   }
 }

@@ -7,11 +7,11 @@ import { trunkLimits } from '../limits.ts';
  * Named trunks: the carriers and PBXs of the `trunks` configuration section.
  *
  * A request belongs to a trunk if it comes from one of the trunk's source networks (this file). The server receives the
- * trunk's name in a header that the peer removes from all other requests (trunk-headers.ts). A server calls out by
+ * trunk's name in a header that the peer removes from all other requests (`../rewrite/trusted-headers.ts`). A server calls out by
  * naming a trunk (dialled-trunk.ts), and the request then goes to the trunk's gateways (gateways.ts). OPTIONS probes
  * move the gateways that are down to the end of that list (gateway-probes.ts).
  * trunk-dialogs.ts keeps requests with an invented To tag away from the carrier.
- * trunk-routing.ts has the steps that the pipeline calls, and trunk-monitor.ts counts and logs.
+ * trunk-stage.ts is their stage in the pipeline, and trunk-monitor.ts counts and logs.
  */
 
 export interface HeaderChanges {

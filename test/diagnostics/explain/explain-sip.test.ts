@@ -13,7 +13,13 @@ import type { PipelineOptions } from '../../../src/sip-proxy/ports.ts';
 import { TransactionMemory } from '../../../src/sip/index.ts';
 import { ownLevel, viewOf, type AnnouncedMember } from '../../../src/cluster/view/index.ts';
 import { fullWindows } from '../../support/full-windows.ts';
-import { arrivalOf, pipelineOptions, RecordedPorts } from '../../support/pipeline-parts.ts';
+import {
+  arrivalOf,
+  configWith,
+  pipelineOptions,
+  RecordedPorts,
+  type PipelineOverrides,
+} from '../../support/pipeline-parts.ts';
 import { request, type RequestOptions } from '../../support/sip-text.ts';
 
 /** Gives the header `Room`, in line 3. */
@@ -49,7 +55,7 @@ class Peer extends RecordedPorts {
   readonly options: PipelineOptions;
   readonly #pipeline: Pipeline;
 
-  constructor(overrides: Partial<PipelineOptions> = {}) {
+  constructor(overrides: PipelineOverrides = {}) {
     super();
     const view = viewOf('a', members, 0);
     const keys = new KeyDeriver(roomRules);
@@ -292,7 +298,10 @@ describe('the explanation of a SIP request', () => {
     });
 
   it('says that a program is ignored', async () => {
-    const { summary } = await new Peer({ ignores: () => true }).explain(request());
+    const config = configWith({ protection: { droppedUserAgents: ['scanner'] } });
+    const { summary } = await new Peer({ config }).explain(
+      request({ extra: ['User-Agent: scanner'] }),
+    );
     assert.match(summary, /^This INVITE is dropped: its User-Agent/);
   });
 

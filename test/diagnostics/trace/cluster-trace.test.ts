@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { SipRequest } from '../../../src/sip-proxy/request.ts';
 import { Counters } from '../../../src/base/counters.ts';
 import { traceLimits } from '../../../src/diagnostics/trace/limits.ts';
 import type { ResponseReceiver } from '../../../src/http/index.ts';
@@ -30,7 +31,11 @@ const now = (): number => Date.now();
 /** A peer to which these requests came. */
 function sidesWith(...requests: readonly RequestOptions[]): TracedSides {
   const traceBuffer = new SipTraceBuffer(now, { callsKept: 4, requestsKept: 4 });
-  for (const options of requests) traceBuffer.dropped(parsed(request(options)), arrivalOf(), 'x');
+  for (const options of requests)
+    traceBuffer.dropped(
+      { message: parsed(request(options)), arrival: arrivalOf() } as SipRequest,
+      'x',
+    );
   return { sip: { traceBuffer }, http: { traceBuffer: new HttpTraceBuffer(now, [], 1) } };
 }
 

@@ -45,7 +45,7 @@ class Peer extends RecordedPorts {
     const view = clusterView('a', { a: 'ready', b: 'ready', c: 'ready' });
     this.#pipeline = new Pipeline(
       pipelineOptions('a', this, () => view, {
-        traceBuffer: this.sip,
+        events: this.sip,
         windows: fullWindows(view, full),
       }),
     );

@@ -12,7 +12,11 @@ const trunks = [{ name: '', requestsIn: 0, requestsOut: 0, gateways }];
 export async function metricFacts(tree: string): Promise<string[]> {
   const files = ['src/admin/metrics/metrics.ts', 'src/admin/metrics.ts'];
   const { createMetrics } = await importFrom<typeof MetricsModule>(tree, ...files);
-  const { Counters } = await importFrom<typeof CountersModule>(tree, 'src/pipeline/counters.ts');
+  const { Counters } = await importFrom<typeof CountersModule>(
+    tree,
+    'src/base/counters.ts',
+    'src/pipeline/counters.ts',
+  );
   const counters = new Counters();
   // A counter that is not declared appears with its first event. 0.1.0 declares none.
   for (const file of globSync(join(tree, 'src/**/*.ts'))) {

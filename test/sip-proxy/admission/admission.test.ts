@@ -5,7 +5,14 @@ import { admissionLimits } from '../../../src/sip-proxy/limits.ts';
 import { Admission, type AdmissionOptions } from '../../../src/sip-proxy/admission/admission.ts';
 import { answerTarget, isAmplifying } from '../../../src/sip-proxy/local-response.ts';
 import type { Arrival } from '../../../src/sip-proxy/arrival.ts';
-import { arrivalOf, listenerNames, parsed } from '../../support/pipeline-parts.ts';
+import {
+  arrivalOf,
+  clusterView,
+  configWith,
+  listenerNames,
+  parsed,
+} from '../../support/pipeline-parts.ts';
+import { PipelinePeer } from '../../support/pipeline-peer.ts';
 
 interface Setting {
   readonly protection?: Partial<AdmissionOptions['protection']>;
@@ -18,7 +25,6 @@ function admission(setting: Setting = {}): { admission: Admission; counters: Cou
       requestsPerSecond: 1,
       burst: 1,
       allow: [],
-      droppedUserAgents: [],
       ...setting.protection,
     },
     counters,
@@ -32,12 +38,6 @@ const arrival = arrivalOf();
 function verdicts(bytes: Buffer, from: Arrival = arrival, setting: Setting = {}): boolean[] {
   const { admission: one } = admission(setting);
   return [1, 2, 3].map(() => one.admits(bytes, from, 0));
-}
-
-function withUserAgent(...lines: string[]): Buffer {
-  return Buffer.from(
-    ['OPTIONS sip:a@example.com SIP/2.0', 'Call-ID: 1', ...lines, '', ''].join('\r\n'),
-  );
 }
 
 describe('requests of one source', () => {
@@ -96,6 +96,7 @@ describe('what is limited', () => {
 
 describe('scanners', () => {
   const protection = { droppedUserAgents: ['friendly-scanner', 'SIPVicious'] };
+  const view = clusterView('a', { a: 'ready' });
   for (const [line, isDropped] of [
     ['User-Agent: friendly-scanner', true],
     ['user-agent:   FRIENDLY-Scanner 1.0', true],
@@ -106,20 +107,11 @@ describe('scanners', () => {
     ['Server: friendly-scanner', false],
   ] as const)
     it(`"${line}" is ${isDropped ? '' : 'not '}dropped`, () => {
-      const { admission: one, counters } = admission({ protection });
-      assert.equal(one.dropsUserAgent(parsed(withUserAgent(line))), isDropped);
-      assert.equal(counters.get('sip_drops', 'user-agent'), isDropped ? 1 : 0);
+      const peer = new PipelinePeer('a', view, { config: configWith({ protection }) });
+      peer.hear({ extra: [line] });
+      assert.equal(peer.delivered.length + peer.answered.length, isDropped ? 0 : 1);
+      assert.equal(peer.counters.get('sip_drops', 'user-agent'), isDropped ? 1 : 0);
     });
-
-  it('are known by what they send, not by what an application answers', () => {
-    const response = Buffer.from('SIP/2.0 200 OK\r\nUser-Agent: friendly-scanner\r\n\r\n');
-    assert.ok(!admission({ protection }).admission.dropsUserAgent(parsed(response)));
-  });
-
-  it('are nobody where none is configured', () => {
-    const message = parsed(withUserAgent('User-Agent: friendly-scanner'));
-    assert.ok(!admission().admission.dropsUserAgent(message));
-  });
 });
 
 describe('the size of an answer', () => {

@@ -16,10 +16,7 @@ function peerWith(load: OwnLoad, isAlone = false): PipelinePeer {
     isAlone: () => isAlone,
     now: () => 0,
   });
-  return new PipelinePeer('a', view, {
-    rejectsNew: (request) => shedding.rejectionOf(request),
-    dropsStale: (message, queue) => shedding.dropsStale(message, queue),
-  });
+  return new PipelinePeer('a', view, { shedding });
 }
 
 const calm = { isOverloaded: false, isCongested: false };

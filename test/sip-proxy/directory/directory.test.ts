@@ -2,18 +2,17 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { transactionLimits } from '../../../src/sip/limits.ts';
 import { digestOf } from '../../../src/routing/routing-key.ts';
-import type { PipelineOptions } from '../../../src/sip-proxy/ports.ts';
 import { createRing, type Ring } from '../../../src/ring/index.ts';
 import { assignmentKey } from '../../../src/sip/index.ts';
 import type { ClusterView, InstanceStatus } from '../../../src/cluster/view/index.ts';
-import { clusterView, parsed } from '../../support/pipeline-parts.ts';
+import { clusterView, parsed, type PipelineOverrides } from '../../support/pipeline-parts.ts';
 import { connected, PipelinePeer, roomRules } from '../../support/pipeline-peer.ts';
 import { request, type RequestOptions } from '../../support/sip-text.ts';
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
 const six = Object.fromEntries(names.map((name): [string, InstanceStatus] => [name, 'ready']));
 
-function cluster(overrides: Partial<PipelineOptions> = {}): Readonly<Record<string, PipelinePeer>> {
+function cluster(overrides: PipelineOverrides = {}): Readonly<Record<string, PipelinePeer>> {
   return connected(names.map((name) => new PipelinePeer(name, clusterView(name, six), overrides)));
 }
 
@@ -129,7 +128,7 @@ describe('Notes of a transaction', () => {
 
   it('may wait where all peers would decide alike, and nowhere else', () => {
     const settled = clusterView('a', six);
-    const cases: readonly [string, boolean, ClusterView, Partial<PipelineOptions>][] = [
+    const cases: readonly [string, boolean, ClusterView, PipelineOverrides][] = [
       ['the ring says it', true, settled, {}],
       ['the ring has changed', false, { ...settled, convergingUntilMs: 50_000 }, {}],
       ['instances take turns', false, settled, { algorithm: () => 'round-robin' }],

@@ -43,7 +43,10 @@ function setUp(trunk: Trunk = acme) {
   const trunks = new Trunks([trunk]);
   const logged: object[] = [];
   const trunkMonitor = new TrunkMonitor(trunks, { warn: (details) => void logged.push(details) });
-  const peer = new PipelinePeer('a', clusterView('a', { a: 'ready' }), { trunks, trunkMonitor });
+  const peer = new PipelinePeer('a', clusterView('a', { a: 'ready' }), {
+    trunks,
+    events: trunkMonitor,
+  });
   peer.resolve = resolve;
   const lastSent = (): SipMessage => parsed(peer.sent.at(-1)!.message);
   return { peer, trunks, logged, lastSent };

@@ -1,0 +1,105 @@
+import type { RequestCounts } from '../base/request-counts.ts';
+import type { Located } from '../routing/locate.ts';
+import type { Rejection, SipMessage, Via } from '../sip/index.ts';
+import type { FlowId } from './flows/flow-id.ts';
+import type { SipRequest } from './request.ts';
+
+/**
+ * Everything that the SIP pipeline reports: to the trace, the logs, the metrics, and the peer's tables of calls and
+ * instances. An observer implements the events that it needs, and cannot change a message.
+ */
+export interface SipEvents {
+  /** A request has entered the cluster. It has not been validated, and its Routes have not been read. */
+  received(request: SipRequest): void;
+  /** An application that this peer delivers to has sent a request or response. */
+  sentBy(instance: string, message: SipMessage): void;
+  /** A request is about to be delivered to an instance, which may respond synchronously. */
+  delivering(request: SipRequest, located: Located, instance: string): void;
+  /** The request of the last `delivering` event could not be sent. */
+  unreached(): void;
+  /** A request is leaving the cluster, for a `host:port` or through the peer that holds a client's connection. */
+  sent(request: SipRequest, destination: string, trunk: string | undefined): void;
+  /** A response is returned to the sender of its request, whose Via is `sender`. */
+  responded(response: SipMessage, sender: Via, flow: FlowId): void;
+  /** The peer responds to a request itself. */
+  rejected(request: SipRequest, rejection: Rejection): void;
+  /** The peer rejects a request that another peer has relayed. The ingress peer then reports the response. */
+  failed(request: SipMessage, rejection: Rejection): void;
+  dropped(request: SipRequest, reason: string): void;
+  /** A request has come from a trunk, or a server has named a trunk in a request. */
+  trunkUsed(trunk: string, direction: 'requestsIn' | 'requestsOut'): void;
+  /** A REGISTER has got a 2xx. Its Via has not been verified yet. */
+  registered(response: SipMessage): void;
+  /** A BYE did not go to the instance that its stamp names, for example because that server is down. */
+  missedBye(instance: string, bye: SipMessage): void;
+  /** An instance has returned a request undelivered. */
+  requestReturnedBy(instance: string): void;
+  /** Another peer has routed a request with a version of the ring that this peer does not know. */
+  otherRingSeen(): void;
+  /** A `host` or `host:port` leads back to the cluster, but is not one of its names. */
+  loopDetectedAt(name: string): void;
+}
+
+const ignore = (): void => undefined;
+
+/** The observer of a dry run. */
+export const noEvents: SipEvents = {
+  received: ignore,
+  sentBy: ignore,
+  delivering: ignore,
+  unreached: ignore,
+  sent: ignore,
+  responded: ignore,
+  rejected: ignore,
+  failed: ignore,
+  dropped: ignore,
+  trunkUsed: ignore,
+  registered: ignore,
+  missedBye: ignore,
+  requestReturnedBy: ignore,
+  otherRingSeen: ignore,
+  loopDetectedAt: ignore,
+};
+
+/** Returns the observer that feeds the request metrics of each instance. */
+export function requestMetrics(counts: RequestCounts, now: () => number): Partial<SipEvents> {
+  return {
+    delivering: ({ message }, _, instance) => counts.given(message, instance, now()),
+    responded: (response, sender) => {
+      if (response.status >= 200) counts.answered(sender, response, now());
+    },
+    rejected: ({ message }, { status }) => counts.refused(message, status, now()),
+  };
+}
+
+type Listener = (first: unknown, second: unknown, third: unknown) => void;
+
+/**
+ * Combines observers into one. An event that no observer implements costs only an empty call.
+ *
+ * @param defect receives the exception of an observer, which must not stop a call
+ */
+export function combineEvents(
+  observers: readonly (Partial<SipEvents> | undefined)[],
+  defect: (error: unknown) => void,
+): SipEvents {
+  const combine = (name: keyof SipEvents): Listener => {
+    const listeners = observers.flatMap(
+      (it) => (it?.[name] as Listener | undefined)?.bind(it) ?? [],
+    );
+    if (listeners.length === 0) return ignore;
+    return (first, second, third) => {
+      for (const listener of listeners) {
+        try {
+          listener(first, second, third);
+        } catch (error) {
+          defect(error);
+        }
+      }
+    };
+  };
+  const events = { ...noEvents };
+  for (const name of Object.keys(events) as (keyof SipEvents)[])
+    Object.assign(events, { [name]: combine(name) });
+  return events;
+}

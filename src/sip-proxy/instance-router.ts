@@ -1,0 +1,143 @@
+import type { Rejection, SipMessage } from '../sip/index.ts';
+import { Decider } from './decide.ts';
+import { deliver, transactionOf, waitForInstance } from './deliver.ts';
+import type { Searcher } from './directory/search.ts';
+import type { WaitingRequests } from './directory/waiting-requests.ts';
+import { HeldRequests } from './held-requests.ts';
+import { pipelineLimits } from './limits.ts';
+import { RecentRequests, type RecentRequest } from './recent-requests.ts';
+import type { SipRequest, SipRoute } from './request.ts';
+import type { Outcome, SipResponse, Verdict } from './stage.ts';
+import type { DivertedInvites } from './transactions/diverted-invites.ts';
+import { trackDelivery, trackSpillOver, type InstanceTools } from './transactions/to-instance.ts';
+
+/** The parts of a peer that {@link InstanceRouter} needs. */
+export interface RouterTools extends InstanceTools {
+  readonly waiting: WaitingRequests;
+  readonly searcher: Searcher;
+  readonly divertedInvites: DivertedInvites;
+  /** Ends a request and its transaction at this peer. */
+  readonly reject: (request: SipRequest, verdict: Verdict) => void;
+  /** Runs a step, and catches its exceptions. */
+  readonly guard: (step: () => void) => void;
+}
+
+/**
+ * The last stage of a request that stays in the cluster:
+ *
+ * 1. decide.ts selects an instance, querying other peers where they might disagree.
+ * 2. deliver.ts rewrites the request and sends it to the instance, or to the instance's peer.
+ * 3. directory/ remembers the choice, so that retransmissions, CANCEL and ACK follow it through any peer.
+ * 4. transactions/ keeps soft state if the request may have to fail over or to be retransmitted.
+ */
+export class InstanceRouter {
+  readonly #tools: RouterTools;
+  readonly #decider: Decider;
+  readonly #held: HeldRequests;
+  readonly #recent = new RecentRequests();
+  /** Resumes the responses that an embedded module sends while an INVITE is being delivered; undefined at other times. */
+  #earlyResponses: (() => void)[] | undefined;
+
+  constructor(tools: RouterTools) {
+    const { options, waiting, directory, searcher, guard } = tools;
+    this.#tools = tools;
+    this.#decider = new Decider(options, waiting, directory, searcher);
+    const reject = (request: SipRequest, answer: Rejection): void =>
+      guard(() => tools.reject(request, { kind: 'answer', answer }));
+    this.#held = new HeldRequests(options, { route: this.#routeAgain, reject });
+  }
+
+  stop(): void {
+    this.#held.stop();
+  }
+
+  /**
+   * Whether this peer has just resumed after its process was paused, so that the messages it reads now are old. Their
+   * retransmissions may have reached other peers meanwhile, and a call that started now could ring after the caller has
+   * hung up.
+   */
+  isResuming(): boolean {
+    return this.#tools.options.peer.isResuming() && !this.#tools.directory.isAlone;
+  }
+
+  /** Delivers a request to an instance. A request that has to wait for a lookup starts here again afterwards. */
+  route(request: SipRequest): void {
+    if (this.#held.isBehind(request)) return this.#held.hold(request);
+    const decision = this.#decider.decide(request);
+    if (decision.kind === 'pending') return decision.wait(this.#routeAgain);
+    if (decision.kind !== 'route') return this.#reject(request, decision);
+    if (request.message.method !== 'INVITE') return this.#deliver(request, decision);
+
+    const outer = this.#earlyResponses;
+    const early: (() => void)[] = (this.#earlyResponses = []);
+    try {
+      this.#deliver(request, decision);
+    } finally {
+      this.#earlyResponses = outer;
+    }
+    for (const resume of early) resume();
+  }
+
+  /** Delays a response that an embedded module sends during a delivery, until the INVITE's transaction is recorded. */
+  afterDelivery(response: SipResponse): Outcome<SipResponse> {
+    const early = this.#earlyResponses;
+    if (early === undefined) return response;
+    return { kind: 'wait', start: (resume) => void early.push(() => resume(response)) };
+  }
+
+  /**
+   * Returns the original of a request that an instance has returned undelivered, so that it can be routed again. The
+   * result is undefined if the request is too old, or has been returned too often.
+   */
+  originalOf(returned: SipMessage): RecentRequest | undefined {
+    const original = this.#recent.take(returned);
+    const returnCount = (original?.arrival.returnCount ?? 0) + 1;
+    if (original === undefined || returnCount > pipelineLimits.returnsMax) return undefined;
+    return { bytes: original.bytes, arrival: { ...original.arrival, returnCount } };
+  }
+
+  readonly #routeAgain = (request: SipRequest): void => {
+    const { options, guard } = this.#tools;
+    const isOld = this.isResuming() && request.arrival.transport === 'UDP';
+    if (isOld) options.counters.count('sip_drops', 'stood-still');
+    else guard(() => this.route(request));
+  };
+
+  #deliver(request: SipRequest, decision: SipRoute): void {
+    const tools = this.#tools;
+    const { options, directory, divertedInvites } = tools;
+    const { message, arrival } = request;
+    const acceptedBy = deliver(request, decision, options);
+    this.#reportMissedBye(request, acceptedBy);
+    if (typeof acceptedBy !== 'string') return this.#reject(request, acceptedBy);
+
+    const isInvite = message.method === 'INVITE';
+    if (isInvite) divertedInvites.delivered(request, decision, acceptedBy);
+    directory.remember(request, decision, acceptedBy);
+    if (isInvite) divertedInvites.reportConflicts(decision.transaction);
+    trackDelivery(request, decision, acceptedBy, tools);
+    if (decision.located.spilledFrom !== undefined) {
+      trackSpillOver(request, decision, acceptedBy, tools);
+    }
+    if (message.method === 'CANCEL') {
+      const hasPools = options.view().pools !== undefined;
+      tools.otherPeers.cancelSeen(message, transactionOf(request, hasPools));
+    }
+    if (isInvite && decision.located.isNew) options.callCounts.gave(acceptedBy);
+    if (message.method !== 'ACK') this.#recent.keep(message.bytes, arrival);
+  }
+
+  /** Reports a BYE that failed over or found no instance, because the stamped instance would keep counting its call. */
+  #reportMissedBye({ message, recognised }: SipRequest, acceptedBy: string | Verdict): void {
+    if (message.method !== 'BYE' || acceptedBy === waitForInstance) return;
+    const stamped = recognised.stamp?.beroute;
+    if (stamped !== undefined && stamped !== acceptedBy)
+      this.#tools.options.events.missedBye(stamped, message);
+  }
+
+  #reject(request: SipRequest, verdict: Verdict): void {
+    const mustHold = verdict === waitForInstance && request.arrival.transport !== 'UDP';
+    if (mustHold) this.#held.hold(request);
+    else this.#tools.reject(request, verdict);
+  }
+}

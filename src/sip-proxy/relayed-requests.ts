@@ -1,0 +1,119 @@
+import { featureLevels } from '../cluster/features.ts';
+import { isReturned, type Envelope } from '../routing/envelope.ts';
+import { compareRings } from '../routing/ring-comparison.ts';
+import { parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
+import { sipSocketLimits } from '../sip/limits.ts';
+import type { Arrival } from './arrival.ts';
+import { isForOwnInstance, noInstance } from './deliver.ts';
+import { answerRequest } from './local-response.ts';
+import { flowGone, sendOnNewConnection } from './outgoing/to-flow.ts';
+import type { PipelineOptions } from './ports.ts';
+import { isRetransmitted, readReturnPath } from './rewrite/return-path.ts';
+import type { StageParts } from './stages.ts';
+
+/** The entry points of the pipeline that {@link RelayedRequests} calls. None of them throws. */
+export interface RelayHost {
+  receive(bytes: Buffer, arrival: Arrival): void;
+  receiveResponse(bytes: Buffer): void;
+  guard(step: () => void): void;
+}
+
+const tooLarge: Rejection = {
+  status: 513,
+  reason: 'Message Too Large',
+  cause: 'datagram-too-large',
+};
+const unreachable: Rejection = { ...noInstance, cause: 'application-unreachable' };
+
+/**
+ * Handles the requests that have passed the stages at their ingress peer, and so already have our Via. A request that
+ * cannot be delivered returns to its ingress peer, which routes it again without that instance. If no instance is left,
+ * the client gets 500.
+ */
+export class RelayedRequests {
+  readonly #options: PipelineOptions;
+  readonly #parts: StageParts;
+  readonly #host: RelayHost;
+
+  constructor(options: PipelineOptions, parts: StageParts, host: RelayHost) {
+    this.#options = options;
+    this.#parts = parts;
+    this.#host = host;
+  }
+
+  /** Delivers a request that another peer has routed to this peer's instance. It is not routed again. */
+  receive(bytes: Buffer, envelope: Envelope): void {
+    const { names, view, counters, events, ports } = this.#options;
+    const { directory, divertedInvites, movedFlows } = this.#parts;
+    if (isReturned(envelope, names.self)) return this.#reroute(bytes, envelope.instance);
+    if (compareRings(envelope, view(), counters, 'sip') === 'unknown') events.otherRingSeen();
+    const parsed = parseSipMessage(bytes);
+    if (!parsed.ok) return this.#drop(parsed.fault);
+    const { message } = parsed;
+    const tooOld = this.#tooOld(message);
+    if (tooOld !== undefined && isRetransmitted(message)) return this.#drop(tooOld);
+    if (divertedInvites.isLateCopy(message, envelope)) return this.#drop('duplicate-invite');
+    movedFlows.learn(message, envelope.flow);
+    const isOurs = isForOwnInstance(message, envelope, view());
+    const isDelivered = isOurs && ports.deliver(bytes, envelope, message, names.self);
+    if (!isDelivered) return this.undelivered(bytes, view().instance);
+    directory.learn(envelope);
+    divertedInvites.reportConflicts(envelope.transaction);
+  }
+
+  /** Sends a request that an instance did not accept back to its ingress peer. */
+  undelivered(bytes: Buffer, instance: string): void {
+    const { view, stamper, names, ports, counters } = this.#options;
+    const isDatagram = view().instances.get(instance)?.sipTransport === 'UDP';
+    const isTooLarge = isDatagram && bytes.length > sipSocketLimits.datagramBytesMax;
+    if (isTooLarge) return this.#reject(bytes, tooLarge);
+    const parsed = parseSipMessage(bytes);
+    const path = parsed.ok ? readReturnPath(parsed.message, stamper) : undefined;
+    if (path?.ingressPeer === names.self) return this.#reroute(bytes, instance);
+    const isSentBack =
+      path !== undefined &&
+      view().level >= featureLevels.remoteServers &&
+      ports.returnRequest(path.ingressPeer, bytes);
+    if (isSentBack) counters.count('sip_failovers', 'given-back');
+    else this.#reject(bytes, unreachable);
+  }
+
+  /** Handles a request for a flow that no longer exists: tries a new connection, or responds 430. */
+  flowGone(bytes: Buffer): void {
+    const failed = (): void => this.#host.guard(() => this.#reject(bytes, flowGone));
+    const parsed = parseSipMessage(bytes);
+    const isSent = parsed.ok && sendOnNewConnection(parsed.message, this.#options, failed);
+    if (!isSent) failed();
+  }
+
+  /** Returns the reason to drop a relayed request if its client retransmits it. */
+  #tooOld(message: SipMessage): string | undefined {
+    if (this.#parts.router.isResuming()) return 'stood-still';
+    const isStale = this.#options.shedding?.dropsStale(message, 'streams') === true;
+    return isStale ? 'stale-relayed' : undefined;
+  }
+
+  /** Routes a returned request again, from its original bytes and without the instance that returned it. */
+  #reroute(bytes: Buffer, instance: string): void {
+    const { events, counters } = this.#options;
+    events.requestReturnedBy(instance);
+    const parsed = parseSipMessage(bytes);
+    const original = parsed.ok ? this.#parts.router.originalOf(parsed.message) : undefined;
+    if (original === undefined) return this.#reject(bytes, unreachable);
+    counters.count('sip_failovers', 'untaken');
+    this.#host.receive(original.bytes, original.arrival);
+  }
+
+  /** The response follows the return path like any other. */
+  #reject(bytes: Buffer, rejection: Rejection): void {
+    const parsed = parseSipMessage(bytes);
+    if (!parsed.ok || parsed.message.method === 'ACK') return this.#drop(rejection.cause);
+    this.#options.counters.count('sip_refusals', rejection.cause);
+    this.#options.events.failed(parsed.message, rejection);
+    this.#host.receiveResponse(answerRequest(parsed.message, undefined, rejection));
+  }
+
+  #drop(reason: string): void {
+    this.#options.counters.count('sip_drops', reason);
+  }
+}

@@ -1,0 +1,111 @@
+import { scannerStage } from './admission/scanners.ts';
+import { internalListenerStage, routeStage, validationStage } from './classify.ts';
+import type { Directory } from './directory/directory.ts';
+import { farEndStage } from './flows/learn-far-end.ts';
+import type { MovedFlows } from './flows/moved-flows.ts';
+import type { RegisteredFlows } from './flows/registered-flows.ts';
+import type { InstanceRouter } from './instance-router.ts';
+import { sendIfOutgoing } from './outgoing/outgoing.ts';
+import type { Outgoing } from './outgoing/to-target.ts';
+import type { PipelineOptions } from './ports.ts';
+import { returnResponse } from './return-response.ts';
+import { sourceHeaderStage, trustedHeaderStage } from './rewrite/trusted-headers.ts';
+import { sessionValueStage } from './session-values.ts';
+import { handled, type SipStage } from './stage.ts';
+import type { DivertedInvites } from './transactions/diverted-invites.ts';
+import type { TransactionTable } from './transactions/table.ts';
+import { trunkStage } from './trunks/trunk-stage.ts';
+
+/** The tables of a peer that outlive a reload, and that the stages work on. */
+export interface StageParts {
+  readonly directory: Directory;
+  readonly transactions: TransactionTable;
+  readonly divertedInvites: DivertedInvites;
+  readonly movedFlows: MovedFlows;
+  readonly registeredFlows: RegisteredFlows;
+  readonly outgoing: Outgoing;
+  readonly router: InstanceRouter;
+}
+
+/** The first stage that a request passes again when the peer retransmits it. */
+export const forwardingStage = 'flows';
+
+/**
+ * Lists the stages for the running configuration. Requests and responses both pass them from top to bottom. The factory
+ * of a feature that is off returns undefined, so that feature costs nothing.
+ */
+export function listStages(options: PipelineOptions, parts: StageParts): SipStage[] {
+  const { directory, transactions, divertedInvites, movedFlows, registeredFlows, router } = parts;
+  const { windows, events } = options;
+  const stages: (SipStage | undefined)[] = [
+    // These stages check a message, and read our values in it.
+    scannerStage(options),
+    validationStage(options),
+    routeStage(options),
+    internalListenerStage(options),
+    farEndStage(options),
+
+    // These stages are features that inspect, change or reject a message.
+    sessionValueStage(options),
+    trustedHeaderStage,
+    sourceHeaderStage(options),
+    trunkStage(options),
+
+    // These stages match a message with the state of its transaction.
+    {
+      name: 'progress',
+      response: (response) => {
+        const { message } = response;
+        directory.refreshRinging(message);
+        if (message.status >= 200 && message.status < 300 && message.cseqMethod === 'REGISTER') {
+          registeredFlows.observe(message);
+          events.registered(message);
+        }
+        return router.afterDelivery(response);
+      },
+    },
+    windows && {
+      name: 'overload',
+      response: (response) => {
+        windows.responded(response.message);
+        return response;
+      },
+    },
+    {
+      name: 'duplicates',
+      request: (request) => divertedInvites.request(request),
+      response: (response) => (divertedInvites.response(response.message) ? handled : response),
+    },
+    {
+      name: 'transactions',
+      request: (request) => transactions.request(request) ?? handled,
+      response: (response) => (transactions.response(response.message) ? handled : response),
+    },
+    { name: 'shutdown', request: (request) => transactions.ringing.admit(request) ?? request },
+
+    // These stages send a message on.
+    {
+      name: forwardingStage,
+      request: (request) => registeredFlows.follow(movedFlows.follow(request, options)),
+    },
+    {
+      name: 'outgoing',
+      request: (request) => (sendIfOutgoing(request, options, parts.outgoing) ? handled : request),
+    },
+    {
+      name: 'instances',
+      request: (request) => {
+        router.route(request);
+        return handled;
+      },
+    },
+    {
+      name: 'return-path',
+      response: ({ message, sender }) => {
+        const reason = returnResponse(message, options, transactions, sender !== undefined);
+        return reason === undefined ? handled : { kind: 'drop', reason };
+      },
+    },
+  ];
+  return stages.filter((stage) => stage !== undefined);
+}

@@ -1,0 +1,48 @@
+import type { Rejection } from '../../sip/index.ts';
+import { answerOptions } from '../local-response.ts';
+import type { PipelineOptions } from '../ports.ts';
+import type { SipRequest } from '../request.ts';
+import { handled, type SipStage, type Verdict } from '../stage.ts';
+import { carrierRequestUri, dialledTrunk } from './dialled-trunk.ts';
+import { carrierHost } from './gateways.ts';
+import { applyHeaderChanges } from './trunk-headers.ts';
+
+const notATrunk: Rejection = { status: 403, reason: 'Forbidden', cause: 'not-a-trunk' };
+
+/**
+ * Counts the requests of trunks, keeps strangers off `trunksOnly` listeners, and applies the header changes of trunks.
+ * trunks.ts has the overview.
+ */
+export function trunkStage(options: PipelineOptions): SipStage | undefined {
+  const { trunks, names, events, takesProbeResponse } = options;
+  const isUsed = (trunks?.all.length ?? 0) > 0 || names.listeners.some((it) => it.trunksOnly);
+  if (!isUsed) return undefined;
+  return {
+    name: 'trunks',
+    request: (request) => {
+      const { trunk, sender, arrival } = request;
+      const dialled = trunks?.named(dialledTrunk(request));
+      if (dialled !== undefined) events.trunkUsed(dialled.name, 'requestsOut');
+      if (trunk !== undefined) events.trunkUsed(trunk.name, 'requestsIn');
+      const isStranger = (trunk ?? sender) === undefined && arrival.listener.trunksOnly === true;
+      return isStranger ? screenStranger(request, options) : request;
+    },
+    response: (response) => (takesProbeResponse?.(response.message) === true ? handled : response),
+    edit: (edits, request, outside) => {
+      const changes = outside ? outside.trunk?.outgoingHeaders : request.trunk?.incomingHeaders;
+      if (changes !== undefined) applyHeaderChanges(edits, request.message, changes);
+      if (outside?.trunk === undefined || outside.gateway === undefined) return;
+      const uri = carrierRequestUri(request, carrierHost(outside.trunk, outside.gateway), names);
+      if (uri !== undefined) edits.replace(uri.start, uri.end, uri.text);
+    },
+  };
+}
+
+/**
+ * A carrier may send in-dialog requests from a machine that it has not listed, so a valid stamp admits them. The
+ * sprayer's OPTIONS pings are answered too.
+ */
+function screenStranger(request: SipRequest, options: PipelineOptions): SipRequest | Verdict {
+  if (request.message.toTag !== undefined && request.recognised.stamp !== undefined) return request;
+  return { kind: 'answer', answer: answerOptions(request, options) ?? notATrunk };
+}
