@@ -1,3 +1,4 @@
+import { SourceQuota } from '../base/source-quota.ts';
 import { pipelineLimits } from './limits.ts';
 import { assignmentKey, hasCredentials, type Assignment, type SipMessage } from '../sip/index.ts';
 import { mayServe, type ClusterView } from '../cluster/view/index.ts';
@@ -24,7 +25,13 @@ import {
 import { isGossipSpreading } from './directory/entry-holders.ts';
 import { windowFull } from './instance-windows.ts';
 import type { PipelineOptions } from './ports.ts';
-import type { Pending, SipRoute, SipRequest, QueryResult } from './request.ts';
+import {
+  chargedAddress,
+  type Pending,
+  type QueryResult,
+  type SipRequest,
+  type SipRoute,
+} from './request.ts';
 import type { Searcher } from './directory/search.ts';
 import { RuleSubject } from './rule-subject.ts';
 import type { Verdict } from './stage.ts';
@@ -68,7 +75,7 @@ export class Decider {
   /** The round-robin position of each pool, by the pool's tag. */
   readonly #roundRobins = new Map<string, RoundRobin>();
   readonly #leastCalls: LeastCalls;
-  #awaitingNumbers = 0;
+  readonly #awaitingNumbers = new SourceQuota(pipelineLimits.pendingRequestsMax);
 
   constructor(
     options: PipelineOptions,
@@ -294,16 +301,14 @@ export class Decider {
   #awaitNumber({ number }: PendingKey, request: SipRequest, transaction: string): SipDecision {
     const { lookedUp } = request;
     const numbersAwaited = lookedUp?.numbersAwaited ?? 0;
-    const isTooMany =
-      this.#awaitingNumbers >= pipelineLimits.pendingRequestsMax ||
-      numbersAwaited >= pipelineLimits.numbersPerRequestMax;
-    if (isTooMany) return { kind: 'drop', reason: 'waiting-for-enum' };
+    const mayWait = numbersAwaited < pipelineLimits.numbersPerRequestMax;
+    const room = mayWait ? this.#awaitingNumbers.reserve(chargedAddress(request)) : undefined;
+    if (room === undefined) return { kind: 'drop', reason: 'waiting-for-enum' };
     return {
       kind: 'pending',
       wait: (decideAgain) => {
-        this.#awaitingNumbers++;
         void this.#options.ports.numberKnown(number).finally(() => {
-          this.#awaitingNumbers--;
+          this.#awaitingNumbers.release(room);
           const counted = { transaction, numbersAwaited: numbersAwaited + 1 };
           decideAgain({ ...request, lookedUp: { queried: undefined, ...lookedUp, ...counted } });
         });

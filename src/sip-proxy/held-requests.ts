@@ -1,8 +1,9 @@
+import { SourceQuota } from '../base/source-quota.ts';
 import { Timer } from '../base/timer.ts';
-import type { Rejection } from '../sip/index.ts';
+import type { Rejection, SipMessage } from '../sip/index.ts';
 import { slowLinkLimits } from './limits.ts';
 import type { PipelineOptions } from './ports.ts';
-import type { SipRequest } from './request.ts';
+import { chargedAddress, type SipRequest } from './request.ts';
 import { messageOf } from './transactions/transaction.ts';
 
 /** The response has no Retry-After, which would make a trunk avoid the whole cluster (RFC 3261 section 21.5.4). */
@@ -27,9 +28,9 @@ export class HeldRequests {
   readonly #options: PipelineOptions;
   readonly #host: HeldRequestsHost;
   readonly #timer: Timer;
-  #byCallId = new Map<string, SipRequest[]>();
-  #count = 0;
-  #bytes = 0;
+  /** The held requests by {@link queueOf}, and within a queue by {@link identityOf}, oldest first. */
+  #queues = new Map<string, Map<string, SipRequest>>();
+  #quota = emptyQuota();
 
   constructor(options: PipelineOptions, host: HeldRequestsHost) {
     this.#options = options;
@@ -38,31 +39,26 @@ export class HeldRequests {
   }
 
   /** Whether a request must queue behind a held request of its call and sender. */
-  isBehind({ message, arrival }: SipRequest): boolean {
-    if (this.#count === 0 || arrival.transport === 'UDP') return false;
-    const held = this.#byCallId.get(message.callId);
-    return held?.some((other) => other.arrival.flow === arrival.flow) === true;
+  isBehind(request: SipRequest): boolean {
+    if (this.#queues.size === 0 || request.arrival.transport === 'UDP') return false;
+    return this.#queues.has(queueOf(request));
   }
 
-  /** Holds a request, or rejects it if it has waited too long or the queue is full. */
+  /** Holds a request, or rejects it if it has waited too long or there is no room for its source. */
   hold(request: SipRequest): void {
     const { now, counters } = this.#options;
     const { message, heldSinceMs = now() } = request;
-    const held = this.#byCallId.get(message.callId) ?? [];
+    const queue = this.#queues.get(queueOf(request)) ?? new Map<string, SipRequest>();
     // The transaction table retransmits a request for a UDP server, although the first copy may still be held.
-    if (held.some((other) => other.message.bytes.equals(message.bytes))) return;
-    const isFull =
-      this.#count >= slowLinkLimits.heldMax ||
-      this.#bytes + message.bytes.length > slowLinkLimits.heldBytesMax;
-    if (isFull || now() - heldSinceMs >= slowLinkLimits.heldMsMax) {
+    if (queue.has(identityOf(message))) return;
+    const isLate = now() - heldSinceMs >= slowLinkLimits.heldMsMax;
+    if (isLate || !this.#quota.reserve(chargedAddress(request), message.bytes.length)) {
       return this.#host.reject(request, notReached);
     }
     const copy = request.heldSinceMs === undefined ? detached(request) : request;
     if (copy !== request) counters.count('sip_slow_links', 'held');
-    held.push({ ...copy, heldSinceMs, lookedUp: undefined });
-    this.#byCallId.set(held[0]!.message.callId, held);
-    this.#count++;
-    this.#bytes += message.bytes.length;
+    queue.set(identityOf(copy.message), { ...copy, heldSinceMs, lookedUp: undefined });
+    this.#queues.set(queueOf(copy), queue);
     this.#timer.noLaterThan(now() + slowLinkLimits.retryMs);
   }
 
@@ -71,11 +67,26 @@ export class HeldRequests {
   }
 
   #retry(): void {
-    const calls = this.#byCallId;
-    this.#byCallId = new Map();
-    this.#count = this.#bytes = 0;
-    for (const held of calls.values()) for (const request of held) this.#host.route(request);
+    const held = [...this.#queues.values()].flatMap((queue) => [...queue.values()]);
+    this.#queues = new Map();
+    this.#quota = emptyQuota();
+    // In the order of their arrival, the requests that had room before have room again.
+    held.sort((one, other) => one.heldSinceMs! - other.heldSinceMs!);
+    for (const request of held) this.#host.route(request);
   }
+}
+
+function emptyQuota(): SourceQuota {
+  return new SourceQuota(slowLinkLimits.heldMax, slowLinkLimits.heldBytesMax);
+}
+
+function queueOf({ arrival, message }: SipRequest): string {
+  return `${arrival.flow} ${message.callId}`;
+}
+
+/** Returns a value that is equal for the copies of one request of a call. */
+function identityOf({ method, cseqNumber, topVia }: SipMessage): string {
+  return `${method} ${cseqNumber} ${topVia?.branch ?? ''}`;
 }
 
 /** Copies a request, because a slice of a stream's buffer would keep that whole buffer alive. */

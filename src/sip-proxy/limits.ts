@@ -34,10 +34,13 @@ export const forwardingLimits = {
   bytesMax: 67_108_864,
   /** The estimated memory of one transaction without its messages. */
   overheadBytes: 640,
-  /** A new outgoing request goes to the next target if it has had no response for this long. */
+  /** An outgoing initial INVITE goes to the next target if it has had no response for this long. */
   silenceMs: 2_000,
-  /** An in-dialog request goes to the next target if it has had no response for this long. */
-  inDialogSilenceMs: 8_000,
+  /**
+   * The same time for other requests. Only one machine has a dialog, and the receiver of a non-INVITE request may not
+   * send 100 Trying in the first 3.5 s (RFC 4320 section 4.1).
+   */
+  longSilenceMs: 8_000,
   /** A target that was silent or unreachable is tried last for this long. */
   avoidedMs: 30_000,
   /** The number of such targets that a peer remembers. The cache has two generations of this size. */
@@ -68,8 +71,6 @@ export const admissionLimits = {
    * each of this size.
    */
   sourcesRemembered: 65_536,
-  /** The prefix length that identifies an IPv6 source. A single site can choose the remaining bits freely. */
-  v6SourceBits: 64,
   /** The number of leading CR and LF bytes that are skipped to distinguish a response from a request. */
   lineBreaksSkippedMax: 16,
   /** The largest ratio between the size of the peer's own response to a UDP source and the size of the request. */

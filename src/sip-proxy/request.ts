@@ -54,6 +54,11 @@ export interface OutsideReceiver {
   readonly gateway?: string | undefined;
 }
 
+/** Returns the address that a `SourceQuota` charges for a request. The cluster's own servers are trusted. */
+export function chargedAddress({ sender, arrival }: RequestContext): string | undefined {
+  return sender === undefined ? arrival.address : undefined;
+}
+
 /** Returns a request with the given context and text, whose Routes have been read. */
 export function withMessage(
   context: RequestContext,

@@ -27,6 +27,17 @@ function load(...trunks: object[]): ConfigResult {
 }
 
 describe('the trunks section', () => {
+  it('tries TCP for large requests unless the trunk names its transport', () => {
+    const settings = [{}, { transport: 'udp' }, { transport: 'udp', largeRequestsOverTcp: true }];
+    const resolved = settings.map((each) => {
+      const result = load({ ...acme, ...each });
+      assert.ok(result.ok);
+      const [{ transport, largeRequestsOverTcp }] = result.config.trunks;
+      return `${transport} ${largeRequestsOverTcp}`;
+    });
+    assert.deepEqual(resolved, ['udp true', 'udp false', 'udp true']);
+  });
+
   const other = { name: 'other', sources: ['198.51.100.128/25'] };
   const set = (headers: object): object => ({ ...acme, outgoingHeaders: { set: headers } });
   const mistakes: readonly (readonly [object[], RegExp])[] = [

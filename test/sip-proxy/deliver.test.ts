@@ -45,17 +45,24 @@ describe('What belongs to an instance that may only be held up', () => {
     assert.equal(peer.counters.get('sip_drops', 'instance-silent'), 0);
   });
 
-  it('is held if it came on a connection, and gets 503 once the queue is full', () => {
+  it('is held if it came on a connection, and gets 503 once its source has no room', () => {
     const [delivered, answered] = [peer.delivered.length, peer.answered.length];
-    for (let at = 0; at <= slowLinkLimits.heldMax; at++) {
-      peer.hear({ method: 'CANCEL', callId: `held-${at}` }, overTcp);
-      peer.letAnswersArrive();
-    }
+    for (let at = 0; at <= slowLinkLimits.heldMax; at++) peer.hear({ ...bye, cseq: at }, overTcp);
+    const held = peer.counters.get('sip_slow_links', 'held');
+    assert.ok(held > slowLinkLimits.heldMax / 2 && held < slowLinkLimits.heldMax * 0.7, `${held}`);
+    peer.hear(bye, { ...overTcp, address: '198.51.100.8', flow: 't1-9' });
     assert.equal(peer.delivered.length, delivered);
     assert.deepEqual(
       peer.answered.slice(answered).map(({ message }) => message.status),
-      [503],
+      Array(slowLinkLimits.heldMax + 1 - held).fill(503),
     );
+  });
+
+  it('does not compare a held request with the earlier ones of its call', (t) => {
+    const comparisons = t.mock.method(Buffer.prototype as Buffer, 'equals');
+    for (let at = 0; at < 200; at++) peer.hear({ ...bye, cseq: 1 + (at % 100) }, overTcp);
+    assert.equal(peer.counters.get('sip_slow_links', 'held'), 100);
+    assert.ok(comparisons.mock.callCount() <= 200);
   });
 
   it('is also an INVITE that came to it by another peer, and comes again here', () => {

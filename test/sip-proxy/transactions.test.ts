@@ -154,7 +154,65 @@ describe('An outgoing call with two targets', () => {
   });
 });
 
+describe('An outgoing request other than INVITE with two targets', () => {
+  it('stays at a silent target if it is a MESSAGE, which the next one tries last', () => {
+    const { a, run } = cluster();
+    const message = { ...outgoing, method: 'MESSAGE' };
+    a.hear(message, fromServer);
+    run(10_000);
+    a.hear(message, fromServer);
+    a.hear({ ...message, callId: 'next' }, fromServer);
+    assert.deepEqual(sentLines(a), [`MESSAGE ${east}`, `MESSAGE ${east}`, `MESSAGE ${west}`]);
+  });
+
+  it('moves on after a 503 or a transport error', () => {
+    const { a } = cluster();
+    a.hear({ ...outgoing, method: 'MESSAGE' }, fromServer);
+    respond(a, sent(a, 0), 503);
+    a.hear({ ...outgoing, method: 'MESSAGE', callId: 'next' }, fromServer);
+    a.sent.at(-1)!.failed();
+    assert.deepEqual(
+      sentLines(a),
+      [east, west, east, west].map((it) => `MESSAGE ${it}`),
+    );
+  });
+
+  it('leaves a silent target after 8 s if it is a REGISTER', () => {
+    const { a, run } = cluster();
+    a.hear({ ...outgoing, method: 'REGISTER' }, fromServer);
+    run(7_900);
+    assert.equal(a.sent.length, 1);
+    run(200);
+    assert.deepEqual(sentLines(a), [`REGISTER ${east}`, `REGISTER ${west}`]);
+  });
+});
+
 describe('An incoming call that a server rejects with 503', () => {
+  for (const [transport, via, arrival] of [
+    ['UDP', {}, arrivalOf()],
+    ['TCP', { via: tcpVia }, overTcp],
+  ] as const) {
+    for (const order of [
+      [200, 487],
+      [487, 200],
+    ]) {
+      it(`is cancelled over ${transport} at the next instance, which sends ${order.join(' and ')}`, () => {
+        const { a, run } = cluster();
+        a.route(via, arrival);
+        respond(a, a.last.message, 503);
+        const invite = deliveries(a, 'INVITE')[1]!.message;
+        respond(a, invite, 180);
+        a.route({ ...via, method: 'CANCEL' }, arrival);
+        const cancel = a.last.message;
+        assert.equal(cancel.header('via'), invite.header('via'));
+        for (const status of order) respond(a, status === 200 ? cancel : invite, status);
+        assert.deepEqual(answers(a), [180, ...order]);
+        run(5_000);
+        assert.equal(deliveries(a, 'CANCEL').length, 1);
+      });
+    }
+  }
+
   it('goes to up to three instances, each of which gets its ACK', () => {
     const { a } = cluster();
     a.route({});
@@ -263,6 +321,19 @@ describe('The transaction table', () => {
       fill(transactionsMax + 1, '', fromServer).pipeline.transactions.size,
       transactionsMax,
     );
+  });
+
+  it('keeps room for other callers when one source sends large requests', () => {
+    const { a } = cluster();
+    const body = 'x'.repeat(56_000);
+    for (let at = 0; at < 1_300; at++) {
+      a.route({ via: tcpVia, callId: `call-${at}`, body: at < 1_200 ? body : '' }, overTcp);
+      a.delivered.length = 0;
+    }
+    assert.ok(a.counters.get('sip_transactions', 'table-full') > 0);
+    a.route({}, arrivalOf({ address: '198.51.100.8' }));
+    respond(a, a.last.message, 503);
+    assert.deepEqual([deliveries(a, 'INVITE').length, answers(a)], [2, []]);
   });
 
   it('forwards statelessly beyond its memory', () => {

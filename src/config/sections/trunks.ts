@@ -75,8 +75,16 @@ const trunk = z.strictObject({
     ),
   transport: z
     .enum(['udp', 'tcp', 'tls'])
-    .default('udp')
-    .describe('Transport of requests to the gateways.'),
+    .exactOptional()
+    .describe('Transport of requests to the gateways.')
+    // `resolveTrunks` applies this default, because it must know whether the key was set.
+    .meta({ default: 'udp' }),
+  largeRequestsOverTcp: z
+    .boolean()
+    .exactOptional()
+    .describe(
+      'Tries TCP first for a UDP request above 1,300 bytes. Defaults to true unless `transport` is set.',
+    ),
   domain: z
     .exactOptional(hostOrHostPort)
     .describe(
@@ -116,7 +124,10 @@ type HeaderConfig = Resolved<HeaderSettings, { set: Readonly<Record<string, Buff
 export type TrunkTlsConfig = Parsed<typeof tls>;
 export type TrunkConfig = Resolved<
   TrunkSettings,
-  { incomingHeaders: HeaderConfig; outgoingHeaders: HeaderConfig }
+  Required<Pick<TrunkSettings, 'transport' | 'largeRequestsOverTcp'>> & {
+    incomingHeaders: HeaderConfig;
+    outgoingHeaders: HeaderConfig;
+  }
 >;
 
 /** The headers, with their compact forms, on which routing, transactions, dialogs or framing depend. */
@@ -182,7 +193,7 @@ function gatewayErrors(one: TrunkSettings, sip: SipConfig, path: KeyPath): Confi
 }
 
 function listenerErrors(
-  { name, listener, transport, gateways }: TrunkSettings,
+  { name, listener, transport = 'udp', gateways }: TrunkSettings,
   sip: SipConfig,
   path: KeyPath,
 ): ConfigError[] {
@@ -214,7 +225,7 @@ function listenerErrors(
   ];
 }
 
-function tlsErrors({ tls, transport }: TrunkSettings, path: KeyPath): ConfigError[] {
+function tlsErrors({ tls, transport = 'udp' }: TrunkSettings, path: KeyPath): ConfigError[] {
   if (tls === undefined) return [];
   const keyError = (message: string, remedy: string): ConfigError[] => [
     { path: [...path, 'tls'], at: 'key', message, remedy },
@@ -271,6 +282,8 @@ export function resolveTrunks(all: readonly TrunkSettings[], resolver: Resolver)
       resolveHeaders(one[key], ['trunks', at, key, 'set'], resolver);
     return {
       ...one,
+      transport: one.transport ?? 'udp',
+      largeRequestsOverTcp: one.largeRequestsOverTcp ?? one.transport === undefined,
       ...(one.tls && { tls: resolveTls(one.tls, ['trunks', at, 'tls'], resolver) }),
       incomingHeaders: headers('incomingHeaders'),
       outgoingHeaders: headers('outgoingHeaders'),

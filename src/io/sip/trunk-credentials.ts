@@ -16,6 +16,7 @@ interface Entry {
 export class TrunkCredentials {
   readonly #context: TransportContext;
   readonly #entries = new Map<string, Entry>();
+  readonly #lastSettings = new Map<string, TrunkTlsConfig | undefined>();
   /** The last logged error of each trunk. */
   readonly #faults = new Map<string, string>();
 
@@ -23,10 +24,12 @@ export class TrunkCredentials {
     this.#context = context;
   }
 
-  /** Returns a trunk's current `tls` settings, if it has any. */
+  /** Returns a trunk's `tls` settings, if it has any. A removed trunk keeps them for the CANCELs and BYEs of its calls. */
   settingsOf(trunk: string | undefined): TrunkTlsConfig | undefined {
     if (trunk === undefined) return undefined;
-    return this.#context.trunks?.().find(({ name }) => name === trunk)?.tls;
+    const configured = this.#configured(trunk);
+    if (configured !== undefined) this.#lastSettings.set(trunk, configured.tls);
+    return this.#lastSettings.get(trunk);
   }
 
   /**
@@ -53,12 +56,16 @@ export class TrunkCredentials {
   /** Reloads changed files, and forgets the settings that the configuration no longer has. Never rejects. */
   async reload(): Promise<void> {
     for (const [key, { trunk, settings, credentials, isLoaded }] of [...this.#entries]) {
-      if (JSON.stringify(this.settingsOf(trunk)) !== settings) this.#entries.delete(key);
+      if (JSON.stringify(this.#configured(trunk)?.tls) !== settings) this.#entries.delete(key);
       else if (isLoaded && (await this.#refresh(trunk, credentials)) === 'changed') {
         this.#context.counters.count('sip_certificates', 'reloaded');
         this.#context.log.info({ trunk }, 'TLS certificates were reloaded');
       }
     }
+  }
+
+  #configured(trunk: string): { readonly tls?: TrunkTlsConfig } | undefined {
+    return this.#context.trunks?.().find(({ name }) => name === trunk);
   }
 
   #readFirst(key: string, trunk: string, credentials: TlsCredentials): Promise<boolean> {

@@ -1,5 +1,6 @@
 import { TokenBucket } from '../../base/token-bucket.ts';
 import { networkKey, NetworkSet, parseAddress } from '../../base/network.ts';
+import { v6SourceBits } from '../../base/source-quota.ts';
 import { admissionLimits } from '../limits.ts';
 import { BoundedCache } from '../../base/bounded-cache.ts';
 
@@ -53,7 +54,7 @@ export class SourceBuckets {
     if (groups === undefined) return new TokenBucket(this.#burst, this.#perSecond, nowMs);
     if (this.#allowed.has(groups)) return free;
     if (groups.length === 2) return new TokenBucket(this.#burst, this.#perSecond, nowMs);
-    const network = networkKey(groups, admissionLimits.v6SourceBits);
+    const network = networkKey(groups, v6SourceBits);
     const shared = this.#byNetwork.get(network);
     if (shared !== undefined) return shared;
     const bucket = new TokenBucket(this.#burst, this.#perSecond, nowMs);

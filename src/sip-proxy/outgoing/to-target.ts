@@ -6,10 +6,11 @@ import type { SipRequest } from '../request.ts';
 import type { SipTarget } from '../sip-target.ts';
 import type { OtherPeers } from '../transactions/other-peers.ts';
 import { cancelAccepted, type TransactionTable } from '../transactions/table.ts';
-import type { Destination } from '../transactions/transaction.ts';
+import type { Destination, FailoverCause } from '../transactions/transaction.ts';
 import { trunkRejection } from '../trunks/dialled-trunk.ts';
 import { trunkDialogRejection } from '../trunks/trunk-dialogs.ts';
 import { writeFor, type Hop } from './leg.ts';
+import { namedListener } from './named-listener.ts';
 import { findTargets, hostPortOf, listenerFor } from './next-hop.ts';
 import { keyOf, type TargetHistory } from './target-history.ts';
 
@@ -108,9 +109,25 @@ function reportSent(request: SipRequest, { target }: Hop, { events }: PipelineOp
 
 /** Returns the TCP variant of a UDP hop, for a request that risks fragmentation (RFC 3261 section 18.1.1). */
 function overTcp(hop: Hop, { listeners }: SipNames): Hop | undefined {
-  if (hop.target.transport !== 'UDP') return undefined;
-  if (!listeners.some(({ transport }) => transport === 'TCP')) return undefined;
-  return { ...hop, target: { ...hop.target, transport: 'TCP', isOptional: true } };
+  const { trunk } = hop;
+  if (hop.target.transport !== 'UDP' || trunk?.largeRequestsOverTcp === false) return undefined;
+  const target = { ...hop.target, transport: 'TCP', isOptional: true } as const;
+  // A carrier admits only the address of its trunk's listener.
+  const hasListener =
+    trunk?.listener === undefined
+      ? listeners.some(({ transport }) => transport === 'TCP')
+      : namedListener(target, listeners) !== undefined;
+  return hasListener ? { ...hop, target } : undefined;
+}
+
+/**
+ * Whether a request does no harm if two targets get it. A silent target may only be slow, and only an INVITE can be
+ * cancelled (RFC 3261 section 9.1), so a MESSAGE would be delivered twice. A dialog rejects a repeated CSeq.
+ */
+function isRepeatable({ method, toTag }: SipMessage): boolean {
+  return (
+    toTag !== undefined || method === 'INVITE' || method === 'REGISTER' || method === 'OPTIONS'
+  );
 }
 
 /** One of the resolved targets of a request. */
@@ -180,8 +197,9 @@ class TargetDestination implements Destination {
     }
   }
 
-  failOver(request: SipRequest, cause: 'silence' | 'status'): boolean {
-    if (cause === 'silence') this.#outgoing.history.failed(this.#hop.target, this.#options.now());
+  failOver(request: SipRequest, cause: FailoverCause): boolean {
+    if (cause !== 'status') this.#outgoing.history.failed(this.#hop.target, this.#options.now());
+    if (cause === 'silence' && !isRepeatable(request.message)) return false;
     if (this.#index + 1 >= this.#hops.length) return false;
     new TargetDestination(this.#hops, this.#index + 1, this.#options, this.#outgoing).begin(
       request,
@@ -197,9 +215,9 @@ class TargetDestination implements Destination {
   #start(request: SipRequest, final: Buffer, failed: () => void): void {
     const { table } = this.#outgoing;
     if (this.#index + 1 < this.#hops.length) {
-      // Only one machine has the dialog, so an in-dialog request is retransmitted to it for longer.
-      const { silenceMs, inDialogSilenceMs } = forwardingLimits;
-      this.silenceMs = request.message.toTag === undefined ? silenceMs : inDialogSilenceMs;
+      const { method, toTag } = request.message;
+      const isNewCall = method === 'INVITE' && toTag === undefined;
+      this.silenceMs = isNewCall ? forwardingLimits.silenceMs : forwardingLimits.longSilenceMs;
     }
     table.track(request, this);
     const isTracked = table.destinationOf(request) === this;
@@ -210,7 +228,7 @@ class TargetDestination implements Destination {
 
   #unreachable(request: SipRequest): void {
     const isCancelled = this.#outgoing.table.isCancelled(request);
-    if (isCancelled || !this.failOver(request, 'silence'))
+    if (isCancelled || !this.failOver(request, 'transport'))
       this.#outgoing.reject(request, unreachable);
   }
 }

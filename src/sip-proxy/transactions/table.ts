@@ -1,4 +1,5 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
+import { SourceQuota } from '../../base/source-quota.ts';
 import { Timer } from '../../base/timer.ts';
 import { viaParameter, type Rejection, type SipMessage, type Via } from '../../sip/index.ts';
 import { sipTimers, transactionLimits } from '../../sip/limits.ts';
@@ -6,7 +7,7 @@ import { TransactionTimers } from '../../sip/transaction-timers.ts';
 import { usableVia } from '../flows/client-address.ts';
 import { forwardingLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
-import type { SipRequest } from '../request.ts';
+import { chargedAddress, type SipRequest } from '../request.ts';
 import { branchOf } from '../rewrite/branch.ts';
 import { readReturnPath } from '../rewrite/return-path.ts';
 import { OwnRequests } from './own-requests.ts';
@@ -72,7 +73,7 @@ export class TransactionTable {
   readonly #inherited = new BoundedCache<'responded' | 'cancelled'>(
     forwardingLimits.callsRemembered,
   );
-  #bytes = 0;
+  readonly #quota = new SourceQuota(forwardingLimits.transactionsMax, forwardingLimits.bytesMax);
 
   constructor(options: PipelineOptions, host: TableHost) {
     this.#options = options;
@@ -88,7 +89,7 @@ export class TransactionTable {
 
   /** An estimate of the memory that all transactions occupy. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#quota.bytes;
   }
 
   stop(): void {
@@ -298,12 +299,10 @@ export class TransactionTable {
   }
 
   #begin(transaction: Transaction): void {
-    const isFull =
-      this.#byName.size >= forwardingLimits.transactionsMax ||
-      this.#bytes + transaction.bytes > forwardingLimits.bytesMax;
-    if (isFull) return this.#options.counters.count('sip_transactions', 'table-full');
+    transaction.room = this.#quota.reserve(chargedAddress(transaction.context), transaction.bytes);
+    if (transaction.room === undefined)
+      return this.#options.counters.count('sip_transactions', 'table-full');
     this.#byName.set(transaction.name, transaction);
-    this.#bytes += transaction.bytes;
     this.#startTimers(transaction);
   }
 
@@ -466,11 +465,10 @@ export class TransactionTable {
   }
 
   #keepFinal(transaction: Transaction, response: SipMessage): void {
-    if (this.#bytes + response.bytes.length > forwardingLimits.bytesMax) {
+    if (!this.#quota.grow(transaction.room!, response.bytes.length)) {
       return this.#options.counters.count('sip_transactions', 'table-full');
     }
     transaction.finalText = textOf(response);
-    this.#bytes += transaction.finalText.length;
     // Timer G is needed only if the sender has stopped retransmitting. A forged source address therefore gets a
     // challenge only once (RFC 3261 section 26.3.2.4).
     if (!transaction.isInvite || !transaction.isProceeding) return;
@@ -556,8 +554,9 @@ export class TransactionTable {
   }
 
   #delete(transaction: Transaction): void {
-    if (!this.#byName.delete(transaction.name)) return;
-    this.#bytes -= transaction.bytes;
+    if (this.#byName.get(transaction.name) !== transaction) return;
+    this.#byName.delete(transaction.name);
+    this.#quota.release(transaction.room!);
     this.#timers.remove(transaction);
   }
 }

@@ -1,3 +1,4 @@
+import type { Reservation } from '../../base/source-quota.ts';
 import { parseSipMessage, type ClientTransaction, type SipMessage } from '../../sip/index.ts';
 import type { Timed } from '../../sip/transaction-timers.ts';
 import { forwardingLimits } from '../limits.ts';
@@ -24,10 +25,12 @@ export interface Destination {
    * Forwards the request to the next destination, and has the table track that attempt.
    * @returns false if no destination is left
    */
-  failOver(request: SipRequest, cause: 'silence' | 'status'): boolean;
+  failOver(request: SipRequest, cause: FailoverCause): boolean;
   /** Observes a response of the destination. */
   responded?(response: SipMessage): void;
 }
+
+export type FailoverCause = 'silence' | 'status' | 'transport';
 
 /** One try to deliver a request: a branch in the words of RFC 3261 section 16.6. */
 export interface Attempt {
@@ -62,6 +65,8 @@ export class Transaction implements Timed {
    * whole buffer alive.
    */
   readonly #text: string;
+  /** The room that the transaction has in the table. */
+  room: Reservation | undefined;
   /** The final response as it was received, if the peer may have to repeat it. */
   finalText = '';
   /** The time at which a silent UDP target was last given up, and the time of the next retransmission to it. */
@@ -92,9 +97,9 @@ export class Transaction implements Timed {
     this.#text = textOf(message);
   }
 
-  /** An estimate of the memory that the transaction occupies. */
+  /** An estimate of the memory that the transaction occupies without its final response. */
   get bytes(): number {
-    return this.#text.length + this.finalText.length + forwardingLimits.overheadBytes;
+    return this.#text.length + forwardingLimits.overheadBytes;
   }
 
   /** Whether the sender uses a connection, and so neither retransmits requests nor loses responses. */

@@ -25,6 +25,7 @@ export interface Trunk {
   readonly sources: readonly string[];
   readonly gateways: readonly string[];
   readonly transport: 'udp' | 'tcp' | 'tls';
+  readonly largeRequestsOverTcp: boolean;
   readonly domain?: string;
   readonly listener?: string;
   readonly probeIntervalMs: number;

@@ -437,7 +437,12 @@ describe('SIP over TLS', { skip: withoutOpenssl }, () => {
       const ca = made.path('trunk-ca.pem');
       const { certificate, key } = tlsOf(client);
       let tls = { ca, certificate, key, serverName: 'sip.example.org' };
-      const rig = await bind(t, {}, { trunks: () => [{ name: 'acme', tls }] });
+      let isConfigured = true;
+      const rig = await bind(
+        t,
+        {},
+        { trunks: () => (isConfigured ? [{ name: 'acme', tls }] : []) },
+      );
       const strict = { requestCert: true, ca: made.ca('ours') };
       const { target, accepted } = await far(t, { ...named(stranger), ...strict });
       const ofTrunk = { ...target, serverName: 'gw.invalid', trunk: 'acme' };
@@ -452,6 +457,13 @@ describe('SIP over TLS', { skip: withoutOpenssl }, () => {
       const socket = await accepted.take();
       assert.equal(await readText(socket, text.length), text);
       assert.equal(socket.getPeerCertificate().subjectaltname, 'DNS:client.example.org');
+
+      // The calls of a removed trunk can still be ended.
+      isConfigured = false;
+      await rig.listeners.reloadCertificates();
+      rig.listeners.send(ofTrunk, Buffer.from(text), unexpected);
+      assert.equal(await readText(socket, text.length), text);
+      isConfigured = true;
 
       await failure(rig, target);
       tls = { ...tls, ca: made.path('ours.pem') };

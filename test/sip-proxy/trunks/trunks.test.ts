@@ -12,6 +12,8 @@ import {
   listenerNames,
   parsed,
   sipNamesOf,
+  configWith,
+  type PipelineOverrides,
 } from '../../support/pipeline-parts.ts';
 import { PipelinePeer, routesOf } from '../../support/pipeline-peer.ts';
 
@@ -20,6 +22,7 @@ const acme: Trunk = {
   sources: ['203.0.113.0/24'],
   gateways: ['203.0.113.1', '203.0.113.2:5062'],
   transport: 'udp',
+  largeRequestsOverTcp: true,
   probeIntervalMs: 10_000,
   incomingHeaders: { set: { 'X-Tenant': Buffer.from('7') }, remove: ['Subject'] },
   outgoingHeaders: { set: { 'X-Account': Buffer.from('4711') }, remove: ['x-internal'] },
@@ -39,11 +42,12 @@ function resolve(
   found([{ transport: 'UDP', address: host, port, serverName: host }]);
 }
 
-function setUp(trunk: Trunk = acme) {
+function setUp(trunk: Trunk = acme, overrides: PipelineOverrides = {}) {
   const trunks = new Trunks([trunk]);
   const logged: object[] = [];
   const trunkMonitor = new TrunkMonitor(trunks, { warn: (details) => void logged.push(details) });
-  const peer = new PipelinePeer('a', clusterView('a', { a: 'ready' }), {
+  const peer = new PipelinePeer('a', clusterView('a', { a: 'ready', b: 'ready' }), {
+    ...overrides,
     trunks,
     events: trunkMonitor,
   });
@@ -89,6 +93,56 @@ describe('requests from a trunk', () => {
     peer.route({ extra: forged, callId: 'one' }, carrier);
     peer.route({ extra: forged, callId: 'two' });
     assert.deepEqual([...seen], ['acme acme', 'undefined ']);
+  });
+
+  it('show the rules the headers that the server gets', () => {
+    const { peer } = setUp(acme, { config: configWith({ sourceHeader: 'X-Real-IP' }) });
+    const names = ['X-Real-IP', 'X-Client-Certificate', 'X-Tenant', 'Subject'];
+    let seen: unknown;
+    peer.rules = {
+      kind: 'rule',
+      httpKey: () => null,
+      sipKey: (subject) => {
+        seen = names.map((name) => subject.headers(name).join());
+        return null;
+      },
+    };
+    peer.route({ extra: names.map((name) => `${name}: forged`) }, carrier);
+    assert.deepEqual(seen, ['203.0.113.77', '', '7', '']);
+    assert.deepEqual(
+      seen,
+      names.map((name) => peer.last.message.headers(name).join()),
+    );
+  });
+
+  it('keep their trunk in a retransmission, a failover and a CANCEL, also after a reload', () => {
+    const clock = new Clock();
+    const { peer, trunks } = setUp(acme, { now: clock.now, schedule: clock.schedule });
+    const overTcp = { ...carrier, transport: 'TCP', flow: 't1-1' } as const;
+    const call = { via: ['SIP/2.0/TCP 203.0.113.77;branch=z9hG4bK1'], extra: ['Subject: secret'] };
+    peer.route(call, overTcp);
+    trunks.replace([]);
+    peer.pipeline.reload();
+    clock.run(600);
+    peer.pipeline.receiveResponse(buildResponse(peer.last.message, { status: 503, toTag: 'a' }));
+    const second = peer.delivered.findLast(({ message }) => message.method === 'INVITE')!;
+    peer.pipeline.receiveResponse(buildResponse(second.message, { status: 180, toTag: 'b' }));
+    peer.route({ ...call, method: 'CANCEL' }, overTcp);
+    const seen = ['X-Sailring-Trunk', 'X-Tenant', 'Subject'];
+    assert.deepEqual(
+      peer.delivered.map(({ message }) => [
+        message.method,
+        ...seen.map((it) => message.header(it)),
+      ]),
+      ['INVITE', 'INVITE', 'INVITE', 'ACK', 'CANCEL'].map((it) => [it, 'acme', '7', undefined]),
+    );
+  });
+
+  it('do not lend their trunk to a stranger who copies the Via', () => {
+    const { peer } = setUp();
+    peer.route({}, carrier);
+    peer.route({ method: 'MESSAGE' });
+    assert.equal(peer.last.message.header('X-Sailring-Trunk'), undefined);
   });
 
   it('are recognised by the new sources after a reload', () => {
@@ -160,6 +214,38 @@ describe('requests through a trunk', () => {
     peer.sent.at(-1)!.failed();
     assert.equal(lastSent().requestUri, 'sip:+1@203.0.113.1');
   });
+
+  it('can be cancelled after a reload has removed the trunk', () => {
+    const { peer, trunks, lastSent } = setUp();
+    const uri = 'sip:+1@acme.trunk.invalid';
+    peer.hear({ uri }, server);
+    peer.pipeline.receiveResponse(buildResponse(lastSent(), { status: 180, toTag: 'to' }));
+    trunks.replace([]);
+    peer.pipeline.reload();
+    peer.hear({ uri, method: 'CANCEL' }, server);
+    const { method, requestUri } = lastSent();
+    assert.deepEqual([method, requestUri], ['CANCEL', 'sip:+1@203.0.113.1']);
+    assert.equal(lastSent().header('X-Account'), '4711');
+  });
+
+  const listeners = [
+    listenerNames({ flow: 'u0' }),
+    listenerNames({ flow: 't1', transport: 'TCP', name: 'main' }),
+    listenerNames({ flow: 'u2', name: 'main', own: '192.0.2.1:5062' }),
+    listenerNames({ flow: 'u3', name: 'carriers', own: '192.0.2.2:5060' }),
+  ];
+  for (const [changes, expected] of [
+    [{}, 'TCP'],
+    [{ listener: 'main' }, 'TCP'],
+    [{ listener: 'carriers' }, 'UDP'],
+    [{ largeRequestsOverTcp: false }, 'UDP'],
+  ] as const) {
+    it(`use ${expected} for a large INVITE with ${JSON.stringify(changes)}`, () => {
+      const { peer } = setUp({ ...acme, ...changes }, { names: sipNamesOf('a', { listeners }) });
+      peer.hear({ uri: 'sip:+1@acme.trunk.invalid', body: 'x'.repeat(1_500) }, server);
+      assert.equal(peer.sent[0]?.target.transport, expected);
+    });
+  }
 
   it('are rejected and logged for an unknown name, and for SIPS without TLS', () => {
     const { peer, logged } = setUp();
