@@ -11,6 +11,7 @@ import {
   type RequestReceiver,
   type ResponseReceiver,
 } from '../http/index.ts';
+import type { ClientGone, ServeHttp } from '../http-proxy/exchange/ports.ts';
 import { pathRedactor } from '../http-proxy/issuers/id-rules.ts';
 import { IssuerReplicas } from '../http-proxy/issuers/issuer-replicas.ts';
 import { IssuerSearch } from '../http-proxy/issuers/issuer-search.ts';
@@ -18,7 +19,7 @@ import { HttpPipeline, type HttpPipelineParts } from '../http-proxy/pipeline.ts'
 import { RetryBudget } from '../http-proxy/retry.ts';
 import { httpRoutingOf } from '../http-proxy/routing.ts';
 import { HttpWindows } from '../http-proxy/windows.ts';
-import type { ClientGone, ListenerContext, ServeHttp } from '../io/http/listener-context.ts';
+import type { ListenerContext } from '../io/http/listener-context.ts';
 import { StoredValuePages } from '../replication/stored-value-pages.ts';
 import { tagOfPool } from '../ring/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
@@ -94,7 +95,7 @@ export class HttpProxy {
       clientGone: this.#clientGone,
       retries: new RetryBudget(http.retries.budgetPercent),
       whenNumberKnown: (number) => world.rules.numberKnown(number),
-      whenIssuerAsked: (digest) => issuers.ask(digest),
+      whenIssuerAsked: (digest, done) => issuers.ask(digest, done),
     };
   }
 

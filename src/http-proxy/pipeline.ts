@@ -13,18 +13,18 @@ import { type HttpRedirect, isHttps, toHttps, toOtherHost } from './redirect.ts'
 import type { IssuedIds } from './issuers/issued-ids.ts';
 import { type PoolRouterParts, PoolRouters } from './pool-routers.ts';
 import type { HeldStamps } from './stamp-cookies.ts';
-import type { HttpTraceBuffer } from '../diagnostics/trace/http-trace-buffer.ts';
+import { ExchangeObserver, type ObserverParts } from './exchange/observer.ts';
 import type { TraceIdSource } from './traceparent.ts';
 import type { HttpRoute } from './route.ts';
 import type { HttpOverloaded, HttpSpill, HttpWindows } from './windows.ts';
 
 /*
- * Routes HTTP requests at their ingress peer. This code decides; `io/http` and `peer/` move the bytes.
+ * Routes HTTP requests at their ingress peer. This code decides, and `exchange/` carries out each decision.
  *
  * 1. `decide` selects the pool and narrows the cluster view to it, so that no later step can leave the pool. It
  *    verifies the stamp cookies, lists the candidate instances (choice.ts) and builds the forwarded headers.
  *    A new session avoids a slow or overloaded instance, or is rejected (windows.ts).
- * 2. The caller tries the candidates in order, each with an `envelope`, as far as retry.ts allows.
+ * 2. The exchange tries the candidates in order, each with an `envelope`, as far as retry.ts allows.
  * 3. `responseCookies` stamps the response, so that the client's next request returns to the same instance.
  *
  * The client stores the location of its session, so any peer with the same view routes it alike. If the session's
@@ -38,7 +38,7 @@ export { defaultHttpRouting, type HttpRouting } from './routing.ts';
  * The dependencies of the HTTP routing pipeline. `view` and `keys` are functions, so that each request gets their
  * current values.
  */
-export interface HttpPipelineParts extends PoolRouterParts {
+export interface HttpPipelineParts extends PoolRouterParts, ObserverParts {
   /** Whether this peer is overloaded, so that it rejects requests without a session. */
   readonly isOverloaded?: () => boolean;
   /** The table of long-lived connections. If it is undefined, connections hold no routing key and are never closed. */
@@ -47,10 +47,6 @@ export interface HttpPipelineParts extends PoolRouterParts {
   readonly epochSeconds: () => number;
   /** The generator of new trace IDs. If it is undefined, `traceparent` is passed on unchanged. */
   readonly newTraceIds: TraceIdSource | undefined;
-  /** The buffer that records to which instance each request was sent. Undefined if tracing is off. */
-  readonly traceBuffer: HttpTraceBuffer | undefined;
-  /** The access log. Undefined if it is off. */
-  readonly accessLog?: HttpAccessLog | undefined;
 }
 
 /**
@@ -110,17 +106,12 @@ export class HttpPipeline {
     return this.#parts.routing.retryAfterSeconds;
   }
 
-  /** The trace buffer, in which the caller records the outcome of a request. */
-  get traceBuffer(): HttpTraceBuffer | undefined {
-    return this.#parts.traceBuffer;
-  }
-
-  /** The access log, to which the caller reports the end of each request. */
+  /** The access log, to which a listener reports the requests that it cannot read. */
   get accessLog(): HttpAccessLog | undefined {
     return this.#parts.accessLog;
   }
 
-  /** The windows of the instances, in which the caller records each request and its response. */
+  /** The overload windows of the instances. */
   get windows(): HttpWindows {
     return this.#parts.windows;
   }
@@ -128,6 +119,11 @@ export class HttpPipeline {
   /** The table of which instance issued each session ID. */
   get issuedIds(): IssuedIds {
     return this.#routers.issuedIds;
+  }
+
+  /** Creates the observer to which an exchange reports the events of its request. */
+  observer(request: ReceivedRequest, remote: HttpRemote): ExchangeObserver {
+    return new ExchangeObserver(this.#parts, request, remote);
   }
 
   /**

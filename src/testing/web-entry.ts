@@ -1,9 +1,8 @@
 import type { Core } from '../core/core.ts';
 import { httpTimeouts } from '../http/limits.ts';
 import type { HeaderBlock, HeaderList, ReceivedRequest, ResponseHead } from '../http/index.ts';
-import { ClientExchange, type ExchangeHost } from '../io/http/client-exchange.ts';
-import type { ClientWriter } from '../io/http/client-writer.ts';
-import type { ListenerContext } from '../io/http/listener-context.ts';
+import { ClientExchange } from '../http-proxy/exchange/client-exchange.ts';
+import type { ClientWriter, ExchangeContext, ExchangeHost } from '../http-proxy/exchange/ports.ts';
 import type { HttpRemote } from '../http-proxy/forward.ts';
 
 /** An HTTP response, as its client receives it. */
@@ -29,7 +28,7 @@ export interface Visit {
 
 /** An HTTP listener without a socket. Its requests go through the production exchange and pipeline. */
 export class WebEntry {
-  readonly #context: ListenerContext;
+  readonly #context: ExchangeContext;
   readonly #open = new Set<OpenVisit>();
 
   constructor(core: Core) {
@@ -51,7 +50,7 @@ export class WebEntry {
 }
 
 /** Returns the context of a listener without a socket. */
-export function contextOf({ http, world: { counters, clock, log } }: Core): ListenerContext {
+export function contextOf({ http, world: { counters, clock, log } }: Core): ExchangeContext {
   return {
     ...http.forListeners,
     counters,
@@ -59,9 +58,7 @@ export function contextOf({ http, world: { counters, clock, log } }: Core): List
     passed: () => undefined,
     timeouts: httpTimeouts,
     log,
-    streamsMax: Infinity,
     isDraining: false,
-    isStopping: false,
     get nowMs() {
       return clock.now();
     },
@@ -73,7 +70,7 @@ export function contextOf({ http, world: { counters, clock, log } }: Core): List
 
 /** A client connection that carries one request. */
 class OpenVisit implements ExchangeHost, ClientWriter {
-  readonly context: ListenerContext;
+  readonly context: ExchangeContext;
   readonly remote: HttpRemote;
   isPersistent = false;
   readonly #visit: Visit;
@@ -84,7 +81,7 @@ class OpenVisit implements ExchangeHost, ClientWriter {
   #isBodySent = false;
   #isOver = false;
 
-  constructor(visit: Visit, context: ListenerContext, over: () => void) {
+  constructor(visit: Visit, context: ExchangeContext, over: () => void) {
     this.context = context;
     this.remote = visit.remote;
     this.#visit = visit;
@@ -111,7 +108,9 @@ class OpenVisit implements ExchangeHost, ClientWriter {
   routed(): void {
     if (this.#isBodySent) return;
     this.#isBodySent = true;
-    const { body } = this.#visit;
+    const { request, body } = this.#visit;
+    // The client's direction of a WebSocket stays open until the server has ended its own.
+    if (request.framing.kind === 'tunnel') return;
     if (body.length > 0) this.#exchange.requestData(body);
     this.#exchange.requestEnd([]);
   }
@@ -140,11 +139,11 @@ class OpenVisit implements ExchangeHost, ClientWriter {
   }
 
   tunnelled(): void {
-    // Modules do not open tunnels.
+    // The simulated client sends nothing through a tunnel.
   }
 
   responseEnded(): void {
-    // The end of the response needs handling only in a tunnel, such as a WebSocket, and the simulation has no tunnels.
+    this.#exchange.requestEnd([]);
   }
 
   // --- ClientWriter

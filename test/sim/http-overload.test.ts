@@ -4,7 +4,7 @@ import type { Core } from '../../src/core/core.ts';
 import { HeaderBlock } from '../../src/http/index.ts';
 import { RetryBudget } from '../../src/http-proxy/retry.ts';
 import { HttpWindows } from '../../src/http-proxy/windows.ts';
-import type { ServeHttp } from '../../src/io/http/listener-context.ts';
+import type { ServeHttp } from '../../src/http-proxy/exchange/ports.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { WebEntry } from '../../src/testing/web-entry.ts';

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { setImmediate } from 'node:timers/promises';
 import type { Rules } from '../../src/dcr/index.ts';
 import { HeaderBlock, type HeaderList } from '../../src/http/index.ts';
 import type { HttpRemote } from '../../src/http-proxy/forward.ts';
@@ -219,14 +218,10 @@ describe('HTTP pools', () => {
     assert.deepEqual(site.spread('/a/'), [busy === 'p1' ? 'p2' : 'p1']);
   });
 
-  it('may issue the same session ID', async () => {
+  it('may issue the same session ID', () => {
     const site = new Site(tenants());
     const homes = ['a', 'b'].map((pool) => [site.get(`/${pool}/mcp`)]);
     const headers = 'Mcp-Session-Id: the-same-in-all-pools\r\n';
-    // A peer that does not know an ID queries the others, and continues asynchronously.
-    for (const pool of ['a', 'b']) site.spread(`/${pool}/`, { headers });
-    await setImmediate();
-    site.cluster.clock.run(100);
     assert.deepEqual(
       ['a', 'b'].map((pool) => site.spread(`/${pool}/`, { headers })),
       homes,
@@ -236,7 +231,7 @@ describe('HTTP pools', () => {
     );
     assert.equal(
       routed.reduce((sum, count) => sum + count),
-      120,
+      60,
     );
   });
 
@@ -356,7 +351,7 @@ describe('HTTP tenants in a random history', () => {
   const seeds =
     only === undefined ? Array.from({ length: Number(count) }, (_, at) => at + 1) : [Number(only)];
   for (const seed of seeds)
-    it(`get no request of another tenant (seed ${seed})`, async () => {
+    it(`get no request of another tenant (seed ${seed})`, () => {
       const site = new Site(tenants(), {}, seed);
       const { random, clock, peers } = site.cluster;
       const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
@@ -380,7 +375,6 @@ describe('HTTP tenants in a random history', () => {
             remote: pick(remotes),
           });
         }
-        await setImmediate();
         disturb(site, pick);
         clock.run(pick([0, 100, 3_000]));
       }

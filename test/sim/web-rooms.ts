@@ -6,7 +6,7 @@ import {
   type HeaderList,
   type ResponseHead,
 } from '../../src/http/index.ts';
-import { ClientExchange } from '../../src/io/http/client-exchange.ts';
+import { ClientExchange } from '../../src/http-proxy/exchange/client-exchange.ts';
 import type { Hosted, SimulatedPeer } from '../../src/testing/peer.ts';
 import type { UserAgent } from '../../src/testing/user-agent.ts';
 import { contextOf } from '../../src/testing/web-entry.ts';

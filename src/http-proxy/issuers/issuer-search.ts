@@ -25,26 +25,24 @@ export class IssuerSearch {
   }
 
   /**
-   * Queries the peers for a session ID's digest. Resolves when one peer has named the instance that issued the ID, or
-   * when none has in time. It never rejects.
+   * Queries the peers for a session ID's digest. Calls `done` when one peer has named the instance that issued the ID,
+   * when none has in time, or at once if no query may be sent.
    */
-  async ask(digest: string): Promise<void> {
+  ask(digest: string, done: () => void): void {
     const { issuedIds, messenger, view, now } = this.#parts;
-    let peers = otherPeersOf(view());
-    for (let attempt = 0; attempt < httpLimits.issuerQueryAttemptsMax; attempt++) {
-      if (peers.length === 0 || !this.#mayAsk(peers.length)) return;
+    const attempt = (peers: readonly string[], attemptsLeft: number): void => {
+      if (attemptsLeft === 0 || peers.length === 0 || !this.#mayAsk(peers.length)) return done();
       const beganMs = now();
-      const known = await new Promise<string | undefined>((resolve) =>
-        messenger.query(peers, { kind: 'find-issuer', digest }, (it) => resolve(it?.instance)),
-      );
-      if (known !== undefined) {
-        issuedIds.learn(digest, known);
-        return;
-      }
-      // A query that ends early was answered by all peers. After a timeout, a busy peer may still know the ID.
-      if (now() - beganMs < transactionLimits.askTimeoutMs / 2) return;
-      peers = peers.filter((peer) => view().unavailable.get(peer)?.cause !== 'suspected');
-    }
+      messenger.query(peers, { kind: 'find-issuer', digest }, (found) => {
+        if (found !== undefined) issuedIds.learn(digest, found.instance);
+        // A query that ends early was answered by all peers. After a timeout, a busy peer may still know the ID.
+        if (found !== undefined || now() - beganMs < transactionLimits.askTimeoutMs / 2)
+          return done();
+        const unsuspected = peers.filter((it) => view().unavailable.get(it)?.cause !== 'suspected');
+        attempt(unsuspected, attemptsLeft - 1);
+      });
+    };
+    attempt(otherPeersOf(view()), httpLimits.issuerQueryAttemptsMax);
   }
 
   /**

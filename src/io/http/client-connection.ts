@@ -18,12 +18,13 @@ import {
 import type { HttpRemote } from '../../http-proxy/forward.ts';
 import { DirectWriter } from '../node-internals/direct-write.ts';
 import { atTurnEnd } from '../turn.ts';
-import { ClientExchange, type ExchangeHost } from './client-exchange.ts';
+import { ClientExchange } from '../../http-proxy/exchange/client-exchange.ts';
+import type { ExchangeHost } from '../../http-proxy/exchange/ports.ts';
 import { ClientLogin } from './client-login.ts';
 import { type HttpClient, closeOnDefect, type OpenClient } from './client.ts';
 import { type Activity, ConnectionClock } from './connection-clock.ts';
 import { localAuthority } from './local-authority.ts';
-import { errorResponse } from './error-response.ts';
+import { errorResponse } from '../../http-proxy/exchange/error-response.ts';
 import { lendBytes, owned } from '../node-internals/lent-bytes.ts';
 import type { ListenerContext } from './listener-context.ts';
 import { ResponseWriter } from './response-writer.ts';

@@ -1,5 +1,6 @@
 import { httpLimits } from '../../http/limits.ts';
-import type { HttpTimeouts, ListenerContext } from './listener-context.ts';
+import type { HttpTimeouts } from '../../http-proxy/exchange/ports.ts';
+import type { ListenerContext } from './listener-context.ts';
 
 /** The states in which a client connection can wait. Each state has its own timeout. */
 export type Activity = 'idle' | 'head' | 'body' | 'response' | 'write' | 'tunnel' | 'linger';

@@ -8,7 +8,7 @@ import {
   noBody,
   type ResponseHead,
 } from '../../http/index.ts';
-import type { ClientWriter } from './client-writer.ts';
+import type { ClientWriter } from '../../http-proxy/exchange/ports.ts';
 
 /** The stream that a response is written to. */
 export interface Http2WriterHost {

@@ -11,9 +11,10 @@ import {
   type ResponseHead,
 } from '../../http/index.ts';
 import type { HttpRemote } from '../../http-proxy/forward.ts';
-import { ClientExchange, type ExchangeHost } from './client-exchange.ts';
+import { ClientExchange } from '../../http-proxy/exchange/client-exchange.ts';
+import type { ExchangeHost } from '../../http-proxy/exchange/ports.ts';
 import { type Activity, ConnectionClock } from './connection-clock.ts';
-import { errorResponse } from './error-response.ts';
+import { errorResponse } from '../../http-proxy/exchange/error-response.ts';
 import { receivedHttp2Request, receivedHttp2Trailers } from './http2-request.ts';
 import { Http2ResponseWriter, type Http2WriterHost } from './http2-response-writer.ts';
 import type { ListenerContext } from './listener-context.ts';

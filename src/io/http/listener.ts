@@ -29,10 +29,10 @@ import { LimitedLog } from '../../base/limited-log.ts';
 import type {
   ClientGone,
   HttpTimeouts,
-  ListenerContext,
   ServeElsewhere,
   ServeHttp,
-} from './listener-context.ts';
+} from '../../http-proxy/exchange/ports.ts';
+import type { ListenerContext } from './listener-context.ts';
 import { openByPreface } from './preface-client.ts';
 import type { X509Certificate } from 'node:crypto';
 
@@ -72,7 +72,7 @@ export interface HttpListenerOptions {
   /** Resolves when the ENUM lookup for the number has succeeded or failed. */
   readonly whenNumberKnown: (number: string) => Promise<void>;
   /** Queries the other peers for the instance that issued a session ID. By default, no peer is queried. */
-  readonly whenIssuerAsked?: (question: string) => Promise<void>;
+  readonly whenIssuerAsked?: ListenerContext['whenIssuerAsked'];
   readonly counters: Counters;
   readonly log: Log<'info' | 'warn' | 'error'>;
   /** Called with the number of body bytes received from or sent to a client. */
@@ -327,7 +327,7 @@ function createContext(options: HttpListenerOptions): ListenerContext {
     clientGone: options.clientGone ?? (() => undefined),
     retries: retries ?? new RetryBudget(httpDefaults.retryBudgetPercent),
     whenNumberKnown,
-    whenIssuerAsked: options.whenIssuerAsked ?? (() => Promise.resolve()),
+    whenIssuerAsked: options.whenIssuerAsked ?? ((_question, done) => done()),
     counters,
     passed: options.onBodyBytes ?? (() => undefined),
     timeouts,

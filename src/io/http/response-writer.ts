@@ -12,7 +12,7 @@ import {
   type ResponseHead,
   serializeResponseHead,
 } from '../../http/index.ts';
-import type { ClientWriter } from './client-writer.ts';
+import type { ClientWriter } from '../../http-proxy/exchange/ports.ts';
 
 /** The first bytes of every status line. */
 const beginning = 'HTTP/1.1 ';

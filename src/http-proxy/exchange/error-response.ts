@@ -1,5 +1,5 @@
 import { fieldLines, HeaderBlock, type ResetCode, type ResponseHead } from '../../http/index.ts';
-import type { HttpRedirect } from '../../http-proxy/redirect.ts';
+import type { HttpRedirect } from '../redirect.ts';
 
 /** The reason phrases of responses that the ingress peer generates. These responses reveal no internal details. */
 const texts: Readonly<Record<number, string>> = {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { httpLimits } from '../../../src/http/limits.ts';
-import { ReplayBody } from '../../../src/io/http/replay-body.ts';
+import { httpLimits } from '../../src/http/limits.ts';
+import { ReplayBody } from '../../src/http-proxy/exchange/replay-body.ts';
 
 describe('the beginning of a body kept for another try', () => {
   it('is given up above its bytes, and above its pieces: each costs more than it holds', () => {

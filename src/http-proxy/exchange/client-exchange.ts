@@ -1,4 +1,3 @@
-import { performance } from 'node:perf_hooks';
 import { httpLimits } from '../../http/limits.ts';
 import {
   asksForConnectionLogin,
@@ -12,29 +11,26 @@ import {
   type ResponseHead,
   type ResponseReceiver,
 } from '../../http/index.ts';
-import type { HttpRemote } from '../../http-proxy/forward.ts';
-import type { BodyReader } from '../../http-proxy/issuers/body-reader.ts';
-import type { HttpDecision, HttpElsewhere } from '../../http-proxy/pipeline.ts';
-import { HttpAttempts } from '../../http-proxy/attempts.ts';
+import type { BodyReader } from '../issuers/body-reader.ts';
+import type { HttpDecision, HttpElsewhere } from '../pipeline.ts';
+import { HttpAttempts } from '../attempts.ts';
 import {
   type ConnectionKind,
   isGrpc,
   kindOpenedBy,
   type LongConnection,
-} from '../../http-proxy/long-connection.ts';
-import { mayRetry } from '../../http-proxy/retry.ts';
-import { returnHead } from '../../http-proxy/return-head.ts';
-import type { HttpWindow } from '../../http-proxy/window.ts';
+} from '../long-connection.ts';
+import { mayRetry } from '../retry.ts';
+import { returnHead } from '../return-head.ts';
 import type { HttpEnd } from '../../diagnostics/logs/http-access-log.ts';
-import type { HopFailure } from '../../diagnostics/trace/index.ts';
-import type { ClientWriter } from './client-writer.ts';
 import {
   errorResponse,
   type OwnResponse,
   redirectResponse,
   statusOfReset,
 } from './error-response.ts';
-import type { HttpTimeouts, ListenerContext } from './listener-context.ts';
+import type { ExchangeObserver } from './observer.ts';
+import type { ClientWriter, ExchangeHost, HttpTimeouts } from './ports.ts';
 import { ReplayBody } from './replay-body.ts';
 
 /*
@@ -49,33 +45,16 @@ import { ReplayBody } from './replay-body.ts';
  *
  * If all attempts fail, the peer responds with 502, 503 or 504, or uses the configured fallback. If the response has
  * already begun, the connection or stream is reset, so that the client cannot mistake it for a complete response.
+ *
+ * The exchange reports each event to its observer, which keeps the windows, the trace and the access log.
  */
-
-/** The HTTP/1.1 connection or HTTP/2 stream that an exchange runs on. */
-export interface ExchangeHost {
-  readonly context: ListenerContext;
-  readonly remote: HttpRemote;
-  /** Starts reading the request body, because an instance has accepted the request. */
-  routed(): void;
-  /** Pauses or resumes reading the request body. */
-  holdBody(isHeld: boolean): void;
-  /** Updates the timeout of the client's connection or stream after the exchange has made progress. */
-  progressed(): void;
-  /** Switches to tunnel mode, in which all further bytes from the client are request data. */
-  tunnelled(): void;
-  /** Ends a tunnel's direction to the client. The other direction stays open. */
-  responseEnded(): void;
-  /** Ends the exchange after the whole response is written or, for a tunnel, after both directions have ended. */
-  answered(isPersistent: boolean): void;
-  /** Aborts a response that cannot be completed, in a way that the client can detect. */
-  broken(): void;
-}
 
 /** One request and its response, from the routing decision to the last byte. */
 export class ClientExchange implements ResponseReceiver {
   readonly #host: ExchangeHost;
   readonly #request: ReceivedRequest;
   readonly #writer: ClientWriter;
+  readonly #observer: ExchangeObserver;
   readonly #body = new ReplayBody(httpLimits.replayBytesMax);
   #attempts: HttpAttempts | undefined;
   #serving: RequestReceiver | undefined;
@@ -89,8 +68,6 @@ export class ClientExchange implements ResponseReceiver {
   /** Whether the request went to the fallback server because no instance was available. */
   #isFallback = false;
   #isOver = false;
-  /** The ID of the latest attempt in the {@link HttpTraceBuffer}. */
-  #attemptId: number | undefined;
   #deadlineMs: number;
   #isTunnel = false;
   #hasResponseEnded = false;
@@ -99,19 +76,8 @@ export class ClientExchange implements ResponseReceiver {
   #hasQueriedIssuer = false;
   /** The readers that search the response body for session IDs. */
   #idReaders: readonly BodyReader[] | undefined;
-  /** The window in which the current attempt waits for its response, with its sequence number and start time. */
-  #window: HttpWindow | undefined;
-  /** The window that counts the current attempt among its instance's connections, until the attempt ends. */
-  #connectedTo: HttpWindow | undefined;
-  #sequence = 0;
-  #enteredMs = 0;
   /** Set while the exchange is a WebSocket, an event stream or a gRPC call. */
   #connection: LongConnection | undefined;
-  readonly #beganMs = performance.now();
-  /** The figures for the access log; undefined if that is off. */
-  readonly #logged:
-    | { attempts: number; status: number | undefined; requestBytes: number; responseBytes: number }
-    | undefined;
 
   /** @param timeouts the timeouts of the request's context root, if it has any */
   constructor(
@@ -123,11 +89,10 @@ export class ClientExchange implements ResponseReceiver {
     this.#request = request;
     this.#host = host;
     this.#writer = writer;
-    const { nowMs, retries } = host.context;
+    const { nowMs, retries, pipeline } = host.context;
+    this.#observer = pipeline.observer(request, host.remote);
     this.#deadlineMs = timeouts.requestMs === 0 ? Infinity : nowMs + timeouts.requestMs;
     retries.countRequest(nowMs);
-    if (host.context.pipeline.accessLog !== undefined)
-      this.#logged = { attempts: 0, status: undefined, requestBytes: 0, responseBytes: 0 };
   }
 
   /** Whether the final response headers have been written. */
@@ -156,11 +121,13 @@ export class ClientExchange implements ResponseReceiver {
         this.#attempt();
         return;
       case 'pending':
-        this.#startLater((context) => context.whenNumberKnown(decision.number));
+        this.#startAfter((again) => {
+          void this.#host.context.whenNumberKnown(decision.number).then(again, again);
+        });
         return;
       case 'asking':
         this.#hasQueriedIssuer = true;
-        this.#startLater((context) => context.whenIssuerAsked(decision.question));
+        this.#startAfter((again) => this.#host.context.whenIssuerAsked(decision.question, again));
         return;
       case 'unavailable':
         this.fail(503);
@@ -192,7 +159,7 @@ export class ClientExchange implements ResponseReceiver {
   /** Forwards a chunk of the request body. */
   requestData(chunk: Buffer): void {
     if (this.#isOver) return;
-    if (this.#logged !== undefined) this.#logged.requestBytes += chunk.length;
+    this.#observer.requestData(chunk.length);
     this.#body.data(chunk);
     this.#serving?.data(chunk);
     this.#host.context.passed(chunk.length);
@@ -203,7 +170,7 @@ export class ClientExchange implements ResponseReceiver {
     if (this.#isOver) return;
     const kept = endToEndTrailers(trailers);
     this.#body.end(kept);
-    if (this.#serving !== undefined) this.#enterWindow();
+    if (this.#serving !== undefined) this.#observer.requestSent();
     this.#serving?.end(kept);
     if (this.#hasResponseEnded) this.#tunnelEnded();
   }
@@ -213,8 +180,6 @@ export class ClientExchange implements ResponseReceiver {
     if (this.#isOver) return;
     this.#finish('client-gone');
     this.#host.context.counters.count('http_aborts', 'client');
-    if (!this.#writer.isStarted) this.#countResponse(0);
-    this.#lost('client-gone');
     this.#countTunnel('aborted');
     this.#release('cancelled');
   }
@@ -261,14 +226,8 @@ export class ClientExchange implements ResponseReceiver {
   }
 
   #respond({ head, body }: OwnResponse, code: ResetCode = 'cancelled', cause = ''): void {
-    this.#countResponse(head.status);
-    if (this.#logged !== undefined && this.#request.method !== 'HEAD')
-      this.#logged.responseBytes = body.length;
+    this.#observer.respondedLocally(head.status, body.length, cause);
     this.#finish('completed');
-    const { context, remote } = this.#host;
-    if (this.#attemptId !== undefined)
-      context.pipeline.traceBuffer?.responded(this.#attemptId, head.status);
-    else context.pipeline.traceBuffer?.answered(this.#request, remote, head.status, cause);
     this.#release(code);
     this.#endDeclinedUpgrade();
     this.#decidePersistence();
@@ -320,7 +279,7 @@ export class ClientExchange implements ResponseReceiver {
   }
 
   #write(chunk: Uint8Array): void {
-    if (this.#logged !== undefined) this.#logged.responseBytes += chunk.length;
+    this.#observer.responseData(chunk.length);
     if (!this.#writer.isStarted || !this.#writer.data(chunk)) this.fail(502, 'broken');
     this.#host.context.passed(chunk.length);
   }
@@ -337,7 +296,6 @@ export class ClientExchange implements ResponseReceiver {
       return;
     }
     this.#finish('completed');
-    this.#disconnect();
     if (!this.#body.isComplete) this.#release('cancelled');
     this.#host.answered(this.#writer.isPersistent);
   }
@@ -348,7 +306,7 @@ export class ClientExchange implements ResponseReceiver {
     this.#connection?.ended();
     this.#connection = undefined;
     this.#host.context.counters.count('http_resets', code);
-    this.#lost(code);
+    this.#observer.attemptFailed(code);
     if (!this.#mayTryAgain(code)) return this.fail(statusOfReset[code]);
     this.#failure = code;
     this.#attempts?.failed(code);
@@ -363,12 +321,13 @@ export class ClientExchange implements ResponseReceiver {
     if (!this.#isOver) this.#host.holdBody(false);
   }
 
-  #startLater(known: (context: ListenerContext) => Promise<void>): void {
+  /**
+   * Routes the request again after an ENUM lookup or a query to other peers, even if that fails. The failure is
+   * recorded, so the next routing decision does not wait a second time.
+   */
+  #startAfter(lookUp: (again: () => void) => void): void {
     if (++this.#pendingRounds > httpLimits.pendingRoundsMax) return this.fail(503);
-    const again = (): void => this.#guard(() => this.start());
-    // Route the request again even if the ENUM lookup or the query to other peers fails. The failure is recorded, so
-    // the next routing decision does not wait a second time.
-    void known(this.#host.context).then(again, again);
+    lookUp(() => this.#guard(() => this.start()));
   }
 
   /** Catches internal errors in steps that are not called from the client's connection, and responds with 500. */
@@ -427,17 +386,15 @@ export class ClientExchange implements ResponseReceiver {
   #sendTo(attempts: HttpAttempts): boolean {
     const { pipeline, serve } = this.#host.context;
     const { route, instance, hasNext } = attempts;
+    this.#observer.attemptBegan(route, instance);
     this.#beginAttempt();
     if (bringsConnectionLogin(route.head.headers)) route.remote.login?.begin(instance);
     const envelope = pipeline.envelope(route, instance, !hasNext);
-    this.#attemptId = pipeline.traceBuffer?.offered(this.#request, route, instance);
-    this.#connectedTo = pipeline.windows.of(instance);
-    this.#connectedTo.connections++;
-    if (this.#body.isComplete) this.#enterWindow();
+    if (this.#body.isComplete) this.#observer.requestSent();
     const serving = serve(instance, route.head, envelope, this);
     if (serving === undefined) {
       attempts.unreached();
-      this.#lost('unreached');
+      this.#observer.attemptFailed('unreached');
     }
     const isTaken = this.#hasTaken(serving);
     // A gRPC server may send no response headers until it has a message, so the request opens the connection.
@@ -463,54 +420,16 @@ export class ClientExchange implements ResponseReceiver {
     this.#connection?.open(response);
   }
 
-  /**
-   * Enters the current attempt in its instance's window. This waits for the end of the request, because the duration of
-   * an upload depends on the client. Upgrade requests and streaming calls are therefore never entered.
-   */
-  #enterWindow(): void {
-    if (this.#attempts === undefined || this.#isFallback || this.#writer.isStarted) return;
-    const { windows } = this.#host.context.pipeline;
-    this.#window = this.#connectedTo ?? windows.of(this.#attempts.instance);
-    this.#enteredMs = windows.now();
-    this.#sequence = this.#window.enter(this.#enteredMs);
-  }
-
-  /** @param isServed whether the instance did the work, which a failure or its own 503 does not show */
-  #leaveWindow(isServed: boolean): void {
-    const window = this.#window;
-    if (window === undefined) return;
-    this.#window = undefined;
-    window.leave();
-    if (isServed)
-      window.served(this.#sequence, this.#enteredMs, this.#host.context.pipeline.windows.now());
-  }
-
-  #disconnect(): void {
-    if (this.#connectedTo !== undefined) this.#connectedTo.connections--;
-    this.#connectedTo = undefined;
-  }
-
-  /** Records that the latest attempt ended without a response. */
-  #lost(failure: HopFailure): void {
-    if (this.#connectedTo !== undefined && failure !== 'client-gone' && !this.#writer.isStarted)
-      this.#connectedTo.isFailing = true;
-    this.#disconnect();
-    this.#leaveWindow(false);
-    if (this.#attemptId !== undefined) {
-      this.#host.context.pipeline.traceBuffer?.failed(this.#attemptId, failure);
-    }
-  }
-
   /** Sends the request to the fallback server. This attempt is the last, so its outcome goes to the client. */
   #sendToFallback({ head }: HttpElsewhere): void {
     const { serveElsewhere } = this.#host.context;
     this.#isFallback = true;
+    this.#observer.fallbackBegan();
     this.#beginAttempt();
     if (!this.#hasTaken(serveElsewhere?.(head, this))) this.fail(503);
   }
 
   #beginAttempt(): void {
-    if (this.#logged !== undefined) this.#logged.attempts++;
     this.#failure = undefined;
     this.#host.holdBody(false);
   }
@@ -556,24 +475,13 @@ export class ClientExchange implements ResponseReceiver {
   #tunnelEnded(): void {
     if (this.#isOver) return;
     this.#finish('completed');
-    this.#disconnect();
     this.#countTunnel('closed');
     this.#host.answered(false);
   }
 
-  /** Marks the exchange as over, and writes its line in the access log. */
   #finish(end: HttpEnd): void {
     this.#isOver = true;
-    if (this.#logged === undefined) return;
-    const { context, remote } = this.#host;
-    const attempts = this.#isFallback ? undefined : this.#attempts;
-    context.pipeline.accessLog?.ended(this.#request, remote, {
-      route: attempts?.route,
-      instance: attempts?.instance,
-      ...this.#logged,
-      durationMs: performance.now() - this.#beganMs,
-      end,
-    });
+    this.#observer.ended(end);
   }
 
   /** Counts how a tunnel ended. Each opened tunnel is counted exactly once. */
@@ -584,10 +492,7 @@ export class ClientExchange implements ResponseReceiver {
   #writeHead(head: ResponseHead): void {
     if (head.status < 200 && head.status !== 101) return this.#writer.interim(head);
     const { pipeline, date } = this.#host.context;
-    if (this.#connectedTo !== undefined) this.#connectedTo.isFailing = head.status >= 500;
-    this.#leaveWindow(head.status !== 503);
-    if (this.#attemptId !== undefined)
-      pipeline.traceBuffer?.responded(this.#attemptId, head.status);
+    this.#observer.responseReceived(head.status);
     this.#decidePersistence(asksForConnectionLogin(head.status, head.headers));
     const attempts = this.#isFallback ? undefined : this.#attempts;
     let cookies = HeaderBlock.empty;
@@ -597,19 +502,7 @@ export class ClientExchange implements ResponseReceiver {
       this.#idReaders = pipeline.issuedIds.readers(instance, this.#request, head, route.pool);
     }
     this.#writer.head(returnHead(head, this.#request, this.#host.remote), cookies, date);
-    this.#countResponse(head.status);
-  }
-
-  /**
-   * Counts the response and its latency.
-   * @param status 0 if the client disconnected before the response
-   */
-  #countResponse(status: number): void {
-    if (this.#logged !== undefined && status !== 0) this.#logged.status = status;
-    const instance = this.#isFallback ? 'none' : this.#attempts?.instance;
-    const { requests } = this.#host.context.counters;
-    const answers = requests.answers('http', instance ?? 'none', this.#request.method);
-    answers.count(status, status === 0 ? undefined : performance.now() - this.#beganMs);
+    this.#observer.responseSent(head.status);
   }
 
   /**
@@ -624,9 +517,8 @@ export class ClientExchange implements ResponseReceiver {
   }
 
   #release(code: ResetCode): void {
-    this.#disconnect();
+    this.#observer.attemptEnded();
     this.#connection?.ended();
-    this.#leaveWindow(false);
     const serving = this.#serving;
     this.#serving = undefined;
     serving?.reset(code);

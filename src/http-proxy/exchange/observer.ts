@@ -1,0 +1,163 @@
+import type { Counters } from '../../base/counters.ts';
+import type { HttpAccessLog, HttpEnd } from '../../diagnostics/logs/http-access-log.ts';
+import type { HopFailure } from '../../diagnostics/trace/hop.ts';
+import type { HttpTraceBuffer } from '../../diagnostics/trace/http-trace-buffer.ts';
+import type { ReceivedRequest } from '../../http/index.ts';
+import type { HttpRemote } from '../forward.ts';
+import type { HttpRoute } from '../route.ts';
+import type { HttpWindow } from '../window.ts';
+import type { HttpWindows } from '../windows.ts';
+
+/** The places in which requests are recorded. */
+export interface ObserverParts {
+  /** The windows of the instances. Their clock also measures the duration of each request. */
+  readonly windows: HttpWindows;
+  readonly counters: Counters;
+  /** The buffer that records to which instance each request was sent. Undefined if tracing is off. */
+  readonly traceBuffer: HttpTraceBuffer | undefined;
+  /** The access log. Undefined if it is off. */
+  readonly accessLog?: HttpAccessLog | undefined;
+}
+
+/**
+ * Records the events of one HTTP request in its instance's window, the trace buffer, the response metrics and the
+ * access log. The observer returns nothing, so it cannot change how the request is proxied.
+ */
+export class ExchangeObserver {
+  readonly #parts: ObserverParts;
+  readonly #request: ReceivedRequest;
+  readonly #remote: HttpRemote;
+  readonly #beganMs: number;
+  /** The route and the instance of the latest attempt; undefined before the first one and for the fallback server. */
+  #route: HttpRoute | undefined;
+  #instance: string | undefined;
+  /** The ID of the latest attempt in the trace buffer. */
+  #traceId: number | undefined;
+  /** The window that counts the current attempt among its instance's connections, until the attempt ends. */
+  #window: HttpWindow | undefined;
+  /** The sequence number under which the attempt waits in that window, or 0 if it does not wait. */
+  #sequence = 0;
+  #enteredMs = 0;
+  #respondedMs = 0;
+  #attempts = 0;
+  /** The status of the final response, once the client has got it. */
+  #status: number | undefined;
+  #requestBytes = 0;
+  #responseBytes = 0;
+
+  constructor(parts: ObserverParts, request: ReceivedRequest, remote: HttpRemote) {
+    this.#parts = parts;
+    this.#request = request;
+    this.#remote = remote;
+    this.#beganMs = parts.windows.now();
+  }
+
+  requestData(bytes: number): void {
+    this.#requestBytes += bytes;
+  }
+
+  responseData(bytes: number): void {
+    this.#responseBytes += bytes;
+  }
+
+  attemptBegan(route: HttpRoute, instance: string): void {
+    this.#attempts++;
+    this.#route = route;
+    this.#instance = instance;
+    this.#traceId = this.#parts.traceBuffer?.offered(this.#request, route, instance);
+    this.#window = this.#parts.windows.of(instance);
+    this.#window.connections++;
+  }
+
+  /** Records an attempt at the fallback server, which is no instance and has no window. */
+  fallbackBegan(): void {
+    this.#attempts++;
+    this.#route = this.#instance = undefined;
+  }
+
+  /**
+   * Records that the current attempt has the whole request. Only then does it wait in the window, because the duration
+   * of an upload depends on the client. Upgrade requests and streaming calls therefore never wait there.
+   */
+  requestSent(): void {
+    if (this.#window === undefined || this.#status !== undefined) return;
+    this.#enteredMs = this.#parts.windows.now();
+    this.#sequence = this.#window.enter(this.#enteredMs);
+  }
+
+  /** Records that the latest attempt ended without a complete response. */
+  attemptFailed(failure: HopFailure): void {
+    if (this.#window !== undefined && failure !== 'client-gone' && this.#status === undefined)
+      this.#window.isFailing = true;
+    this.attemptEnded();
+    if (this.#traceId !== undefined) this.#parts.traceBuffer?.failed(this.#traceId, failure);
+  }
+
+  /** Removes the current attempt from its window. A repeated call has no effect. */
+  attemptEnded(): void {
+    if (this.#window === undefined) return;
+    if (this.#sequence !== 0) this.#window.leave();
+    this.#window.connections--;
+    this.#window = undefined;
+    this.#sequence = 0;
+  }
+
+  /** Records the final response of the current attempt, before its headers are written to the client. */
+  responseReceived(status: number): void {
+    this.#respondedMs = this.#parts.windows.now();
+    const window = this.#window;
+    if (window !== undefined) window.isFailing = status >= 500;
+    if (window !== undefined && this.#sequence !== 0) {
+      window.leave();
+      // A 503 does not show that the instance did the work.
+      if (status !== 503) window.served(this.#sequence, this.#enteredMs, this.#respondedMs);
+      this.#sequence = 0;
+    }
+    if (this.#traceId !== undefined) this.#parts.traceBuffer?.responded(this.#traceId, status);
+  }
+
+  /** Records that the client has got the headers of the final response. */
+  responseSent(status: number): void {
+    this.#status = status;
+    this.#count(status, this.#respondedMs - this.#beganMs);
+  }
+
+  /**
+   * Records a complete response that this peer generates itself.
+   * @param cause the reason for the trace, or empty
+   */
+  respondedLocally(status: number, bodyBytes: number, cause: string): void {
+    this.#respondedMs = this.#parts.windows.now();
+    this.responseSent(status);
+    if (this.#request.method !== 'HEAD') this.#responseBytes = bodyBytes;
+    const { traceBuffer } = this.#parts;
+    if (this.#traceId !== undefined) traceBuffer?.responded(this.#traceId, status);
+    else traceBuffer?.answered(this.#request, this.#remote, status, cause);
+  }
+
+  /** Records the end of the request. Call it exactly once. */
+  ended(end: HttpEnd): void {
+    if (end === 'client-gone') {
+      if (this.#status === undefined) this.#count(0, undefined);
+      this.attemptFailed(end);
+    }
+    this.attemptEnded();
+    this.#parts.accessLog?.ended(this.#request, this.#remote, {
+      route: this.#route,
+      instance: this.#instance,
+      attempts: this.#attempts,
+      status: this.#status,
+      requestBytes: this.#requestBytes,
+      responseBytes: this.#responseBytes,
+      durationMs: this.#parts.windows.now() - this.#beganMs,
+      end,
+    });
+  }
+
+  /** @param status 0 if the client disconnected before the response */
+  #count(status: number, latencyMs: number | undefined): void {
+    const { requests } = this.#parts.counters;
+    const answers = requests.answers('http', this.#instance ?? 'none', this.#request.method);
+    answers.count(status, latencyMs);
+  }
+}
