@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import { Timer } from '../base/timer.ts';
-import type { LeaseAnnouncement, Messenger, Notification } from '../cluster/messages/index.ts';
+import type { MessageDispatcher, Messenger, Notification } from '../cluster/messages/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import { HoldAnnouncer } from './hold-announcer.ts';
 import { followsHolds } from './holds.ts';
@@ -46,6 +46,7 @@ export interface AffinityOptions {
   readonly view: () => ClusterView;
   readonly links: () => { isUp(peer: string): boolean };
   readonly messenger: Pick<Messenger, 'notify'>;
+  readonly dispatcher: Pick<MessageDispatcher, 'on'>;
   readonly hasRules: () => boolean;
   readonly hasRegistrationAffinity: () => boolean;
   readonly isShuttingDown: () => boolean;
@@ -67,7 +68,7 @@ export class Affinity {
   readonly #timer: Timer;
 
   constructor(options: AffinityOptions) {
-    const { config, clock, counters, view, links, messenger, hasRules } = options;
+    const { config, clock, counters, view, links, messenger, dispatcher, hasRules } = options;
     this.#options = options;
     // A peer without a link receives all holds and leases when its link comes up.
     const notify = (peer: string, message: Notification): void => {
@@ -107,6 +108,15 @@ export class Affinity {
       },
       full: () => counters.count('claims', 'keys-full'),
     });
+    dispatcher.on('lease', (lease) => {
+      this.announcer.receive(lease);
+      // Calls at another instance respond to a lease with a hold.
+      this.holds.review(lease.digest);
+    });
+    dispatcher.on('hold', (hold) => this.holds.receive(hold));
+    dispatcher.on('holds-reset', (reset) => this.holds.receive(reset));
+    dispatcher.on('keyed-call', (call) => this.remoteCalls.receive(call));
+    dispatcher.on('registration', (report) => this.registrations.receive(report));
     this.#timer = new Timer(clock, () => {
       this.remoteCalls.sweep();
       this.announcer.step();
@@ -126,12 +136,6 @@ export class Affinity {
     );
     this.#keys.set(instance, keys);
     return keys;
-  }
-
-  /** Handles a lease that another peer announced. Calls at another instance respond to it with a hold. */
-  receive(lease: LeaseAnnouncement): void {
-    this.announcer.receive(lease);
-    this.holds.review(lease.digest);
   }
 
   viewChanged(): void {

@@ -206,8 +206,7 @@ export class HoldAnnouncer {
   }
 
   #send(peers: Iterable<string>, hold: Omit<HoldAnnouncement, 'kind' | 'reporter'>): void {
-    const { view, notify } = this.#parts;
-    if (!followsHolds(view())) return;
+    const { notify } = this.#parts;
     const message = { kind: 'hold', reporter: this.#reporter, ...hold } as const;
     for (const peer of peers) notify(peer, message);
   }

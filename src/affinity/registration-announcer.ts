@@ -75,9 +75,9 @@ export class RegistrationAnnouncer {
   }
 
   #announce(report: RegistrationReport): void {
-    const { view, peers, notify } = this.#parts;
+    const { peers, notify } = this.#parts;
     this.receive(report);
-    if (followsRegistrations(view())) for (const peer of peers()) notify(peer, report);
+    for (const peer of peers()) notify(peer, report);
   }
 
   receive(report: RegistrationReport): void {

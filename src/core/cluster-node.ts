@@ -1,14 +1,21 @@
 import { Affinity } from '../affinity/affinity.ts';
+import { formerKeysRequest } from '../affinity/former-keys.ts';
 import { KeySelector } from '../affinity/key-selector.ts';
 import { Availability } from '../availability/availability.ts';
 import type { Algorithm } from '../base/algorithm.ts';
 import { CallLimits } from '../calls/call-limits.ts';
 import { Dialogs } from '../calls/dialogs.ts';
 import { featureLevels } from '../cluster/features.ts';
-import { createMessenger, type Messenger } from '../cluster/messages/index.ts';
+import {
+  answerOf,
+  createMessenger,
+  MessageDispatcher,
+  type Messenger,
+} from '../cluster/messages/index.ts';
 import { livingPeers, type ClusterView, type LivingPeer } from '../cluster/view/index.ts';
 import { instanceOf, type Config } from '../config/index.ts';
-import { SipLogs } from '../diagnostics/logs/sip-logs.ts';
+import { logReportsRequest, SipLogs } from '../diagnostics/logs/sip-logs.ts';
+import { replicationRequest } from '../replication/index.ts';
 import { SessionRouter } from '../replication/session-router.ts';
 import { Stamper } from '../routing/stamp.ts';
 import { DirectUpstreams } from './direct-upstreams.ts';
@@ -34,6 +41,7 @@ export class ClusterNode {
   readonly instance: string;
   readonly stamper: Stamper;
   readonly messenger: Messenger;
+  readonly dispatcher: MessageDispatcher;
   readonly state: SharedState;
   readonly upstreams: DirectUpstreams;
   readonly servers: RemoteServers;
@@ -69,7 +77,7 @@ export class ClusterNode {
     const { view, algorithm } = this;
     const instance = instanceOf(config);
     const links = (): World['links'] => world.links;
-    const messenger = createMessenger(links);
+    const messenger = createMessenger(links, () => view().level);
     const common = { config, instance, clock, counters, log, view, links, messenger };
     const hasJoined = (): boolean => this.life.hasJoined;
     const healthChanged = (name: string): void => this.membership.healthChanged(name);
@@ -77,6 +85,7 @@ export class ClusterNode {
     this.world = world;
     this.instance = instance;
     this.messenger = messenger;
+    this.dispatcher = new MessageDispatcher(counters);
     this.sipLogs = sipLogsOf(config, world);
     this.stamper = new Stamper(config.stamps.keys);
     this.state = new SharedState({
@@ -153,6 +162,7 @@ export class ClusterNode {
     });
     this.affinity = new Affinity({
       ...common,
+      dispatcher: this.dispatcher,
       hasRules: () => world.rules.keys.hasRules,
       hasRegistrationAffinity: () => config.sip.registrationAffinity,
       mayServeHttp: (name) =>
@@ -213,6 +223,7 @@ export class ClusterNode {
       announce: (status) => membership.announce(status),
       turnAway: (isLeaving) => world.turnAway(isLeaving),
     });
+    this.#subscribe();
   }
 
   /**
@@ -268,6 +279,24 @@ export class ClusterNode {
     this.overload.stop();
     this.sipLogs?.stop();
     this.floating?.stop();
+  }
+
+  #subscribe(): void {
+    const { dispatcher, dialogs, membership, keySelector, sipLogs, world } = this;
+    const { countExchange } = this.calls;
+    const store = this.sessions?.store;
+    dispatcher.on('server-adopted', () => membership.skipRampUp());
+    dispatcher.on('dialog-ended', ({ call, dialog }) =>
+      dialogs.endedElsewhere(call, dialog, world.clock.now()),
+    );
+    dispatcher.on('call-count', (count) => countExchange.receiveCount(count));
+    dispatcher.on('call-event', ({ event, instance }) =>
+      countExchange.receiveEvent(event, instance),
+    );
+    dispatcher.answer('find-primary', (query) => answerOf(store?.findPrimary(query), query.digest));
+    dispatcher.serve(replicationRequest, store && ((message) => store.receive(message)));
+    dispatcher.serve(formerKeysRequest, (entries) => keySelector.formerKeys.receive(entries));
+    dispatcher.serve(logReportsRequest, (batch) => sipLogs?.receive(batch) ?? false);
   }
 
   #peersChanged(living: readonly LivingPeer[]): void {

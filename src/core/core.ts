@@ -1,15 +1,21 @@
 import { Counters } from '../base/counters.ts';
 import type { Config } from '../config/index.ts';
 import type { KnownPeer } from '../diagnostics/explain/index.ts';
-import { traceResultOf, type TraceResult } from '../diagnostics/trace/index.ts';
+import { reportRequest } from '../diagnostics/overview/report.ts';
+import {
+  answerTo,
+  traceRequest,
+  traceResultOf,
+  type TraceResult,
+} from '../diagnostics/trace/index.ts';
 import type { LinkHandler } from '../io/link/link.ts';
 import { compareRings } from '../routing/ring-comparison.ts';
 import { Admission } from '../sip-proxy/admission/admission.ts';
 import { callTableFlow } from '../sip-proxy/flows/flow-id.ts';
 import { ClusterNode } from './cluster-node.ts';
 import { HttpProxy } from './http-proxy.ts';
-import { MessageDispatcher } from './messages.ts';
 import { Monitor } from './monitor.ts';
+import { subscribeSip } from './sip-messages.ts';
 import { SipProxy } from './sip-proxy.ts';
 import type { World } from './world.ts';
 
@@ -43,28 +49,10 @@ export class Core extends ClusterNode {
     const http = (this.http = new HttpProxy(this));
     this.trace = traceResultOf(sip.traceBuffer, http.options.traceBuffer, clock.unixMs);
     this.monitor = new Monitor(this, sip.trunks.monitor);
-    const messages = new MessageDispatcher({
-      counters,
-      now: clock.now,
-      sip: () => sip.pipeline,
-      leases: this.affinity,
-      holds: this.affinity.holds,
-      remoteCalls: this.affinity.remoteCalls,
-      registrations: this.affinity.registrations,
-      formerKeys: this.keySelector.formerKeys,
-      membership: this.membership,
-      windows: () => sip.windows,
-      dialogs: this.dialogs,
-      callCounts: this.calls.countExchange,
-      issuedIds: http.pipeline.issuedIds,
-      issuerReplicas: http.issuerReplicas,
-      sessions: this.sessions?.store,
-      trace: this.trace,
-      report: this.monitor.report,
-      sipLogs: this.sipLogs,
-      trunks: sip.trunks,
-      detours: sip.detours,
-    });
+    const { dispatcher } = this;
+    subscribeSip(dispatcher, sip);
+    dispatcher.serve(traceRequest, (query) => answerTo(query, this.trace));
+    dispatcher.serve(reportRequest, this.monitor.report);
     this.linkHandler = {
       sipRequest: (message, envelope) => sip.receiveRelayed(message, envelope),
       sipResponse: (message) => sip.pipeline?.receiveResponse(message),
@@ -73,10 +61,10 @@ export class Core extends ClusterNode {
         if (flow === callTableFlow) sip.observeCopy(message);
         else if (!world.sip.sendOnFlow(flow, target, message)) sip.pipeline?.flowGone(message);
       },
-      note: messages.note,
-      ask: messages.ask,
+      note: dispatcher.note,
+      ask: dispatcher.ask,
       http: (request, envelope, response) => {
-        if (envelope.instance === '') return messages.request(request, response);
+        if (envelope.instance === '') return dispatcher.request(request, response);
         const ring = compareRings(envelope, this.membership.view, counters, 'http');
         if (ring === 'unknown') this.membership.otherRingSeen();
         return http.serveLocally(request, envelope, response);

@@ -1,5 +1,6 @@
 import { defaultPool } from '../base/pool.ts';
 import { featureLevels } from '../cluster/features.ts';
+import { answerOf } from '../cluster/messages/index.ts';
 import { HttpWorkerChooser } from '../cluster/view/index.ts';
 import { poolSettings } from '../config/index.ts';
 import { HttpAccessLog } from '../diagnostics/logs/http-access-log.ts';
@@ -43,7 +44,7 @@ export class HttpProxy {
   readonly #workers = new HttpWorkerChooser();
 
   constructor(node: ClusterNode) {
-    const { config, world, view, messenger, stamper, sessions } = node;
+    const { config, world, view, messenger, dispatcher, stamper, sessions } = node;
     const { counters, clock, newTraceIds } = world;
     const { http, trace, stamps } = config;
     const write = world.records?.access;
@@ -89,6 +90,8 @@ export class HttpProxy {
     const issuers = new IssuerSearch({ issuedIds, messenger, view, counters, now: clock.now });
     this.issuerReplicas = new IssuerReplicas({ table: issuedIds.table, messenger, view, clock });
     issuedIds.onChange = (record, hasMoved) => this.issuerReplicas.publish(record, hasMoved);
+    dispatcher.on('issuer-entry', (entry) => this.issuerReplicas.receive(entry, entry.hasMoved));
+    dispatcher.answer('find-issuer', ({ digest }) => answerOf(issuedIds.issuerOf(digest)));
     this.forListeners = {
       pipeline,
       serve: this.#serve,

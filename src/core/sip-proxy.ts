@@ -445,7 +445,7 @@ export class SipProxy implements ApplicationOutlet {
     if (instance === own) return dialogs.bye(bye, this.#world.clock.now());
     const seen = view().instances.get(instance);
     if (seen?.isServer === true) return calls.countExchange.sentTo(instance, bye);
-    if (seen === undefined || view().level < featureLevels.workers) return;
+    if (seen === undefined) return;
     const ended = { instance, call: callName(bye.callId), dialog: dialogOf(bye) };
     for (const { peer = instance } of seen.workers ?? [seen])
       messenger.notify(peer, { kind: 'dialog-ended', ...ended });

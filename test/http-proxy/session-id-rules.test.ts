@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { describe, it } from 'node:test';
 import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib';
 import fc from 'fast-check';
+import { createMessenger } from '../../src/cluster/messages/index.ts';
 import { sessionIdErrors } from '../../src/config/sections/http-session-ids.ts';
 import { HeaderBlock, type HeaderList } from '../../src/http/index.ts';
 import { httpLimits } from '../../src/http/limits.ts';
@@ -175,7 +176,11 @@ describe('the table of issuers', () => {
   } {
     const [clock, table, sent] = [new Clock(), new IssuerTable(), [] as string[]];
     let current = { ...view, level };
-    const messenger = { notify: (peer: string): void => void sent.push(peer) };
+    const links = { sendNote: (peer: string) => sent.push(peer), ask: () => assert.fail() };
+    const messenger = createMessenger(
+      () => links,
+      () => current.level,
+    );
     const record = { digest: digestOf('a'), instance: 'p3', isUsed: false };
     table.store(record);
     const replicas = new IssuerReplicas({ table, messenger, view: () => current, clock });

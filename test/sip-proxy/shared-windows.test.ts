@@ -4,12 +4,8 @@ import { fullness, openGate } from '../../src/cluster/gate.ts';
 import { windowLimits } from '../../src/availability/limits.ts';
 import { featureLevels } from '../../src/cluster/features.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
-import {
-  decodeNotification,
-  encodeNotification,
-  type WindowGate,
-  type WindowReport,
-} from '../../src/cluster/messages/index.ts';
+import { type WindowGate, type WindowReport } from '../../src/cluster/messages/index.ts';
+import { notificationTable } from '../../src/cluster/messages/notifications.ts';
 import { locatedBy } from '../../src/routing/locate.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import { buildResponse } from '../../src/sip/index.ts';
@@ -140,10 +136,10 @@ describe('A shared overload window', () => {
       ...events.map((event) => ({ kind: 'window-report', instance: 'a', event }) as const),
     ];
     for (const message of messages) {
-      const { transaction, assignment } = encodeNotification(message);
+      const { transaction, assignment } = notificationTable.encode(message, Infinity)!;
       assert.ok(transaction.length <= linkLimits.transactionCharactersMax);
       assert.ok(assignment.keyDigest.length <= linkLimits.keyDigestCharactersMax);
-      assert.deepEqual(decodeNotification(transaction, assignment), message);
+      assert.deepEqual(notificationTable.decode(transaction, assignment), message);
     }
   });
 });

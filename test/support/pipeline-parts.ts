@@ -226,7 +226,10 @@ export class RecordedPorts implements PipelinePorts {
     this.sent.push({ target, message, failed });
   }
 
-  readonly #messenger = createMessenger(() => this);
+  readonly #messenger = createMessenger(
+    () => this,
+    () => ownLevel,
+  );
   readonly notify: Messenger['notify'] = (...sent) => this.#messenger.notify(...sent);
   readonly query: Messenger['query'] = (...sent) => this.#messenger.query(...sent);
 

@@ -17,7 +17,8 @@ import {
   type Delivered,
 } from './pipeline-parts.ts';
 import { request, type RequestOptions } from './sip-text.ts';
-import { MessageDispatcher } from '../../src/core/messages.ts';
+import { MessageDispatcher } from '../../src/cluster/messages/index.ts';
+import { subscribePipeline } from '../../src/core/sip-messages.ts';
 
 /** One peer's pipeline on recorded ports; time stands still unless the test moves it. */
 export class PipelinePeer extends RecordedPorts {
@@ -37,17 +38,7 @@ export class PipelinePeer extends RecordedPorts {
   /** Peers by name that take what this one sends; empty: everything ends in the records. */
   others: ReadonlyMap<string, PipelinePeer> = new Map();
 
-  readonly messages: MessageDispatcher = new MessageDispatcher({
-    counters: this.counters,
-    now: () => this.nowMs,
-    sip: () => this.pipeline,
-    leases: { receive: () => undefined },
-    dialogs: this.dialogs,
-    callCounts: undefined,
-    issuedIds: undefined,
-    sessions: undefined,
-    trace: undefined,
-  });
+  readonly messages: MessageDispatcher = new MessageDispatcher(this.counters);
 
   constructor(name: string, view: ClusterView, overrides: Partial<PipelineOptions> = {}) {
     super();
@@ -64,6 +55,7 @@ export class PipelinePeer extends RecordedPorts {
         ...overrides,
       }),
     );
+    subscribePipeline(this.messages, () => this.pipeline);
     this.directory = ({ peer, transaction, claim }) =>
       this.#reachable(peer)?.messages.ask(transaction, claim);
   }

@@ -47,7 +47,10 @@ const side: SessionRouter = new SessionRouter({
   isUpstream: false,
   clock: peerClock,
   ...{ epoch: 1, counters, cluster, leases: new Leases(), links: () => links },
-  messenger: createMessenger(() => links),
+  messenger: createMessenger(
+    () => links,
+    () => view.level,
+  ),
   dialogs: { has: () => false, isRinging: () => false },
 });
 

@@ -1,4 +1,5 @@
-export { decodeNotification, decodeQuery, encodeNotification, encodeQuery } from './codec.ts';
+export { MessageDispatcher } from './dispatcher.ts';
 export type * from './messages.ts';
 export { createMessenger, type MessageLinks, type PeerAsk } from './messenger.ts';
+export { answerOf } from './queries.ts';
 export { PeerRequest, rejectRequest, type RequestLinks } from './requests.ts';

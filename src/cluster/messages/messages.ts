@@ -10,10 +10,9 @@ import type { Assignment } from '../../sip/index.ts';
  *   that is unreachable or too slow is treated as if it had named no instance.
  * - A request carries JSON of any size to one peer and returns a JSON reply. See `requests.ts`.
  *
- * Features use only these types. `codec.ts` alone handles the wire format, and `core/messages.ts` passes each received
- * message to its feature. To add a notification or query, add its type here. The compiler then reports where its
- * encoding and its receiver are missing. Also add its decoding and describe it in `link.proto`. Send it only once the
- * cluster has reached the feature's level in `features.ts`, because an older peer counts an unknown kind as malformed.
+ * Features use only these types. Each kind has one row with its wire format and its cluster protocol level, in
+ * `notifications.ts` or `queries.ts`. A feature sends through the {@link Messenger}, and subscribes at the
+ * `MessageDispatcher`. CONTRIBUTING.md has the steps to add a kind.
  */
 
 /** Records in the receiver's transaction directory which instance has a transaction. */
@@ -322,7 +321,10 @@ export interface Malformed {
 
 export type PeerMessage = Notification | Query | Malformed;
 
-/** Sends notifications and queries to other peers. */
+/**
+ * Sends notifications and queries to other peers. Below the cluster protocol level of a message's row, nothing is sent,
+ * and a query ends without a result.
+ */
 export interface Messenger {
   /**
    * Sends a notification to one peer, without acknowledgement.

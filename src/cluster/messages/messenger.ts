@@ -1,11 +1,14 @@
 import type { Assignment } from '../../sip/index.ts';
 import { linkLimits } from '../limits.ts';
-import { encodeNotification, encodeQuery, type AskFields } from './codec.ts';
 import type { Messenger } from './messages.ts';
+import { notificationTable } from './notifications.ts';
+import { queryTable } from './queries.ts';
 
 /** An encoded query for one peer. */
-export interface PeerAsk extends AskFields {
+export interface PeerAsk {
   readonly peer: string;
+  readonly transaction: string;
+  readonly claim: Assignment | undefined;
 }
 
 /** The link methods that send notifications (`Note` frames) and queries (`Ask` frames). */
@@ -19,15 +22,19 @@ export interface MessageLinks {
  * Creates the {@link Messenger} that encodes notifications and queries and sends them over the links.
  *
  * @param links Resolved on each use, because the links are built after the features that send over them.
+ * @param level Returns the current cluster protocol level.
  */
-export function createMessenger(links: () => MessageLinks): Messenger {
+export function createMessenger(links: () => MessageLinks, level: () => number): Messenger {
   return {
     notify(peer, message, mayWait) {
-      const { transaction, assignment } = encodeNotification(message);
-      links().sendNote(peer, transaction, assignment, mayWait);
+      const note = notificationTable.encode(message, level());
+      if (note !== undefined) links().sendNote(peer, note.transaction, note.assignment, mayWait);
     },
     query(peers, query, done): void {
-      const { transaction, claim } = encodeQuery(query);
+      const encoded = queryTable.encode(query, level());
+      // The links complete an empty query later, so `done` is not called synchronously.
+      if (encoded === undefined) return links().ask([], done);
+      const { transaction, assignment: claim } = encoded;
       const asks = peers.map((peer) => ({ peer, transaction, claim }));
       const batchSize = linkLimits.queriesPerAskMax;
       if (asks.length <= batchSize) return links().ask(asks, done);

@@ -8,13 +8,13 @@ import {
 } from '../../http/index.ts';
 
 /**
- * Requests from one peer to another that carry JSON and return JSON: session replication and trace queries. They travel
+ * Requests from one peer to another that carry JSON and return JSON, such as session replication. They travel
  * as HTTP exchanges on the link, so they have flow control. An envelope that names no instance marks an exchange as
  * meant for the receiving peer itself. Peers are authenticated, so the JSON is trusted and not validated.
  *
  * This is the easiest way to add a message with more than a few short fields. Declare a `PeerRequest` beside the
- * feature's types, add a case to `core/messages.ts`, and describe the request in `link.proto`. Send it only once the
- * cluster has reached the feature's level in `features.ts`.
+ * feature's types, serve it at the `MessageDispatcher`, and describe the request in `link.proto`. A request concerns only
+ * its two peers, so the sender checks the level that the receiver announces, rather than the cluster's.
  */
 
 /** The envelope that addresses a request to the receiving peer itself rather than to an instance. */

@@ -14,7 +14,7 @@ import type { HttpRemote } from '../forward.ts';
 import type { HttpPipeline } from '../pipeline.ts';
 import type { RetryBudget } from '../retry.ts';
 
-/* The interfaces through which an exchange reaches its client and the instances. `io/http/` and the simulator implement them. */
+/* The interfaces through which an exchange reaches its client and the instances, in a real or a simulated peer. */
 
 /**
  * Sends a request to an instance, either to the local application or over the link to the instance's peer. Returns

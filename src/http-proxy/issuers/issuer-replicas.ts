@@ -1,6 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
 import { Timer } from '../../base/timer.ts';
-import { featureLevels } from '../../cluster/features.ts';
 import type { Messenger } from '../../cluster/messages/index.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
 import { httpLimits } from '../../http/limits.ts';
@@ -57,8 +56,7 @@ export class IssuerReplicas {
   }
 
   #send(record: IssuerRecord, peers: readonly string[], hasMoved: boolean): void {
-    const { messenger, view } = this.#parts;
-    if (view().level < featureLevels.issuerReplicas) return;
+    const { messenger } = this.#parts;
     for (const peer of peers) messenger.notify(peer, { kind: 'issuer-entry', ...record, hasMoved });
   }
 

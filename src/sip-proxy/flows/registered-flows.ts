@@ -1,6 +1,5 @@
 import { BoundedCache, own } from '../../base/bounded-cache.ts';
 import { dialogLimits } from '../../calls/limits.ts';
-import { featureLevels } from '../../cluster/features.ts';
 import type { RegisteredFlow } from '../../cluster/messages/index.ts';
 import { hash64, parseNameAddress, readUri, type SipMessage } from '../../sip/index.ts';
 import { peersOf } from '../directory/entry-holders.ts';
@@ -61,7 +60,7 @@ export class RegisteredFlows {
     const registered = { client, peer: names.self, flow: path.flow };
     const isKnown = this.#clients.get(nameOf(registered)) === client;
     this.store(registered);
-    if (isKnown || view().level < featureLevels.registrations) return;
+    if (isKnown) return;
     for (const peer of peersOf(view())) {
       if (peer !== names.self) ports.notify(peer, { kind: 'registered-flow', ...registered });
     }

@@ -1,15 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { Counters } from '../../../src/base/counters.ts';
+import { ownLevel } from '../../../src/cluster/features.ts';
 import { linkLimits } from '../../../src/cluster/limits.ts';
 import {
   createMessenger,
-  decodeNotification,
-  decodeQuery,
-  encodeNotification,
-  encodeQuery,
+  MessageDispatcher,
   rejectRequest,
+  type MessageLinks,
   type RequestLinks,
 } from '../../../src/cluster/messages/index.ts';
+import { notificationTable } from '../../../src/cluster/messages/notifications.ts';
+import { queryTable } from '../../../src/cluster/messages/queries.ts';
 import { logReportsRequest } from '../../../src/diagnostics/logs/sip-logs.ts';
 import { reportRequest } from '../../../src/diagnostics/overview/report.ts';
 import { traceRequest } from '../../../src/diagnostics/trace/index.ts';
@@ -44,44 +46,124 @@ function batchOf(write: (encoder: BatchEncoder) => void): string {
 describe('The codec of peer messages', () => {
   for (const [message, hex] of notifications) {
     it(`writes the released bytes of ${JSON.stringify(message)} and reads them back`, () => {
-      const fields = encodeNotification(message);
+      const fields = notificationTable.encode(message, ownLevel)!;
       assert.equal(
         batchOf((encoder) => encoder.note(fields.transaction, fields.assignment)),
         hex,
       );
-      assert.deepEqual(decodeNotification(fields.transaction, fields.assignment), message);
+      assert.deepEqual(notificationTable.decode(fields.transaction, fields.assignment), message);
     });
   }
 
   for (const [query, hex] of queries) {
     it(`writes the released bytes of ${JSON.stringify(query)} and reads them back`, () => {
-      const fields = encodeQuery(query);
+      const fields = queryTable.encode(query, ownLevel)!;
       assert.equal(
-        batchOf((encoder) => encoder.ask(1, fields.transaction, fields.claim)),
+        batchOf((encoder) => encoder.ask(1, fields.transaction, fields.assignment)),
         hex,
       );
-      assert.deepEqual(decodeQuery(fields.transaction, fields.claim), query);
+      assert.deepEqual(queryTable.decode(fields.transaction, fields.assignment), query);
     });
   }
 
   it('assigns a malformed notification to the counter of its feature', () => {
     const malformed = {
-      claims: ['k', 'kx', `k${digest}`, `k${digest}-`, `k${digest}0123456789`, `k${digest}A`],
+      claims: [
+        'k',
+        'kx',
+        `k${digest}`,
+        `k${digest}-`,
+        `k${digest}0123456789`,
+        `k${digest}A`,
+        'o',
+        'oa1',
+        'or1',
+        'oj',
+        'og',
+      ],
       census: ['l', 'lx', 'sx0123456789abc', `l${'0'.repeat(13)}`],
     };
     for (const [counter, names] of Object.entries(malformed)) {
       for (const name of names) {
-        const decoded = decodeNotification(name, { instance, keyDigest: '-1' });
+        const decoded = notificationTable.decode(name, { instance, keyDigest: '-1' });
         assert.deepEqual(decoded, { kind: 'malformed', counter }, name);
       }
     }
   });
 
   it('leaves unknown kinds and malformed queries to the directory, which counts them', () => {
-    assert.equal(decodeNotification('z1', assignment).kind, 'directory-entry');
-    for (const name of ['x1', 'c', `c${digest}`, `k${digest}0`, `h${call}`, 's']) {
-      assert.equal(decodeQuery(name, undefined).kind, 'find-transaction', name);
+    for (const name of ['z1', '', 'd1', 'v1', 'q5']) {
+      assert.equal(notificationTable.decode(name, assignment).kind, 'directory-entry', name);
     }
+    for (const name of ['x1', 'd', 'c', `c${digest}`, `k${digest}0`, `h${call}`, 's']) {
+      assert.equal(queryTable.decode(name, undefined).kind, 'find-transaction', name);
+    }
+  });
+});
+
+describe('The messenger', () => {
+  /** Returns the kinds of recorded message that reach the links at a cluster protocol level. */
+  function sentAt(level: number): string[] {
+    const sent = new Set<string>();
+    let kind = '';
+    let completed = 0;
+    const links: MessageLinks = {
+      sendNote: () => sent.add(kind),
+      ask(asks, done) {
+        if (asks.length > 0) sent.add(kind);
+        done(undefined);
+      },
+    };
+    const messenger = createMessenger(
+      () => links,
+      () => level,
+    );
+    for (const [message] of notifications) {
+      kind = message.kind;
+      messenger.notify('b', message);
+    }
+    for (const [query] of queries) {
+      kind = query.kind;
+      messenger.query(['b'], query, () => completed++);
+    }
+    assert.equal(completed, queries.length);
+    return [...sent];
+  }
+
+  it('sends each released kind from its level on, and completes a query below it', () => {
+    const added = [1, 2, 3, 4].map((level) =>
+      sentAt(level)
+        .filter((kind) => !sentAt(level - 1).includes(kind))
+        .sort()
+        .join(' '),
+    );
+    assert.deepEqual(added, [
+      'detour directory-entry find-call find-primary find-transaction gateway-health invite-conflict',
+      'call-count call-event find-issuer find-key lease',
+      'dialog-ended',
+      'call-moved cancel-forwarded claim-forwarded find-detour hold holds-reset invite-diverted issuer-entry ' +
+        'keyed-call registered-flow registration server-adopted window-gate window-report',
+    ]);
+  });
+});
+
+describe('The dispatcher', () => {
+  it('passes a message to the only handler of its kind, and counts a malformed one', () => {
+    const counters = new Counters();
+    const dispatcher = new MessageDispatcher(counters);
+    const seen: unknown[] = [];
+    dispatcher.note('oa', assignment);
+    assert.equal(dispatcher.ask(`c${call}`, undefined), undefined);
+    dispatcher.on('server-adopted', (message) => seen.push(message));
+    dispatcher.answer('find-call', () => assignment);
+    dispatcher.note('oa', assignment);
+    dispatcher.note('oa1', assignment);
+    assert.deepEqual(seen, [{ kind: 'server-adopted', instance }]);
+    assert.equal(dispatcher.ask(`c${call}`, undefined), assignment);
+    assert.equal(counters.get('claims', 'malformed'), 1);
+    assert.throws(() => {
+      dispatcher.on('server-adopted', () => undefined);
+    }, /already has a handler/);
   });
 });
 
@@ -91,14 +173,17 @@ describe('A query to more peers than one ask takes', () => {
     const batches: ((found?: Assignment) => void)[] = [];
     const results: unknown[] = [];
     const queried: string[] = [];
-    createMessenger(() => ({
-      sendNote: () => assert.fail('no notification was sent'),
-      ask: (asks, done) => {
-        assert.ok(asks.length <= linkLimits.queriesPerAskMax);
-        queried.push(...asks.map(({ peer }) => peer));
-        batches.push(done);
-      },
-    })).query(peers, { kind: 'find-call', call }, (found) => results.push(found));
+    createMessenger(
+      () => ({
+        sendNote: () => assert.fail('no notification was sent'),
+        ask: (asks, done) => {
+          assert.ok(asks.length <= linkLimits.queriesPerAskMax);
+          queried.push(...asks.map(({ peer }) => peer));
+          batches.push(done);
+        },
+      }),
+      () => ownLevel,
+    ).query(peers, { kind: 'find-call', call }, (found) => results.push(found));
     assert.deepEqual(queried, peers);
     return { batches, results };
   }
@@ -223,8 +308,14 @@ describe('A request to a peer itself', () => {
 
   it('has no reply from a peer that does not run the feature', () => {
     const replies: unknown[] = [];
-    const { links, wire } = linksTo((_head, response) => rejectRequest(response));
+    const dispatcher = new MessageDispatcher(new Counters());
+    dispatcher.serve(replicationRequest, undefined);
+    const { links, wire } = linksTo((head, response) => dispatcher.request(head, response));
     replicationRequest.send(links, 'b', message, (reply) => replies.push(reply));
+    assert.throws(
+      () => traceRequest.send(links, 'b', { find: {} }, () => undefined),
+      /unknown request GET/,
+    );
     assert.deepEqual([replies, wire[1]], [[undefined], responseHead(404, 0)]);
   });
 });

@@ -1,0 +1,97 @@
+import type { Assignment } from '../../sip/index.ts';
+import { featureLevels } from '../features.ts';
+import type { Query } from './messages.ts';
+import { everyLevel, fields, MessageTable, type Fields } from './table.ts';
+
+const digestPattern = /^[\w-]{22}$/;
+const branchPattern = /^\w{22}$/;
+
+function bare(transaction: string): Fields<undefined> {
+  return { transaction, assignment: undefined };
+}
+
+/** The row of each kind of query. */
+export const queryTable = new MessageTable<Query, Assignment | undefined>({
+  // The directory also gets malformed frames and those of unknown kinds, and counts them as malformed.
+  'find-transaction': {
+    prefix: '',
+    level: everyLevel,
+    encode: ({ transaction, proposed }) => ({ transaction, assignment: proposed }),
+    decode: (transaction, proposed) => ({ kind: 'find-transaction', transaction, proposed }),
+  },
+  // A level 1 peer gives an empty answer, and the other peers can still find the call.
+  'find-call': {
+    prefix: 'c',
+    level: everyLevel,
+    encode: ({ call }) => bare(call),
+    decode: (call) => (/^[0-9a-v]{13}$/.test(call) ? { kind: 'find-call', call } : undefined),
+  },
+  'find-key': {
+    prefix: 'k',
+    level: featureLevels.leases,
+    encode: ({ digest }) => bare(digest),
+    decode: (digest) => (digestPattern.test(digest) ? { kind: 'find-key', digest } : undefined),
+  },
+  // The sender omits the peers that cannot replicate, so that the others keep their sessions in a mixed cluster.
+  'find-primary': {
+    prefix: 'h',
+    level: everyLevel,
+    encode: ({ digest, unreachable }) =>
+      unreachable === undefined ? bare(digest) : fields(digest, unreachable, digest),
+    decode(digest, assignment) {
+      if (!digestPattern.test(digest)) return undefined;
+      return { kind: 'find-primary', digest, unreachable: assignment?.instance };
+    },
+  },
+  'find-issuer': {
+    prefix: 's',
+    level: featureLevels.httpSessions,
+    encode: ({ digest }) => bare(digest),
+    decode: (digest) => (digestPattern.test(digest) ? { kind: 'find-issuer', digest } : undefined),
+  },
+  'find-detour': {
+    prefix: 'd',
+    level: featureLevels.slowLinks,
+    encode: ({ to, from }) => fields('', to, from),
+    decode(text, assignment) {
+      if (text !== '' || assignment === undefined) return undefined;
+      return { kind: 'find-detour', from: assignment.keyDigest, to: assignment.instance };
+    },
+  },
+  'cancel-forwarded': {
+    prefix: 'x',
+    level: featureLevels.transactionState,
+    encode: ({ branch }) => bare(branch),
+    decode(branch, assignment) {
+      if (!branchPattern.test(branch) || assignment !== undefined) return undefined;
+      return { kind: 'cancel-forwarded', branch };
+    },
+  },
+  'claim-forwarded': {
+    prefix: 'x',
+    level: featureLevels.transactionState,
+    encode: ({ branch, peer }) => fields(branch, peer, ''),
+    decode(branch, assignment) {
+      if (!branchPattern.test(branch) || assignment === undefined) return undefined;
+      return { kind: 'claim-forwarded', branch, peer: assignment.instance };
+    },
+  },
+  'call-moved': {
+    prefix: 'm',
+    level: featureLevels.transactionState,
+    encode: ({ call, transaction, assignment }) => ({
+      transaction: call + transaction,
+      assignment,
+    }),
+    decode(text, assignment = { instance: '', keyDigest: '' }) {
+      if (!/^[0-9a-v]{13}i[0-9a-v]{13}$/.test(text)) return undefined;
+      const [call, transaction] = [text.slice(0, 13), text.slice(13)];
+      return { kind: 'call-moved', call, transaction, assignment };
+    },
+  },
+});
+
+/** Returns the answer to a query for an instance, which is empty if the instance is unknown. */
+export function answerOf(instance: string | undefined, keyDigest = ''): Assignment | undefined {
+  return instance === undefined ? undefined : { instance, keyDigest };
+}

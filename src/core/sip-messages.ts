@@ -1,0 +1,40 @@
+import { answerOf, type MessageDispatcher } from '../cluster/messages/index.ts';
+import type { Pipeline } from '../sip-proxy/pipeline.ts';
+import type { SipProxy } from './sip-proxy.ts';
+
+/** Subscribes the parts of the SIP proxy to their messages from other peers. */
+export function subscribeSip(dispatcher: MessageDispatcher, sip: SipProxy): void {
+  subscribePipeline(dispatcher, () => sip.pipeline);
+  dispatcher.answer('find-detour', (query) => answerOf(sip.detours.offer(query)));
+  dispatcher.on('detour', (offer) => sip.detours.learn(offer));
+  dispatcher.on('gateway-health', (report) => sip.trunks.receiveHealth(report));
+  dispatcher.on('window-gate', (gate) => sip.windows?.receive(gate));
+  dispatcher.on('window-report', (report) => sip.windows?.receive(report));
+}
+
+/** @param pipeline returns undefined until the SIP listeners are bound */
+export function subscribePipeline(
+  dispatcher: MessageDispatcher,
+  pipeline: () => Pipeline | undefined,
+): void {
+  dispatcher.on('directory-entry', (entry) => {
+    if (pipeline()?.divertedInvites.isOutdated(entry) === true) return;
+    pipeline()?.directory.store(entry.transaction, entry.assignment);
+  });
+  dispatcher.on('invite-diverted', (message) => pipeline()?.divertedInvites.announced(message));
+  dispatcher.on('invite-conflict', (message) => pipeline()?.divertedInvites.conflict(message));
+  dispatcher.on('registered-flow', (flow) => pipeline()?.registeredFlows.store(flow));
+  dispatcher.answer('find-transaction', ({ transaction, proposed }) =>
+    pipeline()?.directory.answer(transaction, proposed),
+  );
+  dispatcher.answer('find-call', ({ call }) => answerOf(pipeline()?.searcher.instanceOfCall(call)));
+  dispatcher.answer('find-key', ({ digest }) =>
+    answerOf(pipeline()?.searcher.instanceOfKey(digest), digest),
+  );
+  // The `Answer` frame has no boolean, so any assignment means yes.
+  for (const kind of ['cancel-forwarded', 'claim-forwarded', 'call-moved'] as const) {
+    dispatcher.answer(kind, (query) =>
+      pipeline()?.otherPeers.answer(query) === true ? answerOf('yes') : undefined,
+    );
+  }
+}
