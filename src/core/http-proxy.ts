@@ -1,5 +1,6 @@
 import { defaultPool } from '../base/pool.ts';
 import { featureLevels } from '../cluster/features.ts';
+import { answerOf } from '../cluster/messages/index.ts';
 import { HttpWorkerChooser } from '../cluster/view/index.ts';
 import { poolSettings } from '../config/index.ts';
 import { HttpAccessLog } from '../diagnostics/logs/http-access-log.ts';
@@ -11,6 +12,7 @@ import {
   type RequestReceiver,
   type ResponseReceiver,
 } from '../http/index.ts';
+import type { ClientGone, ServeHttp } from '../http-proxy/exchange/ports.ts';
 import { pathRedactor } from '../http-proxy/issuers/id-rules.ts';
 import { IssuerReplicas } from '../http-proxy/issuers/issuer-replicas.ts';
 import { IssuerSearch } from '../http-proxy/issuers/issuer-search.ts';
@@ -18,7 +20,7 @@ import { HttpPipeline, type HttpPipelineParts } from '../http-proxy/pipeline.ts'
 import { RetryBudget } from '../http-proxy/retry.ts';
 import { httpRoutingOf } from '../http-proxy/routing.ts';
 import { HttpWindows } from '../http-proxy/windows.ts';
-import type { ClientGone, ListenerContext, ServeHttp } from '../io/http/listener-context.ts';
+import type { ListenerContext } from '../io/http/listener-context.ts';
 import { StoredValuePages } from '../replication/stored-value-pages.ts';
 import { tagOfPool } from '../ring/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
@@ -42,7 +44,7 @@ export class HttpProxy {
   readonly #workers = new HttpWorkerChooser();
 
   constructor(node: ClusterNode) {
-    const { config, world, view, messenger, stamper, sessions } = node;
+    const { config, world, view, messenger, dispatcher, stamper, sessions } = node;
     const { counters, clock, newTraceIds } = world;
     const { http, trace, stamps } = config;
     const write = world.records?.access;
@@ -88,13 +90,15 @@ export class HttpProxy {
     const issuers = new IssuerSearch({ issuedIds, messenger, view, counters, now: clock.now });
     this.issuerReplicas = new IssuerReplicas({ table: issuedIds.table, messenger, view, clock });
     issuedIds.onChange = (record, hasMoved) => this.issuerReplicas.publish(record, hasMoved);
+    dispatcher.on('issuer-entry', (entry) => this.issuerReplicas.receive(entry, entry.hasMoved));
+    dispatcher.answer('find-issuer', ({ digest }) => answerOf(issuedIds.issuerOf(digest)));
     this.forListeners = {
       pipeline,
       serve: this.#serve,
       clientGone: this.#clientGone,
       retries: new RetryBudget(http.retries.budgetPercent),
       whenNumberKnown: (number) => world.rules.numberKnown(number),
-      whenIssuerAsked: (digest) => issuers.ask(digest),
+      whenIssuerAsked: (digest, done) => issuers.ask(digest, done),
     };
   }
 
