@@ -1,7 +1,9 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
+import { defaultPool } from '../base/pool.ts';
 import { Timer } from '../base/timer.ts';
-import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
+import { acceptsNewSessions, viewOfPool, type ClusterView } from '../cluster/view/index.ts';
+import { fractionOfDigest } from '../ring/index.ts';
 import { followsHolds } from './holds.ts';
 import type { Leases } from './leases.ts';
 import { connectionLimits } from './limits.ts';
@@ -136,10 +138,7 @@ export class OpenConnections {
 
   #newRoom({ instance, digest }: Connection, sinceMs: number): Room {
     // Multiples of the golden ratio spread evenly, however many there are.
-    const place =
-      digest === ''
-        ? (++this.#keyless * 0.618_034) % 1
-        : Buffer.from(digest, 'base64url').readUInt16BE(8) / 0x1_0000;
+    const place = digest === '' ? (++this.#keyless * 0.618_034) % 1 : fractionOfDigest(digest);
     return { instance, digest, sinceMs, place, connections: new Set(), failedOverFrom: undefined };
   }
 
@@ -190,12 +189,13 @@ export class OpenConnections {
   }
 
   #exitCauseOf(instance: string): ExitCause | undefined {
-    const { instances, ring } = this.#parts.view();
-    const status = instances.get(instance)?.status ?? 'disabled';
+    const { view, mayServeHttp, isShuttingDown } = this.#parts;
+    const { status = 'disabled', pool = defaultPool } = view().instances.get(instance) ?? {};
     if (status === 'disabled') return 'disabled';
-    // The clients of the last instance would have nowhere to go.
-    if (status === 'draining') return ring.members.length > 0 ? 'drain' : undefined;
-    return this.#parts.isShuttingDown() ? 'shutdown' : undefined;
+    if (status !== 'draining') return isShuttingDown() ? 'shutdown' : undefined;
+    // The clients of a pool's last HTTP server would have nowhere to go.
+    const others = viewOfPool(view(), pool)?.ring.members ?? [];
+    return others.some(({ name }) => mayServeHttp(name)) ? 'drain' : undefined;
   }
 
   #closeDueRooms({ rooms, exit }: InstanceRooms, nowMs: number): void {

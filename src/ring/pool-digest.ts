@@ -31,6 +31,21 @@ export function tagOfDigest(keyDigest: string): string {
   return keyDigest.startsWith(poolMarker) ? keyDigest.slice(0, poolTagLength) : '';
 }
 
+/**
+ * Returns the part of a digest that tells the routing keys of its pool apart: all of it in the default pool, and 9
+ * characters in any other.
+ */
+export function hashOfDigest(keyDigest: string): string {
+  return keyDigest.slice(tagOfDigest(keyDigest).length);
+}
+
+/** Returns a number from 0 to 1 that is spread evenly over the routing keys of a pool, and is the same at every peer. */
+export function fractionOfDigest(keyDigest: string): number {
+  // Released peers read the bytes 8 and 9 in the default pool. In other pools, those bytes belong to the tag.
+  const offset = tagOfDigest(keyDigest) === '' ? 8 : 12;
+  return Buffer.from(keyDigest, 'base64url').readUInt16BE(offset) / 0x1_0000;
+}
+
 /** Moves the plain hash of a routing key into the pool with a given tag. */
 export function digestWithTag(keyDigest: string, tag: string): string {
   return tag === '' ? keyDigest : `${tag}${keyDigest.slice(poolTagLength)}`;

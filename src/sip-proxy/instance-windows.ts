@@ -14,6 +14,7 @@ import { consistentHash, selectInstances } from '../routing/selection.ts';
 import { hasCredentials, type Rejection, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { peersOf } from './directory/entry-holders.ts';
+import { hashOfDigest } from '../ring/index.ts';
 import { isEmergencyCall } from './emergency-call.ts';
 import type { SipRequest } from './request.ts';
 
@@ -351,7 +352,9 @@ function maySpill({ message }: SipRequest, located: Located): boolean {
 
 /** Returns the abbreviated routing key if it binds the request to its instance, and '' otherwise. */
 function keyOf({ reason, keyDigest }: Located): string {
-  return reason === 'fallback' || isFreeChoice(reason) ? '' : keyDigest.slice(0, keyCharacters);
+  return reason === 'fallback' || isFreeChoice(reason)
+    ? ''
+    : hashOfDigest(keyDigest).slice(0, keyCharacters);
 }
 
 /** Returns the key under which a new session counts in the search for hot keys. */

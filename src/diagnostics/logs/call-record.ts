@@ -33,6 +33,14 @@ interface Call {
 
 const { timeoutMs } = transactionLimits;
 
+/** The responses to a BYE, and the causes of the peer's own 500, which show that its receiver has left the call. */
+const goneStatuses: readonly number[] = [408, 430, 480, 481];
+const goneCauses: readonly string[] = [
+  'no-instance',
+  'application-unreachable',
+  'outgoing-unreachable',
+];
+
 /** Whether the call records need a transaction with this method. */
 export function concernsCall(method: string): boolean {
   return method === 'INVITE' || method === 'BYE' || method === 'CANCEL';
@@ -148,11 +156,16 @@ function lastBye(
   return byes.length < answers.length ? undefined : byes.sort(byTime).at(-1);
 }
 
-/** A BYE ends the session whatever its response (RFC 3261 section 15.1.1), unless its sender was not authorised. */
+/**
+ * Whether a BYE has ended its call. After a rejection the other party is still in the call, and the sender could use it
+ * without a record. A BYE therefore counts only if it was accepted, or if that party or its dialog is gone (RFC 3261
+ * section 15.1.1).
+ */
 function endsDialog(report: Report): boolean {
   const final = finalOf(report);
   if (report.method !== 'BYE') return false;
-  return final === undefined || !(isChallenge(final) || final.status === 403);
+  if (final === undefined || isSuccess(final)) return true;
+  return goneStatuses.includes(final.status) || goneCauses.includes(final.cause ?? '');
 }
 
 /**

@@ -72,6 +72,22 @@ describe('the table of call records', () => {
     assert.deepEqual(after(1_000), [[200, 'bye', 8_000]]);
   });
 
+  for (const status of [400, 483, 491, 500, 503]) {
+    it(`goes on after a BYE that got ${status}`, () => {
+      const { table, after } = rig([answered, transaction('BYE', 2, status)]);
+      assert.deepEqual(after(60_000), []);
+      table.add(transaction('BYE', 9, 200));
+      assert.deepEqual(after(1_000), [[200, 'bye', 8_000]]);
+    });
+  }
+
+  it('ends with a BYE whose receiver is gone', () => {
+    const unreachable = { atMs: 2_001, status: 500, dialog: '', cause: 'no-instance' };
+    const byes = [408, 430, 481].map((status) => transaction('BYE', 2, status));
+    for (const bye of [...byes, { ...byes[0]!, responses: [unreachable] }])
+      assert.deepEqual(rig([answered, bye]).after(1_000), [[200, 'bye', 1_000]]);
+  });
+
   it('writes nothing for a stray BYE', () => {
     assert.deepEqual(rig([transaction('BYE', 2, 481)]).after(60_000), []);
   });

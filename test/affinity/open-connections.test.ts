@@ -1,0 +1,66 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { Leases } from '../../src/affinity/leases.ts';
+import { OpenConnections } from '../../src/affinity/open-connections.ts';
+import { Counters } from '../../src/base/counters.ts';
+import type { ClusterView } from '../../src/cluster/view/index.ts';
+import { digestInPool, tagOfPool } from '../../src/ring/index.ts';
+import { digestOf } from '../../src/routing/routing-key.ts';
+import { Clock } from '../../src/testing/clock.ts';
+import { clusterView } from '../support/pipeline-parts.ts';
+
+/** Returns a view in which `a` drains and `b` is ready. Only the named instances are in the pool `tenant`. */
+function viewWith(...members: readonly string[]): ClusterView {
+  const view = clusterView('a', { a: 'draining', b: 'ready' });
+  const instances = new Map(
+    [...view.instances].map(([name, it]) => [
+      name,
+      members.includes(name) ? { ...it, pool: 'tenant' } : it,
+    ]),
+  );
+  const pool = { name: 'tenant', instances: members, fallbacks: [], ring: view.ring, rings: [] };
+  return { ...view, instances, pools: new Map([[tagOfPool('tenant'), pool]]) };
+}
+
+/** Opens 40 rooms at `a`, and returns the times at which the drain closes them. */
+function drain(view: ClusterView, mayServeHttp = true): number[] {
+  const [clock, closedMs] = [new Clock(), [] as number[]];
+  const ignore = (): void => undefined;
+  const connections = new OpenConnections({
+    leases: new Leases(),
+    view: () => view,
+    clock,
+    counters: new Counters(),
+    config: { drainQuietMs: 60_000, drainTimeoutMs: 600_000 },
+    isShuttingDown: () => false,
+    mayServeHttp: () => mayServeHttp,
+    roomChanged: ignore,
+    roomEmptied: ignore,
+    roomMoving: ignore,
+  });
+  for (let room = 0; room < 40; room++) {
+    connections.opened({
+      instance: 'a',
+      digest: digestInPool(digestOf(`room-${room}`), 'tenant'),
+      isSessionBound: false,
+      failedOverFrom: undefined,
+      close: () => void closedMs.push(clock.now()),
+      cut: ignore,
+    });
+  }
+  clock.run(120_000);
+  return closedMs;
+}
+
+describe('A drain in a named pool', () => {
+  it('closes the rooms one after another', () => {
+    const closedMs = drain(viewWith('a', 'b'));
+    assert.equal(closedMs.length, 40);
+    assert.ok(new Set(closedMs).size >= 15, `${new Set(closedMs).size} different times`);
+  });
+
+  it("keeps the rooms of the pool's last HTTP server", () => {
+    assert.deepEqual(drain(viewWith('a')), []);
+    assert.deepEqual(drain(viewWith('a', 'b'), false), []);
+  });
+});
