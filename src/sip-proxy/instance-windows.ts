@@ -133,7 +133,7 @@ export class InstanceWindows {
     instance: string,
     located: Located,
   ): boolean {
-    const { message, attempt = '' } = request;
+    const { message, attempt } = request;
     const { method } = message;
     if (method === 'ACK') return false;
     const id = idOf(message);

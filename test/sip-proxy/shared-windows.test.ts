@@ -50,7 +50,11 @@ class Peers {
     const windows = this.windows.get(peer)!;
     for (let at = 0; at < count; at++) {
       const invite = parsed(request({ callId: `call-${this.#calls++}` }));
-      windows.sent({ message: invite }, 'a', locatedBy('fallback', digestOf('key'), 'a'));
+      windows.sent(
+        { message: invite, attempt: '' },
+        'a',
+        locatedBy('fallback', digestOf('key'), 'a'),
+      );
       const trying = parsed(buildResponse(invite, { status: 100, reason: 'Trying' }));
       if (delayMs < Infinity) this.clock.after(delayMs, () => windows.responded(trying));
       this.clock.run(10);
@@ -105,7 +109,7 @@ describe('A shared overload window', () => {
     const message = parsed(request({ method: 'BYE', toTag: 't' }));
     const absorbed = [0, 500, 1_000, 1_000].map((waitMs) => {
       peers.clock.run(waitMs);
-      return windows.sent({ message }, 'a', locatedBy('stamp', digestOf('key'), 'a'));
+      return windows.sent({ message, attempt: '' }, 'a', locatedBy('stamp', digestOf('key'), 'a'));
     });
     assert.deepEqual(absorbed, [false, true, true, false]);
   });
