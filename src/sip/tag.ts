@@ -14,11 +14,12 @@ const DEL = 127;
  *   could disagree on it because a quote or bracket is unclosed, or the tag is repeated or not a single word
  */
 export function readTag(value: string): string | null | undefined {
-  const parameters = endOfAddress(value);
+  // Search for the next quote once, not per parameter, so that the time stays linear with many parameters.
+  let quote = value.indexOf('"');
+  const parameters = endOfAddress(value, quote);
   if (parameters < 0) return null;
   let tag: string | undefined;
-  // Search for the next quote once, not per parameter, so that the time stays linear with many parameters.
-  let quote = value.indexOf('"', parameters);
+  if (quote >= 0) quote = value.indexOf('"', parameters);
   for (let at = parameters; at < value.length;) {
     const start = at + 1;
     at = endOfParameter(value, start);
@@ -46,9 +47,9 @@ export function tagOf(value: string): string | undefined {
 /**
  * Returns the offset of the `;` that starts the header parameters, the length if there are none, or -1 if malformed.
  */
-function endOfAddress(value: string): number {
-  let bracket = value.indexOf('<');
-  let quote = value.indexOf('"');
+function endOfAddress(value: string, firstQuote: number): number {
+  let bracket = value.charCodeAt(0) === LESS ? 0 : value.indexOf('<');
+  let quote = firstQuote;
   let from = 0;
   while (quote >= 0 && (bracket < 0 || quote < bracket)) {
     from = endOfQuotes(value, quote);
@@ -69,8 +70,7 @@ function afterAddress(value: string, from: number, open: number): number {
     const semicolon = value.indexOf(';', value.charCodeAt(0) === QUOTE ? from : 0);
     return semicolon < 0 ? value.length : semicolon;
   }
-  const semicolon = value.indexOf(';', from);
-  if (semicolon >= 0 && semicolon < open) return -1;
+  for (let at = from; at < open; at++) if (value[at] === ';') return -1;
   let at = value.indexOf('>', open) + 1;
   if (at === 0) return -1;
   while (at < value.length && isBlank(value.charCodeAt(at))) at++;
