@@ -21,43 +21,72 @@ export function networkKey(groups: AddressGroups, bits: number): string {
   return key;
 }
 
-interface NetworksOfSize {
+interface NetworksOfSize<Value> {
   readonly groupCount: number;
   readonly bits: number;
-  readonly keys: Set<string>;
+  readonly values: Map<string, Value>;
 }
 
 /**
- * A set of IP addresses and CIDR networks. A lookup costs one set access per distinct prefix length. `net.BlockList` is
- * not used because pure code may not import `node:net`.
+ * A map whose keys are IP addresses and networks such as 10.0.0.0/8 or fd00::/8. A lookup costs one map access per
+ * distinct prefix length, however many networks there are. `net.BlockList` is not used because pure code may not import
+ * `node:net`. Any other text as a network throws a TypeError; the configuration is validated before it gets here.
  */
-export class NetworkSet {
-  readonly #sizes: NetworksOfSize[] = [];
+export class NetworkMap<Value> {
+  readonly #sizes: NetworksOfSize<Value>[] = [];
 
-  /**
-   * @param networks IP addresses and networks such as 10.0.0.0/8 or fd00::/8
-   * @throws TypeError for any other text; the configuration is validated before it gets here
-   */
-  constructor(networks: readonly string[]) {
-    for (const network of networks) this.#add(network);
+  /** Returns the value of a network, after storing `initial` if the network is new. */
+  getOrInsert(network: string, initial: Value): Value {
+    const { groups, bits } = parseNetwork(network);
+    let size = this.#sizes.find((one) => one.groupCount === groups.length && one.bits === bits);
+    if (size === undefined) {
+      size = { groupCount: groups.length, bits, values: new Map() };
+      this.#sizes.push(size);
+    }
+    const key = networkKey(groups, bits);
+    if (!size.values.has(key)) size.values.set(key, initial);
+    return size.values.get(key)!;
   }
 
   has(address: AddressGroups): boolean {
     return this.#sizes.some(
-      ({ groupCount, bits, keys }) =>
-        groupCount === address.length && keys.has(networkKey(address, bits)),
+      ({ groupCount, bits, values }) =>
+        groupCount === address.length && values.has(networkKey(address, bits)),
     );
   }
 
-  #add(network: string): void {
-    const { groups, bits } = parseNetwork(network);
-    let size = this.#sizes.find((one) => one.groupCount === groups.length && one.bits === bits);
-    if (size === undefined) {
-      size = { groupCount: groups.length, bits, keys: new Set() };
-      this.#sizes.push(size);
-    }
-    size.keys.add(networkKey(groups, bits));
+  /** Returns the values of the networks that contain an address, or its whole network of `prefixBits` bits. */
+  containing(address: AddressGroups, prefixBits: number = Infinity): Value[] {
+    return this.#sizes
+      .filter(({ groupCount, bits }) => groupCount === address.length && bits <= prefixBits)
+      .map(({ bits, values }) => values.get(networkKey(address, bits)))
+      .filter((value) => value !== undefined);
   }
+}
+
+/** A set of IP addresses and CIDR networks. */
+export class NetworkSet extends NetworkMap<true> {
+  constructor(networks: readonly string[]) {
+    super();
+    for (const network of networks) this.getOrInsert(network, true);
+  }
+}
+
+/**
+ * Indexes a list of networks without comparing all pairs, which is possible because two networks overlap only if one
+ * contains the other. The returned function maps a position in the list to the ascending positions of all networks that
+ * overlap that one, including itself.
+ */
+export function overlapIndex(networks: readonly string[]): (at: number) => number[] {
+  const map = new NetworkMap<{ readonly equal: number[]; readonly within: number[] }>();
+  const own = networks.map((network) => map.getOrInsert(network, { equal: [], within: [] }));
+  const around = networks.map(parseNetwork).map(({ groups, bits }) => map.containing(groups, bits));
+  for (const at of networks.keys()) {
+    own[at]!.equal.push(at);
+    for (const outer of around[at]!) if (outer !== own[at]) outer.within.push(at);
+  }
+  return (at) =>
+    own[at]!.within.concat(...around[at]!.map(({ equal }) => equal)).sort((a, b) => a - b);
 }
 
 /** Whether two addresses or networks have an address in common. */

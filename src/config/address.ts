@@ -99,11 +99,9 @@ export function overlaps(a: ListenAddress, b: ListenAddress): boolean {
  * resolved.
  */
 export function isReachedBy(listen: ListenAddress, to: { host: string; port: number }): boolean {
+  if (listen.port !== to.port) return false;
   const host = to.host.toLowerCase() === 'localhost' ? '127.0.0.1' : canonicalHost(to.host);
-  const isHere = isWildcard(listen.address)
-    ? isLoopback(host)
-    : canonicalHost(listen.address) === host;
-  return listen.port === to.port && isHere;
+  return isWildcard(listen.address) ? isLoopback(host) : canonicalHost(listen.address) === host;
 }
 
 /**

@@ -3,6 +3,7 @@ import { algorithms, httpAlgorithms } from '../../base/algorithm.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Server } from '../../base/server.ts';
 import { suggest } from '../../base/suggest.ts';
+import { configLimits } from '../limits.ts';
 import { valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { poolName, type Parsed } from '../values.ts';
 import { health, type HealthConfig } from './health.ts';
@@ -104,9 +105,11 @@ export function poolErrors(settings: Related): ConfigError[] {
   ]);
   return [
     ...(hasApplication || settings.pool === undefined ? [] : [poolWithoutApplication]),
-    ...Object.entries(settings.pools ?? {}).flatMap(([one, { fallback }]) =>
-      fallback === undefined ? [] : fallbackErrors(one, fallback, known),
-    ),
+    ...Object.entries(settings.pools ?? {})
+      .filter(([one, { fallback }]) => fallback === one || !known.has(fallback ?? defaultPool))
+      // Each suggestion searches all pools, so only the errors that can be shown are built.
+      .slice(0, configLimits.problemsMax)
+      .map(([one, { fallback }]) => fallbackError(one, fallback!, known)),
     ...heirErrors(settings, placed),
   ];
 }
@@ -117,20 +120,17 @@ const poolWithoutApplication = valueError(
   'remove it, and set pool in each entry of instances.list or instances.dns',
 );
 
-function fallbackErrors(name: string, fallback: string, known: ReadonlySet<string>): ConfigError[] {
+function fallbackError(name: string, fallback: string, known: ReadonlySet<string>): ConfigError {
   const path = ['pools', name, 'fallback'];
   if (fallback === name)
-    return [valueError(path, `pool ${name} cannot be its own fallback`, 'name another pool')];
-  if (known.has(fallback)) return [];
+    return valueError(path, `pool ${name} cannot be its own fallback`, 'name another pool');
   const near = suggest(fallback, known);
   const declare = `if only other peers or registrations name that pool, add "${fallback}: {}" to pools`;
-  return [
-    valueError(
-      path,
-      `the fallback of pool ${name} is the unknown pool "${fallback}"`,
-      near === undefined ? declare : `did you mean "${near}"? Otherwise, ${declare}`,
-    ),
-  ];
+  return valueError(
+    path,
+    `the fallback of pool ${name} is the unknown pool "${fallback}"`,
+    near === undefined ? declare : `did you mean "${near}"? Otherwise, ${declare}`,
+  );
 }
 
 /** Rejects a failover target to which the instance's sessions could never move. */

@@ -464,19 +464,29 @@ export function isOwn(sip: SipConfig, node: { host: string; port: number }): boo
   return isHere || isOwnName(sip, node);
 }
 
+/** The result of {@link ownNames} for each section, because thousands of servers and gateways are compared with it. */
+const ownNamesBySection = new WeakMap<SipConfig, ReadonlySet<string>>();
+
 function isOwnName(sip: SipConfig, node: { host: string; port: number }): boolean {
+  const names = ownNamesBySection.get(sip) ?? ownNames(sip);
+  ownNamesBySection.set(sip, names);
+  return names.has(formatHostPort(node.host, node.port));
+}
+
+/** Returns every `host:port` that identifies the cluster, with the host in its canonical form. */
+function ownNames(sip: SipConfig): ReadonlySet<string> {
   const names = [
     ...[...sip.listeners, sip.internal].map(({ advertise }) => advertise),
     sip.publicAddress,
     sip.floating?.internal,
     ...sip.aliases,
   ];
-  return names.some((name) => name !== undefined && isNamed(name, node));
-}
-
-function isNamed(name: string, node: { host: string; port: number }): boolean {
-  const { host, port } = parseHostPort(name) ?? { host: name, port: defaultPorts.sip };
-  return canonicalHost(host) === node.host && port === node.port;
+  return new Set(
+    names
+      .filter((name) => name !== undefined)
+      .map((name) => parseHostPort(name) ?? { host: name, port: defaultPorts.sip })
+      .map((node) => formatHostPort(canonicalHost(node.host), node.port)),
+  );
 }
 
 export function resolveSip(sip: SipConfig, resolver: Resolver): SipConfig {

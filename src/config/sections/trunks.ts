@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { networksOverlap } from '../../base/network.ts';
+import { overlapIndex } from '../../base/network.ts';
 import { parseHostPort } from '../address.ts';
-import { trunkConfigLimits } from '../limits.ts';
+import { configLimits, trunkConfigLimits } from '../limits.ts';
 import { defaultPorts } from '../ports.ts';
 import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import type { Resolver } from '../resolve.ts';
@@ -143,10 +143,10 @@ export function trunkErrors(all: readonly TrunkSettings[], sip: SipConfig): Conf
   );
   return [
     ...duplicates,
+    ...sourceErrors(all),
     ...all.flatMap((one, at) => {
       const path = ['trunks', at];
       return [
-        ...sourceErrors(one, all.slice(0, at), path),
         ...gatewayErrors(one, sip, path),
         ...listenerErrors(one, sip, path),
         ...tlsErrors(one, path),
@@ -158,25 +158,31 @@ export function trunkErrors(all: readonly TrunkSettings[], sip: SipConfig): Conf
 }
 
 /** A request must belong to at most one trunk. Trunks on different listeners may therefore share a network. */
-function sourceErrors(
-  { sources, listener }: TrunkSettings,
-  earlier: readonly TrunkSettings[],
-  path: KeyPath,
-): ConfigError[] {
-  const others = earlier.filter(
-    (other) => listener === undefined || (other.listener ?? listener) === listener,
+function sourceErrors(all: readonly TrunkSettings[]): ConfigError[] {
+  const entries = all.flatMap((owner, trunkAt) =>
+    owner.sources.map((source, at) => ({ owner, source, trunkAt, at })),
   );
-  return sources.flatMap((source, at) =>
-    others.flatMap((other) => {
-      const shared = other.sources.find((one) => networksOverlap(one, source));
-      if (shared === undefined) return [];
-      return valueError(
-        [...path, 'sources', at],
-        `${source} overlaps ${shared} of the trunk ${other.name}, so a request could belong to both trunks`,
-        'narrow one of the networks, or give each trunk its own listener',
+  const overlapsOf = overlapIndex(entries.map(({ source }) => source));
+  const errors: ConfigError[] = [];
+  for (const [position, { owner, source, trunkAt, at }] of entries.entries()) {
+    // A list of equal networks has millions of overlaps, of which only the first are shown.
+    if (errors.length >= configLimits.problemsMax) break;
+    const { listener } = owner;
+    let reportedTrunkAt = -1;
+    for (const other of overlapsOf(position).map((found) => entries[found]!)) {
+      const isApart = listener !== undefined && (other.owner.listener ?? listener) !== listener;
+      if (isApart || other.trunkAt >= trunkAt || other.trunkAt === reportedTrunkAt) continue;
+      reportedTrunkAt = other.trunkAt;
+      errors.push(
+        valueError(
+          ['trunks', trunkAt, 'sources', at],
+          `${source} overlaps ${other.source} of the trunk ${other.owner.name}, so a request could belong to both trunks`,
+          'narrow one of the networks, or give each trunk its own listener',
+        ),
       );
-    }),
-  );
+    }
+  }
+  return errors;
 }
 
 function gatewayErrors(one: TrunkSettings, sip: SipConfig, path: KeyPath): ConfigError[] {

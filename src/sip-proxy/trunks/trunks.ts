@@ -1,5 +1,5 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
-import { NetworkSet, parseAddress } from '../../base/network.ts';
+import { NetworkMap, parseAddress } from '../../base/network.ts';
 import type { Arrival } from '../arrival.ts';
 import { trunkLimits } from '../limits.ts';
 
@@ -48,11 +48,13 @@ export interface GatewayHealth {
 export class Trunks {
   #all: readonly Trunk[] = [];
   #byName = new Map<string, Trunk>();
-  #sources: readonly (readonly [Trunk, NetworkSet])[] = [];
+  #bySource = new NetworkMap<Trunk[]>();
   /** The trunks of recently seen addresses, which saves parsing the address of every request. */
   #byAddress = new BoundedCache<readonly Trunk[]>(trunkLimits.addressesCachedMax);
   #gateways = new Set<string>();
   readonly #health = new Map<string, readonly GatewayHealth[]>();
+  /** The addresses in `#health`. They are collected on the first use after a change. */
+  #resolved: ReadonlySet<string | undefined> | undefined;
 
   constructor(all: readonly Trunk[]) {
     this.replace(all);
@@ -66,12 +68,15 @@ export class Trunks {
   replace(all: readonly Trunk[]): void {
     this.#all = all;
     this.#byName = new Map(all.map((trunk) => [trunk.name, trunk]));
-    this.#sources = all.map((trunk) => [trunk, new NetworkSet(trunk.sources)]);
+    this.#bySource = new NetworkMap();
+    for (const trunk of all)
+      for (const source of trunk.sources) this.#bySource.getOrInsert(source, []).push(trunk);
     this.#byAddress = new BoundedCache(trunkLimits.addressesCachedMax);
     this.#gateways = new Set(all.flatMap(({ gateways }) => gateways.map((it) => it.toLowerCase())));
     for (const name of this.#health.keys()) {
       if ((this.named(name)?.probeIntervalMs ?? 0) === 0) this.#health.delete(name);
     }
+    this.#resolved = undefined;
   }
 
   named(name: string | undefined): Trunk | undefined {
@@ -89,7 +94,7 @@ export class Trunks {
     const known = this.#byAddress.get(address);
     if (known !== undefined) return known;
     const groups = parseAddress(address);
-    const found = this.#sources.flatMap(([trunk, set]) => (groups && set.has(groups) ? trunk : []));
+    const found = groups ? [...new Set(this.#bySource.containing(groups).flat())] : [];
     this.#byAddress.set(address, found);
     return found;
   }
@@ -97,9 +102,8 @@ export class Trunks {
   /** Whether a `host` or `host:port` is a configured gateway, or an address to which the probes have resolved one. */
   isGateway(name: string): boolean {
     if (this.#gateways.has(name.toLowerCase())) return true;
-    return [...this.#health.values()].some((health) =>
-      health.some(({ address }) => address === name),
-    );
+    this.#resolved ??= new Set([...this.#health.values()].flat().map(({ address }) => address));
+    return this.#resolved.has(name);
   }
 
   /** Returns the health of a trunk's gateways in the configured order, with at least one entry for each gateway. */
@@ -119,6 +123,7 @@ export class Trunks {
   /** Replaces the addresses of a trunk's gateways and their states. */
   setHealth({ name }: Trunk, health: readonly GatewayHealth[]): void {
     this.#health.set(name, health);
+    this.#resolved = undefined;
   }
 
   /** Records the result of a probe. Returns the previous entry if the state has changed. */
