@@ -16,6 +16,7 @@ import { checkedBody, checkField, hasField, responseFields, type Field } from '.
 import type { EmbeddedCalls } from './embedded-calls.ts';
 import type { IncomingRequest, RequestActions } from './incoming-request.ts';
 import type { Acknowledgement } from './invitation.ts';
+import { overlapsEarlier, retryLater } from './overlapping-requests.ts';
 import { isIntervalTooSmall } from './session-timer.ts';
 import { UnknownDialogError } from './unknown-dialogs.ts';
 import type { StoredDialog } from './stored-dialog.ts';
@@ -205,6 +206,16 @@ export class DialogRequests implements RequestActions {
     if (method !== 'BYE' && !isInOrder(dialog.record.state, message)) {
       request.answer({ status: 500, headers: [['Retry-After', '1']] });
       return 'handled';
+    }
+    if (method === 'INVITE' || method === 'UPDATE') {
+      if (overlapsEarlier(dialog, message)) {
+        request.answer(retryLater(message));
+        return 'handled';
+      }
+      dialog.pendingRequests = [...dialog.pendingRequests, message];
+      request.closed = () => {
+        dialog.pendingRequests = dialog.pendingRequests.filter((other) => other !== message);
+      };
     }
     this.#follow(dialog, message);
     request.dialog = dialog;

@@ -13,6 +13,7 @@ import type { IncomingRequest } from './incoming-request.ts';
 import type { Side } from './interface.ts';
 import type { Acknowledgement as Body } from './invitation.ts';
 import type { OutgoingEarlyDialog } from './outgoing-early-dialog.ts';
+import { retryLater } from './overlapping-requests.ts';
 import { ReliableResponses } from './reliable-responses.ts';
 import { nameOf, type StoredDialogs } from './stored-dialogs.ts';
 
@@ -256,8 +257,7 @@ export class EarlyDialogs {
     const { method, message } = request;
     if (method === 'ACK') return true;
     // A second INVITE must wait for the first, and a callee may not send BYE (RFC 3261 sections 14.2 and 15).
-    if (method === 'INVITE' || method === 'BYE')
-      return request.answer({ status: 500, headers: [['Retry-After', '1']] });
+    if (method === 'INVITE' || method === 'BYE') return request.answer(retryLater(message));
     const relayed = method === 'PRACK' ? 'UPDATE' : method;
     const answered = (response: SipMessage | undefined): void => {
       if (response === undefined) return void request.answer({ status: 408 });

@@ -17,6 +17,7 @@ import { originOf } from './sdp-origin.ts';
 import { CallSupervisor, type CallSupervisorOptions } from './call-supervisor.ts';
 import { EarlyDialogs } from './early-dialogs.ts';
 import { withTag } from './option-tags.ts';
+import { OwnRegistrations } from './own-registrations.ts';
 import { requestFieldsWith } from './session-timer.ts';
 import { checkUri, contactField, senderOf } from './call-address.ts';
 import {
@@ -99,6 +100,7 @@ export class EmbeddedCalls implements DialogActions {
   readonly supervisor: CallSupervisor;
   readonly #options: EmbeddedCallsOptions;
   readonly #requests: ClientRequests;
+  readonly #registrations: OwnRegistrations;
   /** For INVITEs that a failed instance sent: the time at which the first 2xx arrived here, by dialog id. */
   readonly #orphans = new Map<string, number>();
 
@@ -130,6 +132,7 @@ export class EmbeddedCalls implements DialogActions {
       },
       unknown: (response) => this.#acknowledgeOrphan(response),
     });
+    this.#registrations = new OwnRegistrations(count);
     this.relay = new Relay({
       application,
       dialogs: this.dialogs,
@@ -236,11 +239,12 @@ export class EmbeddedCalls implements DialogActions {
       );
     }
     const parts = this.#outside(method, uri, from, checkedContent(request));
+    const numbered = method === 'REGISTER' ? this.#registrations.continued(parts) : { parts };
     const { promise, resolve } = Promise.withResolvers<SipAnswer>();
     const answered = (response: SipMessage | undefined): void => resolve(answerOf(response));
     this.#requests.send({
-      key: this.#digestOf(parts.callId),
-      parts,
+      ...numbered,
+      key: this.#digestOf(numbered.parts.callId),
       answered,
       credentials: request.credentials,
     });

@@ -50,6 +50,8 @@ export class IncomingRequest implements EmbeddedSipRequest {
   cancellation: SipMessage | undefined;
   /** True if the request has a To tag but belongs to no dialog that the peer knows. */
   isDialogUnknown = false;
+  /** Called when the request gets its final response or is abandoned. */
+  closed: (() => void) | undefined;
   readonly #parts: IncomingRequestParts;
   #cancelListeners: (() => void)[] = [];
   #state: 'open' | 'answered' | 'abandoned' = 'open';
@@ -189,6 +191,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
     if (response.status >= 200) {
       this.#state = 'answered';
       this.#cancelListeners = [];
+      this.closed?.();
     }
   }
 
@@ -213,6 +216,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
    */
   abandon(): void {
     this.#state = 'abandoned';
+    this.closed?.();
   }
 
   /** Records that `connect` has placed an outgoing call. */

@@ -43,6 +43,8 @@ export interface ApplicationContext {
    * Sends an out-of-dialog request, such as MESSAGE, REGISTER or OPTIONS, and resolves with the final response. The
    * status is 408 if no response arrives in time. For INVITE, ACK, BYE and CANCEL the promise rejects with a
    * `TypeError`: use {@link ApplicationContext.call} and {@link Dialog.end} instead.
+   *
+   * A REGISTER with the same `uri`, `from`, Route and Contact URIs as an earlier one keeps its Call-ID and gets the next CSeq.
    */
   send(request: OutgoingRequest): Promise<SipAnswer>;
 }

@@ -73,6 +73,8 @@ export const applicationLimits = {
   relayedChallengesMax: 16_384,
   /** The number of registered contacts in one session whose address of record is the default To. The oldest is forgotten. */
   registeredContactsMax: 64,
+  /** The number of bindings that the module registers whose Call-ID is kept. Above it, the least recently used is forgotten. */
+  ownRegistrationsMax: 65_536,
   /** The number of REFER requests in one leg whose NOTIFY requests are translated. Above it, the oldest is forgotten. */
   relayedRefersMax: 8,
   /** The interval between checks for expired subscriptions and sessions. */

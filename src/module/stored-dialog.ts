@@ -79,6 +79,8 @@ export class StoredDialog implements Dialog {
   isOver = false;
   /** True while our re-INVITE awaits its final response. A second INVITE would cause glare (RFC 3261 section 14). */
   isInviting = false;
+  /** The re-INVITE and the UPDATE of the remote party that await our final response. */
+  pendingRequests: readonly SipMessage[] = [];
   /** The promise of the dialog's hang-up; undefined until the hang-up has started. */
   ending: Promise<void> | undefined;
   /** The other leg at the time when this dialog began to end, for the module's `ended` handler. */

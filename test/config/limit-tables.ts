@@ -140,6 +140,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Wait for the `relaySdp` of a module', time(applicationLimits.relaySdpMs), 'The request gets 500.', 'application_sip{sdp-timeout}'],
     ['Early dialogs of one bridged INVITE', count(applicationLimits.earlyResponsesMax), 'Further provisional responses are dropped.', 'application_sip{early-response-limit}'],
     ['Retries of a module\'s request after a challenge or a 422', count(applicationLimits.retriesMax), 'The module receives the last response.', 'application_sip{retry-limit}'],
+    ['Bindings that a module registers', count(applicationLimits.ownRegistrationsMax), 'The least recently used one is refreshed with a new Call-ID.', 'application_sip{registration-limit}'],
     ['A module\'s call without any response', time(transactionLimits.timeoutMs), 'It resolves with 408. `responseMs` shortens the time, and only such calls are counted.', 'application_sip{callee-silent}'],
     ['Body of a SIP response from a module', bytes(applicationLimits.sipBodyBytesMax), '`respond` throws.'],
     ['WebSocket message to a module', bytes(applicationLimits.webSocketMessageBytesMax), 'The connection is closed with 1009.', 'application_http{websocket-message-limit}'],

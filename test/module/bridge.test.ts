@@ -58,6 +58,53 @@ async function failOver(
   return next;
 }
 
+describe('A request that overlaps a pending one in a bridge', () => {
+  const requests = {
+    're-INVITE': ['INVITE', sdp('ann', 2)],
+    'offer in UPDATE': ['UPDATE', sdp('ann', 3)],
+    'empty UPDATE': ['UPDATE', ''],
+    INFO: ['INFO', ''],
+  } as const;
+  for (const [first, second, sender, expected] of [
+    ['re-INVITE', 're-INVITE', 'same', '500'],
+    ['re-INVITE', 'offer in UPDATE', 'same', '500'],
+    ['offer in UPDATE', 're-INVITE', 'same', '500'],
+    ['empty UPDATE', 'empty UPDATE', 'same', '500'],
+    ['re-INVITE', 'empty UPDATE', 'same', 'relayed'],
+    ['empty UPDATE', 're-INVITE', 'same', 'relayed'],
+    ['INFO', 'INFO', 'same', 'relayed'],
+    ['re-INVITE', 're-INVITE', 'other', '491'],
+    ['re-INVITE', 'offer in UPDATE', 'other', '491'],
+    ['offer in UPDATE', 're-INVITE', 'other', '491'],
+    ['offer in UPDATE', 'offer in UPDATE', 'other', '491'],
+    ['offer in UPDATE', 'empty UPDATE', 'other', 'relayed'],
+  ] as const) {
+    it(`${first}, then ${second} from the ${sender} party: ${expected}`, async () => {
+      const end = await FarEnd.with(bridging());
+      const { invite, toTag } = await established(end);
+      const [[firstMethod, firstBody], [method, body]] = [requests[first], requests[second]];
+      await end.send(firstMethod, { toTag, cseq: 2, body: firstBody });
+      const pending = end.request(firstMethod);
+      const send = (cseq: number): Promise<SipMessage[]> =>
+        sender === 'same'
+          ? end.send(method, { toTag, cseq, body })
+          : end.sendBack(invite, method, { cseq, body });
+      const responses = await send(3);
+      if (expected === 'relayed') return void end.request(method);
+      assert.deepEqual(words([...responses, ...end.requests()]), [expected]);
+      assert.match(
+        responses[0].header('Retry-After') ?? '',
+        expected === '500' ? /^(\d|10)$/ : /^$/,
+      );
+      await end.answer(pending, 200, { body: firstBody && sdp('bob', 2) });
+      assert.deepEqual(words(end.bench.responses()), ['200']);
+      end.requests();
+      await send(4);
+      end.request(method);
+    });
+  }
+});
+
 describe('A bridge', () => {
   it('relays the targets of a redirection and the Reason of a CANCEL', async () => {
     const end = await FarEnd.with(bridging());

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { applicationLimits } from '../../src/module/limits.ts';
+import { OwnRegistrations } from '../../src/module/own-registrations.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import type { CallAnswer, Dialog } from '../../src/module/interface.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
@@ -169,6 +170,68 @@ describe('a module that calls', () => {
     assert.equal(register.header('To'), '<sip:trunk@carrier.example>');
     await end.answer(register, 200, { headers: [['Expires', '60']] });
     assert.equal((await sent).header('Expires'), '60');
+  });
+
+  const registration = {
+    method: 'REGISTER',
+    uri: 'sip:carrier.example',
+    from: 'sip:trunk@carrier.example',
+    headers: [['Contact', '<sip:trunk@cluster.example.com>']],
+    credentials: { user: 'trunk', password: 'secret' },
+  } as const;
+  const register = (end: FarEnd, changes: object = {}): SipMessage => {
+    void end.context.send({ ...registration, ...changes });
+    return end.requests()[0];
+  };
+
+  it('refreshes and removes a binding with its Call-ID and the next CSeq', async () => {
+    const end = await FarEnd.with();
+    const first = register(end);
+    await end.answer(first, 401, {
+      headers: [['WWW-Authenticate', 'Digest realm="r", nonce="n"']],
+    });
+    const authorized = end.request('REGISTER');
+    await end.answer(authorized, 200);
+    const refresh = register(end);
+    await end.answer(refresh, 200);
+    const removal = register(end, {
+      from: '"Trunk" <sip:trunk@carrier.example>',
+      headers: [['m', '<sip:trunk@cluster.example.com>;expires=0']],
+    });
+    assert.deepEqual(
+      [first, authorized, refresh, removal].map(({ callId, cseqNumber }) => [callId, cseqNumber]),
+      [1, 2, 3, 4].map((sequence) => [first.callId, sequence]),
+    );
+  });
+
+  it('gives other bindings and other methods a Call-ID of their own', async () => {
+    const end = await FarEnd.with();
+    const sent = [
+      {},
+      { uri: 'sip:other.example' },
+      { from: 'sip:other@carrier.example' },
+      { headers: [['Contact', '<sip:other@cluster.example.com>']] },
+      { headers: [...registration.headers, ['Route', '<sip:edge.example;lr>']] },
+      { method: 'MESSAGE' },
+      { method: 'MESSAGE' },
+    ].map((changes) => register(end, changes));
+    assert.equal(new Set(sent.map(({ callId }) => callId)).size, sent.length);
+    assert.ok(sent.every(({ cseqNumber }) => cseqNumber === 1));
+  });
+
+  it('forgets the least recently refreshed binding at the limit', () => {
+    const counted: string[] = [];
+    const registrations = new OwnRegistrations((reason) => counted.push(reason));
+    const next = (user: number): number => {
+      const address = `<sip:${user}@carrier.example>`;
+      const parts = { ...registration, from: address, to: address, callId: 'new', sequence: 1 };
+      return registrations.continued(parts).parts.sequence;
+    };
+    const { ownRegistrationsMax } = applicationLimits;
+    for (let user = 0; user < ownRegistrationsMax; user++) next(user);
+    assert.deepEqual([next(0), counted], [2, []]);
+    assert.deepEqual([next(ownRegistrationsMax), counted], [1, ['registration-limit']]);
+    assert.deepEqual([next(0), next(1)], [3, 1]);
   });
 
   it('is told 408 when nobody answers', async () => {

@@ -5,6 +5,7 @@ import type { EmbeddedCalls } from '../embedded-calls.ts';
 import type { Ending } from '../ending.ts';
 import type { IncomingRequest } from '../incoming-request.ts';
 import { plainAcknowledgement, type Acknowledgement } from '../invitation.ts';
+import { isGlare } from '../overlapping-requests.ts';
 import type { StoredDialog } from '../stored-dialog.ts';
 import { carriesSdp, directionOf, Steps } from './relay.ts';
 import { rememberRefer, withTranslatedEvent } from './transfer.ts';
@@ -42,7 +43,7 @@ export class RelayedRequest {
     const [request, from, to, { relay }] = [this.#request, this.#from, this.#to, this.#calls];
     const { message, method } = request;
     const isInvite = method === 'INVITE';
-    if (isInvite && (to.isInviting || from.isInviting)) {
+    if (isGlare(message, from, to)) {
       request.answer({ status: 491 });
       return;
     }
