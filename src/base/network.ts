@@ -98,7 +98,8 @@ export function networksOverlap(one: string, other: string): boolean {
   );
 }
 
-function parseNetwork(network: string): { groups: AddressGroups; bits: number } {
+/** Parses an address or a network. An IPv4-mapped network yields the IPv4 network. */
+export function parseNetwork(network: string): { groups: AddressGroups; bits: number } {
   const [address = '', prefix] = network.split('/');
   const groups = address.includes(':') ? parseV6(address) : parseV4(address);
   if (groups === undefined)

@@ -85,15 +85,19 @@ export function parseConfig(
   const content = source.content();
   if (!content.ok) return { ok: false, problems: [content.problem] };
   const values = new ExpandedValues(content.value, source, world.env);
-  if (values.errors.length > 0) return { ok: false, problems: source.problems(values.errors) };
+  const rejected = (problems: readonly Problem[]): ConfigResult => ({
+    ok: false,
+    problems: [...source.pastedIn(problems), ...problems],
+  });
+  if (values.errors.length > 0) return rejected(source.problems(values.errors));
   const locate = (errors: readonly ConfigError[]): Problem[] =>
     source.problems(errors.map((found) => values.explain(found)));
   const shape = checkShape(values.content);
-  if (!shape.ok) return { ok: false, problems: locate(shapeErrors(shape.issues)) };
+  if (!shape.ok) return rejected(locate(shapeErrors(shape.issues)));
   const resolver = new Resolver(dirname(resolve(fileName)), world);
   const config = resolveSettings(shape.settings, resolver);
   const errors = [...checkRelations({ ...shape.settings, name: config.name }), ...resolver.errors];
-  if (errors.length > 0) return { ok: false, problems: locate(errors) };
+  if (errors.length > 0) return rejected(locate(errors));
   return { ok: true, config, warnings: source.problems(values.warnings), locate };
 }
 

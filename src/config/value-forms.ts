@@ -4,6 +4,7 @@
  * values, so the schemas need not handle them. The same pass warns about values that are valid but probably not what
  * their author meant.
  */
+import { doubtAbout } from './doubtful-values.ts';
 import { configLimits } from './limits.ts';
 import type { JsonSchema } from './json-schema.ts';
 import { alternatives, isDuration, isScalar, isSecret, schemasBelow } from './json-schema.ts';
@@ -107,6 +108,7 @@ export class ExpandedValues {
     if (takes(schemas, 'number') && /^\d+(?:\.\d+)?$/u.test(text)) return Number(text);
     if (takes(schemas, 'boolean') && /^(?:true|false)$/iu.test(text))
       return text.toLowerCase() === 'true';
+    this.#checkText(text, schemas, path);
     return durationMs(text, schemas, path) ?? text;
   }
 
@@ -123,7 +125,15 @@ export class ExpandedValues {
     } else if (takes(schemas, 'integer') && groupedDigits.test(text)) {
       this.#remedies.set(formatPath(path), separatorRemedy(text));
     }
+    this.#checkText(text, schemas, path);
     return text;
+  }
+
+  #checkText(text: string, schemas: readonly JsonSchema[], path: KeyPath): void {
+    const doubt = doubtAbout(text, schemas);
+    if (doubt === undefined || this.warnings.length === configLimits.problemsMax) return;
+    const [message, remedy] = doubt;
+    this.warnings.push(valueError(path, `${formatPath(path)} ${message}`, remedy));
   }
 
   /**
@@ -194,6 +204,7 @@ export function configJsonSchema(): Record<string, unknown> {
 function withForms(annotated: JsonSchema, key?: string): JsonSchema {
   const schema = { ...annotated };
   delete schema.reloadable;
+  delete schema.holds;
   if (isScalar(alternatives(schema))) {
     const { description, default: preset, ...plain } = schema;
     return {

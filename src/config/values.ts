@@ -69,7 +69,12 @@ export const ipOrIpPort = text(
 export const network = text(
   isNetwork,
   'is neither an IP address nor a network; write for example 10.0.0.0/8 or "fd00::/8"',
-);
+).meta({ holds: 'trusted-network' });
+
+/** Marks a text that is compared literally, where other products accept wildcards or regular expressions. */
+export function literal(schema: z.ZodString): z.ZodString {
+  return schema.meta({ holds: 'literal' });
+}
 
 export const absolutePath = pattern(
   /^\/[\x21-\x3a\x3c-\x7e]*$/u,

@@ -1,11 +1,9 @@
 import type { Document, Pair, YAMLMap } from 'yaml';
 import { LineCounter, isMap, isNode, isScalar, isSeq } from 'yaml';
 import { configLimits } from './limits.ts';
+import { pastedCharacters } from './pasted-characters.ts';
 import type { ConfigError, KeyPath, Problem } from './problem.ts';
 import { parseYaml, type YamlError } from './yaml-document.ts';
-
-/** Matches characters that look like spaces but are not spaces in YAML. Text copied from web pages often has them. */
-const lookAlikeSpace = /[\u00a0\u2007\u200b\u202f\u3000\ufeff]/u;
 
 /** A parsed YAML text that maps key paths to lines and columns. */
 export class YamlSource {
@@ -40,19 +38,12 @@ export class YamlSource {
     const problems = this.#errors
       .slice(0, configLimits.problemsMax)
       .map(({ offset, message, remedy }) => this.#problem(offset, message, remedy));
-    return [...this.#lookAlikeSpaces(), ...problems];
+    return [...pastedCharacters(this.#text, problems, true), ...problems];
   }
 
-  /**
-   * Reports the first character that looks like a space but is not one in YAML, such as a no-break space. The parser's
-   * own error would point at a later position, where the author cannot see the cause.
-   */
-  #lookAlikeSpaces(): Problem[] {
-    const offset = this.#text.search(lookAlikeSpace);
-    if (offset === -1) return [];
-    const code = this.#text.charCodeAt(offset).toString(16).toUpperCase().padStart(4, '0');
-    const message = `this looks like a space but is the character U+${code}, which YAML does not treat as one`;
-    return [this.#problem(offset, message, 'replace it with a plain space')];
+  /** Reports the invisible and look-alike characters on the lines of `problems`, which they have probably caused. */
+  pastedIn(problems: readonly Problem[]): Problem[] {
+    return pastedCharacters(this.#text, problems, false);
   }
 
   /** Returns the YAML content as plain JavaScript values. Call this only when there are no {@link yamlProblems}. */

@@ -31,9 +31,9 @@ const behind = '--public 198.51.100.10 --sip-server 5062 --http-server 8081 --fr
 class Output {
   readonly folder = mkdtempSync(join(folder, 'site-'));
 
-  async init(line: string): Promise<string> {
+  async init(line: string, expectedErr = /^$/u): Promise<string> {
     const { out, err } = await run(['init', '-o', this.folder, ...line.split(' ')]);
-    assert.equal(err, '');
+    assert.match(err, expectedErr);
     return out;
   }
 
@@ -98,8 +98,10 @@ describe('The files that sailring init generates for the reference site', () => 
 
   it('have the configuration of examples/asterisk, with TLS on the links', async () => {
     const example = `--rules ${root}/examples/asterisk/rules.xml --settings ${root}/examples/asterisk/peer.yaml`;
-    const output = await generated(
+    const output = new Output();
+    await output.init(
       `${hosts} ${floating} --public sip.example.com ${example} ${await tlsOptions()}`,
+      /^[^\n]*: warning: [^\n]* ignored: name, dataDir, gossip\.listen\.address, link\.listen\.address, link\.insecure, sip\.internal\.advertise, application\.sip\.host;[^\n]*\n$/u,
     );
     const [own, wanted] = [
       output.read('peer-2/peer.yaml'),
@@ -116,6 +118,33 @@ describe('The files that sailring init generates for the reference site', () => 
     ])
       assert.equal(statSync(output.path(name)).mode & 0o777, 0o600, name);
   });
+});
+
+describe('sailring init --settings', () => {
+  for (const [settings, isWritten, expected] of [
+    ['sip:\n  sourceHeader: X-A\n  publicAddress: 192.0.2.10:5060\nadmin:\n', true, /^$/u],
+    [
+      'sip:\n  listeners: [{ transport: udp, trunksOnly: true }]\n',
+      true,
+      /^\S+\.yaml:2:14: warning: .* ignored: sip\.listeners;.*\n$/u,
+    ],
+    ['sip:\n  sourceHeader:\u00a0X-A\n', true, /:2:16: warning: .*U\+00A0.*\n.* ignored: sip;/u],
+    [
+      'trunks: [{ name: a, sources: [192.0.2.0/2] }]\n',
+      true,
+      /^\S+:1:31: warning: .*has bits.*\n$/u,
+    ],
+    ['sip:\n\tsourceHeader: X-A\n', false, /--settings is not valid YAML in line 2: .*tab/u],
+    ['sip:\n\u00a0 sourceHeader: X-A\n', false, /U\+00A0[^]*unknown key/u],
+  ] as const)
+    it(`reports ${expected.source}`, async () => {
+      const output = new Output();
+      const file = `${output.folder}.yaml`;
+      writeFileSync(file, settings);
+      const line = `${hosts} --public 192.0.2.10 --sip-server 5062 --settings ${file}`;
+      await output.init(line, expected);
+      assert.equal(existsSync(output.path('peer-1/peer.yaml')), isWritten);
+    });
 });
 
 describe('sailring init on an existing site', () => {

@@ -677,7 +677,7 @@ describe('a space that is none', () => {
     const faults = refused(`name:\u00a0peer-1${smallest}`);
     assert.match(
       faults[0]!,
-      /^peer\.yaml:1:6: error: this looks like a space but is the character U\+00A0, /,
+      /^peer\.yaml:1:6: error: this looks like a space but is the character U\+00A0 /,
     );
     assert.ok(faults.length > 1);
   });

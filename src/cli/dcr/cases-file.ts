@@ -49,7 +49,9 @@ export function readCases(bytes: Uint8Array, file: string): ReadCases {
   if (!content.ok) return { ok: false, problems: [content.problem] };
   const reader = new CasesReader(source);
   const cases = reader.read(content.value);
-  if (reader.faults.length > 0) return { ok: false, problems: source.problems(reader.faults) };
+  const problems = source.problems(reader.faults);
+  if (problems.length > 0)
+    return { ok: false, problems: [...source.pastedIn(problems), ...problems] };
   return { ok: true, ...cases };
 }
 

@@ -109,7 +109,7 @@ function linkFiles(
   ];
 }
 
-/** Validates the configuration as `sailring check` would, without writing any file, and throws the first error. */
+/** Validates the configuration as `sailring check` would, without writing any file, and throws its errors. */
 function check(peer: string, folder: string, files: ReadonlyMap<string, string>): void {
   const result = parseConfig(
     files.get(hostFiles.configuration)!,
@@ -126,6 +126,6 @@ function check(peer: string, folder: string, files: ReadonlyMap<string, string>)
     },
   );
   if (result.ok) return;
-  const { message, remedy } = result.problems[0]!;
-  throw new Error(`the configuration of ${peer} would be invalid: ${message}; ${remedy}`);
+  const errors = result.problems.map(({ message, remedy }) => `${message}; ${remedy}`);
+  throw new Error(`the configuration of ${peer} would be invalid: ${errors.join('. ')}`);
 }

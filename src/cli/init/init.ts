@@ -1,10 +1,11 @@
 import { join } from 'node:path';
+import { formatWarning } from '../../config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { openAuthorityFolder } from './authority-folder.ts';
 import type { Site } from './deploy-files.ts';
 import { readText, removeFiles, writeFiles } from './files.ts';
 import { generatedNames } from './host-folder.ts';
-import { inputCopies, readInputs, rejectNewInputs, savedInputs } from './inputs.ts';
+import { copyPath, inputCopies, readInputs, rejectNewInputs, savedInputs } from './inputs.ts';
 import {
   authorityWarning,
   quoted,
@@ -12,10 +13,11 @@ import {
   stepsToInstall,
   stepsToRemove,
 } from './next-steps.ts';
-import { hostFiles } from './peer-yaml.ts';
+import { hostFiles, peerYaml } from './peer-yaml.ts';
 import { firstExpiry, renew } from './renew.ts';
 import { type InitOptions, requestedSetUp } from './request.ts';
 import { type Host, extendSetUp } from './set-up.ts';
+import { settingsWarnings } from './settings-warnings.ts';
 import { type SiteChange, SitePlan } from './site-plan.ts';
 
 /*
@@ -45,9 +47,9 @@ export function init(
   now: number = Date.now(),
 ): number {
   try {
-    const lines = options.renew
-      ? renew(hosts, options.output, now)
-      : apply(changeOf(hosts, options, now));
+    const change = options.renew ? undefined : changeOf(hosts, options, now);
+    const lines = change === undefined ? renew(hosts, options.output, now) : apply(change);
+    if (change !== undefined) warnAboutSettings(change, options, out);
     out.out(`${lines.join('\n')}\n`);
     return 0;
   } catch (error) {
@@ -80,6 +82,15 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
     removed: saved.setUp?.hosts.filter(({ name }) => requested.removed.includes(name)) ?? [],
     isOverwriting,
   };
+}
+
+function warnAboutSettings(change: SiteChange, options: InitOptions, out: CliOutput): void {
+  const { setUp, inputs } = change.after;
+  if (inputs.settings === undefined || change.generated.length === 0) return;
+  const file = options.settings ?? copyPath(change.output, 'settings');
+  const configurations = change.generated.map((host) => peerYaml(host, setUp, inputs));
+  for (const warning of settingsWarnings(inputs.settings, file, configurations))
+    out.err(`${formatWarning(warning)}\n`);
 }
 
 function rulesOfHosts(output: string, hosts: readonly Host[]): string | undefined {

@@ -19,7 +19,7 @@ const sources = {
 type InputName = keyof typeof sources;
 const names = Object.keys(sources) as InputName[];
 
-function copyPath(output: string, name: InputName): string {
+export function copyPath(output: string, name: InputName): string {
   return join(output, authorityFolder, sources[name].copy);
 }
 

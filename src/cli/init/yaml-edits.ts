@@ -1,4 +1,5 @@
 import { type YAMLMap, isMap, isScalar, isSeq, parseDocument } from 'yaml';
+import { YamlSource } from '../../config/index.ts';
 
 /* Edits to a configuration file that keep its comments. */
 
@@ -8,11 +9,11 @@ const generatedOnly = new Set(['link.insecure', 'gossip.insecure', 'sip.floating
 /** Adds the keys of `settings` that the configuration lacks. Generated values take precedence, and lists are not merged. */
 export function withSettings(configuration: string, settings: string): string {
   const [document, added] = [parseDocument(configuration), parseDocument(settings)];
-  const [error] = added.errors;
-  // Only the position is shown, because the parser's message quotes the line, which may hold a secret.
+  // The message comes from `YamlSource`, because that of the parser quotes the line, which may hold a secret.
+  const [error] = added.errors.length > 0 ? new YamlSource(settings, '').yamlProblems() : [];
   if (error !== undefined)
     throw new Error(
-      `--settings is not valid YAML in line ${error.linePos?.[0].line}; correct the file`,
+      `--settings is not valid YAML in line ${error.line}: ${error.message}; ${error.remedy}`,
     );
   if (!isMap(added.contents))
     throw new Error('--settings has no configuration keys; write them as in peer.yaml');

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { valueError, type ConfigError, type KeyPath } from '../problem.ts';
-import type { Parsed } from '../values.ts';
+import { literal, type Parsed } from '../values.ts';
 
 export const headerTexts = z.exactOptional(z.record(z.string(), z.string()));
 
@@ -8,8 +8,8 @@ export const headerChanges = z.strictObject({
   set: headerTexts.describe('Headers to set, replacing all headers of the same name.'),
   add: headerTexts.describe('Headers to add, keeping existing headers of the same name.'),
   remove: z
-    .exactOptional(z.array(z.string()).max(64))
-    .describe('Names of the headers to remove. Case is ignored.'),
+    .exactOptional(z.array(literal(z.string())).max(64))
+    .describe('Names of the headers to remove, without wildcards. Case is ignored.'),
 });
 
 export type HeaderChangesConfig = Parsed<typeof headerChanges>;

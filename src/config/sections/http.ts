@@ -14,6 +14,7 @@ import {
   hostPort,
   ipAddress,
   jvmRoute,
+  literal,
   milliseconds,
   nameText,
   network,
@@ -96,7 +97,7 @@ const cookies = z.strictObject({
       '`session` sets the cookies when a response starts a session; `always` sets them on every response.',
     ),
   sessionCookies: z
-    .array(cookieName)
+    .array(literal(cookieName))
     .max(16)
     .exactOptional()
     .describe(

@@ -23,6 +23,7 @@ import {
   hostOrHostPort,
   hostPort,
   ipAddress,
+  literal,
   milliseconds,
   nameText,
   network,
@@ -166,7 +167,7 @@ const protection = z
       .default([])
       .describe('Addresses and networks that are exempt from the limits.'),
     droppedUserAgents: z
-      .array(userAgentStart)
+      .array(literal(userAgentStart))
       .max(64)
       .default([])
       .describe(

@@ -9,6 +9,7 @@ import {
   filePath,
   host,
   hostOrHostPort,
+  literal,
   milliseconds,
   network,
   pattern,
@@ -32,10 +33,10 @@ const headerChanges = z.strictObject({
       'Headers to set, replacing all headers of the same name. Each value is treated as a secret, and may be `{ file: PATH }` or `{ env: NAME }`.',
     ),
   remove: z
-    .array(z.string())
+    .array(literal(z.string()))
     .max(trunkConfigLimits.headersMax)
     .default([])
-    .describe('Names of the headers to remove. Case is ignored.'),
+    .describe('Names of the headers to remove, without wildcards. Case is ignored.'),
 });
 
 const tls = z.strictObject({

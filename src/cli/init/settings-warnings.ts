@@ -1,0 +1,47 @@
+import { isDeepStrictEqual } from 'node:util';
+import { parse } from 'yaml';
+import { isRecord } from '../../base/is-record.ts';
+import {
+  formatPath,
+  valueError,
+  YamlSource,
+  type KeyPath,
+  type Problem,
+} from '../../config/index.ts';
+import { ExpandedValues } from '../../config/value-forms.ts';
+
+/**
+ * Returns the warnings about a `--settings` file: the keys whose values did not reach a host's configuration, and the
+ * values that `sailring check` would warn about.
+ *
+ * @param configurations the generated `peer.yaml` of each host
+ */
+export function settingsWarnings(
+  settings: string,
+  file: string,
+  configurations: readonly string[],
+): Problem[] {
+  const source = new YamlSource(settings, file);
+  const content = source.content();
+  if (!content.ok) return [content.problem];
+  const paths = configurations.flatMap((text) => ignoredKeys(content.value, parse(text), []));
+  const byName = new Map(paths.map((path) => [formatPath(path), path]));
+  const ignored = source.problems([...byName].map(([name, path]) => valueError(path, name, '')));
+  // A file that was copied from a host has many generated keys, so they share one warning.
+  const names = ignored.map(({ message }) => message).join(', ');
+  const summary = ignored.slice(0, 1).map((first) => ({
+    ...first,
+    message: `init generates these keys itself, so your values are ignored: ${names}`,
+    remedy: "if you need them, use the options of init or edit each host's peer.yaml",
+  }));
+  const { warnings } = new ExpandedValues(content.value, source, {});
+  return [...source.pastedIn(ignored), ...summary, ...source.problems(warnings)];
+}
+
+function ignoredKeys(wanted: unknown, written: unknown, path: KeyPath): KeyPath[] {
+  if (wanted === null || isDeepStrictEqual(wanted, written)) return [];
+  if (!isRecord(wanted) || !isRecord(written)) return [path];
+  return Object.entries(wanted).flatMap(([key, inner]) =>
+    ignoredKeys(inner, written[key], [...path, key]),
+  );
+}

@@ -1,0 +1,89 @@
+import type { Problem } from './problem.ts';
+
+/*
+ * Text from web pages, chats and word processors has characters that are invisible or look like those of YAML. The error
+ * that such a character causes makes no sense to the author, who sees a correct line, so the character is named first.
+ */
+
+const space = /[^\P{Zs} ]/u;
+const invisible = /[^\P{Cc}\t\n\r]|[\p{Cf}\p{Zl}\p{Zp}]/u;
+const unseen = new RegExp(`${space.source}|${invisible.source}`, 'u');
+const quote = /[\u2018-\u201f\u00ab\u00bb]/u;
+
+/** Each kind of character, with what it looks like and its replacement. */
+const lookAlikes: readonly (readonly [RegExp, string, string])[] = [
+  [space, 'a space', 'a plain space'],
+  [/[\u2010-\u2015\u2212]/u, 'a hyphen', '-'],
+  [quote, 'a quote', `' or "`],
+  [/[\uff01-\uff5e]/u, 'ASCII', 'its half-width form'],
+  // A Greek or Cyrillic letter is suspect only next to a Latin one or a digit.
+  [/(?<=\w)[\u0391-\u04ff]|[\u0391-\u04ff](?=\w)/u, 'a Latin letter', 'the Latin letter'],
+];
+
+type Finding = Pick<Problem, 'message' | 'remedy'> & { readonly offset: number };
+
+/**
+ * Returns a problem for the first such character on each line that has one of `problems`. Comments are not searched.
+ *
+ * @param areSyntaxErrors whether the problems come from the YAML parser, which may report them far from their cause
+ */
+export function pastedCharacters(
+  text: string,
+  problems: readonly Problem[],
+  areSyntaxErrors: boolean,
+): Problem[] {
+  if (problems.length === 0) return [];
+  const lines = text.split('\n').map((line) => line.replace(/(?:^|[ \t])#.*/u, ''));
+  // A line that only looks blank continues the value before it.
+  const suspects = new Set(
+    problems.flatMap(({ line }) => (lines[line]?.trim() === '' ? [line - 1, line] : line - 1)),
+  );
+  if (areSyntaxErrors) suspects.add(lines.findIndex((line) => unseen.test(line)));
+  // JSON may be indented with tabs.
+  const forbidsTabs = areSyntaxErrors && !/^\s*[{[]/u.test(text);
+  return lines.flatMap((line, at) => {
+    if (!suspects.has(at)) return [];
+    const found = (forbidsTabs ? indentingTab(line) : undefined) ?? firstPasted(line);
+    if (found === undefined) return [];
+    const { offset, message, remedy } = found;
+    return { file: problems[0]!.file, line: at + 1, column: offset + 1, message, remedy };
+  });
+}
+
+/**
+ * Names the character of a valid value that its author probably took for YAML syntax: a space at either end or before a
+ * comment, or an opening quote.
+ */
+export function pastedDelimiter(value: string): string | undefined {
+  const beforeComment = /[^ \t](?=#)/u.exec(value)?.[0];
+  const found = [value[0], value.at(-1), beforeComment].find((one = '') => unseen.test(one));
+  const character = found ?? quote.exec(value[0] ?? '')?.[0];
+  return character && nameOf(character);
+}
+
+function indentingTab(line: string): Finding | undefined {
+  const indentation = /^[ -]*(?=\t)/u.exec(line)?.[0];
+  if (indentation === undefined) return undefined;
+  const message = 'this is a tab (U+0009), which YAML does not allow as indentation';
+  return { offset: indentation.length, message, remedy: 'indent with spaces' };
+}
+
+function firstPasted(line: string): Finding | undefined {
+  const hidden = invisible.exec(line);
+  if (hidden !== null) {
+    const message = `the invisible character ${nameOf(hidden[0])} is here`;
+    return { offset: hidden.index, message, remedy: 'delete it, or type the line again' };
+  }
+  for (const [pattern, looksLike, replacement] of lookAlikes) {
+    const found = pattern.exec(line);
+    if (found === null) continue;
+    const message = `this looks like ${looksLike} but is the character ${nameOf(found[0])}`;
+    return { offset: found.index, message, remedy: `replace it with ${replacement}` };
+  }
+  return undefined;
+}
+
+function nameOf(character: string): string {
+  const code = `U+${character.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')}`;
+  return character === '\u00a0' ? `${code} (no-break space)` : code;
+}
