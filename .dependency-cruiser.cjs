@@ -19,7 +19,7 @@ const features = [
 /** For each folder below `io/`: the cores and the other `io/` folders that it may import. */
 const adapters = {
   accept: [],
-  application: ['sip', 'http', 'io/upstream-sip', 'io/upstream-http'],
+  application: ['sip', 'http', 'io/upstream-http'],
   discovery: ['gossip', 'ring', 'io/dns'],
   dns: ['dcr'],
   gossip: ['gossip', 'io/accept'],

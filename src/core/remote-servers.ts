@@ -3,6 +3,7 @@ import type { ChangeOutcome } from '../admin/index.ts';
 import type { Counters } from '../base/counters.ts';
 import { NetworkSet, parseAddress } from '../base/network.ts';
 import type { Health } from '../base/health.ts';
+import { isAlike } from '../base/is-alike.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { Server } from '../base/server.ts';
 import {
@@ -289,18 +290,4 @@ export class RemoteServers {
     }
     this.membersChanged();
   }
-}
-
-function isAlike(one: Server, other: Server): boolean {
-  return JSON.stringify(sorted(one)) === JSON.stringify(sorted(other));
-}
-
-function sorted(value: object): unknown[] {
-  return Object.entries(value)
-    .filter(([, one]) => one !== undefined)
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, one]) => [
-      name,
-      typeof one === 'object' ? sorted(one as object) : (one as unknown),
-    ]);
 }

@@ -129,7 +129,7 @@ export interface FloatingSockets {
   closeConnections(): void;
 }
 
-/** The SIP servers that the peer delivers to directly; see `io/upstream-sip/upstream-sip.ts`. */
+/** The SIP servers that the peer delivers to directly; see `sip-servers.ts`. */
 export interface SipServers {
   readonly localAddress: string;
   readonly transport: 'UDP' | 'TCP' | 'TLS';

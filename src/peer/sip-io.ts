@@ -1,9 +1,9 @@
+import { randomBytes } from 'node:crypto';
 import type { Logger } from 'pino';
 import { Backlog } from '../availability/backlog.ts';
 import { formatHostPort } from '../config/address.ts';
-import { poolHealth } from '../config/sections/pools.ts';
-import { remoteSipSettings } from '../config/sections/remote-settings.ts';
 import type { Core } from '../core/core.ts';
+import { MonitoredSipServers, sipServerOptionsOf } from '../core/sip-servers.ts';
 import type { SipSockets } from '../core/world.ts';
 import type { DescriptorBudget } from '../io/descriptor-budget.ts';
 import { createOutgoingResolver, type SipResolver } from '../io/dns/index.ts';
@@ -21,10 +21,8 @@ export class SipIo {
   /** The interface through which the core uses the listeners. */
   readonly sockets: SipSockets;
   readonly listeners: SipListeners;
-  /**
-   * The socket on which the peer talks to its SIP servers; undefined if the configuration allows for no such servers.
-   */
-  readonly upstream: UpstreamSip | undefined;
+  /** The SIP servers that the peer delivers to; undefined if the configuration allows for no such servers. */
+  readonly upstream: MonitoredSipServers | undefined;
   readonly mirror: HepMirror;
   readonly #core: Core;
   readonly #resolver: SipResolver;
@@ -59,33 +57,23 @@ export class SipIo {
     const own = application.kind === 'upstream' ? application.sip : undefined;
     const hasRemoteServers =
       application.kind === 'none' || instances.list.length > 0 || instances.dns !== undefined;
+    let serverSockets: UpstreamSip | undefined;
     if (own !== undefined || hasRemoteServers) {
-      this.upstream = new UpstreamSip({
+      serverSockets = new UpstreamSip({
         ...common,
-        servers: own === undefined ? [] : [{ instance: core.instance, ...own }],
-        withSettings: (server) => {
-          const { tls, extraServerNodes } = remoteSipSettings(
-            config,
-            server.instance,
-            server.isUnproven === true,
-          );
-          return {
-            ...server,
-            tls,
-            health: poolHealth(config, server.pool),
-            extraServerNodes: [...server.extraServerNodes, ...extraServerNodes],
-          };
-        },
-        health: poolHealth(config, config.pool),
         local: sip.internal,
         advertise: sip.internal.advertise,
-        healthChanged: (instance) => core.membership.healthChanged(instance),
         request: (message, arrival, instance) => proxy.serverRequest(message, arrival, instance),
         response: (message, instance) => proxy.serverResponse(message, instance),
         refused: (message, instance) => proxy.serverUnreachable(message, instance),
         applicationAt: instanceAt,
         unknownSender: (message, address) =>
           core.servers.heartbeat(message, address, false) ?? proxy.rejectLooped(message),
+      });
+      this.upstream = new MonitoredSipServers({
+        ...sipServerOptionsOf(core),
+        sockets: serverSockets,
+        newToken: () => randomBytes(12).toString('hex'),
       });
     }
     const lookupsMax = descriptors.dnsLookupsMax;
@@ -99,7 +87,7 @@ export class SipIo {
           found(targets.map((target) => listeners.withListener(target))),
         ),
       isApplication: (arrival) =>
-        this.upstream?.isSender(arrival) === true || instanceAt(arrival) !== undefined,
+        serverSockets?.isSender(arrival) === true || instanceAt(arrival) !== undefined,
       floating: floating && {
         check: () => {
           if (floating.check()) listeners.addressesChanged();

@@ -4,18 +4,21 @@ import type { ClusterView, InstanceStatus } from '../cluster/view/index.ts';
 import type { Config } from '../config/index.ts';
 import type { Application } from '../core/application.ts';
 import { Core } from '../core/core.ts';
+import { MonitoredSipServers, sipServerOptionsOf } from '../core/sip-servers.ts';
 import { stubs, type World } from '../core/world.ts';
 import type { Rules } from '../dcr/index.ts';
 import type { Member } from '../gossip/index.ts';
+import type { SipServer } from '../io/upstream-sip/server.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { KeyDeriver } from '../routing/routing-key.ts';
-import type { TransactionMemory } from '../sip/index.ts';
+import { buildResponse, parseSipMessage, type TransactionMemory } from '../sip/index.ts';
 import type { ListenerNames } from '../sip-proxy/arrival.ts';
 import { isApplicationFlow } from '../sip-proxy/flows/flow-id.ts';
 import { originMs, type Clock } from './clock.ts';
 import type { LinkEnd, SimulatedLinks } from './links.ts';
 import type { GossipNode, SimulatedMembership } from './membership.ts';
 import type { Host, Network } from './network.ts';
+import { SimulatedServerSockets, type ServerNetwork } from './server-sockets.ts';
 import { SimulatedProcess } from './simulated-process.ts';
 import type { Hop, Trace } from './trace.ts';
 
@@ -42,6 +45,11 @@ export interface Hosted<Handle> {
    *   includes the routing decision (envelope)
    */
   take(message: Buffer, hop: Hop, instance: string): boolean;
+  /**
+   * Returns how an instance's SIP server reacts to an OPTIONS probe: with a status, not at all, or with a transport error.
+   * By default the local and the remote servers respond with 200, and the servers of other peers are unreachable.
+   */
+  probe?(instance: string): number | 'silent' | 'refused';
   /** The HTTP handler of the application and of the remote servers, or undefined if they do not serve HTTP. */
   readonly http?: Application['serveHttp'];
   /** Called when the peer has joined its cluster. */
@@ -54,7 +62,8 @@ export interface Hosted<Handle> {
 }
 
 /** The SIP sockets of a simulated peer, and the listeners that they serve. */
-export interface SipIo extends Pick<World, 'sip' | 'sipServers' | 'application'> {
+export interface SipIo extends Pick<World, 'sip'> {
+  readonly servers: ServerNetwork;
   readonly listeners: readonly ListenerNames[];
 }
 
@@ -78,6 +87,9 @@ export interface PeerOptions<Handle> {
 /** By default all simulated peers share one set of request statistics, because they are large and few tests read them. */
 const requestCounts = new RequestCounts();
 
+/** The time in which a server responds to a probe, unless the simulation has its own `ServerNetwork`. */
+const probeRoundTripMs = 0.4;
+
 /** Runs the production `Core` in a `World` of virtual time, simulated UDP, simulated links and simulated gossip. */
 export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, LinkEnd, GossipNode {
   readonly name: string;
@@ -93,6 +105,8 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
   readonly address: string;
   /** The socket on which SIP servers reach the peer. */
   readonly internal: ListenerNames;
+  /** The entry for the messages and the transport errors of SIP servers. */
+  readonly serverSockets: SimulatedServerSockets;
   /** A test sets `isOverloaded` to simulate an event loop that lags. */
   readonly load = {
     isOverloaded: false,
@@ -105,6 +119,8 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
   readonly #hosted: Hosted<Handle>;
   readonly #rules: World['rules'] & { keys: KeyDeriver };
   #members: readonly Member[] = [];
+  /** The routing decision of the request that is being delivered to the local server, for the trace. */
+  #envelope: Envelope | undefined;
 
   constructor(
     { config, number, rules, memory, host, createSipIo }: PeerOptions<Handle>,
@@ -125,7 +141,10 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     this.#rules = { ...stubs.rules, keys: new KeyDeriver(rules), numberKnown };
     const world = this.#createWorld(config, number);
     const io = createSipIo?.(this, world);
-    this.core = new Core(config, { ...world, ...io });
+    const complete = { ...world, sip: io?.sip ?? world.sip };
+    this.core = new Core(config, complete);
+    this.serverSockets = new SimulatedServerSockets(this, io?.servers ?? this.#hostedServers());
+    if (config.application.kind !== 'embedded') this.#startSipServers(complete);
     this.core.sip.start(io?.listeners ?? [this.#listener], []);
     this.#hosted = host(this);
   }
@@ -198,6 +217,60 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     return isTaken;
   }
 
+  /** Connects the server sockets to `Hosted`. Probes are not traced, because they belong to no call. */
+  #hostedServers(): ServerNetwork {
+    const { clock } = this.environment;
+    const { config, instance: own } = this.core;
+    const reactionOf = ({ instance, isUnproven }: SipServer): number | 'silent' | 'refused' =>
+      this.#hosted.probe?.(instance) ?? (isUnproven === true ? 'refused' : 200);
+    return {
+      isRefusing: (server) => reactionOf(server) === 'refused',
+      send: ({ instance }, message) => this.#deliver(instance, message, this.#envelope),
+      probe: (server, probe, refused) => {
+        const parsed = parseSipMessage(probe);
+        if (!parsed.ok) throw new Error(`${this.name} sent a malformed probe: ${parsed.fault}`);
+        clock.after(probeRoundTripMs, () => {
+          const status = reactionOf(server);
+          if (status === 'refused') refused();
+          if (typeof status !== 'number') return;
+          const response = buildResponse(parsed.message, { status, toTag: 'probed' });
+          this.run(() => this.serverSockets.receiveResponse(response, server.instance));
+        });
+      },
+      answer: (_flow, { message, address }) => {
+        const server = config.instances.list.find(({ sip }) => sip?.host === address);
+        this.#deliver(server?.name ?? own, message);
+      },
+    };
+  }
+
+  /** Puts the production health checks between the core and its SIP servers, as `peer/sip-io.ts` does. */
+  #startSipServers(world: {
+    sipServers: World['sipServers'];
+    application: World['application'];
+  }): void {
+    const { instance } = this.core;
+    let tokenCount = 0;
+    const servers = new MonitoredSipServers({
+      ...sipServerOptionsOf(this.core),
+      sockets: this.serverSockets,
+      newToken: () => `probe-${this.name}-${++tokenCount}`,
+    });
+    world.sipServers = servers;
+    world.application = {
+      ...world.application,
+      deliverSip: (message, envelope) => {
+        this.#envelope = envelope;
+        const isSent = servers.deliver(instance, message);
+        this.#envelope = undefined;
+        return isSent;
+      },
+      deliverResponse: (message) => servers.deliverResponse(instance, message),
+      answer: (flow, target) => servers.answer(flow, target),
+    };
+    void servers.start();
+  }
+
   #createWorld(config: Config, epoch: number): World {
     const { clock, network, links, membership, random } = this.environment;
     const { name, instance = name } = config;
@@ -208,23 +281,6 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     const send: World['sip']['send'] = ({ address, port }, message) =>
       network.send(this.address, `${address}:${port}`, message, name);
     const isServer = (it: string): boolean => config.instances.list.some((one) => one.name === it);
-    const sipServers: World['sipServers'] = {
-      localAddress: this.internal.own,
-      transport: 'UDP',
-      listeners: [this.internal],
-      setServers: () => undefined,
-      // Only the peer's own instance and the remote servers are reachable. Another peer's sidecar server dies with that
-      // peer, so this peer never takes over sending requests to it.
-      healthOf: (it) => (it === instance || isServer(it) ? 'up' : 'gone'),
-      check: () => undefined,
-      acceptsSentBy: () => true,
-      deliver: (to, message) => this.#deliver(to, message),
-      deliverResponse: (to, message) => this.#deliver(to, message),
-      answer: (_flow, { message, address }) => {
-        const server = config.instances.list.find(({ sip }) => sip?.host === address);
-        this.#deliver(server?.name ?? instance, message);
-      },
-    };
     const write = (record: object): void => {
       this.records.push(JSON.parse(JSON.stringify(record)) as Record<string, unknown>);
     };
@@ -272,7 +328,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
         load: this.load,
         stalls: { isResuming: () => this.isResuming },
       },
-      sipServers: config.application.kind === 'embedded' ? undefined : sipServers,
+      sipServers: undefined,
       httpServers: {
         ...stubs.httpServers,
         poolOf: (it) => {

@@ -555,7 +555,7 @@ export class UserAgent implements Host, CallAgent {
 }
 
 /** Selects the behaviour by the user part of the Request-URI. */
-function byUser({ requestUri, method }: SipMessage): Behaviour {
+export function byUser({ requestUri, method }: SipMessage): Behaviour {
   const user = parseUri(requestUri)?.user;
   if (user === 'busy' && method === 'INVITE') return 486;
   return user === 'ring' || user === 'reliable' ? user : 'answer';

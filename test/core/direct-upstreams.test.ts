@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Health } from '../../src/base/health.ts';
-import type { SipServer, UpstreamSip } from '../../src/io/upstream-sip/upstream-sip.ts';
+import type { SipServers } from '../../src/core/world.ts';
+import type { SipServer } from '../../src/io/upstream-sip/server.ts';
 import { DirectUpstreams } from '../../src/core/direct-upstreams.ts';
 import {
   announcementTags,
@@ -48,7 +49,7 @@ class Given {
         healthOf: (instance: string) => this.health.get(instance),
         acceptsSentBy: (_instance: string, sentBy: string) => this.accepts(sentBy),
         localAddress: '10.0.0.1:5070',
-      }) as Partial<UpstreamSip> as UpstreamSip,
+      }) as Partial<SipServers> as SipServers,
     isLinked: () => this.isLinked,
     hasEnded: () => this.hasEnded,
     isDisabled: () => false,

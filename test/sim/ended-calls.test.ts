@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { healthLimits } from '../../src/availability/limits.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
 
 function start(options: Partial<SimulationOptions>): Simulation {
@@ -25,11 +26,8 @@ describe('the call table of a peer', () => {
       assert.equal(countedCalls(simulation), 30);
 
       simulation.servers.down.add('p1');
-      for (const { core } of simulation.running.filter((it) => it.core.instance === 'p1')) {
-        core.world.sipServers!.check = () => ({ health: 'gone', cause: 'sip-refused' });
-        core.membership.healthChanged('p1');
-      }
-      simulation.settle();
+      simulation.clock.run(healthLimits.keepAliveMs + simulation.settlesMs);
+      assert.equal(simulation.peer('p1').core.availability.localHealth('p1'), 'gone');
       for (const call of calls) call.bye();
       simulation.clock.run(1_000);
       assert.equal(countedCalls(simulation), 0);

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { healthLimits } from '../../src/availability/limits.ts';
 import { callCountLimits } from '../../src/calls/limits.ts';
 import type { OutgoingCall } from '../../src/testing/call.ts';
+import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
 
 const seeds = [1, 2, 3];
@@ -129,6 +131,120 @@ describe('remote servers', () => {
       simulation.servers.unreachable.add('s2');
       assert.equal(callsByInstance(simulation, place(simulation, 20))['s2'], undefined);
       assert.ok(total(simulation, 'sip_failovers', 'untaken') > 0);
+    });
+  });
+});
+
+describe('the health checks of SIP servers', () => {
+  const probeMs = 1_000;
+
+  /** Returns what the running peers have concluded about a server, without duplicates. */
+  function verdicts({ running }: Simulation, instance: string): string[] {
+    const found = running.map(({ core }) => core.availability.check(instance));
+    return [...new Set(found.map((it) => (it === undefined ? 'up' : `${it.health} ${it.cause}`)))];
+  }
+
+  function assertRecovers(simulation: Simulation, instance: string): void {
+    simulation.clock.run(2 * probeMs + simulation.settlesMs);
+    assert.deepEqual(verdicts(simulation, instance), ['up']);
+    assert.ok(instance in callsByInstance(simulation, place(simulation, 20)));
+  }
+
+  /** Places calls without waiting for their outcome. */
+  function offer(simulation: Simulation, count: number): OutgoingCall[] {
+    return Array.from({ length: count }, () => {
+      const call = simulation.phone().call({ uri: 'sip:answer@example.com' });
+      call.start();
+      simulation.clock.run(50);
+      return call;
+    });
+  }
+
+  /** Places calls, and checks that no peer even tries to send them to an instance. */
+  function assertAvoided(simulation: Simulation, instance: string): void {
+    const calls = offer(simulation, 20);
+    simulation.clock.run(1_000);
+    assert.ok(calls.every(({ state }) => state === 'established'));
+    const tried = calls.flatMap(({ callId }) => simulation.deliveries(callId));
+    assert.ok(tried.every(({ hop }) => hop.to !== `${instance}-app`));
+  }
+
+  it('eject a dead server without losing a call, and probe it until it is back', () => {
+    simulate(remoteServers(), (simulation) => {
+      simulation.servers.unreachable.add('s2');
+      place(simulation, 40);
+      assert.deepEqual(verdicts(simulation, 's2'), ['gone sip-refused']);
+      assertAvoided(simulation, 's2');
+      const probes = total(simulation, 'sip_upstream', 'probe');
+      simulation.clock.run(10 * probeMs);
+      assert.equal(total(simulation, 'sip_upstream', 'probe') - probes, 10 * simulation.peers.size);
+      simulation.servers.unreachable.clear();
+      assertRecovers(simulation, 's2');
+    });
+  });
+
+  it('avoid a silent server, and fail its calls over only if the silence lasts', () => {
+    simulate({}, (simulation) => {
+      const [call] = place(simulation, 1) as [OutgoingCall];
+      const instance = instanceOf(simulation, call);
+      const { availability } = simulation.peer(instance).core;
+      simulation.servers.silent.add(instance);
+      const offered = offer(simulation, 40);
+      simulation.settle();
+      assert.deepEqual(availability.check(instance), { health: 'avoided', cause: 'sip-silent' });
+      call.bye();
+      assertAvoided(simulation, instance);
+      assert.deepEqual(call.statuses('BYE'), [], 'the BYE waits for its own server');
+
+      simulation.clock.run(2 * healthLimits.silentGoneMs);
+      assert.deepEqual(availability.check(instance), { health: 'gone', cause: 'sip-silent' });
+      assert.deepEqual(call.statuses('BYE'), [481], 'another server responds to the BYE');
+      assert.deepEqual([...new Set(offered.map(({ state }) => state))], ['established']);
+      simulation.servers.silent.clear();
+      assertRecovers(simulation, instance);
+    });
+  });
+
+  it('avoid a server that rejects with 503, but let it finish its calls', () => {
+    simulate(remoteServers(), (simulation) => {
+      const calls = place(simulation, 20);
+      assert.ok('s2' in callsByInstance(simulation, calls));
+      simulation.servers.rejecting.add('s2');
+      place(simulation, 60);
+      assert.deepEqual(verdicts(simulation, 's2'), ['avoided sip-status']);
+      assertAvoided(simulation, 's2');
+      hangUp(simulation, calls);
+      simulation.servers.rejecting.clear();
+      assertRecovers(simulation, 's2');
+    });
+  });
+
+  it('adopt the server of a dead peer only while it responds to probes', () => {
+    const config = (name: string): ConfigKeys => {
+      const host = `10.0.1.${name.slice(1)}`;
+      const sip = { internal: { address: host, port: 5070 } };
+      return { sip, application: { kind: 'upstream', sip: { host, port: 5080 } } };
+    };
+    simulate({ config }, (simulation) => {
+      const adopters = (): number =>
+        simulation.running.filter(({ view }) => view.instances.get('p2')?.isServer === true).length;
+      simulation.servers.areAdoptable = true;
+      const calls = place(simulation, 20);
+      assert.ok('p2' in callsByInstance(simulation, calls));
+      simulation.servers.silent.add('p2');
+      simulation.kill('p2', 'process', 500);
+      simulation.clock.run(5 * probeMs);
+      assert.equal(adopters(), 0);
+      assertAvoided(simulation, 'p2');
+
+      simulation.servers.silent.clear();
+      assertRecovers(simulation, 'p2');
+      assert.equal(adopters(), 2);
+      hangUp(simulation, calls);
+
+      simulation.servers.unreachable.add('p2');
+      simulation.clock.run(healthLimits.keepAliveMs + simulation.settlesMs);
+      assert.equal(adopters(), 0);
     });
   });
 });

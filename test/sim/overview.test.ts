@@ -91,11 +91,7 @@ describe('the cluster overview', () => {
   it('names a server that is down', async () => {
     const simulation = start();
     traffic(simulation, 10);
-    const { core } = simulation.peer('p2');
     simulation.servers.down.add('p2');
-    core.world.sipServers!.check = () => ({ health: 'gone', cause: 'sip-refused' });
-    Object.assign(core.world.sipServers!, { healthOf: () => 'gone' });
-    core.membership.healthChanged('p2');
     traffic(simulation, 16);
     const overview = await look(simulation);
     assert.match(

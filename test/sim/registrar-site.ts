@@ -47,27 +47,11 @@ export class RegistrarSite {
         sprayer: 'per-packet',
         rules,
         config: (name) => ({ ...configOf(mode, name), ...keys }),
-        createSipIo: ({ address, name }, { sip, sipServers, application }) => ({
-          sip,
-          application,
-          sipServers: {
-            ...sipServers!,
-            healthOf: (instance) => (mode === 'loopback' && instance !== name ? 'gone' : 'up'),
-          },
-          listeners: [
-            {
-              type: 'default',
-              transport: 'UDP',
-              isV6: false,
-              advertised: publicAddress,
-              own: address,
-            },
-          ],
-        }),
       },
       (peer) => ({
         application: undefined,
         take: (message, _hop, instance) => this.#serve(peer, message, instance),
+        probe: (instance) => (mode === 'loopback' && instance !== peer.name ? 'refused' : 200),
         stop: () => undefined,
       }),
     );
@@ -127,7 +111,7 @@ export class RegistrarSite {
       ...(isRegister ? this.#bind(`${server} ${user}`, message) : []),
     ]);
     this.cluster.clock.after(1, () =>
-      peer.run(() => peer.core.sip.serverResponse(response, server)),
+      peer.run(() => peer.serverSockets.receiveResponse(response, server)),
     );
     return true;
   }

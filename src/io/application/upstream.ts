@@ -10,8 +10,13 @@ import type { Application } from '../../core/application.ts';
 import type { UpstreamHttpOptions, UpstreamHttpPool } from '../upstream-http/pool.ts';
 import { UpstreamHttp } from '../upstream-http/http1.ts';
 import { UpstreamHttp2 } from '../upstream-http/http2.ts';
-import type { UpstreamSip } from '../upstream-sip/upstream-sip.ts';
 import type { ResponseTarget } from '../../sip-proxy/sip-target.ts';
+
+/** The SIP servers of the peer, among which is that of the local instance. */
+interface UpstreamSip extends Pick<Application, 'start' | 'stop' | 'answer'> {
+  deliver(instance: string, message: Buffer): boolean;
+  deliverResponse(instance: string, message: Buffer): boolean;
+}
 
 export interface UpstreamParts {
   readonly instance: string;

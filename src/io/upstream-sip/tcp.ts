@@ -6,6 +6,7 @@ import {
   type TcpNetConnectOpts,
 } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import type { SipMonitor, SipServerTransport } from '../../availability/sip-monitor.ts';
 import type { Counters } from '../../base/counters.ts';
 import { isWildcard } from '../../config/address.ts';
 import { sipSocketLimits } from '../../sip/limits.ts';
@@ -15,7 +16,6 @@ import { whenAccepted } from '../upstream-tls/upstream-tls.ts';
 import type { UpstreamAddresses } from './addresses.ts';
 import type { UpstreamSipConnection } from './connection.ts';
 import type { UpstreamSipConnections } from './connections.ts';
-import type { SipServerTransport, SipTransportServer } from './server.ts';
 
 export interface UpstreamSipTcpOptions {
   readonly host: string;
@@ -25,7 +25,7 @@ export interface UpstreamSipTcpOptions {
   readonly connections: UpstreamSipConnections;
   /** Opens a TLS connection to the server. It is undefined for plain TCP. */
   readonly connectTls?: ((options: TcpNetConnectOpts) => TLSSocket) | undefined;
-  readonly server: SipTransportServer;
+  readonly server: SipMonitor;
   readonly counters: Counters;
   /** Called with a message that was accepted but could not be sent after all. */
   readonly refused: (message: Buffer) => void;

@@ -1,11 +1,11 @@
 import { once } from 'node:events';
+import type { SipMonitor, SipServerTransport } from '../../availability/sip-monitor.ts';
 import { sipSocketLimits } from '../../sip/limits.ts';
 import { upstreamLimits } from './limits.ts';
 import { unbound, type SocketEnd } from '../sip-mirror.ts';
 import { UdpTraffic, type DatagramSent } from '../udp/index.ts';
 import type { UpstreamAddresses } from './addresses.ts';
 import type { UpstreamSipOpenUdpOptions } from './open-udp.ts';
-import type { SipServerTransport, SipTransportServer } from './server.ts';
 import { bindUdp, writtenFor } from './socket.ts';
 
 export interface UpstreamSipUdpOptions extends UpstreamSipOpenUdpOptions {
@@ -13,7 +13,8 @@ export interface UpstreamSipUdpOptions extends UpstreamSipOpenUdpOptions {
   /** Returns the local port, which the sockets for all servers share, or undefined before it is bound. */
   readonly localPort: () => number | undefined;
   readonly addresses: UpstreamAddresses;
-  readonly server: SipTransportServer;
+  readonly server: SipMonitor;
+  readonly isResolving: () => boolean;
   readonly refused: (message: Buffer) => void;
 }
 
@@ -122,11 +123,10 @@ export class UpstreamSipUdp implements SipServerTransport {
   }
 
   #send(message: Buffer): boolean {
-    const { server } = this.#options;
+    const { server, isResolving } = this.#options;
     if (server.isRefusing) return false;
     if (this.#traffic === undefined) {
-      if (!this.#isStopped && !server.isResolving)
-        server.refused('the host has no usable IP address');
+      if (!this.#isStopped && !isResolving()) server.refused('the host has no usable IP address');
       return false;
     }
     this.#put(this.#traffic, message);

@@ -1,12 +1,9 @@
 import { isIPv6, type Socket, type TcpNetConnectOpts } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { isDeepStrictEqual } from 'node:util';
+import type { SipMonitor, SipServerTransport } from '../../availability/sip-monitor.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
-import type { Health, Unavailability } from '../../base/health.ts';
 import { formatHostPort } from '../../config/address.ts';
-import type { HealthConfig } from '../../config/config.ts';
-import { healthLimits } from '../../availability/limits.ts';
 import { upstreamLimits } from './limits.ts';
 import type { Arrival, ListenerNames, SipTransport } from '../../sip-proxy/arrival.ts';
 import { hasStatusLine } from '../../sip/index.ts';
@@ -17,7 +14,7 @@ import type { SenderPlace } from './application-sender.ts';
 import { UpstreamSipConnections, type ConnectionEnd } from './connections.ts';
 import { UpstreamSipOpenUdp } from './open-udp.ts';
 import { ServerIndex } from './server-index.ts';
-import { UpstreamSipServer, type SipServer, type SipServerTransport } from './server.ts';
+import { UpstreamSipServer, type SipServer } from './server.ts';
 import { UpstreamSipTcp } from './tcp.ts';
 import { UpstreamSipUdp } from './udp.ts';
 import { isApplicationTcpFlow, applicationUdpFlow } from '../../sip-proxy/flows/flow-id.ts';
@@ -33,24 +30,14 @@ import type { ResponseTarget } from '../../sip-proxy/sip-target.ts';
  * Only messages from known application addresses enter the proxy through this port. Other datagrams are dropped or
  * answered by `stranger`, and other connections are closed.
  *
- * Each server's health is derived from its traffic, from transport errors and from OPTIONS probes. If a request cannot
- * be sent, `deliver` returns false or `refused` is called, so that the request can fail over to another instance.
+ * The core decides which servers exist and whether they are healthy (`core/sip-servers.ts`). The sockets report each
+ * server's traffic and transport errors to its `SipMonitor`.
  */
-
-export type { SipServer } from './server.ts';
 
 /** Datagrams up to this size, such as a double CRLF, are NAT keep-alives and not SIP messages. */
 const keepAliveBytesMax = 4;
 
 export interface UpstreamSipOptions {
-  /**
-   * The SIP servers that are used for the whole life of this object. {@link UpstreamSip.setServers} adds and removes
-   * further servers.
-   */
-  readonly servers: readonly SipServer[];
-  /** Adds the configured settings to a server that is passed to {@link UpstreamSip.setServers}. */
-  readonly withSettings?: (server: SipServer) => SipServer;
-  readonly health: HealthConfig;
   /** The local address of the UDP and TCP sockets. Port 0 selects a port that is free for both. */
   readonly local: { readonly address: string; readonly port: number };
   /** The `host:port` at which the servers reach these sockets. Default: the bound address. */
@@ -59,8 +46,6 @@ export interface UpstreamSipOptions {
   readonly counters: Counters;
   readonly now: () => number;
   readonly log: Log<'info' | 'warn'>;
-  /** Called when the result of {@link UpstreamSip.healthOf} or {@link UpstreamSip.acceptsSentBy} changes for an instance. */
-  readonly healthChanged: (instance: string) => void;
   /**
    * Receives a request from an application that uses this peer as its outbound proxy.
    * @param instance the sender's instance; undefined if the request came on a connection that one of this peer's
@@ -93,23 +78,20 @@ export interface UpstreamSipOptions {
 /** All upstream SIP servers of a peer, behind one local address. */
 export class UpstreamSip {
   readonly #options: UpstreamSipOptions;
-  /** The servers by instance name. Several instances may share one server. */
-  readonly #servers = new Map<string, UpstreamSipServer>();
-  /**
-   * Every SIP server once, even if instances share it. Those given to the constructor precede those from `setServers`.
-   */
+  /** The monitor of each instance's server. Several instances may share one. */
+  #monitors: ReadonlyMap<string, SipMonitor> = new Map();
+  readonly #servers = new WeakMap<SipMonitor, UpstreamSipServer>();
+  /** Every SIP server once, in order of precedence. */
   #all: readonly UpstreamSipServer[] = [];
   #index = new ServerIndex([]);
   readonly #open: UpstreamSipOpenUdp;
   readonly #connections: UpstreamSipConnections;
   readonly #tls: UpstreamTls;
-  /** The servers of the last call of `setServers`. */
-  #further: readonly SipServer[] = [];
   #port: number;
-  #names: Readonly<Record<UpstreamSipServer['transport'], ListenerNames>>;
+  #names: Readonly<Record<SipMonitor['transport'], ListenerNames>>;
   #isBound = false;
   #isStopped = false;
-  #timers: readonly NodeJS.Timeout[] = [];
+  #resolveTimer: NodeJS.Timeout | undefined;
 
   constructor(options: UpstreamSipOptions) {
     this.#options = options;
@@ -125,12 +107,6 @@ export class UpstreamSip {
     this.#open = new UpstreamSipOpenUdp({ ...options, receive: this.#takeDatagram });
     this.#port = local.port;
     this.#names = this.#named();
-    this.#add(options.servers);
-  }
-
-  /** The transport of the first server, as written in a Via header. */
-  get transport(): 'UDP' | 'TCP' | 'TLS' {
-    return this.#all[0]?.transport ?? 'UDP';
   }
 
   /** The `host:port` in the Via that this peer adds for the servers. */
@@ -156,49 +132,31 @@ export class UpstreamSip {
     return this.#index.sender(address, port) !== undefined;
   }
 
-  /** Returns the health of an instance's server, or undefined if this peer has no server for the instance. */
-  healthOf(instance: string): Health | undefined {
-    return this.#servers.get(instance)?.health;
+  /** Creates the transport to a server. */
+  open(server: SipServer, monitor: SipMonitor): SipServerTransport {
+    const { now } = this.#options;
+    const created = new UpstreamSipServer(server, monitor, this.#options, this.#senderFor);
+    this.#servers.set(monitor, created);
+    // Run the health check at once, so that a server that counts as down until its first probe is probed without delay.
+    if (this.#isBound) void created.resolve().then(() => monitor.tick(now()));
+    return created.sender;
   }
 
-  /** Returns why the SIP server of an instance gets no new calls; undefined if it is up or unknown. */
-  check(instance: string): Unavailability | undefined {
-    return this.#servers.get(instance)?.unavailability;
+  /** Resolves the host name of a server again. */
+  resolve(monitor: SipMonitor): void {
+    void this.#servers.get(monitor)!.resolve();
   }
 
-  /** See {@link UpstreamSipServer.acceptsSentBy}. `healthChanged` is called when the result changes. */
-  acceptsSentBy(instance: string, sentBy: string): boolean {
-    return this.#servers.get(instance)?.acceptsSentBy(sentBy) === true;
+  /** Replaces the servers from which messages are accepted. Each of them must have been opened. */
+  serversChanged(monitors: ReadonlyMap<string, SipMonitor>, remoteCount: number): void {
+    this.#monitors = monitors;
+    this.#all = [...new Set(monitors.values())].map((monitor) => this.#servers.get(monitor)!);
+    this.#index = new ServerIndex(this.#all);
+    this.#connections.allowFor(remoteCount);
   }
 
-  /** Replaces all servers except those in {@link UpstreamSipOptions.servers}. An unchanged server keeps its state. */
-  setServers(servers: readonly SipServer[]): void {
-    this.#further = servers;
-    this.#connections.allowFor(servers.length);
-    const { withSettings = (server: SipServer) => server } = this.#options;
-    const always = new Set(this.#options.servers.map(({ instance }) => instance));
-    const wanted = new Map(
-      servers
-        .filter(({ instance }) => !always.has(instance))
-        .map((it) => [it.instance, withSettings(it)]),
-    );
-    for (const [instance, { server }] of this.#servers) {
-      const isWanted = always.has(instance) || isUnchanged(server, wanted.get(instance));
-      if (!isWanted) this.#servers.delete(instance);
-    }
-    const left = new Set(this.#servers.values());
-    for (const server of this.#all) if (!left.has(server)) server.sender.stop();
-    this.#all = [...left];
-    if (!this.#isStopped) this.#add([...wanted.values()]);
-  }
-
-  /** Applies a changed result of {@link UpstreamSipOptions.withSettings}. */
-  settingsChanged(): void {
-    this.setServers(this.#further);
-  }
-
-  /** Binds the local address. Rejects if binding fails, but not if a server is unreachable. */
-  async start(): Promise<void> {
+  /** Binds the local address and calls `bound`. Rejects if binding fails, but not if a server is unreachable. */
+  async start(bound: () => void): Promise<void> {
     await Promise.all(this.#all.map(({ addresses }) => addresses.resolve()));
     if (!this.#isStopped) this.#port = await this.#bind();
     if (this.#isStopped) {
@@ -207,33 +165,12 @@ export class UpstreamSip {
     }
     this.#names = this.#named();
     this.#isBound = true;
-    const tick = (): void => {
-      const nowMs = this.#options.now();
-      for (const server of this.#all) server.tick(nowMs);
-    };
+    bound();
     const resolve = (): void => {
       for (const server of this.#all) void server.resolve();
     };
-    this.#timers = [
-      setInterval(tick, healthLimits.tickMs).unref(),
-      setInterval(resolve, upstreamLimits.resolveIntervalMs).unref(),
-    ];
+    this.#resolveTimer = setInterval(resolve, upstreamLimits.resolveIntervalMs).unref();
     await Promise.all(this.#all.map((server) => server.connect()));
-  }
-
-  /** Sends a fully rewritten request. Returns false if it was not sent, for example to a down or unknown server. */
-  deliver(instance: string, message: Buffer): boolean {
-    return !this.#isStopped && this.#servers.get(instance)?.deliver(message) === true;
-  }
-
-  /**
-   * Sends an instance's server a SIP response that another peer has relayed. The response is dropped if sending fails
-   * later. Returns false in the same cases as {@link deliver}.
-   */
-  deliverResponse(instance: string, message: Buffer): boolean {
-    return (
-      !this.#isStopped && this.#servers.get(instance)?.sender.deliverResponse(message) === true
-    );
   }
 
   /**
@@ -249,59 +186,27 @@ export class UpstreamSip {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#tls.stop();
-    for (const timer of this.#timers) clearInterval(timer);
+    clearInterval(this.#resolveTimer);
     for (const { sender } of this.#all) sender.stop();
     await Promise.all([this.#connections.stop(), this.#open.stop()]);
   }
 
-  #add(servers: readonly SipServer[]): void {
-    const endpointOf = ({ host, port }: SipServer): string => `${host} ${port}`;
-    const known = Map.groupBy(this.#all, ({ server }) => endpointOf(server));
-    for (const server of servers) {
-      if (this.#servers.has(server.instance)) continue;
-      // Instances at the same address share one server object, because only one of two UDP sockets connected to that
-      // address would receive datagrams.
-      const here = known.get(endpointOf(server)) ?? [];
-      const one = here.find((other) => isSame(other.server, server)) ?? this.#create(server);
-      known.set(endpointOf(server), [...here, one]);
-      this.#servers.set(server.instance, one);
-    }
-    this.#all = [...new Set(this.#servers.values())];
-    this.#index = new ServerIndex(this.#all);
-  }
-
-  #create(server: SipServer): UpstreamSipServer {
-    const options = {
-      ...this.#options,
-      server,
-      localAddress: () => this.localAddress,
-      healthChanged: () => {
-        for (const [instance, it] of this.#servers) {
-          if (it === created) this.#options.healthChanged(instance);
-        }
-      },
-    };
-    const created = new UpstreamSipServer(options, (itself) => this.#senderFor(itself));
-    // Run the health check at once, so that a server that counts as down until its first probe is probed without delay.
-    if (this.#isBound) void created.resolve().then(() => created.tick(this.#options.now()));
-    return created;
-  }
-
-  #senderFor(server: UpstreamSipServer): SipServerTransport {
+  readonly #senderFor = (server: UpstreamSipServer): SipServerTransport => {
+    const { monitor } = server;
     const { counters, refused } = this.#options;
     const options = {
       ...this.#options,
       ...server.server,
-      server,
+      server: monitor,
       addresses: server.addresses,
       refused: (message: Buffer) => {
         if (hasStatusLine(message)) counters.count('sip_drops', 'application-unreachable');
-        else refused(message, server.instance);
+        else refused(message, monitor.instance);
       },
     };
-    if (server.transport !== 'UDP') {
+    if (monitor.transport !== 'UDP') {
       const connectTls =
-        server.transport === 'TLS'
+        monitor.transport === 'TLS'
           ? (target: TcpNetConnectOpts) => this.#tls.connect(server.server, 'sip', target)
           : undefined;
       return new UpstreamSipTcp({ ...options, connections: this.#connections, connectTls });
@@ -309,13 +214,14 @@ export class UpstreamSip {
     return new UpstreamSipUdp({
       ...options,
       localPort: () => (this.#isBound ? this.#port : undefined),
+      isResolving: () => server.isResolving,
       receive: this.#takeDatagram,
     });
-  }
+  };
 
   /** The server of another peer gets the certificate of the first TLS server, because it has no settings here. */
   #tlsFor(address: string): ((socket: Socket) => TLSSocket) | undefined {
-    const secure = this.#all.filter(({ transport }) => transport === 'TLS');
+    const secure = this.#all.filter(({ monitor }) => monitor.transport === 'TLS');
     const found = secure.find(({ addresses }) => addresses.isNode(address)) ?? secure[0];
     return found && ((socket) => this.#tls.accept(found.server, socket));
   }
@@ -326,10 +232,10 @@ export class UpstreamSip {
     this.#options.mirror.copy?.(message, 'udp', source, this.#open.near);
     const server = this.#serverAt(address, port);
     const node = server ?? this.#index.sender(address, port);
-    const instance = node?.instance ?? this.#applicationAt('UDP', address, port);
+    const instance = node?.server.instance ?? this.#applicationAt('UDP', address, port);
     if (instance === undefined) return this.#takeFromUnknownSource(message, address, port);
     if (message.length <= keepAliveBytesMax) {
-      if (server?.transport === 'UDP') server.heard();
+      server?.monitor.heard('UDP');
       return this.#options.counters.count('sip_drops', 'keep-alive');
     }
     const listener = this.#names.UDP;
@@ -340,7 +246,7 @@ export class UpstreamSip {
       flow: applicationUdpFlow,
       listener,
     };
-    this.#receive(message, arrival, instance, server);
+    this.#receive(message, arrival, instance, server?.monitor);
   };
 
   #serverAt(address: string, port: number): UpstreamSipServer | undefined {
@@ -364,25 +270,21 @@ export class UpstreamSip {
     { address, port, flow, transport, instance }: ConnectionEnd,
   ): void {
     const listener = this.#names[transport];
-    const server = instance === undefined ? undefined : this.#servers.get(instance);
-    this.#receive(message, { transport, address, port, flow, listener }, instance, server);
+    const monitor = instance === undefined ? undefined : this.#monitors.get(instance);
+    this.#receive(message, { transport, address, port, flow, listener }, instance, monitor);
   }
 
-  /**
-   * @param server the server that sent the message, if known. Only traffic on its configured transport affects its
-   *   health.
-   */
+  /** @param monitor the monitor of the server that sent the message, if that server is known */
   #receive(
     message: Buffer,
     arrival: Arrival,
     instance: string | undefined,
-    server: UpstreamSipServer | undefined,
+    monitor: SipMonitor | undefined,
   ): void {
-    const monitored = server?.transport === arrival.transport ? server : undefined;
     if (!hasStatusLine(message)) {
-      monitored?.heard();
+      monitor?.heard(arrival.transport);
       this.#options.request(message, arrival, instance);
-    } else if (monitored?.responded(message) !== true) {
+    } else if (monitor?.responded(message, arrival.transport) !== true) {
       this.#options.response(message, instance);
     }
   }
@@ -399,7 +301,7 @@ export class UpstreamSip {
     // If only one server has this IP address, the response is for that server, whichever port the response's Via names.
     const isAlone = near.length === 1 && !first.addresses.hasExtra;
     const server = isAlone ? first : this.#serverAt(address, port);
-    if (server?.transport !== 'UDP') {
+    if (server?.monitor.transport !== 'UDP') {
       // RFC 3261 section 18.2.2: send to the port in the Via, even if the request came from another port.
       this.#open.send(message, address, server?.server.port ?? port);
     } else if (!server.sender.deliverResponse(message)) {
@@ -419,7 +321,7 @@ export class UpstreamSip {
       return;
     }
     const tcpServers = this.#all.filter(
-      ({ transport, addresses }) => transport !== 'UDP' && addresses.isOwn(address),
+      ({ monitor, addresses }) => monitor.transport !== 'UDP' && addresses.isOwn(address),
     );
     const server = tcpServers.find((one) => one.isAt(address, port)) ?? tcpServers[0];
     const isTaken = !this.#isStopped && server?.sender.deliverResponse(message) === true;
@@ -443,7 +345,7 @@ export class UpstreamSip {
     }
   }
 
-  #named(): Record<UpstreamSipServer['transport'], ListenerNames> {
+  #named(): Record<SipMonitor['transport'], ListenerNames> {
     const { advertise, local } = this.#options;
     const name = this.localAddress;
     const isV6 = advertise?.startsWith('[') ?? isIPv6(local.address);
@@ -456,22 +358,4 @@ export class UpstreamSip {
     });
     return { UDP: named('UDP'), TCP: named('TCP'), TLS: named('TLS') };
   }
-}
-
-function isUnchanged(server: SipServer, next: SipServer | undefined): boolean {
-  return (
-    isSame(server, next) &&
-    isDeepStrictEqual(server.extraServerNodes, next?.extraServerNodes) &&
-    isDeepStrictEqual(server.health, next?.health)
-  );
-}
-
-/** Returns whether two servers have the same host, port, transport and TLS settings, and so can share a connection. */
-function isSame(server: SipServer, other: SipServer | undefined): boolean {
-  return (
-    other?.host === server.host &&
-    other.port === server.port &&
-    other.transport === server.transport &&
-    (server.transport !== 'tls' || isDeepStrictEqual(other.tls, server.tls))
-  );
 }

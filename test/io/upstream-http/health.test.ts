@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { healthDefaults } from '../../config/defaults.ts';
 import { healthLimits } from '../../../src/availability/limits.ts';
 import { upstreamLimits } from '../../../src/io/upstream-sip/limits.ts';
-import type { SipServer } from '../../../src/io/upstream-sip/upstream-sip.ts';
+import type { SipServer } from '../../../src/io/upstream-sip/server.ts';
 import { request } from '../../support/sip-text.ts';
 import { answerTo, datagram, instance, started, tcpNode, udpNode, UpstreamRig } from './rig.ts';
 

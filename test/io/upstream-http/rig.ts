@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
@@ -6,13 +7,12 @@ import type { TestContext } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
 import { healthDefaults } from '../../config/defaults.ts';
 import { healthLimits } from '../../../src/availability/limits.ts';
-import {
-  UpstreamSip,
-  type SipServer,
-  type UpstreamSipOptions,
-} from '../../../src/io/upstream-sip/upstream-sip.ts';
+import { MonitoredSipServers, type SipServersOptions } from '../../../src/core/sip-servers.ts';
+import type { SipServer } from '../../../src/io/upstream-sip/server.ts';
+import { UpstreamSip, type UpstreamSipOptions } from '../../../src/io/upstream-sip/upstream-sip.ts';
 import type { Arrival } from '../../../src/sip-proxy/arrival.ts';
 import { buildResponse, parseSipMessage } from '../../../src/sip/index.ts';
+import { Clock } from '../../../src/testing/clock.ts';
 import { Inbox, RecordingMirror } from '../sip/sip-rig.ts';
 
 /** Counters that tell a test what they count, so that it can wait for it. */
@@ -26,7 +26,9 @@ export class WatchedCounters extends Counters {
 }
 
 /** Options, and those of the only server. */
-export type RigOptions = Partial<UpstreamSipOptions & Omit<SipServer, 'port'>> & {
+export type RigOptions = Partial<
+  UpstreamSipOptions & Pick<SipServersOptions, 'healthChanged'> & Omit<SipServer, 'port'>
+> & {
   readonly port: number;
 };
 
@@ -46,24 +48,24 @@ export class UpstreamRig {
   readonly responses: Inbox<string> = new Inbox<string>();
   readonly refused: Inbox<string> = new Inbox<string>();
   readonly logged: object[] = [];
-  readonly sip: UpstreamSip;
+  readonly sip: MonitoredSipServers;
   /** Instances of whose servers the responses are. */
   readonly responders: unknown[] = [];
   /** What became of the server, each time. */
   readonly health: unknown[] = [];
-  nowMs = 0;
+  readonly clock: Clock = new Clock();
 
   constructor(options: RigOptions) {
     const { port, host = '127.0.0.1', transport = 'udp', extraServerNodes = [] } = options;
-    this.sip = new UpstreamSip({
-      servers: [{ instance, host, port, transport, extraServerNodes }],
-      health: healthDefaults,
-      healthChanged: (name) => this.health.push(this.sip.healthOf(name)),
+    const common = {
+      counters: this.counters,
+      log: { info: () => undefined, warn: (details: object) => this.logged.push(details) },
+    };
+    const sockets = new UpstreamSip({
+      ...common,
       local: { address: '127.0.0.1', port: 0 },
       mirror: this.mirror,
-      counters: this.counters,
-      now: () => this.nowMs,
-      log: { info: () => undefined, warn: (details) => this.logged.push(details) },
+      now: this.clock.now,
       request: (message, arrival) =>
         this.requests.put({ text: message.toString('latin1'), arrival }),
       response: (message, from) => {
@@ -72,6 +74,16 @@ export class UpstreamRig {
       },
       refused: (message) => this.refused.put(message.toString('latin1')),
       ...options,
+    });
+    this.sip = new MonitoredSipServers({
+      ...common,
+      sockets,
+      own: { instance, host, port, transport, extraServerNodes },
+      withSettings: (server) => server,
+      health: options.health ?? healthDefaults,
+      healthChanged: options.healthChanged ?? ((name) => this.health.push(this.sip.healthOf(name))),
+      clock: this.clock,
+      newToken: randomUUID,
     });
   }
 
@@ -82,8 +94,8 @@ export class UpstreamRig {
 
   /** Lets time pass by so much; `setInterval` must be mocked. */
   pass(t: TestContext, ms: number): void {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
-      this.nowMs += healthLimits.tickMs;
+    for (const endMs = this.clock.nowMs + ms; this.clock.nowMs < endMs;) {
+      this.clock.run(healthLimits.tickMs);
       t.mock.timers.tick(healthLimits.tickMs);
     }
   }

@@ -236,10 +236,10 @@ describe('Requests of the upstream application over TCP', () => {
       const closed = once(socket.resume(), 'close');
       socket.write(written);
       if (afterMs > 0) await rig.requests.take();
-      rig.nowMs += afterMs;
+      rig.clock.run(afterMs);
       t.mock.timers.tick(sipSocketLimits.sweepIntervalMs);
       if (afterMs > 0) assert.equal(rig.counters.get('application_failures', reason), 0);
-      rig.nowMs += 1;
+      rig.clock.run(1);
       t.mock.timers.tick(sipSocketLimits.sweepIntervalMs);
       await closed;
       assert.equal(rig.counters.get('application_failures', reason), 1);

@@ -127,7 +127,7 @@ describe('Upstream SIP over UDP', () => {
           : new Promise((resolve) => asked.push(resolve)),
     });
     for (let at = 0; at < 5; at++) {
-      rig.nowMs += healthDefaults.probeMs;
+      rig.clock.run(healthDefaults.probeMs);
       assert.ok(!rig.sip.deliver(instance, invite));
       t.mock.timers.tick(upstreamLimits.resolveIntervalMs);
     }

@@ -1,3 +1,4 @@
+import { viaTransports } from '../../../src/base/server.ts';
 import type { World } from '../../../src/core/world.ts';
 import type { ListenerNames, SipTransport } from '../../../src/sip-proxy/arrival.ts';
 import {
@@ -9,6 +10,7 @@ import {
 } from '../../../src/sip-proxy/flows/flow-id.ts';
 import { publicAddress } from '../../../src/testing/configs.ts';
 import type { SimulatedPeer, SipIo } from '../../../src/testing/peer.ts';
+import type { ServerNetwork } from '../../../src/testing/server-sockets.ts';
 import { ChannelPool, splitAddress, type Channel, type Endpoint, type Wire } from './wire.ts';
 
 /** The port of each listener, on the public address and on each peer's own address. */
@@ -22,11 +24,8 @@ export function publicAddressOf(transport: ClientTransport): string {
 
 export interface PeerSocketsOptions {
   readonly wire: Wire;
-  readonly serverTransport: 'UDP' | 'TCP';
   /** The `ip:port` of the server of each instance. */
   readonly servers: ReadonlyMap<string, string>;
-  /** Whether a peer delivers to an instance's server directly. */
-  readonly reaches: (peer: string, instance: string) => boolean;
   /** The IP addresses of each DNS name, in the order in which they are tried. */
   readonly dns: ReadonlyMap<string, readonly string[]>;
 }
@@ -68,18 +67,15 @@ export class PeerSockets {
   }
 
   io(defaults: World): SipIo {
-    const { name, internal } = this.#peer;
-    const { serverTransport, reaches } = this.#options;
-    const sipServers: World['sipServers'] = {
-      ...defaults.sipServers!,
-      transport: serverTransport,
-      listeners: [internal, { ...internal, transport: 'TCP' }],
-      healthOf: (instance) => (reaches(name, instance) ? 'up' : 'gone'),
-      deliver: (instance, message) =>
-        this.#toServer(instance, message, () =>
-          this.#peer.run(() => this.#peer.core.sip.serverUnreachable(message, instance)),
-        ),
-      deliverResponse: (instance, message) => this.#toServer(instance, message),
+    const send: ServerNetwork['send'] = ({ host, port, transport }, message, refused) => {
+      this.#innerPool.to(viaTransports[transport], `${host}:${port}`).send(message, refused);
+      return true;
+    };
+    const servers: ServerNetwork = {
+      send,
+      probe: send,
+      isRefusing: ({ host, port, transport }) =>
+        !this.#options.wire.hasListener(viaTransports[transport], `${host}:${port}`),
       answer: (flow, { message, address, port }) => {
         const transport = flow === applicationUdpFlow ? 'UDP' : 'TCP';
         (this.#connection(flow) ?? this.#innerPool.to(transport, `${address}:${port}`)).send(
@@ -87,13 +83,7 @@ export class PeerSockets {
         );
       },
     };
-    const application: World['application'] = {
-      ...defaults.application,
-      deliverSip: (message) => sipServers.deliver(name, message),
-      deliverResponse: (message) => sipServers.deliverResponse(name, message),
-      answer: (flow, target) => sipServers.answer(flow, target),
-    };
-    return { listeners: this.#listeners, sip: this.#sip(defaults), sipServers, application };
+    return { listeners: this.#listeners, sip: this.#sip(defaults), servers };
   }
 
   #sip(defaults: World): World['sip'] {
@@ -160,22 +150,16 @@ export class PeerSockets {
   }
 
   #fromServer(bytes: Buffer, channel: Channel): void {
-    const { core, internal } = this.#peer;
+    const { serverSockets, internal } = this.#peer;
     const { transport } = channel;
     const source = splitAddress(channel.remote);
     const [instance] =
       [...this.#options.servers].find(([, at]) => at.startsWith(`${source.address}:`)) ?? [];
-    if (bytes.toString('latin1', 0, 4) === 'SIP/') return core.sip.serverResponse(bytes, instance);
+    if (bytes.toString('latin1', 0, 4) === 'SIP/')
+      return serverSockets.receiveResponse(bytes, instance, transport);
     const flow =
       transport === 'UDP' ? applicationUdpFlow : this.#flowOf(channel, applicationTcpFlow);
     const listener = { ...internal, transport };
-    core.sip.serverRequest(bytes, { transport, ...source, flow, listener }, instance);
-  }
-
-  #toServer(instance: string, message: Buffer, failed?: () => void): boolean {
-    const { servers, serverTransport, reaches } = this.#options;
-    if (!reaches(this.#peer.name, instance)) return false;
-    this.#innerPool.to(serverTransport, servers.get(instance)!).send(message, failed);
-    return true;
+    serverSockets.receiveRequest(bytes, { transport, ...source, flow, listener }, instance);
   }
 }

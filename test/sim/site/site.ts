@@ -1,7 +1,7 @@
 import type { Rules } from '../../../src/dcr/index.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { fairWeather, type Weather } from '../../../src/testing/network.ts';
-import type { SimulatedPeer } from '../../../src/testing/peer.ts';
+import type { Environment, SimulatedPeer } from '../../../src/testing/peer.ts';
 import { SimulatedCluster, type Death } from '../../../src/testing/simulated-cluster.ts';
 import {
   clientTransports,
@@ -63,18 +63,21 @@ export class Site {
           : [`s${index + 1}`, `10.0.2.${index + 1}:5080`],
       ),
     );
-    const reaches = (peer: string, instance: string): boolean =>
-      isSidecar ? peer === instance : addresses.has(instance);
     let wire: Wire | undefined;
+    // The servers must run before the cluster settles, because the peers probe them from the start.
+    const startServers = (environment: Environment): Wire => {
+      const wire = new Wire(environment, options.weather ?? fairWeather);
+      const common = { transport: serverTransport, wire, clock: environment.clock };
+      for (const [index, [name, address]] of [...addresses].entries()) {
+        const isFixed = isSidecar || options.serverSpread === 'fixed';
+        const proxy = isFixed ? `10.0.1.${(index % peers) + 1}:5070` : internalAddress;
+        this.servers.set(name, new StrictAgent({ ...common, name: `${name}-app`, address, proxy }));
+      }
+      return wire;
+    };
     const connect = (peer: SimulatedPeer<unknown>): PeerSockets => {
-      wire ??= new Wire(peer.environment, options.weather ?? fairWeather);
-      const sockets = new PeerSockets(peer, {
-        wire,
-        serverTransport,
-        servers: addresses,
-        reaches,
-        dns: this.#dns,
-      });
+      wire ??= startServers(peer.environment);
+      const sockets = new PeerSockets(peer, { wire, servers: addresses, dns: this.#dns });
       this.sockets.set(peer.name, sockets);
       this.#reached.push(sockets);
       return sockets;
@@ -91,12 +94,8 @@ export class Site {
       () => ({ application: undefined, take: () => false, stop: () => undefined }),
     );
     this.wire = wire!;
+    this.wire.datagramCount = 0;
     this.#shareAddresses(options);
-    for (const [index, [name, address]] of [...addresses].entries()) {
-      const isFixed = isSidecar || options.serverSpread === 'fixed';
-      const proxy = isFixed ? `10.0.1.${(index % peers) + 1}:5070` : internalAddress;
-      this.servers.set(name, this.#agent(`${name}-app`, address, serverTransport, proxy));
-    }
   }
 
   /** Creates a phone or a carrier's gateway, which sends its calls to the public address. */

@@ -64,6 +64,10 @@ export class Wire {
     this.#listeners.set(`${transport} ${address}`, choose);
   }
 
+  hasListener(transport: SipTransport, address: string): boolean {
+    return this.#listeners.has(`${transport} ${address}`);
+  }
+
   /** Returns a channel from `local` to `remote`. A connection gets an ephemeral port, and queues until it is open. */
   open(owner: Endpoint, transport: SipTransport, local: string, remote: string): Channel {
     if (transport !== 'UDP') return this.#connect(owner, transport, local, remote);

@@ -1,11 +1,10 @@
-import { randomBytes } from 'node:crypto';
-import { isIPv6 } from 'node:net';
-import { formatHostPort } from '../../config/address.ts';
-import { hash64 } from '../../sip/index.ts';
+import { hash64 } from '../sip/index.ts';
 
 export interface SipProbeOptions {
-  readonly host: string;
-  readonly port: number;
+  /** The server's `host:port`, as it is written in a URI. */
+  readonly hostPort: string;
+  /** A token that cannot be guessed, so that no message but a probe and its response contains it. */
+  readonly token: string;
   readonly transport: 'UDP' | 'TCP' | 'TLS';
   /** Returns the `host:port` at which the server reaches this peer. */
   readonly localAddress: () => string;
@@ -14,12 +13,13 @@ export interface SipProbeOptions {
 /** Builds the OPTIONS health probes for one SIP server and recognises their responses. */
 export class SipProbe {
   readonly #options: SipProbeOptions;
-  /** The random prefix of each probe's Call-ID. It cannot be guessed, so no other message contains it. */
-  readonly #mark = `${randomBytes(12).toString('hex')}-`;
+  /** The prefix of each probe's Call-ID. */
+  readonly #mark: string;
   #count = 0;
 
   constructor(options: SipProbeOptions) {
     this.#options = options;
+    this.#mark = `${options.token}-`;
   }
 
   /**
@@ -28,9 +28,9 @@ export class SipProbe {
    * @param sentBy the address in the Via, if the probe tests that address instead of the server's health
    */
   next(sentBy?: string): Buffer {
-    const { host, port, transport, localAddress } = this.#options;
+    const { hostPort, transport, localAddress } = this.#options;
     const id = `${this.#markFor(sentBy)}${++this.#count}`;
-    const to = `sip:${formatHostPort(isIPv6(host) ? host : host.toLowerCase(), port)}`;
+    const to = `sip:${hostPort}`;
     const own = localAddress();
     const alias = transport === 'TLS' ? ';alias' : '';
     const lines = [

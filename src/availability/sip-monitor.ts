@@ -1,0 +1,227 @@
+import type { Counters } from '../base/counters.ts';
+import type { Health, Unavailability } from '../base/health.ts';
+import type { Log } from '../base/log.ts';
+import { viaTransports, type Server } from '../base/server.ts';
+import { healthLimits } from './limits.ts';
+import { ServerHealth, type HealthCause, type HealthRules } from './server-health.ts';
+import { SipProbe, type SipProbeOptions } from './sip-probe.ts';
+
+/** The properties of a SIP server that its health checks need. */
+export interface MonitoredServer extends NonNullable<Server['sip']> {
+  readonly instance: string;
+  /** Whether the server is treated as down (health `gone`) until it has responded to an OPTIONS probe. */
+  readonly isUnproven?: boolean;
+}
+
+/** Sends messages to one server, over UDP, TCP or TLS. */
+export interface SipServerTransport {
+  /** Sends a request. Returns false if it was not sent. */
+  deliver(message: Buffer): boolean;
+  /** Sends a response. Returns false if it was not sent. */
+  deliverResponse(message: Buffer): boolean;
+  /** Checks at the transport level that the server is listening, without requiring a SIP response. */
+  keepAlive(): void;
+  /** Sends an OPTIONS probe if that is possible immediately, even to a server that was found unreachable. */
+  probe(options: Buffer): void;
+  stop(): void;
+}
+
+export interface SipMonitorOptions extends Omit<SipProbeOptions, 'transport'> {
+  readonly server: MonitoredServer;
+  readonly health: HealthRules;
+  readonly counters: Counters;
+  readonly now: () => number;
+  readonly log: Log<'info' | 'warn'>;
+  readonly healthChanged: () => void;
+  /** Creates the transport to the server. The transport reports its errors and its traffic to the monitor. */
+  readonly open: (monitor: SipMonitor) => SipServerTransport;
+  /** Resolves the server's host name again, because an unreachable server may have moved. */
+  readonly resolve: () => void;
+}
+
+/** The log message for each change of a server's health. */
+const healthMessages = {
+  refused:
+    'Upstream SIP server is unreachable, so its requests fail over; check that it is running at this host and port',
+  silent:
+    'Upstream SIP server is not responding, so it gets no new sessions; check its load and the network',
+  'silent-for-long':
+    'Upstream SIP server is still not responding, so its existing sessions fail over too',
+  status: 'Upstream SIP server is rejecting requests, so it gets no new sessions; check its log',
+  returned: 'Upstream SIP server has recovered and gets requests again',
+  found:
+    'SIP server of another peer is reachable from this peer, so its calls can continue if that peer fails',
+} as const;
+
+/**
+ * Matches the CSeq header of BYE, CANCEL, PRACK, UPDATE and INFO. These requests belong to an existing call, so their
+ * responses do not show whether the server accepts new calls.
+ */
+const continuing = /^CSeq[ \t]*:[ \t]*\d+[ \t]+(?:BYE|CANCEL|PRACK|UPDATE|INFO)[ \t]*$/im;
+
+/**
+ * Runs the health checks of one SIP server. All messages to and from the server pass through its monitor, which decides
+ * when to send a probe or a keep-alive, and passes the evidence to `ServerHealth`.
+ */
+export class SipMonitor {
+  /** The transport as written in a Via header. */
+  readonly transport: 'UDP' | 'TCP' | 'TLS';
+  readonly sender: SipServerTransport;
+  readonly #options: SipMonitorOptions;
+  readonly #health: ServerHealth;
+  readonly #probe: SipProbe;
+  /**
+   * The time until which each response from the server is checked to see whether it belongs to an OPTIONS probe; 0 if
+   * no probe is outstanding.
+   */
+  #probedUntilMs = 0;
+  /** For each sent-by address that was tested, whether the response to a probe with that address has arrived. */
+  readonly #sentBys = new Map<string, boolean>();
+  #keptAliveMs: number;
+  #reason = '';
+
+  constructor(options: SipMonitorOptions) {
+    const { server, now } = options;
+    this.#options = options;
+    this.transport = viaTransports[server.transport];
+    this.#health = new ServerHealth(
+      options.health,
+      now(),
+      (health, cause) => this.#changed(health, cause),
+      server.isUnproven,
+    );
+    this.#probe = new SipProbe({ ...options, transport: this.transport });
+    this.#keptAliveMs = now();
+    this.sender = options.open(this);
+  }
+
+  get instance(): string {
+    return this.#options.server.instance;
+  }
+
+  get health(): Health {
+    return this.#health.health;
+  }
+
+  get unavailability(): Unavailability | undefined {
+    return this.#health.unavailability;
+  }
+
+  /** Whether the server was found unreachable, so that only probes may be sent to it. */
+  get isRefusing(): boolean {
+    return this.#health.isRefusing;
+  }
+
+  /**
+   * Returns whether the server's responses are known to reach this peer if the Via has a sent-by address that is not
+   * this peer's. That requires the server to implement `received`, and `rport` too if the port differs. The first call
+   * for an address sends a probe, which {@link resolved} repeats until its response arrives.
+   */
+  acceptsSentBy(sentBy: string): boolean {
+    if (!this.#sentBys.has(sentBy)) {
+      this.#sentBys.set(sentBy, false);
+      this.#probeSentBy(sentBy);
+    }
+    return this.#sentBys.get(sentBy) === true;
+  }
+
+  /** Sends a fully rewritten request. Returns false if it was not sent. */
+  deliver(message: Buffer): boolean {
+    if (!isAck(message)) this.#health.asked();
+    return this.sender.deliver(message);
+  }
+
+  refused(reason: string): void {
+    this.#reason = reason;
+    this.#health.refused();
+  }
+
+  connected(): void {
+    this.#health.connected();
+  }
+
+  /** Records that the server sent a request or a keep-alive. Only its configured transport affects its health. */
+  heard(transport: string): void {
+    if (transport === this.transport) this.#health.heard();
+  }
+
+  /**
+   * Records a response from the server. Only its configured transport affects its health.
+   * @returns true if the response belongs to a probe and must not be forwarded
+   */
+  responded(message: Buffer, transport: string): boolean {
+    if (transport !== this.transport) return false;
+    const status = statusOf(message);
+    if (this.#probedUntilMs > 0 && this.#probe.isAnswer(message)) {
+      const sentBy = [...this.#sentBys.keys()].find((each) => this.#probe.isAnswer(message, each));
+      if (sentBy !== undefined) this.#sentByAccepted(sentBy);
+      else if (status >= 200) this.#health.probeAnswered(status);
+      return true;
+    }
+    this.#health.heard();
+    const affectsHealth = status >= 200 && this.#health.needsStatus(status);
+    if (affectsHealth && !continuing.test(message.toString('latin1')))
+      this.#health.answered(status);
+    return false;
+  }
+
+  /** Sends a probe or a keep-alive if one is due. Call it every `healthLimits.tickMs`. */
+  tick(nowMs: number): void {
+    if (nowMs >= this.#probedUntilMs) this.#probedUntilMs = 0;
+    if (this.#health.tick(nowMs)) {
+      this.#health.asked();
+      this.#options.counters.count('sip_upstream', 'probe');
+      this.#probedUntilMs = nowMs + healthLimits.probeAnswerMs;
+      // The sent-by probes go first, so that their result is known when the server gets its first call.
+      if (this.health !== 'up') this.#repeatSentByProbes();
+      this.sender.probe(this.#probe.next());
+      if (this.health === 'gone') this.#options.resolve();
+    } else if (this.health === 'up' && nowMs - this.#keptAliveMs >= healthLimits.keepAliveMs) {
+      this.#keptAliveMs = nowMs;
+      this.sender.keepAlive();
+    }
+  }
+
+  /** Records that the transport has refreshed the server's address, which it does periodically, and can send to it. */
+  resolved(): void {
+    if (this.health === 'up') this.#repeatSentByProbes();
+  }
+
+  #repeatSentByProbes(): void {
+    for (const [sentBy, isAccepted] of this.#sentBys) if (!isAccepted) this.#probeSentBy(sentBy);
+  }
+
+  #probeSentBy(sentBy: string): void {
+    this.#probedUntilMs = this.#options.now() + healthLimits.probeAnswerMs;
+    this.sender.probe(this.#probe.next(sentBy));
+  }
+
+  #sentByAccepted(sentBy: string): void {
+    if (this.#sentBys.get(sentBy) === true) return;
+    this.#sentBys.set(sentBy, true);
+    this.#options.healthChanged();
+  }
+
+  #changed(health: Health, cause: HealthCause | undefined): void {
+    const { counters, log, server, healthChanged } = this.#options;
+    const { instance, host, port, transport } = server;
+    const isForLong = cause === 'silent' && health === 'gone';
+    const good = server.isUnproven === true ? 'found' : 'returned';
+    const reason = isForLong ? 'silent-for-long' : (cause ?? good);
+    counters.count('sip_upstream', reason);
+    const error = cause === 'refused' ? { error: this.#reason } : {};
+    const level = reason === 'found' ? 'info' : 'warn';
+    log[level]({ ...error, instance, host, port, transport }, healthMessages[reason]);
+    healthChanged();
+    if (cause === 'refused') this.#options.resolve();
+  }
+}
+
+function isAck(message: Buffer): boolean {
+  return message[0] === 0x41 && message[1] === 0x43 && message[2] === 0x4b && message[3] === 0x20;
+}
+
+/** Reads the three digits after `SIP/2.0 `. The result is meaningless for a malformed response. */
+function statusOf(response: Buffer): number {
+  return (response[8]! - 48) * 100 + (response[9]! - 48) * 10 + response[10]! - 48;
+}
