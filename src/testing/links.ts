@@ -1,20 +1,22 @@
+import type { Counters } from '../base/counters.ts';
 import type { Core } from '../core/core.ts';
 import type { World } from '../core/world.ts';
 import { linkLimits } from '../cluster/limits.ts';
+import { Queries, type QueryLane } from '../cluster/queries.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../http/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { LinkHandler } from '../io/link/index.ts';
-import type { Assignment } from '../sip/index.ts';
 import type { Clock } from './clock.ts';
 import { LinkExchange, type ExchangeEnd } from './link-exchange.ts';
 import type { Hop, Trace } from './trace.ts';
-import type { PeerAsk } from '../cluster/messages/index.ts';
 
 /** A peer, as the simulated links see it. */
 export interface LinkEnd {
   readonly name: string;
   readonly core: Pick<Core, 'linkHandler' | 'peerUp'>;
+  readonly counters: Counters;
+  readonly defects: unknown[];
   /** Runs an action in the peer's process: now, after a stall, or never if the process has ended. */
   run(action: () => void): void;
 }
@@ -164,7 +166,7 @@ export class SimulatedLinks {
         if (this.isDirectoryDown) hop.fate = 'lost';
         else this.#send(hop, ({ core }) => core.linkHandler.note(transaction, { ...assignment }));
       },
-      ask: (asks, done) => this.ask(from, asks, (...result) => own.run(() => done(...result))),
+      ask: this.#askOf(own),
       openHttp: (to, ...exchange) => this.openHttp(from, to, ...exchange),
       clientGone: () => undefined,
     };
@@ -211,52 +213,37 @@ export class SimulatedLinks {
     return this.#known.get(from)?.has(to) === true && (isStill || isCut);
   }
 
-  /**
-   * Asks several peers which instance has a SIP transaction. As with real links, the result is the first reply that
-   * names an instance, or undefined if no such reply arrives in time.
-   */
-  ask(
-    from: string,
-    questions: readonly PeerAsk[],
-    answered: (assignment: Assignment | undefined, unanswered: readonly string[]) => void,
-  ): void {
-    const { clock } = this.#options;
-    let open = questions.length;
-    let isDone = false;
-    const unanswered = new Set(questions.map(({ peer }) => peer));
-    const finish = (assignment: Assignment | undefined): void => {
-      if (isDone) return;
-      isDone = true;
-      deadline.cancel();
-      answered(assignment, this.isDirectoryDown ? [] : [...unanswered]);
-    };
-    const deadline = clock.after(transactionLimits.askTimeoutMs, () => finish(undefined));
-    const told = (assignment: Assignment | undefined): void => {
-      open--;
-      if (assignment !== undefined || open === 0) finish(assignment);
-    };
-    if (questions.length === 0) clock.after(0, () => finish(undefined));
-    for (const question of questions) {
-      this.#askOne(from, question, (found) => {
-        if (!this.#full.has(`${from}>${question.peer}`)) unanswered.delete(question.peer);
-        told(found);
-      });
-    }
-  }
-
-  #askOne(from: string, question: PeerAsk, told: (found: Assignment | undefined) => void): void {
+  /** Returns the function with which a peer queries others, through the production `Queries`. */
+  #askOf(own: LinkEnd): World['links']['ask'] {
+    const { name: from, counters } = own;
     const { clock, trace } = this.#options;
-    const { peer, transaction, claim } = question;
-    const asked = trace.word('ask', from, peer, transaction);
-    const isSent = this.#send(asked, (end) => {
-      if (this.isDirectoryDown) return;
-      const found = end.core.linkHandler.ask(transaction, claim);
-      const answer = trace.word('answer', peer, from, transaction);
-      // The reply travels on the gRPC stream of the query, so it is sent even if the queried peer does not know the
-      // sender as a member.
-      this.#carryHop(answer, () => told(found));
+    const schedule: Clock['schedule'] = (atMs, callback) =>
+      clock.schedule(atMs, () => own.run(callback));
+    const queries = new Queries({
+      limits: { ...linkLimits, ...transactionLimits },
+      counters,
+      log: { error: (fields) => own.defects.push(fields) },
+      clock: { now: clock.now, schedule },
+      defer: (callback) => void schedule(clock.nowMs, callback),
     });
-    if (!isSent) clock.after(0, () => told(undefined));
+    const laneTo = (peer: string): QueryLane | undefined => {
+      const ask: QueryLane['outbox']['ask'] = (id, transaction, claim) =>
+        this.#send(trace.word('ask', from, peer, transaction), ({ core }) => {
+          if (this.isDirectoryDown) return;
+          const found = core.linkHandler.ask(transaction, claim);
+          // The reply travels on the gRPC stream of the query, so it is sent even if the queried peer does not know the
+          // sender as a member.
+          this.#carryHop(trace.word('answer', peer, from, transaction), (end) => {
+            if (end === own) queries.answer(lane, id, found);
+          });
+        });
+      const lane = { outbox: { ask } };
+      return this.isUp(from, peer) ? lane : undefined;
+    };
+    return (questions, answered) =>
+      queries.ask(questions, laneTo, (assignment, unanswered) =>
+        answered(assignment, this.isDirectoryDown ? [] : unanswered),
+      );
   }
 
   /** Opens an HTTP exchange. Returns undefined if the link is down. */

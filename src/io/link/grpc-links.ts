@@ -1,13 +1,14 @@
 import { Server } from '@grpc/grpc-js';
 import type { LinkFindings } from '../../base/link-findings.ts';
+import { Queries, type Answered } from '../../cluster/queries.ts';
 import { parseHostPort } from '../../config/address.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../../http/index.ts';
 import type { Envelope } from '../../routing/envelope.ts';
 import type { SipTarget } from '../../sip-proxy/sip-target.ts';
 import type { Assignment } from '../../sip/index.ts';
 import type { ShownCertificate } from '../certificate-files.ts';
+import { systemClock } from '../system-clock.ts';
 import { AcceptedLinks } from './accepted-links.ts';
-import { Queries, type Answered } from './queries.ts';
 import { OutboundLink } from './outbound-link.ts';
 import type { Lane, LaneContext } from './lane.ts';
 import { LinkCertificates } from './link-certificates.ts';
@@ -33,7 +34,7 @@ export class GrpcLinks implements Links {
 
   constructor(options: LinkOptions) {
     const limits = { ...defaultLimits, ...options.limits };
-    const queries = new Queries(limits, options.counters, options.log);
+    const queries = new Queries({ ...options, limits, clock: systemClock, defer: queueMicrotask });
     this.#context = { ...options, limits, queries };
     this.#server = new Server(serverOptions(this.#context.limits));
   }

@@ -2,7 +2,7 @@ import type { Buffer } from 'node:buffer';
 import type { Envelope } from '../../routing/envelope.ts';
 import type { SipTarget } from '../../sip-proxy/sip-target.ts';
 import type { Assignment } from '../../sip/index.ts';
-import type { Queries } from './queries.ts';
+import type { Queries } from '../../cluster/queries.ts';
 import { BatchDecoder } from './batch-decoder.ts';
 import type { OutboundExchanges, InboundExchanges } from './exchanges.ts';
 import type { FrameSink, HelloFrame, LaneKind, ReceivedHttpFrame } from './frame.ts';

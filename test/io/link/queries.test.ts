@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
-import { Queries } from '../../../src/io/link/queries.ts';
-import type { QueryLane } from '../../../src/io/link/queries.ts';
+import { Queries, type QueryLane } from '../../../src/cluster/queries.ts';
 import { defaultLimits } from '../../../src/io/link/options.ts';
 import type { LinkLimits } from '../../../src/io/link/options.ts';
 import { Outbox } from '../../../src/io/link/outbox.ts';
 import type { Assignment } from '../../../src/sip/index.ts';
+import { Clock } from '../../../src/testing/clock.ts';
 import {
   Cable,
   Recorder,
@@ -254,14 +254,17 @@ describe('transactions over links', () => {
 describe('asks that wait', () => {
   function setUp(limits: Partial<LinkLimits> = {}): {
     asks: Queries;
+    clock: Clock;
     counters: Counters;
     lane: (takesFrames?: boolean) => QueryLane;
   } {
     const counters = new Counters();
     const all = { ...defaultLimits, ...limits };
     const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
+    const clock = new Clock();
     return {
-      asks: new Queries(all, counters, log),
+      asks: new Queries({ limits: all, counters, log, clock, defer: queueMicrotask }),
+      clock,
       counters,
       lane: (takesFrames = true) => {
         const outbox = new Outbox({ write: () => undefined }, all, counters, () => undefined);
@@ -272,7 +275,7 @@ describe('asks that wait', () => {
   }
 
   it('end when their time is up, all by one timer, which then stops', async () => {
-    const { asks, counters, lane } = setUp({ askTimeoutMs: 5 });
+    const { asks, clock, counters, lane } = setUp({ askTimeoutMs: 5 });
     const silent = lane();
     const answers = Array.from(
       { length: 100 },
@@ -281,11 +284,12 @@ describe('asks that wait', () => {
           asks.ask([question('b'), question('c')], () => silent, resolve);
         }),
     );
-    assert.ok(asks.isSweeping);
-    assert.equal(asks.size, 100);
+    clock.run(4);
+    assert.deepEqual([asks.size, clock.waiting], [100, 1]);
+    clock.run(1);
     for (const answer of await Promise.all(answers)) assert.equal(answer, undefined);
     assert.equal(asks.size, 0);
-    assert.equal(asks.isSweeping, false);
+    assert.equal(clock.waiting, 0);
     assert.equal(counters.get('link_asks', 'timeout'), 100);
     // The numbers of the first ask: its time was up long ago.
     assert.ok(asks.answer(silent, 1, toB));
@@ -293,7 +297,7 @@ describe('asks that wait', () => {
   });
 
   it('do not run on from one sweep to the next', async () => {
-    const { asks, counters, lane } = setUp({ askTimeoutMs: 5 });
+    const { asks, clock, counters, lane } = setUp({ askTimeoutMs: 5 });
     const silent = lane();
     const again = await new Promise<Assignment | undefined>((resolve) => {
       asks.ask(
@@ -303,6 +307,9 @@ describe('asks that wait', () => {
           asks.ask([question('b')], () => silent, resolve);
         },
       );
+      clock.run(9);
+      assert.equal(counters.get('link_asks', 'timeout'), 1);
+      clock.run(1);
     });
     assert.equal(again, undefined);
     assert.equal(counters.get('link_asks', 'timeout'), 2);

@@ -1,14 +1,23 @@
-import { performance } from 'node:perf_hooks';
-import type { Counters } from '../../base/counters.ts';
-import type { Log } from '../../base/log.ts';
-import type { Assignment } from '../../sip/index.ts';
-import type { LinkLimits } from './options.ts';
-import type { Outbox } from './outbox.ts';
-import type { PeerAsk } from '../../cluster/messages/index.ts';
+import type { Clock } from '../base/clock.ts';
+import type { Counters } from '../base/counters.ts';
+import type { Log } from '../base/log.ts';
+import { Timer } from '../base/timer.ts';
+import type { Assignment } from '../sip/index.ts';
+import type { PeerAsk } from './messages/index.ts';
 
 /** The part of a lane that a query needs. A reply must arrive on the same lane object that carried the query. */
 export interface QueryLane {
-  readonly outbox: Outbox;
+  /** `ask` queues a query, and returns false if the lane is too full for it. */
+  readonly outbox: { ask(id: number, transaction: string, claim: Assignment | undefined): boolean };
+}
+
+export interface QueriesOptions {
+  readonly limits: Readonly<Record<'asksMax' | 'askTimeoutMs' | 'queriesPerAskMax', number>>;
+  readonly counters: Counters;
+  readonly log: Log<'error'>;
+  readonly clock: Clock;
+  /** Calls back as soon as the caller has returned. A real timer would delay a request by a millisecond. */
+  readonly defer: (callback: () => void) => void;
 }
 
 /** Receives the result of a query, and the peers that were too slow or whose lane was too full for it. */
@@ -38,28 +47,22 @@ interface PendingReply {
  * have the same timeout, so the map's insertion order is the order of the deadlines, and one timer serves all.
  */
 export class Queries {
-  readonly #limits: LinkLimits;
+  readonly #options: QueriesOptions;
   readonly #counters: Counters;
-  readonly #log: Log<'info' | 'warn' | 'error'>;
+  readonly #timer: Timer;
   readonly #questions = new Map<number, PendingReply>();
   #pendingCount = 0;
   #lastId = 0;
-  #timer: NodeJS.Timeout | undefined;
 
-  constructor(limits: LinkLimits, counters: Counters, log: Log<'info' | 'warn' | 'error'>) {
-    this.#limits = limits;
-    this.#counters = counters;
-    this.#log = log;
+  constructor(options: QueriesOptions) {
+    this.#options = options;
+    this.#counters = options.counters;
+    this.#timer = new Timer(options.clock, () => this.#sweep());
   }
 
   /** The number of pending queries. */
   get size(): number {
     return this.#pendingCount;
-  }
-
-  /** True while the timeout timer runs. It starts with the first query and stops when it fires with none pending. */
-  get isSweeping(): boolean {
-    return this.#timer !== undefined;
   }
 
   /** Sends a query to several peers. `answered` is called exactly once, and never before this method returns. */
@@ -68,7 +71,7 @@ export class Queries {
     laneOf: (peer: string) => QueryLane | undefined,
     answered: Answered,
   ): void {
-    const { asksMax, askTimeoutMs, queriesPerAskMax } = this.#limits;
+    const { asksMax, askTimeoutMs, queriesPerAskMax } = this.#options.limits;
     if (this.#pendingCount >= asksMax) return this.#completeLater(answered, 'limit', []);
     const asked = questions.slice(0, queriesPerAskMax);
     this.#counters.count('link_ask_drops', 'limit', questions.length - asked.length);
@@ -77,7 +80,7 @@ export class Queries {
     const ask: PendingQuery = {
       firstId,
       lastId: this.#lastId,
-      deadlineMs: performance.now() + askTimeoutMs,
+      deadlineMs: this.#options.clock.now() + askTimeoutMs,
       answered,
       waiting: 0,
       unanswered: [],
@@ -92,7 +95,7 @@ export class Queries {
     });
     if (ask.waiting === 0) return this.#completeLater(answered, 'unknown', ask.unanswered);
     this.#pendingCount += 1;
-    this.#timer ??= setTimeout(this.#sweep, askTimeoutMs).unref();
+    this.#timer.noLaterThan(ask.deadlineMs);
   }
 
   /** Handles a reply. Returns false for a protocol violation: no query with that id was sent on this lane. */
@@ -104,8 +107,8 @@ export class Queries {
       return true;
     }
     if (pending.lane !== lane) return false;
-    const sentMs = pending.ask.deadlineMs - this.#limits.askTimeoutMs;
-    this.#counters.roundTrip(pending.peer).add((performance.now() - sentMs) / 1_000);
+    const sentMs = pending.ask.deadlineMs - this.#options.limits.askTimeoutMs;
+    this.#counters.roundTrip(pending.peer).add((this.#options.clock.now() - sentMs) / 1_000);
     this.#settle(id, pending.ask, assignment);
     return true;
   }
@@ -137,7 +140,7 @@ export class Queries {
   }
 
   #completeLater(answered: Answered, outcome: Outcome, unanswered: readonly string[]): void {
-    queueMicrotask(() => this.#complete(answered, outcome, undefined, unanswered));
+    this.#options.defer(() => this.#complete(answered, outcome, undefined, unanswered));
   }
 
   #complete(
@@ -151,21 +154,18 @@ export class Queries {
       answered(assignment, unanswered);
     } catch (error) {
       this.#counters.count('link_sip_drops', 'handler_failed');
-      this.#log.error({ err: error }, 'internal error while handling the result of a peer query');
+      this.#options.log.error(
+        { err: error },
+        'internal error while handling the result of a peer query',
+      );
     }
   }
 
-  readonly #sweep = (): void => {
-    const nowMs = performance.now();
+  #sweep(): void {
+    const nowMs = this.#options.clock.now();
     for (const { ask } of this.#questions.values()) {
-      // A timer can fire a fraction of a millisecond early.
-      if (ask.deadlineMs - nowMs > 1) break;
+      if (ask.deadlineMs > nowMs) return this.#timer.noLaterThan(ask.deadlineMs);
       this.#end(ask, 'timeout', undefined);
     }
-    const [oldest] = this.#questions.values();
-    this.#timer =
-      oldest === undefined
-        ? undefined
-        : setTimeout(this.#sweep, Math.max(oldest.ask.deadlineMs - nowMs, 1)).unref();
-  };
+  }
 }
