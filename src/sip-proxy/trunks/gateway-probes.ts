@@ -77,12 +77,16 @@ export class GatewayProbes {
     this.#pending.clear();
   }
 
-  /** Handles the response to a probe of any process. Returns false for all other responses. */
+  /** Handles the response to a probe of any process of this cluster. Returns false for all other responses. */
   takeResponse(response: SipMessage): boolean {
     const { callId, status } = response;
     if (!callId.startsWith(callIdPrefix)) return false;
+    const end = callId.indexOf('@');
+    // The probe of another Sailring cluster passes through this one to a server, and its response has our Via on top. Only
+    // the branch shows whose transaction a response belongs to (RFC 3261 section 17.1.3).
+    if (response.topVia?.branch !== branchOf(callId.slice(callIdPrefix.length, end))) return false;
     const { names, ports } = this.#options;
-    const prober = callId.slice(callId.indexOf('@') + 1);
+    const prober = callId.slice(end + 1);
     if (prober !== names.self) ports.relayResponse(prober, response.bytes);
     else if (status >= 200) this.#end(callId, status === 503 ? 'it responded with 503' : undefined);
     return true;
@@ -169,6 +173,10 @@ export class GatewayProbes {
   }
 }
 
+function branchOf(id: string): string {
+  return `z9hG4bK${id}`;
+}
+
 /** Builds a probe. It has a Contact and the trunk's headers, because some carriers identify the customer by them. */
 function probeRequest(
   trunk: Trunk,
@@ -180,7 +188,7 @@ function probeRequest(
   const uri = `sip:${carrierHost(trunk, gateway)}`;
   const lines = [
     `OPTIONS ${uri} SIP/2.0`,
-    `Via: SIP/2.0/${transport} ${own};rport;branch=z9hG4bK${id}`,
+    `Via: SIP/2.0/${transport} ${own};rport;branch=${branchOf(id)}`,
     'Max-Forwards: 70',
     `From: <sip:sailring@${advertised}>;tag=${id}`,
     `To: <${uri}>`,
