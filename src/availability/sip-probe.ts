@@ -1,4 +1,4 @@
-import { hash64 } from '../sip/index.ts';
+import { buildProbe, hash64 } from '../sip/index.ts';
 
 export interface SipProbeOptions {
   /** The server's `host:port`, as it is written in a URI. */
@@ -30,21 +30,16 @@ export class SipProbe {
   next(sentBy?: string): Buffer {
     const { hostPort, transport, localAddress } = this.#options;
     const id = `${this.#markFor(sentBy)}${++this.#count}`;
-    const to = `sip:${hostPort}`;
     const own = localAddress();
     const alias = transport === 'TLS' ? ';alias' : '';
-    const lines = [
-      `OPTIONS ${to} SIP/2.0`,
-      `Via: SIP/2.0/${transport} ${sentBy ?? own};branch=z9hG4bK${id};rport${alias}`,
-      'Max-Forwards: 0',
-      `From: <sip:${own}>;tag=${this.#count}`,
-      `To: <${to}>`,
-      `Call-ID: ${id}`,
-      'CSeq: 1 OPTIONS',
-      'Accept: application/sdp',
-      'Content-Length: 0',
-    ];
-    return Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1');
+    return buildProbe({
+      uri: `sip:${hostPort}`,
+      via: `SIP/2.0/${transport} ${sentBy ?? own};branch=z9hG4bK${id};rport${alias}`,
+      from: `<sip:${own}>;tag=${this.#count}`,
+      maxForwards: 0,
+      callId: id,
+      lines: 'Accept: application/sdp\r\n',
+    });
   }
 
   /**

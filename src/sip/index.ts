@@ -31,6 +31,7 @@ export { hash64, hashInto } from './hash64.ts';
 export { canonicalName, fieldName, HeaderId } from './header-names.ts';
 export { SipMessage, splitList } from './message.ts';
 export { hasStatusLine, parseSipMessage } from './parse.ts';
+export { buildProbe } from './probe.ts';
 export { buildRequest, type RequestParts } from './request.ts';
 export { buildResponse, type ResponseParts } from './response.ts';
 export * from './route.ts';

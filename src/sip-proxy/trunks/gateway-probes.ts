@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { Timer } from '../../base/timer.ts';
 import { digestOf } from '../../routing/routing-key.ts';
-import type { SipMessage } from '../../sip/index.ts';
+import { buildProbe, type SipMessage } from '../../sip/index.ts';
 import type { ListenerNames } from '../arrival.ts';
 import { trunkLimits } from '../limits.ts';
 import type { SipTarget } from '../sip-target.ts';
@@ -185,17 +185,12 @@ function probeRequest(
   id: string,
   callId: string,
 ): Buffer {
-  const uri = `sip:${carrierHost(trunk, gateway)}`;
-  const lines = [
-    `OPTIONS ${uri} SIP/2.0`,
-    `Via: SIP/2.0/${transport} ${own};rport;branch=${branchOf(id)}`,
-    'Max-Forwards: 70',
-    `From: <sip:sailring@${advertised}>;tag=${id}`,
-    `To: <${uri}>`,
-    `Call-ID: ${callId}`,
-    'CSeq: 1 OPTIONS',
-    `Contact: <sip:${advertised};transport=${transport.toLowerCase()}>`,
-    `${outgoingLines(trunk)}Content-Length: 0`,
-  ];
-  return Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1');
+  return buildProbe({
+    uri: `sip:${carrierHost(trunk, gateway)}`,
+    via: `SIP/2.0/${transport} ${own};rport;branch=${branchOf(id)}`,
+    from: `<sip:sailring@${advertised}>;tag=${id}`,
+    maxForwards: 70,
+    callId,
+    lines: `Contact: <sip:${advertised};transport=${transport.toLowerCase()}>\r\n${outgoingLines(trunk)}`,
+  });
 }
