@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
-import { StreamFramer, type StreamFrame } from '../../sip/index.ts';
+import type { StreamFrame } from '../../sip/index.ts';
+import { FramedSocket, pong } from '../framed-socket.ts';
 import { ConnectionAge } from './connection-age.ts';
 import type { SipConnection, SipConnectionOptions } from './connection.ts';
 
@@ -11,8 +12,6 @@ export interface StreamConnectionOptions extends SipConnectionOptions<Socket, 't
 /** A keep-alive ping (RFC 5626 section 4.4.1). Servers close a connection on which they receive no data. */
 const ping = Buffer.from('\r\n\r\n');
 
-/** The response to a keep-alive ping. Receivers ignore a CRLF between messages (RFC 3261 section 7.5). */
-const pong = Buffer.from('\r\n');
 const A = 65;
 const S = 83;
 const slash = 47;
@@ -21,26 +20,19 @@ const space = 32;
 const two = 50;
 
 /**
- * One SIP connection over TCP or TLS. It frames messages, answers keep-alives and bounds the send backlog.
+ * One SIP connection with a client or a carrier, over TCP or TLS.
  *
  * A remote end that half-closes while its requests are pending still receives their responses. A full close looks the
  * same until a write fails, so the connection periodically writes a CRLF to find out.
  */
 export class StreamConnection implements SipConnection {
   readonly #options: StreamConnectionOptions;
-  readonly #framer = new StreamFramer();
+  readonly #framed: FramedSocket;
   readonly #age: ConnectionAge;
-  /** The time at which the current incomplete message began to arrive. */
-  #partialSinceMs: number | undefined;
   /** The number of received requests without a final response. A request that never gets one stays counted. */
   #unanswered = 0;
   /** Whether the remote end has stopped sending but may still be waiting for responses. */
   #isHalfClosed = false;
-  /**
-   * The number of keep-alive responses (pongs) that the kernel has not yet accepted. Each queued write costs far more
-   * than its 2 bytes.
-   */
-  #pongsWaiting = 0;
   #probeTimer: NodeJS.Timeout | undefined;
   /** Whether this side has sent its FIN. The next periodic `sweep` then destroys the socket. */
   #isEnding = false;
@@ -49,8 +41,14 @@ export class StreamConnection implements SipConnection {
     this.#options = options;
     const { socket, context, closed } = options;
     this.#age = new ConnectionAge(context);
-    socket.setNoDelay(true);
-    socket.on('data', (chunk: Buffer) => this.#take(chunk));
+    this.#framed = new FramedSocket({
+      socket,
+      limits: context.limits,
+      counters: context.counters,
+      active: () => this.#age.active(),
+      receive: (frame) => this.#handle(frame),
+      overflowed: () => this.#destroy('slow-reader'),
+    });
     socket.on('error', ({ code }: NodeJS.ErrnoException) =>
       context.counters.count('sip_connections_lost', code === 'ETIMEDOUT' ? 'dead' : 'error'),
     );
@@ -69,14 +67,14 @@ export class StreamConnection implements SipConnection {
   }
 
   send(message: Buffer): boolean {
-    if (!this.isOpen || !this.#write(message)) return false;
+    if (!this.isOpen || !this.#framed.write(message)) return false;
     this.#sent(message);
     return true;
   }
 
   respondHalfClosed(message: Buffer, lost: () => void): boolean {
     if (!this.#isHalfClosed || this.#isEnding) return false;
-    const isWritten = this.#write(message, (error) => {
+    const isWritten = this.#framed.write(message, (error) => {
       if (error) lost();
     });
     if (isWritten) this.#sent(message);
@@ -89,12 +87,7 @@ export class StreamConnection implements SipConnection {
       socket.destroy();
       return;
     }
-    const partialMs = this.#partialSinceMs === undefined ? 0 : nowMs - this.#partialSinceMs;
-    if (partialMs > context.limits.partialMessageMs) {
-      context.counters.count('sip_connections_lost', 'partial-message');
-      socket.destroy();
-      return;
-    }
+    if (this.#framed.isStalled(nowMs)) return this.#destroy('partial-message');
     const overdue = this.#age.overdue(nowMs);
     if (overdue === undefined) return this.#keepAlive(nowMs);
     context.counters.count('sip_connections_lost', overdue);
@@ -108,9 +101,9 @@ export class StreamConnection implements SipConnection {
 
   #keepAlive(nowMs: number): void {
     const { socket, context, outgoing } = this.#options;
-    if (this.#isHalfClosed) this.#write(pong);
+    if (this.#isHalfClosed) this.#framed.write(pong);
     else if (outgoing !== undefined) {
-      if (this.#age.takePing(nowMs)) this.#write(ping);
+      if (this.#age.takePing(nowMs)) this.#framed.write(ping);
     } else if (this.#age.isIdle(nowMs)) {
       // The connection stays open only for a possible call, so TCP must find out whether the client still exists.
       socket.setKeepAlive(true, context.limits.pingIntervalMs);
@@ -122,9 +115,9 @@ export class StreamConnection implements SipConnection {
     if (this.#unanswered === 0) return this.end();
     this.#isHalfClosed = true;
     // If the remote end has closed completely, the first write causes a reset and the second write detects it.
-    this.#write(pong);
+    this.#framed.write(pong);
     const { halfCloseProbeMs } = this.#options.context.limits;
-    this.#probeTimer = setTimeout(() => this.#write(pong), halfCloseProbeMs);
+    this.#probeTimer = setTimeout(() => this.#framed.write(pong), halfCloseProbeMs);
     this.#probeTimer.unref();
   }
 
@@ -135,36 +128,9 @@ export class StreamConnection implements SipConnection {
     if (this.#isHalfClosed && this.#unanswered === 0) this.end();
   }
 
-  #pong(): void {
-    const { counters, limits } = this.#options.context;
-    if (this.#pongsWaiting >= limits.pongsWaitingMax) return counters.count('sip_drops', 'pong');
-    if (this.#write(pong, this.#ponged)) this.#pongsWaiting++;
-  }
-
-  readonly #ponged = (): void => {
-    this.#pongsWaiting--;
-  };
-
-  #write(bytes: Buffer, written?: (error: Error | null | undefined) => void): boolean {
-    const { socket, context } = this.#options;
-    if (this.#isEnding || socket.destroyed || !socket.writable) return false;
-    if (socket.writableLength + bytes.length > context.limits.connectionBacklogBytesMax) {
-      context.counters.count('sip_connections_lost', 'slow-reader');
-      socket.destroy();
-      return false;
-    }
-    socket.write(bytes, written);
-    return true;
-  }
-
-  #take(chunk: Buffer): void {
-    const nowMs = this.#age.active();
-    const frames = this.#framer.push(chunk);
-    // This chunk completed a message, so any incomplete message after it began just now. Restart its timeout.
-    if (frames.length > 0) this.#partialSinceMs = undefined;
-    if (this.#framer.isInMessage) this.#partialSinceMs ??= nowMs;
-    else this.#partialSinceMs = undefined;
-    for (const frame of frames) this.#handle(frame);
+  #destroy(reason: string): void {
+    this.#options.context.counters.count('sip_connections_lost', reason);
+    this.#options.socket.destroy();
   }
 
   #handle(frame: StreamFrame): void {
@@ -178,8 +144,7 @@ export class StreamConnection implements SipConnection {
         mirrored.received(frame.bytes);
         return receive(frame.bytes);
       case 'ping':
-        context.counters.count('sip_received', 'keep-alive');
-        return this.#pong();
+        return context.counters.count('sip_received', 'keep-alive');
       case 'fault':
         context.counters.count('sip_drops', frame.cause);
         // A framing error ends the connection. Any headers that were read are still passed on, so that the sender can
