@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { Timer } from '../../base/timer.ts';
 import { digestOf } from '../../routing/routing-key.ts';
-import type { SipMessage } from '../../sip/index.ts';
+import { buildProbe, type SipMessage } from '../../sip/index.ts';
 import type { ListenerNames } from '../arrival.ts';
 import { trunkLimits } from '../limits.ts';
 import type { SipTarget } from '../sip-target.ts';
@@ -77,12 +77,16 @@ export class GatewayProbes {
     this.#pending.clear();
   }
 
-  /** Handles the response to a probe of any process. Returns false for all other responses. */
+  /** Handles the response to a probe of any process of this cluster. Returns false for all other responses. */
   takeResponse(response: SipMessage): boolean {
     const { callId, status } = response;
     if (!callId.startsWith(callIdPrefix)) return false;
+    const end = callId.indexOf('@');
+    // The probe of another Sailring cluster passes through this one to a server, and its response has our Via on top. Only
+    // the branch shows whose transaction a response belongs to (RFC 3261 section 17.1.3).
+    if (response.topVia?.branch !== branchOf(callId.slice(callIdPrefix.length, end))) return false;
     const { names, ports } = this.#options;
-    const prober = callId.slice(callId.indexOf('@') + 1);
+    const prober = callId.slice(end + 1);
     if (prober !== names.self) ports.relayResponse(prober, response.bytes);
     else if (status >= 200) this.#end(callId, status === 503 ? 'it responded with 503' : undefined);
     return true;
@@ -169,6 +173,10 @@ export class GatewayProbes {
   }
 }
 
+function branchOf(id: string): string {
+  return `z9hG4bK${id}`;
+}
+
 /** Builds a probe. It has a Contact and the trunk's headers, because some carriers identify the customer by them. */
 function probeRequest(
   trunk: Trunk,
@@ -177,17 +185,12 @@ function probeRequest(
   id: string,
   callId: string,
 ): Buffer {
-  const uri = `sip:${carrierHost(trunk, gateway)}`;
-  const lines = [
-    `OPTIONS ${uri} SIP/2.0`,
-    `Via: SIP/2.0/${transport} ${own};rport;branch=z9hG4bK${id}`,
-    'Max-Forwards: 70',
-    `From: <sip:sailring@${advertised}>;tag=${id}`,
-    `To: <${uri}>`,
-    `Call-ID: ${callId}`,
-    'CSeq: 1 OPTIONS',
-    `Contact: <sip:${advertised};transport=${transport.toLowerCase()}>`,
-    `${outgoingLines(trunk)}Content-Length: 0`,
-  ];
-  return Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1');
+  return buildProbe({
+    uri: `sip:${carrierHost(trunk, gateway)}`,
+    via: `SIP/2.0/${transport} ${own};rport;branch=${branchOf(id)}`,
+    from: `<sip:sailring@${advertised}>;tag=${id}`,
+    maxForwards: 70,
+    callId,
+    lines: `Contact: <sip:${advertised};transport=${transport.toLowerCase()}>\r\n${outgoingLines(trunk)}`,
+  });
 }

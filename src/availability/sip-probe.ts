@@ -1,11 +1,10 @@
-import { randomBytes } from 'node:crypto';
-import { isIPv6 } from 'node:net';
-import { formatHostPort } from '../../config/address.ts';
-import { hash64 } from '../../sip/index.ts';
+import { buildProbe, hash64 } from '../sip/index.ts';
 
 export interface SipProbeOptions {
-  readonly host: string;
-  readonly port: number;
+  /** The server's `host:port`, as it is written in a URI. */
+  readonly hostPort: string;
+  /** A token that cannot be guessed, so that no message but a probe and its response contains it. */
+  readonly token: string;
   readonly transport: 'UDP' | 'TCP' | 'TLS';
   /** Returns the `host:port` at which the server reaches this peer. */
   readonly localAddress: () => string;
@@ -14,12 +13,13 @@ export interface SipProbeOptions {
 /** Builds the OPTIONS health probes for one SIP server and recognises their responses. */
 export class SipProbe {
   readonly #options: SipProbeOptions;
-  /** The random prefix of each probe's Call-ID. It cannot be guessed, so no other message contains it. */
-  readonly #mark = `${randomBytes(12).toString('hex')}-`;
+  /** The prefix of each probe's Call-ID. */
+  readonly #mark: string;
   #count = 0;
 
   constructor(options: SipProbeOptions) {
     this.#options = options;
+    this.#mark = `${options.token}-`;
   }
 
   /**
@@ -28,23 +28,18 @@ export class SipProbe {
    * @param sentBy the address in the Via, if the probe tests that address instead of the server's health
    */
   next(sentBy?: string): Buffer {
-    const { host, port, transport, localAddress } = this.#options;
+    const { hostPort, transport, localAddress } = this.#options;
     const id = `${this.#markFor(sentBy)}${++this.#count}`;
-    const to = `sip:${formatHostPort(isIPv6(host) ? host : host.toLowerCase(), port)}`;
     const own = localAddress();
     const alias = transport === 'TLS' ? ';alias' : '';
-    const lines = [
-      `OPTIONS ${to} SIP/2.0`,
-      `Via: SIP/2.0/${transport} ${sentBy ?? own};branch=z9hG4bK${id};rport${alias}`,
-      'Max-Forwards: 0',
-      `From: <sip:${own}>;tag=${this.#count}`,
-      `To: <${to}>`,
-      `Call-ID: ${id}`,
-      'CSeq: 1 OPTIONS',
-      'Accept: application/sdp',
-      'Content-Length: 0',
-    ];
-    return Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1');
+    return buildProbe({
+      uri: `sip:${hostPort}`,
+      via: `SIP/2.0/${transport} ${sentBy ?? own};branch=z9hG4bK${id};rport${alias}`,
+      from: `<sip:${own}>;tag=${this.#count}`,
+      maxForwards: 0,
+      callId: id,
+      lines: 'Accept: application/sdp\r\n',
+    });
   }
 
   /**
