@@ -38,6 +38,8 @@ export interface Hop {
 /** Records every hop of a simulation, in the order of sending. */
 export class Trace {
   readonly hops: Hop[] = [];
+  /** Called for each hop as it is recorded. */
+  onHop: ((hop: Hop) => void) | undefined;
   readonly #now: () => number;
 
   constructor(now: () => number) {
@@ -90,6 +92,7 @@ export class Trace {
   #add(hop: Omit<Hop, 'atMs' | 'fate'>): Hop {
     const added: Hop = { atMs: this.#now(), ...hop, fate: 'arrived' };
     this.hops.push(added);
+    this.onHop?.(added);
     return added;
   }
 }

@@ -8,10 +8,12 @@ import {
 } from '../../src/http/index.ts';
 import { ClientExchange } from '../../src/io/http/client-exchange.ts';
 import type { Hosted, SimulatedPeer } from '../../src/testing/peer.ts';
+import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import type { UserAgent } from '../../src/testing/user-agent.ts';
 import { contextOf } from '../../src/testing/web-entry.ts';
-import type { Simulation } from './simulation.ts';
 import { SipServers } from './upstream-application.ts';
+
+type Cluster = Pick<SimulatedCluster<unknown>, 'clock' | 'random' | 'ingress'>;
 
 const ignore = (): undefined => undefined;
 
@@ -19,7 +21,7 @@ export const streamKinds = ['websocket', 'events', 'grpc'] as const;
 export type StreamKind = (typeof streamKinds)[number];
 
 const requestLines: Record<StreamKind, string> = {
-  websocket: 'Connection: Upgrade\r\nUpgrade: websocket',
+  websocket: `Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${'A'.repeat(22)}==`,
   events: 'Accept: text/event-stream',
   grpc: 'Content-Type: application/grpc\r\nTransfer-Encoding: chunked',
 };
@@ -30,7 +32,12 @@ export class RoomServers extends SipServers {
   readonly #stopped = new Set<string>();
 
   override host(peer: SimulatedPeer<UserAgent>): Hosted<UserAgent> {
-    const http: Application['serveHttp'] = (request, { instance }, response) => {
+    return { ...super.host(peer), http: this.httpOf(peer) };
+  }
+
+  /** Returns the HTTP servers as a peer reaches them. */
+  httpOf(peer: SimulatedPeer<unknown>): Application['serveHttp'] {
+    return (request, { instance }, response) => {
       const isTunnel = request.framing.kind === 'tunnel';
       const type = request.method === 'POST' ? 'application/grpc' : 'text/event-stream';
       const first = isTunnel ? 'Upgrade: websocket' : `Content-Type: ${type}`;
@@ -48,7 +55,6 @@ export class RoomServers extends SipServers {
       peer.environment.clock.after(1, () => peer.run(accept));
       return { data: ignore, end: ignore, reset: gone, pause: ignore, resume: ignore };
     };
-    return { ...super.host(peer), http };
   }
 
   /** Ends the HTTP server of an instance with all its connections. It refuses new ones until it is started. */
@@ -70,16 +76,18 @@ export class RoomClient {
   readonly kind: StreamKind;
   /** The instance of the open connection. */
   instance: string | undefined;
-  ingress: SimulatedPeer<UserAgent> | undefined;
+  ingress: SimulatedPeer<unknown> | undefined;
   cookies = '';
+  /** Further header lines of each request, each with its CRLF. */
+  headers = '';
   /** The times at which a peer closed the connection in the orderly way of its protocol. */
   readonly closedAtMs: number[] = [];
-  readonly #simulation: Simulation;
+  readonly #simulation: Cluster;
   readonly #keepsCookies: boolean;
   #exchange: ClientExchange | undefined;
   #hasLeft = false;
 
-  constructor(simulation: Simulation, room: number, kind: StreamKind, keepsCookies: boolean) {
+  constructor(simulation: Cluster, room: number, kind: StreamKind, keepsCookies: boolean) {
     this.#simulation = simulation;
     this.#keepsCookies = keepsCookies;
     this.room = room;
@@ -92,7 +100,7 @@ export class RoomClient {
     const peer = this.#simulation.ingress(`198.51.100.200:${port}`);
     if (this.#hasLeft || peer === undefined) return;
     const method = this.kind === 'grpc' ? 'POST' : 'GET';
-    const text = `${method} /?room=${this.room} HTTP/1.1\r\nHost: a\r\n${this.cookies}${requestLines[this.kind]}\r\n\r\n`;
+    const text = `${method} /?room=${this.room} HTTP/1.1\r\nHost: a\r\n${this.cookies}${this.headers}${requestLines[this.kind]}\r\n\r\n`;
     const parsed = parseRequestHead(Buffer.from(text));
     assert.equal(parsed.kind, 'head');
     const over = (): void => {
@@ -105,6 +113,7 @@ export class RoomClient {
       ...{ responseEnded: over, answered: over, broken: over },
     };
     const closed = (): void => void this.closedAtMs.push(this.#simulation.clock.nowMs);
+    let lastHex = '';
     const writer = {
       isStarted: false,
       isPersistent: false,
@@ -114,7 +123,9 @@ export class RoomClient {
         if (this.#exchange === exchange) this.#opened(headers, cookies);
       },
       data: (chunk: Uint8Array): boolean => {
-        if (Buffer.from(chunk).toString('hex') !== '880203f4') return true;
+        // An embedded module writes the header and the payload of a Close frame separately.
+        lastHex = (lastHex + Buffer.from(chunk).toString('hex')).slice(-8);
+        if (lastHex !== '880203f4') return true;
         closed();
         over();
         return true;

@@ -69,9 +69,12 @@ export class PeerSockets {
 
   io(defaults: World): SipIo {
     const { name, internal } = this.#peer;
+    const outside = { listeners: this.#listeners, sip: this.#sip(defaults) };
+    // A peer with an embedded module has no sockets for servers.
+    if (defaults.sipServers === undefined) return { ...defaults, ...outside };
     const { serverTransport, reaches } = this.#options;
     const sipServers: World['sipServers'] = {
-      ...defaults.sipServers!,
+      ...defaults.sipServers,
       transport: serverTransport,
       listeners: [internal, { ...internal, transport: 'TCP' }],
       healthOf: (instance) => (reaches(name, instance) ? 'up' : 'gone'),
@@ -89,11 +92,11 @@ export class PeerSockets {
     };
     const application: World['application'] = {
       ...defaults.application,
-      deliverSip: (message) => sipServers.deliver(name, message),
-      deliverResponse: (message) => sipServers.deliverResponse(name, message),
+      deliverSip: (message) => sipServers.deliver(this.#peer.core.instance, message),
+      deliverResponse: (message) => sipServers.deliverResponse(this.#peer.core.instance, message),
       answer: (flow, target) => sipServers.answer(flow, target),
     };
-    return { listeners: this.#listeners, sip: this.#sip(defaults), sipServers, application };
+    return { ...outside, sipServers, application };
   }
 
   #sip(defaults: World): World['sip'] {

@@ -1,7 +1,8 @@
+import { fnv1aText } from '../../../src/base/fnv1a.ts';
 import type { Rules } from '../../../src/dcr/index.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { fairWeather, type Weather } from '../../../src/testing/network.ts';
-import type { SimulatedPeer } from '../../../src/testing/peer.ts';
+import type { Hosted, SimulatedPeer } from '../../../src/testing/peer.ts';
 import { SimulatedCluster, type Death } from '../../../src/testing/simulated-cluster.ts';
 import {
   clientTransports,
@@ -29,8 +30,16 @@ export interface SiteOptions {
   /** Where remote servers send their initial requests. A sidecar server always uses its own peer. */
   readonly serverSpread: Spread | 'fixed';
   readonly weather?: Weather;
-  readonly config?: ConfigKeys;
+  /** Further configuration keys, for all peers or by the name of the peer. */
+  readonly config?: ConfigKeys | ((peer: string) => ConfigKeys);
   readonly rules?: Rules;
+  /** The number of worker processes of each peer. Default: 1. */
+  readonly workers?: number;
+  readonly countsRequests?: boolean;
+  /** Creates the HTTP servers or the embedded module of each process. */
+  readonly host?: (peer: SimulatedPeer<unknown>) => Hosted<unknown>;
+  /** Whether `host` runs a module in place of the sidecar servers. */
+  readonly isEmbedded?: boolean;
 }
 
 /** The address that the peers share towards the servers. */
@@ -42,29 +51,30 @@ const noticedMs = 3_000;
 
 /** A simulated cluster with all transports, whose servers, phones and carriers are strict user agents. */
 export class Site {
-  readonly cluster: SimulatedCluster<undefined>;
+  readonly cluster: SimulatedCluster<unknown>;
   readonly wire: Wire;
   /** The servers by instance name. */
   readonly servers = new Map<string, StrictAgent>();
-  /** The sockets of each peer, by its name. */
+  /** The sockets of each process, by its name. */
   readonly sockets = new Map<string, PeerSockets>();
   readonly #dns = new Map<string, readonly string[]>();
-  /** The peers that the shared addresses lead to. The first one holds the floating addresses. */
-  #reached: PeerSockets[] = [];
+  /** The processes of each peer that the shared addresses lead to. The first peer holds the floating addresses. */
+  #reached: PeerSockets[][] = [];
   #hostCount = 0;
 
   constructor(options: SiteOptions) {
-    const { seed, peers, remoteServers, serverTransport } = options;
+    const { seed, peers, remoteServers, serverTransport, workers = 1 } = options;
     const isSidecar = remoteServers === 0;
+    const serverCount = options.isEmbedded === true ? 0 : remoteServers || peers;
     const addresses = new Map(
-      Array.from({ length: isSidecar ? peers : remoteServers }, (_, index) =>
+      Array.from({ length: serverCount }, (_, index) =>
         isSidecar
           ? [`p${index + 1}`, `10.0.1.${index + 1}:5080`]
           : [`s${index + 1}`, `10.0.2.${index + 1}:5080`],
       ),
     );
     const reaches = (peer: string, instance: string): boolean =>
-      isSidecar ? peer === instance : addresses.has(instance);
+      isSidecar ? peerOf(peer) === instance : addresses.has(instance);
     let wire: Wire | undefined;
     const connect = (peer: SimulatedPeer<unknown>): PeerSockets => {
       wire ??= new Wire(peer.environment, options.weather ?? fairWeather);
@@ -76,19 +86,23 @@ export class Site {
         dns: this.#dns,
       });
       this.sockets.set(peer.name, sockets);
-      this.#reached.push(sockets);
+      if (peer.name === peerOf(peer.name)) this.#reached.push([]);
+      this.#reached.at(-1)!.push(sockets);
       return sockets;
     };
     this.cluster = new SimulatedCluster(
       {
         seed,
         peers,
-        sprayer: 'per-packet',
+        workers,
+        countsRequests: options.countsRequests ?? false,
+        sprayer: options.publicSpread === 'by-source' ? 'flow-sticky' : 'per-packet',
         ...(options.rules && { rules: options.rules }),
         config: (name) => configOf(name, addresses, options),
         createSipIo: (peer, defaults) => connect(peer).io(defaults),
       },
-      () => ({ application: undefined, take: () => false, stop: () => undefined }),
+      options.host ??
+        (() => ({ application: undefined, take: () => false, stop: () => undefined })),
     );
     this.wire = wire!;
     this.#shareAddresses(options);
@@ -108,13 +122,14 @@ export class Site {
   /**
    * Creates the gateways of a carrier behind one DNS name.
    * @param names the gateways in DNS order; undefined stands for an address at which nothing listens
+   * @param hosts the IP address of each gateway
    */
   carrier(
     domain: string,
     transport: ClientTransport,
     names: readonly (string | undefined)[],
+    hosts: readonly string[] = names.map(() => this.#newHost()),
   ): StrictAgent[] {
-    const hosts = names.map(() => this.#newHost());
     this.#dns.set(domain, hosts);
     return names.flatMap((name, index) => {
       const address = `${hosts[index]}:${listenerPorts[transport]}`;
@@ -131,26 +146,33 @@ export class Site {
 
   /** Gives the internal address of a dead peer to the peer that holds the floating addresses. */
   moveInternalAddress(peer: string): void {
-    this.wire.listen('UDP', `10.0.1.${peer.slice(1)}:5070`, () => this.#reached[0]!.inner);
+    this.wire.listen('UDP', `10.0.1.${peer.slice(1)}:5070`, () => this.#reached[0]![0]!.inner);
   }
 
   kill(peer: string, death: Death): void {
     const { clock } = this.cluster;
-    this.cluster.kill(peer, death, noticedMs);
+    for (const name of this.sockets.keys()) {
+      if (peerOf(name) === peer) this.cluster.kill(name, death, noticedMs);
+    }
     const sidecar = this.servers.get(peer);
     if (sidecar !== undefined) sidecar.isRunning = false;
     clock.after(death === 'process' ? 1 : noticedMs, () => this.wire.resetConnections());
     clock.after(takeoverMs, () => {
-      this.#reached = this.#reached.filter(({ outer }) => outer.isRunning);
+      this.#reached = this.#reached.filter(([first]) => first!.outer.isRunning);
     });
   }
 
   #shareAddresses({ publicSpread, serverSpread }: SiteOptions): void {
-    const choose = (spread: string, source: string): PeerSockets => {
+    const choosePeer = (spread: string, source: string): PeerSockets[] => {
       const count = this.#reached.length;
       if (spread === 'random') return this.#reached[Math.floor(this.cluster.random() * count)]!;
       const host = spread === 'by-source' ? parseInt(source.split('.')[3]!, 10) : 0;
       return this.#reached[host % count]!;
+    };
+    // The kernel selects a worker process by the source address and port.
+    const choose = (spread: string, source: string): PeerSockets => {
+      const processes = choosePeer(spread, source);
+      return processes[(fnv1aText(source) >>> 16) % processes.length]!;
     };
     for (const transport of clientTransports) {
       this.wire.listen(
@@ -180,6 +202,11 @@ export class Site {
   }
 }
 
+/** Returns the name of the peer to which a worker process belongs. */
+export function peerOf(process: string): string {
+  return process.split('.')[0]!;
+}
+
 function configOf(
   peer: string,
   servers: ReadonlyMap<string, string>,
@@ -192,6 +219,7 @@ function configOf(
     options.remoteServers === 0
       ? { application: { kind: 'upstream', sip: { host, port: 5080, transport } } }
       : { application: undefined, instances: { list } };
-  const sip = { internal: { address: host, port: 5070 }, ...options.config?.sip };
-  return { ...instances, ...options.config, sip };
+  const keys = typeof options.config === 'function' ? options.config(peer) : options.config;
+  const sip = { internal: { address: host, port: 5070 }, ...keys?.sip };
+  return { ...instances, ...keys, sip };
 }

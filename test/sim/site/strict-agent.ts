@@ -1,14 +1,14 @@
 import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
-import type { Clock } from '../../../src/testing/clock.ts';
 import {
   StrictTransactions,
   timeoutMs,
   type Request,
   type Responded,
   type ServerTransaction,
+  type Timers,
 } from './strict-transactions.ts';
 import { destinationOf, TextMessage, uriOf } from './text-message.ts';
-import type { Channel, Endpoint, Wire } from './wire.ts';
+import type { Channel, Endpoint, Transports } from './wire.ts';
 
 /** The reaction of a user agent to a new call. By default it sends 100 and 180, and never answers. */
 export interface Behaviour {
@@ -20,6 +20,21 @@ export interface Behaviour {
   readonly rejection?: number;
   /** The time from the 180 to the 200. */
   readonly ringMs?: number;
+}
+
+/** The response of a user agent to a request other than INVITE, ACK and CANCEL. By default it is an immediate 200. */
+export interface Reply {
+  readonly status?: number;
+  readonly delayMs?: number;
+  readonly headers?: readonly string[];
+}
+
+/** The parts of a request outside a dialog that its sender may choose. */
+export interface RequestOptions {
+  /** The URI in To. By default it is the Request-URI. */
+  readonly to?: string;
+  /** Further header lines. Of these, a CANCEL repeats only Route (RFC 3261 section 9.1). */
+  readonly headers?: readonly string[];
 }
 
 /** One worker behind a FIFO queue. A request that finds the queue full is dropped. */
@@ -36,8 +51,8 @@ export interface StrictAgentOptions {
   readonly name: string;
   readonly address: string;
   readonly transport: SipTransport;
-  readonly wire: Wire;
-  readonly clock: Clock;
+  readonly wire: Transports;
+  readonly clock: Timers;
   /** The `ip:port` to which initial requests are sent. */
   readonly proxy: string;
 }
@@ -52,6 +67,8 @@ export interface Dialog {
   /** The final status of this side's BYE. */
   byeStatus?: number;
   hangUp(): void;
+  /** Sends an in-dialog request other than BYE, and acknowledges the 2xx to a re-INVITE. */
+  send(method: string, headers: readonly string[], responded: Responded): void;
 }
 
 export interface Call {
@@ -62,6 +79,8 @@ export interface Call {
   status?: number;
   /** The first final response. */
   response?: TextMessage | undefined;
+  /** Whether a provisional response other than 100 has arrived. */
+  hasRung?: boolean;
   hasSentCancel: boolean;
   /** The dialogs of all 2xx responses, by To tag. The caller ends all but the first at once. */
   readonly dialogs: Map<string, Dialog>;
@@ -75,11 +94,16 @@ export interface Call {
  */
 export class StrictAgent implements Endpoint {
   readonly name: string;
+  readonly address: string;
+  readonly proxy: string;
   readonly transactions: StrictTransactions;
   /** The calls that this user agent has received, except those that it ignored or rejected as merged. */
   readonly received: Dialog[] = [];
   isRunning = true;
   behaviour: (callId: string, request: TextMessage) => Behaviour = () => ({});
+  reply: (request: TextMessage) => Reply = () => ({});
+  /** Sees every message as it arrives, and returns false to lose it. */
+  admits: (message: TextMessage, transport: SipTransport) => boolean = () => true;
   /** Without a capacity, the user agent serves each request at once. */
   capacity: Capacity | undefined;
   readonly #options: StrictAgentOptions;
@@ -94,6 +118,8 @@ export class StrictAgent implements Endpoint {
   constructor(options: StrictAgentOptions) {
     const { name, address, transport, wire, clock } = options;
     this.name = name;
+    this.address = address;
+    this.proxy = options.proxy;
     this.#options = options;
     this.transactions = new StrictTransactions(this, address, wire, clock);
     if (transport !== 'WS') wire.listen(transport, address, () => this);
@@ -101,6 +127,7 @@ export class StrictAgent implements Endpoint {
 
   receive(bytes: Buffer, channel: Channel): void {
     const message = new TextMessage(bytes);
+    if (!this.admits(message, channel.transport)) return;
     if (message.status > 0) return this.transactions.receiveResponse(message);
     if (this.capacity === undefined) return this.#serve(message, channel);
     const { serviceMs, queuedMax, weigh } = this.capacity;
@@ -113,7 +140,7 @@ export class StrictAgent implements Endpoint {
   }
 
   /** @param challenge the 401 or 407 to an earlier INVITE, which this INVITE repeats. Its To tag serves as the nonce. */
-  call(uri: string, challenge?: TextMessage): Call {
+  call(uri: string, challenge?: TextMessage, options: RequestOptions = {}): Call {
     const { transactions } = this;
     const { transport, proxy, address } = this.#options;
     const tag = challenge?.tag('from') ?? this.#newTag();
@@ -125,14 +152,16 @@ export class StrictAgent implements Endpoint {
       ...(challenge === undefined ? [] : [`Authorization: Digest nonce=${challenge.tag('to')}`]),
     ];
     const destination = [transport, proxy] as const;
+    const { to = uri, headers: further = [] } = options;
     const invite: Request = {
       method: 'INVITE',
       uri,
       cseq: (challenge?.cseq ?? 0) + 1,
-      to: `<${uri}>`,
-      headers,
+      to: `<${to}>`,
+      headers: [...headers, ...further],
       destination,
     };
+    const repeated = [...headers, ...further.filter((line) => line.startsWith('Route:'))];
     const branch = transactions.newBranch();
     let isProceeding = false;
     let cancelling: (() => void) | undefined;
@@ -140,7 +169,11 @@ export class StrictAgent implements Endpoint {
       if (!isProceeding || !cancelling || call.hasSentCancel || call.status !== undefined) return;
       cancelling();
       call.hasSentCancel = true;
-      transactions.request({ ...invite, method: 'CANCEL' }, branch, () => undefined);
+      transactions.request(
+        { ...invite, method: 'CANCEL', headers: repeated },
+        branch,
+        () => undefined,
+      );
       transactions.after(timeoutMs, () => (call.status ??= 408));
     };
     const cancel: Call['cancel'] = (beforeSending = () => undefined) => {
@@ -151,6 +184,7 @@ export class StrictAgent implements Endpoint {
     transactions.request(invite, branch, (status, response) => {
       if (status < 200) {
         isProceeding = true;
+        if (status > 100) call.hasRung = true;
         return cancelIfDue();
       }
       const isUnwanted = call.status !== undefined || cancelling !== undefined;
@@ -164,19 +198,23 @@ export class StrictAgent implements Endpoint {
 
   /** Sends one REGISTER. */
   register(user: string, responded: Responded): void {
-    const { transport, proxy } = this.#options;
-    const to = `<sip:${user}@example.com>`;
+    this.send('REGISTER', 'sip:example.com', { to: `sip:${user}@example.com` }, responded);
+  }
+
+  /** Sends a request other than INVITE outside a dialog. */
+  send(method: string, uri: string, options: RequestOptions, responded: Responded): void {
+    const { transport, proxy, address } = this.#options;
+    const to = `<${options.to ?? uri}>`;
     const tag = this.#newTag();
-    const headers = [`From: ${to};tag=${tag}`, `Call-ID: register-${tag}`, this.#contact];
+    const isRegister = method === 'REGISTER';
+    const headers = [
+      `From: ${isRegister ? to : `<sip:${this.name}@${address}>`};tag=${tag}`,
+      `Call-ID: ${method.toLowerCase()}-${tag}`,
+      ...(isRegister ? [this.#contact] : []),
+      ...(options.headers ?? []),
+    ];
     const destination = [transport, proxy] as const;
-    const request = {
-      method: 'REGISTER',
-      uri: 'sip:example.com',
-      cseq: 1,
-      to,
-      headers,
-      destination,
-    };
+    const request = { method, uri, cseq: 1, to, headers, destination };
     this.transactions.request(request, this.transactions.newBranch(), responded);
   }
 
@@ -206,14 +244,28 @@ export class StrictAgent implements Endpoint {
   }
 
   #createDialog(callId: string, bye: Request): Dialog {
+    const { transactions } = this;
+    let nextCseq = bye.cseq;
+    const send: Dialog['send'] = (method, further, responded) => {
+      const contact = method === 'BYE' ? [] : [this.#contact];
+      const headers = [...bye.headers, ...contact, ...further];
+      const request = { ...bye, method, cseq: nextCseq++, headers };
+      transactions.request(request, transactions.newBranch(), (status, response) => {
+        if (method === 'INVITE' && status >= 200 && status < 300) {
+          const ack = { ...bye, method: 'ACK', cseq: request.cseq };
+          transactions.transmit(ack, transactions.newBranch());
+        }
+        responded(status, response);
+      });
+    };
     const hangUp = (): void => {
       if (dialog.state === 'ended' || !this.isRunning) return;
       end(dialog, dialog.state === 'established' ? 'own-bye' : 'missing-ack');
-      this.transactions.request(bye, this.transactions.newBranch(), (status) => {
+      send('BYE', [], (status) => {
         if (status >= 200) dialog.byeStatus = status;
       });
     };
-    const dialog: Dialog = { callId, state: 'ringing', wasAnswered: false, hangUp };
+    const dialog: Dialog = { callId, state: 'ringing', wasAnswered: false, hangUp, send };
     return dialog;
   }
 
@@ -228,16 +280,28 @@ export class StrictAgent implements Endpoint {
     if (repeated !== undefined) return transactions.resend(repeated);
     const transaction = transactions.accept(request, channel);
     if (method === 'CANCEL') return this.#cancelled(transaction);
-    if (method === 'INVITE') return this.#invited(transaction);
-    const isUnknown = request.tag('to') !== undefined && known === undefined;
-    transactions.respond(transaction, isUnknown ? 481 : 200, this.#newTag());
-    if (method === 'BYE' && known !== undefined) end(known.dialog, 'remote-bye');
+    if (request.tag('to') !== undefined && known === undefined)
+      return transactions.respond(transaction, 481, this.#newTag());
+    if (method !== 'INVITE') return this.#replyTo(transaction, known?.dialog);
+    if (known === undefined) return this.#invited(transaction);
+    known.invite = transaction;
+    transactions.respond(transaction, 200, '', [this.#contact]);
+  }
+
+  #replyTo(transaction: ServerTransaction, dialog: Dialog | undefined): void {
+    const { request } = transaction;
+    const { status = 200, delayMs, headers } = this.reply(request);
+    const respond = (): void =>
+      this.transactions.respond(transaction, status, this.#newTag(), headers);
+    if (delayMs === undefined) respond();
+    else this.transactions.after(delayMs, respond);
+    if (request.method === 'BYE' && dialog !== undefined) end(dialog, 'remote-bye');
   }
 
   #acknowledged(ack: TextMessage, known?: { dialog: Dialog; invite?: ServerTransaction }): void {
     const rejected = this.transactions.match(ack, 'INVITE');
     if (rejected !== undefined && rejected.status >= 300) rejected.isAcknowledged = true;
-    else if (known?.invite?.status === 200) {
+    else if (known?.invite?.status === 200 && known.invite.request.cseq === ack.cseq) {
       known.invite.isAcknowledged = true;
       if (known.dialog.state === 'unacknowledged') known.dialog.state = 'established';
     }

@@ -1,11 +1,16 @@
 import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
-import type { Clock } from '../../../src/testing/clock.ts';
 import { serialize, type TextMessage } from './text-message.ts';
-import { ChannelPool, splitAddress, type Channel, type Endpoint, type Wire } from './wire.ts';
+import { ChannelPool, splitAddress, type Channel, type Endpoint, type Transports } from './wire.ts';
 
 const t1Ms = 500;
 const t2Ms = 4_000;
 export const timeoutMs = 64 * t1Ms;
+
+/** Virtual or real time. */
+export interface Timers {
+  readonly nowMs: number;
+  after(delayMs: number, action: () => void): unknown;
+}
 
 /** A request before it gets its Via. */
 export interface Request {
@@ -32,14 +37,18 @@ export type Responded = (status: number, response?: TextMessage) => void;
 /** The transaction and transport layers of the strict user agent (RFC 3261 sections 17 and 18). */
 export class StrictTransactions {
   readonly pool: ChannelPool;
+  /** Further header lines for every request, including CANCEL and ACK. */
+  headers: readonly string[] = [];
+  /** Called for every message that is sent, including retransmissions. */
+  onSend: ((bytes: Buffer) => void) | undefined;
   readonly #owner: Endpoint;
   readonly #address: string;
-  readonly #clock: Clock;
+  readonly #clock: Timers;
   readonly #clients = new Map<string, (response: TextMessage) => void>();
   readonly #servers = new Map<string, ServerTransaction>();
   #branchCount = 0;
 
-  constructor(owner: Endpoint, address: string, wire: Wire, clock: Clock) {
+  constructor(owner: Endpoint, address: string, wire: Transports, clock: Timers) {
     this.#owner = owner;
     this.#address = address;
     this.#clock = clock;
@@ -67,7 +76,9 @@ export class StrictTransactions {
       `To: ${to}`,
       `CSeq: ${cseq} ${method}`,
       ...headers,
+      ...this.headers,
     ]);
+    this.onSend?.(bytes);
     this.pool.to(...destination).send(bytes, failed);
   }
 
@@ -142,6 +153,7 @@ export class StrictTransactions {
   /** Sends the last response to where the first copy of the request asked for it (RFC 3261 section 18.2.2). */
   resend({ request, channel, response }: ServerTransaction): void {
     if (response === undefined) return;
+    this.onSend?.(response);
     const { transport, sentBy, hasRport } = request.via;
     if (channel.transport === 'UDP' ? hasRport : channel.isOpen) return channel.send(response);
     if (transport === 'WS') return;

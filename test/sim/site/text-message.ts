@@ -1,15 +1,18 @@
 import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
 
-/** A SIP message without a body. The strict user agent does not share the product's parser, nor its mistakes. */
+/** The headers of a SIP message. The strict user agent does not share the product's parser, nor its mistakes. */
 export class TextMessage {
   /** The method of a request, or the method in the CSeq of a response. */
   readonly method: string;
   /** The status of a response, or 0 for a request. */
   readonly status: number;
+  /** The Request-URI, or an empty string for a response. */
+  readonly uri: string;
   readonly #headers = new Map<string, string[]>();
 
   constructor(bytes: Buffer) {
-    const [start = '', ...lines] = bytes.toString('latin1').trimEnd().split('\r\n');
+    const [head = ''] = bytes.toString('latin1').split('\r\n\r\n');
+    const [start = '', ...lines] = head.split('\r\n');
     for (const line of lines) {
       const colon = line.indexOf(':');
       const name = line.slice(0, colon).toLowerCase();
@@ -17,6 +20,7 @@ export class TextMessage {
       this.#headers.set(name, [...this.all(name), ...values.map((value) => value.trim())]);
     }
     this.status = start.startsWith('SIP/') ? Number(start.slice(8, 11)) : 0;
+    this.uri = this.status === 0 ? start.split(' ')[1]! : '';
     this.method = this.first('cseq').split(' ')[1] ?? '';
   }
 

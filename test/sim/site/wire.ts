@@ -20,6 +20,9 @@ export interface Channel {
   send(bytes: Buffer, failed?: () => void): void;
 }
 
+/** The network as a user agent uses it. {@link Wire} simulates it, and end-to-end tests give it real sockets. */
+export type Transports = Pick<Wire, 'listen' | 'open'>;
+
 interface ConnectionEnd extends Channel {
   readonly owner: Endpoint;
   isOpen: boolean;
@@ -62,6 +65,11 @@ export class Wire {
   /** @param choose returns the receiver of each datagram or new connection */
   listen(transport: SipTransport, address: string, choose: (source: string) => Endpoint): void {
     this.#listeners.set(`${transport} ${address}`, choose);
+  }
+
+  /** Closes a port, so that its address refuses. */
+  close(transport: SipTransport, address: string): void {
+    this.#listeners.delete(`${transport} ${address}`);
   }
 
   /** Returns a channel from `local` to `remote`. A connection gets an ephemeral port, and queues until it is open. */
@@ -164,7 +172,7 @@ export class ChannelPool {
   readonly #channels = new Map<string, Channel>();
   readonly #open: (transport: SipTransport, remote: string) => Channel;
 
-  constructor(wire: Wire, owner: Endpoint, local: string) {
+  constructor(wire: Transports, owner: Endpoint, local: string) {
     this.#open = (transport, remote) => wire.open(owner, transport, local, remote);
   }
 
