@@ -132,21 +132,6 @@ describe('call records', () => {
     assertOneRecordEach(simulation, [abandoned], { status: 407, end: 'rejected' });
   });
 
-  it('name the instance that answered after a failover', () => {
-    const simulation = cluster(remote);
-    for (const name of ['s1', 's2'])
-      Object.assign(simulation.servers.agentOf(name).options, { behaviour: () => 503 });
-    const calls = place(simulation, 'answer', 10);
-    simulation.clock.run(5_000);
-    const answered = calls.filter(({ state }) => state === 'established');
-    hangUp(simulation, answered);
-    assertOneRecordEach(simulation, calls, { type: 'call' });
-    assertOneRecordEach(simulation, answered, { ...hungUp, instance: 's3' });
-    assert.ok(
-      answered.some(({ callId }) => linesOf(simulation, 'call', callId, 'attempts')[0]![0] !== 1),
-    );
-  });
-
   it('cover the calls that the peer itself rejects', () => {
     const simulation = cluster(remote);
     for (const { name } of list) simulation.servers.down.add(name);
@@ -161,17 +146,6 @@ describe('call records', () => {
     const calls = place(simulation, 'answer', 5);
     simulation.clock.run(100_000);
     assertOneRecordEach(simulation, calls, { status: undefined, end: 'timeout' });
-  });
-
-  it('cover outgoing calls', () => {
-    const simulation = cluster();
-    const { address } = simulation.phone().options;
-    const call = simulation.servers.agentOf('p2').call({ uri: `sip:answer@${address}` });
-    call.start();
-    simulation.clock.run(2_000);
-    hangUp(simulation, [call]);
-    const route = { direction: 'outgoing', instance: 'p2', destination: address };
-    assertOneRecordEach(simulation, [call], { ...hungUp, ...route });
   });
 
   it('follow a peer that joins and one that stops', () => {

@@ -114,25 +114,6 @@ describe('call counts', () => {
   });
 });
 
-describe('remote servers', () => {
-  it('share the calls, which outlive the death of a peer', () => {
-    simulate(remoteServers(), (simulation) => {
-      const calls = place(simulation, 30);
-      assert.deepEqual(Object.keys(callsByInstance(simulation, calls)).sort(), ['s1', 's2', 's3']);
-      simulation.kill('p1', 'host', 3_000);
-      hangUp(simulation, calls);
-    });
-  });
-
-  it('lose no call when one of them becomes unreachable', () => {
-    simulate(remoteServers(), (simulation) => {
-      simulation.servers.unreachable.add('s2');
-      assert.equal(callsByInstance(simulation, place(simulation, 20))['s2'], undefined);
-      assert.ok(total(simulation, 'sip_failovers', 'untaken') > 0);
-    });
-  });
-});
-
 describe('worker processes', () => {
   it('serve one instance, whose calls outlive the death of a worker', () => {
     for (const victim of ['p1', 'p1.2']) {

@@ -1,0 +1,171 @@
+import { listenerPorts } from '../../sim/site/peer-sockets.ts';
+import { uriOf } from '../../sim/site/text-message.ts';
+import type { Exchange } from '../rig/journal.ts';
+import type { Evidence } from './invariant.ts';
+
+/* The access log and the call records, as docs/operate/logs.md describes them. */
+
+type Line = Evidence['records'][number];
+
+export function* noRecords({ records }: Evidence): Iterable<string> {
+  if (records.length > 0) yield `${records.length} lines were logged although the logs are off`;
+}
+
+export function* callRecords(evidence: Evidence): Iterable<string> {
+  const { journal, records } = evidence;
+  const lines = Map.groupBy(
+    records.filter(({ type }) => type === 'call'),
+    ({ callId }) => callId,
+  );
+  const calls = Map.groupBy(
+    journal.exchanges.filter(({ sent }) => sent),
+    ({ callId }) => callId,
+  );
+  for (const [callId, exchanges] of calls) {
+    const invite = exchanges.findLast((it) => it.method === 'INVITE' && !it.message.tag('to'));
+    if (invite === undefined) continue;
+    const bye = exchanges.find(({ method }) => method === 'BYE');
+    const found = lines.get(callId) ?? [];
+    const name = `the call record of ${callId}`;
+    lines.delete(callId);
+    // The recorder of the call may have died, and the next one knows only the BYE, if that was accepted.
+    if (isBeforeDeath(evidence, invite) && found.every(({ partial }) => partial)) {
+      if (found.length > 0 || bye?.final?.message.status === 200)
+        yield* compare(name, found, { end: 'bye' });
+      continue;
+    }
+    yield* compare(name, found, {
+      ...routingOf(evidence, invite),
+      ...endOf(evidence, invite, bye),
+      caller: shortUri(invite.message.first('from')),
+      callee: shortUri(invite.message.first('to')),
+      partial: undefined,
+    });
+  }
+  for (const callId of lines.keys())
+    yield `there is a call record of ${String(callId)}, which is not a call`;
+}
+
+export function* accessLog(evidence: Evidence): Iterable<string> {
+  yield* sipLines(evidence);
+  yield* httpLines(evidence);
+}
+
+function* sipLines(evidence: Evidence): Iterable<string> {
+  const keyOf = (...parts: unknown[]): string => parts.join(' ');
+  const lines = Map.groupBy(
+    evidence.records.filter(({ type }) => type === 'sip'),
+    ({ method, cseq, callId, from }) => keyOf(method, cseq, callId, from),
+  );
+  for (const exchange of evidence.journal.exchanges) {
+    const { method, message, callId, sent, final } = exchange;
+    if (sent === undefined || method === 'ACK') continue;
+    const key = keyOf(method, message.cseq, callId, shortUri(message.first('from')));
+    const found = lines.get(key) ?? [];
+    lines.delete(key);
+    if (found.length === 0 && isBeforeDeath(evidence, exchange)) continue;
+    // A CANCEL follows its INVITE, so it has no attempts of its own.
+    const { attempts, ...routing } = routingOf(evidence, exchange);
+    yield* compare(`the access log line of ${exchange.toString()}`, found, {
+      ...routing,
+      ...(method !== 'CANCEL' && { attempts }),
+      end: final === undefined ? 'timeout' : 'completed',
+    });
+  }
+  for (const key of lines.keys())
+    yield `the access log has a line for ${key}, which no party has sent`;
+}
+
+function* httpLines({ plan, journal, records, browserHost }: Evidence): Iterable<string> {
+  const lines = records.filter(({ type }) => type === 'http');
+  const common = { method: 'GET', client: browserHost, pool: plan.pool };
+  for (const [path, { status }] of journal.pages) {
+    const { instance } = journal.webRequests.find(({ target }) => target === path) ?? {};
+    const found = lines.filter((line) => line['path'] === path);
+    yield* compare(`the access log line of ${path}`, found, {
+      ...common,
+      status,
+      instance,
+      end: 'completed',
+    });
+  }
+  // A WebSocket is logged when it closes, which its peer cannot do after its death.
+  if (journal.deadPeers.size > 0) return;
+  const opened = journal.webRequests.filter(({ target }) => !journal.pages.has(target));
+  const logged = lines.filter(({ path }) => !journal.pages.has(String(path)));
+  for (const line of logged)
+    yield* compare('the access log line of a WebSocket', [line], { ...common, status: 101 });
+  const instances = [logged.map((it) => it['instance']), opened.map((it) => it.instance)];
+  const [actual, expected] = instances.map((all) => all.map(String).sort().join());
+  if (actual !== expected)
+    yield `the access log has WebSockets at ${actual} instead of ${expected}`;
+}
+
+function* compare(name: string, found: readonly Line[], expected: Line): Iterable<string> {
+  if (found.length !== 1) return yield `${name} was written ${found.length} times`;
+  for (const [member, wanted] of Object.entries(expected)) {
+    const value = found[0]![member];
+    const isRight =
+      typeof wanted === 'function' ? (wanted as (it: unknown) => boolean)(value) : value === wanted;
+    if (!isRight)
+      yield `${name} has ${member} ${String(value)}${typeof wanted === 'function' ? '' : ` instead of ${String(wanted)}`}`;
+  }
+}
+
+/** Returns the members that say where a request came from and where it went. */
+function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
+  const from = exchange.sent!.party;
+  const { receivers, final } = exchange;
+  const to = receivers.at(-1);
+  const isIncoming = from.role !== 'server';
+  const isOutgoing = to !== undefined && to.role !== 'server';
+  // No party sees an attempt at a dead server.
+  const unseenMax = journal.deadServers.size;
+  return {
+    status: final?.message.status,
+    direction: isIncoming ? 'incoming' : isOutgoing ? 'outgoing' : 'internal',
+    trunk: from.role === 'gateway' || to?.role === 'gateway' ? plan.trunk : undefined,
+    ...(to !== undefined && { instance: isOutgoing ? from.name : to.name }),
+    attempts:
+      unseenMax === 0
+        ? receivers.length
+        : (it: number) => it >= receivers.length && it <= receivers.length + unseenMax,
+    ...(to?.role === 'gateway' &&
+      exchange.message.tag('to') === undefined && {
+        destination: `${to.host}:${listenerPorts[plan.transport]}`,
+      }),
+    ...(isIncoming && {
+      transport: plan.transport,
+      source: (it: unknown) => String(it).startsWith(`${from.host}:`),
+    }),
+  };
+}
+
+function endOf({ plan }: Evidence, invite: Exchange, bye: Exchange | undefined): Line {
+  const { final, sent, receivers } = invite;
+  if (final === undefined) return { end: 'timeout' };
+  if (final.message.status === 487) return { end: 'cancelled', endedBy: 'caller', durationMs: 0 };
+  if (bye === undefined)
+    return { end: 'rejected', endedBy: receivers.length === 0 ? 'peer' : 'callee', durationMs: 0 };
+  const answeredMs = invite.replies.find(({ message }) => message.status === 200)!.atMs;
+  return {
+    end: 'bye',
+    endedBy: bye.message.tag('from') === sent!.message.tag('from') ? 'caller' : 'callee',
+    ...(bye.sent &&
+      plan.isTimeExact && {
+        durationMs: (it: number) => Math.abs(it - (bye.sent!.atMs - answeredMs)) < toleranceMs,
+      }),
+  };
+}
+
+const toleranceMs = 1_000;
+
+/** Returns whether a request began before the death of a peer, which may have held its unfinished record. */
+function isBeforeDeath({ journal }: Evidence, { sent }: Exchange): boolean {
+  return [...journal.deadPeers.values()].some((diedAtMs) => sent!.atMs <= diedAtMs);
+}
+
+/** Reduces the URI in a header to its scheme, user and host. */
+function shortUri(value: string): string {
+  return /^sips?:[^:;]*/u.exec(uriOf(value))![0];
+}

@@ -1,0 +1,145 @@
+import type { Row } from './options.ts';
+
+/** A fault of the product that the suite tolerates until it is fixed. */
+interface KnownFault {
+  readonly name: string;
+  readonly applies: (row: Row, scenario: string) => boolean;
+  readonly message: RegExp;
+  /** Whether only real processes show the fault. */
+  readonly isEndToEnd?: boolean;
+}
+
+const isSprayed = ({ transport, sprayer }: Row): boolean =>
+  transport === 'udp' && sprayer === 'per-packet';
+const isRetransmitted = ({ attempt }: Row, scenario: string): boolean =>
+  attempt === 'lost' || scenario === 'slow-message' || scenario === 'hot-key';
+
+const knownFaults: readonly KnownFault[] = [
+  {
+    name: 'rules read the forged source and certificate headers, and those that a trunk changes',
+    applies: ({ pool, key }) => pool !== 'default' || key === 'rule',
+    message: /^the rules got .* with X-(Real-IP|Client-Certificate|Carrier|Billing) "forged"/u,
+  },
+  {
+    name: 'a request that the peer fails over or retransmits loses its trunk, and so does its dialog',
+    applies: (row, scenario) =>
+      row.caller === 'trunk' && (row.attempt === 'rejected' || isRetransmitted(row, scenario)),
+    message:
+      /^(server|gateway) .* with X-(Sailring-Trunk|Carrier|Billing|Account|Internal) |line of (?!CANCEL).* has trunk undefined/u,
+  },
+  {
+    name: 'the access log line of an outgoing CANCEL lacks its trunk and destination',
+    applies: (_row, scenario) => scenario === 'outgoing-cancel',
+    message: /line of CANCEL .* has (trunk|destination) undefined/u,
+  },
+  {
+    name: 'the 200 to a CANCEL is swallowed once the peer has acknowledged a rejection of the INVITE',
+    applies: ({ attempt, transport }, scenario) =>
+      (scenario === 'cancel' && attempt === 'rejected') ||
+      (scenario === 'outgoing-cancel' && transport === 'udp'),
+    message:
+      /^CANCEL .* no final response|line of CANCEL .* 0 times|for CANCEL none|shows errors at/u,
+  },
+  {
+    name: 'a lost response to an outgoing request over UDP is never repeated',
+    applies: ({ attempt, transport }, scenario) =>
+      attempt === 'lost' && transport === 'udp' && scenario.endsWith('message'),
+    message:
+      /^MESSAGE .* from [ps]\d got no final|^a MESSAGE got 408|line of MESSAGE .* has (end|status) /u,
+  },
+  {
+    name: 'a MESSAGE that a gateway takes 2 s to answer is also sent to the next gateway',
+    applies: (_row, scenario) => scenario === 'slow-message',
+    message: /^MESSAGE .* was delivered to gateway1 and gateway2/u,
+  },
+  {
+    name: 'a call that fails over to a closed port returns to the server that rejected it, and gets no final response',
+    applies: ({ attempt }, scenario) => attempt === 'rejected' && scenario === 'server-dies',
+    message:
+      /^INVITE .* no final response|got 408 instead|for INVITE none|in vain until the calls have|(record|line) of (INVITE 1 of )?call-/u,
+  },
+  {
+    name: 'a retransmission that enters at another peer counts as a further request, usually an unanswered one',
+    applies: (row, scenario) => isSprayed(row) && isRetransmitted(row, scenario),
+    message: /^sailring_requests_total|shows errors at|calls the healthy server \S+ failing/u,
+  },
+  {
+    name: "the peer's own 503 counts again for each retransmission, and stays in the log if a retransmission is admitted",
+    applies: ({ attempt, transport }, scenario) =>
+      attempt === 'lost' && transport === 'udp' && scenario === 'hot-key',
+    message:
+      /for INVITE 5xx at none|line of INVITE .* has (status 503|attempts 0|instance undefined)/u,
+  },
+  {
+    name: 'a hot routing key in a named pool makes all other keys of its server hot',
+    applies: ({ pool }, scenario) => pool !== 'default' && scenario === 'hot-key',
+    message: /with other routing keys were rejected|^the percentage of other calls/u,
+  },
+  {
+    name: 'overload control collapses behind a per-packet sprayer',
+    applies: (row, scenario) => isSprayed(row) && scenario === 'hot-key',
+    message: /with other routing keys were rejected/u,
+  },
+  {
+    name: 'a drain closes all rooms of a named pool at once',
+    applies: ({ pool }, scenario) => pool !== 'default' && scenario === 'room-drain',
+    message: /rooms were closed/u,
+  },
+  {
+    name: 'the outgoing calls of remote servers are not counted',
+    applies: ({ instances }, scenario) =>
+      instances === 'remote' && ['outgoing-call', 're-invite'].includes(scenario),
+    message: /^the overview counts \d+ calls at s\d/u,
+  },
+  {
+    name: 'a second worker process counts a call whose re-INVITE or retransmission it delivers, and misses its end',
+    applies: (row, scenario) =>
+      row.instances === 'sidecar' &&
+      row.workers === '2' &&
+      (scenario === 're-invite' || isSprayed(row)),
+    message:
+      /^the overview (still )?counts \d+ calls|still has holds|^a routing key stayed at the draining/u,
+  },
+  {
+    name: 'a worker process of the same peer may hold the only replica of a session',
+    applies: ({ instances, workers }, scenario) =>
+      instances === 'embedded' && workers === '2' && scenario === 'peer-dies',
+    message: /^the BYE of a call at \S+ got 481/u,
+  },
+  {
+    name: 'after a handover, logs and metrics name the draining instance instead of the one that responded',
+    applies: ({ instances }, scenario) => instances === 'embedded' && scenario === 'drain',
+    message: /^sailring_requests_total|line of .* has instance/u,
+  },
+  {
+    name: "the ACK to a module's 503 follows the session to the next instance",
+    applies: ({ instances, attempt }, scenario) =>
+      instances === 'embedded' && attempt === 'rejected' && scenario === 'peer-dies',
+    message: /^ACK .* reached|got no ACK for its 503/u,
+  },
+  {
+    name: 'a worker process rejects the link certificate that sailring init has issued for its peer',
+    applies: ({ workers }, scenario) => workers === '2' && scenario === 'start',
+    message: /is for DNS:p\d, not for this peer, p\d\.2/u,
+    isEndToEnd: true,
+  },
+];
+
+const seen = new Set<KnownFault>();
+
+/** Returns the violations that no known fault explains. */
+export function unexplained(violations: readonly string[], row: Row, scenario: string): string[] {
+  const possible = knownFaults.filter(({ applies }) => applies(row, scenario));
+  return violations.filter((violation) => {
+    const matching = possible.filter(({ message }) => message.test(violation));
+    for (const fault of matching) seen.add(fault);
+    return matching.length === 0;
+  });
+}
+
+/** Returns the names of the faults that have explained no violation so far. */
+export function unseenFaults(isEndToEnd: boolean): string[] {
+  return knownFaults
+    .filter((fault) => (fault.isEndToEnd ?? false) === isEndToEnd && !seen.has(fault))
+    .map(({ name }) => name);
+}

@@ -1,0 +1,225 @@
+import { seededRandom } from '../../src/testing/seeded-random.ts';
+import { coveringRows, includes } from './covering.ts';
+import { requestHeaders, type Invariant } from './invariants/invariant.ts';
+import { accessLog, callRecords, noRecords } from './invariants/logs.ts';
+import type { Party } from './rig/deployment.ts';
+import { basePlan, carrierDomain, forged, type Plan, type Premises } from './rig/plan.ts';
+import type { Rig } from './rig/rig.ts';
+import { listenerPorts } from '../sim/site/peer-sockets.ts';
+
+/** The effects of one value of an option. */
+interface Value {
+  /** Sets the configuration keys, rules and parts of the site. It sees what the options above it have set. */
+  readonly plan?: (plan: Plan) => void;
+  /** Changes how the parties behave, once the site runs. */
+  readonly prepare?: (rig: Rig) => void;
+  /** The combinations of other options' values with which this value is impossible. */
+  readonly excludes?: readonly Readonly<Record<string, string>>[];
+  /** What must hold after every scenario, in addition to the invariants of all rows. */
+  readonly invariants?: readonly Invariant[];
+  /** Another value of the option, with which a scenario must measure the same figures. */
+  readonly behavesLike?: string;
+}
+
+const set = (parts: Partial<Plan>): Value => ({ plan: (plan) => Object.assign(plan, parts) });
+
+/** The pool comes from a header, because a CANCEL and the requests in a dialog then lack it. */
+const namedPool = (otherPool: string): Value => ({
+  plan: (plan) => {
+    const rule = '<header name="X-Tenant" return="request.X-Tenant"><exist/></header>';
+    Object.assign(plan, { pool: 'blue', otherPool });
+    Object.assign(plan.rules, { 'sip-pools': rule, 'http-pools': rule });
+    plan.headers.initial['X-Tenant'] = 'blue';
+  },
+  behavesLike: 'default',
+});
+
+/** The options and their values. The first value of each is the simplest. */
+const table = {
+  instances: {
+    sidecar: set({ instances: 'sidecar' }),
+    remote: {
+      plan: (plan) => {
+        plan.instances = 'remote';
+        plan.config['instances'] = { countCalls: true };
+      },
+    },
+    embedded: set({ instances: 'embedded' }),
+  },
+  workers: { 1: set({ workers: 1 }), 2: set({ workers: 2 }) },
+  transport: {
+    udp: set({ transport: 'UDP' }),
+    tcp: set({ transport: 'TCP' }),
+    tls: set({ transport: 'TLS' }),
+    ws: set({ transport: 'WS' }),
+  },
+  sprayer: {
+    'per-flow': set({ sprayer: 'per-flow' }),
+    'per-packet': set({ sprayer: 'per-packet' }),
+  },
+  pool: {
+    default: {},
+    named: namedPool('default'),
+    /** The default pool has no instance. */
+    'only-named': namedPool('green'),
+  },
+  key: {
+    none: {
+      plan: ({ config }) => {
+        config['http'] = { affinityKeys: ['room'] };
+      },
+    },
+    rule: {
+      plan: (plan) => {
+        plan.hasKeyRule = true;
+        plan.rules['sip-rules'] =
+          '<header name="To" return="request.to.uri.user"><exist/></header>';
+        plan.rules['http-rules'] =
+          '<request-uri parameter="room" return="parameter.room"><exist/></request-uri>';
+      },
+    },
+  },
+  caller: {
+    phone: {},
+    trunk: {
+      plan: (plan) => {
+        const { gatewayHosts, transport, headers } = plan;
+        plan.trunk = 'acme';
+        plan.config['trunks'] = [
+          {
+            name: plan.trunk,
+            sources: gatewayHosts,
+            gateways: gatewayHosts.map((host) => `${host}:${listenerPorts[transport]}`),
+            transport: transport.toLowerCase(),
+            domain: carrierDomain,
+            incomingHeaders: { set: { 'X-Carrier': 'acme' }, remove: ['X-Billing'] },
+            outgoingHeaders: { set: { 'X-Account': '4711' }, remove: ['X-Internal'] },
+          },
+        ];
+        Object.assign(headers.outside, { 'X-Carrier': forged, 'X-Billing': forged });
+        Object.assign(headers.servers, { 'X-Account': forged, 'X-Internal': 'secret' });
+      },
+      excludes: [{ transport: 'ws' }],
+      invariants: [
+        requestHeaders((from, to) => {
+          if (to === 'gateway') return { 'X-Account': '4711', 'X-Internal': undefined };
+          return from?.role === 'gateway' ? { 'X-Carrier': 'acme', 'X-Billing': undefined } : {};
+        }),
+      ],
+    },
+  },
+  attempt: {
+    first: {},
+    /** The first server that gets a call rejects all calls, and the first gateway rejects all but its probes. */
+    rejected: {
+      prepare: ({ rejections, journal, deployment }) => {
+        let failing: Party | undefined;
+        rejections.push((party, { method }) => {
+          if (party === deployment.gateways[0]) return method === 'OPTIONS' ? undefined : 503;
+          if (party.role !== 'server' || method !== 'INVITE') return undefined;
+          journal.unhealthy.add((failing ??= party));
+          return party === failing ? 503 : undefined;
+        });
+      },
+      // A call with a routing key from a rule does not fail over after a 503.
+      excludes: [{ key: 'rule' }],
+    },
+    /**
+     * Each party loses the first datagram of each Call-ID, so that the retransmission may take another path. The losses
+     * end after a few Call-IDs, because a server that is always 500 ms late is rightly treated as overloaded.
+     */
+    lost: {
+      prepare: ({ losses }) => {
+        const lost = new Map<Party, string[]>();
+        losses.push((party, message) => {
+          const [callId, earlier] = [message.first('call-id'), lost.get(party) ?? []];
+          if (message.method === 'OPTIONS' || earlier.includes(callId) || earlier.length >= 6)
+            return false;
+          lost.set(party, [...earlier, callId]);
+          return true;
+        });
+      },
+      // These sites have no datagrams.
+      excludes: ['tcp', 'tls', 'ws'].map((transport) => ({ instances: 'embedded', transport })),
+    },
+  },
+  logs: {
+    off: { invariants: [noRecords] },
+    on: {
+      plan: ({ config }) => {
+        config['log'] = { access: 'stdout', calls: 'stdout' };
+      },
+      invariants: [callRecords, accessLog],
+    },
+  },
+} as const satisfies Record<string, Record<string, Value>>;
+
+/** One value for each option. */
+export type Row = {
+  readonly [Name in keyof typeof table]: `${keyof (typeof table)[Name] & (string | number)}`;
+};
+
+const options: Readonly<Record<string, Readonly<Record<string, Value>>>> = table;
+const valueNames = Object.fromEntries(
+  Object.entries(options).map(([name, values]) => [name, Object.keys(values)]),
+);
+const impossible = Object.entries(options).flatMap(([name, values]) =>
+  Object.entries(values).flatMap(([value, { excludes = [] }]) =>
+    excludes.map((others) => ({ ...others, [name]: value })),
+  ),
+);
+
+/** Returns rows that contain every possible pair, or larger combination, of values except the given ones. */
+export function rowsWithout(excluded: readonly Partial<Row>[] = [], strength = 2, seed = 1): Row[] {
+  return coveringRows(
+    valueNames,
+    [...impossible, ...excluded],
+    strength,
+    seededRandom(seed),
+  ) as Row[];
+}
+
+/** Returns the values of a row, in the order of the table. */
+export function valuesOf(row: Row): Value[] {
+  return Object.entries(options).map(([name, values]) => values[row[name as keyof Row]]!);
+}
+
+export function planOf(row: Row, premises: Premises): Plan {
+  const plan = basePlan(premises);
+  for (const value of valuesOf(row)) value.plan?.(plan);
+  return plan;
+}
+
+/** Returns the rows that differ from a row in one option, and in which a scenario must measure the same. */
+export function twinsOf(row: Row): Row[] {
+  return valuesOf(row).flatMap(({ behavesLike }, at) =>
+    behavesLike === undefined ? [] : { ...row, [Object.keys(options)[at]!]: behavesLike },
+  );
+}
+
+/** Names a row by the options that do not have their first value, such as `instances=remote,logs=on`. */
+export function nameOf(row: Row): string {
+  const parts = Object.entries(valueNames).flatMap(([name, [first]]) => {
+    const value = row[name as keyof Row];
+    return value === first ? [] : `${name}=${value}`;
+  });
+  return parts.join(',') || 'simplest';
+}
+
+/** Reverses {@link nameOf}. The row may be any possible one. */
+export function rowNamed(text: string): Row {
+  const row = Object.fromEntries(
+    Object.entries(valueNames).map(([name, [first]]) => [name, first]),
+  );
+  for (const part of text === 'simplest' ? [] : text.split(',')) {
+    const [name = '', value = ''] = part.split('=');
+    if (valueNames[name]?.includes(value) !== true)
+      throw new Error(
+        `"${part}" is not an option with its value; use ${JSON.stringify(valueNames)}`,
+      );
+    row[name] = value;
+  }
+  const conflict = impossible.find((combination) => includes(row, combination));
+  if (conflict !== undefined) throw new Error(`no row can have ${JSON.stringify(conflict)}`);
+  return row as Row;
+}

@@ -1,0 +1,95 @@
+import type { Overview } from '../../../src/admin/overview/shape.ts';
+import type { SipSubject } from '../../../src/dcr/index.ts';
+import type { StrictAgent } from '../../sim/site/strict-agent.ts';
+import type { StrictTransactions } from '../../sim/site/strict-transactions.ts';
+import type { Plan } from './plan.ts';
+
+/** A SIP user agent: a {@link StrictAgent}, or an embedded module that behaves like one. */
+export interface Agent extends Pick<
+  StrictAgent,
+  'name' | 'received' | 'call' | 'send' | 'behaviour' | 'reply' | 'admits' | 'capacity'
+> {
+  readonly transactions: Pick<StrictTransactions, 'headers' | 'onSend'>;
+}
+
+/** A user agent with its place in the site. */
+export interface Party {
+  /** For a server, this is the name of its instance. */
+  readonly name: string;
+  readonly role: 'server' | 'phone' | 'gateway';
+  readonly agent: Agent;
+  /** The IP address of a phone or gateway. */
+  readonly host?: string;
+  /** The pool of a server. */
+  readonly pool?: string;
+  /** The `ip:port` of a server's outbound proxy. An embedded module has none. */
+  readonly proxy?: string;
+  /** The peer with which a server dies. */
+  readonly peer?: string;
+}
+
+export type Headers = Readonly<Record<string, string>>;
+
+/** The response to a web request. The status is 0 if the connection broke. */
+export interface Page {
+  readonly status: number;
+  readonly headers: readonly (readonly [name: string, value: string])[];
+}
+
+/** A WebSocket client that reconnects whenever its connection ends. */
+export interface Member {
+  readonly room: number;
+  /** The instance of the open connection. */
+  readonly instance: string | undefined;
+  /** The times at which it received a Close frame with code 1012. */
+  readonly closedAtMs: readonly number[];
+  leave(): void;
+}
+
+/** Receives what the applications and the rules of a site see, besides SIP messages. */
+export interface Observer {
+  webRequest(instance: string, target: string, header: (name: string) => string | undefined): void;
+  ruleEvaluated(subject: SipSubject): void;
+}
+
+/** A running site, either simulated or made of real processes. */
+export interface Deployment {
+  readonly plan: Plan;
+  readonly nowMs: number;
+  readonly peers: readonly string[];
+  readonly servers: readonly Party[];
+  readonly gateways: readonly Party[];
+  /** The IP address from which browsers connect. */
+  readonly browserHost: string;
+  observer: Observer | undefined;
+
+  /** Lets time pass until a fact holds, and returns whether it held in time. */
+  until(fact: () => boolean, atMostMs: number): Promise<boolean>;
+  createPhone(name: string): Party;
+  fetch(path: string, headers: Headers): Promise<Page>;
+  joinRoom(room: number, headers: Headers): Member;
+
+  /** Does what `sailring instance drain` does. */
+  drain(instance: string): Promise<void>;
+  /** Kills all processes of a peer, and its sidecar server. The sprayer then stops using the peer. */
+  killPeer(peer: string): void;
+  /** Kills the SIP and HTTP servers of an instance, whose ports then refuse. */
+  killServer(instance: string): void;
+
+  overview(): Promise<Overview>;
+  /** Returns the metrics of all running processes in the text format of Prometheus. */
+  metrics(): Promise<string>;
+  /** Returns the lines of the access logs and the call records of all processes. */
+  records(): Readonly<Record<string, unknown>>[];
+  /** Returns the errors that peers and modules have logged. */
+  defects(): string[];
+}
+
+/** Returns the headers with which every web server responds. The page `/login` starts a session. */
+export function pageHeaders(instance: string, target: string): [string, string][] {
+  const cookie: [string, string] = [
+    'Set-Cookie',
+    `JSESSIONID=${target.replaceAll('/', '')}; Path=/`,
+  ];
+  return [['X-Instance', instance], ...(target.startsWith('/login') ? [cookie] : [])];
+}

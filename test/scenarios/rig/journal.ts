@@ -1,0 +1,134 @@
+import type { SipSubject } from '../../../src/dcr/index.ts';
+import type { TextMessage } from '../../sim/site/text-message.ts';
+import type { Observer, Page, Party } from './deployment.ts';
+
+/** A message as a party sent it, or as it reached a party. */
+export interface Packet {
+  readonly party: Party;
+  readonly message: TextMessage;
+  readonly atMs: number;
+  /** Whether the message was lost just before it reached the party. */
+  readonly isLost: boolean;
+}
+
+/** One request from end to end, with all its retransmissions and attempts. */
+export class Exchange {
+  /** The first copy that a party sent. It is undefined for a probe, CANCEL or ACK that only a peer has sent. */
+  sent: Packet | undefined;
+  /** The copies that the peers delivered. */
+  readonly copies: Packet[] = [];
+  /** The responses that the receivers sent. */
+  readonly replies: Packet[] = [];
+  /** The responses that the peers delivered. */
+  readonly responses: Packet[] = [];
+  /** The first message that was seen. All others have the same Call-ID, From tag and CSeq. */
+  readonly message: TextMessage;
+
+  constructor(message: TextMessage) {
+    this.message = message;
+  }
+
+  get method(): string {
+    return this.message.method;
+  }
+
+  get callId(): string {
+    return this.message.first('call-id');
+  }
+
+  /** The first final response that the sender received. */
+  get final(): Packet | undefined {
+    return this.responses.find(({ message, isLost }) => message.status >= 200 && !isLost);
+  }
+
+  /** The parties to which the request was delivered, in the order of the attempts. */
+  get receivers(): Party[] {
+    return [...new Set(this.copies.map(({ party }) => party))];
+  }
+
+  /** Returns the final response that one of the receivers sent. */
+  replyOf(party: Party): TextMessage | undefined {
+    return this.replies.find((it) => it.party === party && it.message.status >= 200)?.message;
+  }
+
+  toString(): string {
+    return `${this.method} ${this.message.cseq} of ${this.callId}`;
+  }
+}
+
+/** A request as the rules read it. */
+export interface RuleInput {
+  readonly exchange: Exchange;
+  all(name: string): readonly string[];
+}
+
+export interface WebRequest {
+  readonly instance: string;
+  readonly target: string;
+  header(name: string): string | undefined;
+}
+
+/** Records everything that the parties of a site send and receive, and the faults that were injected. */
+export class Journal implements Observer {
+  readonly ruleInputs: RuleInput[] = [];
+  /** The web requests as the servers received them. */
+  readonly webRequests: WebRequest[] = [];
+  /** The responses that browsers received, by path. Each request has its own path. */
+  readonly pages = new Map<string, Page>();
+  /** The time at which each dead peer was killed. */
+  readonly deadPeers = new Map<string, number>();
+  readonly deadServers = new Set<Party>();
+  /** The servers whose dialogs may continue at another server, because they died or handed their sessions over. */
+  readonly replaced = new Set<Party>();
+  /** The servers that were made to fail or were overloaded. */
+  readonly unhealthy = new Set<Party>();
+  readonly #exchanges = new Map<string, Exchange>();
+
+  get exchanges(): Exchange[] {
+    return [...this.#exchanges.values()];
+  }
+
+  sent(packet: Packet): void {
+    const exchange = this.#exchangeOf(packet.message);
+    if (packet.message.status === 0) exchange.sent ??= packet;
+    else exchange.replies.push(packet);
+  }
+
+  received(packet: Packet): void {
+    const { copies, responses } = this.#exchangeOf(packet.message);
+    (packet.message.status === 0 ? copies : responses).push(packet);
+  }
+
+  /** Returns the exchange with another method that has the same CSeq number, such as the INVITE of a CANCEL. */
+  sibling({ message }: Exchange, method: string): Exchange | undefined {
+    return this.#exchanges.get(keyOf((name) => message.first(name), method));
+  }
+
+  /** Returns the party on whose behalf a request was sent, or undefined for a probe. */
+  originOf(exchange: Exchange): Party | undefined {
+    return (exchange.sent ?? this.sibling(exchange, 'INVITE')?.sent)?.party;
+  }
+
+  webRequest(instance: string, target: string, header: WebRequest['header']): void {
+    this.webRequests.push({ instance, target, header });
+  }
+
+  ruleEvaluated(subject: SipSubject): void {
+    const first = (name: string): string => subject.header(name) ?? '';
+    const exchange = this.#exchanges.get(keyOf(first, subject.method));
+    if (exchange !== undefined)
+      this.ruleInputs.push({ exchange, all: (it) => subject.headers(it) });
+  }
+
+  #exchangeOf(message: TextMessage): Exchange {
+    const key = keyOf((name) => message.first(name), message.method);
+    const exchange = this.#exchanges.get(key) ?? new Exchange(message);
+    this.#exchanges.set(key, exchange);
+    return exchange;
+  }
+}
+
+function keyOf(header: (name: string) => string, method: string): string {
+  const [, fromTag] = header('from').split(';tag=');
+  return `${header('call-id')} ${fromTag} ${parseInt(header('cseq'), 10)} ${method}`;
+}

@@ -1,0 +1,151 @@
+import type * as embedded from '../../../src/module/interface.ts';
+import type { SimulatedPeer } from '../../../src/testing/peer.ts';
+import type { Call, Dialog, RequestOptions } from '../../sim/site/strict-agent.ts';
+import type { Responded } from '../../sim/site/strict-transactions.ts';
+import { TextMessage } from '../../sim/site/text-message.ts';
+import { pageHeaders, type Agent, type Observer } from './deployment.ts';
+
+/** A call of a module. The agent and the handle change when another instance takes the session over. */
+interface Leg {
+  readonly dialog: Dialog;
+  agent: ModuleAgent;
+  handle: embedded.Dialog;
+}
+
+/** The legs at all instances of one site, by the ID of their dialog. */
+export type Legs = Map<string, Leg>;
+
+/** An embedded module that does what a strict user agent would, so that the scenarios need not know the difference. */
+export class ModuleAgent implements Agent {
+  readonly name: string;
+  readonly received: Dialog[] = [];
+  readonly transactions: Agent['transactions'] = { headers: [], onSend: undefined };
+  behaviour: Agent['behaviour'] = () => ({});
+  reply: Agent['reply'] = () => ({});
+  admits: Agent['admits'] = () => true;
+  /** A module has no queue of its own, so it ignores this. */
+  capacity: Agent['capacity'];
+  readonly #peer: SimulatedPeer<unknown>;
+  readonly #legs: Legs;
+  readonly #observer: () => Observer | undefined;
+  /** The latest request of each Call-ID and CSeq, because a module's handler does not get the bytes. */
+  readonly #requests = new Map<string, TextMessage>();
+  #context: embedded.ApplicationContext | undefined;
+
+  constructor(peer: SimulatedPeer<unknown>, legs: Legs, observer: () => Observer | undefined) {
+    this.name = peer.appName;
+    this.#peer = peer;
+    this.#legs = legs;
+    this.#observer = observer;
+  }
+
+  readonly module: embedded.CreateApplication = (context) => {
+    this.#context = context;
+    return {
+      sip: (request) => this.#serve(request),
+      http: (request) => {
+        const { instance } = context;
+        this.#observer()?.webRequest(instance, request.target, (name) => request.header(name));
+        const headers = pageHeaders(instance, request.target);
+        if (!request.isWebSocket) return { status: 200, headers };
+        return { status: 101, headers, webSocket: () => undefined };
+      },
+      ended: ({ id }) => {
+        this.#legs.get(id)!.dialog.state = 'ended';
+      },
+      resumed: ({ dialogs }) => {
+        for (const handle of dialogs)
+          Object.assign(this.#legs.get(handle.id)!, { agent: this, handle });
+      },
+    };
+  };
+
+  /** Must be called for each message that the peer delivers to the module. */
+  delivered(bytes: Buffer): void {
+    const message = new TextMessage(bytes);
+    // The message does not cross a network, so it counts as one on a reliable transport.
+    this.admits(message, 'TCP');
+    if (message.status === 0)
+      this.#requests.set(`${message.first('call-id')} ${message.first('cseq')}`, message);
+  }
+
+  call(uri: string, _challenge?: TextMessage, { to = uri, headers }: RequestOptions = {}): Call {
+    const abort = new AbortController();
+    const cancel = (): void => this.#peer.run(() => abort.abort());
+    const call: Call = { callId: '', hasSentCancel: false, dialogs: new Map(), cancel };
+    const progress = (): void => void (call.hasRung = true);
+    const outgoing = { uri, to, headers: this.#pairs(headers), signal: abort.signal, progress };
+    this.#peer.run(() => {
+      void this.#context!.call(outgoing).then(({ status, dialog }) => {
+        Object.assign(call, { status, callId: dialog?.callId ?? '' });
+        if (dialog !== undefined) call.dialogs.set(dialog.id, this.#dialogOf(dialog));
+        call.onFinal?.();
+      });
+    });
+    return call;
+  }
+
+  send(method: string, uri: string, { headers }: RequestOptions, responded: Responded): void {
+    this.#peer.run(() => {
+      const request = { method, uri, headers: this.#pairs(headers) };
+      void this.#context!.send(request).then(({ status }) => responded(status));
+    });
+  }
+
+  #pairs(lines: readonly string[] = []): [string, string][] {
+    return [...lines, ...this.transactions.headers].map(pairOf);
+  }
+
+  #after(delayMs: number, action: () => void): void {
+    this.#peer.environment.clock.after(delayMs, () => this.#peer.run(action));
+  }
+
+  #dialogOf(handle: embedded.Dialog): Dialog {
+    const dialog: Dialog = {
+      callId: handle.callId,
+      state: 'established',
+      wasAnswered: true,
+      hangUp: () => {
+        if (dialog.state === 'ended') return;
+        leg.agent.#peer.run(() => void leg.handle.end({ headers: this.#pairs() }));
+      },
+      send: (method, lines, responded) =>
+        leg.agent.#peer.run(() => {
+          const request = { method, headers: this.#pairs(lines) };
+          void leg.handle.send(request).then(({ status }) => responded(status));
+        }),
+    };
+    const leg: Leg = { dialog, handle, agent: this };
+    this.#legs.set(handle.id, leg);
+    return dialog;
+  }
+
+  #serve(request: embedded.EmbeddedSipRequest): void {
+    const { method, callId, toTag, dialog } = request;
+    if (method === 'ACK') return;
+    if (toTag !== undefined && dialog === undefined) return request.respond({ status: 481 });
+    const message = this.#requests.get(`${callId} ${request.header('cseq')}`)!;
+    if (method !== 'INVITE') {
+      const { status = 200, delayMs = 0, headers = [] } = this.reply(message);
+      return this.#after(delayMs, () => request.respond({ status, headers: headers.map(pairOf) }));
+    }
+    if (dialog !== undefined) return void request.accept();
+    const { rejection, ringMs } = this.behaviour(callId, message);
+    if (rejection !== undefined) {
+      const headers = rejection === 503 ? [pairOf('Retry-After: 60')] : [];
+      return request.respond({
+        status: rejection,
+        toTag: `${this.name}-${this.#requests.size}`,
+        headers,
+      });
+    }
+    request.respond({ status: 180 });
+    if (ringMs !== undefined)
+      this.#after(ringMs, () => this.received.push(this.#dialogOf(request.accept())));
+  }
+}
+
+function pairOf(line: string): [string, string] {
+  const colon = line.indexOf(': ');
+  return [line.slice(0, colon), line.slice(colon + 2)];
+}

@@ -1,0 +1,92 @@
+import type { ClientTransport } from '../../sim/site/peer-sockets.ts';
+
+/** The SIP domain of the site, and the DNS name of the two gateways. */
+export const domain = 'example.com';
+export const carrierDomain = 'carrier.example';
+
+/** The properties of a site that depend on where it runs, and not on its options. */
+export interface Premises {
+  /** The number of hosts with an instance in the pool that the scenarios use. */
+  readonly hostCount: number;
+  /** The IP addresses of the carrier's two gateways. */
+  readonly gatewayHosts: readonly [string, string];
+  /** Whether time is virtual, so that a duration can be compared with the one that a peer has measured. */
+  readonly isTimeExact: boolean;
+}
+
+/** The description of a site. Each option fills in its part, and a deployment builds the site from it. */
+export interface Plan extends Premises {
+  instances: 'sidecar' | 'remote' | 'embedded';
+  workers: number;
+  /** The transport of the phones and gateways. Servers use UDP. */
+  transport: ClientTransport;
+  sprayer: 'per-packet' | 'per-flow';
+  /** The pool in which all requests must be served. */
+  pool: string;
+  /** The pool of a further host, which must never get a request. */
+  otherPool?: string;
+  /** The name of the trunk to which the gateways belong. With a trunk, incoming calls come from the gateways. */
+  trunk?: string;
+  /** Whether a rule makes the user in To, and the room of a web request, the routing key. */
+  hasKeyRule: boolean;
+  /** The configuration keys of all peers. A deployment adds those for addresses and instances. */
+  readonly config: { sip: Record<string, unknown>; [key: string]: unknown };
+  /** The XML of each section of the rule file. */
+  readonly rules: Partial<Record<`${'sip' | 'http'}-${'rules' | 'pools'}`, string>>;
+  /** The headers that the parties add to their requests. */
+  readonly headers: {
+    /** For every SIP request of a phone or gateway. */
+    readonly outside: Record<string, string>;
+    /** For every SIP request of a server. */
+    readonly servers: Record<string, string>;
+    /** For SIP requests to the cluster outside a dialog, except CANCEL, and for web requests. */
+    readonly initial: Record<string, string>;
+    readonly web: Record<string, string>;
+  };
+}
+
+/** The value of every header that a party has no right to set. */
+export const forged = 'forged';
+
+/** Returns the plan of the simplest site. Its parties forge every header that the peers vouch for. */
+export function basePlan(premises: Premises): Plan {
+  const trusted = {
+    'X-Real-IP': forged,
+    'X-Client-Certificate': forged,
+    'X-Sailring-Trunk': forged,
+  };
+  return {
+    ...premises,
+    instances: 'sidecar',
+    workers: 1,
+    transport: 'UDP',
+    sprayer: 'per-flow',
+    pool: 'default',
+    hasKeyRule: false,
+    config: { sip: { aliases: [domain], sourceHeader: 'X-Real-IP' } },
+    rules: {},
+    headers: {
+      outside: { ...trusted },
+      servers: { ...trusted },
+      initial: {},
+      web: { 'X-Forwarded-For': forged, 'Client-Cert': forged, 'proxy-keep': forged },
+    },
+  };
+}
+
+/** Returns the pool of each host that has an instance. */
+export function hostPools({ hostCount, pool, otherPool }: Plan): string[] {
+  return [...Array<string>(hostCount).fill(pool), ...(otherPool === undefined ? [] : [otherPool])];
+}
+
+/** Returns the rule file, or undefined if the site has no rules. */
+export function ruleFile({ rules }: Plan): string | undefined {
+  const sections = Object.entries(rules).map(([name, xml]) => `<${name}>${xml}</${name}>`);
+  return sections.length === 0
+    ? undefined
+    : `<user-centric-rules>${sections.join('')}</user-centric-rules>`;
+}
+
+export function headerLines(headers: Readonly<Record<string, string>>): string[] {
+  return Object.entries(headers).map(([name, value]) => `${name}: ${value}`);
+}

@@ -1,0 +1,377 @@
+import assert from 'node:assert/strict';
+import { spawn, type ChildProcess } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, get, type IncomingMessage, type Server } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { TestContext } from 'node:test';
+import { setTimeout as pause } from 'node:timers/promises';
+import { WebSocket, WebSocketServer } from 'ws';
+import { parseDocument, stringify } from 'yaml';
+import type { Overview } from '../../../src/admin/overview/shape.ts';
+import type { PeerStatus } from '../../../src/admin/status.ts';
+import { processLimits } from '../../../src/config/limits.ts';
+import { run } from '../../cli/recorded-output.ts';
+import { listenerPorts } from '../../sim/site/peer-sockets.ts';
+import { StrictAgent } from '../../sim/site/strict-agent.ts';
+import { makeCertificate } from '../../support/certificate.ts';
+import { stop } from '../../support/cluster.ts';
+import { DnsServer } from '../../support/dns-server.ts';
+import {
+  pageHeaders,
+  type Deployment,
+  type Headers,
+  type Member,
+  type Observer,
+  type Page,
+  type Party,
+} from './deployment.ts';
+import { carrierDomain, hostPools, ruleFile, type Plan, type Premises } from './plan.ts';
+import { SocketWire } from './socket-wire.ts';
+
+const main = join(import.meta.dirname, '../../../src/main.ts');
+/** The ports of `sailring init`, and those that it leaves to the operator. */
+const ports = {
+  internal: 5070,
+  admin: 7948,
+  http: 8080,
+  ws: 8088,
+  sipServer: 5080,
+  httpServer: 8081,
+};
+const startMsMax = 60_000;
+
+/** Returns premises on a random loopback network, so that several sites can use the default ports at the same time. */
+export function loopbackPremises(): Premises {
+  const network = `127.${randomInt(1, 255)}.${randomInt(256)}`;
+  return { hostCount: 2, gatewayHosts: [`${network}.31`, `${network}.32`], isTimeExact: false };
+}
+
+/**
+ * Builds the site of a plan from the files that `sailring init` writes, and runs each peer with `sailring start`. The
+ * servers run in the test's process, so there are no embedded instances, and the rules cannot be observed.
+ */
+export class RealDeployment implements Deployment {
+  readonly plan: Plan;
+  readonly peers: readonly string[];
+  readonly servers: Party[] = [];
+  readonly gateways: Party[] = [];
+  readonly browserHost: string;
+  observer: Observer | undefined;
+  readonly #folder = mkdtempSync(join(tmpdir(), 'sailring-scenarios-'));
+  readonly #processes = new Map<string, ChildProcess>();
+  readonly #agents = new Map<string, StrictAgent>();
+  readonly #webServers = new Map<string, Server>();
+  readonly #records: Record<string, unknown>[] = [];
+  readonly #log: string[] = [];
+  #wire: SocketWire | undefined;
+  #phoneCount = 0;
+  #turn = 0;
+
+  constructor(t: TestContext, plan: Plan) {
+    assert.notEqual(plan.instances, 'embedded');
+    const count = plan.instances === 'remote' ? plan.hostCount : hostPools(plan).length;
+    this.plan = plan;
+    this.peers = Array.from({ length: count }, (_, at) => `p${at + 1}`);
+    this.browserHost = this.#host(40);
+    t.after(() => this.#stop());
+  }
+
+  /**
+   * Starts the site, and waits until all processes of all peers are linked.
+   * @param changes top-level keys that replace the generated ones, for the address of each host
+   */
+  async start(t: TestContext, changes: (host: string) => object = () => ({})): Promise<void> {
+    const { gatewayHosts, transport } = this.plan;
+    const hosts = [...gatewayHosts, ...this.peers.map((peer) => this.#hostOf(peer))];
+    const names = [`DNS:${carrierDomain}`, ...hosts.map((host) => `IP:${host}`)];
+    const files = await makeCertificate(this.#folder, 'site', names.join());
+    const tls = { cert: readFileSync(files.certificate), key: readFileSync(files.key) };
+    this.#wire = new SocketWire({ tls, spray: (remote, local) => this.#spray(remote, local) });
+    const dns = await DnsServer.start(t);
+    dns.addresses(carrierDomain, 'A', gatewayHosts);
+    for (const [at, host] of gatewayHosts.entries())
+      this.gateways.push(this.#outsider(`gateway${at + 1}`, 'gateway', host));
+    await Promise.all(hostPools(this.plan).map((pool, at) => this.#startServer(at + 1, pool)));
+    await this.#wire.listening();
+    const secure = ['--tls-certificate', files.certificate, '--tls-key', files.key];
+    const sip = { dns: { servers: [dns.address] }, connections: { serverCa: files.certificate } };
+    await this.#init(sip, transport === 'TLS' ? secure : [], changes);
+    for (const peer of this.peers) this.#startPeer(peer);
+    await this.#waitUntilLinked();
+  }
+
+  get nowMs(): number {
+    return performance.now();
+  }
+
+  async until(fact: () => boolean, atMostMs: number): Promise<boolean> {
+    const endMs = this.nowMs + atMostMs;
+    while (!fact() && this.nowMs < endMs) await pause(10);
+    return fact();
+  }
+
+  createPhone(name: string): Party {
+    return this.#outsider(name, 'phone', this.#host(101 + this.#phoneCount++));
+  }
+
+  async fetch(path: string, headers: Headers): Promise<Page> {
+    const options = { headers, localAddress: this.browserHost, agent: false };
+    const request = get(`http://${this.#nextHost()}:${ports.http}${path}`, options);
+    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    await once(response.resume(), 'end');
+    const lines = Object.entries(response.headersDistinct).flatMap(([name, values = []]) =>
+      values.map((value) => [name, value] as const),
+    );
+    return { status: response.statusCode!, headers: lines };
+  }
+
+  joinRoom(room: number, headers: Headers): Member {
+    let socket: WebSocket;
+    const leave = (): void => socket.removeAllListeners('close').close();
+    const member = {
+      room,
+      instance: undefined as string | undefined,
+      closedAtMs: [] as number[],
+      leave,
+    };
+    const connect = (): void => {
+      const url = `ws://${this.#nextHost()}:${ports.http}/?room=${room}`;
+      socket = new WebSocket(url, { headers, localAddress: this.browserHost });
+      socket.on(
+        'upgrade',
+        (response) => (member.instance = String(response.headers['x-instance'])),
+      );
+      socket.on('error', () => undefined);
+      socket.on('close', (code) => {
+        if (code === 1012) member.closedAtMs.push(this.nowMs);
+        member.instance = undefined;
+        if (this.#processes.size > 0) connect();
+      });
+    };
+    connect();
+    return member;
+  }
+
+  async drain(instance: string): Promise<void> {
+    const { err } = await run(['instance', 'drain', instance, '--admin', this.#admins[0]!]);
+    assert.equal(err, '');
+  }
+
+  killPeer(peer: string): void {
+    assert.equal(this.plan.workers, 1, 'the worker processes would outlive their supervisor');
+    this.#processes.get(peer)!.kill('SIGKILL');
+    this.#processes.delete(peer);
+    if (this.plan.instances === 'sidecar') this.killServer(peer);
+  }
+
+  killServer(instance: string): void {
+    const agent = this.#agents.get(`${instance}-app`)!;
+    agent.isRunning = false;
+    this.#wire!.close(agent.address);
+    this.#webServers.get(instance)!.close().closeAllConnections();
+  }
+
+  async overview(): Promise<Overview> {
+    return (await (await fetch(`http://${this.#admins[0]}/overview`)).json()) as Overview;
+  }
+
+  async metrics(): Promise<string> {
+    const pages = this.#admins.map(async (admin) =>
+      (await fetch(`http://${admin}/metrics`)).text(),
+    );
+    return (await Promise.all(pages)).join('');
+  }
+
+  records(): Record<string, unknown>[] {
+    return this.#records;
+  }
+
+  defects(): string[] {
+    return this.#log.filter((line) => !/^\{"level":[234]0,/u.test(line));
+  }
+
+  /** Returns an address in the site's network. */
+  #host(number: number): string {
+    return this.plan.gatewayHosts[0].replace(/\d+$/u, String(number));
+  }
+
+  #hostOf(peer: string): string {
+    return this.#host(Number(peer.slice(1)));
+  }
+
+  get #publicHost(): string {
+    return this.#host(100);
+  }
+
+  /** The admin address of each running process. */
+  get #admins(): string[] {
+    return [...this.#processes.keys()].flatMap((peer) =>
+      Array.from(
+        { length: this.plan.workers },
+        (_, at) => `${this.#hostOf(peer)}:${ports.admin + at * processLimits.portStep}`,
+      ),
+    );
+  }
+
+  #nextHost(turn = this.#turn++): string {
+    const running = [...this.#processes.keys()];
+    return this.#hostOf(running[turn % running.length] ?? 'p1');
+  }
+
+  #spray(remote: string, local: string): string {
+    if (!remote.startsWith(`${this.#publicHost}:`)) return remote;
+    const isSticky = this.plan.sprayer === 'per-flow';
+    const host = isSticky ? this.#nextHost(parseInt(local.split('.')[3]!, 10)) : this.#nextHost();
+    return remote.replace(this.#publicHost, host);
+  }
+
+  #agent(name: string, transport: Plan['transport'], address: string, proxy: string): StrictAgent {
+    const clock = {
+      get nowMs(): number {
+        return performance.now();
+      },
+      after: (delayMs: number, action: () => void) => setTimeout(action, delayMs).unref(),
+    };
+    const agent = new StrictAgent({ name, transport, address, proxy, clock, wire: this.#wire! });
+    this.#agents.set(name, agent);
+    return agent;
+  }
+
+  #outsider(name: string, role: Party['role'], host: string): Party {
+    const { transport } = this.plan;
+    const port = transport === 'WS' ? ports.ws : listenerPorts[transport];
+    const agent = this.#agent(name, transport, `${host}:${port}`, `${this.#publicHost}:${port}`);
+    return { name, role, host, agent };
+  }
+
+  async #startServer(number: number, pool: string): Promise<void> {
+    const isRemote = this.plan.instances === 'remote';
+    const name = `${isRemote ? 's' : 'p'}${number}`;
+    const host = this.#host(isRemote ? 20 + number : number);
+    const proxy = `${this.#hostOf(this.peers[(number - 1) % this.peers.length]!)}:${ports.internal}`;
+    const agent = this.#agent(`${name}-app`, 'UDP', `${host}:${ports.sipServer}`, proxy);
+    this.servers.push({
+      name,
+      role: 'server',
+      agent,
+      pool,
+      proxy,
+      ...(!isRemote && { peer: name }),
+    });
+    const serve = ({ url = '', headersDistinct }: IncomingMessage): [string, string][] => {
+      // The path `/` alone is that of a health check.
+      if (url !== '/')
+        this.observer?.webRequest(name, url, (it) => headersDistinct[it.toLowerCase()]?.join());
+      return pageHeaders(name, url);
+    };
+    const server = createServer((request, response) =>
+      response.writeHead(200, serve(request)).end(),
+    );
+    new WebSocketServer({ server }).on('headers', (lines, request) =>
+      lines.push(...serve(request).map((pair) => pair.join(': '))),
+    );
+    this.#webServers.set(name, server);
+    await once(server.listen(ports.httpServer, host), 'listening');
+  }
+
+  /** Runs `sailring init`, and edits only what it has no option for: pools, remote servers and the WebSocket port. */
+  async #init(
+    sip: object,
+    options: readonly string[],
+    changes: (host: string) => object,
+  ): Promise<void> {
+    const { config, workers, instances, transport } = this.plan;
+    const write = (name: string, text: string): string => {
+      writeFileSync(join(this.#folder, name), text);
+      return join(this.#folder, name);
+    };
+    // A busy test machine would make the peers judge themselves overloaded.
+    const overload = { eventLoopDelayMs: 0 };
+    const settings = {
+      ...config,
+      sip: { ...config.sip, ...sip, overload },
+      processes: workers,
+      drainTimeoutMs: 0,
+    };
+    const rules = ruleFile(this.plan);
+    const { exitCode, err } = await run([
+      ...['init', ...this.peers.map((peer) => `${peer}=${this.#hostOf(peer)}`)],
+      ...['--public', this.#publicHost, '--output', join(this.#folder, 'site'), ...options],
+      ...['--sip-server', `self:${ports.sipServer}`, '--http-server', `self:${ports.httpServer}`],
+      ...['--settings', write('settings.yaml', stringify(settings))],
+      ...(rules === undefined ? [] : ['--rules', write('rules.xml', rules)]),
+    ]);
+    assert.equal(exitCode, 0, err);
+    const list = this.servers.map(({ name, pool, agent }) => {
+      const { address } = this.#agents.get(agent.name)!;
+      return { name, pool, sip: address, http: address.replace(/\d+$/u, String(ports.httpServer)) };
+    });
+    for (const [at, peer] of this.peers.entries()) {
+      const file = parseDocument(readFileSync(this.#fileOf(peer), 'utf8'));
+      if (instances === 'sidecar') file.set('pool', this.servers[at]!.pool);
+      else {
+        file.delete('application');
+        file.setIn(['instances', 'list'], list);
+      }
+      // The generated port of the `wss` listener is 443, which only root may bind.
+      if (transport === 'TLS') file.setIn(['sip', 'listeners', 3, 'port'], 8443);
+      if (transport === 'WS')
+        file.addIn(['sip', 'listeners'], {
+          transport: 'ws',
+          address: this.#hostOf(peer),
+          port: ports.ws,
+        });
+      for (const [key, value] of Object.entries(changes(this.#hostOf(peer)))) file.set(key, value);
+      writeFileSync(this.#fileOf(peer), file.toString());
+    }
+  }
+
+  #fileOf(peer: string): string {
+    return join(this.#folder, 'site', peer, 'peer.yaml');
+  }
+
+  #startPeer(peer: string): void {
+    const args = [main, 'start', '-c', this.#fileOf(peer), '--json'];
+    const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    this.#processes.set(peer, child);
+    createInterface(child.stdout).on('line', (line) => {
+      if (line.startsWith('{"type":'))
+        this.#records.push(JSON.parse(line) as Record<string, unknown>);
+    });
+    createInterface(child.stderr).on('line', (line) => this.#log.push(line));
+  }
+
+  async #waitUntilLinked(): Promise<void> {
+    const count = this.#admins.length;
+    const isLinked = async (admin: string): Promise<boolean> => {
+      const { members } = (await (await fetch(`http://${admin}/status`)).json()) as PeerStatus;
+      const linked = members.filter(
+        ({ link, status }) => (link === 'up' || link === 'self') && status !== 'joining',
+      );
+      return linked.length === count && (await fetch(`http://${admin}/readyz`)).ok;
+    };
+    for (const endMs = this.nowMs + startMsMax; this.nowMs < endMs;) {
+      await pause(200);
+      const states = await Promise.all(
+        this.#admins.map((admin) => isLinked(admin).catch(() => false)),
+      );
+      if (states.every(Boolean)) return;
+      if ([...this.#processes.values()].some(({ exitCode }) => exitCode !== null)) break;
+    }
+    throw new Error(`the peers did not become ready and linked:\n${this.#log.join('\n')}`);
+  }
+
+  async #stop(): Promise<void> {
+    const running = [...this.#processes.values()];
+    this.#processes.clear();
+    await Promise.all(running.map(stop));
+    for (const agent of this.#agents.values()) agent.isRunning = false;
+    for (const server of this.#webServers.values()) server.close().closeAllConnections();
+    this.#wire?.stop();
+    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
+  }
+}

@@ -1,0 +1,372 @@
+import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import type {
+  Behaviour,
+  Call,
+  Dialog,
+  Reply,
+  RequestOptions,
+} from '../../sim/site/strict-agent.ts';
+import { TextMessage, uriOf } from '../../sim/site/text-message.ts';
+import type { Deployment, Member, Party } from './deployment.ts';
+import { Journal } from './journal.ts';
+import { carrierDomain, domain, headerLines, type Plan } from './plan.ts';
+
+/** The time for which the rig waits for anything. It exceeds the timeout of a SIP transaction. */
+const patienceMs = 40_000;
+
+/** How a user reacts, at whichever party its requests arrive. By default it answers calls after a short ring. */
+export interface User {
+  readonly behaviour?: (request: TextMessage, party: Party) => Behaviour;
+  readonly reply?: Reply;
+}
+
+/** The address of a user, with the headers that lead a request there. */
+export interface Target extends RequestOptions {
+  readonly user: string;
+  readonly uri: string;
+}
+
+/** A request that has been sent. Its status is set when the final response arrives. */
+export interface Pending {
+  status?: number;
+}
+
+export interface PlacedCall {
+  readonly from: Party;
+  readonly target: Target;
+  readonly call: Call;
+}
+
+/** An established call, with the dialog at each of its ends. */
+export interface Conversation extends PlacedCall {
+  readonly to: Party;
+  readonly caller: Dialog;
+  readonly callee: Dialog;
+}
+
+/** A phone's registration, as the server that accepted it has stored it. */
+export interface Binding extends Target {
+  readonly phone: Party;
+  readonly registrar: Party;
+}
+
+/** A browser with a cookie jar. */
+export interface Browser {
+  /** Requests a page below a path, expects 200, and returns the instance that served it. */
+  visit(path: string): Promise<string | undefined>;
+}
+
+/** Gives scenarios the parties of a deployment and the actions that they can take, and keeps their journal. */
+export class Rig {
+  readonly deployment: Deployment;
+  readonly plan: Plan;
+  readonly journal = new Journal();
+  /** The expectations of the scenario that were not met. */
+  readonly violations: string[] = [];
+  /** The measurements that must not depend on certain options. */
+  readonly figures = new Map<string, { readonly value: number; readonly tolerance: number }>();
+  /** The servers of the pool that the scenarios use. */
+  readonly servers: readonly Party[];
+  /** Each function can make a party reject a request outside a dialog, by returning a status. */
+  readonly rejections: ((party: Party, request: TextMessage) => number | undefined)[] = [];
+  /** Each function can make a party lose a datagram, by returning true. */
+  readonly losses: ((party: Party, message: TextMessage) => boolean)[] = [];
+  readonly #users = new Map<string, User>();
+  readonly #phones: Party[] = [];
+  readonly #calls: Call[] = [];
+  readonly #members: Member[] = [];
+  #turn = 0;
+  #pageCount = 0;
+
+  constructor(deployment: Deployment) {
+    this.deployment = deployment;
+    this.plan = deployment.plan;
+    this.servers = deployment.servers.filter(({ pool }) => pool === this.plan.pool);
+    deployment.observer = this.journal;
+    for (const party of [...deployment.servers, ...deployment.gateways]) this.#attach(party);
+  }
+
+  // --- expectations and time
+
+  /** Notes a violation unless a condition holds. The scenario continues. */
+  expect(holds: boolean, violation: string): void {
+    if (!holds) this.violations.push(violation);
+  }
+
+  /** Waits for a fact, and ends the scenario if it does not come true. */
+  async until(what: string, fact: () => boolean, atMostMs = patienceMs): Promise<void> {
+    if (!(await this.deployment.until(fact, atMostMs)))
+      throw new Error(`waited in vain until ${what}`);
+  }
+
+  async pass(durationMs: number): Promise<void> {
+    await this.deployment.until(() => false, durationMs);
+  }
+
+  /** Waits for the final responses of some requests, and expects them to have a status. */
+  async finish(what: string, requests: readonly Pending[], expected: number): Promise<void> {
+    await this.until(`${what} has a final response`, () => requests.every((it) => it.status));
+    for (const { status } of requests)
+      this.expect(status === expected, `${what} got ${status} instead of ${expected}`);
+  }
+
+  /** Expects the cluster overview to count these calls, and no others, at their servers. */
+  async expectCallCounts(conversations: readonly Conversation[]): Promise<void> {
+    const countAt = (name: string): number =>
+      conversations.filter(({ from, to }) => from.name === name || to.name === name).length;
+    let wrong: string[] = [];
+    // Peers exchange their counts once a second.
+    for (let attempt = 0; attempt < 5; attempt++) {
+      const { instances } = await this.deployment.overview();
+      wrong = instances
+        .filter(({ name, calls }) => (calls ?? 0) !== countAt(name))
+        .map(
+          ({ name, calls }) =>
+            `the overview counts ${calls} calls at ${name}, which has ${countAt(name)}`,
+        );
+      if (wrong.length === 0) return;
+      await this.pass(1_000);
+    }
+    this.violations.push(...wrong);
+  }
+
+  // --- parties and addresses
+
+  phone(): Party {
+    const phone = this.deployment.createPhone(`phone${this.#phones.length + 1}`);
+    this.#phones.push(phone);
+    this.#attach(phone);
+    return phone;
+  }
+
+  /** Returns a sender of incoming requests: the next gateway of the trunk, or else a new phone. */
+  caller(): Party {
+    return this.plan.trunk === undefined
+      ? this.phone()
+      : this.deployment.gateways[this.#turn++ % 2]!;
+  }
+
+  /** Returns the address of a new user of the cluster's domain. */
+  inside(user: User = {}): Target {
+    return this.addressOf(this.#newUser(user));
+  }
+
+  addressOf(user: string): Target {
+    return { user, uri: `sip:${user}@${domain}`, headers: headerLines(this.plan.headers.initial) };
+  }
+
+  /**
+   * Returns a server and the address of a new user whom it can reach outside the cluster: at the carrier, or, because
+   * no peer can open a WebSocket, at a phone that has registered there.
+   */
+  async outside(user: User = {}): Promise<[from: Party, target: Target]> {
+    const { transport, trunk } = this.plan;
+    if (transport === 'WS') {
+      const binding = await this.register(user);
+      return [binding.registrar, binding];
+    }
+    const live = this.servers.filter((server) => !this.journal.deadServers.has(server));
+    const from = live[this.#turn++ % live.length]!;
+    const name = this.#newUser(user);
+    const uri = `sip:${name}@${carrierDomain}`;
+    if (trunk === undefined)
+      return [from, { user: name, uri: `${uri};transport=${transport.toLowerCase()}` }];
+    // The two ways to name a trunk take turns.
+    if (from.proxy === undefined || this.#turn % 2 === 0)
+      return [from, { user: name, uri: `sip:${name}@${trunk}.trunk.invalid` }];
+    return [from, { user: name, uri, headers: [`Route: <sip:${from.proxy};lr;trunk=${trunk}>`] }];
+  }
+
+  // --- SIP
+
+  dial(from: Party, target: Target, challenge?: TextMessage): PlacedCall {
+    const call = from.agent.call(target.uri, challenge, target);
+    this.#calls.push(call);
+    return { from, target, call };
+  }
+
+  /** Places incoming calls to new users. */
+  dialIn(count: number, user?: User): PlacedCall[] {
+    return Array.from({ length: count }, () => this.dial(this.caller(), this.inside(user)));
+  }
+
+  /** Places outgoing calls to new users. */
+  async dialOut(count: number, user?: User): Promise<PlacedCall[]> {
+    const routes: [Party, Target][] = [];
+    while (routes.length < count) routes.push(await this.outside(user));
+    return routes.map((route) => this.dial(...route));
+  }
+
+  /** Waits until the calls are answered and acknowledged, and ends the scenario if one of them fails. */
+  async establish(placed: readonly PlacedCall[]): Promise<Conversation[]> {
+    await this.until('the calls have a final response', () => placed.every((it) => it.call.status));
+    const conversations = placed.map((one): Conversation => {
+      const { callId, status, dialogs } = one.call;
+      if (status !== 200) throw new Error(`the call ${callId} got ${status} instead of 200`);
+      const isCallee = (dialog: Dialog): boolean => dialog.callId === callId && dialog.wasAnswered;
+      const to = this.#parties.find(({ agent }) => agent.received.some(isCallee))!;
+      return {
+        ...one,
+        to,
+        caller: [...dialogs.values()][0]!,
+        callee: to.agent.received.find(isCallee)!,
+      };
+    });
+    const isAcknowledged = ({ callee }: Conversation): boolean => callee.state === 'established';
+    await this.until('the callees have their ACKs', () => conversations.every(isAcknowledged));
+    return conversations;
+  }
+
+  /** Hangs up, by default at the two ends in turn, and waits until the other ends know it. */
+  async hangUp(conversations: readonly Conversation[], side?: 'caller' | 'callee'): Promise<void> {
+    conversations.forEach((one, at) => one[side ?? (at % 2 === 0 ? 'caller' : 'callee')].hangUp());
+    const isOver = ({ caller, callee }: Conversation): boolean =>
+      caller.state === 'ended' && callee.state === 'ended';
+    await this.until('both ends have left the calls', () => conversations.every(isOver));
+  }
+
+  /** Sends a request outside a dialog. */
+  send(from: Party, method: string, target: Target): Pending {
+    const pending: Pending = {};
+    from.agent.send(method, target.uri, target, finalOf(pending));
+    return pending;
+  }
+
+  sendInDialog(dialog: Dialog, method: string, headers: readonly string[] = []): Pending {
+    const pending: Pending = {};
+    dialog.send(method, headers, finalOf(pending));
+    return pending;
+  }
+
+  /** Registers a new phone for a new user. */
+  async register(user: User = {}): Promise<Binding> {
+    const phone = this.phone();
+    const address = this.inside(user);
+    const request = this.send(phone, 'REGISTER', {
+      ...address,
+      uri: `sip:${domain}`,
+      to: address.uri,
+    });
+    await this.finish('a REGISTER', [request], 200);
+    const { copies } = this.journal.exchanges.findLast(({ sent }) => sent?.party === phone)!;
+    const { party: registrar, message } = copies.at(-1)!;
+    const headers = message.all('path').map((path) => `Route: ${path}`);
+    const uri = uriOf(message.first('contact'));
+    return { user: address.user, uri, to: address.uri, headers, phone, registrar };
+  }
+
+  // --- HTTP
+
+  browser(): Browser {
+    const cookies = new Map<string, string>();
+    const visit: Browser['visit'] = async (below) => {
+      const path = `${below}/${++this.#pageCount}`;
+      const cookie = cookies.size === 0 ? {} : { Cookie: [...cookies.values()].join('; ') };
+      const page = await this.deployment.fetch(path, { ...this.#webHeaders, ...cookie });
+      const valuesOf = (wanted: string): string[] =>
+        page.headers.flatMap(([name, value]) => (name.toLowerCase() === wanted ? value : []));
+      for (const line of valuesOf('set-cookie'))
+        cookies.set(line.split('=')[0]!, line.split(';')[0]!);
+      this.journal.pages.set(path, page);
+      this.expect(page.status === 200, `${path} got ${page.status} instead of 200`);
+      return valuesOf('x-instance')[0];
+    };
+    return { visit };
+  }
+
+  joinRoom(room: number): Member {
+    const member = this.deployment.joinRoom(room, this.#webHeaders);
+    this.#members.push(member);
+    return member;
+  }
+
+  // --- operations and faults
+
+  async drain(server: Party): Promise<void> {
+    if (this.plan.instances === 'embedded') this.journal.replaced.add(server);
+    await this.deployment.drain(server.name);
+  }
+
+  killPeer(peer: string): void {
+    this.journal.deadPeers.set(peer, this.deployment.nowMs);
+    for (const server of this.servers) if (server.peer === peer) this.#noteDeath(server);
+    this.deployment.killPeer(peer);
+  }
+
+  killServer(server: Party): void {
+    this.#noteDeath(server);
+    this.deployment.killServer(server.name);
+  }
+
+  /** Ends the calls and connections that a scenario has left open. */
+  tidyUp(): void {
+    for (const member of this.#members.splice(0)) member.leave();
+    for (const call of this.#calls.splice(0)) {
+      if (call.status === undefined) call.cancel();
+      for (const dialog of call.dialogs.values()) dialog.hangUp();
+    }
+  }
+
+  get #parties(): Party[] {
+    return [...this.deployment.servers, ...this.deployment.gateways, ...this.#phones];
+  }
+
+  get #webHeaders(): Record<string, string> {
+    return { ...this.plan.headers.web, ...this.plan.headers.initial };
+  }
+
+  #noteDeath(server: Party): void {
+    const { deadServers, replaced, unhealthy } = this.journal;
+    for (const set of [deadServers, replaced, unhealthy]) set.add(server);
+  }
+
+  #newUser(user: User): string {
+    const name = `user${this.#users.size + 1}`;
+    this.#users.set(name, user);
+    return name;
+  }
+
+  #attach(party: Party): void {
+    const { agent, role } = party;
+    const { journal, deployment } = this;
+    const userOf = (request: TextMessage): User | undefined =>
+      this.#users.get(/sip:([^@]*)@/u.exec(request.first('to'))?.[1] ?? '');
+    const rejectionOf = (request: TextMessage): number | undefined =>
+      request.tag('to') === undefined
+        ? this.rejections.map((reject) => reject(party, request)).find(Boolean)
+        : undefined;
+    agent.transactions.headers = headerLines(
+      this.plan.headers[role === 'server' ? 'servers' : 'outside'],
+    );
+    agent.transactions.onSend = (bytes) =>
+      journal.sent({
+        party,
+        message: new TextMessage(bytes),
+        atMs: deployment.nowMs,
+        isLost: false,
+      });
+    agent.admits = (message: TextMessage, transport: SipTransport) => {
+      const isLost = transport === 'UDP' && this.losses.some((loses) => loses(party, message));
+      journal.received({ party, message, atMs: deployment.nowMs, isLost });
+      return !isLost;
+    };
+    agent.behaviour = (_callId, request) => {
+      if (request.method !== 'INVITE') return {};
+      const rejection = rejectionOf(request);
+      if (rejection !== undefined) return { rejection };
+      return userOf(request)?.behaviour?.(request, party) ?? { ringMs: 50 };
+    };
+    agent.reply = (request) => {
+      const status = rejectionOf(request);
+      if (status !== undefined) return { status };
+      if (request.method !== 'REGISTER') return userOf(request)?.reply ?? {};
+      return { headers: [`Contact: ${request.first('contact')};expires=3600`] };
+    };
+  }
+}
+
+function finalOf(pending: Pending): (status: number) => void {
+  return (status) => {
+    if (status >= 200) pending.status ??= status;
+  };
+}

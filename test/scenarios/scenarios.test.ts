@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { fnv1aText } from '../../src/base/fnv1a.ts';
+import { includes } from './covering.ts';
+import { unexplained, unseenFaults } from './known-faults.ts';
+import { nameOf, rowNamed, rowsWithout } from './options.ts';
+import { simulate } from './play.ts';
+import { scenarioNamed, scenarios } from './scenarios.ts';
+
+/* Plays every scenario in the simulator, in rows that contain every possible pair of the options' values. */
+
+const {
+  SAILRING_SCENARIO: names,
+  SAILRING_ROW: rowName,
+  SAILRING_STRENGTH: strength,
+} = process.env;
+const seed = Number(process.env['SAILRING_SEED'] ?? 1);
+const violationsShownMax = 20;
+
+for (const scenario of names?.split(',').map(scenarioNamed) ?? scenarios) {
+  const { name, without } = scenario;
+  // Each scenario has its own rows, so that together they also cover most combinations of three options.
+  const rows =
+    rowName === undefined
+      ? rowsWithout(without, Number(strength ?? 2), fnv1aText(name) + seed)
+      : [rowNamed(rowName)].filter((row) => !without.some((it) => includes(row, it)));
+  describe(name, () => {
+    for (const row of rows) {
+      it(nameOf(row), async () => {
+        const { violations, site } = await simulate(row, scenario, seed);
+        const unknown = unexplained(violations, row, name);
+        if (unknown.length === 0) return;
+        const variables = `SAILRING_SCENARIO=${name} SAILRING_ROW=${nameOf(row)} SAILRING_SEED=${seed}`;
+        const [callId = ''] = /\b(call|message|register)-[^\s,]+/u.exec(unknown.join(' ')) ?? [];
+        const lines = [
+          `Repeat this with: ${variables} npm test -- test/scenarios/scenarios.test.ts`,
+          ...unknown.slice(0, violationsShownMax),
+          site.cluster.trace.ofCall(callId),
+        ];
+        assert.fail(lines.join('\n'));
+      });
+    }
+  });
+}
+
+const isPartial = names !== undefined || rowName !== undefined || seed !== 1;
+it('every entry of known-faults.ts is still needed', { skip: isPartial }, () => {
+  assert.deepEqual(unseenFaults(false), []);
+});

@@ -1,0 +1,370 @@
+import type { TextMessage } from '../sim/site/text-message.ts';
+import type { Row } from './options.ts';
+import type { Member, Party } from './rig/deployment.ts';
+import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
+
+/**
+ * A scenario drives the parties of a site, and states only the expectations that are its own. The invariants are
+ * checked after it. It must work in every row but those in `without`.
+ */
+export interface Scenario {
+  readonly name: string;
+  readonly without: readonly Partial<Row>[];
+  play(rig: Rig): Promise<void>;
+}
+
+export const scenarios: Scenario[] = [];
+
+function scenario(
+  name: string,
+  play: Scenario['play'],
+): { without(...values: Partial<Row>[]): void } {
+  const without: Partial<Row>[] = [];
+  scenarios.push({ name, play, without });
+  return { without: (...values) => void without.push(...values) };
+}
+
+export function scenarioNamed(name: string): Scenario {
+  const found = scenarios.find((it) => it.name === name);
+  if (found !== undefined) return found;
+  throw new Error(`no scenario is named ${name}; use ${scenarios.map((it) => it.name).join(', ')}`);
+}
+
+/** The number of calls or clients of a scenario. With this many, all instances and peers are likely to get some. */
+const several = 8;
+/** The time within which all peers have learned of a drain or a death. */
+const spreadMs = 5_000;
+const neverAnswers: User = { behaviour: () => ({}) };
+const busy: User = { behaviour: () => ({ rejection: 486 }) };
+/** The values that change only SIP, and that a scenario without SIP therefore leaves out. */
+const sipOnly: readonly Partial<Row>[] = [
+  ...(['tcp', 'tls', 'ws'] as const).map((transport) => ({ transport })),
+  ...(['rejected', 'lost'] as const).map((attempt) => ({ attempt })),
+  { caller: 'trunk' },
+];
+
+const callsOf = (placed: readonly PlacedCall[]): PlacedCall['call'][] =>
+  placed.map(({ call }) => call);
+
+scenario('call', async (rig) => {
+  const conversations = await rig.establish(rig.dialIn(several));
+  await rig.expectCallCounts(conversations);
+  await rig.finish('a call to a busy user', callsOf(rig.dialIn(several / 2, busy)), 486);
+  await rig.pass(2_000);
+  await rig.hangUp(conversations);
+});
+
+scenario('outgoing-call', async (rig) => {
+  const conversations = await rig.establish(await rig.dialOut(several));
+  await rig.expectCallCounts(conversations);
+  await rig.finish('a call to a busy user', callsOf(await rig.dialOut(several / 2, busy)), 486);
+  await rig.hangUp(conversations);
+});
+
+async function cancel(rig: Rig, placed: readonly PlacedCall[]): Promise<void> {
+  const calls = callsOf(placed);
+  // A lost 180 is not retransmitted, so a call may never be seen to ring.
+  await rig.deployment.until(() => calls.every((call) => call.hasRung), 2_000);
+  for (const call of calls) call.cancel();
+  await rig.finish('a cancelled call', calls, 487);
+}
+
+scenario('cancel', (rig) => cancel(rig, rig.dialIn(several, neverAnswers)));
+
+scenario('outgoing-cancel', async (rig) => cancel(rig, await rig.dialOut(several, neverAnswers)));
+
+scenario('challenge', async (rig) => {
+  // Each server accepts only its own nonces.
+  const behaviour: User['behaviour'] = (request, { agent }) =>
+    request.first('authorization').includes(`nonce=${agent.name}-`)
+      ? { ringMs: 50 }
+      : { rejection: 401 };
+  const challenged = rig.dialIn(several, { behaviour });
+  await rig.finish('a call without credentials', callsOf(challenged), 401);
+  const repeated = challenged.map(({ from, target, call }) =>
+    rig.dial(from, target, call.response),
+  );
+  await rig.hangUp(await rig.establish(repeated));
+});
+
+scenario('re-invite', async (rig) => {
+  const conversations = await rig.establish([
+    ...rig.dialIn(several / 2),
+    ...(await rig.dialOut(several / 2)),
+  ]);
+  for (const side of ['caller', 'callee'] as const) {
+    const requests = conversations.map((one) => rig.sendInDialog(one[side], 'INVITE'));
+    await rig.finish(`a re-INVITE of the ${side}`, requests, 200);
+    await rig.pass(200);
+  }
+  await rig.expectCallCounts(conversations);
+  await rig.hangUp(conversations);
+});
+
+/** Plays an attended transfer (RFC 5589 section 7), in which the `transferee` of one call replaces another call. */
+async function transfer(rig: Rig, transferee: 'caller' | 'callee'): Promise<void> {
+  const [held, consulted] = (await rig.establish(rig.dialIn(2))) as [Conversation, Conversation];
+  const { callId, response } = consulted.call;
+  const replaces = `${callId};to-tag=${response!.tag('to')};from-tag=${response!.tag('from')}`;
+  // The new call has another routing key, so only its Replaces header can lead it to the right server.
+  const target = rig.inside();
+  const transferor = transferee === 'caller' ? 'callee' : 'caller';
+  const referTo = `Refer-To: <${target.uri}?Replaces=${encodeURIComponent(replaces)}>`;
+  await rig.finish('a REFER', [rig.sendInDialog(held[transferor], 'REFER', [referTo])], 200);
+  const headers = [...target.headers!, `Replaces: ${replaces}`];
+  const from = transferee === 'caller' ? held.from : held.to;
+  const [replacing] = (await rig.establish([rig.dial(from, { ...target, headers })])) as [
+    Conversation,
+  ];
+  rig.expect(
+    replacing.to === consulted.to,
+    `the INVITE with Replaces reached ${replacing.to.name}, but its call is at ${consulted.to.name}`,
+  );
+  const state = ['Event: refer', 'Subscription-State: terminated;reason=noresource'];
+  await rig.finish('a NOTIFY', [rig.sendInDialog(held[transferee], 'NOTIFY', state)], 200);
+  await rig.hangUp([consulted], 'callee');
+  await rig.hangUp([held], transferor);
+  await rig.hangUp([replacing]);
+}
+
+scenario('transfer', async (rig) => {
+  for (const transferee of ['caller', 'callee', 'caller', 'callee'] as const)
+    await transfer(rig, transferee);
+});
+
+scenario('registration', async (rig) => {
+  for (let count = 0; count < several / 2; count++) {
+    const binding = await rig.register();
+    const { user, registrar, phone } = binding;
+    const legs = await rig.establish([
+      rig.dial(rig.caller(), rig.addressOf(user)),
+      rig.dial(registrar, binding),
+    ]);
+    const [incoming, outgoing] = legs as [Conversation, Conversation];
+    rig.expect(
+      !rig.plan.hasKeyRule || incoming.to === registrar,
+      `the call for ${user} reached ${incoming.to.name} instead of its registrar ${registrar.name}`,
+    );
+    rig.expect(outgoing.to === phone, `the call to ${phone.name} reached ${outgoing.to.name}`);
+    await rig.hangUp(legs, count % 2 === 0 ? 'caller' : 'callee');
+  }
+});
+
+async function exchangeMessages(rig: Rig, count: number, user: User): Promise<void> {
+  const routes = [];
+  while (routes.length < count) routes.push(await rig.outside(user));
+  const outgoing = routes.map(([from, target]) => rig.send(from, 'MESSAGE', target));
+  const incoming = routes.map(() => rig.send(rig.caller(), 'MESSAGE', rig.inside(user)));
+  await rig.finish('a MESSAGE', [...outgoing, ...incoming], 200);
+}
+
+scenario('message', (rig) => exchangeMessages(rig, several, {}));
+
+// The far end may send no provisional response during these 3 s (RFC 4320 section 4.1).
+scenario('slow-message', (rig) => exchangeMessages(rig, 3, { reply: { delayMs: 3_000 } }));
+
+/** Kills something under calls and web sessions, and expects what docs/concepts/failures.md promises. */
+async function failOver(rig: Rig, kill: (server: Party) => void): Promise<void> {
+  const conversations = await rig.establish(rig.dialIn(several));
+  const browsers = Array.from({ length: several }, () => rig.browser());
+  const homes = [];
+  for (const browser of browsers) homes.push(await browser.visit('/login'));
+  await rig.pass(1_000);
+  kill(conversations.at(-1)!.to);
+  await rig.pass(spreadMs);
+
+  const dead = [...rig.journal.deadServers].map(({ name }) => name);
+  for (const [at, browser] of browsers.entries()) {
+    const [home, instance] = [homes[at]!, await browser.visit('/page')];
+    rig.expect(
+      dead.includes(home) || instance === home,
+      `a session moved from ${home} to ${instance}`,
+    );
+  }
+  await rig.hangUp(await rig.establish(rig.dialIn(several / 2)), 'caller');
+  for (const { caller } of conversations) caller.hangUp();
+  await rig.until('the BYEs have a response', () =>
+    conversations.every((it) => it.caller.byeStatus),
+  );
+  for (const { to, caller } of conversations) {
+    const expected = dead.includes(to.name) && rig.plan.instances !== 'embedded' ? 481 : 200;
+    rig.expect(
+      caller.byeStatus === expected,
+      `the BYE of a call at ${to.name} got ${caller.byeStatus} instead of ${expected}`,
+    );
+  }
+}
+
+scenario('server-dies', (rig) => failOver(rig, (server) => rig.killServer(server))).without({
+  instances: 'embedded',
+});
+
+scenario('peer-dies', (rig) =>
+  failOver(rig, ({ peer }) => rig.killPeer(peer ?? rig.deployment.peers[0]!)),
+);
+
+scenario('drain', async (rig) => {
+  const isEmbedded = rig.plan.instances === 'embedded';
+  const earlier = await rig.establish(rig.dialIn(several));
+  const { to: draining, target } = earlier.at(-1)!;
+  await rig.drain(draining);
+  await rig.pass(spreadMs);
+  const later = await rig.establish(rig.dialIn(several));
+  rig.expect(
+    later.every(({ to }) => to !== draining),
+    `the draining ${draining.name} got a new call`,
+  );
+  // A module has handed its sessions over, whereas a server keeps its calls and their routing keys.
+  if (isEmbedded) {
+    const { calls } = (await rig.deployment.overview()).instances.find(
+      (it) => it.name === draining.name,
+    )!;
+    rig.expect(calls === 0, `the draining ${draining.name} still has ${calls} calls`);
+  } else await rig.expectCallCounts([...earlier, ...later]);
+  const callAgain = async (): Promise<Party> => {
+    const again = await rig.establish([rig.dial(rig.caller(), target)]);
+    await rig.hangUp(again);
+    return again[0]!.to;
+  };
+  if (rig.plan.hasKeyRule && !isEmbedded)
+    rig.expect(
+      (await callAgain()) === draining,
+      'a routing key left the draining server during its call',
+    );
+  await rig.finish(
+    'a re-INVITE',
+    earlier.map(({ caller }) => rig.sendInDialog(caller, 'INVITE')),
+    200,
+  );
+  await rig.pass(200);
+  await rig.hangUp([...earlier, ...later]);
+  await rig.pass(1_000);
+  rig.expect(
+    (await callAgain()) !== draining,
+    'a routing key stayed at the draining server after its calls',
+  );
+});
+
+// A module has no queue that could overload. To save time, TCP stands for all transports with connections.
+scenario('hot-key', async (rig) => {
+  // Each server completes 10 calls a second. The hot routing key offers 30, and all other keys together 10.
+  const work: Readonly<Record<string, number>> = { INVITE: 0.6, BYE: 0.3 };
+  const seen = new Set<string>();
+  const weigh = (request: TextMessage): number => {
+    const id = `${request.first('call-id')} ${request.first('cseq')}`;
+    const isRetransmission = seen.has(id) || !seen.add(id);
+    return isRetransmission ? 0.1 : (work[request.method] ?? 0.1);
+  };
+  for (const { agent } of rig.servers) agent.capacity = { serviceMs: 100, queuedMax: 100, weigh };
+  const callers = Array.from({ length: several }, () => rig.caller());
+  const hot = rig.inside();
+  const [hotCalls, otherCalls]: [PlacedCall[], PlacedCall[]] = [[], []];
+  for (let count = 0; count < 280; count++) {
+    const isOther = count % 4 === 0;
+    const placed = rig.dial(callers[count % (several - 1)]!, isOther ? rig.inside() : hot);
+    placed.call.onFinal = () => placed.call.dialogs.forEach((dialog) => dialog.hangUp());
+    // The window needs the first 3 s to become tight.
+    if (count >= 120) (isOther ? otherCalls : hotCalls).push(placed);
+    await rig.pass(25);
+  }
+  const calls = callsOf([...hotCalls, ...otherCalls]);
+  await rig.until('the calls have a final response', () => calls.every((call) => call.status));
+  const rejectedPercent = (placed: readonly PlacedCall[]): number =>
+    Math.round((100 * placed.filter(({ call }) => call.status !== 200).length) / placed.length);
+  const [ofHot, ofOthers] = [rejectedPercent(hotCalls), rejectedPercent(otherCalls)];
+  rig.expect(ofHot >= 50, `only ${ofHot} % of the calls with the hot routing key were rejected`);
+  rig.expect(ofOthers <= 10, `${ofOthers} % of the calls with other routing keys were rejected`);
+  rig.figures.set('the percentage of other calls that were rejected', {
+    value: ofOthers,
+    tolerance: 10,
+  });
+}).without({ key: 'none' }, { instances: 'embedded' }, { transport: 'tls' }, { transport: 'ws' });
+
+scenario('cookie-session', async (rig) => {
+  const browsers = Array.from({ length: several }, () => rig.browser());
+  const homes: (string | undefined)[] = [];
+  for (const browser of browsers) homes.push(await browser.visit('/login'));
+  const expectSticky = async (): Promise<void> => {
+    for (const [at, browser] of [...browsers.entries(), ...browsers.entries()].reverse()) {
+      const instance = await browser.visit('/page');
+      rig.expect(instance === homes[at], `a session moved from ${homes[at]} to ${instance}`);
+    }
+  };
+  await expectSticky();
+  await rig.drain(rig.servers.find(({ name }) => name === homes[0])!);
+  await rig.pass(spreadMs);
+  await expectSticky();
+  for (let count = 0; count < several; count++)
+    rig.expect(
+      (await rig.browser().visit('/login')) !== homes[0],
+      'the draining instance got a new session',
+    );
+}).without(...sipOnly);
+
+/** Opens rooms with two members each. */
+async function openRooms(rig: Rig, count: number): Promise<Member[]> {
+  const members = Array.from({ length: 2 * count }, (_, at) => rig.joinRoom(at >> 1));
+  await expectTogether(rig, members);
+  return members;
+}
+
+async function expectTogether(rig: Rig, members: readonly Member[]): Promise<void> {
+  await rig.until('all members are connected', () => members.every(({ instance }) => instance));
+  for (const [room, all] of Map.groupBy(members, (member) => member.room)) {
+    const instances = new Set(all.map(({ instance }) => instance));
+    rig.expect(
+      instances.size === 1,
+      `room ${room} is split between ${[...instances].join(' and ')}`,
+    );
+  }
+}
+
+scenario('room', async (rig) => {
+  const members = await openRooms(rig, several);
+  await rig.pass(spreadMs);
+  await expectTogether(rig, [...members, ...members.map(({ room }) => rig.joinRoom(room))]);
+  rig.expect(
+    members.every(({ closedAtMs }) => closedAtMs.length === 0),
+    'a room was closed without a reason',
+  );
+  if (!rig.plan.hasKeyRule) return;
+  const calls = await rig.establish(
+    members.map(({ room }) => rig.dial(rig.caller(), rig.addressOf(`${room}`))),
+  );
+  for (const [at, { to }] of calls.entries()) {
+    const { room, instance } = members[at]!;
+    rig.expect(
+      to.name === instance,
+      `a call to room ${room} reached ${to.name} instead of ${instance}`,
+    );
+  }
+  await rig.hangUp(calls);
+});
+
+scenario('room-drain', async (rig) => {
+  const members = await openRooms(rig, 15 * rig.servers.length);
+  const draining = rig.servers[0]!;
+  const moving = members.filter(({ instance }) => instance === draining.name);
+  await rig.pass(1_000);
+  await rig.drain(draining);
+  const isElsewhere = ({ instance = draining.name }: Member): boolean => instance !== draining.name;
+  await rig.until(
+    'the rooms have left the draining instance',
+    () => members.every(isElsewhere),
+    25_000,
+  );
+  await expectTogether(rig, members);
+  for (const member of members) {
+    const { length } = member.closedAtMs;
+    rig.expect(
+      length === Number(moving.includes(member)),
+      `room ${member.room} was closed ${length} times`,
+    );
+  }
+  // A module closes its rooms at once (docs/embedded-applications.md).
+  if (rig.plan.instances === 'embedded') return;
+  const timesMs = moving.flatMap(({ closedAtMs }) => closedAtMs);
+  const seconds = Math.round((Math.max(...timesMs) - Math.min(...timesMs)) / 1_000);
+  rig.expect(seconds >= 10, `the rooms were closed within ${seconds} s instead of over 20 s`);
+  rig.figures.set('the seconds over which rooms were closed', { value: seconds, tolerance: 8 });
+}).without(...sipOnly);
