@@ -16,23 +16,6 @@ const isRetransmitted = ({ attempt }: Row, scenario: string): boolean =>
 
 const knownFaults: readonly KnownFault[] = [
   {
-    name: 'rules read the forged source and certificate headers, and those that a trunk changes',
-    applies: ({ pool, key }) => pool !== 'default' || key === 'rule',
-    message: /^the rules got .* with X-(Real-IP|Client-Certificate|Carrier|Billing) "forged"/u,
-  },
-  {
-    name: 'a request that the peer fails over or retransmits loses its trunk, and so does its dialog',
-    applies: (row, scenario) =>
-      row.caller === 'trunk' && (row.attempt === 'rejected' || isRetransmitted(row, scenario)),
-    message:
-      /^(server|gateway) .* with X-(Sailring-Trunk|Carrier|Billing|Account|Internal) |line of (?!CANCEL).* has trunk undefined/u,
-  },
-  {
-    name: 'the access log line of an outgoing CANCEL lacks its trunk and destination',
-    applies: (_row, scenario) => scenario === 'outgoing-cancel',
-    message: /line of CANCEL .* has (trunk|destination) undefined/u,
-  },
-  {
     name: 'the 200 to a CANCEL is swallowed once the peer has acknowledged a rejection of the INVITE',
     applies: ({ attempt, transport }, scenario) =>
       (scenario === 'cancel' && attempt === 'rejected') ||
@@ -46,11 +29,6 @@ const knownFaults: readonly KnownFault[] = [
       attempt === 'lost' && transport === 'udp' && scenario.endsWith('message'),
     message:
       /^MESSAGE .* from [ps]\d got no final|^a MESSAGE got 408|line of MESSAGE .* has (end|status) /u,
-  },
-  {
-    name: 'a MESSAGE that a gateway takes 2 s to answer is also sent to the next gateway',
-    applies: (_row, scenario) => scenario === 'slow-message',
-    message: /^MESSAGE .* was delivered to gateway1 and gateway2/u,
   },
   {
     name: 'a call that fails over to a closed port returns to the server that rejected it, and gets no final response',
@@ -79,11 +57,6 @@ const knownFaults: readonly KnownFault[] = [
     name: 'overload control collapses behind a per-packet sprayer',
     applies: (row, scenario) => isSprayed(row) && scenario === 'hot-key',
     message: /with other routing keys were rejected/u,
-  },
-  {
-    name: 'a drain closes all rooms of a named pool at once',
-    applies: ({ pool }, scenario) => pool !== 'default' && scenario === 'room-drain',
-    message: /rooms were closed/u,
   },
   {
     name: 'the outgoing calls of remote servers are not counted',
