@@ -167,8 +167,11 @@ export function successorsOf(located: Located, view: ClusterView): readonly stri
   const successors = isNew
     ? selectInstances(consistentHash, view, keyDigest, pipelineLimits.candidatesMax)
     : nextOnRing(keyDigest, instance ?? '', pipelineLimits.candidatesMax, view);
+  // An instance that has just returned a request is still on the ring, and would return this one too.
+  const goneRank = (name: string): number => Number(view.instances.get(name)?.health === 'gone');
   const others = successors
     .filter((name) => name !== instance)
+    .sort((one, other) => goneRank(one) - goneRank(other))
     .slice(0, pipelineLimits.candidatesMax - 1);
   const { instance: own } = view;
   const isOwnLeft = isNew && instance !== own && !others.includes(own);

@@ -26,18 +26,23 @@ export const waitForInstance: Verdict = { kind: 'drop', reason: 'instance-silent
  * attempt. An existing session's request waits instead if its instance may only be slow or stalled, because any other
  * instance would reject it.
  *
+ * @param rejecters the instances that have rejected the request, and would take another copy for a retransmission
  * @returns the name of the instance that accepted the request, or the verdict if none did
  */
 export function deliver(
   request: SipRequest,
   route: SipRoute,
   options: PipelineOptions,
+  rejecters: readonly string[],
 ): string | Verdict {
   const { instance, reason } = route.located;
   if (instance === undefined) return { kind: 'answer', answer: noInstance };
-  if (deliverTo(instance, request, route, options)) return instance;
-  if (isWorthWaiting(request, route, options)) return waitForInstance;
+  if (!rejecters.includes(instance)) {
+    if (deliverTo(instance, request, route, options)) return instance;
+    if (isWorthWaiting(request, route, options)) return waitForInstance;
+  }
   for (const successor of successorsOf(route.located, options.view())) {
+    if (rejecters.includes(successor)) continue;
     options.counters.count('sip_failovers', reason);
     if (deliverTo(successor, request, route, options)) return successor;
   }

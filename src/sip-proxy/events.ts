@@ -64,7 +64,9 @@ export const noEvents: SipEvents = {
 /** Returns the observer that feeds the request metrics of each instance. */
 export function requestMetrics(counts: RequestCounts, now: () => number): Partial<SipEvents> {
   return {
-    delivering: ({ message }, _, instance) => counts.given(message, instance, now()),
+    delivering: ({ message, isOwn }, _, instance) => {
+      if (isOwn !== true) counts.given(message, instance, now());
+    },
     responded: (response, sender) => {
       if (response.status >= 200) counts.answered(sender, response, now());
     },

@@ -9,7 +9,13 @@ import { RecentRequests, type RecentRequest } from './recent-requests.ts';
 import type { SipRequest, SipRoute } from './request.ts';
 import type { Outcome, SipResponse, Verdict } from './stage.ts';
 import type { DivertedInvites } from './transactions/diverted-invites.ts';
-import { trackDelivery, trackSpillOver, type InstanceTools } from './transactions/to-instance.ts';
+import { cancelAccepted } from './transactions/table.ts';
+import {
+  rejectersOf,
+  trackDelivery,
+  trackSpillOver,
+  type InstanceTools,
+} from './transactions/to-instance.ts';
 
 /** The parts of a peer that {@link InstanceRouter} needs. */
 export interface RouterTools extends InstanceTools {
@@ -66,6 +72,7 @@ export class InstanceRouter {
     const decision = this.#decider.decide(request);
     if (decision.kind === 'pending') return decision.wait(this.#routeAgain);
     if (decision.kind !== 'route') return this.#reject(request, decision);
+    if (request.message.method === 'CANCEL') return this.#cancel(request, decision);
     if (request.message.method !== 'INVITE') return this.#deliver(request, decision);
 
     const outer = this.#earlyResponses;
@@ -103,11 +110,24 @@ export class InstanceRouter {
     else guard(() => this.route(request));
   };
 
+  #cancel(request: SipRequest, decision: SipRoute): void {
+    const { options, otherPeers, guard } = this.#tools;
+    const transaction = transactionOf(request, options.view().pools !== undefined);
+    otherPeers.cancelSeen(request.message, transaction, (isCancelled) =>
+      guard(() => {
+        if (!isCancelled) return this.#deliver(request, decision);
+        // The other peer may die before its own CANCEL has arrived.
+        deliver({ ...request, isOwn: true }, decision, options, []);
+        this.#reject(request, { kind: 'answer', answer: cancelAccepted });
+      }),
+    );
+  }
+
   #deliver(request: SipRequest, decision: SipRoute): void {
     const tools = this.#tools;
     const { options, directory, divertedInvites } = tools;
     const { message, arrival } = request;
-    const acceptedBy = deliver(request, decision, options);
+    const acceptedBy = deliver(request, decision, options, rejectersOf(request, tools.table));
     this.#reportMissedBye(request, acceptedBy);
     if (typeof acceptedBy !== 'string') return this.#reject(request, acceptedBy);
 
@@ -118,10 +138,6 @@ export class InstanceRouter {
     trackDelivery(request, decision, acceptedBy, tools);
     if (decision.located.spilledFrom !== undefined) {
       trackSpillOver(request, decision, acceptedBy, tools);
-    }
-    if (message.method === 'CANCEL') {
-      const hasPools = options.view().pools !== undefined;
-      tools.otherPeers.cancelSeen(message, transactionOf(request, hasPools));
     }
     if (isInvite && decision.located.isNew) options.callCounts.gave(acceptedBy);
     if (message.method !== 'ACK') this.#recent.keep(message.bytes, arrival);

@@ -26,6 +26,8 @@ export interface RequestContext {
 export interface SipRequest extends RequestContext {
   readonly message: SipMessage;
   readonly recognised: Recognised;
+  /** Set if the peer sends the request to cancel, acknowledge or end an attempt, so that no client awaits its response. */
+  readonly isOwn?: true;
   /** The token of the client's new flow, if the client has reconnected during the call. */
   readonly movedTo?: string | undefined;
   /**

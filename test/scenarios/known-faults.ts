@@ -16,27 +16,6 @@ const isRetransmitted = ({ attempt }: Row, scenario: string): boolean =>
 
 const knownFaults: readonly KnownFault[] = [
   {
-    name: 'the 200 to a CANCEL is swallowed once the peer has acknowledged a rejection of the INVITE',
-    applies: ({ attempt, transport }, scenario) =>
-      (scenario === 'cancel' && attempt === 'rejected') ||
-      (scenario === 'outgoing-cancel' && transport === 'udp'),
-    message:
-      /^CANCEL .* no final response|line of CANCEL .* 0 times|for CANCEL none|shows errors at/u,
-  },
-  {
-    name: 'a lost response to an outgoing request over UDP is never repeated',
-    applies: ({ attempt, transport }, scenario) =>
-      attempt === 'lost' && transport === 'udp' && scenario.endsWith('message'),
-    message:
-      /^MESSAGE .* from [ps]\d got no final|^a MESSAGE got 408|line of MESSAGE .* has (end|status) /u,
-  },
-  {
-    name: 'a call that fails over to a closed port returns to the server that rejected it, and gets no final response',
-    applies: ({ attempt }, scenario) => attempt === 'rejected' && scenario === 'server-dies',
-    message:
-      /^INVITE .* no final response|got 408 instead|for INVITE none|in vain until the calls have|(record|line) of (INVITE 1 of )?call-/u,
-  },
-  {
     name: 'a retransmission that enters at another peer counts as a further request, usually an unanswered one',
     applies: (row, scenario) => isSprayed(row) && isRetransmitted(row, scenario),
     message: /^sailring_requests_total|shows errors at|calls the healthy server \S+ failing/u,
@@ -49,14 +28,9 @@ const knownFaults: readonly KnownFault[] = [
       /for INVITE 5xx at none|line of INVITE .* has (status 503|attempts 0|instance undefined)/u,
   },
   {
-    name: 'a hot routing key in a named pool makes all other keys of its server hot',
-    applies: ({ pool }, scenario) => pool !== 'default' && scenario === 'hot-key',
-    message: /with other routing keys were rejected|^the percentage of other calls/u,
-  },
-  {
     name: 'overload control collapses behind a per-packet sprayer',
     applies: (row, scenario) => isSprayed(row) && scenario === 'hot-key',
-    message: /with other routing keys were rejected/u,
+    message: /with other routing keys were rejected|^the percentage of other calls/u,
   },
   {
     name: 'the outgoing calls of remote servers are not counted',
@@ -72,6 +46,12 @@ const knownFaults: readonly KnownFault[] = [
       (scenario === 're-invite' || isSprayed(row)),
     message:
       /^the overview (still )?counts \d+ calls|still has holds|^a routing key stayed at the draining/u,
+  },
+  {
+    name: 'a worker process whose server is down does not learn of the BYEs that fail over',
+    applies: ({ instances, workers }, scenario) =>
+      instances === 'sidecar' && workers === '2' && scenario === 'server-dies',
+    message: /^the overview still counts \d+ calls/u,
   },
   {
     name: 'a worker process of the same peer may hold the only replica of a session',

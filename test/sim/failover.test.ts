@@ -21,7 +21,8 @@ import { clientTransports } from './site/peer-sockets.ts';
  * - the caller was a sidecar server that died with its peer;
  * - the caller received no final response, and no CANCEL of it reached a surviving peer. Either it had no provisional
  *   response and was not allowed to send one (RFC 3261 section 9.1), or it sent one only to the peer that died;
- * - the callee is a late target that the dead peer had given up, or that responded only on that peer's connection.
+ * - the callee is a late target that the dead peer had given up, or that responded only on that peer's connection;
+ * - the host died in the instant of a failover, after the INVITE had left it and before its report to the other peers.
  *
  * By default each scenario runs with a sample of its faults. `SAILRING_FAILOVER_SEEDS=N` runs every fault for N seeds,
  * which takes some minutes for each seed. `SAILRING_SEED=N` does so for one seed.
@@ -50,6 +51,19 @@ function sample(faults: readonly Fault[], seed: number): Fault[] {
 }
 
 const rareRuns: readonly [title: string, Scenario, Fault][] = [
+  [
+    'cancels a call that has failed over, although the responses go to the peer with a retransmission',
+    {
+      direction: 'incoming',
+      outside: 'UDP',
+      inside: 'UDP',
+      firstTarget: '503',
+      servers: 'remote',
+      ending: 'cancel',
+      seed: 446212191,
+    },
+    { kind: 'loss', datagram: 4 },
+  ],
   [
     'cancels an abandoned target whose only provisional response is lost',
     {

@@ -175,7 +175,12 @@ export class FailoverRun {
     if (this.#fault.kind === 'kill') return;
     const isAnswered = this.#scenario.ending === 'answer';
     this.#expect(dialogs.size <= 1, 'the caller received two answers');
-    this.#expect(status === (isAnswered ? 200 : 487), `the call ended with ${status}`);
+    // A cancelled call does not fail over, so the caller gets a 503 that was delayed beyond the CANCEL.
+    const isOvertaken = !isAnswered && status === 503 && this.#fault.kind === 'loss';
+    this.#expect(
+      isOvertaken || status === (isAnswered ? 200 : 487),
+      `the call ended with ${status}`,
+    );
     this.#expect(
       established.length === (isAnswered ? 1 : 0),
       'the callees disagree with the caller',
@@ -206,11 +211,20 @@ export class FailoverRun {
     return isGivenUp || (isUnheard && this.#scenario.outside !== 'UDP');
   }
 
+  /** Whether the dead peer failed the call over, and its host died before the report of that had left it. */
+  #isMoveUnreported(dead: string): boolean {
+    const sent = this.#site.cluster.trace.hops.filter(({ from }) => from === dead);
+    const at = sent.findLastIndex(({ leg, message }) => leg === 'link' && message === undefined);
+    const isReportLost = this.#scenario.firstTarget === '503' && sent[at]?.fate === 'lost';
+    return isReportLost && sent.slice(at).some(({ message }) => message?.method === 'INVITE');
+  }
+
   /** Whether no peer that is alive could learn that the caller has gone. */
   #mayRing(callee: string): boolean {
     if (this.#fault.kind !== 'kill') return false;
     const { peer } = this.#fault;
     if (!this.#caller.isRunning || this.#isForgotten(callee, peer)) return true;
+    if (this.#isMoveUnreported(peer)) return true;
     const isCancelReceived = this.#site.cluster.trace.hops.some(
       ({ from, to, message, fate }) =>
         from === this.#caller.name &&

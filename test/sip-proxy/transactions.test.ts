@@ -165,6 +165,21 @@ describe('An outgoing request other than INVITE with two targets', () => {
     assert.deepEqual(sentLines(a), [`MESSAGE ${east}`, `MESSAGE ${east}`, `MESSAGE ${west}`]);
   });
 
+  it("repeats the final response for a retransmission, whether it is a target's or the peer's own", () => {
+    const { a } = cluster();
+    const answered = { ...outgoing, method: 'MESSAGE' };
+    a.hear(answered, fromServer);
+    respond(a, sent(a, 0), 200);
+    a.hear(answered, fromServer);
+    const failing = { ...answered, callId: 'next' };
+    a.hear(failing, fromServer);
+    a.sent.at(-1)!.failed();
+    a.sent.at(-1)!.failed();
+    a.hear(failing, fromServer);
+    assert.deepEqual(answers(a), [200, 200, 500, 500]);
+    assert.equal(a.sent.length, 3);
+  });
+
   it('moves on after a 503 or a transport error', () => {
     const { a } = cluster();
     a.hear({ ...outgoing, method: 'MESSAGE' }, fromServer);

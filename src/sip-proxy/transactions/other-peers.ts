@@ -53,10 +53,17 @@ export class OtherPeers {
     this.#query(query, (isKept) => done(!isKept));
   }
 
-  /** Records a CANCEL that is being routed to an instance. @param transaction its name in the directory */
-  cancelSeen(cancel: SipMessage, transaction: string): void {
-    if (this.#invites.peek(transaction) === 'moved') this.cancel(cancel, () => undefined);
-    else this.#invites.set(transaction, 'cancelled');
+  /**
+   * Handles a CANCEL that is about to be routed to an instance. If its INVITE has failed over at another peer, that peer
+   * cancels it first. The instance then responds to all copies of the CANCEL along that peer's path, where they end.
+   *
+   * @param transaction the name of the INVITE in the directory
+   * @param done receives whether another peer has taken responsibility
+   */
+  cancelSeen(cancel: SipMessage, transaction: string, done: (isCancelled: boolean) => void): void {
+    if (this.#invites.peek(transaction) === 'moved') return this.cancel(cancel, done);
+    this.#invites.set(transaction, 'cancelled');
+    done(false);
   }
 
   /** Announces that an INVITE has failed over, and cancels it if another peer has seen its CANCEL. */

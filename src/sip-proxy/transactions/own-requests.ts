@@ -113,7 +113,8 @@ export class OwnRequests {
   }
 
   #senderFor(transaction: Transaction, attempt: Attempt): (bytes: Buffer) => void {
-    return (bytes) => attempt.destination.send(transaction.request(this.#options, bytes));
+    return (bytes) =>
+      attempt.destination.send({ ...transaction.request(this.#options, bytes), isOwn: true });
   }
 
   #apply(effects: readonly ClientEffect[]): void {

@@ -239,11 +239,12 @@ export class TransactionTable {
   }
 
   /** Ends the work on a request to which the peer has responded itself. */
-  rejected(request: SipRequest, { status }: Rejection): void {
+  rejected(request: SipRequest, rejection: Rejection): void {
     const transaction = this.#of(request, nameOf(request.message));
     if (transaction === undefined) return;
-    if (transaction.attempts.length === 1) this.#delete(transaction);
-    else this.#complete(transaction, status);
+    if (transaction.attempts.length === 1) return this.#delete(transaction);
+    this.#complete(transaction, rejection.status);
+    transaction.rejection = rejection;
   }
 
   /** Gives up a transaction whose responses are no longer forwarded to its sender. */
@@ -254,14 +255,15 @@ export class TransactionTable {
 
   /**
    * Cancels an INVITE whose CANCEL has entered the cluster at another peer.
-   * @returns false if the table does not have the transaction
+   * @returns false if the table does not have the transaction, or if another peer may be getting its responses
    */
   cancel(name: string): boolean {
     const transaction = this.#byName.get(name);
     if (transaction?.isInvite !== true) return false;
+    const { running, status } = transaction;
     transaction.isCancelled = true;
-    if (transaction.status === 0) this.#own.cancel(transaction, transaction.running);
-    return !mayBeCopy(transaction);
+    if (status === 0) this.#own.cancel(transaction, running);
+    return running.destination.isPinned ? !mayBeCopy(transaction) : running.hasResponded;
   }
 
   /**
@@ -343,7 +345,8 @@ export class TransactionTable {
     if (method === 'ACK') return this.#ack(transaction, request);
     if (method === 'CANCEL') return this.#cancelRequest(transaction, request);
     if (transaction.status === 0) return sendIfPinned(transaction, request);
-    this.#repeatFinal(transaction);
+    if (transaction.rejection === undefined) this.#repeatFinal(transaction);
+    else this.#host.answer(request, transaction.rejection);
     return true;
   }
 
@@ -359,7 +362,11 @@ export class TransactionTable {
   #cancelRequest(transaction: Transaction, request: SipRequest): boolean {
     const { running, attempts } = transaction;
     transaction.isCancelled = true;
-    if (mayBeCopy(transaction)) return false;
+    if (mayBeCopy(transaction)) {
+      // The CANCEL is routed like any request, and may overtake the INVITE of this attempt.
+      if (!running.destination.isPinned) this.cancel(transaction.name);
+      return false;
+    }
     // The provisional response that allowed the CANCEL came from an earlier attempt, so the CANCEL could overtake the
     // INVITE of this one.
     const isEarly = attempts.length > 1 && !running.hasResponded;
@@ -447,10 +454,11 @@ export class TransactionTable {
   #finish(transaction: Transaction, response: SipMessage): void {
     const { isInvite, isSenderReliable, running } = transaction;
     const isAccepted = isInvite && response.status < 300;
-    // The destination does not repeat this response: it uses a connection, or the peer has sent the ACK.
-    const mustRepeat =
-      !isSenderReliable && !isAccepted && (isInvite || running.destination.isReliable);
     const hasOthers = transaction.attempts.length > 1 || running.destination.silenceMs < Infinity;
+    // The destination does not repeat this response if it uses a connection, if the peer has sent the ACK, or if the peer
+    // keeps the transaction and so absorbs the retransmissions (RFC 3261 section 17.2.2).
+    const mustRepeat =
+      !isSenderReliable && !isAccepted && (isInvite || running.destination.isReliable || hasOthers);
     if (!mustRepeat && !hasOthers && (isAccepted || !isInvite)) return this.#delete(transaction);
     this.#complete(transaction, response.status);
     if (mustRepeat) this.#keepFinal(transaction, response);
@@ -578,11 +586,11 @@ function withoutAttempt(branch: string): string {
 }
 
 /**
- * Whether another peer may have forwarded this INVITE first, and to another target. A UDP sender's retransmission may
+ * Whether another peer may have forwarded this INVITE first, and gets its responses. A UDP sender's retransmission may
  * enter at any peer, and a sender that cancels has had a provisional response, which this peer has not seen.
  */
 function mayBeCopy({ isSenderReliable, isProceeding, status, running }: Transaction): boolean {
-  const hasAlternatives = running.destination.isPinned && running.destination.id !== '';
+  const hasAlternatives = running.destination.id !== '';
   return hasAlternatives && !isSenderReliable && !isProceeding && status === 0;
 }
 

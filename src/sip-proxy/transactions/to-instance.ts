@@ -24,6 +24,13 @@ export interface InstanceTools {
 
 const none: readonly never[] = [];
 
+/** Returns the instances that have rejected an INVITE in its earlier attempts. */
+export function rejectersOf(request: SipRequest, table: TransactionTable): readonly string[] {
+  const isRetry = request.attempt !== '' && request.message.method === 'INVITE';
+  const running = isRetry ? table.destinationOf(request) : undefined;
+  return running instanceof InstanceDestination ? running.rejectedBy : none;
+}
+
 /** Records that a request has been delivered to an instance, if it may need retransmission or failover. */
 export function trackDelivery(
   request: SipRequest,
@@ -32,16 +39,13 @@ export function trackDelivery(
   tools: InstanceTools,
 ): void {
   const { table, options } = tools;
-  const isRetry = request.attempt !== '' && request.message.method === 'INVITE';
-  const running = isRetry ? table.destinationOf(request) : undefined;
-  const rejectedBy = running instanceof InstanceDestination ? running.rejectedBy : none;
   const statuses = mayFailOver(request, route, options)
     ? options.config.sip.failover.statuses
     : none;
   const isReliable = isReliableTo(instance, request, options);
   const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
   if (isSameKind && statuses.length === 0) return;
-  const attempt = { instance, isReliable, statuses, rejectedBy };
+  const attempt = { instance, isReliable, statuses, rejectedBy: rejectersOf(request, table) };
   table.track(request, new InstanceDestination(attempt, route, tools));
 }
 

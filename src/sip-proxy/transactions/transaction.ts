@@ -1,5 +1,10 @@
 import type { Reservation } from '../../base/source-quota.ts';
-import { parseSipMessage, type ClientTransaction, type SipMessage } from '../../sip/index.ts';
+import {
+  parseSipMessage,
+  type ClientTransaction,
+  type Rejection,
+  type SipMessage,
+} from '../../sip/index.ts';
 import type { Timed } from '../../sip/transaction-timers.ts';
 import { forwardingLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
@@ -69,6 +74,8 @@ export class Transaction implements Timed {
   room: Reservation | undefined;
   /** The final response as it was received, if the peer may have to repeat it. */
   finalText = '';
+  /** The final response, if the peer has created it. */
+  rejection: Rejection | undefined;
   /** The time at which a silent UDP target was last given up, and the time of the next retransmission to it. */
   abandonedAt = 0;
   probeAt = Infinity;
