@@ -36,6 +36,37 @@ const impureGlobals = [
   message: 'Pure code takes `now`, `random` and effects from its caller.',
 }));
 
+const restrictedSyntax = [
+  { selector: 'ExportDefaultDeclaration', message: 'Named exports only.' },
+  { selector: 'TSEnumDeclaration', message: 'Erasable syntax only: use a union of literals.' },
+];
+
+/** The files that may create a `KeyDigest`, because they compute one, decode one, or put other text in its place. */
+const digestSources = [
+  'admin/openapi/explanation-shapes',
+  'base/key-digest',
+  'calls/call-count-exchange',
+  'cluster/messages/notifications',
+  'cluster/messages/table',
+  'cluster/view/workers',
+  'diagnostics/trace/find-hops',
+  'http-proxy/stamp-cookies',
+  'io/link/batch-decoder',
+  'io/link/sip-frames',
+  'module/embedded-calls',
+  'ring/pool-digest',
+  'routing/routing-key',
+  'sip-proxy/module-flow',
+  'sip-proxy/rewrite/return-path',
+  'sip/route',
+  'testing/module-cluster',
+].map((file) => `src/${file}.ts`);
+
+const digestAssertion = {
+  selector: 'TSAsExpression > .typeAnnotation Identifier[name=/^Key(Digest|edSession)$/]',
+  message: 'Get a KeyDigest from `digestOf`, `isKeyDigest` or `noDigest` instead of asserting it.',
+};
+
 export default tseslint.config(
   { ignores: ['dist/', 'node_modules/', 'bench/build/', 'docs/', 'test/fixtures/architecture/'] },
   {
@@ -68,15 +99,13 @@ export default tseslint.config(
       '@typescript-eslint/consistent-type-imports': 'error',
       complexity: ['error', 12],
       eqeqeq: 'error',
-      'no-restricted-syntax': [
-        'error',
-        { selector: 'ExportDefaultDeclaration', message: 'Named exports only.' },
-        {
-          selector: 'TSEnumDeclaration',
-          message: 'Erasable syntax only: use a union of literals.',
-        },
-      ],
+      'no-restricted-syntax': ['error', ...restrictedSyntax],
     },
+  },
+  {
+    files: ['src/**/*.ts'],
+    ignores: digestSources,
+    rules: { 'no-restricted-syntax': ['error', ...restrictedSyntax, digestAssertion] },
   },
   {
     files: pure,

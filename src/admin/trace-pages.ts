@@ -1,4 +1,5 @@
 import { parseHostPort } from '../config/address.ts';
+import { isKeyDigest } from '../ring/index.ts';
 import { digestOf } from '../routing/routing-key.ts';
 import { callNamed, type TracedPeer, type Wanted } from '../diagnostics/trace/index.ts';
 import { poolParameter } from './pool-parameter.ts';
@@ -64,7 +65,7 @@ function wantedBy(query: ReadonlyMap<string, string>, pool: string | undefined):
     address: hostPort?.host ?? from.replace(/^\[|\]$/gu, ''),
     port: hostPort?.port,
     pool,
-    keyDigest: key === '' || /^[\w-]{22}$/u.test(key) ? key : digestOf(key),
+    keyDigest: key === '' || isKeyDigest(key) ? key : digestOf(key),
   };
   const given = Object.entries(wanted).filter(([, value]) => value !== undefined && value !== '');
   return Object.fromEntries(given);

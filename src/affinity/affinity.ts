@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { Timer } from '../base/timer.ts';
 import type { MessageDispatcher, Messenger, Notification } from '../cluster/messages/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
@@ -152,7 +153,7 @@ export class Affinity {
   }
 
   /** Lists the digests that this peer knows to be in use, except registrations that expire within the given time. */
-  *digestsInUse(registrationMsMin: number): Generator<string> {
+  *digestsInUse(registrationMsMin: number): Generator<KeyDigest> {
     const { now } = this.#options.clock;
     yield* this.leases.holds.digests();
     for (const { digest } of this.leases.all(now)) yield digest;

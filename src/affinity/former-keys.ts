@@ -1,10 +1,11 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { own } from '../base/own-text.ts';
 import { Timer } from '../base/timer.ts';
 import { PeerRequest, type RequestLinks } from '../cluster/messages/index.ts';
 import type { KeyScheme } from '../dcr/index.ts';
-import { poolTagLength } from '../ring/index.ts';
+import { endOfDigest } from '../ring/index.ts';
 import { formerKeyLimits } from './limits.ts';
 
 /** A key scheme, the end of a digest, and the Unix time in ms at which the entry expires. */
@@ -24,7 +25,7 @@ export interface FormerKeysParts {
   readonly counters: Counters;
   readonly links: () => RequestLinks;
   /** Lists the digests whose entries must not expire, because a call or a session still has them. */
-  readonly digestsInUse: () => Iterable<string>;
+  readonly digestsInUse: () => Iterable<KeyDigest>;
   /** Called when {@link FormerKeys.schemes} has changed. */
   readonly onSchemes: () => void;
 }
@@ -66,8 +67,8 @@ export class FormerKeys {
   }
 
   /** Records digests that were derived in a scheme and are in use. */
-  add(scheme: KeyScheme, digests: Iterable<string>): void {
-    for (const digest of digests) this.#renew(scheme, endOf(digest));
+  add(scheme: KeyScheme, digests: Iterable<KeyDigest>): void {
+    for (const digest of digests) this.#renew(scheme, endOfDigest(digest));
   }
 
   /** Records that any digest of a scheme may be in use. Those that are used before this entry expires get their own. */
@@ -83,8 +84,8 @@ export class FormerKeys {
    * Returns whether a digest of a scheme is listed. The entry is then renewed, because a request is using it.
    * @param isLasting whether a digest that only {@link addAll} covers deserves an entry of its own
    */
-  use(scheme: KeyScheme, digest: string, isLasting = true): boolean {
-    const end = endOf(digest);
+  use(scheme: KeyScheme, digest: KeyDigest, isLasting = true): boolean {
+    const end = endOfDigest(digest);
     const isListed = this.#has(scheme, end);
     if (!isListed && !this.hasAll(scheme)) return false;
     if (isListed || isLasting) this.#renew(scheme, end);
@@ -188,9 +189,4 @@ export class FormerKeys {
     outbox.isSending = true;
     if (formerKeysRequest.send(links(), peer, entries, done) === undefined) done(undefined);
   }
-}
-
-/** Returns the part of a digest that is the same in all pools, because the rules derive a routing key without its pool. */
-function endOf(digest: string): string {
-  return digest.slice(poolTagLength);
 }

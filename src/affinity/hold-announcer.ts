@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { Timer } from '../base/timer.ts';
 import type { HoldAnnouncement, HoldBasis, HoldsReset } from '../cluster/messages/index.ts';
 import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
@@ -107,19 +108,19 @@ export class HoldAnnouncer {
   }
 
   /** Updates this peer's holds on a routing key, and closes its connections at instances that have lost the key. */
-  review(digest: string): void {
+  review(digest: KeyDigest): void {
     const { keys, connections } = this.#parts;
     for (const own of keys.values()) this.#updateCalls(own, digest);
     connections.review(digest);
   }
 
   /** Handles the first or last call of a routing key at an instance. Only a hold can affect the other instances. */
-  callsChanged(keys: KeysInUse, digest: string): void {
+  callsChanged(keys: KeysInUse, digest: KeyDigest): void {
     this.#updateCalls(keys, digest);
     if (this.#parts.leases.holds.of(digest).length > 0) this.review(digest);
   }
 
-  #updateCalls(keys: KeysInUse, digest: string): void {
+  #updateCalls(keys: KeysInUse, digest: KeyDigest): void {
     const use = keys.get(digest, this.#parts.clock.now());
     const isHeld = use !== undefined && use.calls > 0 && this.#needsHold(keys.instance, digest);
     if (isHeld) this.#hold(digest, keys.instance, 'calls', use.sinceMs);
@@ -127,14 +128,14 @@ export class HoldAnnouncer {
   }
 
   /** @param sinceMs the time at which the first connection opened, or undefined if the last one has closed */
-  connectionsChanged(instance: string, digest: string, sinceMs: number | undefined): void {
+  connectionsChanged(instance: string, digest: KeyDigest, sinceMs: number | undefined): void {
     if (sinceMs === undefined) return this.#release(digest, instance, 'connections');
     const isAvailable = acceptsNewSessions(this.#parts.view(), instance);
     this.#hold(digest, instance, isAvailable ? 'connections' : 'yielding', sinceMs);
   }
 
   /** Asks the other peers to close their connections of a room as well, so that all its clients move together. */
-  moving(instance: string, digest: string): void {
+  moving(instance: string, digest: KeyDigest): void {
     this.#send(this.#peers, { digest, instance, state: 'moving', sinceMs: 0 });
   }
 
@@ -142,7 +143,7 @@ export class HoldAnnouncer {
     this.#timer.stop();
   }
 
-  #needsHold(instance: string, digest: string): boolean {
+  #needsHold(instance: string, digest: KeyDigest): boolean {
     const { leases } = this.#parts;
     const view = this.#parts.view();
     if (leases.holds.of(digest).length > 0) return true;
@@ -151,7 +152,7 @@ export class HoldAnnouncer {
     return leased !== instance || leases.ownerOf(digest, view) !== instance;
   }
 
-  #hold(digest: string, instance: string, basis: HoldBasis, monotonicSinceMs: number): void {
+  #hold(digest: KeyDigest, instance: string, basis: HoldBasis, monotonicSinceMs: number): void {
     const { leases, clock } = this.#parts;
     const sinceMs = Math.round(clock.originMs + monotonicSinceMs);
     const hold = { reporter: this.#reporter, instance, basis, sinceMs };
@@ -161,7 +162,7 @@ export class HoldAnnouncer {
     } else if (this.#isUnannounced(digest, known)) this.#announce(digest, known);
   }
 
-  #announce(digest: string, hold: Hold): void {
+  #announce(digest: KeyDigest, hold: Hold): void {
     const { instance, basis, sinceMs } = hold;
     if (basis === 'calls') {
       const name = nameOf(digest, instance);
@@ -171,7 +172,10 @@ export class HoldAnnouncer {
     this.#send(this.#peers, { digest, instance, state: basis, sinceMs });
   }
 
-  #isUnannounced(digest: string, { instance, basis }: Pick<Hold, 'instance' | 'basis'>): boolean {
+  #isUnannounced(
+    digest: KeyDigest,
+    { instance, basis }: Pick<Hold, 'instance' | 'basis'>,
+  ): boolean {
     return basis === 'calls' && this.#unannounced.has(nameOf(digest, instance));
   }
 
@@ -180,7 +184,7 @@ export class HoldAnnouncer {
    * have missed the calls, or if calls at two instances compete, because all peers must then compare the same start
    * times. A few peers always announce the hold, which repairs a lost report.
    */
-  #mustAnnounce(digest: string, { instance, sinceMs }: Hold): boolean {
+  #mustAnnounce(digest: KeyDigest, { instance, sinceMs }: Hold): boolean {
     const { self, instances, ring, peers = ring } = this.#parts.view();
     if (instances.get(instance)?.isServer !== true || sinceMs <= this.#linkedAtMs) return true;
     const isCompeting = (hold: Hold): boolean =>
@@ -189,7 +193,7 @@ export class HoldAnnouncer {
     return peers.successors(digest, leaseLimits.holdAnnouncers).includes(self);
   }
 
-  #release(digest: string, instance: string, basis: 'calls' | 'connections'): void {
+  #release(digest: KeyDigest, instance: string, basis: 'calls' | 'connections'): void {
     const { holds } = this.#parts.leases;
     if (holds.size === 0) return;
     const ended = { reporter: this.#reporter, instance, basis };
@@ -198,7 +202,7 @@ export class HoldAnnouncer {
     this.#send(this.#peers, { digest, instance, state: `${basis}-ended`, sinceMs: 0 });
   }
 
-  #store(digest: string, hold: Hold): boolean {
+  #store(digest: KeyDigest, hold: Hold): boolean {
     const { leases, clock, counters } = this.#parts;
     const isStored = leases.holds.put(digest, hold, clock.now());
     if (!isStored) counters.count('claims', 'full');
@@ -274,7 +278,7 @@ export class HoldAnnouncer {
   }
 }
 
-function nameOf(digest: string, instance: string): string {
+function nameOf(digest: KeyDigest, instance: string): string {
   return `${digest} ${instance}`;
 }
 

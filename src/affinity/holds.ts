@@ -1,4 +1,5 @@
 import { own } from '../base/bounded-cache.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { HoldBasis } from '../cluster/messages/index.ts';
 import { mayServe, type ClusterView } from '../cluster/view/index.ts';
@@ -39,24 +40,24 @@ export function isServing(instance: string, { instances }: ClusterView): boolean
  * too. All peers therefore select the same winner, in whatever order the announcements arrive.
  */
 export class Holds {
-  readonly #holds = new Map<string, readonly StoredHold[]>();
+  readonly #holds = new Map<KeyDigest, readonly StoredHold[]>();
 
   /** The number of routing keys that have a hold. */
   get size(): number {
     return this.#holds.size;
   }
 
-  of(digest: string): readonly Hold[] {
+  of(digest: KeyDigest): readonly Hold[] {
     return this.#holds.get(digest) ?? none;
   }
 
   /** Iterates over the routing keys that have a hold. The table may change while the iteration is paused. */
-  digests(): Iterable<string> {
+  digests(): Iterable<KeyDigest> {
     return this.#holds.keys();
   }
 
   /** Returns the hold that decides where a routing key belongs, or undefined if no serving instance has one. */
-  winnerOf(digest: string, view: ClusterView, ignoresCalls = false): Hold | undefined {
+  winnerOf(digest: KeyDigest, view: ClusterView, ignoresCalls = false): Hold | undefined {
     const holds = this.#holds.get(digest);
     if (holds === undefined || !followsHolds(view)) return undefined;
     let winner: Hold | undefined;
@@ -69,7 +70,7 @@ export class Holds {
   }
 
   /** Stores a hold in place of its former version. Returns false if the table is full. */
-  put(digest: string, hold: Hold, nowMs: number): boolean {
+  put(digest: KeyDigest, hold: Hold, nowMs: number): boolean {
     const known = this.#holds.get(digest);
     if (known === undefined && this.#holds.size >= leaseLimits.leasesMax) return false;
     const { reporter, instance, basis, sinceMs } = hold;
@@ -80,7 +81,7 @@ export class Holds {
   }
 
   /** Removes the selected holds of a routing key, and returns whether there were any. */
-  remove(digest: string, isSelected: (hold: Hold, receivedMs: number) => boolean): boolean {
+  remove(digest: KeyDigest, isSelected: (hold: Hold, receivedMs: number) => boolean): boolean {
     const known = this.#holds.get(digest) ?? none;
     const kept = known.filter((hold) => !isSelected(hold, hold.receivedMs));
     if (kept.length === known.length) return false;

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { Timer } from '../base/timer.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { Pin } from '../cluster/state/index.ts';
@@ -17,7 +18,7 @@ export interface KeySelectorParts extends Pick<FormerKeysParts, 'clock' | 'count
   /** Whether the cluster has servers, whose state outlives a peer and may therefore be unknown to all peers. */
   readonly hasServers: () => boolean;
   /** Lists the digests in use at this peer, without registrations that expire within the given time. */
-  readonly digestsInUse: (registrationMsMin: number) => Iterable<string>;
+  readonly digestsInUse: (registrationMsMin: number) => Iterable<KeyDigest>;
 }
 
 /** Returns the key scheme that all peers use at a cluster protocol level. */
@@ -70,7 +71,7 @@ export class KeySelector implements PinTable {
     return this.#pins.length;
   }
 
-  get(digest: string): string | undefined {
+  get(digest: KeyDigest): string | undefined {
     return this.#selected().pins.get(digest);
   }
 

@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { leaseLimits } from './limits.ts';
 import type { ResponseReceiver } from '../http/index.ts';
 import type { SipMessage } from '../sip/index.ts';
@@ -23,10 +24,10 @@ export interface KeyUse {
  */
 export class KeysInUse {
   readonly instance: string;
-  readonly #begun: (digest: string) => void;
+  readonly #begun: (digest: KeyDigest) => void;
   readonly #full: () => void;
-  readonly #callsChanged: ((digest: string) => void) | undefined;
-  readonly #uses = new Map<string, KeyUse>();
+  readonly #callsChanged: ((digest: KeyDigest) => void) | undefined;
+  readonly #uses = new Map<KeyDigest, KeyUse>();
 
   /**
    * @param begun Called when a routing key comes into use.
@@ -35,9 +36,9 @@ export class KeysInUse {
    */
   constructor(
     instance: string,
-    begun: (digest: string) => void,
+    begun: (digest: KeyDigest) => void,
     full: () => void,
-    callsChanged?: (digest: string) => void,
+    callsChanged?: (digest: KeyDigest) => void,
   ) {
     this.#callsChanged = callsChanged;
     this.instance = instance;
@@ -50,20 +51,20 @@ export class KeysInUse {
   }
 
   /** Returns the use of a routing key, or undefined if it is not in use. */
-  get(digest: string, nowMs: number): KeyUse | undefined {
+  get(digest: KeyDigest, nowMs: number): KeyUse | undefined {
     const use = this.#uses.get(digest);
     return use !== undefined && isInUse(use, nowMs) ? use : undefined;
   }
 
   /** Yields the routing keys in use and deletes expired ones. The table may change while the iteration is paused. */
-  *all(now: () => number): Generator<readonly [digest: string, use: KeyUse]> {
+  *all(now: () => number): Generator<readonly [digest: KeyDigest, use: KeyUse]> {
     for (const entry of this.#uses) {
       if (isInUse(entry[1], now())) yield entry;
       else this.#uses.delete(entry[0]);
     }
   }
 
-  callBegan(digest: string, nowMs: number): void {
+  callBegan(digest: KeyDigest, nowMs: number): void {
     const known = this.get(digest, nowMs);
     if (known !== undefined) known.calls++;
     else this.#begin(digest, { sinceMs: nowMs, calls: 1, untilMs: nowMs });
@@ -71,7 +72,7 @@ export class KeysInUse {
   }
 
   /** @param wasAnswered The call was answered, so its routing key stays in use for a while in case callers return. */
-  callEnded(digest: string, wasAnswered: boolean, nowMs: number): void {
+  callEnded(digest: KeyDigest, wasAnswered: boolean, nowMs: number): void {
     const use = this.#uses.get(digest);
     if (use === undefined) return;
     use.calls = Math.max(0, use.calls - 1);
@@ -80,7 +81,7 @@ export class KeysInUse {
   }
 
   /** Keeps a routing key in use for a while after its last connection has closed, in case the client reconnects. */
-  linger(digest: string, nowMs: number): void {
+  linger(digest: KeyDigest, nowMs: number): void {
     const known = this.get(digest, nowMs);
     const untilMs = nowMs + leaseLimits.emptyMs;
     if (known === undefined) this.#begin(digest, { sinceMs: nowMs, calls: 0, untilMs });
@@ -123,7 +124,7 @@ export class KeysInUse {
     return new ServedResponse(response, () => this.#httpServed(keyDigest, now()));
   }
 
-  #httpServed(digest: string, nowMs: number): void {
+  #httpServed(digest: KeyDigest, nowMs: number): void {
     if (this.get(digest, nowMs) !== undefined) return;
     this.#begin(digest, { sinceMs: nowMs, calls: 0, untilMs: nowMs + leaseLimits.sessionMs });
   }
@@ -132,7 +133,7 @@ export class KeysInUse {
    * Marks a routing key as in use again, from a lease that other peers stored before this peer restarted. The
    * application may have kept running during the restart.
    */
-  restore(digest: string, sinceMs: number, nowMs: number): void {
+  restore(digest: KeyDigest, sinceMs: number, nowMs: number): void {
     if (this.get(digest, nowMs) !== undefined) return;
     this.#begin(digest, { sinceMs, calls: 0, untilMs: nowMs + leaseLimits.unendedMs });
   }
@@ -142,7 +143,7 @@ export class KeysInUse {
     this.#uses.clear();
   }
 
-  #begin(digest: string, use: KeyUse): void {
+  #begin(digest: KeyDigest, use: KeyUse): void {
     if (!this.#uses.has(digest) && this.#uses.size >= leaseLimits.keysMax) return this.#full();
     this.#uses.set(own(digest), use);
     this.#begun(digest);
@@ -162,9 +163,11 @@ function isGiven(reason: Envelope['reason']): boolean {
 }
 
 /** Returns the digest of the routing key that a rule or plug-in gave an INVITE, or an empty string if it has none. */
-export function givenKeyOf({ keyDigest, reason }: Envelope, callId: string): string {
-  if (reason === 'fallback' || isFreeChoice(reason)) return '';
+export function givenKeyOf({ keyDigest, reason }: Envelope, callId: string): KeyDigest {
+  if (reason === 'fallback' || isFreeChoice(reason)) return noDigest;
   if (reason === 'rule' || reason === 'plugin' || reason === 'claim') return keyDigest;
   // Stamps and directory entries do not record where their routing key came from, so it may be the fallback key.
-  return keyDigest === digestWithTag(digestOf(callId), tagOfDigest(keyDigest)) ? '' : keyDigest;
+  return keyDigest === digestWithTag(digestOf(callId), tagOfDigest(keyDigest))
+    ? noDigest
+    : keyDigest;
 }

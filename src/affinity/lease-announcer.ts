@@ -1,4 +1,5 @@
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { leaseLimits } from './limits.ts';
 import { mayServe, type ClusterView } from '../cluster/view/index.ts';
 import { isServing } from './holds.ts';
@@ -100,7 +101,7 @@ export class LeaseAnnouncer {
   }
 
   /** Announces a lease if a routing key that just came into use needs one. */
-  useBegan(keys: KeysInUse, digest: string): void {
+  useBegan(keys: KeysInUse, digest: KeyDigest): void {
     const { leases, view, now } = this.#parts;
     const use = keys.get(digest, now());
     if (use === undefined || view().instances.size < 2) return;
@@ -124,7 +125,7 @@ export class LeaseAnnouncer {
   }
 
   /** Returns the instance that has a routing key in use, as far as this peer knows. */
-  holderOf(digest: string): string | undefined {
+  holderOf(digest: KeyDigest): string | undefined {
     const { leases, keys, view, now } = this.#parts;
     const leased = leases.holds.winnerOf(digest, view()) ?? leases.leaseOf(digest, view());
     if (leased !== undefined) return leased.instance;
@@ -194,7 +195,7 @@ export class LeaseAnnouncer {
    * Returns the lease to announce for a routing key in use. There is none if the instance owns the key on the ring, or
    * if another instance's lease wins.
    */
-  #leaseOf(digest: string, use: KeyUse, { instance }: KeysInUse): Lease | undefined {
+  #leaseOf(digest: KeyDigest, use: KeyUse, { instance }: KeysInUse): Lease | undefined {
     const { leases } = this.#parts;
     const view = this.#parts.view();
     if (!followsLeases(view) || !isServing(instance, view)) return undefined;
@@ -221,7 +222,7 @@ export class LeaseAnnouncer {
     if (precedes(older, lease)) this.#broadcast(older);
   }
 
-  #asLease(digest: string, { sinceMs }: KeyUse, instance: string): Lease {
+  #asLease(digest: KeyDigest, { sinceMs }: KeyUse, instance: string): Lease {
     return { digest, instance, sinceMs: Math.round(this.#parts.originMs + sinceMs) };
   }
 

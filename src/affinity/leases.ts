@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { followsHolds, Holds, isServing } from './holds.ts';
 import { leaseLimits } from './limits.ts';
 import type { Registrations, RoutedRequest } from './registrations.ts';
@@ -15,7 +16,7 @@ import { featureLevels } from '../cluster/features.ts';
 
 /** States that an instance uses a routing key that the ring maps, or may soon map, to another instance. */
 export interface Lease {
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly instance: string;
   /**
    * The Unix time in ms at which the instance began to use the routing key. Of two leases on one key, the older one
@@ -25,7 +26,7 @@ export interface Lease {
 }
 
 /** Maps the digest of each pinned routing key to its instance. */
-export type PinTable = Pick<ReadonlyMap<string, string>, 'get' | 'size'>;
+export type PinTable = Pick<ReadonlyMap<KeyDigest, string>, 'get' | 'size'>;
 
 /** A lease in the lease table. It is updated in place, because peers announce their leases again periodically. */
 interface StoredLease {
@@ -48,7 +49,7 @@ export function followsLeases({ level }: ClusterView): boolean {
  */
 export class Leases {
   readonly holds: Holds = new Holds();
-  readonly #leases = new Map<string, StoredLease>();
+  readonly #leases = new Map<KeyDigest, StoredLease>();
   #pins: PinTable = new Map();
   readonly #registrations: Registrations | undefined;
 
@@ -66,7 +67,7 @@ export class Leases {
   }
 
   /** Returns the instance that owns a routing key according to pins and the ring, regardless of leases. */
-  ownerOf(digest: string, view: ClusterView): string | undefined {
+  ownerOf(digest: KeyDigest, view: ClusterView): string | undefined {
     return this.pinnedTo(digest, view) ?? ownerOf(digest, view);
   }
 
@@ -76,7 +77,7 @@ export class Leases {
    *
    * @param request the initial SIP request that is being routed, if any
    */
-  homeOf(digest: string, view: ClusterView, request?: RoutedRequest): string | undefined {
+  homeOf(digest: KeyDigest, view: ClusterView, request?: RoutedRequest): string | undefined {
     if (this.size === 0 || !followsLeases(view)) return undefined;
     return (
       this.pinnedTo(digest, view) ??
@@ -90,7 +91,7 @@ export class Leases {
    * Returns the instance that a request must join because calls or connections with its routing key are active, or
    * undefined if none are. A pin moves the connections, so it takes precedence.
    */
-  heldAt(digest: string, view: ClusterView): string | undefined {
+  heldAt(digest: KeyDigest, view: ClusterView): string | undefined {
     const held = this.holds.winnerOf(digest, view)?.instance;
     if (held === undefined) return undefined;
     const pinned = this.pinnedTo(digest, view);
@@ -98,7 +99,7 @@ export class Leases {
   }
 
   /** Returns the lease on a routing key, or undefined if there is none or it does not apply. */
-  leaseOf(digest: string, view: ClusterView): Omit<Lease, 'digest'> | undefined {
+  leaseOf(digest: KeyDigest, view: ClusterView): Omit<Lease, 'digest'> | undefined {
     const known = this.#leases.get(digest);
     if (known === undefined || !keepsLeases(known.instance, view)) return undefined;
     return mayServe(view, known.instance, digest) ? known : undefined;
@@ -137,7 +138,7 @@ export class Leases {
    * Returns the instance to which a routing key is pinned, if that instance is ready and serves the key's pool. A pin to a draining instance is
    * ignored, because the drain would otherwise never end.
    */
-  pinnedTo(digest: string, view: ClusterView): string | undefined {
+  pinnedTo(digest: KeyDigest, view: ClusterView): string | undefined {
     const pinned = this.#pins.size === 0 ? undefined : this.#pins.get(digest);
     if (pinned === undefined || view.instances.get(pinned)?.status !== 'ready') return undefined;
     return mayServe(view, pinned, digest) ? pinned : undefined;
@@ -181,7 +182,7 @@ export function locateLeased(
 }
 
 /** Returns the owner of a routing key on the ring of the highest priority, regardless of health, pins and leases. */
-export function ownerOf(digest: string, view: ClusterView): string | undefined {
+export function ownerOf(digest: KeyDigest, view: ClusterView): string | undefined {
   return ringsFor(view, digest)[0]?.owner(digest);
 }
 

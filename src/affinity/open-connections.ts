@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { defaultPool } from '../base/pool.ts';
 import { Timer } from '../base/timer.ts';
 import { acceptsNewSessions, viewOfPool, type ClusterView } from '../cluster/view/index.ts';
@@ -12,7 +13,7 @@ import { connectionLimits } from './limits.ts';
 export interface Connection {
   readonly instance: string;
   /** The digest of the routing key that the connection holds, or empty if it holds none. */
-  readonly digest: string;
+  readonly digest: KeyDigest;
   /** Whether only a session led the connection to its instance, so that a reconnect would return there in a drain. */
   readonly isSessionBound: boolean;
   /** The instance that was tried first and did not accept the connection, if any. */
@@ -26,7 +27,7 @@ export interface Connection {
 /** The connections through this peer that have the same routing key and instance. They are closed together. */
 interface Room {
   readonly instance: string;
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly sinceMs: number;
   /** The room's place in a drain, from 0 to 1. Every peer derives the same place from the routing key. */
   readonly place: number;
@@ -36,7 +37,7 @@ interface Room {
 
 /** The rooms at one instance. A connection without a routing key is a room of its own. */
 interface InstanceRooms {
-  readonly rooms: Map<string | Connection, Room>;
+  readonly rooms: Map<KeyDigest | Connection, Room>;
   /** The reason for which the rooms are being closed one after another, and the time at which that began. */
   exit: { readonly cause: ExitCause; readonly sinceMs: number } | undefined;
 }
@@ -54,11 +55,11 @@ export interface OpenConnectionsParts {
   /** Returns false for an instance that is known to have no HTTP server. */
   readonly mayServeHttp: (instance: string) => boolean;
   /** Called with the time at which a room opened, or with undefined when it has closed. */
-  readonly roomChanged: (instance: string, digest: string, sinceMs: number | undefined) => void;
+  readonly roomChanged: (instance: string, digest: KeyDigest, sinceMs: number | undefined) => void;
   /** Called when a room has closed although its routing key did not have to move. */
-  readonly roomEmptied: (instance: string, digest: string) => void;
+  readonly roomEmptied: (instance: string, digest: KeyDigest) => void;
   /** Called before a room is closed for a drain. */
-  readonly roomMoving: (instance: string, digest: string) => void;
+  readonly roomMoving: (instance: string, digest: KeyDigest) => void;
 }
 
 /** Tracks the long-lived connections of this peer's clients, and closes those whose routing key has to move. */
@@ -97,7 +98,7 @@ export class OpenConnections {
   }
 
   /** Closes the rooms of a routing key at every instance but the one to which the key belongs. */
-  review(digest: string): void {
+  review(digest: KeyDigest): void {
     for (const { rooms } of this.#instances.values()) {
       const room = rooms.get(digest);
       if (room === undefined) continue;
@@ -108,7 +109,7 @@ export class OpenConnections {
   }
 
   /** Closes a room because another peer has closed its part of that room for a drain. */
-  follow(instance: string, digest: string): void {
+  follow(instance: string, digest: KeyDigest): void {
     const room = this.#instances.get(instance)?.rooms.get(digest);
     if (room !== undefined && !this.#mustStay(room)) this.#close(room, digest, 'drain');
   }
@@ -120,7 +121,7 @@ export class OpenConnections {
   #enter(connection: Connection, nowMs: number): void {
     const { instance, digest, failedOverFrom } = connection;
     const known = this.#instances.get(instance) ?? {
-      rooms: new Map<string | Connection, Room>(),
+      rooms: new Map<KeyDigest | Connection, Room>(),
       exit: undefined,
     };
     this.#instances.set(instance, known);
@@ -210,7 +211,7 @@ export class OpenConnections {
     }
   }
 
-  #closeInTurn(room: Room, id: string | Connection, cause: ExitCause): void {
+  #closeInTurn(room: Room, id: KeyDigest | Connection, cause: ExitCause): void {
     const { instance, digest } = room;
     const { view, isShuttingDown, roomMoving, roomEmptied } = this.#parts;
     const isMoving = cause === 'drain' && !this.#mustStay(room);
@@ -236,7 +237,7 @@ export class OpenConnections {
   }
 
   /** Releases the hold first, so that the other peers know of the release before the clients reconnect. */
-  #close(room: Room, id: string | Connection, reason: ExitCause | 'moved'): void {
+  #close(room: Room, id: KeyDigest | Connection, reason: ExitCause | 'moved'): void {
     const { clock, counters } = this.#parts;
     this.#remove(room, id);
     for (const connection of room.connections) {
@@ -246,7 +247,7 @@ export class OpenConnections {
     }
   }
 
-  #remove(room: Room, id: string | Connection): void {
+  #remove(room: Room, id: KeyDigest | Connection): void {
     const { instance, digest } = room;
     this.#instances.get(instance)?.rooms.delete(id);
     this.#failedOver.delete(room);

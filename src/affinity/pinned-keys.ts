@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { OldestFirstMap } from '../base/oldest-first-map.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { Pin } from '../cluster/state/index.ts';
@@ -14,9 +15,9 @@ import { formerKeyLimits } from './limits.ts';
 export class PinnedKeys implements PinTable {
   readonly #pins: readonly Pin[];
   readonly #pinsByKey: ReadonlyMap<string, readonly Pin[]>;
-  readonly #instances = new Map<string, string>();
+  readonly #instances = new Map<KeyDigest, string>();
   /** A merged key has countless spellings, so this table has only those that requests have carried. */
-  readonly #followers = new OldestFirstMap<string, string>(formerKeyLimits.pinnedSpellingsMax);
+  readonly #followers = new OldestFirstMap<KeyDigest, string>(formerKeyLimits.pinnedSpellingsMax);
 
   constructor(pins: readonly Pin[]) {
     this.#pins = pins;
@@ -28,7 +29,7 @@ export class PinnedKeys implements PinTable {
     return this.#pins.length;
   }
 
-  get(digest: string): string | undefined {
+  get(digest: KeyDigest): string | undefined {
     return this.#instances.get(digest) ?? this.#followers.get(digest);
   }
 
@@ -49,6 +50,6 @@ export class PinnedKeys implements PinTable {
   }
 }
 
-function digestFor({ pool = defaultPool }: Pin, key: string): string {
+function digestFor({ pool = defaultPool }: Pin, key: string): KeyDigest {
   return digestInPool(digestOf(key), pool);
 }

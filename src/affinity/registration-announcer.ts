@@ -1,6 +1,7 @@
 import { BoundedCache, own } from '../base/bounded-cache.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { Timer } from '../base/timer.ts';
 import type { RegistrationReport } from '../cluster/messages/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
@@ -121,7 +122,7 @@ export class RegistrationAnnouncer {
   }
 
   /** Whether this peer is one of the few that send a registration to a newcomer, which would else get it from all. */
-  #isSender(digest: string, newcomer: string): boolean {
+  #isSender(digest: KeyDigest, newcomer: string): boolean {
     const { self, ring, peers = ring } = this.#parts.view();
     const { senders } = registrationLimits;
     const chosen = peers.successors(digest, senders + 1).filter((name) => name !== newcomer);

@@ -1,4 +1,5 @@
 import { own } from '../base/bounded-cache.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { RegistrationReport } from '../cluster/messages/index.ts';
 import { mayServe, type ClusterView } from '../cluster/view/index.ts';
@@ -36,7 +37,7 @@ export function clientOf({ callId }: RoutedRequest): string {
  */
 export class Registrations {
   readonly #now: () => number;
-  readonly #registrations = new Map<string, Registration>();
+  readonly #registrations = new Map<KeyDigest, Registration>();
 
   constructor(now: () => number) {
     this.#now = now;
@@ -52,7 +53,7 @@ export class Registrations {
    * @param request the initial SIP request that is being routed. Other traffic, such as a WebSocket that a drain has
    *   just closed, does not follow a registration to a draining instance.
    */
-  instanceOf(digest: string, view: ClusterView, request?: RoutedRequest): string | undefined {
+  instanceOf(digest: KeyDigest, view: ClusterView, request?: RoutedRequest): string | undefined {
     const known = this.#registrations.get(digest);
     if (known === undefined || known.untilMs <= this.#now()) return undefined;
     const { instance, soleClient } = known;
@@ -63,7 +64,7 @@ export class Registrations {
   }
 
   /** Returns a routing key's registration as a report for other peers, or undefined if it has expired. */
-  reportOf(digest: string): Report | undefined {
+  reportOf(digest: KeyDigest): Report | undefined {
     const known = this.#registrations.get(digest);
     if (known === undefined) return undefined;
     const { untilMs, ...rest } = known;
@@ -86,7 +87,7 @@ export class Registrations {
   }
 
   /** Yields all routing keys and deletes expired ones. The table may change while the iteration is paused. */
-  *digests(): Generator<string> {
+  *digests(): Generator<KeyDigest> {
     for (const [digest, { untilMs }] of this.#registrations) {
       if (untilMs <= this.#now()) this.#registrations.delete(digest);
       yield digest;

@@ -1,4 +1,5 @@
 import { own } from '../base/bounded-cache.ts';
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { callName, inviteOf } from '../calls/call-names.ts';
 import { RecentNames } from '../calls/recent-names.ts';
 import type { KeyedCall } from '../cluster/messages/index.ts';
@@ -21,7 +22,7 @@ export interface RemoteCallsParts {
 interface Call {
   readonly instance: string;
   readonly invite: string;
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly sinceMs: number;
 }
 
@@ -53,20 +54,20 @@ export class RemoteCalls {
       this.#keyless ??= new RecentNames(leaseLimits.keysMax, transactionLimits.timeoutMs);
       this.#keyless.add(this.#parts.now(), request.callId, inviteOf(request));
     } else if (isInitial) this.#report(instance, request, inviteOf(request), digest);
-    else this.#report(instance, request, '', '');
+    else this.#report(instance, request, '', noDigest);
   }
 
   /** Observes a message from a remote server. */
   receivedFrom(instance: string, message: SipMessage): void {
     const isRejection = message.status >= 300 && message.cseqMethod === 'INVITE';
     if ((!isRejection && message.method !== 'BYE') || !this.#parts.isEnabled()) return;
-    this.#report(instance, message, isRejection ? inviteOf(message) : '', '');
+    this.#report(instance, message, isRejection ? inviteOf(message) : '', noDigest);
   }
 
   /** Observes that a request could not be delivered to a remote server after all. */
   undelivered(instance: string, request: SipMessage): void {
     if (request.method !== 'INVITE' || !this.#parts.isEnabled()) return;
-    this.#report(instance, request, inviteOf(request), '');
+    this.#report(instance, request, inviteOf(request), noDigest);
   }
 
   receive({ instance, call, invite, digest }: KeyedCall): void {
@@ -108,7 +109,7 @@ export class RemoteCalls {
     keysOf(known.instance).callEnded(known.digest, invite === '', now());
   }
 
-  #report(instance: string, { callId }: SipMessage, invite: string, digest: string): void {
+  #report(instance: string, { callId }: SipMessage, invite: string, digest: KeyDigest): void {
     if (digest === '' && this.#keyless?.has(this.#parts.now(), callId, invite) === true) return;
     const report = {
       kind: 'keyed-call',

@@ -7,17 +7,17 @@ export { own } from './own-text.ts';
  * An approximate LRU cache without timers or a linked list. It keeps two generations of entries and drops the older
  * generation when the newer one is full. Reading an entry copies it into the newer generation.
  */
-export class BoundedCache<Value> {
+export class BoundedCache<Value, Key extends string = string> {
   readonly #entriesMax: number;
-  #recent = new Map<string, Value>();
-  #older = new Map<string, Value>();
+  #recent = new Map<Key, Value>();
+  #older = new Map<Key, Value>();
 
   /** @param entriesMax the capacity of each of the two generations */
   constructor(entriesMax: number) {
     this.#entriesMax = entriesMax;
   }
 
-  get(key: string): Value | undefined {
+  get(key: Key): Value | undefined {
     const recent = this.#recent.get(key);
     if (recent !== undefined) return recent;
     const older = this.#older.get(key);
@@ -26,12 +26,12 @@ export class BoundedCache<Value> {
   }
 
   /** Reads an entry without marking it as recently used. */
-  peek(key: string): Value | undefined {
+  peek(key: Key): Value | undefined {
     return this.#recent.get(key) ?? this.#older.get(key);
   }
 
   /** Lists the entries without marking them as recently used. */
-  *entries(): Generator<readonly [string, Value]> {
+  *entries(): Generator<readonly [Key, Value]> {
     const [recent, older] = [this.#recent, this.#older];
     yield* recent;
     for (const entry of older) if (!recent.has(entry[0])) yield entry;
@@ -41,7 +41,7 @@ export class BoundedCache<Value> {
    * Stores an entry unless its cache key is too long. Cache keys come from client input, and the capacity limits only
    * the number of entries, not their size.
    */
-  set(key: string, value: Value): void {
+  set(key: Key, value: Value): void {
     if (key.length > keyLimits.rememberedKeyLengthMax) return;
     if (this.#recent.size >= this.#entriesMax) {
       this.#older = this.#recent;

@@ -6,6 +6,6 @@ const sliceLengthMin = 13;
  * text and keeps all of that text in memory. The copy is made with `join`, which yields a contiguous string; V8
  * compares those faster than slices and concatenations.
  */
-export function own(text: string): string {
-  return text.length < sliceLengthMin ? text : [text.charAt(0), text.slice(1)].join('');
+export function own<Text extends string>(text: Text): Text {
+  return text.length < sliceLengthMin ? text : ([text.charAt(0), text.slice(1)].join('') as Text);
 }

@@ -1,4 +1,5 @@
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { callName, inviteOf } from './call-names.ts';
 import { callCountLimits } from './limits.ts';
 import { hash64, type SipMessage } from '../sip/index.ts';
@@ -136,7 +137,8 @@ export class CallCountExchange {
    */
   #handOver(event: CallEvent, instance: string): boolean {
     const { name: self, view, notify } = this.#parts;
-    const tracker = view().peers?.owner(event.call) ?? self;
+    // The ring of the peers has no pools, so the ID of a call can take the place of a digest.
+    const tracker = view().peers?.owner(event.call as KeyDigest) ?? self;
     if (tracker === self) return false;
     notify(tracker, { kind: 'call-event', instance, event });
     return true;

@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { OldestFirstMap } from '../base/oldest-first-map.ts';
 import { dialogLimits } from './limits.ts';
 import { transactionLimits } from '../sip/limits.ts';
@@ -35,7 +36,7 @@ interface Call {
    */
   invite: string;
   /** The digest of the routing key that a rule or plug-in gave the call, or empty if it has none. */
-  key: string;
+  key: KeyDigest;
   /** Whether the call has not been answered yet. */
   isEarly: boolean;
   /**
@@ -331,7 +332,7 @@ function newCall(callId: string, nowMs: number): Call {
     beganMs: nowMs,
     sinceMs: nowMs,
     invite: '',
-    key: '',
+    key: noDigest,
     isEarly: true,
     isAcknowledged: false,
     isProxied: false,

@@ -1,5 +1,6 @@
 import type { HttpAlgorithm } from '../base/algorithm.ts';
 import type { Counters } from '../base/counters.ts';
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { networkKey, NetworkSet, parseAddress } from '../base/network.ts';
 import type { HttpSubject } from '../dcr/index.ts';
 import { clientAddress, type ReceivedRequest } from '../http/index.ts';
@@ -93,13 +94,13 @@ export interface SessionHome {
  */
 export interface PendingIssuer {
   readonly kind: 'asking';
-  readonly question: string;
+  readonly question: KeyDigest;
 }
 
 export interface HttpChoice {
   readonly basis: HttpBasis;
   /** The digest of the routing key; empty if the request needed none. */
-  readonly keyDigest: string;
+  readonly keyDigest: KeyDigest;
   /** The instances to try, the chosen one first. The list may be empty. */
   readonly candidates: readonly string[];
   /**
@@ -115,7 +116,7 @@ export interface HttpChoice {
 interface RequestSession {
   /** The instance named in the `BEROUTE` cookie, if that instance still serves its sessions. */
   readonly stamped: string | undefined;
-  readonly bekey: string | undefined;
+  readonly bekey: KeyDigest | undefined;
   /** Whether the request has any valid stamp, even one of an instance that is gone. */
   readonly isStamped: boolean;
   /**
@@ -131,7 +132,7 @@ const noIds: readonly SessionId[] = [];
 /** A routing key derived from the request itself instead of from a stamp. */
 interface OwnKey {
   readonly basis: 'affinity-key' | 'rule' | 'plugin' | 'fallback';
-  readonly digest: string;
+  readonly digest: KeyDigest;
 }
 
 /** The inputs of the load-balancing algorithms. */
@@ -240,7 +241,7 @@ export class HttpChooser {
    * gone, the other evidence in the request decides, and without any the ID is hashed so that all peers agree.
    */
   #withIssuedId(
-    digest: string,
+    digest: KeyDigest,
     request: ReceivedRequest,
     remote: HttpRemote,
     session: RequestSession,
@@ -364,10 +365,10 @@ export class HttpChooser {
    * undefined if that instance is known or no other peer could know it.
    */
   #questionOf(
-    issued: string | undefined,
+    issued: KeyDigest | undefined,
     { id, home }: RequestSession,
     view: ClusterView,
-  ): string | undefined {
+  ): KeyDigest | undefined {
     const needsIssuer = id !== undefined && home === undefined && this.#hasIdParameters;
     const question = issued ?? (needsIssuer ? this.#digestOfId(id) : undefined);
     if (question === undefined) return undefined;
@@ -432,7 +433,7 @@ export class HttpChooser {
     return { ...session, stamped: undefined, home: undefined };
   }
 
-  #heldAt(digest: string, view: ClusterView): string | undefined {
+  #heldAt(digest: KeyDigest, view: ClusterView): string | undefined {
     const leases = this.#leases;
     return leases.holds.size === 0 ? undefined : leases.heldAt(digest, view);
   }
@@ -451,7 +452,7 @@ export class HttpChooser {
     const source = isBySession ? this.#keySourceOf(head.target) : 'request';
     // A session that has failed over returns to its instance, so its connection must not hold it elsewhere.
     const isHeld = source === 'request' || (source === 'stamp' && failedOverFrom === undefined);
-    const digest = isHeld && reason !== 'fallback' ? keyDigest : '';
+    const digest = isHeld && reason !== 'fallback' ? keyDigest : noDigest;
     return { instance, digest, failedOverFrom, isSessionBound: source !== 'request' };
   }
 
@@ -466,7 +467,7 @@ export class HttpChooser {
   }
 
   /** Returns the instance that holds a routing key by lease or pin, or undefined if the ring decides. */
-  #holderOf(digest: string, view: ClusterView): string | undefined {
+  #holderOf(digest: KeyDigest, view: ClusterView): string | undefined {
     const leases = this.#leases;
     return leases.size === 0 ? undefined : leases.homeOf(digest, view);
   }
@@ -475,7 +476,7 @@ export class HttpChooser {
   #existing(session: RequestSession, view: ClusterView): HttpChoice | undefined {
     const { home, stamped, bekey, isStamped, id } = session;
     if (home !== undefined && home.instance === stamped) {
-      return this.#sticky('stamp', view, home, bekey ?? '', false);
+      return this.#sticky('stamp', view, home, bekey ?? noDigest, false);
     }
     if (home !== undefined) {
       return this.#sticky(home.by, view, home, bekey ?? this.#digestOfId(id!), isStamped);
@@ -527,18 +528,18 @@ export class HttpChooser {
     }
     const at = login?.instance === undefined ? undefined : loggedInAt(login, view);
     if (at !== undefined) {
-      const candidates = this.#candidates.sticky(view, at, '', this.#turn.next);
-      return { basis: 'login', keyDigest: '', candidates, isRestamped, home };
+      const candidates = this.#candidates.sticky(view, at, noDigest, this.#turn.next);
+      return { basis: 'login', keyDigest: noDigest, candidates, isRestamped, home };
     }
     if (balance === 'least-connections') {
       const candidates = this.#leastConnected(view);
-      return { basis: balance, keyDigest: '', candidates, isRestamped, home };
+      return { basis: balance, keyDigest: noDigest, candidates, isRestamped, home };
     }
     const candidates = this.#candidates.next(view, this.#turn);
-    return { basis: 'round-robin', keyDigest: '', candidates, isRestamped, home };
+    return { basis: 'round-robin', keyDigest: noDigest, candidates, isRestamped, home };
   }
 
-  #digestOfId({ id }: SessionId): string {
+  #digestOfId({ id }: SessionId): KeyDigest {
     return digestInPool(digestOf(id), this.#pool);
   }
 
@@ -557,7 +558,7 @@ export class HttpChooser {
     basis: HttpBasis,
     view: ClusterView,
     home: SessionHome | undefined,
-    keyDigest: string,
+    keyDigest: KeyDigest,
     isRestamped: boolean,
   ): HttpChoice {
     const { next } = this.#turn;

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { connectionLimits } from '../affinity/limits.ts';
 import type { Connection, OpenConnections } from '../affinity/open-connections.ts';
 import type { HeaderList, RequestHead, ResponseHead } from '../http/index.ts';
@@ -65,7 +66,7 @@ export function kindOpenedBy(
 /** Passes the response of a long-lived connection to its client, and can end it between two messages. */
 export class LongConnection implements Connection {
   readonly instance: string;
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly isSessionBound: boolean;
   readonly failedOverFrom: string | undefined;
   readonly #kind: ConnectionKind;

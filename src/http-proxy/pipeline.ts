@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import type { HttpAccessLog } from '../diagnostics/logs/http-access-log.ts';
 import { defaultPool } from '../base/pool.ts';
 import { httpDefaults } from '../http/limits.ts';
@@ -263,7 +264,7 @@ export class HttpPipeline {
   }
 
   /** Returns the routing key digest of the session that a response starts; see {@link SessionStamps.keyBegunBy}. */
-  keyBegunBy(response: ResponseHead, pool: string): string | undefined {
+  keyBegunBy(response: ResponseHead, pool: string): KeyDigest | undefined {
     return this.#routers.of(pool).stamps.keyBegunBy(response, pool, this.#parts.epochSeconds());
   }
 

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { RequestHead } from '../http/index.ts';
 import type { RoutingReason } from '../routing/envelope.ts';
@@ -16,7 +17,7 @@ export interface HttpRoute {
   /** The instance that was chosen first, if the new session spilled over because that one is slow or overloaded. */
   readonly spilledFrom: string | undefined;
   /** The digest of the request's routing key; empty if the request was routed without a routing key. */
-  readonly keyDigest: string;
+  readonly keyDigest: KeyDigest;
   /** Whether an existing session needs new stamps; see {@link HttpChoice.isRestamped}. */
   readonly isRestamped: boolean;
   /** The instance that has the client's session; undefined if no living instance has one. */

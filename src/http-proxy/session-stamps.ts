@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { applicationCookies } from './limits.ts';
 import { HeaderBlock, type ResponseHead } from '../http/index.ts';
 import { digestInPool } from '../ring/index.ts';
@@ -68,7 +69,7 @@ export class SessionStamps {
   }
 
   /** Returns the digest of the routing key of the session that a response starts, or undefined if it starts none. */
-  keyBegunBy({ headers }: ResponseHead, pool: string, now: number): string | undefined {
+  keyBegunBy({ headers }: ResponseHead, pool: string, now: number): KeyDigest | undefined {
     const cookies = this.#cookies.setBy(headers, now);
     const digest = cookies.length === 0 ? undefined : ownDigest(cookies, idAmong(cookies));
     return digest === undefined ? undefined : digestInPool(digest, pool);
@@ -196,7 +197,7 @@ function deciding(
 }
 
 /** Returns the key digest of a session that an embedded module has started, or undefined if it started none. */
-function moduleKey({ cookies }: ResponseSession): string | undefined {
+function moduleKey({ cookies }: ResponseSession): KeyDigest | undefined {
   const own = cookies.find(({ name }) => name === applicationCookies.moduleSession);
   return own && digestOf(`${own.name}=${own.value}`);
 }
@@ -206,7 +207,7 @@ function moduleKey({ cookies }: ResponseSession): string | undefined {
  * cookie, so that a later request without stamps gets the same digest. If the response sets neither, it hashes the
  * client's address and port.
  */
-function digestFor({ cookies, sessionId }: ResponseSession, { remote }: HttpRoute): string {
+function digestFor({ cookies, sessionId }: ResponseSession, { remote }: HttpRoute): KeyDigest {
   return ownDigest(cookies, sessionId) ?? digestOf(`${remote.address}\n${remote.port}`);
 }
 
@@ -214,7 +215,7 @@ function digestFor({ cookies, sessionId }: ResponseSession, { remote }: HttpRout
 function ownDigest(
   [likeliest]: readonly CandidateCookie[],
   sessionId: SessionId | undefined,
-): string | undefined {
+): KeyDigest | undefined {
   if (sessionId !== undefined) return digestOf(sessionId.id);
   const isItsOwn = likeliest?.likeness === 'named' || likeliest?.likeness === 'secret';
   return isItsOwn ? digestOf(`${likeliest.name}=${likeliest.value}`) : undefined;

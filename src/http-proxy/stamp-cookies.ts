@@ -1,4 +1,5 @@
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { defaultPool } from '../base/pool.ts';
 import { httpLimits } from '../http/limits.ts';
 import { cookieValues, HeaderBlock, type SameSite } from '../http/index.ts';
@@ -53,7 +54,7 @@ export function cookieAttributes(
 /** The valid stamps that a client sent. */
 export interface HeldStamps {
   /** The digest of the routing key, from the `BEKEY` cookie. */
-  readonly bekey: string | undefined;
+  readonly bekey: KeyDigest | undefined;
   /** The name of the session's instance, from the `BEROUTE` cookie. */
   readonly beroute: string | undefined;
   /**
@@ -96,7 +97,7 @@ function withSuffix(names: StampCookieNames, suffix: string): StampCookieNames {
 
 /** The stamps to set for a session. */
 export interface NewStamps {
-  readonly bekey: string;
+  readonly bekey: KeyDigest;
   readonly beroute: string;
   readonly reach: CookieReach;
   /** Whether the `BEKEY` value also records the cookie's attributes. Peers that run 0.1.0 expect only the digest. */
@@ -145,10 +146,10 @@ export class StampCookies {
     const beroute = this.#first(cookies, 'beroute', this.#names.berouteCookie);
     const key = bekey.value ?? '';
     const isLong = key[digestLength] === '.';
-    const digest = isLong ? key.slice(0, digestLength) : bekey.value;
+    const digest = (isLong ? key.slice(0, digestLength) : bekey.value) as KeyDigest | undefined;
     const held = {
       // A client can copy another pool's valid stamp into this pool's cookie.
-      bekey: tagOfDigest(key) === this.#tag ? digest : undefined,
+      bekey: tagOfDigest(key as KeyDigest) === this.#tag ? digest : undefined,
       beroute: beroute.value,
       reach: isLong ? key.slice(digestLength + 1) : '',
       isForged: bekey.isForged || beroute.isForged,
@@ -205,7 +206,10 @@ export class StampCookies {
       const reach = parseReach(key.slice(digestLength + 1));
       if (reach === undefined) return [];
       this.#counters.count('http_overlooked', 'pool-stamps');
-      return deletion(withSuffix(this.#configured, tagOfDigest(key).slice(-suffixLength)), reach);
+      return deletion(
+        withSuffix(this.#configured, tagOfDigest(key as KeyDigest).slice(-suffixLength)),
+        reach,
+      );
     });
   }
 

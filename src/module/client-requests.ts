@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import {
   buildRequest,
   ClientTransactions,
@@ -20,7 +21,7 @@ export type UnsentRequest = Omit<RequestParts, 'sentBy' | 'branch'>;
 /** An outgoing request of the module, with the callbacks for its responses. */
 export interface ClientRequest {
   /** The digest of the session's routing key. */
-  readonly key: string;
+  readonly key: KeyDigest;
   readonly parts: UnsentRequest;
   /**
    * Returns the CSeq number for resending the request with credentials. The default is the previous number plus one.
@@ -112,7 +113,7 @@ export class ClientRequests {
   /**
    * Sends the ACK to a 2xx, which has no transaction. Returns the bytes to {@link repeat} if the 2xx is retransmitted.
    */
-  sendOnce(parts: UnsentRequest, key: string): Buffer {
+  sendOnce(parts: UnsentRequest, key: KeyDigest): Buffer {
     const bytes = buildRequest(this.#withTransactionId(parts, key));
     this.repeat(bytes);
     return bytes;
@@ -126,7 +127,7 @@ export class ClientRequests {
    * Adds a new branch and the session's key digest to the Via. The digest lets the peer route the response to the
    * session, even after a failover.
    */
-  #withTransactionId(parts: UnsentRequest, key: string): RequestParts {
+  #withTransactionId(parts: UnsentRequest, key: KeyDigest): RequestParts {
     const { sentBy, newToken } = this.#options;
     return {
       ...parts,
@@ -142,7 +143,7 @@ export class ClientRequests {
   }
 
   /** Lists the requests that await their final response, each with the key of its session. */
-  *work(): Generator<readonly [key: string, work: object]> {
+  *work(): Generator<readonly [key: KeyDigest, work: object]> {
     for (const pending of this.#pendingRequests.values()) yield [pending.request.key, pending];
   }
 

@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { afterResponse, requestIn, type DialogState, type SipMessage } from '../sip/index.ts';
 import { isSuccess } from './call-answer.ts';
 import type { ClientRequest, ClientRequests, UnsentRequest } from './client-requests.ts';
@@ -184,7 +185,7 @@ export class DialogClient {
   /** Returns the dialog that this one is bridged to. A leg that `connect` has replaced, or not yet joined, has none. */
   partnerOf({ id, record }: StoredDialog): StoredDialog | undefined {
     if (record.partner === undefined) return undefined;
-    const partner = this.#options.dialogs.find('', record.partner);
+    const partner = this.#options.dialogs.find(noDigest, record.partner);
     return partner?.record.partner === id ? partner : undefined;
   }
 
@@ -266,7 +267,7 @@ export class DialogClient {
   }
 
   /** Sends BYE in a dialog that could not be stored. */
-  hangUpUnstored(key: string, state: DialogState): void {
+  hangUpUnstored(key: KeyDigest, state: DialogState): void {
     const { parts } = requestIn(state, 'BYE');
     this.#options.requests.send({ key, parts, answered: () => undefined });
   }

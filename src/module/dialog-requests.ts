@@ -1,3 +1,4 @@
+import { noDigest } from '../base/key-digest.ts';
 import { applicationLimits } from './limits.ts';
 import {
   afterRequest,
@@ -250,7 +251,7 @@ export class DialogRequests implements RequestActions {
 
   /** Hangs up a dialog whose 2xx was never acknowledged (RFC 3261 section 13.3.1.4). */
   unacknowledged(dialog: string): void {
-    const stored = this.#calls.dialogs.find('', dialog);
+    const stored = this.#calls.dialogs.find(noDigest, dialog);
     if (stored?.isAwaitingAck !== true) return;
     this.#calls.dialogs.acknowledged(stored, undefined);
     void this.#calls.client.end(stored, { by: stored.side, cause: 'timeout' });
@@ -307,7 +308,7 @@ export class DialogRequests implements RequestActions {
   /** Relays a `bridged` request to the other leg, unless the module's `intercept` has responded to it. */
   relay(request: IncomingRequest): void {
     if (!request.isOpen) return;
-    const dialog = this.#calls.dialogs.find('', request.dialog?.id ?? '');
+    const dialog = this.#calls.dialogs.find(noDigest, request.dialog?.id ?? '');
     const partner = dialog && this.#calls.client.partnerOf(dialog);
     if (dialog === undefined || partner === undefined) request.answer({ status: 481 });
     else new RelayedRequest(this.#calls, request, dialog, partner).start();
@@ -317,7 +318,7 @@ export class DialogRequests implements RequestActions {
     const { status, body } = response;
     if (body === undefined || status >= 300 || !negotiatesMedia(request.method)) return response;
     const { dialogs } = this.#calls;
-    const dialog = dialogs.find('', request.dialog?.id ?? '');
+    const dialog = dialogs.find(noDigest, request.dialog?.id ?? '');
     return dialog === undefined
       ? response
       : { ...response, body: dialogs.outgoingSdp(dialog, body) };

@@ -1,3 +1,4 @@
+import { noDigest } from '../base/key-digest.ts';
 import {
   dialogOfRequest,
   requestIn,
@@ -128,7 +129,7 @@ export class EarlyDialogs {
   #continueSequence(invite: IncomingRequest): void {
     const id = invite.dialog?.id ?? '';
     const early = this.#bridges.get(id)?.caller;
-    const dialog = this.#options.dialogs.find('', id);
+    const dialog = this.#options.dialogs.find(noDigest, id);
     if (early === undefined || dialog === undefined) return;
     const { state } = dialog.record;
     dialog.record = {
@@ -288,7 +289,7 @@ export class EarlyDialogs {
     const { dialogs, client, contact } = this.#options;
     const { local, target } = callee.state;
     // The callee may have answered while its 2xx waits for the caller's PRACK.
-    const confirmed = dialogs.find('', nameOf(callee.state));
+    const confirmed = dialogs.find(noDigest, nameOf(callee.state));
     if (confirmed !== undefined)
       client.sendRequest(confirmed, method, { ...content, routes: [] }, { answered });
     else

@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { applicationLimits } from './limits.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { digestOf } from '../routing/routing-key.ts';
@@ -39,7 +40,7 @@ import {
   type Acknowledgement,
   type CallOut,
 } from './invitation.ts';
-import type { DialogActions, StoredDialog } from './stored-dialog.ts';
+import type { DialogActions, KeyedSession, StoredDialog } from './stored-dialog.ts';
 import { nameOf, StoredDialogs, type StoredDialogsOptions } from './stored-dialogs.ts';
 import type {
   BridgedCall,
@@ -184,7 +185,7 @@ export class EmbeddedCalls implements DialogActions {
   }
 
   /** Lists the unanswered requests of the module and its unacknowledged responses, each with the key of its session. */
-  *work(): Generator<readonly [key: string, work: object]> {
+  *work(): Generator<readonly [key: KeyDigest, work: object]> {
     yield* this.#requests.work();
     yield* this.dialogs.work();
   }
@@ -198,7 +199,8 @@ export class EmbeddedCalls implements DialogActions {
 
   async call(call: OutgoingCall): Promise<CallAnswer> {
     const content = checkedContent(call);
-    const key = call.session?.key ?? this.#digestOf(this.#options.newToken());
+    const key =
+      (call.session as KeyedSession | undefined)?.key ?? this.#digestOf(this.#options.newToken());
     const { promise, resolve } = Promise.withResolvers<CallAnswer>();
     const sent = content.body.length > 0 ? content : withSilence(content, this.origin());
     this.invite({
@@ -266,7 +268,8 @@ export class EmbeddedCalls implements DialogActions {
       lastTargetSinceMs,
       early: this.early,
       confirmed: (state, response, sentBody) => {
-        const dialog = response.header('Session-Expires') && this.dialogs.find('', nameOf(state));
+        const dialog =
+          response.header('Session-Expires') && this.dialogs.find(noDigest, nameOf(state));
         if (dialog) this.supervisor.answered(dialog, response, sentBody);
       },
       requests: this.#requests,
@@ -284,7 +287,7 @@ export class EmbeddedCalls implements DialogActions {
     });
   }
 
-  #digestOf(routingKey: string): string {
+  #digestOf(routingKey: string): KeyDigest {
     return digestInPool(digestOf(routingKey), this.#options.pool ?? defaultPool);
   }
 
@@ -489,8 +492,8 @@ export class EmbeddedCalls implements DialogActions {
 }
 
 /** Returns the session's key digest, which the sender of the request put in its Via. */
-function sessionOf(response: SipMessage): string {
-  return viaParameter(response.topVia?.parameters ?? '', sessionParameter) ?? '';
+function sessionOf(response: SipMessage): KeyDigest {
+  return (viaParameter(response.topVia?.parameters ?? '', sessionParameter) ?? '') as KeyDigest;
 }
 
 function withSilence(content: CheckedContent, origin: Origin): CheckedContent {

@@ -1,4 +1,5 @@
 import type { Counters } from '../base/counters.ts';
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import {
   parseSipMessage,
   ServerTransactions,
@@ -67,7 +68,7 @@ export class EmbeddedSip {
    * Handles one request. Bytes that are not a valid request are counted and dropped.
    * @param key the digest of the request's routing key
    */
-  deliver(bytes: Buffer, key: string): void {
+  deliver(bytes: Buffer, key: KeyDigest): void {
     const parsed = parseSipMessage(bytes);
     if (!parsed.ok || !parsed.message.isRequest) {
       this.#count(parsed.ok ? 'not-a-request' : parsed.fault);
@@ -78,7 +79,7 @@ export class EmbeddedSip {
   }
 
   /** Lists the requests that have no final response yet, each with the key of its session. */
-  *work(): Generator<readonly [key: string, work: object]> {
+  *work(): Generator<readonly [key: KeyDigest, work: object]> {
     for (const request of this.#unanswered.values()) yield [request.key, request];
   }
 
@@ -92,13 +93,13 @@ export class EmbeddedSip {
     this.#unanswered.clear();
   }
 
-  #run(effects: readonly TransactionEffect[], key = ''): void {
+  #run(effects: readonly TransactionEffect[], key = noDigest): void {
     for (const effect of effects) {
       this.#perform(effect, key);
     }
   }
 
-  #perform(effect: TransactionEffect, key: string): void {
+  #perform(effect: TransactionEffect, key: KeyDigest): void {
     switch (effect.kind) {
       case 'send':
         this.#options.outlet.sipResponse(effect.bytes);
@@ -128,7 +129,7 @@ export class EmbeddedSip {
     }
   }
 
-  #deliver(message: SipMessage, transaction: ServerTransaction | undefined, key: string): void {
+  #deliver(message: SipMessage, transaction: ServerTransaction | undefined, key: KeyDigest): void {
     const { application, dialogs } = this.#options;
     const request: IncomingRequest = new IncomingRequest({
       message,
@@ -203,7 +204,7 @@ export class EmbeddedSip {
     const { dialogs, early, supervisor } = this.#options.calls;
     if (this.#isStopped) return;
     const checked = this.#unknownDialogs.check(request, given);
-    const dialog = request.dialog && dialogs.find('', request.dialog.id);
+    const dialog = request.dialog && dialogs.find(noDigest, request.dialog.id);
     const response =
       dialog === undefined ? checked : supervisor.answer(dialog, request.message, checked);
     if (request.method !== 'INVITE' || request.toTag !== undefined)

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { applicationCookies } from '../http-proxy/limits.ts';
 import { digestInPool } from '../ring/index.ts';
 import { digestOf } from '../routing/routing-key.ts';
@@ -9,13 +10,13 @@ export class HttpSessionScope {
   readonly #dialogs: StoredDialogs;
   readonly #newToken: () => string;
   readonly #pool: string;
-  #key: string;
+  #key: KeyDigest;
   /** The new session cookie, if the request had no routing key and the handler used the session. */
   #cookie: string | undefined;
   #session: Session | undefined;
 
   /** @param key the digest of the request's routing key, or an empty string if it has none */
-  constructor(key: string, dialogs: StoredDialogs, newToken: () => string, pool: string) {
+  constructor(key: KeyDigest, dialogs: StoredDialogs, newToken: () => string, pool: string) {
     this.#pool = pool;
     this.#key = key;
     this.#dialogs = dialogs;
@@ -23,7 +24,7 @@ export class HttpSessionScope {
   }
 
   /** The digest of the request's routing key, or an empty string if it has none yet. */
-  get key(): string {
+  get key(): KeyDigest {
     return this.#key;
   }
 

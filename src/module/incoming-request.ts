@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { isToken, parseUri, type ResponseParts, type SipMessage } from '../sip/index.ts';
 import { checkedBody, checkField, responseFields, type Field } from './content.ts';
 import type { DigestAuthenticator } from './digest-authenticator.ts';
@@ -30,7 +31,7 @@ export interface RequestActions {
 export interface IncomingRequestParts {
   readonly message: SipMessage;
   /** The digest of the request's routing key. */
-  readonly key: string;
+  readonly key: KeyDigest;
   /** Returns the To tag for responses, unless the module supplies its own. */
   readonly toTag: () => string;
   readonly send: (response: ResponseParts) => void;
@@ -43,7 +44,7 @@ export interface IncomingRequestParts {
 /** The implementation of {@link EmbeddedSipRequest}. It tracks whether the request has been answered or cancelled. */
 export class IncomingRequest implements EmbeddedSipRequest {
   readonly message: SipMessage;
-  readonly key: string;
+  readonly key: KeyDigest;
   /** The stored dialog that the request belongs to. */
   dialog: Dialog | undefined;
   /** The CANCEL that arrived for this request. */

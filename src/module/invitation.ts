@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { own } from '../base/own-text.ts';
 import { applicationLimits } from './limits.ts';
 import {
@@ -54,7 +55,7 @@ export interface CallOut extends Pick<
 export interface InvitationOptions extends SilenceTools {
   readonly requests: ClientRequests;
   /** The digest of the session's routing key. */
-  readonly key: string;
+  readonly key: KeyDigest;
   readonly parts: UnsentRequest;
   readonly ringMs?: number | undefined;
   /** The time without any response after which the call fails with 408. By default the transaction times out. */
@@ -85,7 +86,7 @@ export interface InvitationOptions extends SilenceTools {
  */
 export class Invitation {
   readonly #requests: ClientRequests;
-  readonly #key: string;
+  readonly #key: KeyDigest;
   /**
    * The options and callbacks of the call, until its outcome is reported. They are then released, because 2xx
    * retransmissions keep this object alive much longer.

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { parseSipMessage, requestIn, type DialogState, type SipMessage } from '../sip/index.ts';
 import type { ClientRequests } from './client-requests.ts';
 import type { Field } from './content.ts';
@@ -18,7 +19,7 @@ const noBody: Body = { headers: [], body: Buffer.alloc(0) };
 export class OutgoingEarlyDialog {
   state: DialogState;
   readonly #requests: ClientRequests;
-  readonly #key: string;
+  readonly #key: KeyDigest;
   readonly #inviteHasOffer: boolean;
   #rseq: number | undefined;
   /** The first reliable response with SDP, which carries the callee's answer or offer. */
@@ -29,7 +30,12 @@ export class OutgoingEarlyDialog {
   /** The caller's answer to an offer that the callee sent unreliably. The callee expects it in the ACK. */
   #answerForAck: Uint8Array | undefined;
 
-  constructor(state: DialogState, requests: ClientRequests, key: string, inviteHasOffer: boolean) {
+  constructor(
+    state: DialogState,
+    requests: ClientRequests,
+    key: KeyDigest,
+    inviteHasOffer: boolean,
+  ) {
     this.state = state;
     this.#requests = requests;
     this.#key = key;

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { parseNameAddress, type DialogState, type SipMessage } from '../sip/index.ts';
 import type { SentOrigin } from './sdp-origin.ts';
 import type { SessionTimer } from './session-timer.ts';
@@ -11,6 +12,11 @@ import type {
   Side,
   SipAnswer,
 } from './interface.ts';
+
+/** A session as the peer sees it. Modules get the same digest as a plain string. */
+export interface KeyedSession extends Session {
+  readonly key: KeyDigest;
+}
 
 /** The state that another instance needs to continue a dialog. It is stored in the session as JSON. */
 export interface DialogRecord {
@@ -68,7 +74,7 @@ export interface DialogActions {
 /** The implementation of {@link Dialog}: the replicated record, plus state that is local to this instance. */
 export class StoredDialog implements Dialog {
   readonly id: string;
-  readonly session: Session;
+  readonly session: KeyedSession;
   readonly #actions: DialogActions;
   /**
    * The current state of the dialog. A change of only the CSeq number is not replicated, because a new primary may skip
@@ -96,7 +102,7 @@ export class StoredDialog implements Dialog {
   #acknowledged: ((ack: SipMessage | undefined) => void)[] | undefined;
   readonly #closed: (() => void)[] = [];
 
-  constructor(id: string, session: Session, record: DialogRecord, actions: DialogActions) {
+  constructor(id: string, session: KeyedSession, record: DialogRecord, actions: DialogActions) {
     this.id = id;
     this.session = session;
     this.record = record;

@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { applicationLimits } from './limits.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import {
@@ -13,7 +14,13 @@ import {
   type ResponseParts,
   type SipMessage,
 } from '../sip/index.ts';
-import { inviteOf, StoredDialog, type DialogActions, type DialogRecord } from './stored-dialog.ts';
+import {
+  inviteOf,
+  StoredDialog,
+  type DialogActions,
+  type DialogRecord,
+  type KeyedSession,
+} from './stored-dialog.ts';
 import { continueOrigin } from './sdp-origin.ts';
 import { dialogEndOf, type Ending } from './ending.ts';
 import type { Dialog, EmbeddedApplication, Session } from './interface.ts';
@@ -46,7 +53,7 @@ export interface StoredDialogsOptions {
    * Called to retransmit the 2xx to an INVITE that a failed instance answered, because the caller may not have received
    * it.
    */
-  readonly resendAnswer: (invite: Buffer, key: string) => void;
+  readonly resendAnswer: (invite: Buffer, key: KeyDigest) => void;
   readonly now: () => number;
   /** Returns Unix time in ms, which is used for timestamps that other instances read. */
   readonly unixMs: () => number;
@@ -62,18 +69,18 @@ export class StoredDialogs implements SessionOwner {
   readonly #options: StoredDialogsOptions;
   readonly #dialogs = new Map<string, StoredDialog>();
   /** The local dialogs, by session key. */
-  readonly #bySession = new Map<string, readonly StoredDialog[]>();
+  readonly #bySession = new Map<KeyDigest, readonly StoredDialog[]>();
   readonly #subscriptions = new Set<StoredDialog>();
   /** The incoming dialogs that this instance or a previous primary accepted, by {@link inviteOf}. */
   readonly #answered = new Map<string, StoredDialog>();
   /** The session key and end time of each recently ended dialog, by dialog id, oldest first. */
-  readonly #ended = new OldestFirstMap<string, { readonly key: string; readonly atMs: number }>(
+  readonly #ended = new OldestFirstMap<string, { readonly key: KeyDigest; readonly atMs: number }>(
     applicationLimits.endedMax,
   );
   /** The expiry time of each session without dialogs, by session key, least recently used first. */
-  readonly #idle = new Map<string, number>();
+  readonly #idle = new Map<KeyDigest, number>();
   /** The Unix time at which the next value of a session expires, by session key, least recently used first. */
-  readonly #timed = new Map<string, number>();
+  readonly #timed = new Map<KeyDigest, number>();
   /** The sessions that may have a value from outside a call, such as a registration, whose life a call must not shorten. */
   readonly #outlivingCalls = new WeakSet<HeldSession>();
   readonly #sweepTimer: Timer;
@@ -93,14 +100,14 @@ export class StoredDialogs implements SessionOwner {
   }
 
   /** Lists the dialogs that wait for an ACK, each with the key of its session. */
-  *work(): Generator<readonly [key: string, work: object]> {
+  *work(): Generator<readonly [key: KeyDigest, work: object]> {
     for (const dialog of this.#dialogs.values()) {
       if (dialog.isAwaitingAck) yield [dialog.session.key, dialog];
     }
   }
 
   /** @param user `other` if the module gets the session from an HTTP request or from a SIP request outside a call */
-  session(key: string, user: SessionUser = 'call'): Session {
+  session(key: KeyDigest, user: SessionUser = 'call'): KeyedSession {
     return new SessionView(key, user, this.#options, this);
   }
 
@@ -115,7 +122,7 @@ export class StoredDialogs implements SessionOwner {
    * @param key the digest of the session's routing key. If the session's primary has failed, the local replica is
    *   promoted. Pass an empty string to search only the dialogs that are already loaded.
    */
-  find(key: string, name: string): StoredDialog | undefined {
+  find(key: KeyDigest, name: string): StoredDialog | undefined {
     const known = this.#dialogs.get(name);
     if (known !== undefined || key === '') return known;
     this.#options.store.find(key);
@@ -123,20 +130,20 @@ export class StoredDialogs implements SessionOwner {
   }
 
   /** Returns whether the dialog exists in a session whose primary is another instance. */
-  isElsewhere(key: string, name: string): boolean {
+  isElsewhere(key: KeyDigest, name: string): boolean {
     const { store } = this.#options;
     const isHeld = store.holderOf(key) !== undefined;
     return isHeld && store.peek(key)?.includes(prefixes.dialog + name) === true;
   }
 
   /** Returns whether the dialog ended recently. Requests that crossed its BYE can still arrive. */
-  hasEnded(key: string, name: string): boolean {
+  hasEnded(key: KeyDigest, name: string): boolean {
     if (this.#ended.has(name)) return true;
     return this.#options.store.find(key)?.get(prefixes.ended + name) !== undefined;
   }
 
   /** Returns the dialog of a retransmitted INVITE that this instance or a previous primary has already answered. */
-  answered(key: string, { callId, fromTag, cseqNumber }: SipMessage): StoredDialog | undefined {
+  answered(key: KeyDigest, { callId, fromTag, cseqNumber }: SipMessage): StoredDialog | undefined {
     this.#options.store.find(key);
     return this.#answered.get(inviteOf(callId, fromTag ?? '', cseqNumber));
   }
@@ -168,7 +175,7 @@ export class StoredDialogs implements SessionOwner {
   }
 
   /** Stores a new dialog. Returns undefined if a session limit has been reached. */
-  add(key: string, record: DialogRecord): StoredDialog | undefined {
+  add(key: KeyDigest, record: DialogRecord): StoredDialog | undefined {
     const name = nameOf(record.state);
     const dialog = this.#create(name, key, record);
     const { store, count } = this.#options;
@@ -232,7 +239,7 @@ export class StoredDialogs implements SessionOwner {
   }
 
   /** Calls `done` once all changes to the session have been replicated. */
-  whenReplicated(key: string, done: () => void): void {
+  whenReplicated(key: KeyDigest, done: () => void): void {
     const { store } = this.#options;
     const held = store.find(key);
     if (held === undefined) done();
@@ -248,7 +255,7 @@ export class StoredDialogs implements SessionOwner {
   }
 
   /** Returns whether a session is stored for the digest of a routing key. */
-  hasSession(key: string): boolean {
+  hasSession(key: KeyDigest): boolean {
     return this.#options.store.find(key) !== undefined;
   }
 
@@ -258,7 +265,7 @@ export class StoredDialogs implements SessionOwner {
    *
    * @param hasCallEnded whether the use was the end of a dialog, after which `sessionAfterCallMs` may apply instead
    */
-  settle(key: string, hasCallEnded = false): void {
+  settle(key: KeyDigest, hasCallEnded = false): void {
     const { store, now, unixMs } = this.#options;
     this.#idle.delete(key);
     this.#timed.delete(key);
@@ -362,7 +369,7 @@ export class StoredDialogs implements SessionOwner {
     return loaded;
   }
 
-  #create(name: string, key: string, record: DialogRecord): StoredDialog {
+  #create(name: string, key: KeyDigest, record: DialogRecord): StoredDialog {
     const session = this.session(key, record.method === 'INVITE' ? 'call' : 'other');
     return new StoredDialog(name, session, record, this.#options.actions);
   }
@@ -399,12 +406,12 @@ export class StoredDialogs implements SessionOwner {
     return oldest !== undefined;
   }
 
-  #oldestTimed(): string | undefined {
+  #oldestTimed(): KeyDigest | undefined {
     for (const key of this.#timed.keys()) if (!this.#bySession.has(key)) return key;
     return undefined;
   }
 
-  #endIdle(key: string): void {
+  #endIdle(key: KeyDigest): void {
     this.#idle.delete(key);
     this.#timed.delete(key);
     const held = this.#options.store.find(key);
@@ -442,14 +449,14 @@ export class StoredDialogs implements SessionOwner {
 
 /** The implementation of {@link Session}. It has no state of its own and reads and writes the session store. */
 class SessionView implements Session {
-  readonly key: string;
+  readonly key: KeyDigest;
   readonly #user: SessionUser;
   readonly #store: SessionStore;
   readonly #dialogs: StoredDialogs;
   readonly #unixMs: () => number;
 
   constructor(
-    key: string,
+    key: KeyDigest,
     user: SessionUser,
     { store, unixMs }: StoredDialogsOptions,
     dialogs: StoredDialogs,
@@ -465,7 +472,7 @@ class SessionView implements Session {
     const names = [...(this.#store.find(this.key)?.names() ?? [])];
     return names
       .filter((name) => name.startsWith(prefixes.dialog))
-      .flatMap((name) => this.#dialogs.find('', name.slice(prefixes.dialog.length)) ?? [])
+      .flatMap((name) => this.#dialogs.find(noDigest, name.slice(prefixes.dialog.length)) ?? [])
       .filter(({ ending }) => ending === undefined);
   }
 

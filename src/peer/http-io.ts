@@ -21,7 +21,7 @@ import type { DescriptorBudget } from '../io/descriptor-budget.ts';
 import { HttpListener, openHttp2, type ServeElsewhere } from '../io/http/index.ts';
 import type { UpstreamHttpOptions, UpstreamHttpPool } from '../io/upstream-http/pool.ts';
 import { UpstreamTls } from '../io/upstream-tls/upstream-tls.ts';
-import { tagOfPool } from '../ring/index.ts';
+import { digestOfPool } from '../ring/index.ts';
 import { emptyEnvelope } from '../routing/envelope.ts';
 
 interface ServerSettings {
@@ -207,7 +207,7 @@ export class HttpIo implements HttpServers {
     const hasAlternative = (): boolean => {
       const { view } = membership;
       const { pool = defaultPool } = view.instances.get(instance) ?? {};
-      return ringsFor(view, tagOfPool(pool)).some(({ members }) =>
+      return ringsFor(view, digestOfPool(pool)).some(({ members }) =>
         members.some(({ name }) => name !== instance && acceptsNewSessions(view, name)),
       );
     };

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import type { EntryChange } from './entries.ts';
 import { PeerRequest } from '../cluster/messages/index.ts';
 import { sessionLimits } from './limits.ts';
@@ -26,7 +27,7 @@ export function isSameProcess(one: Primary, other: Primary): boolean {
 
 /** The update that a primary sends to a replica for one session. The member names are part of the wire format. */
 export interface ReplicationItem {
-  readonly key: string;
+  readonly key: KeyDigest;
   /** The sending primary's {@link Primary.term}, which increases with each promotion of a replica. */
   readonly term: number;
   /** The instances that have served the session, and to which stamps may therefore still route its requests. */

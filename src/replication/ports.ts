@@ -1,4 +1,5 @@
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import type { ReplicationItem, ReplicationReply } from './messages.ts';
 
 /** The state of another instance according to gossip and its link. */
@@ -26,7 +27,7 @@ export interface SessionPorts {
    * @param homes The instances that the stamps in the session's dialogs and cookies may name.
    * @param without The instances to treat as failed. They are never returned.
    */
-  placesOf(key: string, homes: readonly string[], without: readonly string[]): readonly string[];
+  placesOf(key: KeyDigest, homes: readonly string[], without: readonly string[]): readonly string[];
   /** Returns the state of an instance, or undefined if gossip knows no live member of this name. */
   seen(instance: string): SeenInstance | undefined;
   /** Returns whether an instance has left or is leaving on purpose, as opposed to having failed. */

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { sessionLimits } from './limits.ts';
 import { Entries } from './entries.ts';
 import type { Primary, ReplicationItem } from './messages.ts';
@@ -49,7 +50,7 @@ export interface Placement {
 
 /** The state that an instance keeps for one session, as its primary, as a replica or as a tombstone. */
 export class SessionRecord {
-  readonly key: string;
+  readonly key: KeyDigest;
   readonly entries: Entries = new Entries();
   holder: Primary;
   /** The instances that have served the session ({@link ReplicationItem.homes}), with the most recent one last. */
@@ -85,7 +86,7 @@ export class SessionRecord {
   capacity: Capacity | undefined;
   characters = 0;
 
-  constructor(key: string, holder: Primary) {
+  constructor(key: KeyDigest, holder: Primary) {
     this.key = key;
     this.holder = holder;
     this.sureMs = -Infinity;

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { ringsWithout, type ClusterView } from '../cluster/view/index.ts';
 import { locateLeased, type Leases } from '../affinity/leases.ts';
 import type { Key } from '../routing/routing-key.ts';
@@ -35,7 +36,7 @@ export class ReplicaPlacement {
    * @param homes The instances that the session's stamps may name.
    * @param without The instances to treat as failed. They are never returned.
    */
-  of(key: string, homes: readonly string[], without: readonly string[]): readonly string[] {
+  of(key: KeyDigest, homes: readonly string[], without: readonly string[]): readonly string[] {
     const view = this.#view();
     const later = this.#located(key, homes, this.#viewWithout(view, without));
     const placement = later.flatMap(({ instance }) => instance ?? []);
@@ -52,7 +53,7 @@ export class ReplicaPlacement {
     return [...new Set(placement)];
   }
 
-  #located(key: string, homes: readonly string[], view: ClusterView): readonly Located[] {
+  #located(key: KeyDigest, homes: readonly string[], view: ClusterView): readonly Located[] {
     const given: Key = { kind: 'key', digest: key, reason: 'rule' };
     const home = this.#leases.homeOf(key, view);
     const stamped = homes.map((beroute) => {

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { own } from '../base/own-text.ts';
 import { sessionLimits } from './limits.ts';
 import { Replicator } from './replicator.ts';
@@ -40,7 +41,7 @@ import type { PrimaryQuery } from '../cluster/messages/index.ts';
 /** The sessions of one instance: those for which it is the primary, and its replicas of other instances' sessions. */
 export class ReplicatedStore implements SessionStore {
   readonly #ports: SessionPorts;
-  readonly #records = new Map<string, SessionRecord>();
+  readonly #records = new Map<KeyDigest, SessionRecord>();
   /** The records of ended sessions, oldest first. */
   readonly #tombstones = new Set<SessionRecord>();
   readonly #held = new Capacity();
@@ -84,7 +85,7 @@ export class ReplicatedStore implements SessionStore {
   }
 
   /** Lists the keys of the sessions and replicas. */
-  *keys(): Generator<string> {
+  *keys(): Generator<KeyDigest> {
     for (const { key, isOver } of this.#records.values()) if (!isOver) yield key;
   }
 
@@ -120,7 +121,7 @@ export class ReplicatedStore implements SessionStore {
   }
 
   /** Calls `done` when a session that is being handed over has moved. Returns false if it is not being handed over. */
-  whenHandedOver(key: string, done: () => void): boolean {
+  whenHandedOver(key: KeyDigest, done: () => void): boolean {
     const record = this.#handover && this.#records.get(key);
     const leftMs = record?.held === undefined ? 0 : record.offeredUntilMs - this.#ports.now();
     if (record === undefined || leftMs <= 0) return false;
@@ -132,7 +133,7 @@ export class ReplicatedStore implements SessionStore {
    * Opens a session with this instance as its primary. A local replica is promoted even if its primary is still alive,
    * because the request was routed here regardless.
    */
-  open(key: string): HeldSession | undefined {
+  open(key: KeyDigest): HeldSession | undefined {
     const record = this.#records.get(key);
     if (record?.held !== undefined) return record.held;
     const isElsewhere = record !== undefined && !record.isOver;
@@ -140,13 +141,13 @@ export class ReplicatedStore implements SessionStore {
     return taken ?? (isElsewhere && !record.isOver ? undefined : this.#begin(key, record));
   }
 
-  find(key: string): HeldSession | undefined {
+  find(key: KeyDigest): HeldSession | undefined {
     const record = this.#records.get(key);
     if (record === undefined || record.isOver) return undefined;
     return record.held ?? (this.#isReachable(record.holder) ? undefined : this.#promote(record));
   }
 
-  holderOf(key: string): string | undefined {
+  holderOf(key: KeyDigest): string | undefined {
     const record = this.#records.get(key);
     if (record === undefined || record.isOver || record.held !== undefined) return undefined;
     return this.#isReachable(record.holder) ? record.holder.instance : undefined;
@@ -175,7 +176,7 @@ export class ReplicatedStore implements SessionStore {
   }
 
   /** Returns a session for which this instance is primary but may have been replaced during a stall or a partition. */
-  unconfirmed(key: string): HeldSession | undefined {
+  unconfirmed(key: KeyDigest): HeldSession | undefined {
     const record = this.#records.get(key);
     return record?.held !== undefined && this.#isUnconfirmed(record) ? record.held : undefined;
   }
@@ -193,7 +194,7 @@ export class ReplicatedStore implements SessionStore {
    * Returns the instance that would serve a session. That is the session's primary if it is reachable, and otherwise
    * this instance. Returns undefined if the session is unknown here or has ended.
    */
-  whereIs(key: string): string | undefined {
+  whereIs(key: KeyDigest): string | undefined {
     const record = this.#records.get(key);
     return record === undefined || record.isOver
       ? undefined
@@ -209,7 +210,7 @@ export class ReplicatedStore implements SessionStore {
     return primary !== undefined && primary === unreachable ? this.#ports.self : primary;
   }
 
-  peek(key: string): readonly string[] | undefined {
+  peek(key: KeyDigest): readonly string[] | undefined {
     return this.#records.get(key)?.entries.names();
   }
 
@@ -217,7 +218,7 @@ export class ReplicatedStore implements SessionStore {
    * Records that this instance forwarded a request to the session's primary. The next replication reply lists this
    * instance among those that receive the session's requests (`homes`).
    */
-  passedOn(key: string): void {
+  passedOn(key: KeyDigest): void {
     this.#records.get(key)?.addHomes([this.#ports.self]);
   }
 
@@ -298,7 +299,7 @@ export class ReplicatedStore implements SessionStore {
     }
   }
 
-  #begin(key: string, former: SessionRecord | undefined): HeldSession | undefined {
+  #begin(key: KeyDigest, former: SessionRecord | undefined): HeldSession | undefined {
     if (!this.#hasRoom(0)) return undefined;
     const { self, epoch } = this.#ports;
     const term = (former?.holder.term ?? 0) + 1;
@@ -555,7 +556,7 @@ export class ReplicatedStore implements SessionStore {
 
 /** The application's handle on a session. It is valid while this instance remains the primary. */
 class PrimarySession implements HeldSession {
-  readonly key: string;
+  readonly key: KeyDigest;
   readonly set: HeldSession['set'];
   readonly #record: SessionRecord;
 

@@ -1,4 +1,5 @@
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { linkLimits } from '../cluster/limits.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../http/index.ts';
 import type { Leases } from '../affinity/leases.ts';
@@ -194,7 +195,7 @@ export class SessionRouter {
    * other side of a network partition. A retransmission of the request may reach a peer on that side. A 481 response
    * would instead end only the client's half of the call.
    */
-  #mayBeOutOfReach(request: SipMessage, keyDigest: string): boolean {
+  #mayBeOutOfReach(request: SipMessage, keyDigest: KeyDigest): boolean {
     const { cluster, links } = this.#options;
     const isReached = ({ name, state }: AnnouncedMember): boolean =>
       name === cluster.view.self || state === 'left' || (state !== 'dead' && links().isUp(name));
@@ -271,7 +272,7 @@ export class SessionRouter {
    * @param unknown called if no reachable instance has the session
    * @param gone a primary that was unreachable, which the other peers may not know yet
    */
-  #ask(key: string, pass: (to: string) => boolean, unknown: () => void, gone?: string): void {
+  #ask(key: KeyDigest, pass: (to: string) => boolean, unknown: () => void, gone?: string): void {
     const { cluster, messenger, counters } = this.#options;
     const { self, ring, instances } = cluster.view;
     const near = ring.successors(key, linkLimits.queriesPerAskMax + 1);

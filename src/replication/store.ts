@@ -1,7 +1,9 @@
+import type { KeyDigest } from '../base/key-digest.ts';
+
 /** The state of one routing key, as its primary sees it. Entries are named texts, usually JSON. */
 export interface HeldSession {
   /** The digest of the routing key, 22 characters long. */
-  readonly key: string;
+  readonly key: KeyDigest;
   /** Becomes false once another instance is the primary or the session has been released. */
   readonly isHeld: boolean;
   get(name: string): string | undefined;
@@ -28,11 +30,11 @@ export interface SessionActivity {
   /** Whether the application can restart a session's timers at another instance. If not, its sessions stay in a drain. */
   readonly canResume: boolean;
   /** Lists the ringing calls and the requests in progress, each with the key of its session. */
-  work(): Iterable<readonly [key: string, work: object]>;
+  work(): Iterable<readonly [key: KeyDigest, work: object]>;
   /** Called once the other peers have had time to learn of a drain, before the first session is handed over. */
   drainBegan(): void;
   /** Called when another instance has become the primary of a session, for any reason. */
-  moved(key: string): void;
+  moved(key: KeyDigest): void;
 }
 
 /** The sessions of one instance, as its application sees them. */
@@ -44,16 +46,16 @@ export interface SessionStore {
    * Returns the session with this instance as its primary, after promoting a replica or starting a new session if
    * necessary. Returns undefined if there is no capacity.
    */
-  open(key: string): HeldSession | undefined;
+  open(key: KeyDigest): HeldSession | undefined;
   /**
    * Returns the session if this instance is its primary, or has a replica and cannot reach the primary. Never starts
    * one.
    */
-  find(key: string): HeldSession | undefined;
+  find(key: KeyDigest): HeldSession | undefined;
   /** Returns the primary of a session if that is another, reachable instance. Requests should be forwarded there. */
-  holderOf(key: string): string | undefined;
+  holderOf(key: KeyDigest): string | undefined;
   /** Returns the entry names of a session or its replica, or undefined if this instance has no record of it. */
-  peek(key: string): readonly string[] | undefined;
+  peek(key: KeyDigest): readonly string[] | undefined;
   /**
    * Calls back once, possibly synchronously, when all changes so far are replicated, and after 100 ms at the latest. It
    * does not wait if there is no instance to hold a replica.

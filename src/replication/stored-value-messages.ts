@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { sessionLimits } from './limits.ts';
 import { sipSocketLimits } from '../sip/limits.ts';
 import type { StoredValues } from './index.ts';
@@ -37,7 +38,7 @@ export class StoredValueMessages implements SessionValues {
    * The routing key of each request that was delivered to the server, indexed by {@link nameOf}. A response's routing
    * key is looked up here, because few responses carry a stamp.
    */
-  readonly #keys = new BoundedCache<string>(sessionLimits.requestsRemembered);
+  readonly #keys = new BoundedCache<KeyDigest>(sessionLimits.requestsRemembered);
   /** The messages that wait for replication, by Call-ID, so that the messages of a call stay in order. */
   readonly #queues = new Map<string, StepQueue>();
   #waiting = 0;
@@ -104,7 +105,7 @@ export class StoredValueMessages implements SessionValues {
    * Returns the digest of the routing key for a SIP message from the server. The digest comes from the message's stamp.
    * A response without a stamp uses the digest of its request.
    */
-  #keyOf(message: SipMessage, instance: string): string | undefined {
+  #keyOf(message: SipMessage, instance: string): KeyDigest | undefined {
     const stamped = stampedKey(message, instance, this.#options.stamper);
     if (stamped !== undefined || !message.isRequest) {
       return stamped ?? this.#keys.get(nameOf(message));
@@ -169,11 +170,15 @@ class StepQueue {
  * Returns the routing key from a Record-Route or Route stamp that this cluster signed for the call. A message that
  * passes several instances has a stamp for each, and the stamp of the sending instance takes precedence.
  */
-function stampedKey(message: SipMessage, instance: string, stamper: Stamper): string | undefined {
+function stampedKey(
+  message: SipMessage,
+  instance: string,
+  stamper: Stamper,
+): KeyDigest | undefined {
   const recorded = routeValues(message, HeaderId.recordRoute).toReversed();
-  let first: string | undefined;
+  let first: KeyDigest | undefined;
   for (const { text } of [...recorded, ...routeValues(message, HeaderId.route)]) {
-    const { bekey = '', beroute = '', besig } = readRouteUri(text) ?? {};
+    const { bekey = noDigest, beroute = '', besig } = readRouteUri(text) ?? {};
     if (besig === undefined || bekey === '') continue;
     if (!stamper.verifyDialog({ bekey, beroute }, message.callId, besig)) continue;
     if (beroute === instance) return bekey;

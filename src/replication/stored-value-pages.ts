@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { defaultPool } from '../base/pool.ts';
 import type {
   HeaderList,
@@ -16,12 +17,12 @@ type Serve = (request: RequestHead, response: ResponseReceiver) => RequestReceiv
 /** Handles the `proxy-keep` header field in HTTP requests and responses, as `StoredValueMessages` does for SIP. */
 export class StoredValuePages {
   readonly #values: Pick<StoredValues, 'keep' | 'tell'>;
-  readonly #keyBegunBy: (head: ResponseHead, pool: string) => string | undefined;
+  readonly #keyBegunBy: (head: ResponseHead, pool: string) => KeyDigest | undefined;
 
   /** @param keyBegunBy Returns the digest of the routing key of the session that a response starts, if any. */
   constructor(
     values: Pick<StoredValues, 'keep' | 'tell'>,
-    keyBegunBy: (head: ResponseHead, pool: string) => string | undefined,
+    keyBegunBy: (head: ResponseHead, pool: string) => KeyDigest | undefined,
   ) {
     this.#values = values;
     this.#keyBegunBy = keyBegunBy;
@@ -56,7 +57,10 @@ export class StoredValuePages {
   /**
    * Returns the routing key of a session that a response starts. The stamp cookies in that response carry the same key.
    */
-  #keyOfBegun(head: ResponseHead, { keyDigest, pool = defaultPool }: Envelope): string | undefined {
+  #keyOfBegun(
+    head: ResponseHead,
+    { keyDigest, pool = defaultPool }: Envelope,
+  ): KeyDigest | undefined {
     const begun = this.#keyBegunBy(head, pool);
     return begun === undefined || keyDigest === '' ? begun : keyDigest;
   }

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { applicationLimits } from '../module/limits.ts';
 import { sessionLimits } from './limits.ts';
 import { pairLength, readKeepFields, writeKeepField, type StoredPair } from './keep-field.ts';
@@ -27,9 +28,9 @@ export class StoredValues implements SessionOwner {
    * The sessions that moved to this instance. Each maps to the request that carried its values to the server, or to
    * undefined if no request has done so yet.
    */
-  readonly #handedOver = new Map<string, string | undefined>();
+  readonly #handedOver = new Map<KeyDigest, string | undefined>();
   /** The time at which each session was last used, least recent first. */
-  readonly #usedMs = new Map<string, number>();
+  readonly #usedMs = new Map<KeyDigest, number>();
   #isSweeping = false;
 
   constructor(options: StoredValuesOptions) {
@@ -44,7 +45,7 @@ export class StoredValues implements SessionOwner {
    * @param fields The values of all `proxy-keep` fields of the message.
    * @param done Called once, possibly synchronously, when the values are replicated or the wait has timed out.
    */
-  keep(key: string | undefined, fields: readonly string[], done: () => void): void {
+  keep(key: KeyDigest | undefined, fields: readonly string[], done: () => void): void {
     const { store, count } = this.#options;
     const pairs = readKeepFields(fields);
     for (const pair of pairs) if (pair === undefined) count('unreadable');
@@ -73,7 +74,7 @@ export class StoredValues implements SessionOwner {
    * @param request Identifies a request that can be retransmitted, so that its retransmissions get the same values.
    * @param isSeen False if the server may ignore the request. The next request then carries the values too.
    */
-  tell(key: string, request?: string, isSeen = true): string {
+  tell(key: KeyDigest, request?: string, isSeen = true): string {
     const { store } = this.#options;
     // The session's current primary may be alive, but the ingress peer routed the request here, so this instance takes
     // the session over.
@@ -136,7 +137,7 @@ export class StoredValues implements SessionOwner {
     });
   }
 
-  #used(key: string): void {
+  #used(key: KeyDigest): void {
     this.#usedMs.delete(key);
     this.#usedMs.set(key, this.#options.now());
     if (this.#isSweeping) return;
@@ -144,7 +145,7 @@ export class StoredValues implements SessionOwner {
     this.#options.after(applicationLimits.sessionSweepMs, () => this.#sweep());
   }
 
-  #end(key: string): void {
+  #end(key: KeyDigest): void {
     const { store } = this.#options;
     const held = store.find(key);
     this.#handedOver.delete(key);

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { ringVersion, type Ring } from './ring.ts';
 
 /**
@@ -7,7 +8,7 @@ import { ringVersion, type Ring } from './ring.ts';
 export function ringWithout(ring: Ring, gone: string): Ring {
   const members = ring.members.filter(({ name }) => name !== gone);
   // Removing a member does not move the other members on the ring, so their order stays the same.
-  const successors = (keyDigest: string, count: number): readonly string[] =>
+  const successors = (keyDigest: KeyDigest, count: number): readonly string[] =>
     ring
       .successors(keyDigest, count + 1)
       .filter((name) => name !== gone)

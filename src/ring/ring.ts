@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { OldestFirstMap } from '../base/oldest-first-map.ts';
 import { ringLimits } from './limits.ts';
 import { pointsOf, type Points } from './points.ts';
@@ -25,9 +26,9 @@ export interface Ring {
   /** The member names in weighted round-robin order. A name is repeated in proportion to its weight. */
   readonly rotation: readonly string[];
   /** Returns the owner of a key digest, or undefined if the ring is empty. */
-  owner(keyDigest: string): string | undefined;
+  owner(keyDigest: KeyDigest): string | undefined;
   /** Returns at most `count` distinct members in ring order, starting with the owner. */
-  successors(keyDigest: string, count: number): readonly string[];
+  successors(keyDigest: KeyDigest, count: number): readonly string[];
 }
 
 export interface RingMember {
@@ -64,9 +65,9 @@ function makeRing(sorted: readonly RingMember[], version: string): Ring {
   const points = pointsOf(sorted);
   // The last lookup is cached, because a new call looks up one routing key twice: for its owner, and for the two peers
   // that hold its directory entry.
-  let lastDigest = '';
+  let lastDigest = noDigest;
   let lastFound: readonly string[] = [];
-  const successors = (keyDigest: string, count: number): readonly string[] => {
+  const successors = (keyDigest: KeyDigest, count: number): readonly string[] => {
     if (names.length < 2) return names;
     const wanted = Math.min(count, names.length);
     if (keyDigest !== lastDigest || lastFound.length < wanted) {
@@ -79,7 +80,7 @@ function makeRing(sorted: readonly RingMember[], version: string): Ring {
     version,
     members: Object.freeze(sorted),
     rotation: Object.freeze(rotationOf(sorted)),
-    owner: (keyDigest: string) => successors(keyDigest, 1)[0],
+    owner: (keyDigest: KeyDigest) => successors(keyDigest, 1)[0],
     successors,
   });
 }

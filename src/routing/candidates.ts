@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { httpLimits } from '../http/limits.ts';
 import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
 import { own } from '../base/bounded-cache.ts';
@@ -44,9 +45,9 @@ export class Candidates {
   /**
    * The cached lists of instances to try, in ring order, by digest. A session sends many requests with the same digest.
    */
-  #ofDigest = new Map<string, readonly string[]>();
+  #ofDigest = new Map<KeyDigest, readonly string[]>();
   /** The cached lists of instances to try for new sessions, used when there are priorities or unavailable instances. */
-  #ofNewDigest = new Map<string, readonly string[]>();
+  #ofNewDigest = new Map<KeyDigest, readonly string[]>();
 
   /**
    * @param attemptsMax the number of instances to try for one request, not counting the fallback to the peer's own
@@ -65,7 +66,7 @@ export class Candidates {
   sticky(
     view: ClusterView,
     first: string | undefined,
-    keyDigest: string,
+    keyDigest: KeyDigest,
     turn: number,
   ): readonly string[] {
     this.#refresh(view);
@@ -81,7 +82,7 @@ export class Candidates {
   #withAvailable(
     view: ClusterView,
     names: readonly string[],
-    keyDigest: string,
+    keyDigest: KeyDigest,
   ): readonly string[] {
     if (names.length < 2 || names.some((name) => acceptsNewSessions(view, name))) return names;
     const [best] = keyDigest === '' ? this.#weightedRotation : this.byKey(view, keyDigest);
@@ -94,7 +95,7 @@ export class Candidates {
    *
    * @param first an instance that takes precedence if it is available
    */
-  byKey(view: ClusterView, keyDigest: string, first?: string): readonly string[] {
+  byKey(view: ClusterView, keyDigest: KeyDigest, first?: string): readonly string[] {
     this.#refresh(view);
     const names =
       this.#lastChoice.length === 0 && view.priorities === undefined
@@ -139,7 +140,7 @@ export class Candidates {
     return own === undefined || names.includes(own) ? names : [...names, own];
   }
 
-  #inRingOrder(view: ClusterView, keyDigest: string): readonly string[] {
+  #inRingOrder(view: ClusterView, keyDigest: KeyDigest): readonly string[] {
     if (this.#only !== undefined) return this.#only;
     return this.#remembered(this.#ofDigest, keyDigest, () =>
       view.ring.successors(keyDigest, this.#attemptsMax + 1),
@@ -147,8 +148,8 @@ export class Candidates {
   }
 
   #remembered(
-    known: Map<string, readonly string[]>,
-    keyDigest: string,
+    known: Map<KeyDigest, readonly string[]>,
+    keyDigest: KeyDigest,
     find: () => readonly string[],
   ): readonly string[] {
     let names = known.get(keyDigest);

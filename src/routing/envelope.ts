@@ -1,3 +1,5 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
+
 /**
  * The reason why a request was routed to its instance, in the order in which the pipeline checks them.
  *
@@ -37,7 +39,7 @@ export function isFreeChoice(reason: RoutingReason): boolean {
 /** The routing decision of the ingress peer. It is sent over the link next to the message, never inside it. */
 export interface Envelope {
   /** The 22-character digest of the routing key; empty for an HTTP request that needed none. */
-  readonly keyDigest: string;
+  readonly keyDigest: KeyDigest;
   /** The name of the instance that serves the message. */
   readonly instance: string;
   readonly reason: RoutingReason;
@@ -69,7 +71,7 @@ export interface Envelope {
  * and for requests to a server outside the cluster.
  */
 export const emptyEnvelope: Envelope = {
-  keyDigest: '',
+  keyDigest: noDigest,
   instance: '',
   reason: 'round-robin',
   ringVersion: '',
@@ -84,7 +86,12 @@ export const emptyEnvelope: Envelope = {
  * @param instance the instance that did not accept the request
  */
 export function returnedEnvelope(instance: string, ingressPeer: string): Envelope {
-  const unused = { keyDigest: '', reason: 'memory', ringVersion: '', transaction: '' } as const;
+  const unused = {
+    keyDigest: noDigest,
+    reason: 'memory',
+    ringVersion: '',
+    transaction: '',
+  } as const;
   return { ...unused, instance, ingressPeer, hop: 2 };
 }
 
@@ -100,6 +107,9 @@ export function isReturned({ ingressPeer, keyDigest }: Envelope, self: string): 
  * Returns the digest of an HTTP routing key that the client's next request will have too, or an empty string. The
  * fallback key does not qualify, because the address and port may soon belong to another client.
  */
-export function lastingKey({ keyDigest, reason }: Pick<Envelope, 'keyDigest' | 'reason'>): string {
-  return reason === 'fallback' || isFreeChoice(reason) ? '' : keyDigest;
+export function lastingKey({
+  keyDigest,
+  reason,
+}: Pick<Envelope, 'keyDigest' | 'reason'>): KeyDigest {
+  return reason === 'fallback' || isFreeChoice(reason) ? noDigest : keyDigest;
 }

@@ -1,6 +1,7 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
-import { digestInPool, tagOfDigest } from '../ring/index.ts';
+import { digestInPool, digestWithoutTag, tagOfDigest } from '../ring/index.ts';
 
 /** Returns the pool of an instance. A dead instance keeps its pool for as long as gossip remembers it. */
 export function poolOfInstance({ instances, pools }: ClusterView, name: string): string {
@@ -11,7 +12,7 @@ export function poolOfInstance({ instances, pools }: ClusterView, name: string):
 }
 
 /** Whether the pool of a digest exists. The default pool always does. */
-export function isPoolKnown({ pools }: ClusterView, keyDigest: string): boolean {
+export function isPoolKnown({ pools }: ClusterView, keyDigest: KeyDigest): boolean {
   const tag = tagOfDigest(keyDigest);
   return tag === '' || pools?.has(tag) === true;
 }
@@ -21,14 +22,13 @@ export function isPoolKnown({ pools }: ClusterView, keyDigest: string): boolean 
  * moves into the instance's pool, so that the session fails over within that pool. It stays unchanged if the instance
  * is in the digest's pool or in one of that pool's fallbacks.
  */
-export function digestAt(view: ClusterView, instance: string, keyDigest: string): string {
+export function digestAt(view: ClusterView, instance: string, keyDigest: KeyDigest): KeyDigest {
   const tag = tagOfDigest(keyDigest);
   if (view.pools === undefined && tag === '') return keyDigest;
   const pool = poolOfInstance(view, instance);
   const wanted = view.pools?.get(tag);
   if (wanted?.name === pool || wanted?.fallbacks.includes(pool) === true) return keyDigest;
-  // The tag has replaced the start of the plain hash, so filler takes its place in the default pool.
-  return digestInPool(keyDigest.slice(tag.length).padStart(keyDigest.length, '0'), pool);
+  return digestInPool(digestWithoutTag(keyDigest), pool);
 }
 
 /** Returns the version of the ring from which each pool takes the instances for new sessions. */

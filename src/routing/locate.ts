@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { pipelineLimits } from '../sip-proxy/limits.ts';
 import type { Assignment } from '../sip/index.ts';
 import { disputedUntil, mayServe, ringsFor, type ClusterView } from '../cluster/view/index.ts';
@@ -20,7 +21,7 @@ import { digestAt, poolOfInstance } from './instance-pool.ts';
 /** The instance that should serve a request, and the reason. */
 export interface Located {
   readonly kind: 'located';
-  readonly keyDigest: string;
+  readonly keyDigest: KeyDigest;
   readonly reason: RoutingReason;
   /** Undefined if the cluster has no instance to serve the request. */
   readonly instance: string | undefined;
@@ -41,7 +42,7 @@ export interface Located {
  */
 export function locatedBy(
   reason: RoutingReason,
-  keyDigest: string,
+  keyDigest: KeyDigest,
   instance: string | undefined,
 ): Located {
   return { kind: 'located', keyDigest, reason, instance, isNew: false, disputedUntilMs: 0 };
@@ -75,7 +76,11 @@ export function locateFailover(stamp: Stamp, view: ClusterView, follows: boolean
  * Ranks the failover targets of a lost instance: its configured `heir`, then the members of its group, then all other
  * instances, each in ring order. Instances of a fallback pool follow those of the session's own pool. Instances whose server is gone come last.
  */
-function failoverTargetsOf(keyDigest: string, lost: string, view: ClusterView): readonly string[] {
+function failoverTargetsOf(
+  keyDigest: KeyDigest,
+  lost: string,
+  view: ClusterView,
+): readonly string[] {
   const { ring, failover } = view;
   const disputed = view.unavailable.size + view.recovered.size;
   const preference = failover?.get(lost);
@@ -98,7 +103,7 @@ function failoverTargetsOf(keyDigest: string, lost: string, view: ClusterView): 
 
 /** Returns the ring successors that may take over an existing session from the instance `lost`. */
 function nextOnRing(
-  keyDigest: string,
+  keyDigest: KeyDigest,
   lost: string,
   count: number,
   view: ClusterView,

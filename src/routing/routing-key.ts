@@ -1,4 +1,5 @@
 import type { FallbackKey } from '../base/fallback-key.ts';
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { keyLimits } from '../base/limits.ts';
 import { BoundedCache } from '../base/bounded-cache.ts';
 import { defaultPool } from '../base/pool.ts';
@@ -13,7 +14,7 @@ export interface Key {
   /**
    * The hash of the routing key ({@link digestOf}). Only this digest is sent to other peers and looked up on the ring.
    */
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly reason: 'rule' | 'plugin' | 'fallback';
 }
 
@@ -27,8 +28,8 @@ export interface PendingKey {
  * Returns the digest of a routing key: the first 16 bytes of its SHA-256 in base64url. That is always 22 characters,
  * which are safe in URIs and cookies.
  */
-export function digestOf(key: string): string {
-  return sha256Of16(key);
+export function digestOf(key: string): KeyDigest {
+  return sha256Of16(key) as KeyDigest;
 }
 
 /**
@@ -62,11 +63,11 @@ export class KeyDeriver {
    * applications use round robin instead of hashing.
    */
   readonly hasRules: boolean;
-  readonly #digests = new BoundedCache<string>(keyLimits.digestsRemembered);
+  readonly #digests = new BoundedCache<KeyDigest>(keyLimits.digestsRemembered);
 
   /** The most recent fallback key (the routing key of a request that no rule matches), whose digest is cached. */
   #fallback: string | undefined;
-  #fallbackDigest = '';
+  #fallbackDigest = noDigest;
 
   constructor(rules: Rules | undefined) {
     this.rules = rules;
@@ -121,7 +122,7 @@ export class KeyDeriver {
    * Returns the digest of a {@link fallbackKey}. Only the last one is cached: one message needs it several times, but
    * every call has a different key, so a larger cache would cost more than it saves.
    */
-  fallbackDigest(key: string): string {
+  fallbackDigest(key: string): KeyDigest {
     if (key !== this.#fallback) {
       this.#fallback = key;
       this.#fallbackDigest = digestOf(key);
@@ -130,7 +131,7 @@ export class KeyDeriver {
   }
 
   /** Returns the digest of a routing key, using the cache. */
-  digest(key: string): string {
+  digest(key: string): KeyDigest {
     const known = this.#digests.get(key);
     if (known !== undefined) return known;
     const digest = digestOf(key);

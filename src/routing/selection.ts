@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import type { CallCounts } from '../calls/call-counts.ts';
 import { acceptsNewSessions, ringsFor, type ClusterView } from '../cluster/view/index.ts';
 import type { Ring, RingMember } from '../ring/index.ts';
@@ -17,14 +18,14 @@ import type { Ring, RingMember } from '../ring/index.ts';
 /** A load-balancing algorithm. */
 export interface SelectionPolicy {
   /** Returns at most `count` distinct members of the ring, the preferred one first. */
-  rank(ring: Ring, keyDigest: string, count: number, view: ClusterView): readonly string[];
+  rank(ring: Ring, keyDigest: KeyDigest, count: number, view: ClusterView): readonly string[];
 }
 
 /** Returns at most `count` instances for a new session, in the order in which to try them. */
 export function selectInstances(
   policy: SelectionPolicy,
   view: ClusterView,
-  keyDigest: string,
+  keyDigest: KeyDigest,
   count: number,
 ): readonly string[] {
   const { unavailable } = view;
@@ -55,7 +56,7 @@ export class RoundRobin implements SelectionPolicy {
   turn = 0;
 
   /** Advances past the turns of unavailable instances, so that their share is spread over all others. */
-  skipUnavailable(view: ClusterView, keyDigest = ''): void {
+  skipUnavailable(view: ClusterView, keyDigest = noDigest): void {
     if (view.unavailable.size === 0) return;
     for (const { rotation } of ringsFor(view, keyDigest)) {
       for (let at = 0; at < rotation.length; at++) {
@@ -66,7 +67,7 @@ export class RoundRobin implements SelectionPolicy {
     }
   }
 
-  rank({ rotation }: Ring, _keyDigest: string, count: number): readonly string[] {
+  rank({ rotation }: Ring, _keyDigest: KeyDigest, count: number): readonly string[] {
     return rotate(rotation, this.turn, count);
   }
 }
@@ -89,7 +90,12 @@ export class LeastCalls implements SelectionPolicy {
     this.#counts = counts;
   }
 
-  rank({ members }: Ring, keyDigest: string, _count: number, view: ClusterView): readonly string[] {
+  rank(
+    { members }: Ring,
+    keyDigest: KeyDigest,
+    _count: number,
+    view: ClusterView,
+  ): readonly string[] {
     const available =
       view.unavailable.size === 0
         ? members
@@ -123,7 +129,11 @@ export class LeastCalls implements SelectionPolicy {
   }
 }
 
-function firstOnRing(names: readonly string[], keyDigest: string, ring: Ring): readonly string[] {
+function firstOnRing(
+  names: readonly string[],
+  keyDigest: KeyDigest,
+  ring: Ring,
+): readonly string[] {
   const owner = ring.successors(keyDigest, 1);
   if (names.includes(owner[0] ?? '')) return owner;
   const all = ring.successors(keyDigest, ring.members.length);

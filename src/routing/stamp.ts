@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import type { KeyDigest } from '../base/key-digest.ts';
 import { stampLimits } from './limits.ts';
 import { BoundedCache, own } from '../base/bounded-cache.ts';
 import { sha256Latin1, sha256Of16 } from './sha256.ts';
@@ -19,7 +20,7 @@ import { sha256Latin1, sha256Of16 } from './sha256.ts';
 /** The values that route a session's requests back to its instance. */
 export interface Stamp {
   /** The digest of the routing key; empty if the session needed none. */
-  readonly bekey: string;
+  readonly bekey: KeyDigest;
   /** The name of the instance that serves the session. */
   readonly beroute: string;
 }
@@ -115,7 +116,7 @@ interface SignedCall {
 
 /** The cached signature of a dialog's stamp. */
 interface SignedDialog {
-  readonly bekey: string;
+  readonly bekey: KeyDigest;
   readonly beroute: string;
   readonly signature: string;
 }

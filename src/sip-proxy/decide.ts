@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { SourceQuota } from '../base/source-quota.ts';
 import { pipelineLimits } from './limits.ts';
 import { assignmentKey, hasCredentials, type Assignment, type SipMessage } from '../sip/index.ts';
@@ -220,7 +221,7 @@ export class Decider {
   /** Routes a request to the instance at which a search has found its call, unless the request's pool forbids that. */
   #atCall(
     request: SipRequest,
-    keyDigest: string,
+    keyDigest: KeyDigest,
     instance: string | undefined,
   ): Located | undefined {
     if (instance === undefined) return undefined;
@@ -273,7 +274,7 @@ export class Decider {
    */
   #ask(request: SipRequest, transaction: string, claim: Located | undefined): Pending {
     const { numbersAwaited = 0 } = request.lookedUp ?? {};
-    const { instance, keyDigest = '' } = claim ?? {};
+    const { instance, keyDigest = noDigest } = claim ?? {};
     const claimed = instance === undefined ? undefined : { instance, keyDigest };
     return {
       kind: 'pending',
@@ -407,7 +408,7 @@ export class Decider {
   }
 
   /** Each pool has its own position, because two pools that get calls alternately would each skip every other turn. */
-  #roundRobinOf(keyDigest: string): RoundRobin {
+  #roundRobinOf(keyDigest: KeyDigest): RoundRobin {
     const tag = tagOfDigest(keyDigest);
     const known = this.#roundRobins.get(tag);
     if (known !== undefined) return known;
@@ -424,7 +425,7 @@ export class Decider {
    * Returns the instance to which a routing key is leased or pinned. Nearly all routing keys have no lease or pin and
    * follow the ring.
    */
-  #homeOf(digest: string, request?: SipMessage): string | undefined {
+  #homeOf(digest: KeyDigest, request?: SipMessage): string | undefined {
     const { leases, view } = this.#options;
     return leases.size === 0 ? undefined : leases.homeOf(digest, view(), request);
   }
@@ -439,7 +440,7 @@ export class Decider {
    * Returns the digest by which failover targets are ordered for a request whose Route or Request-URI names an
    * instance. This method never waits for an ENUM lookup.
    */
-  #digestOf(request: SipRequest): string {
+  #digestOf(request: SipRequest): KeyDigest {
     const { message } = request;
     const keys = this.#options.keys();
     const fallback = fallbackKey(

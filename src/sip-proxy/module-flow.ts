@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { viaParameter } from '../sip/index.ts';
 import type { Arrival } from './arrival.ts';
 import type { SipRequest } from './request.ts';
@@ -26,7 +27,7 @@ export function moduleArrival(publicAddress: string): Arrival {
 export function sessionKeyOf({
   message,
   arrival,
-}: Pick<SipRequest, 'message' | 'arrival'>): string | undefined {
+}: Pick<SipRequest, 'message' | 'arrival'>): KeyDigest | undefined {
   if (arrival.flow !== moduleFlow) return undefined;
-  return viaParameter(message.topVia?.parameters ?? '', sessionParameter);
+  return viaParameter(message.topVia?.parameters ?? '', sessionParameter) as KeyDigest | undefined;
 }

@@ -1,6 +1,7 @@
 import type { Algorithm } from '../base/algorithm.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
 import type { PipelineConfig } from './settings.ts';
 import type { SipMessage, TransactionMemory } from '../sip/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
@@ -119,7 +120,7 @@ export interface PipelineOptions {
   /** The routing keys that are held at an instance other than their owner on the ring. */
   readonly leases: Leases;
   /** Returns the instance that has the routing key with this digest in use, as far as this peer knows. */
-  readonly holderOf: (digest: string) => string | undefined;
+  readonly holderOf: (digest: KeyDigest) => string | undefined;
 
   // The following features are absent in some peers, and in a dry run.
   /** Rejects or drops initial requests while this peer is overloaded. */

@@ -1,3 +1,4 @@
+import { noDigest } from '../base/key-digest.ts';
 import {
   HeaderId,
   readRouteUri,
@@ -239,7 +240,7 @@ class OwnUris {
   }
 }
 
-function stampIn({ bekey = '', beroute = '' }: RouteUri): Stamp {
+function stampIn({ bekey = noDigest, beroute = '' }: RouteUri): Stamp {
   return { bekey, beroute };
 }
 

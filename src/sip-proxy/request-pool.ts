@@ -1,7 +1,8 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { defaultPool, isPoolName } from '../base/pool.ts';
 import { mayServe, type ClusterView } from '../cluster/view/index.ts';
 import type { SipSubject } from '../dcr/index.ts';
-import { digestInPool, tagOfDigest, tagOfPool } from '../ring/index.ts';
+import { digestInPool, digestOfPool, tagOfDigest } from '../ring/index.ts';
 import { digestAt, isPoolKnown } from '../routing/instance-pool.ts';
 import type { Located } from '../routing/locate.ts';
 import type { Key, KeyDeriver, PendingKey } from '../routing/routing-key.ts';
@@ -56,12 +57,12 @@ function trustedAddressee(
 ): string | undefined {
   const isBye = message.method === 'BYE' && message.toTag !== undefined;
   const isTrusted =
-    sender !== undefined || (isBye && !(isPoolName(pool) && namesPool(tagOfPool(pool), view)));
+    sender !== undefined || (isBye && !(isPoolName(pool) && namesPool(digestOfPool(pool), view)));
   return isTrusted ? namedInstance(message, recognised, view) : undefined;
 }
 
 /** Whether a digest or tag belongs to an existing pool other than the default pool. */
-function namesPool(keyDigest: string, view: ClusterView): boolean {
+function namesPool(keyDigest: KeyDigest, view: ClusterView): boolean {
   return tagOfDigest(keyDigest) !== '' && isPoolKnown(view, keyDigest);
 }
 
@@ -73,7 +74,11 @@ function namesPool(keyDigest: string, view: ClusterView): boolean {
  */
 export function mayFollowCall(
   { message, sender }: SipRequest,
-  found: { readonly instance: string; readonly keyDigest: string; readonly refersToCall: boolean },
+  found: {
+    readonly instance: string;
+    readonly keyDigest: KeyDigest;
+    readonly refersToCall: boolean;
+  },
   view: ClusterView,
 ): boolean {
   const { instance, keyDigest, refersToCall } = found;

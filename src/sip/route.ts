@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { endOfListValue, type SipMessage } from './message.ts';
 import type { HeaderId } from './header-names.ts';
 import { endOfQuotes } from './tag.ts';
@@ -28,7 +29,7 @@ export interface RouteUri {
   readonly isLoose: boolean;
   /** The URI parameters as written, starting with `;`, or empty. */
   readonly parameters: string;
-  readonly bekey: string | undefined;
+  readonly bekey: KeyDigest | undefined;
   readonly beroute: string | undefined;
   readonly besig: string | undefined;
 }
@@ -98,7 +99,7 @@ function readParameters(
   parameters: string,
 ): Pick<RouteUri, 'isLoose' | 'bekey' | 'beroute' | 'besig'> {
   let isLoose = false;
-  let bekey: string | undefined;
+  let bekey: KeyDigest | undefined;
   let beroute: string | undefined;
   let besig: string | undefined;
   for (let at = 0; at >= 0 && at < parameters.length;) {
@@ -106,7 +107,7 @@ function readParameters(
     const end = next < 0 ? parameters.length : next;
     const letter = parameters.charCodeAt(at + 1) | 0x20;
     if (letter === letterB) {
-      bekey ??= valueOf(parameters, at + 1, end, 'bekey');
+      bekey ??= valueOf(parameters, at + 1, end, 'bekey') as KeyDigest | undefined;
       beroute ??= valueOf(parameters, at + 1, end, 'beroute');
       besig ??= valueOf(parameters, at + 1, end, 'besig');
     } else if (letter === letterL) {

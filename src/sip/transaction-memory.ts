@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { transactionLimits } from './limits.ts';
 import { hash64 } from './hash64.ts';
 import type { SipMessage } from './message.ts';
@@ -5,7 +6,7 @@ import type { SipMessage } from './message.ts';
 /** The instance to which a transaction was routed, and the routing key digest that selects its failover target. */
 export interface Assignment {
   readonly instance: string;
-  readonly keyDigest: string;
+  readonly keyDigest: KeyDigest;
 }
 
 /** The sizes and lifetimes of the table that maps transactions to instances, a subset of {@link transactionLimits}. */

@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { formatRuleError, type Rules } from '../dcr/index.ts';
 import type { ApplicationContext, CreateApplication } from '../module/interface.ts';
 import { readRulesText } from '../io/rules/index.ts';
@@ -109,13 +110,13 @@ export class ModuleCluster implements Cluster {
   /**
    * Returns the digest of a call's routing key, from the first request of the call that the module received or sent.
    */
-  #keyOf(callId: string): string {
+  #keyOf(callId: string): KeyDigest {
     for (const { leg, message, envelope } of this.#cluster.trace.hops) {
       if (leg !== 'application' || message?.callId !== callId || !message.isRequest) continue;
       const own = viaParameter(message.topVia?.parameters ?? '', sessionParameter);
-      return envelope?.keyDigest ?? own ?? '';
+      return envelope?.keyDigest ?? (own as KeyDigest | undefined) ?? noDigest;
     }
-    return '';
+    return noDigest;
   }
 
   kill(instance: string): void {

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import type {
   Explanation,
   KeyLocation,
@@ -10,6 +11,7 @@ import type {
 
 const text = z.string();
 const texts = z.array(text);
+export const keyDigest = text as z.ZodType as z.ZodType<KeyDigest>;
 
 const outcome: z.ZodType<Outcome> = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('instance'), instance: text, by: text, passedOver: texts }),
@@ -22,7 +24,7 @@ const outcome: z.ZodType<Outcome> = z.discriminatedUnion('kind', [
 
 const stamp: z.ZodType<SeenStamp> = z.discriminatedUnion('state', [
   z.object({ state: z.literal('none') }),
-  z.object({ state: z.literal('valid'), instance: text, digest: text }),
+  z.object({ state: z.literal('valid'), instance: text, digest: keyDigest }),
   z.object({ state: z.literal('invalid'), instance: text, why: text }),
 ]);
 
@@ -43,7 +45,7 @@ const step: z.ZodType<Explanation['steps'][number]> = z.object({
 
 const locationMembers = {
   key: text.exactOptional(),
-  digest: text,
+  digest: keyDigest,
   owner: text.exactOptional(),
   instance: text
     .exactOptional()

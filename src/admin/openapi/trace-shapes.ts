@@ -7,6 +7,7 @@ import {
   type Hop,
   type TracedPeer,
 } from '../../diagnostics/trace/index.ts';
+import { keyDigest } from './explanation-shapes.ts';
 
 const text = z.string();
 const count = z.int().min(0);
@@ -27,7 +28,7 @@ const hop: z.ZodType<Hop> = z.object({
     'instance, peer or host:port that received the request; empty if it was not forwarded',
   ),
   reason: z.enum(reasons).exactOptional(),
-  keyDigest: text,
+  keyDigest,
   pool: text.exactOptional().describe('omitted in a cluster without pools, or if it is unknown'),
   instead: text.describe(
     'the instance that it failed over or spilled over from, or the reason why it was not forwarded',

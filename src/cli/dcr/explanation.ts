@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import type { TraceStep } from '../../dcr/index.ts';
 
 /** The result of `dcr explain`. `--json` prints this object. */
@@ -17,7 +18,7 @@ export interface Explanation {
    * The digest of the routing key. It is null if no rule matched and the routing key would be derived from the client's
    * address, which the user did not give.
    */
-  readonly digest: string | null;
+  readonly digest: KeyDigest | null;
   readonly isInDialog: boolean;
   /** The pool and the elements that selected it. Both are absent if the rules select no pools for the protocol. */
   readonly pool?: string;

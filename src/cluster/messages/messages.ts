@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import type { Gate } from '../gate.ts';
 import type { Assignment } from '../../sip/index.ts';
 
@@ -27,7 +28,7 @@ export interface DirectoryEntry {
 export interface LeaseAnnouncement {
   readonly kind: 'lease';
   /** The digest of the routing key. */
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly instance: string;
   /** The Unix time in ms at which the instance began to use the routing key. */
   readonly sinceMs: number;
@@ -44,7 +45,7 @@ export interface HoldAnnouncement {
   readonly kind: 'hold';
   /** The `hash64` of the sender's name. */
   readonly reporter: string;
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly instance: string;
   /** With `moving`, the sender closes its connections for a drain and asks the receiver to do the same. */
   readonly state: HoldBasis | 'calls-ended' | 'connections-ended' | 'moving';
@@ -67,13 +68,13 @@ export interface KeyedCall {
   /** The hash of the Via branch of the INVITE that began or was rejected, or empty for a BYE. */
   readonly invite: string;
   /** The digest of the routing key if the call has begun, or empty if it has ended. */
-  readonly digest: string;
+  readonly digest: KeyDigest;
 }
 
 /** Reports that a server has accepted a REGISTER with a routing key from a rule. */
 export interface RegistrationReport {
   readonly kind: 'registration';
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly instance: string;
   /** The Unix time in ms of the server's response. Of two reports on one routing key, the later one wins. */
   readonly atMs: number;
@@ -183,7 +184,7 @@ export interface DetourQuery {
 export interface IssuerEntry {
   readonly kind: 'issuer-entry';
   /** The digest of the session ID. */
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly instance: string;
   /** Whether a request has carried the ID. */
   readonly isUsed: boolean;
@@ -262,14 +263,14 @@ export interface CallQuery {
 /** Queries which instance has a routing key in use. */
 export interface RoutingKeyQuery {
   readonly kind: 'find-key';
-  readonly digest: string;
+  readonly digest: KeyDigest;
 }
 
 /** Queries which instance is the primary of a replicated session. */
 export interface PrimaryQuery {
   readonly kind: 'find-primary';
   /** The digest of the session's routing key. */
-  readonly digest: string;
+  readonly digest: KeyDigest;
   /**
    * The name of a primary that the querying peer cannot reach. A receiver that holds a replica of the session from that
    * primary responds with its own instance instead.
@@ -281,7 +282,7 @@ export interface PrimaryQuery {
 export interface IssuerQuery {
   readonly kind: 'find-issuer';
   /** The digest of the session ID. The ID itself is a credential and is never sent. */
-  readonly digest: string;
+  readonly digest: KeyDigest;
 }
 
 /**

@@ -1,7 +1,8 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import type { Assignment } from '../../sip/index.ts';
 import { featureLevels } from '../features.ts';
 import type { CallEvent, HoldAnnouncement, Notification } from './messages.ts';
-import { everyLevel, fields, MessageTable } from './table.ts';
+import { everyLevel, fields, MessageTable, type TextFields } from './table.ts';
 import { windowGate, windowReport } from './window-rows.ts';
 
 const eventLetters = { began: 'b', answered: 'a', rejected: 'r', ended: 'e' } as const;
@@ -38,7 +39,7 @@ export const notificationTable = new MessageTable<Notification, Assignment>({
     decode(text, { instance }) {
       const [, digest, since = ''] = digestAndTime.exec(text) ?? [];
       if (digest === undefined) return undefined;
-      return { kind: 'lease', digest, instance, sinceMs: parseInt(since, 36) };
+      return { kind: 'lease', digest: digest as KeyDigest, instance, sinceMs: parseInt(since, 36) };
     },
   },
   hold: {
@@ -51,7 +52,14 @@ export const notificationTable = new MessageTable<Notification, Assignment>({
       const state = holdStates.find((each) => text.startsWith(holdLetters[each]));
       const [, digest, since = ''] = digestAndTime.exec(text.slice(1)) ?? [];
       if (state === undefined || digest === undefined) return undefined;
-      return { kind: 'hold', reporter, digest, instance, state, sinceMs: parseInt(since, 36) };
+      return {
+        kind: 'hold',
+        reporter,
+        digest: digest as KeyDigest,
+        instance,
+        state,
+        sinceMs: parseInt(since, 36),
+      };
     },
   },
   'holds-reset': {
@@ -84,7 +92,7 @@ export const notificationTable = new MessageTable<Notification, Assignment>({
       const [, seconds, soleClient = ''] = /^(\d{1,7})\.([0-9a-v]{13})?$/.exec(bindings) ?? [];
       if (digest === undefined || seconds === undefined) return undefined;
       const times = { atMs: parseInt(at, 36), expiresSeconds: Number(seconds) };
-      return { kind: 'registration', digest, instance, soleClient, ...times };
+      return { kind: 'registration', digest: digest as KeyDigest, instance, soleClient, ...times };
     },
   },
   'server-adopted': {
@@ -154,9 +162,9 @@ export const notificationTable = new MessageTable<Notification, Assignment>({
     level: featureLevels.issuerReplicas,
     encode: ({ digest, instance, isUsed, hasMoved }) =>
       fields(digest, instance, `${isUsed ? 'u' : 'n'}${hasMoved ? 'm' : ''}`),
-    decode(digest, { instance, keyDigest: letters }) {
+    decode(digest, { instance, keyDigest: letters }: TextFields) {
       const flags = { isUsed: letters.includes('u'), hasMoved: letters.includes('m') };
-      return { kind: 'issuer-entry', digest, instance, ...flags };
+      return { kind: 'issuer-entry', digest: digest as KeyDigest, instance, ...flags };
     },
   },
   'invite-diverted': {

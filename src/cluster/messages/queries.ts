@@ -1,9 +1,10 @@
+import { noDigest } from '../../base/key-digest.ts';
+import { isKeyDigest } from '../../ring/index.ts';
 import type { Assignment } from '../../sip/index.ts';
 import { featureLevels } from '../features.ts';
 import type { Query } from './messages.ts';
 import { everyLevel, fields, MessageTable, type Fields } from './table.ts';
 
-const digestPattern = /^[\w-]{22}$/;
 const branchPattern = /^\w{22}$/;
 
 function bare(transaction: string): Fields<undefined> {
@@ -30,7 +31,7 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
     prefix: 'k',
     level: featureLevels.leases,
     encode: ({ digest }) => bare(digest),
-    decode: (digest) => (digestPattern.test(digest) ? { kind: 'find-key', digest } : undefined),
+    decode: (digest) => (isKeyDigest(digest) ? { kind: 'find-key', digest } : undefined),
   },
   // The sender omits the peers that cannot replicate, so that the others keep their sessions in a mixed cluster.
   'find-primary': {
@@ -39,7 +40,7 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
     encode: ({ digest, unreachable }) =>
       unreachable === undefined ? bare(digest) : fields(digest, unreachable, digest),
     decode(digest, assignment) {
-      if (!digestPattern.test(digest)) return undefined;
+      if (!isKeyDigest(digest)) return undefined;
       return { kind: 'find-primary', digest, unreachable: assignment?.instance };
     },
   },
@@ -47,7 +48,7 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
     prefix: 's',
     level: featureLevels.httpSessions,
     encode: ({ digest }) => bare(digest),
-    decode: (digest) => (digestPattern.test(digest) ? { kind: 'find-issuer', digest } : undefined),
+    decode: (digest) => (isKeyDigest(digest) ? { kind: 'find-issuer', digest } : undefined),
   },
   'find-detour': {
     prefix: 'd',
@@ -83,7 +84,7 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
       transaction: call + transaction,
       assignment,
     }),
-    decode(text, assignment = { instance: '', keyDigest: '' }) {
+    decode(text, assignment = { instance: '', keyDigest: noDigest }) {
       if (!/^[0-9a-v]{13}i[0-9a-v]{13}$/.test(text)) return undefined;
       const [call, transaction] = [text.slice(0, 13), text.slice(13)];
       return { kind: 'call-moved', call, transaction, assignment };
@@ -92,6 +93,9 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
 });
 
 /** Returns the answer to a query for an instance, which is empty if the instance is unknown. */
-export function answerOf(instance: string | undefined, keyDigest = ''): Assignment | undefined {
+export function answerOf(
+  instance: string | undefined,
+  keyDigest = noDigest,
+): Assignment | undefined {
   return instance === undefined ? undefined : { instance, keyDigest };
 }

@@ -1,3 +1,4 @@
+import { noDigest } from '../../base/key-digest.ts';
 import {
   HeaderBlock,
   TextExchange,
@@ -19,7 +20,7 @@ import {
 
 /** The envelope that addresses a request to the receiving peer itself rather than to an instance. */
 const envelope = {
-  keyDigest: '',
+  keyDigest: noDigest,
   instance: '',
   reason: 'addressed',
   ringVersion: '',

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import type { Assignment } from '../../sip/index.ts';
 import type { Malformed } from './messages.ts';
 
@@ -33,8 +34,11 @@ export type Rows<Message extends { readonly kind: string }, Carried> = {
   readonly [Each in Message as Each['kind']]: Row<Each, Carried>;
 };
 
+/** The assignment of a frame whose `keyDigest` field carries other text than a digest. */
+export type TextFields = Readonly<Record<keyof Assignment, string>>;
+
 export function fields(transaction: string, instance: string, keyDigest: string): Fields {
-  return { transaction, assignment: { instance, keyDigest } };
+  return { transaction, assignment: { instance, keyDigest: keyDigest as KeyDigest } };
 }
 
 /** Finds the row of a message by its kind, and that of a frame by its prefix. */

@@ -1,6 +1,6 @@
 import { featureLevels } from '../features.ts';
 import type { WindowGate, WindowReport } from './messages.ts';
-import { fields, type Row } from './table.ts';
+import { fields, type Row, type TextFields } from './table.ts';
 
 /* The rows of the notifications with which peers share an overload window. Numbers are unsigned and in base 36. */
 
@@ -14,7 +14,7 @@ export const windowGate: Row<WindowGate> = {
   level: featureLevels.sharedWindows,
   encode: ({ instance, gate: { fullness, isRejectingAll, size, hotKeys } }) =>
     fields(`${fullness}${Number(isRejectingAll)}${finite(size)}`, instance, hotKeys.join('')),
-  decode(text, { instance, keyDigest }) {
+  decode(text, { instance, keyDigest }: TextFields) {
     const [, fullness, isRejectingAll, size] = gatePattern.exec(text) ?? [];
     if (size === undefined) return undefined;
     const gate = {

@@ -1,4 +1,5 @@
 import { isRecord } from '../../base/is-record.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Server } from '../../base/server.ts';
 import { tagOfDigest } from '../../ring/index.ts';
@@ -153,7 +154,7 @@ export class ClusterState {
   }
 
   /** @param digest the digest of the pinned routing key */
-  setPin(digest: string, pin: Pin | undefined): ChangeFault | undefined {
+  setPin(digest: KeyDigest, pin: Pin | undefined): ChangeFault | undefined {
     return this.#set(pinKey(digest), pin && { ...pin });
   }
 
@@ -234,7 +235,7 @@ function pooledServerKey(name: string): string {
  * Returns the key under which the cluster state stores the pin of the routing key with this digest. A pin in a named
  * pool has its own prefix, which a peer without pools preserves but does not read.
  */
-export function pinKey(digest: string): string {
+export function pinKey(digest: KeyDigest): string {
   return `${tagOfDigest(digest) === '' ? 'pin' : 'poolpin'}/${digest}`;
 }
 

@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import {
   createRing,
@@ -104,7 +105,7 @@ function fallbacksOf(name: string, configured: PoolFallbacks): string[] {
  */
 export function clusterRingOf(members: readonly RingMember[], pools: Pools | undefined): Ring {
   if (pools === undefined) return onlyDefaultPool(createRing(members));
-  const successors = (keyDigest: string, count: number): readonly string[] => {
+  const successors = (keyDigest: KeyDigest, count: number): readonly string[] => {
     const pool = pools.get(tagOfDigest(keyDigest));
     if (pool === undefined) return [];
     const own = pool.ring.successors(keyDigest, count);
@@ -125,7 +126,7 @@ export function clusterRingOf(members: readonly RingMember[], pools: Pools | und
 
 /** A stamp can outlive all instances of its pool. Its session must not then fail over to the default pool. */
 function onlyDefaultPool(ring: Ring): Ring {
-  const successors = (keyDigest: string, count: number): readonly string[] =>
+  const successors = (keyDigest: KeyDigest, count: number): readonly string[] =>
     tagOfDigest(keyDigest) === '' ? ring.successors(keyDigest, count) : [];
   return { ...ring, owner: (keyDigest) => successors(keyDigest, 1)[0], successors };
 }

@@ -1,4 +1,5 @@
 import type { Health, Unavailability } from '../../base/health.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { endpointText, type Member } from '../../gossip/index.ts';
 import { defaultPool } from '../../base/pool.ts';
@@ -174,14 +175,14 @@ export function acceptsNewSessions({ unavailable }: ClusterView, instance: strin
  * Returns the rings from which a new session gets its instance, the preferred one first. The list is empty if the
  * digest's pool has no ready instance.
  */
-export function ringsFor(view: ClusterView, keyDigest: string): readonly Ring[] {
+export function ringsFor(view: ClusterView, keyDigest: KeyDigest): readonly Ring[] {
   const tag = tagOfDigest(keyDigest);
   if (view.pools !== undefined) return view.pools.get(tag)?.rings ?? [];
   return tag === '' ? (view.priorities ?? [view.ring]) : [];
 }
 
 /** Whether an instance belongs to the pool of a digest, or to one of that pool's fallbacks. */
-export function mayServe(view: ClusterView, instance: string, keyDigest: string): boolean {
+export function mayServe(view: ClusterView, instance: string, keyDigest: KeyDigest): boolean {
   const tag = tagOfDigest(keyDigest);
   if (view.pools === undefined) return tag === '';
   const wanted = view.pools.get(tag);

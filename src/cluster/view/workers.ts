@@ -1,5 +1,6 @@
 import { fnv1aText } from '../../base/fnv1a.ts';
 import type { Health } from '../../base/health.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import {
   instanceNameOf,
   traitsOf,
@@ -9,6 +10,7 @@ import {
   type InstanceStatus,
 } from './announcement.ts';
 import { isLiving, type InstanceView } from './view.ts';
+import { characterOfDigest } from '../../ring/index.ts';
 import { featureLevels } from '../features.ts';
 
 /** A living peer with its announcement. */
@@ -38,16 +40,16 @@ export function asInstances(members: readonly AnnouncedMember[]): readonly Annou
  * Returns the worker processes that can deliver to an instance, in the order in which to try them. The digest of the
  * routing key selects the first worker, so all peers select the same one.
  */
-export function workersOf(instance: InstanceView, keyDigest: string): readonly InstanceView[] {
+export function workersOf(instance: InstanceView, keyDigest: KeyDigest): readonly InstanceView[] {
   const { workers } = instance;
   if (workers === undefined) return [instance];
   const position =
-    instance.hasLegacyWorkerHash === true ? keyDigest.charCodeAt(20) || 0 : workerHash(keyDigest);
+    instance.hasLegacyWorkerHash === true ? characterOfDigest(keyDigest) : workerHash(keyDigest);
   return startingAt(workers, position);
 }
 
 /** Hashes the whole digest (32-bit FNV-1a), because one character has too few values to divide evenly among workers. */
-function workerHash(keyDigest: string): number {
+function workerHash(keyDigest: KeyDigest): number {
   // The low bits of FNV-1a depend only on the low bits of each character, so they are discarded.
   return fnv1aText(keyDigest) >>> 8;
 }
@@ -63,10 +65,10 @@ export class HttpWorkerChooser {
   /** Returns the worker processes of the instance in the order in which to try them. */
   workersFor(
     instance: InstanceView,
-    { keyDigest, client }: { readonly keyDigest: string; readonly client?: string | undefined },
+    { keyDigest, client }: { readonly keyDigest: KeyDigest; readonly client?: string | undefined },
   ): readonly InstanceView[] {
     // NTLM and Negotiate authenticate a connection to the application, and only one worker holds that connection.
-    const affinity = client ?? keyDigest;
+    const affinity = (client as KeyDigest | undefined) ?? keyDigest;
     const { workers } = instance;
     if (affinity !== '' || workers === undefined) return workersOf(instance, affinity);
     const position = this.#positions.get(instance) ?? 0;

@@ -1,4 +1,5 @@
 import { Counters } from '../../base/counters.ts';
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { NetworkSet, parseAddress } from '../../base/network.ts';
 import { listenerRulesOf, type ListenerRulesSettings } from '../../http-proxy/listener-rules.ts';
@@ -29,7 +30,7 @@ export interface HttpScene {
   readonly surroundings: Surroundings;
   readonly entrances: HttpListenerSettings;
   /** Returns the instance that issued a session id, if this peer has seen it. */
-  readonly issuerOf: (question: string) => string | undefined;
+  readonly issuerOf: (question: KeyDigest) => string | undefined;
   readonly stampKeys: readonly string[];
 }
 
@@ -102,10 +103,10 @@ async function run(
     decision = pipeline.decide(request, remote, queried.length > 0);
   }
   const [basis = ''] = counters.entries().get('http_routed')?.keys() ?? [];
-  const digest = decision.kind === 'route' ? decision.keyDigest : '';
+  const digest = decision.kind === 'route' ? decision.keyDigest : noDigest;
   // The routing key would be the client's address, which is unknown, so any instance could get the request.
   if (basis === 'fallback' && remote.address === '') {
-    return { outcome: anyOf(basis, preferredRing(view, digest)), digest: '', keys, queried };
+    return { outcome: anyOf(basis, preferredRing(view, digest)), digest: noDigest, keys, queried };
   }
   const fallback = (route: HttpRoute): HttpDecision | undefined =>
     pipeline.whenAllRejected(request, route);
@@ -177,7 +178,7 @@ function seenStamp(
   const { routing, stamper } = parts;
   const cookies = headers.all('cookie');
   const held = new StampCookies(routing, stamper, new Counters(), pool).read(cookies);
-  const { beroute: instance, bekey: digest = '', isForged } = held;
+  const { beroute: instance, bekey: digest = noDigest, isForged } = held;
   if (instance !== undefined) return { state: 'valid', instance, digest };
   if (!isForged) return { state: 'none' };
   const { berouteCookie } = cookieNamesOf(routing, pool);

@@ -1,4 +1,5 @@
 import { Counters } from '../../base/counters.ts';
+import { noDigest } from '../../base/key-digest.ts';
 import {
   Edits,
   HeaderId,
@@ -171,7 +172,7 @@ function asSent(
 /** Returns the instance named by the valid stamp in a delivered request's Record-Route. */
 function recordedInstance(message: SipMessage, stamper: Stamper): string | undefined {
   for (const { text } of routeValues(message, HeaderId.recordRoute)) {
-    const { bekey = '', beroute = '', besig = '' } = readRouteUri(text) ?? {};
+    const { bekey = noDigest, beroute = '', besig = '' } = readRouteUri(text) ?? {};
     if (stamper.verifyDialog({ bekey, beroute }, message.callId, besig)) return beroute;
   }
   return undefined;

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import type { TraceStep } from '../../dcr/index.ts';
 
 /** The source address that is assumed for a saved request. */
@@ -30,7 +31,7 @@ export type Outcome =
 /** The stamp (affinity token) found in a request, and whether its signature is valid. */
 export type SeenStamp =
   | { readonly state: 'none' }
-  | { readonly state: 'valid'; readonly instance: string; readonly digest: string }
+  | { readonly state: 'valid'; readonly instance: string; readonly digest: KeyDigest }
   | { readonly state: 'invalid'; readonly instance: string; readonly why: string };
 
 /** The flow token found in a SIP request (RFC 5626). */
@@ -43,7 +44,7 @@ export type SeenFlow =
 export interface KeyLocation {
   /** The routing key. It is omitted if only the digest is known. */
   readonly key?: string;
-  readonly digest: string;
+  readonly digest: KeyDigest;
   /** The instance that owns the key on the ring. It is omitted if the ring is empty. */
   readonly owner?: string;
   /** The instance that gets new sessions with this key now, which is not always the owner. */

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
 import { locateLeased, ownerOf, type Leases } from '../../affinity/leases.ts';
 import { digestInPool } from '../../ring/index.ts';
@@ -29,7 +30,7 @@ export function ringOf({ version, members }: ClusterView['ring']): LocatedKey['r
 
 /** @param key the routing key, or undefined if only its digest is known */
 export function locationOfKey(
-  digest: string,
+  digest: KeyDigest,
   key: string | undefined,
   view: ClusterView,
   leases: Leases | undefined,

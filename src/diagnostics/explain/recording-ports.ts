@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { hostPortOf } from '../../sip-proxy/outgoing/next-hop.ts';
 import type { Assignment } from '../../sip/index.ts';
 import type { Envelope } from '../../routing/envelope.ts';
@@ -26,7 +27,7 @@ export class RecordingPorts implements PipelinePorts {
   #waits: (() => void | Promise<void>)[] = [];
   outcome: Outcome | undefined;
   /** The digest of the request's routing key, or an empty string if none was needed. */
-  digest = '';
+  digest: KeyDigest = noDigest;
 
   constructor(surroundings: Surroundings) {
     this.#surroundings = surroundings;

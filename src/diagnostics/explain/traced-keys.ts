@@ -1,6 +1,7 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { PoolResult, Rules, Trace, TraceStep } from '../../dcr/index.ts';
-import { poolTagLength, tagOfDigest } from '../../ring/index.ts';
+import { endOfDigest, tagOfDigest } from '../../ring/index.ts';
 import { KeyDeriver } from '../../routing/routing-key.ts';
 import type { Outcome } from './explanation.ts';
 
@@ -8,7 +9,7 @@ import type { Outcome } from './explanation.ts';
 export interface TracedRun {
   readonly outcome: Outcome;
   /** The digest of the routing key, or an empty string if none was needed. */
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly keys: TracedKeys;
   /** The peers that would have been queried if the request had really been routed. */
   readonly queried: readonly string[];
@@ -24,7 +25,7 @@ interface PoolTrace {
 export class TracedKeys extends KeyDeriver {
   readonly #steps: TraceStep[];
   readonly #pool: PoolTrace;
-  readonly #texts = new Map<string, string>();
+  readonly #texts = new Map<KeyDigest, string>();
 
   constructor({ rules }: KeyDeriver) {
     const steps: TraceStep[] = [];
@@ -49,21 +50,21 @@ export class TracedKeys extends KeyDeriver {
   }
 
   /** Returns the routing key behind a digest, or undefined if this object did not compute the digest. */
-  textOf(digest: string): string | undefined {
+  textOf(digest: KeyDigest): string | undefined {
     if (tagOfDigest(digest) === '') return this.#texts.get(digest);
-    const rest = digest.slice(poolTagLength);
-    return [...this.#texts].find(([plain]) => plain.endsWith(rest))?.[1];
+    const rest = endOfDigest(digest);
+    return [...this.#texts].find(([plain]) => endOfDigest(plain) === rest)?.[1];
   }
 
-  override digest(key: string): string {
+  override digest(key: string): KeyDigest {
     return this.#record(key, super.digest(key));
   }
 
-  override fallbackDigest(key: string): string {
+  override fallbackDigest(key: string): KeyDigest {
     return this.#record(key, super.fallbackDigest(key));
   }
 
-  #record(key: string, digest: string): string {
+  #record(key: string, digest: KeyDigest): KeyDigest {
     this.#texts.set(digest, key);
     return digest;
   }

@@ -1,5 +1,6 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
-import { ringWithout, tagOfPool, type Ring } from '../../ring/index.ts';
+import { digestOfPool, ringWithout, type Ring } from '../../ring/index.ts';
 import { jvmRoutesOf, ringsFor, ringsWithout, type ClusterView } from '../../cluster/view/index.ts';
 import type { Explanation, Outcome } from './explanation.ts';
 import { poolOfRun } from './seen-pool.ts';
@@ -67,13 +68,13 @@ function whenGone(view: ClusterView, name: string): ClusterView {
 export function widenRoundRobin(run: TracedRun, view: ClusterView): Outcome {
   const { outcome } = run;
   if (outcome.kind !== 'instance' || outcome.by !== 'round-robin') return outcome;
-  const rings = ringsFor(view, tagOfPool(poolOfRun(run, view) ?? defaultPool));
+  const rings = ringsFor(view, digestOfPool(poolOfRun(run, view) ?? defaultPool));
   // The instance is on a later ring if the preferred priority, or the pool itself, has no available instance.
   const ring = rings.find(({ members }) => members.some(({ name }) => name === outcome.instance));
   return ring === undefined ? outcome : anyOf(outcome.by, ring);
 }
 
-export function preferredRing(view: ClusterView, keyDigest: string): Ring {
+export function preferredRing(view: ClusterView, keyDigest: KeyDigest): Ring {
   return ringsFor(view, keyDigest)[0] ?? view.ring;
 }
 

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Counters } from '../../base/counters.ts';
+import { noDigest } from '../../base/key-digest.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import type { RequestLinks } from '../../cluster/messages/index.ts';
 import { livingPeers, type AnnouncedMember, type ClusterView } from '../../cluster/view/index.ts';
@@ -65,7 +66,7 @@ export class ClusterTrace {
     if (hop.kind !== 'given') return hop;
     const tag = tagOfDigest(hop.keyDigest);
     const pool = this.#options.view().pools?.get(tag)?.name;
-    const keyDigest = hop.keyDigest === tag ? '' : hop.keyDigest;
+    const keyDigest = hop.keyDigest === tag ? noDigest : hop.keyDigest;
     return { ...hop, keyDigest, ...(pool === undefined ? {} : { pool }) };
   }
 

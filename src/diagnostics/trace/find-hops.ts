@@ -1,4 +1,5 @@
-import { poolMarker, poolTagLength, tagOfDigest, tagOfPool } from '../../ring/index.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { endOfDigest, poolMarker, tagOfDigest, tagOfPool } from '../../ring/index.ts';
 import type { Hop } from './hop.ts';
 import type { HopTable } from './hop-table.ts';
 import { failures, kinds, fields, reasons, transports } from './hop-codes.ts';
@@ -56,11 +57,11 @@ function commonTests(table: HopTable, { address, port, keyDigest, pool }: Wanted
 }
 
 /** The digests of one routing key in different pools differ only in the pool's tag at their start. */
-function hasRoutingKey(table: HopTable, keyDigest: string): Test {
+function hasRoutingKey(table: HopTable, keyDigest: KeyDigest): Test {
   const isSame = is(table, fields.keyDigest, keyDigest);
   if (tagOfDigest(keyDigest) !== '') return isSame;
   const isTagged = begins(table, fields.keyDigest, poolMarker);
-  const endsAlike = ends(table, fields.keyDigest, keyDigest.slice(poolTagLength));
+  const endsAlike = ends(table, fields.keyDigest, endOfDigest(keyDigest));
   return (slot) => isSame(slot) || (isTagged(slot) && endsAlike(slot));
 }
 
@@ -115,7 +116,7 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
     transport: transports[table.transport[slot]!]!,
     taker: text('taker'),
     ...(kind === 'given' ? { reason: reasons[table.reason[slot]!]! } : {}),
-    keyDigest: text('keyDigest'),
+    keyDigest: text('keyDigest') as KeyDigest,
     instead: text('instead'),
     repeats: table.repeats[slot]!,
     ...(ringing === 0 ? {} : { ringing: { status: ringing, afterMs: table.ringingMs[slot]! } }),

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import type { ResetCode } from '../../http/index.ts';
 import type { SipTransport } from '../../sip-proxy/arrival.ts';
 import type { RoutingReason } from '../../routing/envelope.ts';
@@ -46,7 +47,7 @@ export interface Hop {
   /** The reason why the instance was chosen. `issuer` means that it issued the request's HTTP session ID. */
   readonly reason?: RoutingReason | 'issuer';
   /** The digest of the routing key, or empty if none was needed. */
-  readonly keyDigest: string;
+  readonly keyDigest: KeyDigest;
   /** The pool of the request. It is omitted in a cluster without pools, and if it is not known. */
   readonly pool?: string;
   /**

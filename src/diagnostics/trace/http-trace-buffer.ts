@@ -1,4 +1,5 @@
-import { tagOfPool } from '../../ring/index.ts';
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
+import { digestOfPool } from '../../ring/index.ts';
 import { NetworkSet } from '../../base/network.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { traceLimits } from './limits.ts';
@@ -49,7 +50,7 @@ export class HttpTraceBuffer {
       reason === 'addressed' && namesIssuer(route) ? 'issuer' : reason,
     );
     // A request without a routing key records only the tag of its pool, by which a search can find it.
-    const placed = keyDigest === '' ? tagOfPool(route.pool) : keyDigest;
+    const placed = keyDigest === '' ? digestOfPool(route.pool) : keyDigest;
     this.#describe(request, remote, placed, first === instance ? '' : first);
     return attempt;
   }
@@ -57,7 +58,7 @@ export class HttpTraceBuffer {
   /** Records a request to which this peer responded itself, without trying any instance. */
   answered(request: ReceivedRequest, remote: HttpRemote, status: number, cause = ''): void {
     const attempt = this.#begin('answered', remote, '');
-    this.#describe(request, remote, '', cause);
+    this.#describe(request, remote, noDigest, cause);
     this.responded(attempt, status);
   }
 
@@ -96,7 +97,7 @@ export class HttpTraceBuffer {
   #describe(
     request: ReceivedRequest,
     remote: HttpRemote,
-    keyDigest: string,
+    keyDigest: KeyDigest,
     instead: string,
   ): void {
     const { table } = this;

@@ -1,3 +1,4 @@
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { traceLimits } from './limits.ts';
 import { HeaderId, type Rejection, type SipMessage } from '../../sip/index.ts';
 import type { Arrival } from '../../sip-proxy/arrival.ts';
@@ -70,7 +71,7 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     const slot = this.#begin(message, arrival, 'answered', '', true);
     if (slot < 0) return;
     this.table.answer(slot, status, this.table.at[slot]!);
-    this.#describe(message, arrival, '', cause);
+    this.#describe(message, arrival, noDigest, cause);
   }
 
   dropped({ message, arrival }: SipRequest, cause: string): void {
@@ -78,12 +79,12 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     // it is routed.
     if (cause === 'retransmitted-while-asking') return;
     const slot = this.#begin(message, arrival, 'dropped', '', true);
-    if (slot >= 0) this.#describe(message, arrival, '', cause);
+    if (slot >= 0) this.#describe(message, arrival, noDigest, cause);
   }
 
   sent({ message, arrival }: SipRequest, to: string): void {
     const slot = this.#begin(message, arrival, 'sent', to, true);
-    if (slot >= 0) this.#describe(message, arrival, '', '');
+    if (slot >= 0) this.#describe(message, arrival, noDigest, '');
   }
 
   responded(response: SipMessage, _sender: unknown, flow: string): void {
@@ -136,7 +137,7 @@ export class SipTraceBuffer implements Partial<SipEvents> {
   }
 
   /** Writes the remaining text fields, in the order of {@link fields}. */
-  #describe(message: SipMessage, arrival: Arrival, keyDigest: string, instead: string): void {
+  #describe(message: SipMessage, arrival: Arrival, keyDigest: KeyDigest, instead: string): void {
     const { table } = this;
     const { bytes } = message;
     const line = message.line(HeaderId.callId);

@@ -1,3 +1,5 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+
 /** A trace filter. A request must match all of the given members. Letter case is ignored. */
 export interface Wanted {
   /** A suffix of the user part of an initial request's From (`caller`) or To (`callee`), such as a number's end. */
@@ -9,7 +11,7 @@ export interface Wanted {
   /** A prefix of the HTTP path. */
   readonly path?: string;
   /** The digest of the routing key. A digest that names no pool matches that routing key in every pool. */
-  readonly keyDigest?: string;
+  readonly keyDigest?: KeyDigest;
   /** The name of the pool. */
   readonly pool?: string;
   /** A text that may match the Call-ID, a user, the source address or the path. */

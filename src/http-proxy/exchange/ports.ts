@@ -1,4 +1,5 @@
 import type { Counters } from '../../base/counters.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import type { Log } from '../../base/log.ts';
 import type { httpTimeouts } from '../../http/limits.ts';
 import type {
@@ -51,7 +52,7 @@ export interface ExchangeContext {
    * Queries the other peers for the instance that issued a session ID. Calls `done` when they have responded or timed
    * out, or at once if no query is sent.
    */
-  readonly whenIssuerAsked: (question: string, done: () => void) => void;
+  readonly whenIssuerAsked: (question: KeyDigest, done: () => void) => void;
   readonly counters: Counters;
   /** Reports the number of body bytes received from or sent to a client. */
   readonly passed: (bytes: number) => void;

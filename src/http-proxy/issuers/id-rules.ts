@@ -1,4 +1,5 @@
 import { RE2JS } from 're2js';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { percentDecoded } from '../../base/unicode.ts';
 import type { HeaderBlock, ReceivedRequest } from '../../http/index.ts';
 import { httpLimits } from '../../http/limits.ts';
@@ -23,7 +24,7 @@ export interface IdRule {
   /** The lower-case name of the response header that holds the ID, if only that header can. */
   readonly header?: string;
   /** Returns the digest under which an ID is stored, or undefined if the text is no valid ID. */
-  readonly digestOf: (text: string) => string | undefined;
+  readonly digestOf: (text: string) => KeyDigest | undefined;
   readonly inRequest?: (request: ReceivedRequest) => string | undefined;
   readonly inHeaders?: (headers: HeaderBlock, found: FoundId) => void;
   readonly inBody?: (found: FoundId) => BodySearch;

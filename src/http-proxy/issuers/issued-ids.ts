@@ -1,4 +1,5 @@
 import type { Counters } from '../../base/counters.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { ReceivedRequest, ResponseHead } from '../../http/index.ts';
 import { digestInPool } from '../../ring/index.ts';
@@ -38,7 +39,7 @@ export class IssuedIds {
   }
 
   /** Returns the digest of the session ID that the first matching rule finds in a request. */
-  digestIn(request: ReceivedRequest, pool: string): string | undefined {
+  digestIn(request: ReceivedRequest, pool: string): KeyDigest | undefined {
     if (this.#hasOnlyMcp && request.headers.get(mcpHeader) === undefined) return undefined;
     for (const rule of this.#rules) {
       const text = rule.inRequest?.(request);
@@ -48,12 +49,12 @@ export class IssuedIds {
   }
 
   /** Returns the instance that issued a session ID, or undefined if this peer does not know it. */
-  issuerOf(digest: string): string | undefined {
+  issuerOf(digest: KeyDigest): string | undefined {
     return this.table.issuerOf(digest);
   }
 
   /** Like {@link issuerOf}, for an ID that a request carries. */
-  use(digest: string): string | undefined {
+  use(digest: KeyDigest): string | undefined {
     const instance = this.table.issuerOf(digest);
     if (instance !== undefined && !this.table.isUsed(digest)) {
       this.#publish({ digest, instance, isUsed: true }, false);
@@ -62,7 +63,7 @@ export class IssuedIds {
   }
 
   /** Stores the result of a query to other peers. */
-  learn(digest: string, instance: string): void {
+  learn(digest: KeyDigest, instance: string): void {
     this.table.store({ digest, instance, isUsed: false });
   }
 
@@ -104,7 +105,7 @@ export class IssuedIds {
     return search && bodyReader(search, head, this.#counters);
   }
 
-  #digestOf(text: string, rule: IdRule, pool: string): string | undefined {
+  #digestOf(text: string, rule: IdRule, pool: string): KeyDigest | undefined {
     const digest = rule.digestOf(text);
     if (digest === undefined && text !== '') this.#counters.count('http_overlooked', 'session-id');
     return digest === undefined ? undefined : digestInPool(digest, pool);

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { RateLimiter } from '../../base/rate-limiter.ts';
 import type { Counters } from '../../base/counters.ts';
 import { httpLimits } from '../../http/limits.ts';
@@ -28,7 +29,7 @@ export class IssuerSearch {
    * Queries the peers for a session ID's digest. Calls `done` when one peer has named the instance that issued the ID,
    * when none has in time, or at once if no query may be sent.
    */
-  ask(digest: string, done: () => void): void {
+  ask(digest: KeyDigest, done: () => void): void {
     const { issuedIds, messenger, view, now } = this.#parts;
     const attempt = (peers: readonly string[], attemptsLeft: number): void => {
       if (attemptsLeft === 0 || peers.length === 0 || !this.#mayAsk(peers.length)) return done();

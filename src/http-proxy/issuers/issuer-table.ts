@@ -1,10 +1,11 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { httpLimits } from '../../http/limits.ts';
 
 /** The instance that issued a session ID. */
 export interface IssuerRecord {
   /** The digest of the session ID. The ID itself is a credential, so it is neither stored nor sent. */
-  readonly digest: string;
+  readonly digest: KeyDigest;
   readonly instance: string;
   /** Whether a request has carried the ID. */
   readonly isUsed: boolean;
@@ -15,24 +16,24 @@ export interface IssuerRecord {
  * IDs that a client has used have their own cache, so that a flood of abandoned sessions cannot evict them.
  */
 export class IssuerTable {
-  readonly #used: BoundedCache<string>;
-  readonly #unused: BoundedCache<string>;
+  readonly #used: BoundedCache<string, KeyDigest>;
+  readonly #unused: BoundedCache<string, KeyDigest>;
 
   constructor(entriesMax: number = httpLimits.issuedIdsRemembered) {
     this.#used = new BoundedCache(entriesMax);
     this.#unused = new BoundedCache(entriesMax);
   }
 
-  issuerOf(digest: string): string | undefined {
+  issuerOf(digest: KeyDigest): string | undefined {
     return this.#used.get(digest) ?? this.#unused.get(digest);
   }
 
   /** Like {@link issuerOf}, without marking the entry as recently used. */
-  peek(digest: string): string | undefined {
+  peek(digest: KeyDigest): string | undefined {
     return this.#used.peek(digest) ?? this.#unused.peek(digest);
   }
 
-  isUsed(digest: string): boolean {
+  isUsed(digest: KeyDigest): boolean {
     return this.#used.peek(digest) !== undefined;
   }
 

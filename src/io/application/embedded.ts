@@ -1,6 +1,7 @@
 import { randomFillSync } from 'node:crypto';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Counters } from '../../base/counters.ts';
 import { applicationLimits } from '../../module/limits.ts';
@@ -77,7 +78,7 @@ export class EmbeddedApplicationHost implements Application {
   /** The HTTP exchanges in progress, each with the access to its session. */
   readonly #exchanges = new Map<EmbeddedExchange, HttpSessionScope | undefined>();
   /** The keys of the sessions that have just moved away, whose connections are still to be closed. */
-  readonly #moved = new Set<string>();
+  readonly #moved = new Set<KeyDigest>();
   readonly #errors: ModuleErrorLog;
   #application: EmbeddedApplication | undefined;
   #sip: EmbeddedSip | undefined;
@@ -250,7 +251,7 @@ export class EmbeddedApplicationHost implements Application {
     return exchange;
   }
 
-  *#work(): Generator<readonly [key: string, work: object]> {
+  *#work(): Generator<readonly [key: KeyDigest, work: object]> {
     yield* this.#sip?.work() ?? [];
     yield* this.#calls?.work() ?? [];
     for (const [exchange, scope] of this.#exchanges) {
@@ -259,7 +260,7 @@ export class EmbeddedApplicationHost implements Application {
   }
 
   /** Sessions move by the thousand, so one pass over the exchanges serves all that have moved in this turn. */
-  #sessionMoved(key: string): void {
+  #sessionMoved(key: KeyDigest): void {
     const { schedule, clock } = this.#options;
     if (this.#exchanges.size === 0 || this.#moved.add(key).size > 1) return;
     schedule(clock.now(), () => {
@@ -268,7 +269,7 @@ export class EmbeddedApplicationHost implements Application {
     });
   }
 
-  #endConnections(isSelected: (key: string) => boolean): void {
+  #endConnections(isSelected: (key: KeyDigest) => boolean): void {
     for (const [exchange, scope] of this.#exchanges) {
       if (scope !== undefined && isSelected(scope.key)) exchange.leave();
     }

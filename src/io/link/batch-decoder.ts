@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { poolNameLengthMax } from '../../base/pool.ts';
 import { Buffer } from 'node:buffer';
 import { linkLimits } from '../../cluster/limits.ts';
@@ -302,7 +303,7 @@ export class BatchDecoder {
     if (hop !== 0 && hop !== 1 && hop !== 2) return undefined;
     const { instance, ringVersion, ingressPeer } = placement;
     const envelope: Envelope = {
-      keyDigest,
+      keyDigest: keyDigest as KeyDigest,
       instance,
       reason: reasonOf(reason),
       ringVersion,

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { isIP } from 'node:net';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { linkLimits } from '../../cluster/limits.ts';
 import type { SipTarget } from '../../sip-proxy/sip-target.ts';
 import type { Assignment } from '../../sip/index.ts';
@@ -129,5 +130,5 @@ function readAssignment(reader: WireReader, end: number): Assignment {
     else reader.skip(tag, end);
   }
   if (instance === '') reader.fail();
-  return { instance, keyDigest };
+  return { instance, keyDigest: keyDigest as KeyDigest };
 }

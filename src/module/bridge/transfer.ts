@@ -2,6 +2,7 @@
  * Translates the identifiers that a call transfer uses (RFC 5589). Each leg of a bridge has its own Call-ID, tags and
  * CSeq numbers, so a phone cannot match the identifiers of the other leg.
  */
+import { noDigest } from '../../base/key-digest.ts';
 import { canonicalName, dialogName } from '../../sip/index.ts';
 import type { Field } from '../content.ts';
 import type { Session } from '../interface.ts';
@@ -43,7 +44,7 @@ function translatedDialog(value: string, dialogs: StoredDialogs, session: Sessio
     const partner = session.dialogs.find((dialog) => dialog.callId === callId)?.partner;
     return partner === undefined ? value : [partner.callId, ...parameters].join(';');
   }
-  const other = dialogs.find('', dialogName(callId, toTag, fromTag))?.partner?.record.state;
+  const other = dialogs.find(noDigest, dialogName(callId, toTag, fromTag))?.partner?.record.state;
   if (other === undefined) return value;
   const rest = parameters.filter((each) => !/^(?:to|from)-tag$/.test(nameOf(each)));
   return [other.callId, `to-tag=${other.remoteTag}`, `from-tag=${other.localTag}`, ...rest].join(

@@ -1,4 +1,5 @@
 import { fallbackKeys } from '../../base/fallback-key.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import {
   assignmentKey,
   hasCredentials,
@@ -12,6 +13,7 @@ import { isFreeChoice, type Envelope } from '../../routing/envelope.ts';
 import { BoundedCache, own } from '../../base/bounded-cache.ts';
 import { callName } from '../../calls/call-names.ts';
 import { forwardingLimits } from '../limits.ts';
+import { isKeyDigest } from '../../ring/index.ts';
 import { fallbackKey } from '../../routing/routing-key.ts';
 import { holdersOf, entryHolders, peersOf } from './entry-holders.ts';
 import type { PipelineOptions } from '../ports.ts';
@@ -50,7 +52,6 @@ interface TransactionLookup {
 /** Matches the result of `assignmentKey`: `i` or `n` and a 64-bit hash. */
 const transactionPattern = /^[in][0-9a-z]{8,14}$/;
 const instancePattern = /^[\w.-]{1,128}$/;
-const digestPattern = /^[\w-]{22}$/;
 
 /** This peer's part of the transaction directory. */
 export class Directory {
@@ -261,7 +262,7 @@ export class Directory {
    * the digest of the fallback key (the routing key of a request that no rule matches). While the cluster protocol
    * level changes, peers may compute the fallback key differently, so the digests of its other forms are appended.
    */
-  #digestsOf(message: SipMessage): readonly string[] {
+  #digestsOf(message: SipMessage): readonly KeyDigest[] {
     const { now, config } = this.#options;
     const kind = config.sip.fallbackKey;
     const { level, levelSettlesAtMs } = this.#options.view();
@@ -301,5 +302,5 @@ function isOnlyChoice({ ring, instances }: ClusterView): boolean {
 function isWellFormed(transaction: string, assignment: Assignment | undefined): boolean {
   if (!transactionPattern.test(transaction)) return false;
   if (assignment === undefined) return true;
-  return instancePattern.test(assignment.instance) && digestPattern.test(assignment.keyDigest);
+  return instancePattern.test(assignment.instance) && isKeyDigest(assignment.keyDigest);
 }

@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { hash64 } from '../../sip/index.ts';
 import type { ClusterView, PastRing } from '../../cluster/view/index.ts';
@@ -13,7 +14,7 @@ import type { ClusterView, PastRing } from '../../cluster/view/index.ts';
  * query them.
  */
 export function entryHolders(
-  digests: readonly string[],
+  digests: readonly KeyDigest[],
   view: ClusterView,
   nowMs: number,
   isMoved: boolean,
@@ -30,7 +31,7 @@ export function entryHolders(
  * replaced rings.
  */
 export function holdersOf(
-  digests: readonly string[],
+  digests: readonly KeyDigest[],
   view: ClusterView,
   nowMs: number,
 ): ReadonlySet<string> {
@@ -50,7 +51,10 @@ export function holdersOf(
  * Returns the peers that store the directory entries for a digest under one version of the ring. If the cluster has a
  * separate ring of peers, that ring is used in place of the ring of instances.
  */
-function successorsOn({ ring, peers }: PastRing | ClusterView, digest: string): readonly string[] {
+function successorsOn(
+  { ring, peers }: PastRing | ClusterView,
+  digest: KeyDigest,
+): readonly string[] {
   return (peers ?? ring).successors(digest, transactionLimits.entryHolders);
 }
 

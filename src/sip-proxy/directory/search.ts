@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { leaseLimits } from '../../affinity/limits.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import type { Assignment, SipMessage } from '../../sip/index.ts';
@@ -96,7 +97,7 @@ export class Searcher {
   findKey(
     message: SipMessage,
     transaction: string,
-    digest: string,
+    digest: KeyDigest,
     found: (instance: string | undefined) => void,
   ): void {
     const holder = this.instanceOfKey(digest);
@@ -107,7 +108,7 @@ export class Searcher {
   }
 
   /** Returns the instance that has a routing key in use, as far as this peer knows. */
-  instanceOfKey(digest: string): string | undefined {
+  instanceOfKey(digest: KeyDigest): string | undefined {
     return this.#options.holderOf(digest);
   }
 
@@ -148,7 +149,7 @@ export class Searcher {
 }
 
 /** Returns the other live peers whose instance may have a routing key in use without having announced a lease yet. */
-function keyHolders(digest: string, view: ClusterView): readonly string[] {
+function keyHolders(digest: KeyDigest, view: ClusterView): readonly string[] {
   const { self, ring, pastRings, instances } = view;
   const names = new Set(ring.successors(digest, leaseLimits.holdersAsked));
   for (const past of pastRings) names.add(past.ring.owner(digest) ?? self);

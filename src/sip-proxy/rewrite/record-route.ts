@@ -1,3 +1,4 @@
+import { noDigest } from '../../base/key-digest.ts';
 import { HeaderId, readRouteUri, routeValues, type SipMessage } from '../../sip/index.ts';
 import type { ClusterView, InstanceView } from '../../cluster/view/index.ts';
 import { addressOf } from '../addressed.ts';
@@ -128,7 +129,7 @@ function isPassedOn(
 ): boolean {
   const uris = routeValues(message, HeaderId.recordRoute).map(({ text }) => readRouteUri(text));
   const ours = uris.findIndex((uri) => uri === undefined || !applications.includes(addressOf(uri)));
-  const { bekey = '', beroute, besig = '' } = uris[ours] ?? {};
+  const { bekey = noDigest, beroute, besig = '' } = uris[ours] ?? {};
   if (ours < 1 || beroute !== name) return false;
   return stamper.verifyDialog({ bekey, beroute }, message.callId, besig);
 }

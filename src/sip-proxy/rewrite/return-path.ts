@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { Edits, viaParameter, type SipMessage, type Via } from '../../sip/index.ts';
 import {
   brief,
@@ -67,7 +68,10 @@ function readParameters(parameters: string): UnverifiedPath {
     ingressPeer: written(parameters, ';felb='),
     flow: written(parameters, ';connid='),
     signature: written(parameters, ';besig='),
-    stamp: { bekey: written(parameters, ';bekey='), beroute: written(parameters, ';beroute=') },
+    stamp: {
+      bekey: written(parameters, ';bekey=') as KeyDigest,
+      beroute: written(parameters, ';beroute='),
+    },
   };
 }
 
@@ -83,7 +87,7 @@ function readShort(text: string): UnverifiedPath {
     return part;
   };
   const [ingressPeer, flow, signature, beroute, bekey] = [next(), next(), next(), next(), next()];
-  return { ingressPeer, flow, signature, stamp: { bekey, beroute } };
+  return { ingressPeer, flow, signature, stamp: { bekey: bekey as KeyDigest, beroute } };
 }
 
 /**

@@ -1,3 +1,4 @@
+import { noDigest } from '../../base/key-digest.ts';
 import { decimal, Edits, HeaderId, type SipMessage } from '../../sip/index.ts';
 import type { InstanceView } from '../../cluster/view/index.ts';
 import type { SipTransport } from '../arrival.ts';
@@ -73,7 +74,7 @@ function onwardChange(
   if (onward === undefined || routeInterface === undefined) return undefined;
   const { value, uri } = onward;
   if (uri.hostPort === routeInterface.address) return undefined;
-  const { bekey = '', beroute = '', besig } = uri;
+  const { bekey = noDigest, beroute = '', besig } = uri;
   const stamp = besig === undefined ? '' : stampParameters({ bekey, beroute }, besig);
   const text = routeValue(routeInterface, stamp + farEndParameterIn(uri.parameters));
   return { start: value.start, end: value.end, text };
@@ -184,16 +185,16 @@ function returnStamp(
   { names, view }: RecordTools,
 ): Stamp {
   const via = usableVia(message);
-  if (sender === undefined) return { bekey: '', beroute: answeredAt(via, arrival) };
+  if (sender === undefined) return { bekey: noDigest, beroute: answeredAt(via, arrival) };
   // The stamp of an embedded module carries the routing key of its session.
   if (arrival.flow === moduleFlow) return stamp;
   // Outside a dialog the Via can omit the routing key, because it can be derived from the Call-ID. Its pool cannot be derived once the sender is gone.
   const isKeyImplied = isShort && message.toTag === undefined && tagOfDigest(stamp.bekey) === '';
   if (view().level < featureLevels.callingServer) {
-    return isKeyImplied ? { bekey: '', beroute: '' } : stamp;
+    return isKeyImplied ? { bekey: noDigest, beroute: '' } : stamp;
   }
   const beroute = callingServerText(sender === names.self ? '' : sender, via, arrival);
-  return { bekey: isKeyImplied ? '' : stamp.bekey, beroute };
+  return { bekey: isKeyImplied ? noDigest : stamp.bekey, beroute };
 }
 
 /**
