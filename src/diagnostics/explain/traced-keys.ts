@@ -1,7 +1,7 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { PoolResult, Rules, Trace, TraceStep } from '../../dcr/index.ts';
-import { endOfDigest, tagOfDigest } from '../../ring/index.ts';
+import { endOfDigest } from '../../ring/index.ts';
 import { KeyDeriver } from '../../routing/routing-key.ts';
 import type { Outcome } from './explanation.ts';
 
@@ -51,7 +51,6 @@ export class TracedKeys extends KeyDeriver {
 
   /** Returns the routing key behind a digest, or undefined if this object did not compute the digest. */
   textOf(digest: KeyDigest): string | undefined {
-    if (tagOfDigest(digest) === '') return this.#texts.get(digest);
     const rest = endOfDigest(digest);
     return [...this.#texts].find(([plain]) => endOfDigest(plain) === rest)?.[1];
   }

@@ -56,13 +56,11 @@ function commonTests(table: HopTable, { address, port, keyDigest, pool }: Wanted
   ];
 }
 
-/** The digests of one routing key in different pools differ only in the pool's tag at their start. */
+/** The digests of one routing key in different pools differ only at their start. */
 function hasRoutingKey(table: HopTable, keyDigest: KeyDigest): Test {
-  const isSame = is(table, fields.keyDigest, keyDigest);
-  if (tagOfDigest(keyDigest) !== '') return isSame;
-  const isTagged = begins(table, fields.keyDigest, poolMarker);
-  const endsAlike = ends(table, fields.keyDigest, endOfDigest(keyDigest));
-  return (slot) => isSame(slot) || (isTagged(slot) && endsAlike(slot));
+  const end = endOfDigest(keyDigest);
+  if (tagOfDigest(keyDigest) !== '' || end === '') return is(table, fields.keyDigest, keyDigest);
+  return ends(table, fields.keyDigest, end);
 }
 
 function isInPool(table: HopTable, pool: string): Test {

@@ -128,6 +128,14 @@ describe('the explanation of a SIP request', () => {
     }
   });
 
+  it('names the routing key of a request that leaves the pool of the rules', async () => {
+    const keys = new KeyDeriver({ ...roomRules, sipPool: () => 'unknown' });
+    const bye = { ...room, method: 'BYE', toTag: 'to1', uri: 'sip:10.0.0.2:5080' };
+    const { outcome, key } = await new Peer({ keys: () => keys }).explain(request(bye));
+    assert.equal(outcome.kind === 'instance' && outcome.instance, 'b');
+    assert.equal(key?.key, '7');
+  });
+
   it('names the instance whose window is full, and where the call goes instead', async () => {
     const view = viewOf('a', members, 0);
     const [first = '', second] = new Peer().order('call-1@client');
