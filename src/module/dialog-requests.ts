@@ -17,7 +17,7 @@ import { checkedBody, checkField, hasField, responseFields, type Field } from '.
 import type { EmbeddedCalls } from './embedded-calls.ts';
 import type { IncomingRequest, RequestActions } from './incoming-request.ts';
 import type { Acknowledgement } from './invitation.ts';
-import { overlapsEarlier, retryLater } from './overlapping-requests.ts';
+import { admitInTurn } from './overlapping-requests.ts';
 import { isIntervalTooSmall } from './session-timer.ts';
 import { UnknownDialogError } from './unknown-dialogs.ts';
 import type { StoredDialog } from './stored-dialog.ts';
@@ -208,16 +208,7 @@ export class DialogRequests implements RequestActions {
       request.answer({ status: 500, headers: [['Retry-After', '1']] });
       return 'handled';
     }
-    if (method === 'INVITE' || method === 'UPDATE') {
-      if (overlapsEarlier(dialog, message)) {
-        request.answer(retryLater(message));
-        return 'handled';
-      }
-      dialog.pendingRequests = [...dialog.pendingRequests, message];
-      request.closed = () => {
-        dialog.pendingRequests = dialog.pendingRequests.filter((other) => other !== message);
-      };
-    }
+    if (!admitInTurn(dialog, request)) return 'handled';
     this.#follow(dialog, message);
     request.dialog = dialog;
     if (this.#takeOwn(dialog, request)) return 'handled';

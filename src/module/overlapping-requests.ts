@@ -1,6 +1,7 @@
 import { fnv1aText } from '../base/fnv1a.ts';
 import type { ResponseParts, SipMessage } from '../sip/index.ts';
 import { carriesSdp } from './bridge/relay.ts';
+import type { IncomingRequest } from './incoming-request.ts';
 import type { StoredDialog } from './stored-dialog.ts';
 
 /*
@@ -9,8 +10,23 @@ import type { StoredDialog } from './stored-dialog.ts';
  * crosses one in the opposite direction, which is called glare, gets 491.
  */
 
+/** Records an INVITE or UPDATE until its final response. Returns false if it has been rejected as overlapping. */
+export function admitInTurn(dialog: StoredDialog, request: IncomingRequest): boolean {
+  const { message, method } = request;
+  if (method !== 'INVITE' && method !== 'UPDATE') return true;
+  if (overlapsEarlier(dialog, message)) {
+    request.answer(retryLater(message));
+    return false;
+  }
+  dialog.pendingRequests = [...dialog.pendingRequests, message];
+  request.closed = () => {
+    dialog.pendingRequests = dialog.pendingRequests.filter((other) => other !== message);
+  };
+  return true;
+}
+
 /** Returns whether an INVITE or UPDATE must wait for the final response to an earlier request of its sender. */
-export function overlapsEarlier({ pendingRequests }: StoredDialog, request: SipMessage): boolean {
+function overlapsEarlier({ pendingRequests }: StoredDialog, request: SipMessage): boolean {
   return pendingRequests.some(
     ({ method, body }) =>
       method === request.method || (carriesSdp(body) && carriesSdp(request.body)),

@@ -53,10 +53,10 @@ export class LoadedSite {
   readonly #layout: Layout;
   readonly #phones: StrictAgent[];
 
-  constructor(layout: Layout, rules?: Rules) {
+  constructor(layout: Layout, rules?: Rules, run = 0) {
     this.#layout = layout;
     this.site = new Site({
-      seed: Number(process.env['SAILRING_SEED'] ?? 1),
+      seed: Number(process.env['SAILRING_SEED'] ?? 1) + run,
       peers: layout.peers,
       remoteServers: layout.remoteServers,
       serverTransport: 'UDP',

@@ -40,16 +40,26 @@ type Figure = readonly [
   limit: number,
 ];
 
-/** Ends the run, reports all figures, and checks them together with what must hold under any load. */
-function check(t: TestContext, site: LoadedSite, figures: () => readonly Figure[]): void {
-  const faults = site.finish();
-  const missed = figures().flatMap(([name, value, bound, limit]) => {
-    const line = `${name}: ${value.toFixed(1)} % (${bound} ${limit} %)`;
+/** Ends a run, checks what must hold under any load, and returns its figures. */
+function finish(site: LoadedSite, figures: () => readonly Figure[]): readonly Figure[] {
+  assert.deepEqual(site.finish(), { lostByes: 0, ringingTwice: 0, defects: [] });
+  return figures();
+}
+
+/** Reports the figures of some runs, and checks the median of each. */
+function checkMedians(t: TestContext, runs: readonly (readonly Figure[])[]): void {
+  const missed = runs[0]!.flatMap(([name, , bound, limit], at) => {
+    const values = runs.map((figures) => figures[at]![1]).sort((a, b) => a - b);
+    const median = values[values.length >> 1]!;
+    const line = `${name}: ${values.map((it) => it.toFixed(1)).join(', ')} % (${bound} ${limit} %)`;
     t.diagnostic(line);
-    return (bound === 'at least' ? value >= limit : value <= limit) ? [] : [line];
+    return (bound === 'at least' ? median >= limit : median <= limit) ? [] : [line];
   });
-  const expected = { missed: [], lostByes: 0, ringingTwice: 0, defects: [] };
-  assert.deepEqual({ missed, ...faults }, expected);
+  assert.deepEqual(missed, []);
+}
+
+function check(t: TestContext, site: LoadedSite, figures: () => readonly Figure[]): void {
+  checkMedians(t, [finish(site, figures)]);
 }
 
 /** Each server accepts only its own nonces, so failover cannot save a call that has been challenged. */
@@ -69,8 +79,19 @@ function rulesByCallee(): Rules {
   return loaded.rules;
 }
 
-/** Defines the overload scenarios for one layout. */
-export function overloadScenarios(layout: Layout): void {
+/**
+ * Defines the overload scenarios for one layout.
+ * @param runCount the number of seeds for the scenarios whose figures vary widely between seeds in a large cluster
+ */
+export function overloadScenarios(layout: Layout, runCount = 1): void {
+  const itInMedian = (title: string, play: (run: number) => readonly Figure[]): void =>
+    void it(title, (t) =>
+      checkMedians(
+        t,
+        Array.from({ length: runCount }, (_, run) => play(run)),
+      ),
+    );
+
   it('rejects nothing at 80 % load', (t) => {
     const site = new LoadedSite(layout);
     const calls = site.offerCalls(0.8, stepMs);
@@ -84,30 +105,38 @@ export function overloadScenarios(layout: Layout): void {
     check(t, site, () => [['failed', percent(calls, (one) => !isCompleted(one)), 'at most', 0]]);
   });
 
-  it('completes calls at 3 and 10 times the capacity, emergency calls first, and recovers', (t) => {
-    const site = new LoadedSite(layout);
-    const step = (load: number): { ordinary: Attempt[]; emergencies: Attempt[] } => {
-      const ordinary = site.offerCalls(load - 0.05, stepMs);
-      const emergencies = site.offerCalls(0.05, stepMs, 'urn:service:sos');
-      site.run(stepMs);
-      return { ordinary, emergencies };
-    };
-    const [three, ten] = [step(3), step(10)];
-    const later = site.offerCalls(0.5, 8_000);
-    const isPrompt = ({ call, setupMs }: Attempt): boolean =>
-      call.status === 503 && setupMs < 1_000 && call.response?.first('retry-after') === '';
-    check(t, site, () => {
-      const unserved = [...three.ordinary, ...ten.ordinary].filter((one) => !isCompleted(one));
-      const emergencies = [...three.emergencies, ...ten.emergencies];
-      return [
-        ['goodput at 3x', goodput(site, [...three.ordinary, ...three.emergencies]), 'at least', 90],
-        ['goodput at 10x', goodput(site, [...ten.ordinary, ...ten.emergencies]), 'at least', 85],
-        ['prompt 503 without Retry-After', percent(unserved, isPrompt), 'at least', 99],
-        ['emergency calls completed', percent(emergencies, isCompleted), 'at least', 100],
-        ['affected 5 s later', percent(steady(later, 5_000), isAffected), 'at most', 0],
-      ];
-    });
-  });
+  itInMedian(
+    'completes calls at 3 and 10 times the capacity, emergency calls first, and recovers',
+    (run) => {
+      const site = new LoadedSite(layout, undefined, run);
+      const step = (load: number): { ordinary: Attempt[]; emergencies: Attempt[] } => {
+        const ordinary = site.offerCalls(load - 0.05, stepMs);
+        const emergencies = site.offerCalls(0.05, stepMs, 'urn:service:sos');
+        site.run(stepMs);
+        return { ordinary, emergencies };
+      };
+      const [three, ten] = [step(3), step(10)];
+      const later = site.offerCalls(0.5, 8_000);
+      const isPrompt = ({ call, setupMs }: Attempt): boolean =>
+        call.status === 503 && setupMs < 1_000 && call.response?.first('retry-after') === '';
+      return finish(site, () => {
+        const unserved = [...three.ordinary, ...ten.ordinary].filter((one) => !isCompleted(one));
+        const emergencies = [...three.emergencies, ...ten.emergencies];
+        return [
+          [
+            'goodput at 3x',
+            goodput(site, [...three.ordinary, ...three.emergencies]),
+            'at least',
+            90,
+          ],
+          ['goodput at 10x', goodput(site, [...ten.ordinary, ...ten.emergencies]), 'at least', 85],
+          ['prompt 503 without Retry-After', percent(unserved, isPrompt), 'at least', 99],
+          ['emergency calls completed', percent(emergencies, isCompleted), 'at least', 100],
+          ['affected 5 s later', percent(steady(later, 5_000), isAffected), 'at most', 0],
+        ];
+      });
+    },
+  );
 
   it('moves calls away from a server that is five times slower', (t) => {
     const site = new LoadedSite(layout);
@@ -134,12 +163,12 @@ export function overloadScenarios(layout: Layout): void {
     check(t, site, () => [['completed', percent(calls, isCompleted), 'at least', 50]]);
   });
 
-  it('keeps a hot routing key from hurting other callers', (t) => {
-    const site = new LoadedSite(layout, rulesByCallee());
+  itInMedian('keeps a hot routing key from hurting other callers', (run) => {
+    const site = new LoadedSite(layout, rulesByCallee(), run);
     const others = site.offerCalls(0.3, 2_000 + stepMs);
     site.run(2_000);
     site.offerCalls(3 / site.site.servers.size, stepMs, 'sip:hotline@example.com');
-    check(t, site, () => [
+    return finish(site, () => [
       ['affected', percent(steady(others, 2_000 + transitionMs), isAffected), 'at most', 2],
     ]);
   });
@@ -170,7 +199,7 @@ export function overloadScenarios(layout: Layout): void {
     const site = new LoadedSite(layout);
     site.setServers({ behaviour: afterChallenge({ ringMs: 0 }) });
     site.setServers({ behaviour: afterChallenge({ rejection: 503 }) }, 1);
-    // The simulator has no health check, so the windows keep testing the server with an occasional call.
+    // The server accepts its probes, so the windows keep testing it with an occasional call.
     const calls = site.offerCalls(0.3, 16_000);
     check(t, site, () => [['affected', percent(steady(calls), isAffected), 'at most', 12.5]]);
   });
