@@ -1,3 +1,5 @@
+import { loneSourceShare, SourceQuota } from './source-quota.ts';
+
 /**
  * Allows a fixed number of events per one-second window. The first event after a window has ended starts the next
  * window.
@@ -20,5 +22,28 @@ export class RateLimiter {
     if (this.#used + events > this.#perSecond) return false;
     this.#used += events;
     return true;
+  }
+}
+
+/**
+ * A {@link RateLimiter} that one source cannot use up. It allows at least `perSecond` events, even if they all come
+ * from one source, and up to three fifths more for the sources that have taken little in the current window.
+ */
+export class SharedRateLimiter {
+  readonly #allPerSecond: number;
+  #windowStartMs = -Infinity;
+  #quota = new SourceQuota(0);
+
+  constructor(perSecond: number) {
+    this.#allPerSecond = perSecond / loneSourceShare;
+  }
+
+  /** Counts `events` and returns true if the source of an IP address has room for all of them. */
+  take(nowMs: number, address: string, events = 1): boolean {
+    if (nowMs - this.#windowStartMs >= 1_000) {
+      this.#windowStartMs = nowMs;
+      this.#quota = new SourceQuota(Infinity, this.#allPerSecond);
+    }
+    return this.#quota.reserve(address, events) !== undefined;
   }
 }

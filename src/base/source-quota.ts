@@ -6,6 +6,9 @@ export const v6SourceBits = 64;
 /** The part of a table that is not attributed to sources, so that ordinary traffic costs no accounting. */
 const commonShare = 0.25;
 
+/** The part of a table that one source can fill. A quota rejects nothing while less than this is in use. */
+export const loneSourceShare: number = (1 + commonShare) / 2;
+
 /** The room that one entry occupies. */
 export interface Reservation {
   /** The source that is charged; undefined if none is. */
@@ -75,7 +78,8 @@ export class SourceQuota {
   }
 }
 
-function sourceOf(address: string): string {
+/** Returns the source that an IP address belongs to: the address itself, or its IPv6 network. */
+export function sourceOf(address: string): string {
   const groups = address.includes(':') ? parseAddress(address) : undefined;
   return groups === undefined || groups.length === 2 ? address : networkKey(groups, v6SourceBits);
 }

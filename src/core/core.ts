@@ -121,7 +121,7 @@ export class Core extends ClusterNode {
       sip: {
         ...options,
         shedding: {
-          rejectionOf: (request) => options.shedding?.rejectionOf(request),
+          rejectionOf: (request, arrival) => options.shedding?.rejectionOf(request, arrival),
           dropsStale: () => false,
         },
       },

@@ -98,7 +98,7 @@ export class HttpProxy {
       clientGone: this.#clientGone,
       retries: new RetryBudget(http.retries.budgetPercent),
       whenNumberKnown: (number) => world.rules.numberKnown(number),
-      whenIssuerAsked: (digest, done) => issuers.ask(digest, done),
+      whenIssuerAsked: (digest, client, done) => issuers.ask(digest, client, done),
     };
   }
 

@@ -94,6 +94,8 @@ export interface SessionHome {
 export interface PendingIssuer {
   readonly kind: 'asking';
   readonly question: string;
+  /** The client's IP address, whose share of the rate limit the queries use. */
+  readonly client: string;
 }
 
 export interface HttpChoice {
@@ -230,7 +232,8 @@ export class HttpChooser {
     const issued = this.#issuedIds.digestIn(request, this.#pool);
     const mayAsk = !hasAsked && (issued !== undefined || session.id !== undefined);
     const question = mayAsk ? this.#questionOf(issued, session, view) : undefined;
-    if (question !== undefined) return { kind: 'asking', question };
+    if (question !== undefined)
+      return { kind: 'asking', question, client: this.#clientOf(request, remote) };
     if (issued === undefined) return this.#decide(request, remote, session, view);
     return this.#withIssuedId(issued, request, remote, session, view);
   }

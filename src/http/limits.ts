@@ -88,7 +88,7 @@ export const httpLimits = {
   issuedIdsBytesMax: 16_384,
   /**
    * The rate limit for asking other peers which instance issued a session ID. Above it, requests are routed by
-   * the ring.
+   * the ring, except those of clients that have caused few queries; see `SharedRateLimiter`.
    */
   issuerQueriesPerSecond: 10_000,
   /** The maximum length of the host in a redirect. */

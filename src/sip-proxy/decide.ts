@@ -117,7 +117,7 @@ export class Decider {
     const known = this.#directory.recall(transaction);
     const rejection =
       known === undefined && isNew(request)
-        ? this.#options.shedding?.rejectionOf(request.message)
+        ? this.#options.shedding?.rejectionOf(request.message, request.arrival)
         : undefined;
     if (rejection !== undefined) return { kind: 'answer', answer: rejection };
     const located =
@@ -243,7 +243,7 @@ export class Decider {
     return {
       kind: 'pending',
       wait: (decideAgain) =>
-        this.#searcher.findKey(request.message, transaction, keyDigest, (holder) => {
+        this.#searcher.findKey(request, transaction, keyDigest, (holder) => {
           const before = { queried: undefined, ...request.lookedUp, transaction, numbersAwaited };
           decideAgain({ ...request, lookedUp: { ...before, isKeyQueried: true, holder } });
         }),
@@ -278,7 +278,7 @@ export class Decider {
     return {
       kind: 'pending',
       wait: (decideAgain) =>
-        this.#directory.query(request.message, { transaction, proposed: claimed }, (known) => {
+        this.#directory.query(request, { transaction, proposed: claimed }, (known) => {
           const lookedUp = { transaction, numbersAwaited, queried: { known, claim } };
           decideAgain({ ...request, lookedUp });
         }),

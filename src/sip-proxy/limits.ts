@@ -78,6 +78,8 @@ export const admissionLimits = {
   /** The rate of emergency calls that an overloaded peer accepts. It is bounded, because any caller can claim one. */
   emergenciesPerSecond: 50,
   emergencyBurst: 100,
+  /** The further rate that is shared among sources, so that one caller's false emergencies do not block real ones. */
+  spareEmergenciesPerSecond: 25,
   /** The number of dropped stale requests whose retransmissions an overloaded peer recognises. A power of two. */
   staleRequestsRemembered: 65_536,
 } as const;

@@ -198,7 +198,7 @@ export const transactionLimits = {
   /**
    * The maximum number of queries per second that a peer sends to search all peers for a call. A search is needed when
    * the routing key does not lead to the call's instance. Above the limit, requests are routed by their routing key
-   * without a search.
+   * without a search, except those of sources that have searched little; see `SharedRateLimiter`.
    */
   searchQueriesPerSecond: 10_000,
 } as const;

@@ -309,6 +309,23 @@ describe('A request that names another call', () => {
     assert.equal(ingress!.route(about('ruled', 1)), inRules);
   });
 
+  it('finds its call although another source has used up its share of the searches', () => {
+    const peers = cluster();
+    const ingress = peers[0]!;
+    const began = calls.map((callId) => peers[1]!.route(inRoom(callId)));
+    const flooder = arrivalOf({ address: '203.0.113.9' });
+    const replacing = (callId: string): RequestOptions => ({
+      callId: `new-${callId}`,
+      extra: [`Replaces: ${callId};to-tag=1;from-tag=2`],
+    });
+    for (let call = 0; ingress.counters.get('sip_directory', 'too-many-searches') < 20; call++)
+      ingress.route(replacing(`made-up-${call}`), flooder);
+    assert.deepEqual(
+      calls.map((callId) => ingress.route(replacing(callId))),
+      began,
+    );
+  });
+
   it('is cancelled where it went, though its CANCEL names nothing', () => {
     const peers = cluster();
     const instance = peers[0]!.route(inRoom('one'));

@@ -127,7 +127,9 @@ export class ClientExchange implements ResponseReceiver {
         return;
       case 'asking':
         this.#hasQueriedIssuer = true;
-        this.#startAfter((again) => this.#host.context.whenIssuerAsked(decision.question, again));
+        this.#startAfter((again) =>
+          this.#host.context.whenIssuerAsked(decision.question, decision.client, again),
+        );
         return;
       case 'unavailable':
         this.fail(503);

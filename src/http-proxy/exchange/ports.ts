@@ -51,7 +51,7 @@ export interface ExchangeContext {
    * Queries the other peers for the instance that issued a session ID. Calls `done` when they have responded or timed
    * out, or at once if no query is sent.
    */
-  readonly whenIssuerAsked: (question: string, done: () => void) => void;
+  readonly whenIssuerAsked: (question: string, client: string, done: () => void) => void;
   readonly counters: Counters;
   /** Reports the number of body bytes received from or sent to a client. */
   readonly passed: (bytes: number) => void;

@@ -1,4 +1,4 @@
-import { RateLimiter } from '../../base/rate-limiter.ts';
+import { SharedRateLimiter } from '../../base/rate-limiter.ts';
 import type { Counters } from '../../base/counters.ts';
 import { httpLimits } from '../../http/limits.ts';
 import { transactionLimits } from '../../sip/limits.ts';
@@ -18,7 +18,7 @@ export interface IssuerSearchParts {
 /** Queries the other peers for the instance that issued an HTTP session ID, and records the result in `issuedIds`. */
 export class IssuerSearch {
   readonly #parts: IssuerSearchParts;
-  readonly #rate = new RateLimiter(httpLimits.issuerQueriesPerSecond);
+  readonly #rate = new SharedRateLimiter(httpLimits.issuerQueriesPerSecond);
 
   constructor(parts: IssuerSearchParts) {
     this.#parts = parts;
@@ -27,11 +27,14 @@ export class IssuerSearch {
   /**
    * Queries the peers for a session ID's digest. Calls `done` when one peer has named the instance that issued the ID,
    * when none has in time, or at once if no query may be sent.
+   *
+   * @param client the IP address of the client that sent the ID
    */
-  ask(digest: string, done: () => void): void {
+  ask(digest: string, client: string, done: () => void): void {
     const { issuedIds, messenger, view, now } = this.#parts;
     const attempt = (peers: readonly string[], attemptsLeft: number): void => {
-      if (attemptsLeft === 0 || peers.length === 0 || !this.#mayAsk(peers.length)) return done();
+      if (attemptsLeft === 0 || peers.length === 0 || !this.#mayAsk(peers.length, client))
+        return done();
       const beganMs = now();
       messenger.query(peers, { kind: 'find-issuer', digest }, (found) => {
         if (found !== undefined) issuedIds.learn(digest, found.instance);
@@ -49,8 +52,8 @@ export class IssuerSearch {
    * Returns whether the rate limit allows sending this number of queries to other peers. Clients can invent session
    * IDs, and without the limit each invented ID would put load on the whole cluster.
    */
-  #mayAsk(questions: number): boolean {
-    if (this.#rate.take(this.#parts.now(), questions)) return true;
+  #mayAsk(questions: number, client: string): boolean {
+    if (this.#rate.take(this.#parts.now(), client, questions)) return true;
     this.#parts.counters.count('http_overlooked', 'issuer');
     return false;
   }

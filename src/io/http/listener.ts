@@ -327,7 +327,7 @@ function createContext(options: HttpListenerOptions): ListenerContext {
     clientGone: options.clientGone ?? (() => undefined),
     retries: retries ?? new RetryBudget(httpDefaults.retryBudgetPercent),
     whenNumberKnown,
-    whenIssuerAsked: options.whenIssuerAsked ?? ((_question, done) => done()),
+    whenIssuerAsked: options.whenIssuerAsked ?? ((_question, _client, done) => done()),
     counters,
     passed: options.onBodyBytes ?? (() => undefined),
     timeouts,

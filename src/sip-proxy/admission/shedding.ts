@@ -1,9 +1,11 @@
 import type { InputQueue, OwnLoad } from '../../availability/backlog.ts';
 import { fnv1aText } from '../../base/fnv1a.ts';
+import { SharedRateLimiter } from '../../base/rate-limiter.ts';
 import { TokenBucket } from '../../base/token-bucket.ts';
 import type { Rejection, SipMessage } from '../../sip/index.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
 import { admissionLimits } from '../limits.ts';
+import type { Arrival } from '../arrival.ts';
 
 export interface SheddingOptions {
   readonly retryAfterSeconds: number;
@@ -25,6 +27,7 @@ const slotMask = admissionLimits.staleRequestsRemembered - 1;
 export class Shedding {
   readonly #options: SheddingOptions;
   readonly #emergencies: TokenBucket;
+  readonly #spareEmergencies = new SharedRateLimiter(admissionLimits.spareEmergenciesPerSecond);
   /** A direct-mapped table of the hashes of the requests that were dropped during congestion. */
   #dropped: Int32Array | undefined;
 
@@ -35,17 +38,21 @@ export class Shedding {
   }
 
   /** Returns the rejection for an initial request, or undefined if it may pass. The cause is the metric label. */
-  rejectionOf(request: SipMessage): Rejection | undefined {
+  rejectionOf(request: SipMessage, { address }: Arrival): Rejection | undefined {
     const { load, retryAfterSeconds, now } = this.#options;
     if (!load.isCongested) return undefined;
     // The retransmission of a dropped request looks fresh, but its caller has waited for seconds and may give up soon.
     const hash = hashOf(request);
     if (!load.isOverloaded && this.#dropped?.[hash & slotMask] !== hash) return undefined;
-    if (isEmergencyCall(request) && this.#emergencies.take(now())) return undefined;
+    if (isEmergencyCall(request) && this.#admitsEmergency(address, now())) return undefined;
     if (request.method !== 'REGISTER') return overloaded;
     // The hash spreads the phones' next attempts, and gives each retransmission the same response.
     const spread = (hash >>> 0) % (2 * retryAfterSeconds + 1);
     return { ...overloaded, headers: [['Retry-After', String(retryAfterSeconds + spread)]] };
+  }
+
+  #admitsEmergency(address: string, nowMs: number): boolean {
+    return this.#emergencies.take(nowMs) || this.#spareEmergencies.take(nowMs, address);
   }
 
   /**

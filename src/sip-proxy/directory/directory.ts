@@ -132,7 +132,7 @@ export class Directory {
    *   undefined if there is none and the proposal, if any, applies.
    */
   query(
-    message: SipMessage,
+    { message, arrival }: SipRequest,
     lookup: TransactionLookup,
     decided: (known: Assignment | undefined) => void,
   ): void {
@@ -166,6 +166,7 @@ export class Directory {
           );
           settle(known);
         },
+        arrival.address,
       );
     });
   }

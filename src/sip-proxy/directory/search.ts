@@ -1,6 +1,6 @@
 import { leaseLimits } from '../../affinity/limits.ts';
 import { transactionLimits } from '../../sip/limits.ts';
-import type { Assignment, SipMessage } from '../../sip/index.ts';
+import type { Assignment } from '../../sip/index.ts';
 import { acceptsNewSessions, type ClusterView } from '../../cluster/view/index.ts';
 import type { BoundedCache } from '../../base/bounded-cache.ts';
 import { peersOf } from './entry-holders.ts';
@@ -10,7 +10,7 @@ import { UnansweredQueries } from './unanswered-queries.ts';
 import type { WaitingRequests } from './waiting-requests.ts';
 import type { Query } from '../../cluster/messages/index.ts';
 import { callName } from '../../calls/call-names.ts';
-import { RateLimiter } from '../../base/rate-limiter.ts';
+import { SharedRateLimiter } from '../../base/rate-limiter.ts';
 
 /** A call that a request belongs to or refers to, and whose instance this peer does not know. */
 interface Search {
@@ -20,6 +20,8 @@ interface Search {
   /** The instance that receives the request if no other instance has the call. It is queried first. */
   readonly likely: string | undefined;
 }
+
+type SearchDone = (known: Assignment | undefined, unanswered?: readonly string[]) => void;
 
 /**
  * Finds the instance that has a given call, or that has a given routing key in use. The transaction directory records
@@ -31,7 +33,7 @@ export class Searcher {
   /** For each call that this peer delivered to a remote server, the name of that server, by {@link callName}. */
   readonly #atServers: BoundedCache<string>;
   /** Limits the number of peers that searches query per second. */
-  readonly #rate = new RateLimiter(transactionLimits.searchQueriesPerSecond);
+  readonly #rate = new SharedRateLimiter(transactionLimits.searchQueriesPerSecond);
   readonly unanswered: UnansweredQueries;
 
   constructor(options: PipelineOptions, waiting: WaitingRequests) {
@@ -48,7 +50,7 @@ export class Searcher {
    * @param found Called exactly once, and synchronously if no query is sent.
    */
   findCall(
-    { message, sender }: SipRequest,
+    { message, sender, arrival }: SipRequest,
     { transaction, callId, likely }: Search,
     found: (instance: string | undefined) => void,
   ): void {
@@ -74,10 +76,11 @@ export class Searcher {
       const others = peersOf(view)
         .filter((peer) => peer !== self && peer !== first)
         .filter((peer) => view.peers !== undefined || mayHaveCall(peer));
-      this.search(others, query, (known, slowOthers = []) => {
+      const done: SearchDone = (known, slowOthers = []) => {
         this.unanswered.record(transaction, known === undefined ? [...slow, ...slowOthers] : []);
         settle(known);
-      });
+      };
+      this.search(others, query, done, arrival.address);
     };
     if (first === undefined || !mayHaveCall(first)) return queryOthers();
     this.#options.ports.query([first], query, (known, slow) => {
@@ -94,7 +97,7 @@ export class Searcher {
    * @param found Called exactly once, and synchronously if no query is sent.
    */
   findKey(
-    message: SipMessage,
+    { message, arrival }: SipRequest,
     transaction: string,
     digest: string,
     found: (instance: string | undefined) => void,
@@ -103,7 +106,7 @@ export class Searcher {
     const peers = holder === undefined ? keyHolders(digest, this.#options.view()) : [];
     if (peers.length === 0 || this.#waiting.isFull()) return found(holder);
     const settle = this.#waiting.hold(message, transaction, (known) => found(known?.instance));
-    this.search(peers, { kind: 'find-key', digest }, settle);
+    this.search(peers, { kind: 'find-key', digest }, settle, arrival.address);
   }
 
   /** Returns the instance that has a routing key in use, as far as this peer knows. */
@@ -129,19 +132,17 @@ export class Searcher {
   /**
    * Queries several peers at once, within a rate limit. Without the limit, each request for an unknown call would put
    * load on the whole cluster.
+   *
+   * @param address The source of the request. The searches without one count together as one further source.
    */
-  search(
-    peers: readonly string[],
-    query: Query,
-    done: (known: Assignment | undefined, unanswered?: readonly string[]) => void,
-  ): void {
-    if (peers.length === 0 || !this.#maySearch(peers.length)) done(undefined);
+  search(peers: readonly string[], query: Query, done: SearchDone, address = ''): void {
+    if (peers.length === 0 || !this.#maySearch(peers.length, address)) done(undefined);
     else this.#options.ports.query(peers, query, done);
   }
 
-  #maySearch(queries: number): boolean {
+  #maySearch(queries: number, address: string): boolean {
     const { now, counters } = this.#options;
-    if (this.#rate.take(now(), queries)) return true;
+    if (this.#rate.take(now(), address, queries)) return true;
     counters.count('sip_directory', 'too-many-searches');
     return false;
   }

@@ -40,11 +40,13 @@ describe('an overloaded peer', () => {
     assert.deepEqual([Math.min(...values), Math.max(...values), values.size], [5, 15, 11]);
   });
 
-  it('passes emergency calls up to a bound', () => {
+  it('passes emergency calls up to a bound, which one source cannot use up', () => {
     const peer = overloadedPeer();
-    const { emergencyBurst } = admissionLimits;
-    for (let at = 0; at <= emergencyBurst; at++) peer.hear({ uri: sos, callId: `c${at}` });
-    assert.deepEqual([peer.delivered.length, peer.answered.length], [emergencyBurst, 1]);
+    const passed = admissionLimits.emergencyBurst + admissionLimits.spareEmergenciesPerSecond;
+    for (let at = 0; at <= passed; at++) peer.hear({ uri: sos, callId: `c${at}` });
+    assert.deepEqual([peer.delivered.length, peer.answered.length], [passed, 1]);
+    peer.hear({ uri: sos, callId: 'other' }, arrivalOf({ address: '203.0.113.9' }));
+    assert.equal(peer.delivered.length, passed + 1);
   });
 });
 
