@@ -27,10 +27,12 @@ export class KeysInUse {
   readonly #full: () => void;
   readonly #callsChanged: ((digest: string) => void) | undefined;
   readonly #uses = new Map<string, KeyUse>();
+  /** The position of the search for a routing key to evict, so that it passes each running call only once. */
+  #evictionCursor: MapIterator<[string, KeyUse]> | undefined;
 
   /**
    * @param begun Called when a routing key comes into use.
-   * @param full Called when a routing key cannot be tracked because the table is full.
+   * @param full Called when a new routing key finds the table full.
    * @param callsChanged Called when the first call of a routing key has begun, or its last call has ended.
    */
   constructor(
@@ -57,6 +59,8 @@ export class KeysInUse {
 
   /** Yields the routing keys in use and deletes expired ones. The table may change while the iteration is paused. */
   *all(now: () => number): Generator<readonly [digest: string, use: KeyUse]> {
+    // An idle iterator retains every hash table that the map has outgrown.
+    this.#evictionCursor = undefined;
     for (const entry of this.#uses) {
       if (isInUse(entry[1], now())) yield entry;
       else this.#uses.delete(entry[0]);
@@ -143,9 +147,26 @@ export class KeysInUse {
   }
 
   #begin(digest: string, use: KeyUse): void {
-    if (!this.#uses.has(digest) && this.#uses.size >= leaseLimits.keysMax) return this.#full();
+    if (!this.#uses.has(digest) && this.#uses.size >= leaseLimits.keysMax) {
+      this.#full();
+      if (!this.#evict()) return;
+    }
     this.#uses.set(own(digest), use);
     this.#begun(digest);
+  }
+
+  /**
+   * Evicts the oldest routing key without calls, or returns false if it finds none soon. One rejected request can leave
+   * such a key for up to an hour, so these keys must not keep new calls and sessions out.
+   */
+  #evict(): boolean {
+    this.#evictionCursor ??= this.#uses.entries();
+    for (let scanned = 0; scanned < leaseLimits.batchKeys; scanned++) {
+      const { value } = this.#evictionCursor.next();
+      if (value === undefined) this.#evictionCursor = this.#uses.entries();
+      else if (value[1].calls === 0) return this.#uses.delete(value[0]);
+    }
+    return false;
   }
 }
 

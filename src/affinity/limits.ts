@@ -1,8 +1,8 @@
 /** Limits of affinity leases, which keep a routing key in use at its instance when the ring changes. */
 export const leaseLimits = {
   /**
-   * The maximum number of routing keys in use that are tracked for one instance. The sessions of a further key may be
-   * split between instances when the ring changes.
+   * The maximum number of routing keys in use that are tracked for one instance. Above it, the oldest key without calls
+   * is evicted, and its sessions may be split between instances when the ring changes.
    */
   keysMax: 262_144,
   /** The maximum number of leases that a peer stores. Further routing keys follow the ring. */

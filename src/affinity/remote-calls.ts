@@ -1,4 +1,5 @@
 import { own } from '../base/bounded-cache.ts';
+import { OldestFirstMap } from '../base/oldest-first-map.ts';
 import { callName, inviteOf } from '../calls/call-names.ts';
 import { RecentNames } from '../calls/recent-names.ts';
 import type { KeyedCall } from '../cluster/messages/index.ts';
@@ -14,7 +15,7 @@ export interface RemoteCallsParts {
   /** Whether calls can have routing keys from rules, and all peers understand the reports. */
   readonly isEnabled: () => boolean;
   readonly broadcast: (message: KeyedCall) => void;
-  /** Called when a call cannot be tracked because the table is full. */
+  /** Called when the oldest call is evicted because the table is full. */
   readonly full: () => void;
 }
 
@@ -33,7 +34,7 @@ interface Call {
 export class RemoteCalls {
   readonly #parts: RemoteCallsParts;
   /** The calls by their name and instance, oldest first. */
-  readonly #calls = new Map<string, Call>();
+  readonly #calls = new OldestFirstMap<string, Call>(leaseLimits.keysMax);
   /** Recent ends, because a report or a retransmission of the INVITE can arrive after the end of its call. */
   #ended: RecentNames | undefined;
   /** The recent INVITEs without a routing key that this peer has sent. No peer needs a report of their rejection. */
@@ -77,7 +78,12 @@ export class RemoteCalls {
     // After a challenge, the report of the second INVITE can overtake the report of the first one's rejection.
     const known = this.#calls.get(name);
     if (known !== undefined) return void this.#calls.set(name, { ...known, invite: own(invite) });
-    if (this.#calls.size >= leaseLimits.keysMax) return full();
+    if (this.#calls.size >= leaseLimits.keysMax) {
+      // An INVITE that the server ignores stays for hours, so old calls must not keep new ones out.
+      const oldest = this.#calls.evict();
+      keysOf(oldest.instance).callEnded(oldest.digest, false, now());
+      full();
+    }
     const names = { instance: own(instance), invite: own(invite), digest: own(digest) };
     this.#calls.set(own(name), { ...names, sinceMs: now() });
     keysOf(names.instance).callBegan(names.digest, now());
@@ -86,6 +92,7 @@ export class RemoteCalls {
   /** Removes the calls whose end was not seen. */
   sweep(): void {
     const nowMs = this.#parts.now();
+    this.#calls.releaseIterator();
     for (const [name, { sinceMs }] of this.#calls) {
       if (nowMs - sinceMs < leaseLimits.remoteCallMs) return;
       this.#end(name, '');

@@ -144,6 +144,21 @@ describe('a key', () => {
     assert.equal(keys.size, 0);
   });
 
+  it('replaces the oldest key without calls once rejected INVITEs have filled the table', () => {
+    const { keys, full } = given();
+    const request = invite();
+    keys.callBegan('running', 0);
+    for (let key = 1; key < leaseLimits.keysMax; key++)
+      keys.sipRequest(request, envelope('rule', `key-${key}`), 0);
+    keys.callBegan(room, 1);
+    served(keys, envelope('rule', 'document'), 1);
+    const inUse = ['running', 'key-1', 'key-2', 'key-3', room, 'document'].filter((key) =>
+      keys.get(key, 1),
+    );
+    assert.deepEqual(inUse, ['running', 'key-3', room, 'document']);
+    assert.deepEqual([keys.size, full()], [leaseLimits.keysMax, 2]);
+  });
+
   it('beyond the limit is not remembered, and that is told', () => {
     const { keys, full } = given();
     for (let key = 0; key <= leaseLimits.keysMax; key++) keys.callBegan(`key-${key}`, 0);
