@@ -15,10 +15,12 @@ export const dialogLimits = {
   /** The time after which a confirmed call is considered ended although no BYE was seen. */
   confirmedMs: 86_400_000,
   /**
-   * The number of clients for which the peer remembers that they reconnected on another flow during a call. With more
+   * The number of calls for which the peer remembers that a client reconnected on another flow. With more
    * than twice as many, the oldest are forgotten, and requests for them go to their original flow again.
    */
   movedFlowsMax: 32_768,
+  /** The number of such clients in one call. Above it, the one that has been silent for longest is forgotten. */
+  movedPartiesMax: 4,
   /**
    * The number of registered WebSocket connections in the cluster that each peer remembers. With more than twice as
    * many, the oldest are forgotten, and a new REGISTER no longer moves their calls.

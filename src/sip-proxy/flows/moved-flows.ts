@@ -9,10 +9,16 @@ import type { SipRequest } from '../request.ts';
 import type { Stamper } from '../../routing/stamp.ts';
 
 /**
- * The value that is stored for a client that has not reconnected: it is still on the flow that the dialog's route set
+ * The token of a client that has not reconnected: it is still on the flow that the dialog's route set
  * names.
  */
 const asRouted = '';
+
+interface MovedParty {
+  /** The hash of the party's tag. */
+  readonly tag: string;
+  readonly token: string;
+}
 
 /**
  * Tracks clients that change their flow during a call, by reconnecting or through a new NAT port. A dialog's route set
@@ -21,13 +27,17 @@ const asRouted = '';
  */
 export class MovedFlows {
   readonly #stamper: Stamper;
-  readonly #tokens: BoundedCache<string>;
+  /**
+   * The moved parties by the hash of their Call-ID. A flow token is valid with any tag, so a client could fill a table
+   * of parties with the token of one call.
+   */
+  readonly #calls: BoundedCache<readonly MovedParty[]>;
   #isEmpty = true;
 
   /** @param callsMax the number of most recent calls that are guaranteed to be remembered */
   constructor(stamper: Stamper, callsMax: number = dialogLimits.movedFlowsMax) {
     this.#stamper = stamper;
-    this.#tokens = new BoundedCache(callsMax);
+    this.#calls = new BoundedCache(callsMax);
   }
 
   /** Learns the current flow from a client's request, or applies the learned flow to an application's request. */
@@ -51,9 +61,13 @@ export class MovedFlows {
     if (token === asRouted && this.#isEmpty) return;
     const { callId, fromTag, toTag } = request;
     if (toTag === undefined || fromTag === undefined) return;
-    const name = nameOf(callId, fromTag);
-    if (token === asRouted && this.#tokens.peek(name) === undefined) return;
-    this.#tokens.set(name, token);
+    const call = hash64(callId);
+    const known = this.#calls.peek(call);
+    if (token === asRouted && known === undefined) return;
+    const tag = hash64(fromTag);
+    const others = known?.filter((party) => party.tag !== tag) ?? [];
+    const parties = token === asRouted ? others : [...others, { tag, token }];
+    this.#calls.set(call, parties.slice(-dialogLimits.movedPartiesMax));
     this.#isEmpty = false;
   }
 
@@ -62,18 +76,10 @@ export class MovedFlows {
    */
   of({ callId, toTag }: SipMessage): FlowToken | undefined {
     if (this.#isEmpty || toTag === undefined) return undefined;
-    const token = readFlowToken(
-      this.#tokens.get(nameOf(callId, toTag)) ?? '',
-      callId,
-      this.#stamper,
-    );
+    const party = this.#calls.get(hash64(callId))?.find(({ tag }) => tag === hash64(toTag));
+    const token = readFlowToken(party?.token ?? asRouted, callId, this.#stamper);
     return token === 'forged' ? undefined : token;
   }
-}
-
-/** Returns the table key for one party of a call, from the Call-ID and that party's tag. */
-function nameOf(callId: string, tag: string): string {
-  return hash64(tag, ' ', callId);
 }
 
 /** Returns the token of the flow on which a client's request arrived, if its Route names a different flow. */

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { dialogLimits } from '../../../src/calls/limits.ts';
 import type { Arrival, SipTransport } from '../../../src/sip-proxy/arrival.ts';
 import { dialogToken } from '../../../src/sip-proxy/flows/flow-token.ts';
 import { MovedFlows } from '../../../src/sip-proxy/flows/moved-flows.ts';
@@ -121,6 +122,25 @@ describe('the memory of flows that calls have moved to', () => {
     const flows = new MovedFlows(stamperOf());
     flows.learn(update, 'fl~c~t1-9~k1.AAAAAAAAAAAAAAAAAAAAAA');
     assert.equal(flows.of(parsed(request({ fromTag: 't', toTag: 'from1' }))), undefined);
+  });
+
+  it('keeps other calls when a client invents From tags for its own call', () => {
+    const flows = new MovedFlows(stamperOf(), 2);
+    const learn = (callId: string, fromTag: string): void => {
+      const token = dialogToken('c', `t1-${callId}`, callId, stamperOf());
+      flows.learn(parsed(request({ callId, method: 'UPDATE', fromTag, toTag: 't' })), token);
+    };
+    const flowOf = (callId: string, toTag: string): string | undefined =>
+      flows.of(parsed(request({ callId, toTag })))?.flow;
+    learn('1', 'caller');
+    learn('1', 'callee');
+    const tags = Array.from({ length: 20 }, (_, at) => `tag${at}`);
+    for (const tag of tags) learn('2', tag);
+    assert.deepEqual([flowOf('1', 'caller'), flowOf('1', 'callee')], ['t1-1', 't1-1']);
+    assert.deepEqual(
+      tags.filter((tag) => flowOf('2', tag)),
+      tags.slice(-dialogLimits.movedPartiesMax),
+    );
   });
 
   it('forgets the oldest above its limit', () => {
