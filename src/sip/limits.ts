@@ -120,7 +120,7 @@ export const sipSocketLimits = {
   tlsFailureLogMs: 60_000,
   /** The number of TLS failures whose last log line is remembered. The cache has two generations of this size. */
   tlsFailuresRemembered: 1_024,
-  /** The maximum number of concurrent connection attempts. */
+  /** The maximum number of concurrent connection attempts for requests, and separately for responses. */
   dialsMax: 256,
   /** The maximum number of messages queued for one connection attempt. */
   messagesPerConnectMax: 64,

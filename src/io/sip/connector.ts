@@ -32,6 +32,8 @@ interface ConnectPlan {
   readonly listener: StreamListener;
   readonly target: ConnectTarget;
   readonly tls?: TlsPlan;
+  /** Whether the connection replaces a client's closed one, to carry a response. */
+  readonly isReconnect?: true;
 }
 
 interface OpenConnection {
@@ -66,11 +68,13 @@ interface ConnectAttempt {
 export class Connector {
   readonly #context: TransportContext;
   readonly #table: ConnectionTable;
-  /**
-   * The pending connection attempts. An attempt for a request is indexed by its target, and an attempt for a response
-   * by the flow name of the closed connection.
-   */
+  /** The pending connection attempts for requests, indexed by target. */
   readonly #attempts = new Map<string, ConnectAttempt>();
+  /**
+   * The pending attempts for responses, indexed by the flow name of the closed connection. Any client can cause them, so
+   * they are limited separately and cannot keep requests from their targets.
+   */
+  readonly #reconnects = new Map<string, ConnectAttempt>();
   /** The open connections for requests, indexed by target. */
   readonly #open = new Map<string, OpenConnection>();
   /**
@@ -191,7 +195,8 @@ export class Connector {
         counters.count('sip_drops', 'flow-lost');
       },
     };
-    this.#wait(flow, this.#planWithoutTrunk(listener, target), waiting, (socket) => {
+    const plan = { ...this.#planWithoutTrunk(listener, target), isReconnect: true } as const;
+    this.#wait(flow, plan, waiting, (socket) => {
       const connection = listener.keep(flow, socket, target);
       return (response) => {
         if (!connection.send(response.message)) response.failed();
@@ -202,17 +207,20 @@ export class Connector {
   /** Aborts all pending connection attempts without calling their `failed` callbacks. */
   stop(): void {
     this.#isStopped = true;
-    for (const { socket } of this.#attempts.values()) socket.destroy();
+    for (const { socket } of [...this.#attempts.values(), ...this.#reconnects.values()])
+      socket.destroy();
   }
 
   #wait(key: string, plan: ConnectPlan, waiting: PendingMessage, connected: Connected): void {
     const { limits, counters } = this.#context;
-    const running = this.#attempts.get(key);
+    const attempts = plan.isReconnect === true ? this.#reconnects : this.#attempts;
+    const running = attempts.get(key);
     if (running !== undefined && running.waiting.length < limits.messagesPerConnectMax) {
       running.waiting.push(waiting);
       return;
     }
-    const attempt = running === undefined ? this.#connect(key, plan, connected) : undefined;
+    const attempt =
+      running === undefined ? this.#connect(attempts, key, plan, connected) : undefined;
     if (attempt === undefined) {
       counters.count('sip_dials', 'limit');
       queueMicrotask(waiting.failed);
@@ -220,12 +228,13 @@ export class Connector {
   }
 
   #connect(
+    attempts: Map<string, ConnectAttempt>,
     key: string,
     { listener, target, tls }: ConnectPlan,
     connected: Connected,
   ): ConnectAttempt | undefined {
     const { limits, counters } = this.#context;
-    if (this.#isStopped || this.#attempts.size >= limits.dialsMax) return undefined;
+    if (this.#isStopped || attempts.size >= limits.dialsMax) return undefined;
     const localAddress = listener.sourceFor(target.address);
     const tcp = connectTcp({
       host: target.address,
@@ -253,8 +262,8 @@ export class Connector {
       isTimedOut: false,
       fault: undefined,
     };
-    this.#attempts.set(key, attempt);
-    const failed = (): void => this.#failed(key, attempt);
+    attempts.set(key, attempt);
+    const failed = (): void => this.#failed(attempts, key, attempt);
     const recordError = (error: NodeJS.ErrnoException): void => {
       attempt.fault ??= error;
       // With TLS 1.3, a server rejects our certificate only after the handshake has finished on this side.
@@ -267,16 +276,16 @@ export class Connector {
       if (rejectSelfConnection(socket)) return;
       socket.off('close', failed);
       clearTimeout(timer);
-      this.#attempts.delete(key);
+      attempts.delete(key);
       counters.count('sip_dials', 'opened');
       attempt.waiting.splice(0).forEach(connected(socket, tcp));
     });
     return attempt;
   }
 
-  #failed(key: string, attempt: ConnectAttempt): void {
+  #failed(attempts: Map<string, ConnectAttempt>, key: string, attempt: ConnectAttempt): void {
     clearTimeout(attempt.timer);
-    this.#attempts.delete(key);
+    attempts.delete(key);
     if (this.#isStopped) return;
     const { counters, limits, now } = this.#context;
     counters.count('sip_dials', failureReason(attempt));

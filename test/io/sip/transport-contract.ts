@@ -326,6 +326,16 @@ export function transportContract(
         assert.equal(rig.counters.get('sip_dials', 'refused'), 1);
       });
 
+      it('connects to a target although responses for closed connections use all their attempts', async (t) => {
+        const rig = await bind(t, { limits: { dialsMax: 2 } });
+        const port = await takenPort(t, false, address);
+        for (const id of [1, 2, 3]) rig.answer(`${letter}0-${id}`, text, { address, port });
+        assert.equal(rig.counters.get('sip_dials', 'limit'), 1);
+        const target = { transport: viaTransports[transport], address, port, serverName: 'a' };
+        rig.listeners.send(target, Buffer.from(text), () => undefined);
+        assert.equal(rig.counters.get('sip_dials', 'limit'), 1);
+      });
+
       it('bounds the dials and what waits for each', async (t) => {
         const rig = await bind(t, { limits: { dialsMax: 2, messagesPerConnectMax: 3 } });
         const ports = [1, 2, 3].map(() => takenPort(t, false, address));
