@@ -116,4 +116,6 @@ export const slowLinkLimits = {
   divertedMs: 32_000,
   /** The memory for these INVITEs. The oldest ones make room. */
   divertedBytesMax: 16_777_216,
+  /** If the largest source occupies this much of that memory, its own oldest INVITEs make room first. */
+  divertedSourceBytes: 4_194_304,
 } as const;

@@ -1,4 +1,5 @@
 import { BoundedCache, own } from '../../base/bounded-cache.ts';
+import { SourceUsage, type SourceEntries } from '../../base/source-usage.ts';
 import { Timer } from '../../base/timer.ts';
 import { callName } from '../../calls/call-names.ts';
 import { featureLevels } from '../../cluster/features.ts';
@@ -44,6 +45,7 @@ interface Diverted {
   readonly route: SipRoute;
   readonly instance: string;
   readonly untilMs: number;
+  readonly source: SourceEntries;
   /** Which copy is being cancelled; undefined until a conflict is reported. */
   loser: 'ours' | 'theirs' | undefined;
 }
@@ -69,6 +71,7 @@ export class DivertedInvites {
   readonly #branches = new Map<string, string>();
   /** The announcements that wait for room in a link. */
   readonly #unsent: { message: InviteDiverted; peers: readonly string[]; untilMs: number }[] = [];
+  readonly #usage = new SourceUsage();
   #bytes = 0;
   /** The announcements of all peers, by the name of the transaction in the directory. */
   #announced: BoundedCache<readonly InviteDiverted[]> | undefined;
@@ -97,7 +100,8 @@ export class DivertedInvites {
     const transaction = new Transaction(name, request, this.#destination(route, instance));
     const untilMs = now() + slowLinkLimits.divertedMs;
     this.#makeRoom(transaction.bytes);
-    this.#ours.set(name, { transaction, route, instance, untilMs, loser: undefined });
+    const source = this.#usage.add(request.arrival.address, name, transaction.bytes);
+    this.#ours.set(name, { transaction, route, instance, untilMs, source, loser: undefined });
     this.#branches.set(route.transaction, name);
     this.#timer.noLaterThan(untilMs);
     this.#announceAt(instance, route.transaction, request.message, untilMs);
@@ -299,10 +303,12 @@ export class DivertedInvites {
 
   #makeRoom(bytes: number): void {
     this.#bytes += bytes;
-    for (const name of this.#ours.keys()) {
-      if (this.#bytes <= slowLinkLimits.divertedBytesMax) return;
+    const { divertedBytesMax, divertedSourceBytes } = slowLinkLimits;
+    while (this.#bytes > divertedBytesMax && this.#ours.size > 0) {
       this.#options.counters.count('sip_slow_links', 'diverted-forgotten');
-      this.#forget(name);
+      this.#forget(
+        this.#usage.oldestOfLargest(divertedSourceBytes) ?? this.#ours.keys().next().value!,
+      );
     }
   }
 
@@ -310,6 +316,7 @@ export class DivertedInvites {
     const diverted = this.#ours.get(name);
     if (diverted === undefined) return;
     this.#bytes -= diverted.transaction.bytes;
+    this.#usage.delete(diverted.source, name, diverted.transaction.bytes);
     this.#branches.delete(diverted.route.transaction);
     this.#ours.delete(name);
   }
