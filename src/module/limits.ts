@@ -81,8 +81,10 @@ export const applicationLimits = {
   sessionSweepMs: 5_000,
   /** The largest body of a SIP message from the module. Above it, `respond` throws. */
   sipBodyBytesMax: 65_536,
-  /** The maximum number of HTTP requests that the module serves at a time. Further requests get 503. */
+  /** The maximum number of HTTP requests that the module serves at a time, whatever their source. */
   httpExchangesMax: 10_000,
+  /** The number of further HTTP requests, which a `SourceQuota` shares among sources. Beyond that, requests get 503. */
+  httpSpareExchanges: 4_096,
   /** The unread request body bytes above which the peer stops reading from the client. */
   httpBodyPauseBytes: 65_536,
   /**

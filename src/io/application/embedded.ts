@@ -1,6 +1,7 @@
 import { randomFillSync } from 'node:crypto';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { SourceQuota } from '../../base/source-quota.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Counters } from '../../base/counters.ts';
 import { applicationLimits } from '../../module/limits.ts';
@@ -76,6 +77,7 @@ export class EmbeddedApplicationHost implements Application {
   readonly #options: EmbeddedApplicationHostOptions;
   /** The HTTP exchanges in progress, each with the access to its session. */
   readonly #exchanges = new Map<EmbeddedExchange, HttpSessionScope | undefined>();
+  readonly #spareExchanges = new SourceQuota(applicationLimits.httpSpareExchanges);
   /** The keys of the sessions that have just moved away, whose connections are still to be closed. */
   readonly #moved = new Set<string>();
   readonly #errors: ModuleErrorLog;
@@ -230,10 +232,12 @@ export class EmbeddedApplicationHost implements Application {
     const scope =
       calls &&
       new HttpSessionScope(lastingKey(envelope), calls.dialogs, () => calls.newTag(), pool);
+    const isCrowded = this.#exchanges.size >= applicationLimits.httpExchangesMax;
+    const spare = isCrowded ? this.#spareExchanges.reserve(senderOf(request)) : undefined;
     const exchange: EmbeddedExchange = new EmbeddedExchange(
       request,
       response,
-      this.#handler(scope),
+      this.#handler(scope, isCrowded && spare === undefined),
       {
         failed: (error) => {
           this.#failed(request, error);
@@ -242,7 +246,7 @@ export class EmbeddedApplicationHost implements Application {
           this.#count(reason);
         },
         ended: () => {
-          this.#exchanges.delete(exchange);
+          if (this.#exchanges.delete(exchange) && spare) this.#spareExchanges.release(spare);
         },
       },
     );
@@ -290,12 +294,12 @@ export class EmbeddedApplicationHost implements Application {
   }
 
   /** Returns the handler for one request, or undefined while the module is not running. */
-  #handler(scope: HttpSessionScope | undefined): HttpHandler | undefined {
+  #handler(scope: HttpSessionScope | undefined, isFull: boolean): HttpHandler | undefined {
     const application = this.#application;
     if (application === undefined || scope === undefined) {
       return undefined;
     }
-    if (this.#exchanges.size >= applicationLimits.httpExchangesMax) {
+    if (isFull) {
       this.#count('exchange-limit');
       return () => plainResponse(503, 'Too many requests at once', [['Retry-After', '1']]);
     }
@@ -327,6 +331,12 @@ export class EmbeddedApplicationHost implements Application {
   #count(reason: string): void {
     this.#options.counters.count('application_http', reason);
   }
+}
+
+/** Returns the address from which the ingress peer received a request. That peer appends it to X-Forwarded-For. */
+function senderOf({ headers }: RequestHead): string {
+  const addresses = headers.get('x-forwarded-for') ?? '';
+  return addresses.slice(addresses.lastIndexOf(',') + 1).trim();
 }
 
 function plainResponse(

@@ -390,12 +390,34 @@ describe('an HTTP handler that errs', () => {
 describe('the host’s HTTP exchanges', () => {
   it('are bounded', async () => {
     const bench = await serving(() => new Promise(() => undefined));
-    for (let count = 0; count < applicationLimits.httpExchangesMax; count++) {
-      bench.open('GET', '/');
+    const { httpExchangesMax, httpSpareExchanges } = applicationLimits;
+    for (let at = 0; at < httpExchangesMax + httpSpareExchanges; at++) {
+      bench.open('GET', '/', [['X-Forwarded-For', `10.0.${at >> 8}.${at & 255}`]]);
     }
     const client = await bench.fetch('/');
     assert.equal(client.status, 503);
     assert.equal(bench.counters.get('application_http', 'exchange-limit'), 1);
+  });
+
+  it('leave room for other sources, and for the same source once they have ended', async () => {
+    const { promise: slow, resolve } = Promise.withResolvers<EmbeddedHttpResponse>();
+    let response: EmbeddedHttpResponse | typeof slow = slow;
+    const bench = await serving(({ target }) => (target === '/slow' ? response : { status: 200 }));
+    const from = (address: string) => [['X-Forwarded-For', address] as const];
+    const flood = async (): Promise<number> => {
+      for (let at = 0; at < 1.5 * applicationLimits.httpExchangesMax; at++)
+        bench.open('GET', '/slow', from(`10.0.${at >> 8}.${at & 255}, 203.0.113.9`));
+      await settled();
+      return bench.host.exchanges;
+    };
+    const served = await flood();
+    assert.ok(served >= applicationLimits.httpExchangesMax);
+    assert.equal((await bench.fetch('/', from('203.0.113.9'))).status, 503);
+    assert.equal((await bench.fetch('/', from('198.51.100.7'))).status, 200);
+    resolve({ status: 200 });
+    await settled();
+    response = new Promise(() => undefined);
+    assert.equal(await flood(), served);
   });
 
   it('are broken by a stop', async () => {
