@@ -7,6 +7,7 @@ import {
   registrationLimits,
 } from '../../src/affinity/limits.ts';
 import { windowLimits } from '../../src/availability/limits.ts';
+import { loneSourceShare } from '../../src/base/source-quota.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
 import { clusterLimits, serverLimits } from '../../src/cluster/state/limits.ts';
@@ -78,28 +79,31 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Idle TCP or TLS connection that has carried a call', time(sipSocketLimits.callIdleMs), 'The connection is closed.', 'sip_connections_lost{idle}'],
     ['Wait for a TCP acknowledgement on an outgoing connection', time(sipSocketLimits.unacknowledgedMs), 'The connection is closed, and its unanswered requests are sent on a new one.', 'sip_connections_lost{dead}'],
     ['Unanswered requests kept for each outgoing connection', count(sipSocketLimits.unconfirmedRequestsMax), 'The oldest is not sent again if the connection breaks.', 'sip_resends{limit}'],
+    ['Concurrent connection attempts', `${sipSocketLimits.dialsMax} for requests, and as many for responses`, 'The attempt fails.', 'sip_dials{limit}'],
     ['Connecting to a next hop', time(sipSocketLimits.connectTimeoutMs), 'The attempt fails.', 'sip_dials{timeout}'],
     ['Requests per second from one source', sip.protection.requestsPerSecond === 0 ? 'no limit' : count(sip.protection.requestsPerSecond), 'Excess requests are dropped.', 'sip.protection.requestsPerSecond sip_drops{source-rate}'],
     ['Event loop delay', time(sip.overload.eventLoopDelayMs), 'New sessions get 503, and new UDP requests that waited longer are dropped. Existing sessions continue.', 'sip.overload.eventLoopDelayMs sip_refusals{overload} sip_drops{stale}'],
-    ['Emergency calls at an overloaded peer', `${admissionLimits.emergenciesPerSecond} per second`, 'Further emergency calls get 503 like other calls.', 'sip_refusals{overload}'],
+    ['Emergency calls at an overloaded peer', `${admissionLimits.emergenciesPerSecond} per second, plus ${admissionLimits.spareEmergenciesPerSecond / loneSourceShare} shared`, 'Further emergency calls get 503 like other calls.', 'sip_refusals{overload}'],
   ],
   calls: [
     ['Queueing delay at an overloaded instance', time(windowLimits.queueMs), 'New calls go to another instance or get 503.', 'sip_failovers{window-full} sip_refusals{window-full}'],
     ['Emergency calls waiting at an overloaded instance', `twice the window, plus ${windowLimits.urgentPlaces}`, 'Further emergency calls get 503.', 'sip_refusals{window-full}'],
-    ['Forwarded transactions with state, in one process', `${count(forwardingLimits.transactionsMax)} or ${bytes(forwardingLimits.bytesMax)}`, 'Further requests are forwarded without failover or retransmission.', 'sip_transactions{table-full}'],
-    ['Requests from connections held for a slow or stalled peer', `${count(slowLinkLimits.heldMax)} or ${bytes(slowLinkLimits.heldBytesMax)}, for ${time(slowLinkLimits.heldMsMax)}`, 'The request gets 503.', 'sip_refusals{instance-silent}'],
-    ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, 'A duplicate of the oldest INVITE is not cancelled.', 'sip_slow_links{diverted-forgotten}'],
+    ['Forwarded transactions with state, in one process', `${count(forwardingLimits.transactionsMax)} or ${bytes(forwardingLimits.bytesMax)}, shared`, 'Further requests are forwarded without failover or retransmission.', 'sip_transactions{table-full}'],
+    ['Requests from connections held for a slow or stalled peer', `${count(slowLinkLimits.heldMax)} or ${bytes(slowLinkLimits.heldBytesMax)}, shared, for ${time(slowLinkLimits.heldMsMax)}`, 'The request gets 503.', 'sip_refusals{instance-silent}'],
+    ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, `A duplicate of the oldest INVITE is not cancelled. A source that occupies ${bytes(slowLinkLimits.divertedSourceBytes)} loses its own INVITEs first.`, 'sip_slow_links{diverted-forgotten}'],
+    ['Queries to other peers for an unknown call', `${count(transactionLimits.searchQueriesPerSecond / loneSourceShare)} per second, shared`, 'The request is routed by its routing key.', 'sip_directory{too-many-searches}'],
     ['Instances on the ring tried for one SIP request', count(pipelineLimits.candidatesMax), 'The request gets 500 No instance available.', 'sip_refusals{no-instance}'],
     ['Calls tracked for an instance', count(dialogLimits.callsMax), 'The oldest call is no longer counted, and a drain does not wait for it.', 'dialogs_forgotten{calls-full}'],
     ['Ringing call without a final response', time(dialogLimits.earlyMs), 'The call is no longer counted.'],
     ['Answered call without a BYE', time(dialogLimits.confirmedMs), 'The call is no longer counted.'],
-    ['Routing keys in use at an instance', count(leaseLimits.keysMax), 'Further keys get no affinity lease, so their sessions may be split when the ring changes.', 'claims{keys-full}'],
+    ['Routing keys in use at an instance', count(leaseLimits.keysMax), 'The oldest key without calls loses its affinity lease, so its sessions may be split when the ring changes.', 'claims{keys-full}'],
     ['Routing keys that keep their spelling after an upgrade', count(formerKeyLimits.keysMax), 'Further keys change their spelling at once, and may start a new session.', 'claims{former-keys-full}'],
     ['Affinity lease of an unused routing key', `${time(leaseLimits.emptyMs)} after a call, ${time(leaseLimits.sessionMs)} after HTTP`, 'The routing key follows the ring again.'],
     ['Routing keys with a registration', count(registrationLimits.keysMax), 'Further keys follow the ring, so their phones may be unreachable after a ring change until they register again.', 'claims{registrations-full}'],
+    ['Calls of remote servers with a routing key', count(leaseLimits.keysMax), 'The oldest call stops holding its routing key.', 'claims{keys-full}'],
     ['Call of a remote server without a BYE', time(leaseLimits.remoteCallMs), 'The call stops holding its routing key.'],
     ['Closing a WebSocket or stream that has to move', time(connectionLimits.closeMs), 'The connection is reset.', 'http_reconnects{cut}'],
-    ['SIP requests waiting for ENUM', count(pipelineLimits.pendingRequestsMax), 'Further requests that need a lookup are dropped.', 'sip_drops{waiting-for-enum}'],
+    ['SIP requests waiting for ENUM', `${count(pipelineLimits.pendingRequestsMax)}, shared`, 'Further requests that need a lookup are dropped.', 'sip_drops{waiting-for-enum}'],
     ['Drain', time(drainTimeoutMs), 'The peer stops although calls are still active.', 'drainTimeoutMs'],
   ],
   http: [
@@ -110,6 +114,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Session ID of `http.sessionIds`', bytes(httpLimits.issuedIdCharactersMax), 'The ID is ignored.', 'http_overlooked{session-id}'],
     ['JSON response searched for a session ID', `${bytes(httpLimits.issuedIdJsonBytesMax)}, or ${bytes(httpLimits.issuedIdBufferBytesMax)} compressed`, 'The rest is forwarded without a search.', 'http_overlooked{response-body}'],
     ['Session IDs remembered by a peer', `at least ${count(httpLimits.issuedIdsRemembered)} used and as many unused`, 'The least recently used IDs are forgotten.'],
+    ['Queries to other peers for an unknown session ID', `${count(httpLimits.issuerQueriesPerSecond / loneSourceShare)} per second, shared`, 'The request is routed by the ring.', 'http_overlooked{issuer}'],
     ['Connections per listener', count(http.connections.max), 'New connections are closed.', 'http.connections.max http_connections{refused}'],
     ['Connections from one source', count(http.connections.perSourceMax), 'New connections are closed.', 'http.connections.perSourceMax http_connections{source-limit}'],
     ['Time to send the headers', time(http.timeouts.headMs), 'The request gets 408.', 'http.timeouts.headMs http_timeouts{head}'],
@@ -145,7 +150,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Body of a SIP response from a module', bytes(applicationLimits.sipBodyBytesMax), '`respond` throws.'],
     ['WebSocket message to a module', bytes(applicationLimits.webSocketMessageBytesMax), 'The connection is closed with 1009.', 'application_http{websocket-message-limit}'],
     ['Unsent WebSocket data of a module', bytes(applicationLimits.webSocketUnsentBytesMax), 'The connection is dropped.', 'application_http{websocket-slow-reader}'],
-    ['Concurrent HTTP requests of a module', count(applicationLimits.httpExchangesMax), 'The request gets 503 with Retry-After.', 'application_http{exchange-limit}'],
+    ['Concurrent HTTP requests of a module', `${count(applicationLimits.httpExchangesMax)}, plus ${count(applicationLimits.httpSpareExchanges)} shared`, 'The request gets 503 with Retry-After.', 'application_http{exchange-limit}'],
     ['Sessions of an instance', count(sessionLimits.sessionsMax), 'No further session is stored. The instance can hold as many replicas again.', 'sessions{full}'],
     ['Size of one session', `${count(sessionLimits.entriesMax)} values, ${count(sessionLimits.sessionCharactersMax)} characters`, 'The new value is rejected.'],
     ['One session value', `${count(sessionLimits.textCharactersMax)} characters`, 'The value is rejected.'],

@@ -218,6 +218,36 @@ describe('Pipeline, initial requests', () => {
     assert.equal(peer.counters.get('sip_drops', 'waiting-for-enum'), 1);
   });
 
+  it('bounds the requests that wait for ENUM, and keeps room for other sources', async () => {
+    const peer = new Peer('a', three);
+    const { promise: isKnown, resolve } = Promise.withResolvers<undefined>();
+    peer.rules = constantRules({ number: '+123' });
+    peer.known = () => isKnown;
+    let sent = 0;
+    const isDropped = (address: string): boolean => {
+      const before = peer.counters.get('sip_drops', 'waiting-for-enum');
+      peer.receive({ callId: `call-${sent++}` }, arrivalOf({ address }));
+      return peer.counters.get('sip_drops', 'waiting-for-enum') > before;
+    };
+    const attempts = 2 * pipelineLimits.pendingRequestsMax;
+    const flood = Array.from({ length: attempts }, () => isDropped('203.0.113.9'));
+    assert.ok(flood.includes(true));
+    const others = Array.from({ length: attempts }, (_, at) =>
+      isDropped(`10.0.${at >> 8}.${at & 255}`),
+    );
+    assert.equal(others[0], false);
+    const waiting = [...flood, ...others].filter((dropped) => !dropped).length;
+    assert.equal(waiting, pipelineLimits.pendingRequestsMax);
+
+    peer.rules = constantRules('sip:+123@example.com');
+    resolve(undefined);
+    await new Promise((resolve) => setImmediate(resolve));
+    assert.equal(peer.delivered.length, waiting);
+    peer.rules = constantRules({ number: '+456' });
+    peer.known = () => new Promise(() => undefined);
+    assert.equal(isDropped('203.0.113.9'), false);
+  });
+
   it('survives a defect, counts and reports it', () => {
     const peer = new Peer('a', three);
     peer.rules = {
