@@ -13,7 +13,7 @@ it('queries for the session ID of a client although another client has invented 
   let queries = 0;
   const search = new IssuerSearch({
     issuedIds: new IssuedIds(idRulesOf([], []), counters),
-    messenger: { query: (peers) => void (queries += peers.length) },
+    messenger: { notify: () => undefined, query: (peers) => void (queries += peers.length) },
     view: () => view,
     counters,
     now: () => 0,
