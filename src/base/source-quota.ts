@@ -6,6 +6,9 @@ export const v6SourceBits = 64;
 /** The part of a table that is not attributed to sources, so that ordinary traffic costs no accounting. */
 const commonShare = 0.25;
 
+/** The part of a table that one source can fill. */
+const loneSourceShare = (1 + commonShare) / 2;
+
 /** The room that one entry occupies. */
 export interface Reservation {
   /** The source that is charged; undefined if none is. */
@@ -16,9 +19,11 @@ export interface Reservation {
 /**
  * Bounds a table that outside traffic fills, so that no single source can use it up.
  *
- * Once a quarter of the table is in use, a source gets further room only while it has taken less than is still free.
- * This is the dynamic threshold of Choudhury and Hahne. One busy source, such as a carrier, can therefore use five
- * eighths of the table, and each further one half of the rest.
+ * Nothing is rejected below the given limits, because a site may get all its traffic from one source, such as a carrier.
+ * The table has room for three fifths more, and each further source can take half of what is left.
+ *
+ * This is the dynamic threshold of Choudhury and Hahne: once a quarter of the table is in use, a source gets further
+ * room only while it has taken less than is still free.
  */
 export class SourceQuota {
   count = 0;
@@ -28,8 +33,8 @@ export class SourceQuota {
   readonly #bySource = new Map<string, { count: number; bytes: number }>();
 
   constructor(countMax: number, bytesMax = Infinity) {
-    this.#countMax = countMax;
-    this.#bytesMax = bytesMax;
+    this.#countMax = countMax / loneSourceShare;
+    this.#bytesMax = bytesMax / loneSourceShare;
   }
 
   /**
@@ -75,7 +80,8 @@ export class SourceQuota {
   }
 }
 
-function sourceOf(address: string): string {
+/** Returns the source that an IP address belongs to: the address itself, or its IPv6 network. */
+export function sourceOf(address: string): string {
   const groups = address.includes(':') ? parseAddress(address) : undefined;
   return groups === undefined || groups.length === 2 ? address : networkKey(groups, v6SourceBits);
 }

@@ -120,7 +120,7 @@ export const sipSocketLimits = {
   tlsFailureLogMs: 60_000,
   /** The number of TLS failures whose last log line is remembered. The cache has two generations of this size. */
   tlsFailuresRemembered: 1_024,
-  /** The maximum number of concurrent connection attempts. */
+  /** The maximum number of concurrent connection attempts for requests, and separately for responses. */
   dialsMax: 256,
   /** The maximum number of messages queued for one connection attempt. */
   messagesPerConnectMax: 64,
@@ -198,7 +198,7 @@ export const transactionLimits = {
   /**
    * The maximum number of queries per second that a peer sends to search all peers for a call. A search is needed when
    * the routing key does not lead to the call's instance. Above the limit, requests are routed by their routing key
-   * without a search.
+   * without a search, except those of sources that have searched little; see `SharedRateLimiter`.
    */
   searchQueriesPerSecond: 10_000,
 } as const;

@@ -9,8 +9,8 @@ function fill(quota: SourceQuota, addressAt: (at: number) => string | undefined,
 }
 
 describe('SourceQuota', () => {
-  it('gives one source five eighths, and each further one half of the rest', () => {
-    const quota = new SourceQuota(800);
+  it('gives one source the whole limit, and each further one half of the remaining reserve', () => {
+    const quota = new SourceQuota(500);
     const taken = ['192.0.2.1', '192.0.2.2', '2001:db8::1'].map(
       (it) => fill(quota, () => it).length,
     );
@@ -18,7 +18,7 @@ describe('SourceQuota', () => {
   });
 
   it('limits bytes in the same way, also when an entry grows', () => {
-    const quota = new SourceQuota(800, 8_000);
+    const quota = new SourceQuota(500, 5_000);
     const reserved = fill(quota, () => '192.0.2.1', 100);
     assert.equal(reserved.length, 50);
     assert.equal(quota.grow(reserved.at(-1)!, 100), false);
@@ -27,16 +27,16 @@ describe('SourceQuota', () => {
   });
 
   it('counts an IPv6 /64 as one source', () => {
-    assert.equal(fill(new SourceQuota(800), (at) => `2001:db8::${at.toString(16)}`).length, 500);
+    assert.equal(fill(new SourceQuota(500), (at) => `2001:db8::${at.toString(16)}`).length, 500);
   });
 
-  it('lets a trusted source fill the table, and no source exceed it', () => {
-    assert.equal(fill(new SourceQuota(800), () => undefined).length, 800);
-    assert.equal(fill(new SourceQuota(800), (at) => `10.0.${at >> 8}.${at & 255}`).length, 800);
+  it('lets a trusted source use the reserve too, and no source exceed it', () => {
+    assert.equal(fill(new SourceQuota(500), () => undefined).length, 800);
+    assert.equal(fill(new SourceQuota(500), (at) => `10.0.${at >> 8}.${at & 255}`).length, 800);
   });
 
   it('has the same room again after the entries are released', () => {
-    const quota = new SourceQuota(800, 80_000);
+    const quota = new SourceQuota(500, 50_000);
     for (const room of fill(quota, () => '192.0.2.1', 10)) {
       quota.grow(room, 5);
       quota.release(room);

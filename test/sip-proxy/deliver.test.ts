@@ -49,12 +49,12 @@ describe('What belongs to an instance that may only be held up', () => {
     const [delivered, answered] = [peer.delivered.length, peer.answered.length];
     for (let at = 0; at <= slowLinkLimits.heldMax; at++) peer.hear({ ...bye, cseq: at }, overTcp);
     const held = peer.counters.get('sip_slow_links', 'held');
-    assert.ok(held > slowLinkLimits.heldMax / 2 && held < slowLinkLimits.heldMax * 0.7, `${held}`);
+    assert.equal(held, slowLinkLimits.heldMax);
     peer.hear(bye, { ...overTcp, address: '198.51.100.8', flow: 't1-9' });
     assert.equal(peer.delivered.length, delivered);
     assert.deepEqual(
       peer.answered.slice(answered).map(({ message }) => message.status),
-      Array(slowLinkLimits.heldMax + 1 - held).fill(503),
+      [503],
     );
   });
 

@@ -310,6 +310,8 @@ describe('Where a connection meets UDP', () => {
 });
 
 describe('The transaction table', () => {
+  /** A server may also use the room that is reserved for further sources. */
+  const withReserve = 1.6;
   const fill = (count: number, body: string, arrival: Arrival): PipelinePeer => {
     const { a } = cluster();
     a.targets = [udp(east)];
@@ -331,7 +333,7 @@ describe('The transaction table', () => {
   });
 
   it('forwards statelessly beyond its number of transactions', () => {
-    const { transactionsMax } = forwardingLimits;
+    const transactionsMax = Math.floor(withReserve * forwardingLimits.transactionsMax);
     assert.equal(
       fill(transactionsMax + 1, '', fromServer).pipeline.transactions.size,
       transactionsMax,
@@ -352,7 +354,8 @@ describe('The transaction table', () => {
   });
 
   it('forwards statelessly beyond its memory', () => {
-    const { bytes } = fill(1_200, 'x'.repeat(60_000), fromServer).pipeline.transactions;
-    assert.ok(bytes <= forwardingLimits.bytesMax && bytes > forwardingLimits.bytesMax - 70_000);
+    const { bytes } = fill(1_800, 'x'.repeat(60_000), fromServer).pipeline.transactions;
+    const bytesMax = withReserve * forwardingLimits.bytesMax;
+    assert.ok(bytes <= bytesMax && bytes > bytesMax - 70_000);
   });
 });
