@@ -172,7 +172,8 @@ export function linkCertificateError(
 ): FileError | undefined {
   const error = validityError(path, certificate, now);
   if (error !== undefined || namesPeer(certificate.subjectAltName, peer)) return error;
-  const names = certificate.subjectAltName;
+  // A certificate may name dozens of worker processes.
+  const names = certificate.subjectAltName?.replace(/^((?:.+?, ){3}).+/u, '$1...');
   return {
     path,
     message: `the certificate in ${path} is for ${names ?? 'no name'}, not for this peer, ${peer}`,

@@ -98,6 +98,11 @@ export function processName(peer: string, number: number): string {
   return number === 1 ? peer : `${peer}.${number}`;
 }
 
+/** Returns the member names that a peer's worker processes can have, starting with the peer's own name. */
+export function possibleProcessNames(peer: string): string[] {
+  return Array.from({ length: processLimits.max }, (_, at) => processName(peer, at + 1));
+}
+
 function othersOf(config: Config, number: number, count: number): OtherProcess[] {
   const { address, port } = config.admin.listen;
   const loopback = address === '0.0.0.0' ? '127.0.0.1' : '::1';

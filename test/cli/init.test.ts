@@ -18,6 +18,7 @@ import { after, before, describe, it } from 'node:test';
 import type { TLSSocket } from 'node:tls';
 import { connect, createServer } from 'node:tls';
 import { init } from '../../src/cli/init/init.ts';
+import { linkCertificateError } from '../../src/config/certificate-pair.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { requireTool } from '../support/tools.ts';
 import { run } from './recorded-output.ts';
@@ -56,7 +57,7 @@ function contents(output: string): Map<string, string> {
   );
 }
 
-/** One connection with mutual TLS; resolves to the names that each side showed. */
+/** One connection with mutual TLS; resolves to the first name that each side showed. */
 async function greet(output: string, from: string, to: string): Promise<(string | undefined)[]> {
   const identity = (name: string): Record<'cert' | 'key' | 'ca', Buffer> => {
     const read = (file: string): Buffer => readFileSync(join(output, name, file));
@@ -69,7 +70,9 @@ async function greet(output: string, from: string, to: string): Promise<(string 
   const accepted = once(server, 'secureConnection');
   const client = connect({ ...identity(from), host: '127.0.0.1', port, servername: to });
   const [other] = (await accepted) as [TLSSocket];
-  const names = [client, other].map((side) => side.getPeerCertificate().subjectaltname);
+  const names = [client, other].map(
+    (side) => side.getPeerCertificate().subjectaltname?.split(',')[0],
+  );
   client.destroy();
   other.destroy();
   server.close();
@@ -113,6 +116,23 @@ describe('sailring init', () => {
     const output = fresh();
     await setUp(output, ...hosts, ...servers);
     assert.deepEqual(await greet(output, 'peer-1', 'peer-2'), ['DNS:peer-2', 'DNS:peer-1']);
+  });
+
+  it('issues a certificate for the worker processes of a host, and never for another host', async () => {
+    const output = fresh();
+    const errorFor = (member: string): string | undefined => {
+      const certificate = new X509Certificate(readFileSync(join(output, 'a', 'link.pem')));
+      return linkCertificateError('link.pem', certificate, member, Date.now())?.message;
+    };
+    for (const args of [['a=192.0.2.1', 'a.5=192.0.2.2', ...servers], ['--renew']]) {
+      await setUp(output, ...args);
+      for (const member of ['a', 'a.2', 'a.64']) assert.equal(errorFor(member), undefined);
+      for (const member of ['a.5', 'a.5.2', 'b.2'])
+        assert.match(errorFor(member)!, /is for DNS:a, DNS:a\.2, DNS:a\.3, \.\.\., not for/u);
+    }
+    await setUp(output, 'a.5=192.0.2.2');
+    const { err } = await run(['init', '--output', output, 'a.2=192.0.2.3']);
+    assert.match(err, /a\.2 is the name of a worker process of a;/u);
   });
 
   it('makes certificates that openssl accepts when it is strict', async (t) => {

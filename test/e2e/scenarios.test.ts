@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it, type TestContext } from 'node:test';
-import { unexplained, unseenFaults } from '../scenarios/known-faults.ts';
-import { planOf, rowNamed, type Row } from '../scenarios/options.ts';
+import { unexplained } from '../scenarios/known-faults.ts';
+import { planOf, rowNamed } from '../scenarios/options.ts';
 import { checkInvariants, play, rigOf } from '../scenarios/play.ts';
 import { loopbackPremises, RealDeployment } from '../scenarios/rig/real-deployment.ts';
 import { scenarioNamed } from '../scenarios/scenarios.ts';
@@ -31,22 +31,10 @@ const lastScenarios: Readonly<Record<string, string>> = {
 /** The time in which records must have been written and counts must have settled. A partial record takes 32 s. */
 const settleMsMax = 45_000;
 
-async function start(t: TestContext, row: Row): Promise<RealDeployment> {
-  const deploy = async (changes?: (host: string) => object): Promise<RealDeployment> => {
-    const deployment = new RealDeployment(t, planOf(row, loopbackPremises()));
-    await deployment.start(t, changes);
-    return deployment;
-  };
-  return deploy().catch((error: unknown) => {
-    if (unexplained([String(error)], row, 'start').length > 0) throw error;
-    // A known fault rejects the generated certificates, so the scenarios run with links in clear text.
-    return deploy((address) => ({ link: { listen: { address }, insecure: true } }));
-  });
-}
-
 async function playAll(t: TestContext, name: string, names: readonly string[]): Promise<void> {
   const row = rowNamed(name);
-  const deployment = await start(t, row);
+  const deployment = new RealDeployment(t, planOf(row, loopbackPremises()));
+  await deployment.start(t);
   const rig = rigOf(row, deployment);
   const played: string[] = [];
   // The evidence of earlier scenarios stays, and with it their known faults.
@@ -77,6 +65,4 @@ it('a site that sailring init has generated', { concurrency: true }, async (t) =
       return t.test(name, (row) => playAll(row, name, names?.split(',') ?? usual));
     }),
   );
-  if (wanted === undefined)
-    assert.deepEqual(unseenFaults(true), [], 'known-faults.ts has needless entries');
 });

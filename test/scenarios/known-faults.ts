@@ -5,8 +5,6 @@ interface KnownFault {
   readonly name: string;
   readonly applies: (row: Row, scenario: string) => boolean;
   readonly message: RegExp;
-  /** Whether only real processes show the fault. */
-  readonly isEndToEnd?: boolean;
 }
 
 const isSprayed = ({ transport, sprayer }: Row): boolean =>
@@ -90,12 +88,6 @@ const knownFaults: readonly KnownFault[] = [
       instances === 'embedded' && attempt === 'rejected' && scenario === 'peer-dies',
     message: /^ACK .* reached|got no ACK for its 503/u,
   },
-  {
-    name: 'a worker process rejects the link certificate that sailring init has issued for its peer',
-    applies: ({ workers }, scenario) => workers === '2' && scenario === 'start',
-    message: /is for DNS:p\d, not for this peer, p\d\.2/u,
-    isEndToEnd: true,
-  },
 ];
 
 const seen = new Set<KnownFault>();
@@ -111,8 +103,6 @@ export function unexplained(violations: readonly string[], row: Row, scenario: s
 }
 
 /** Returns the names of the faults that have explained no violation so far. */
-export function unseenFaults(isEndToEnd: boolean): string[] {
-  return knownFaults
-    .filter((fault) => (fault.isEndToEnd ?? false) === isEndToEnd && !seen.has(fault))
-    .map(({ name }) => name);
+export function unseenFaults(): string[] {
+  return knownFaults.filter((fault) => !seen.has(fault)).map(({ name }) => name);
 }

@@ -45,5 +45,5 @@ for (const scenario of names?.split(',').map(scenarioNamed) ?? scenarios) {
 
 const isPartial = names !== undefined || rowName !== undefined || seed !== 1;
 it('every entry of known-faults.ts is still needed', { skip: isPartial }, () => {
-  assert.deepEqual(unseenFaults(false), []);
+  assert.deepEqual(unseenFaults(), []);
 });

@@ -5,8 +5,10 @@ import {
   createPublicKey,
   generateKeyPairSync,
 } from 'node:crypto';
+import { possibleProcessNames } from '../../config/processes.ts';
 import { certificateDays } from '../limits.ts';
 import { signCertificate } from './certificate.ts';
+import type { Host } from './set-up.ts';
 
 const subject = 'Sailring links';
 const dayMs = 86_400_000;
@@ -42,16 +44,21 @@ export class Authority {
       certificate !== undefined && expiryOf(certificate) >= now + certificateDays.peer * dayMs;
     this.certificate = isLasting
       ? certificate
-      : this.#sign(subject, this.#key, 'authority', certificateDays.authority);
+      : this.#sign(subject, this.#key, [], certificateDays.authority);
   }
 
   /**
-   * Issues a peer's certificate in PEM format.
+   * Issues a peer's certificate in PEM format. It names all worker processes that the peer can have, because their
+   * number may change at any start.
    *
    * @param key the peer's public or private key in PEM format
+   * @param hosts all hosts of the site; a certificate never names another host
    */
-  issue(peer: string, key: string): string {
-    const certificate = this.#sign(peer, createPublicKey(key), 'peer', certificateDays.peer);
+  issue(peer: string, key: string, hosts: readonly Host[]): string {
+    const names = possibleProcessNames(peer).filter(
+      (name) => name === peer || hosts.every((host) => host.name !== name),
+    );
+    const certificate = this.#sign(peer, createPublicKey(key), names, certificateDays.peer);
     const [issued, own] = [certificate, this.certificate].map((pem) => new X509Certificate(pem));
     // The operator may have replaced the generated CA files with another CA.
     if (!issued!.checkIssued(own!) || !issued!.verify(own!.publicKey))
@@ -61,12 +68,12 @@ export class Authority {
     return certificate;
   }
 
-  #sign(name: string, key: KeyObject, role: 'authority' | 'peer', days: number): string {
+  #sign(name: string, key: KeyObject, names: readonly string[], days: number): string {
     // Backdate the certificate, so that it is already valid on a host whose clock is behind.
     const notBefore = this.#now - certificateDays.backdated * dayMs;
     const notAfter = this.#now + days * dayMs;
     const publicKey = key.type === 'private' ? createPublicKey(key) : key;
-    const content = { subject: name, issuer: subject, publicKey, notBefore, notAfter, role };
+    const content = { subject: name, issuer: subject, publicKey, notBefore, notAfter, names };
     return signCertificate(content, this.#key);
   }
 }

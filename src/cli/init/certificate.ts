@@ -11,8 +11,8 @@ export interface CertificateContent {
   /** The validity period, as Unix time in milliseconds. */
   readonly notBefore: number;
   readonly notAfter: number;
-  /** `authority` is a CA. `peer` is a TLS client and server for links, whose subject is also its DNS name. */
-  readonly role: 'authority' | 'peer';
+  /** The DNS names of a TLS client and server for links. A CA has none. */
+  readonly names: readonly string[];
 }
 
 const ecdsaWithSha256 = der.sequence(der.objectIdentifier('1.2.840.10045.4.3.2'));
@@ -40,13 +40,13 @@ export function signCertificate(content: CertificateContent, authorityKey: KeyOb
  * The identifiers depend only on the keys, so issued certificates stay valid when the CA certificate is renewed.
  */
 function extensions(content: CertificateContent, authorityKey: KeyObject): Buffer[] {
-  const { subject, publicKey, role } = content;
+  const { names, publicKey } = content;
   const own = keyIdentifier(publicKey);
   const both = [
     extension('2.5.29.14', der.octets(own)),
     extension('2.5.29.35', der.sequence(der.tagged(0x80, keyIdentifier(authorityKey)))),
   ];
-  if (role === 'authority') {
+  if (names.length === 0) {
     const signsPeersOnly = der.sequence(der.truth(), der.integer(Buffer.from([0])));
     const keyCertSign = der.bitString(Buffer.from([0x04]), 2);
     return [
@@ -58,12 +58,12 @@ function extensions(content: CertificateContent, authorityKey: KeyObject): Buffe
   const digitalSignature = der.bitString(Buffer.from([0x80]), 7);
   const serverAuth = der.objectIdentifier('1.3.6.1.5.5.7.3.1');
   const clientAuth = der.objectIdentifier('1.3.6.1.5.5.7.3.2');
-  const dnsName = der.tagged(0x82, Buffer.from(subject, 'latin1'));
+  const dnsNames = names.map((name) => der.tagged(0x82, Buffer.from(name, 'latin1')));
   return [
     criticalExtension('2.5.29.19', der.sequence()),
     criticalExtension('2.5.29.15', digitalSignature),
     extension('2.5.29.37', der.sequence(serverAuth, clientAuth)),
-    extension('2.5.29.17', der.sequence(dnsName)),
+    extension('2.5.29.17', der.sequence(...dnsNames)),
     ...both,
   ];
 }

@@ -43,7 +43,7 @@ export function hostFolder(
     [hostFiles.gossipKey, saved.gossipKey],
     [hostFiles.stampKey, saved.stampKey],
     [hostFiles.authority, saved.authority.certificate],
-    ...linkFiles(host.name, saved, there),
+    ...linkFiles(host.name, site.setUp, saved, there),
   ]);
   if (isRemote(host) && site.setUp.isAdminOpen === true)
     files.set(hostFiles.adminToken, saved.adminToken).set(hostFiles.readToken, saved.readToken);
@@ -97,6 +97,7 @@ export function misfits(path: string, text: string, host: Host, setUp: SetUp): s
  */
 function linkFiles(
   peer: string,
+  { hosts }: SetUp,
   { authority }: AuthorityFolder,
   there: (name: string) => string | undefined,
 ): [string, string][] {
@@ -105,7 +106,7 @@ function linkFiles(
   const ownKey = key ?? createKey();
   return [
     [hostFiles.key, ownKey],
-    [hostFiles.certificate, certificate ?? authority.issue(peer, ownKey)],
+    [hostFiles.certificate, certificate ?? authority.issue(peer, ownKey, hosts)],
   ];
 }
 

@@ -28,7 +28,7 @@ export function renew(texts: readonly string[], output: string, now: number): st
     const path = join(folder, hostFiles.certificate);
     return [
       { path: ca, content: authority.certificate, isSecret: false },
-      { path, content: authority.issue(name, publicKeyIn(path)), isSecret: false },
+      { path, content: authority.issue(name, publicKeyIn(path), setUp.hosts), isSecret: false },
     ];
   });
   writeFiles([...saved.files(setUp), ...renewed]);

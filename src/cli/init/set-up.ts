@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { z } from 'zod';
 import { canonicalHost, formatHostPort, isLoopback, parseHostPort } from '../../config/address.ts';
 import { defaultPorts } from '../../config/ports.ts';
+import { possibleProcessNames } from '../../config/processes.ts';
 import { host, hostPort, nameText, network } from '../../config/values.ts';
 
 /** A host, which runs one peer. */
@@ -179,6 +180,7 @@ function mergedOptions(known: SiteOptions, requested: SiteOptions): SiteOptions 
 
 function mergedHosts(known: readonly Host[], requested: RequestedSetUp): Host[] {
   rejectDuplicates(requested.hosts);
+  rejectWorkerNames(known, requested.hosts);
   const hosts = new Map([...known, ...requested.hosts].map((each) => [each.name, each]));
   for (const name of new Set(requested.removed)) {
     if (requested.hosts.some((each) => each.name === name))
@@ -244,6 +246,16 @@ function rejectChanges(known: SetUp, extended: SetUp): void {
 }
 
 /** Rejects duplicate names and addresses. Names are compared without case, because some file systems ignore it. */
+/** A new host must not have a name that is already in the certificate of another host. */
+function rejectWorkerNames(known: readonly Host[], requested: readonly Host[]): void {
+  for (const { name } of requested) {
+    if (known.some((each) => each.name === name)) continue;
+    const owner = known.find((each) => possibleProcessNames(each.name).includes(name));
+    if (owner !== undefined)
+      throw new Error(`${name} is the name of a worker process of ${owner.name}; choose another`);
+  }
+}
+
 function rejectDuplicates(hosts: readonly Host[]): void {
   for (const [at, { name, address }] of hosts.entries()) {
     const other = hosts

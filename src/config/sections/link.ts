@@ -15,7 +15,7 @@ export const link = z.strictObject({
     .exactOptional(
       z.strictObject({
         certificate: filePath.describe(
-          "PEM file of this peer's certificate. It must have the peer's `name` as a DNS subject alternative name.",
+          "PEM file of this peer's certificate. It must have the peer's `name` as a DNS subject alternative name, and `NAME.2` and so on for further worker processes.",
         ),
         key: filePath.describe("PEM file of the certificate's private key."),
         ca: filePath.describe('PEM file of the CA that signs the certificates of all peers.'),

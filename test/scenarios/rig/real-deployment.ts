@@ -80,11 +80,8 @@ export class RealDeployment implements Deployment {
     t.after(() => this.#stop());
   }
 
-  /**
-   * Starts the site, and waits until all processes of all peers are linked.
-   * @param changes top-level keys that replace the generated ones, for the address of each host
-   */
-  async start(t: TestContext, changes: (host: string) => object = () => ({})): Promise<void> {
+  /** Starts the site, and waits until all processes of all peers are linked. */
+  async start(t: TestContext): Promise<void> {
     const { gatewayHosts, transport } = this.plan;
     const hosts = [...gatewayHosts, ...this.peers.map((peer) => this.#hostOf(peer))];
     const names = [`DNS:${carrierDomain}`, ...hosts.map((host) => `IP:${host}`)];
@@ -99,7 +96,7 @@ export class RealDeployment implements Deployment {
     await this.#wire.listening();
     const secure = ['--tls-certificate', files.certificate, '--tls-key', files.key];
     const sip = { dns: { servers: [dns.address] }, connections: { serverCa: files.certificate } };
-    await this.#init(sip, transport === 'TLS' ? secure : [], changes);
+    await this.#init(sip, transport === 'TLS' ? secure : []);
     for (const peer of this.peers) this.#startPeer(peer);
     await this.#waitUntilLinked();
   }
@@ -279,11 +276,7 @@ export class RealDeployment implements Deployment {
   }
 
   /** Runs `sailring init`, and edits only what it has no option for: pools, remote servers and the WebSocket port. */
-  async #init(
-    sip: object,
-    options: readonly string[],
-    changes: (host: string) => object,
-  ): Promise<void> {
+  async #init(sip: object, options: readonly string[]): Promise<void> {
     const { config, workers, instances, transport } = this.plan;
     const write = (name: string, text: string): string => {
       writeFileSync(join(this.#folder, name), text);
@@ -325,7 +318,6 @@ export class RealDeployment implements Deployment {
           address: this.#hostOf(peer),
           port: ports.ws,
         });
-      for (const [key, value] of Object.entries(changes(this.#hostOf(peer)))) file.set(key, value);
       writeFileSync(this.#fileOf(peer), file.toString());
     }
   }
