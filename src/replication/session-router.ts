@@ -76,6 +76,8 @@ export class SessionRouter {
    * that run another kind of application, and peers whose protocol level is too low.
    */
   #unable: readonly string[] = [];
+  /** The other instances that have this instance's gossip address, and therefore fail together with its host. */
+  #sameHost: readonly string[] = [];
   /**
    * The fingerprint ({@link stateOf}) of the cluster at the last call of {@link viewChanged}, kept to detect changes.
    */
@@ -96,8 +98,7 @@ export class SessionRouter {
       self,
       epoch,
       counters,
-      placesOf: (key, homes, without) =>
-        this.#placement.of(key, homes, [...without, ...this.#unable]),
+      placesOf: (key, homes, without) => this.#placesOf(key, homes, [...without, ...this.#unable]),
       seen: (instance) => {
         const { state, announced } = this.#members.get(instance) ?? {};
         if (announced === undefined || state === 'dead' || state === 'left') return undefined;
@@ -138,7 +139,23 @@ export class SessionRouter {
         return !runsAlike || level < featureLevels.peerRequests;
       })
       .map(({ name }) => name);
+    const { self, instances } = cluster.view;
+    const host = this.#members.get(self)?.address;
+    this.#sameHost = known
+      .filter(({ name, address }) => address === host && name !== self && instances.has(name))
+      .map(({ name }) => name);
     this.store.viewChanged();
+  }
+
+  /**
+   * Returns the failover targets of a session for the failure of this process, and then those for the failure of its
+   * host. Only the primary chooses, and it sends the list to the replicas, so peers need not agree on this rule.
+   */
+  #placesOf(key: string, homes: readonly string[], without: readonly string[]): readonly string[] {
+    const places = this.#placement.of(key, homes, without);
+    if (!places.some((name) => this.#sameHost.includes(name))) return places;
+    const elsewhere = this.#placement.of(key, homes, [...without, ...this.#sameHost]);
+    return [...new Set([...places, ...elsewhere])];
   }
 
   stop(): void {

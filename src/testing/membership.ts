@@ -105,5 +105,6 @@ function memberOf(
   tags: Member['tags'],
   incarnation: number,
 ): Member {
-  return { name, address: name, port: 7946, tags, state, incarnation };
+  // The worker processes `p1` and `p1.2` share a host.
+  return { name, address: name.replace(/\.\d+$/u, ''), port: 7946, tags, state, incarnation };
 }

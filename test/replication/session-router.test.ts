@@ -61,8 +61,12 @@ class Sides {
   /** SIP requests that went over links. */
   readonly passed: Envelope[] = [];
 
+  /** The first letter of a name is its host. */
   constructor(names: readonly string[], without: readonly string[] = []) {
-    const members = [...names, ...without].map((name) => moduleMember(name));
+    const members = [...names, ...without].map((name) => ({
+      ...moduleMember(name),
+      address: name[0]!,
+    }));
     for (const name of names) {
       const view = viewOf(name, members, performance.now(), viewOf(name, [], 0));
       const cluster = { view, members: () => members };
@@ -125,6 +129,27 @@ function envelopeFor(instance: string, hop: Envelope['hop'] = 1): Envelope {
 
 const bye = parsed(request({ method: 'BYE', toTag: 't' }));
 const missed = (): boolean => assert.fail('it is not for the application here');
+
+describe('the replicas of a session', () => {
+  it('include one on another host, and a second only if the failover target shares the host', async () => {
+    const names = ['a', 'a.2', 'a.3', 'b', 'b.2', 'b.3'];
+    const counts = new Set<number>();
+    for (const primary of names) {
+      const sides = new Sides(names);
+      await sides.begin(primary);
+      const replicas = names.filter((name) => sides.all.get(name)!.store.status.copies === 1);
+      assert.equal(replicas.filter((name) => name[0] !== primary[0]).length, 1, primary);
+      counts.add(replicas.length);
+    }
+    assert.deepEqual(counts, new Set([1, 2]));
+  });
+
+  it('stay on the host if there is no other', async () => {
+    const sides = new Sides(['a', 'a.2']);
+    await sides.begin('a');
+    assert.equal(sides.all.get('a.2')!.store.status.copies, 1);
+  });
+});
 
 describe('a request that comes to a copy', () => {
   it('goes on to who holds the session, by SIP and by HTTP', async () => {

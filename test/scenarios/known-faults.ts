@@ -72,12 +72,6 @@ const knownFaults: readonly KnownFault[] = [
       /^the overview (still )?counts \d+ calls|still has holds|^a routing key stayed at the draining/u,
   },
   {
-    name: 'a worker process of the same peer may hold the only replica of a session',
-    applies: ({ instances, workers }, scenario) =>
-      instances === 'embedded' && workers === '2' && scenario === 'peer-dies',
-    message: /^the BYE of a call at \S+ got 481/u,
-  },
-  {
     name: 'after a handover, logs and metrics name the draining instance instead of the one that responded',
     applies: ({ instances }, scenario) => instances === 'embedded' && scenario === 'drain',
     message: /^sailring_requests_total|line of .* has instance/u,
