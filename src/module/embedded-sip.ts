@@ -77,6 +77,11 @@ export class EmbeddedSip {
     this.#run(this.#transactions.handle({ kind: 'request', message }, this.#options.now()), key);
   }
 
+  hasTransaction(request: Buffer): boolean {
+    const parsed = parseSipMessage(request);
+    return parsed.ok && this.#transactions.has(parsed.message);
+  }
+
   /** Lists the requests that have no final response yet, each with the key of its session. */
   *work(): Generator<readonly [key: string, work: object]> {
     for (const request of this.#unanswered.values()) yield [request.key, request];

@@ -83,6 +83,10 @@ export class ReplicatedStore implements SessionStore {
     return this.#records.size > 0;
   }
 
+  get activity(): SessionActivity | undefined {
+    return this.#activity;
+  }
+
   /** Lists the keys of the sessions and replicas. */
   *keys(): Generator<string> {
     for (const { key, isOver } of this.#records.values()) if (!isOver) yield key;

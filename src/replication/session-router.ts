@@ -188,6 +188,14 @@ export class SessionRouter {
     return mayBeEarly && this.#options.dialogs.isRinging(callName(callId));
   }
 
+  /**
+   * Transactions are not replicated, so only this instance can absorb a retransmission or the ACK of its own rejection.
+   * The check parses the request again, so it is made only for a request that would otherwise leave.
+   */
+  #hasTransaction(message: Buffer): boolean {
+    return this.store.activity?.hasTransaction(message) === true;
+  }
+
   #toPrimary(
     message: Buffer,
     envelope: Envelope,
@@ -195,9 +203,11 @@ export class SessionRouter {
     here: () => boolean,
   ): boolean {
     const { keyDigest } = envelope;
+    if (this.store.holderOf(keyDigest) !== undefined && this.#hasTransaction(message))
+      return here();
     const primary = this.#primaryFor(envelope);
     if (primary !== undefined && this.#passSip(primary, message, envelope)) return true;
-    if (!this.#mayBeElsewhere(envelope, request)) return here();
+    if (!this.#mayBeElsewhere(envelope, request) || this.#hasTransaction(message)) return here();
     const pass = (primary: string): boolean => this.#passSip(primary, message, envelope);
     this.#ask(keyDigest, pass, () => {
       if (this.#mayBeOutOfReach(request, keyDigest)) this.#drop('session-out-of-reach');

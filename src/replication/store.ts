@@ -23,12 +23,14 @@ export interface SessionOwner {
   makeRoom(): boolean;
 }
 
-/** The part of an application's state that is not replicated, which a drain must take into account. */
+/** The part of an application's state that is not replicated, which stays here when a session moves. */
 export interface SessionActivity {
   /** Whether the application can restart a session's timers at another instance. If not, its sessions stay in a drain. */
   readonly canResume: boolean;
   /** Lists the ringing calls and the requests in progress, each with the key of its session. */
   work(): Iterable<readonly [key: string, work: object]>;
+  /** Returns whether a request belongs to a server transaction of the application. */
+  hasTransaction(request: Buffer): boolean;
   /** Called once the other peers have had time to learn of a drain, before the first session is handed over. */
   drainBegan(): void;
   /** Called when another instance has become the primary of a session, for any reason. */

@@ -195,6 +195,20 @@ export class ServerTransactions {
   }
 
   /**
+   * Returns whether a request belongs to a transaction in the table: it is a retransmission, or the ACK of a failure
+   * response (RFC 3261 section 17.2.3).
+   */
+  has(request: SipMessage): boolean {
+    const { topVia, method } = request;
+    if (topVia === undefined) return false;
+    const entry = this.#byKey.get(
+      this.#keyOf(request, topVia, method === 'ACK' ? 'INVITE' : method),
+    );
+    // The ACK of a 2xx belongs to the dialog, even if the client has reused the branch of its INVITE.
+    return method === 'ACK' ? (entry?.response?.status ?? 0) >= 300 : entry !== undefined;
+  }
+
+  /**
    * @throws {Error} on a response to a transaction that already has a final response
    * @throws {TypeError} if a header or the reason phrase of a response contains a line break
    */

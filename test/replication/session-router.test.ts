@@ -169,6 +169,18 @@ describe('a request that comes to a copy', () => {
     assert.equal(sides.counters.get('sessions', 'passed-on'), 2);
   });
 
+  it('stays there if it belongs to a transaction of that instance', async () => {
+    const sides = new Sides(['a', 'b']);
+    await sides.begin('a');
+    const copy = sides.all.get('b')!;
+    const ignore = (): void => undefined;
+    const idle = { canResume: true, work: () => [], drainBegan: ignore, moved: ignore };
+    copy.store.observe({ ...idle, hasTransaction: (bytes) => bytes === bye.bytes });
+    for (const hop of [1, 2] as const)
+      assert.ok(copy.sip(bye.bytes, envelopeFor('b', hop), bye, () => true));
+    assert.deepEqual([sides.passed, copy.store.holderOf(key)], [[], 'a']);
+  });
+
   it('is served there when it has gone far enough, or the holder is out of reach', async () => {
     for (const isCut of [false, true]) {
       const sides = new Sides(['a', 'b']);

@@ -76,12 +76,6 @@ const knownFaults: readonly KnownFault[] = [
     applies: ({ instances }, scenario) => instances === 'embedded' && scenario === 'drain',
     message: /^sailring_requests_total|line of .* has instance/u,
   },
-  {
-    name: "the ACK to a module's 503 follows the session to the next instance",
-    applies: ({ instances, attempt }, scenario) =>
-      instances === 'embedded' && attempt === 'rejected' && scenario === 'peer-dies',
-    message: /^ACK .* reached|got no ACK for its 503/u,
-  },
 ];
 
 const seen = new Set<KnownFault>();

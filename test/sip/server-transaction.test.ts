@@ -655,3 +655,11 @@ describe('a branch that is the magic cookie alone', () => {
     assert.deepEqual(bench.takeEvents(), ['deliver INVITE', 'deliver INVITE', 'retransmission']);
   });
 });
+
+it('the table has a retransmission and the ACK of a failure, but not the ACK of a 2xx', () => {
+  const ack = request({ method: 'ACK', toTag: 'tag1' });
+  const found = (status: number): boolean[] =>
+    [request(), ack, request({ branch: 'z9hG4bKb' })].map((it) => invited(status).table.has(it));
+  assert.deepEqual(found(503), [true, true, false]);
+  assert.deepEqual(found(200), [true, false, false]);
+});

@@ -155,6 +155,7 @@ export class EmbeddedApplicationHost implements Application {
     sessions.observe({
       canResume: application.resumed !== undefined,
       work: () => this.#work(),
+      hasTransaction: (request) => this.#sip?.hasTransaction(request) === true,
       // The connections of a session follow it later. The others have no reason to stay.
       drainBegan: () => this.#endConnections((key) => sessions.find(key) === undefined),
       moved: (key) => this.#sessionMoved(key),
