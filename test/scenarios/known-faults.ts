@@ -71,11 +71,6 @@ const knownFaults: readonly KnownFault[] = [
     message:
       /^the overview (still )?counts \d+ calls|still has holds|^a routing key stayed at the draining/u,
   },
-  {
-    name: 'after a handover, logs and metrics name the draining instance instead of the one that responded',
-    applies: ({ instances }, scenario) => instances === 'embedded' && scenario === 'drain',
-    message: /^sailring_requests_total|line of .* has instance/u,
-  },
 ];
 
 const seen = new Set<KnownFault>();

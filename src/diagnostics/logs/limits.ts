@@ -20,7 +20,7 @@ export const recordLimits = {
   unreachableMs: 5_000,
   /** The longest time that a stopping peer takes to hand its unfinished records over. */
   handoverMs: 2_000,
-  /** The time after a BYE in which the reports of other peers can still complete the record. */
+  /** The time after a BYE or a final response in which the reports of other peers can still complete the record. */
   settleMs: 500,
   /** The time after a rejection in which another INVITE belongs to the same call, as after a redirect. */
   retryMs: 4_000,

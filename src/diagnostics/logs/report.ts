@@ -50,7 +50,7 @@ export interface Facts {
   ringingMs?: number | undefined;
   /** The final responses, earliest first. A forked INVITE can have several. */
   responses?: readonly SeenResponse[] | undefined;
-  /** The instance that sent a 2xx to the INVITE. */
+  /** The instance that sent the final response. For an INVITE, only a 2xx counts. */
   answeredBy?: string | undefined;
   /** Why a peer dropped the request. */
   dropCause?: string | undefined;
@@ -128,7 +128,7 @@ export function routingOf(facts: Facts): Record<string, string | number | undefi
     transport,
     peer,
     trunk: origin ?? trunk,
-    instance: instance ?? sender,
+    instance: answeredBy ?? instance ?? sender,
     destination,
     reason: routes[0]?.reason,
     attempts: request && routes.length,

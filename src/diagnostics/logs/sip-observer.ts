@@ -73,10 +73,13 @@ export class SipObserver implements Partial<SipEvents> {
     this.#report(request, { responses: [response] });
   }
 
-  /** Observes a message of an instance, to learn which of the instances that were tried has answered a call. */
+  /**
+   * Observes a message of an instance, to learn which instance has responded. The ingress peer cannot know that if a
+   * request was forwarded to its session's primary. The rejection of an INVITE is left out, because it may fail over.
+   */
   sentBy(instance: string, message: SipMessage): void {
-    const isAnswer = message.status >= 200 && message.status < 300;
-    if (isAnswer && message.cseqMethod === 'INVITE')
+    const { status, cseqMethod } = message;
+    if (status >= 200 && (status < 300 || cseqMethod !== 'INVITE'))
       this.#report(message, { answeredBy: instance });
   }
 

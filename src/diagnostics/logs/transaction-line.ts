@@ -10,7 +10,7 @@ export const transactionLine: RecordKind = {
 
   waitMs([report]) {
     if (report?.request === undefined) return transactionLimits.timeoutMs;
-    if (report.responses !== undefined) return 0;
+    if (report.responses !== undefined) return recordLimits.settleMs;
     const isRinging = report.method === 'INVITE' && report.isProceeding === true;
     return isRinging ? recordLimits.ringingMs : transactionLimits.timeoutMs;
   },

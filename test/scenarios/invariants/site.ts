@@ -55,8 +55,10 @@ function* requestCounts({ journal, metrics }: Evidence): Iterable<string> {
     counts.set(series, { ...both, [kind]: both[kind] + by });
   };
   // A peer may respond to a CANCEL itself and still pass it on, so either of them may count as serving it.
+  // After a handover, a request counts at the instance to which its ingress peer sent it, which may have forwarded it.
+  const hasHandover = [...journal.replaced].some((it) => !journal.deadServers.has(it));
   const seriesOf = (method: string, status: string, instance: string): string =>
-    `${method} ${status}${method === 'CANCEL' ? '' : ` at ${instance}`}`;
+    `${method} ${status}${method === 'CANCEL' || hasHandover ? '' : ` at ${instance}`}`;
   const sample =
     /^sailring_requests_total\{protocol="\w+",method="(\w+)",status="(\w+)",served_by="(.+)"\} ([1-9]\d*)$/gmu;
   for (const [, method, status, instance, count] of metrics.matchAll(sample))
