@@ -138,7 +138,7 @@ describe('the replicas of a session', () => {
       const sides = new Sides(names);
       await sides.begin(primary);
       const replicas = names.filter((name) => sides.all.get(name)!.store.status.copies === 1);
-      assert.equal(replicas.filter((name) => name[0] !== primary[0]).length, 1, primary);
+      assert.equal(replicas.filter((name) => !name.startsWith(primary[0]!)).length, 1, primary);
       counts.add(replicas.length);
     }
     assert.deepEqual(counts, new Set([1, 2]));

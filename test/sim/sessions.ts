@@ -312,10 +312,15 @@ class SessionsRun {
     const isApart = this.#options.disturbance === 'partition';
     // Each side of a partition ends what it has.
     if (!isApart) this.#judgeEnds();
+    // Both sides may answer a duplicated INVITE. The caller's BYE for the second dialog can then reach the wrong side.
+    const hasMissedBye = ({ call }: Story): boolean =>
+      this.#cluster.trace.ofCall(call.callId).includes('481 to BYE');
     for (const { name, application, defects } of this.#cluster.running) {
       const { held, copies } = application.sessions.status;
       // Whose end nobody told the module of has not ended for it.
-      const isLeft = held + copies > 0 && (!isApart || this.#wronged === 0);
+      const isLeft =
+        held + copies > 0 &&
+        (!isApart || (this.#wronged === 0 && !this.#stories.some(hasMissedBye)));
       if (isLeft) this.#faults.push(`${name} has ${held} sessions, ${copies} copies`);
       for (const defect of defects) this.#faults.push(`${name}: ${String(defect)}`);
     }
