@@ -77,6 +77,8 @@ export class SessionRouter {
    * that run another kind of application, and peers whose protocol level is too low.
    */
   #unable: readonly string[] = [];
+  /** The other instances that have this instance's gossip address, and therefore fail together with its host. */
+  #sameHost: readonly string[] = [];
   /**
    * The fingerprint ({@link stateOf}) of the cluster at the last call of {@link viewChanged}, kept to detect changes.
    */
@@ -97,8 +99,7 @@ export class SessionRouter {
       self,
       epoch,
       counters,
-      placesOf: (key, homes, without) =>
-        this.#placement.of(key, homes, [...without, ...this.#unable]),
+      placesOf: (key, homes, without) => this.#placesOf(key, homes, [...without, ...this.#unable]),
       seen: (instance) => {
         const { state, announced } = this.#members.get(instance) ?? {};
         if (announced === undefined || state === 'dead' || state === 'left') return undefined;
@@ -139,7 +140,27 @@ export class SessionRouter {
         return !runsAlike || level < featureLevels.peerRequests;
       })
       .map(({ name }) => name);
+    const { self, instances } = cluster.view;
+    const host = this.#members.get(self)?.address;
+    this.#sameHost = known
+      .filter(({ name, address }) => address === host && name !== self && instances.has(name))
+      .map(({ name }) => name);
     this.store.viewChanged();
+  }
+
+  /**
+   * Returns the failover targets of a session for the failure of this process, and then those for the failure of its
+   * host. Only the primary chooses, and it sends the list to the replicas, so peers need not agree on this rule.
+   */
+  #placesOf(
+    key: KeyDigest,
+    homes: readonly string[],
+    without: readonly string[],
+  ): readonly string[] {
+    const places = this.#placement.of(key, homes, without);
+    if (!places.some((name) => this.#sameHost.includes(name))) return places;
+    const elsewhere = this.#placement.of(key, homes, [...without, ...this.#sameHost]);
+    return [...new Set([...places, ...elsewhere])];
   }
 
   stop(): void {
@@ -172,6 +193,14 @@ export class SessionRouter {
     return mayBeEarly && this.#options.dialogs.isRinging(callName(callId));
   }
 
+  /**
+   * Transactions are not replicated, so only this instance can absorb a retransmission or the ACK of its own rejection.
+   * The check parses the request again, so it is made only for a request that would otherwise leave.
+   */
+  #hasTransaction(message: Buffer): boolean {
+    return this.store.activity?.hasTransaction(message) === true;
+  }
+
   #toPrimary(
     message: Buffer,
     envelope: Envelope,
@@ -179,9 +208,11 @@ export class SessionRouter {
     here: () => boolean,
   ): boolean {
     const { keyDigest } = envelope;
+    if (this.store.holderOf(keyDigest) !== undefined && this.#hasTransaction(message))
+      return here();
     const primary = this.#primaryFor(envelope);
     if (primary !== undefined && this.#passSip(primary, message, envelope)) return true;
-    if (!this.#mayBeElsewhere(envelope, request)) return here();
+    if (!this.#mayBeElsewhere(envelope, request) || this.#hasTransaction(message)) return here();
     const pass = (primary: string): boolean => this.#passSip(primary, message, envelope);
     this.#ask(keyDigest, pass, () => {
       if (this.#mayBeOutOfReach(request, keyDigest)) this.#drop('session-out-of-reach');

@@ -5,8 +5,6 @@ interface KnownFault {
   readonly name: string;
   readonly applies: (row: Row, scenario: string) => boolean;
   readonly message: RegExp;
-  /** Whether only real processes show the fault. */
-  readonly isEndToEnd?: boolean;
 }
 
 const isSprayed = ({ transport, sprayer }: Row): boolean =>
@@ -53,29 +51,6 @@ const knownFaults: readonly KnownFault[] = [
       instances === 'sidecar' && workers === '2' && scenario === 'server-dies',
     message: /^the overview still counts \d+ calls/u,
   },
-  {
-    name: 'a worker process of the same peer may hold the only replica of a session',
-    applies: ({ instances, workers }, scenario) =>
-      instances === 'embedded' && workers === '2' && scenario === 'peer-dies',
-    message: /^the BYE of a call at \S+ got 481/u,
-  },
-  {
-    name: 'after a handover, logs and metrics name the draining instance instead of the one that responded',
-    applies: ({ instances }, scenario) => instances === 'embedded' && scenario === 'drain',
-    message: /^sailring_requests_total|line of .* has instance/u,
-  },
-  {
-    name: "the ACK to a module's 503 follows the session to the next instance",
-    applies: ({ instances, attempt }, scenario) =>
-      instances === 'embedded' && attempt === 'rejected' && scenario === 'peer-dies',
-    message: /^ACK .* reached|got no ACK for its 503/u,
-  },
-  {
-    name: 'a worker process rejects the link certificate that sailring init has issued for its peer',
-    applies: ({ workers }, scenario) => workers === '2' && scenario === 'start',
-    message: /is for DNS:p\d, not for this peer, p\d\.2/u,
-    isEndToEnd: true,
-  },
 ];
 
 const seen = new Set<KnownFault>();
@@ -91,8 +66,6 @@ export function unexplained(violations: readonly string[], row: Row, scenario: s
 }
 
 /** Returns the names of the faults that have explained no violation so far. */
-export function unseenFaults(isEndToEnd: boolean): string[] {
-  return knownFaults
-    .filter((fault) => (fault.isEndToEnd ?? false) === isEndToEnd && !seen.has(fault))
-    .map(({ name }) => name);
+export function unseenFaults(): string[] {
+  return knownFaults.filter((fault) => !seen.has(fault)).map(({ name }) => name);
 }

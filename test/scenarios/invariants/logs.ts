@@ -119,13 +119,21 @@ function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
   const to = receivers.at(-1);
   const isIncoming = from.role !== 'server';
   const isOutgoing = to !== undefined && to.role !== 'server';
+  const instance = isOutgoing ? from.name : to?.name;
+  // A module that has handed its sessions over is still named for the requests that it forwards.
+  const drained = [...journal.replaced].flatMap((it) =>
+    journal.deadServers.has(it) ? [] : it.name,
+  );
   // No party sees an attempt at a dead server.
   const unseenMax = journal.deadServers.size;
   return {
     status: final?.message.status,
     direction: isIncoming ? 'incoming' : isOutgoing ? 'outgoing' : 'internal',
     trunk: from.role === 'gateway' || to?.role === 'gateway' ? plan.trunk : undefined,
-    ...(to !== undefined && { instance: isOutgoing ? from.name : to.name }),
+    ...(instance !== undefined && {
+      instance:
+        drained.length === 0 ? instance : (it: string) => [instance, ...drained].includes(it),
+    }),
     attempts:
       unseenMax === 0
         ? receivers.length
