@@ -7,6 +7,7 @@ const cores = ['base', 'sip', 'http', 'dcr', 'ring', 'gossip'];
 const features = [
   'routing',
   'availability',
+  'overload',
   'sip-proxy',
   'http-proxy',
   'calls',

@@ -11,6 +11,7 @@ const pure = [
   'cluster',
   'routing',
   'availability',
+  'overload',
   'sip-proxy',
   'http-proxy',
   'calls',

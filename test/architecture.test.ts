@@ -210,6 +210,7 @@ describe('The lint rules for pure code', () => {
     'cluster',
     'routing',
     'availability',
+    'overload',
     'sip-proxy',
     'http-proxy',
     'calls',

@@ -44,11 +44,12 @@ export class Access {
         message: `the Host header must name a loopback address or ${this.#address}; set admin.token to allow other names`,
       };
     }
-    const given = tokenOf(authorization ?? '');
-    if (given === undefined) return { status: 401, message: 'a bearer token is required' };
-    if (timingSafeEqual(digest(given), this.#tokenDigest)) return undefined;
+    const presented = tokenOf(authorization ?? '');
+    if (presented === undefined) return { status: 401, message: 'a bearer token is required' };
+    if (timingSafeEqual(digest(presented), this.#tokenDigest)) return undefined;
     const isReader =
-      this.#readTokenDigest !== undefined && timingSafeEqual(digest(given), this.#readTokenDigest);
+      this.#readTokenDigest !== undefined &&
+      timingSafeEqual(digest(presented), this.#readTokenDigest);
     if (isReader && isReading) return undefined;
     if (isReader) return { status: 403, message: readOnlyError };
     return { status: 401, message: 'the bearer token is not valid' };

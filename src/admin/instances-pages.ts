@@ -121,10 +121,10 @@ class InstancesPages {
   }
 
   async put({ rest: name, body, query, by }: AdminRequest): Promise<Answer> {
-    const given = objectOf(await body());
-    if (given !== undefined && ('sip' in given || 'http' in given))
-      return this.#register(name, given, by);
-    const flags = given && merged(this.#source.instance(name), given);
+    const submitted = objectOf(await body());
+    if (submitted !== undefined && ('sip' in submitted || 'http' in submitted))
+      return this.#register(name, submitted, by);
+    const flags = submitted && merged(this.#source.instance(name), submitted);
     if (flags === undefined) return json(400, { error: usage });
     if (!isName(name)) return invalidName();
     const known = [...this.#members(), ...this.#servers.servers, ...this.#source.instances()];
@@ -153,11 +153,11 @@ class InstancesPages {
 
   async #register(
     name: string,
-    given: Readonly<Record<string, unknown>>,
+    submitted: Readonly<Record<string, unknown>>,
     by: string,
   ): Promise<Answer> {
     if (!isName(name)) return invalidName();
-    const read = readRegistration(name, given);
+    const read = readRegistration(name, submitted);
     if (!read.ok) return json(400, { error: read.error });
     const { server } = read;
     if (this.#members().some((member) => member.name === name && member.status !== undefined))
@@ -180,13 +180,13 @@ class InstancesPages {
  */
 function merged(
   known: InstanceFlags | undefined,
-  given: Readonly<Record<string, unknown>>,
+  submitted: Readonly<Record<string, unknown>>,
 ): InstanceFlags | undefined {
-  const names = Object.keys(given);
+  const names = Object.keys(submitted);
   if (names.length === 0 || names.some((name) => !settable.includes(name))) return undefined;
   const { quiesceMs, ...lasting } = known ?? { status: 'enabled' as const };
-  const before = given['status'] === undefined ? { ...lasting, quiesceMs } : lasting;
-  const all: Readonly<Record<string, unknown>> = { ...before, ...given };
+  const before = submitted['status'] === undefined ? { ...lasting, quiesceMs } : lasting;
+  const all: Readonly<Record<string, unknown>> = { ...before, ...submitted };
   const kinds = Object.entries(all).filter(([, value]) => value !== null);
   return readInstanceFlags(Object.fromEntries(kinds));
 }

@@ -88,9 +88,9 @@ class KeyPages {
 
   async change(request: AdminRequest): Promise<Answer> {
     if (this.#source.list() === undefined) return plain;
-    const given = this.#read(await request.body());
-    if (typeof given === 'string') return json(400, { error: given });
-    const { change, key, isForced } = given;
+    const submitted = this.#read(await request.body());
+    if (typeof submitted === 'string') return json(400, { error: submitted });
+    const { change, key, isForced } = submitted;
     const id = this.#source.idOf(key);
     const obstacle = isForced ? undefined : await this.#obstacle(change, id);
     if (obstacle !== undefined) return json(409, { error: explained(change, id, obstacle) });

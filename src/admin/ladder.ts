@@ -2,7 +2,7 @@ import type { RoutingReason } from '../routing/envelope.ts';
 import type { Hop, HopFailure, TracedPeer } from '../diagnostics/trace/index.ts';
 
 /** One line of the ladder diagram before it is formatted. */
-interface Rung {
+interface LadderLine {
   readonly atMs: number;
   /** Identifies a line of the diagram across successive polls, so that it is printed only once. */
   readonly id: string;
@@ -30,7 +30,7 @@ export class Ladder {
    * Returns the lines of the diagram that earlier calls have not returned. The first call returns at least one line.
    */
   lines(peers: readonly TracedPeer[]): readonly string[] {
-    const rungs = allRungs(peers);
+    const rungs = allLines(peers);
     const gaps = peers.flatMap(gapsOf).filter((gap) => !this.#printed.has(gap));
     for (const gap of gaps) this.#printed.add(gap);
     if (!this.#hasBegun && rungs.length === 0) gaps.push(emptyText(peers));
@@ -38,7 +38,7 @@ export class Ladder {
     return [...this.#fresh(rungs), ...gaps];
   }
 
-  #fresh(rungs: readonly Rung[]): readonly string[] {
+  #fresh(rungs: readonly LadderLine[]): readonly string[] {
     const fresh = rungs.filter(({ id }) => !this.#printed.has(id));
     for (const { id, hop, peer } of fresh) {
       this.#printed.add(id);
@@ -54,7 +54,7 @@ export class Ladder {
     return [...groups].flatMap(([group, rungs]) => this.#groupLines(group, rungs));
   }
 
-  #groupLines(group: string, rungs: readonly Rung[]): readonly string[] {
+  #groupLines(group: string, rungs: readonly LadderLine[]): readonly string[] {
     const lines = rungs.map((rung) => this.#line(rung));
     if (group === this.#group) return lines;
     const before = this.#group === '' ? [] : [''];
@@ -62,12 +62,12 @@ export class Ladder {
     return [...before, visible(titleOf(rungs[0]!.hop)), ...lines];
   }
 
-  #line({ atMs, peer, hop, step }: Rung): string {
+  #line({ atMs, peer, hop, step }: LadderLine): string {
     const { source, peer: width } = this.#widths;
     const isRequest = step === 'request';
     const from = (isRequest ? hop.source : '').padEnd(source);
-    const taker = isRequest && hop.taker !== '' ? `--> ${hop.taker.padEnd(width)}` : '';
-    const arrows = `${from} ${isRequest ? '-->' : '<--'} ${peer.padEnd(width)} ${taker.padEnd(width + 4)}`;
+    const receiver = isRequest && hop.taker !== '' ? `--> ${hop.taker.padEnd(width)}` : '';
+    const arrows = `${from} ${isRequest ? '-->' : '<--'} ${peer.padEnd(width)} ${receiver.padEnd(width + 4)}`;
     return visible(
       `${timeOf(atMs)}  ${whatOf(hop, step).padEnd(9)} ${arrows}  ${whyOf(hop, step)}`,
     ).trimEnd();
@@ -101,7 +101,7 @@ export function callFlows(peers: readonly TracedPeer[]): {
   readonly flows: readonly CallFlow[];
   readonly notices: readonly string[];
 } {
-  const rungs = allRungs(peers).toSorted((one, other) => one.atMs - other.atMs);
+  const rungs = allLines(peers).toSorted((one, other) => one.atMs - other.atMs);
   const flows = [...Map.groupBy(rungs, ({ hop }) => groupOf(hop)).values()].map((group) => ({
     title: visible(titleOf(group[0]!.hop)),
     steps: group.flatMap(flowSteps),
@@ -110,13 +110,13 @@ export function callFlows(peers: readonly TracedPeer[]): {
   return { flows, notices: notices.map(visible) };
 }
 
-function flowSteps(rung: Rung): readonly FlowStep[] {
+function flowSteps(rung: LadderLine): readonly FlowStep[] {
   const { hop, step } = rung;
   if (hop.kind !== 'answered') return [flowStep(rung, whyOf(hop, step))];
   return [flowStep(rung, whyOf(hop, step)), flowStep({ ...rung, step: 'answer' }, '')];
 }
 
-function flowStep({ atMs, peer, hop, step }: Rung, note: string): FlowStep {
+function flowStep({ atMs, peer, hop, step }: LadderLine, note: string): FlowStep {
   const isRejection = step === 'answer' && (hop.answer?.status ?? 0) >= 400;
   return {
     time: timeOf(atMs),
@@ -132,7 +132,7 @@ function flowStep({ atMs, peer, hop, step }: Rung, note: string): FlowStep {
   };
 }
 
-function allRungs(peers: readonly TracedPeer[]): readonly Rung[] {
+function allLines(peers: readonly TracedPeer[]): readonly LadderLine[] {
   return peers.flatMap((each) =>
     'silent' in each ? [] : each.hops.flatMap((hop) => rungsOf(each.peer, hop)),
   );
@@ -163,9 +163,9 @@ function visible(text: string): string {
   });
 }
 
-function rungsOf(peer: string, hop: Hop): readonly Rung[] {
+function rungsOf(peer: string, hop: Hop): readonly LadderLine[] {
   const { id, atMs, kind, ringing, answer, failure } = hop;
-  const rung = (step: Rung['step'], afterMs = 0): Rung => ({
+  const rung = (step: LadderLine['step'], afterMs = 0): LadderLine => ({
     id: `${peer} ${id} ${step}`,
     atMs: atMs + afterMs,
     peer,
@@ -193,13 +193,13 @@ function titleOf(hop: Hop): string {
   return `Call-ID ${name}, from ${from} to ${to}`;
 }
 
-function whatOf(hop: Hop, step: Rung['step']): string {
+function whatOf(hop: Hop, step: LadderLine['step']): string {
   if (step === 'request') return hop.method;
   if (step === 'failure') return '  -';
   return `  ${(step === 'ringing' ? hop.ringing : hop.answer)?.status ?? ''}`;
 }
 
-function whyOf(hop: Hop, step: Rung['step']): string {
+function whyOf(hop: Hop, step: LadderLine['step']): string {
   if (step === 'request') return requestText(hop);
   if (step === 'failure') return failureWords[hop.failure ?? 'broken'];
   if (step === 'ringing') return `after ${hop.ringing?.afterMs ?? 0} ms`;

@@ -54,14 +54,14 @@ async function put(
   audit: AuditLog,
   { body, query, by }: AdminRequest,
 ): Promise<Answer> {
-  const given = objectOf(await body());
-  const read = readPin(given);
+  const submitted = objectOf(await body());
+  const read = readPin(submitted);
   if (read === undefined) return json(400, { error: usage });
   const { key, instance } = read;
   const names = [...view().instances.keys()];
   if (!names.includes(instance) && query.get('create') !== '1')
     return unknownInstance(instance, names);
-  const named = given?.['pool'] === undefined ? undefined : (read.pool ?? defaultPool);
+  const named = submitted?.['pool'] === undefined ? undefined : (read.pool ?? defaultPool);
   const pool = poolOfPin(instance, named, view());
   if (typeof pool !== 'string') return pool;
   audit(`admin: key ${JSON.stringify(key)}${inPool(pool)} pinned to ${instance} by ${by}`);

@@ -28,9 +28,9 @@ export function policyPages(source: PolicySource, audit: AuditLog): readonly Rou
 }
 
 async function put(source: PolicySource, audit: AuditLog, request: AdminRequest): Promise<Answer> {
-  const given = objectOf(await request.body());
-  const change = readPolicy(given);
-  if (change === undefined || Object.keys(given ?? {}).some((name) => !(name in change))) {
+  const submitted = objectOf(await request.body());
+  const change = readPolicy(submitted);
+  if (change === undefined || Object.keys(submitted ?? {}).some((name) => !(name in change))) {
     const oneOf = (names: readonly string[]): string => names.map((it) => `"${it}"`).join(' or ');
     const error = `expected {"algorithm": ${oneOf(algorithms)}}, {"httpAlgorithm": ${oneOf(httpAlgorithms)}} or both, with no other members`;
     return json(400, { error });

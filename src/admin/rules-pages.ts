@@ -88,6 +88,6 @@ async function put(
 }
 
 /** Returns the rule file's name as the client gave it, or `rules` if that name is missing or unsafe to print. */
-function fileName(given: string | undefined): string {
-  return given !== undefined && /^[\x20-\x7e]{1,255}$/u.test(given) ? given : 'rules';
+function fileName(requested: string | undefined): string {
+  return requested !== undefined && /^[\x20-\x7e]{1,255}$/u.test(requested) ? requested : 'rules';
 }

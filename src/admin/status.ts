@@ -1,6 +1,6 @@
 import type { Counters } from '../base/counters.ts';
 import type { OtherProcess } from '../config/config.ts';
-import type { HttpWindowStatus } from '../http-proxy/windows.ts';
+import type { HttpWindowStatus } from '../overload/http-windows.ts';
 import type { PeerStatus } from './openapi/shapes.ts';
 import type { Route } from './route.ts';
 

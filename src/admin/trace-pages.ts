@@ -67,6 +67,6 @@ function wantedBy(query: ReadonlyMap<string, string>, pool: string | undefined):
     pool,
     keyDigest: key === '' || isKeyDigest(key) ? key : digestOf(key),
   };
-  const given = Object.entries(wanted).filter(([, value]) => value !== undefined && value !== '');
-  return Object.fromEntries(given);
+  const filters = Object.entries(wanted).filter(([, value]) => value !== undefined && value !== '');
+  return Object.fromEntries(filters);
 }

@@ -8,7 +8,7 @@ import { HoldAnnouncer } from './hold-announcer.ts';
 import { followsHolds } from './holds.ts';
 import { KeysInUse } from './keys-in-use.ts';
 import { LeaseAnnouncer } from './lease-announcer.ts';
-import { Leases, type PinTable } from './leases.ts';
+import { KeyOverrides, type PinTable } from './key-overrides.ts';
 import { OpenConnections, type OpenConnectionsParts } from './open-connections.ts';
 import { RegistrationAnnouncer } from './registration-announcer.ts';
 import { Registrations } from './registrations.ts';
@@ -56,7 +56,7 @@ export interface AffinityOptions {
 
 /** A peer's affinity state: its routing keys in use, its clients' connections, and all peers' holds and leases. */
 export class Affinity {
-  readonly leases: Leases;
+  readonly keyOverrides: KeyOverrides;
   readonly registrations: RegistrationAnnouncer;
   readonly announcer: LeaseAnnouncer;
   readonly holds: HoldAnnouncer;
@@ -76,8 +76,8 @@ export class Affinity {
       if (links().isUp(peer)) messenger.notify(peer, message);
     };
     const registrations = (this.#registered = new Registrations(clock.now));
-    this.leases = new Leases(registrations);
-    const common = { leases: this.leases, view, counters, clock, notify };
+    this.keyOverrides = new KeyOverrides(registrations);
+    const common = { keyOverrides: this.keyOverrides, view, counters, clock, notify };
     this.registrations = new RegistrationAnnouncer({
       ...common,
       registrations,
@@ -155,8 +155,8 @@ export class Affinity {
   /** Lists the digests that this peer knows to be in use, except registrations that expire within the given time. */
   *digestsInUse(registrationMsMin: number): Generator<KeyDigest> {
     const { now } = this.#options.clock;
-    yield* this.leases.holds.digests();
-    for (const { digest } of this.leases.all(now)) yield digest;
+    yield* this.keyOverrides.holds.digests();
+    for (const { digest } of this.keyOverrides.all(now)) yield digest;
     for (const keys of this.#keys.values()) for (const [digest] of keys.all(now)) yield digest;
     for (const digest of this.#registered.digests()) {
       const seconds = this.#registered.reportOf(digest)?.expiresSeconds ?? 0;
@@ -166,7 +166,7 @@ export class Affinity {
 
   /** Replaces the operators' pins. */
   pin(pins: PinTable): void {
-    this.leases.pin(pins);
+    this.keyOverrides.pin(pins);
     this.announcer.ownersChanged();
     this.holds.rescan();
     this.#schedule();

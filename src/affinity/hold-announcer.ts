@@ -7,12 +7,12 @@ import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
 import { hash64 } from '../sip/index.ts';
 import { followsHolds, isSameHold, type Hold } from './holds.ts';
 import type { KeysInUse } from './keys-in-use.ts';
-import type { Leases } from './leases.ts';
+import type { KeyOverrides } from './key-overrides.ts';
 import { leaseLimits } from './limits.ts';
 import type { OpenConnections } from './open-connections.ts';
 
 export interface HoldAnnouncerParts {
-  readonly leases: Leases;
+  readonly keyOverrides: KeyOverrides;
   readonly keys: ReadonlyMap<string, KeysInUse>;
   readonly connections: OpenConnections;
   readonly view: () => ClusterView;
@@ -97,11 +97,11 @@ export class HoldAnnouncer {
 
   receive(message: HoldAnnouncement | HoldsReset): void {
     if (message.kind === 'holds-reset') return this.#reset(message.reporter);
-    const { leases, connections } = this.#parts;
+    const { keyOverrides, connections } = this.#parts;
     const { digest, reporter, instance, state, sinceMs } = message;
     if (state === 'calls-ended' || state === 'connections-ended') {
       const basis = state === 'calls-ended' ? 'calls' : 'connections';
-      leases.holds.remove(digest, (hold) => isSameHold(hold, { reporter, instance, basis }));
+      keyOverrides.holds.remove(digest, (hold) => isSameHold(hold, { reporter, instance, basis }));
     } else if (state === 'moving') connections.follow(instance, digest);
     else this.#store(digest, { reporter, instance, basis: state, sinceMs });
     this.review(digest);
@@ -117,7 +117,7 @@ export class HoldAnnouncer {
   /** Handles the first or last call of a routing key at an instance. Only a hold can affect the other instances. */
   callsChanged(keys: KeysInUse, digest: KeyDigest): void {
     this.#updateCalls(keys, digest);
-    if (this.#parts.leases.holds.of(digest).length > 0) this.review(digest);
+    if (this.#parts.keyOverrides.holds.of(digest).length > 0) this.review(digest);
   }
 
   #updateCalls(keys: KeysInUse, digest: KeyDigest): void {
@@ -144,19 +144,19 @@ export class HoldAnnouncer {
   }
 
   #needsHold(instance: string, digest: KeyDigest): boolean {
-    const { leases } = this.#parts;
+    const { keyOverrides } = this.#parts;
     const view = this.#parts.view();
-    if (leases.holds.of(digest).length > 0) return true;
+    if (keyOverrides.holds.of(digest).length > 0) return true;
     if (view.instances.get(instance)?.status === 'draining') return true;
-    const leased = leases.leaseOf(digest, view)?.instance ?? instance;
-    return leased !== instance || leases.ownerOf(digest, view) !== instance;
+    const leased = keyOverrides.leaseOf(digest, view)?.instance ?? instance;
+    return leased !== instance || keyOverrides.ownerOf(digest, view) !== instance;
   }
 
   #hold(digest: KeyDigest, instance: string, basis: HoldBasis, monotonicSinceMs: number): void {
-    const { leases, clock } = this.#parts;
+    const { keyOverrides, clock } = this.#parts;
     const sinceMs = Math.round(clock.originMs + monotonicSinceMs);
     const hold = { reporter: this.#reporter, instance, basis, sinceMs };
-    const known = leases.holds.of(digest).find((each) => isSameHold(each, hold));
+    const known = keyOverrides.holds.of(digest).find((each) => isSameHold(each, hold));
     if (known?.basis !== basis) {
       if (this.#store(digest, hold)) this.#announce(digest, hold);
     } else if (this.#isUnannounced(digest, known)) this.#announce(digest, known);
@@ -189,12 +189,12 @@ export class HoldAnnouncer {
     if (instances.get(instance)?.isServer !== true || sinceMs <= this.#linkedAtMs) return true;
     const isCompeting = (hold: Hold): boolean =>
       hold.basis === 'calls' && hold.instance !== instance;
-    if (this.#parts.leases.holds.of(digest).some(isCompeting)) return true;
+    if (this.#parts.keyOverrides.holds.of(digest).some(isCompeting)) return true;
     return peers.successors(digest, leaseLimits.holdAnnouncers).includes(self);
   }
 
   #release(digest: KeyDigest, instance: string, basis: 'calls' | 'connections'): void {
-    const { holds } = this.#parts.leases;
+    const { holds } = this.#parts.keyOverrides;
     if (holds.size === 0) return;
     const ended = { reporter: this.#reporter, instance, basis };
     if (!holds.remove(digest, (hold) => isSameHold(hold, ended))) return;
@@ -203,8 +203,8 @@ export class HoldAnnouncer {
   }
 
   #store(digest: KeyDigest, hold: Hold): boolean {
-    const { leases, clock, counters } = this.#parts;
-    const isStored = leases.holds.put(digest, hold, clock.now());
+    const { keyOverrides, clock, counters } = this.#parts;
+    const isStored = keyOverrides.holds.put(digest, hold, clock.now());
     if (!isStored) counters.count('claims', 'full');
     return isStored;
   }
@@ -228,7 +228,7 @@ export class HoldAnnouncer {
   }
 
   #forget(reporter: string): void {
-    const { holds } = this.#parts.leases;
+    const { holds } = this.#parts.keyOverrides;
     const isOfReporter = (hold: Hold): boolean => hold.reporter === reporter;
     for (const digest of holds.digests()) holds.remove(digest, isOfReporter);
     this.rescan();
@@ -255,12 +255,12 @@ export class HoldAnnouncer {
   }
 
   *#steps(recipients: Iterable<string>): Generator<undefined> {
-    const { leases, keys, clock } = this.#parts;
+    const { keyOverrides, keys, clock } = this.#parts;
     const isExpired = ({ reporter }: Hold, receivedMs: number): boolean =>
       reporter !== this.#reporter && clock.now() - receivedMs >= leaseLimits.lifeMs;
-    for (const digest of leases.holds.digests()) {
-      leases.holds.remove(digest, isExpired);
-      for (const { reporter, instance, basis, sinceMs } of leases.holds.of(digest)) {
+    for (const digest of keyOverrides.holds.digests()) {
+      keyOverrides.holds.remove(digest, isExpired);
+      for (const { reporter, instance, basis, sinceMs } of keyOverrides.holds.of(digest)) {
         if (reporter !== this.#reporter) continue;
         if (basis === 'calls' && !keys.has(instance)) this.#release(digest, instance, basis);
         else if (!this.#isUnannounced(digest, { instance, basis }))

@@ -5,7 +5,7 @@ import type { Pin } from '../cluster/state/index.ts';
 import type { KeyResult, KeyScheme, Rules } from '../dcr/index.ts';
 import { digestOf, KeyDeriver } from '../routing/routing-key.ts';
 import { FormerKeys, type FormerKeysParts } from './former-keys.ts';
-import type { PinTable } from './leases.ts';
+import type { PinTable } from './key-overrides.ts';
 import { formerKeyLimits } from './limits.ts';
 import { PinnedKeys } from './pinned-keys.ts';
 

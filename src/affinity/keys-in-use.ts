@@ -101,7 +101,7 @@ export class KeysInUse {
     const known = this.get(keyDigest, nowMs);
     const untilMs = nowMs + leaseLimits.unendedMs;
     if (known !== undefined) known.untilMs = untilMs;
-    else if (isGiven(reason) && method === 'INVITE') {
+    else if (isFromRule(reason) && method === 'INVITE') {
       this.#begin(keyDigest, { sinceMs: nowMs, calls: 0, untilMs });
     }
   }
@@ -124,7 +124,7 @@ export class KeysInUse {
       known.untilMs = Math.max(known.untilMs, nowMs + leaseLimits.sessionMs);
       return response;
     }
-    if (!isGiven(reason)) return response;
+    if (!isFromRule(reason)) return response;
     return new ServedResponse(response, () => this.#httpServed(keyDigest, now()));
   }
 
@@ -179,12 +179,12 @@ function isInUse({ calls, untilMs }: KeyUse, nowMs: number): boolean {
  * Returns whether a request with this routing reason may have got its routing key from a rule or plug-in. `memory`
  * counts too, because the reason `claim` is sent to other peers as `memory`.
  */
-function isGiven(reason: Envelope['reason']): boolean {
+function isFromRule(reason: Envelope['reason']): boolean {
   return reason === 'rule' || reason === 'plugin' || reason === 'claim' || reason === 'memory';
 }
 
 /** Returns the digest of the routing key that a rule or plug-in gave an INVITE, or an empty string if it has none. */
-export function givenKeyOf({ keyDigest, reason }: Envelope, callId: string): KeyDigest {
+export function ruleKeyOf({ keyDigest, reason }: Envelope, callId: string): KeyDigest {
   if (reason === 'fallback' || isFreeChoice(reason)) return noDigest;
   if (reason === 'rule' || reason === 'plugin' || reason === 'claim') return keyDigest;
   // Stamps and directory entries do not record where their routing key came from, so it may be the fallback key.

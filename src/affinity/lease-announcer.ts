@@ -3,7 +3,13 @@ import type { KeyDigest } from '../base/key-digest.ts';
 import { leaseLimits } from './limits.ts';
 import { mayServe, type ClusterView } from '../cluster/view/index.ts';
 import { isServing } from './holds.ts';
-import { followsLeases, keepsLeases, precedes, type Lease, type Leases } from './leases.ts';
+import {
+  followsLeases,
+  leasesApplyTo,
+  precedes,
+  type Lease,
+  type KeyOverrides,
+} from './key-overrides.ts';
 import type { KeysInUse, KeyUse } from './keys-in-use.ts';
 import type { LeaseAnnouncement } from '../cluster/messages/index.ts';
 import { preferredRingVersions } from '../routing/instance-pool.ts';
@@ -14,7 +20,7 @@ import { preferredRingVersions } from '../routing/instance-pool.ts';
  * When an instance joins, consistent hashing moves some routing keys to it. New callers of a running conference would
  * then reach another instance than the callers who are already in it. To prevent this, each peer tracks the routing
  * keys that its instances use (`keys-in-use.ts`). If the ring maps such a key to another instance, the peer announces a
- * lease to all peers, which then route the key by their lease table (`leases.ts`) instead of the ring.
+ * lease to all peers, which then route the key by their lease table (`key-overrides.ts`) instead of the ring.
  *
  * A lease is announced when a use begins away from the key's owner, in batches after the ring has changed, and again
  * periodically. It is never revoked. It expires when it is no longer repeated, so a lost message does no lasting harm.
@@ -25,7 +31,7 @@ import { preferredRingVersions } from '../routing/instance-pool.ts';
  */
 
 export interface LeaseAnnouncerParts {
-  readonly leases: Leases;
+  readonly keyOverrides: KeyOverrides;
   /** Returns the routing keys in use of each instance to which this peer delivers directly. */
   readonly keys: () => Iterable<KeysInUse>;
   readonly view: () => ClusterView;
@@ -102,12 +108,12 @@ export class LeaseAnnouncer {
 
   /** Announces a lease if a routing key that just came into use needs one. */
   useBegan(keys: KeysInUse, digest: KeyDigest): void {
-    const { leases, view, now } = this.#parts;
+    const { keyOverrides, view, now } = this.#parts;
     const use = keys.get(digest, now());
     if (use === undefined || view().instances.size < 2) return;
     // Every peer counts the calls of a remote server, but the lease from the call's ingress peer is enough.
     const isReported = use.calls > 0 && !isCertain(keys.instance, view());
-    if (isReported && leases.leaseOf(digest, view())?.instance === keys.instance) return;
+    if (isReported && keyOverrides.leaseOf(digest, view())?.instance === keys.instance) return;
     const lease = this.#leaseOf(digest, use, keys);
     if (lease !== undefined) this.#broadcast(lease);
   }
@@ -126,13 +132,13 @@ export class LeaseAnnouncer {
 
   /** Returns the instance that has a routing key in use, as far as this peer knows. */
   holderOf(digest: KeyDigest): string | undefined {
-    const { leases, keys, view, now } = this.#parts;
-    const leased = leases.holds.winnerOf(digest, view()) ?? leases.leaseOf(digest, view());
-    if (leased !== undefined) return leased.instance;
+    const { keyOverrides, keys, view, now } = this.#parts;
+    const announced = keyOverrides.usedAt(digest, view());
+    if (announced !== undefined) return announced;
     for (const own of keys()) {
       const use = own.get(digest, now());
       if (use === undefined) continue;
-      if (use.calls > 0 || keepsLeases(own.instance, view())) return own.instance;
+      if (use.calls > 0 || leasesApplyTo(own.instance, view())) return own.instance;
     }
     return undefined;
   }
@@ -164,7 +170,7 @@ export class LeaseAnnouncer {
   }
 
   *#steps(newcomers: ReadonlySet<string>, isForAll: boolean): Generator<undefined> {
-    const { keys, leases, now } = this.#parts;
+    const { keys, keyOverrides, now } = this.#parts;
     for (const own of keys()) {
       for (const [digest, use] of own.all(now)) {
         const lease = this.#leaseOf(digest, use, own);
@@ -173,7 +179,7 @@ export class LeaseAnnouncer {
         yield undefined;
       }
     }
-    for (const lease of leases.all(now)) {
+    for (const lease of keyOverrides.all(now)) {
       for (const name of newcomers)
         if (isProcessOf(name, lease.instance) && this.#restoresLease(lease))
           this.#send(name, lease);
@@ -196,16 +202,16 @@ export class LeaseAnnouncer {
    * if another instance's lease wins.
    */
   #leaseOf(digest: KeyDigest, use: KeyUse, { instance }: KeysInUse): Lease | undefined {
-    const { leases } = this.#parts;
+    const { keyOverrides } = this.#parts;
     const view = this.#parts.view();
     if (!followsLeases(view) || !isServing(instance, view)) return undefined;
     if (!mayServe(view, instance, digest)) return undefined;
     const lease = this.#asLease(digest, use, instance);
-    const known = leases.leaseOf(digest, view);
+    const known = keyOverrides.leaseOf(digest, view);
     const isLeased = known !== undefined && known.instance !== instance;
     const isHeld = isLeased
       ? isCertain(instance, view) && precedes(lease, known)
-      : leases.ownerOf(digest, view) !== instance;
+      : keyOverrides.ownerOf(digest, view) !== instance;
     return isHeld ? lease : undefined;
   }
 
@@ -216,7 +222,7 @@ export class LeaseAnnouncer {
   #contest(lease: Lease, keys: KeysInUse): void {
     const { view, now } = this.#parts;
     const use = keys.get(lease.digest, now());
-    if (use === undefined || !keepsLeases(keys.instance, view())) return;
+    if (use === undefined || !leasesApplyTo(keys.instance, view())) return;
     if (!isCertain(keys.instance, view())) return;
     const older = this.#asLease(lease.digest, use, keys.instance);
     if (precedes(older, lease)) this.#broadcast(older);
@@ -240,8 +246,8 @@ export class LeaseAnnouncer {
   }
 
   #store(lease: Lease): void {
-    const { leases, view, counters, now } = this.#parts;
-    if (!leases.take(lease, view(), now())) counters.count('claims', 'full');
+    const { keyOverrides, view, counters, now } = this.#parts;
+    if (!keyOverrides.take(lease, view(), now())) counters.count('claims', 'full');
   }
 }
 

@@ -3,10 +3,9 @@ import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
 import { defaultPool } from '../base/pool.ts';
 import { Timer } from '../base/timer.ts';
-import { acceptsNewSessions, viewOfPool, type ClusterView } from '../cluster/view/index.ts';
+import { viewOfPool, type ClusterView } from '../cluster/view/index.ts';
 import { fractionOfDigest } from '../ring/index.ts';
-import { followsHolds } from './holds.ts';
-import type { Leases } from './leases.ts';
+import type { KeyOverrides } from './key-overrides.ts';
 import { connectionLimits } from './limits.ts';
 
 /** A WebSocket, event stream or gRPC stream, as its ingress peer sees it. */
@@ -46,7 +45,7 @@ interface InstanceRooms {
 type ExitCause = 'drain' | 'disabled' | 'shutdown';
 
 export interface OpenConnectionsParts {
-  readonly leases: Leases;
+  readonly keyOverrides: KeyOverrides;
   readonly view: () => ClusterView;
   readonly clock: Clock;
   readonly counters: Counters;
@@ -103,7 +102,9 @@ export class OpenConnections {
       const room = rooms.get(digest);
       if (room === undefined) continue;
       this.#parts.roomChanged(room.instance, digest, room.sinceMs);
-      const home = this.#homeOf(room) ?? room.instance;
+      const { keyOverrides, view } = this.#parts;
+      const home =
+        keyOverrides.homeOfConnections(digest, view(), room.failedOverFrom) ?? room.instance;
       if (home !== room.instance) this.#close(room, digest, 'moved');
     }
   }
@@ -141,20 +142,6 @@ export class OpenConnections {
     // Multiples of the golden ratio spread evenly, however many there are.
     const place = digest === '' ? (++this.#keyless * 0.618_034) % 1 : fractionOfDigest(digest);
     return { instance, digest, sinceMs, place, connections: new Set(), failedOverFrom: undefined };
-  }
-
-  /**
-   * Returns the instance at which a room belongs. A pin or calls do not count if their instance has just rejected the
-   * room's connection, because the client would otherwise reconnect in a tight loop.
-   */
-  #homeOf({ digest, failedOverFrom }: Room): string | undefined {
-    const { leases } = this.#parts;
-    const view = this.#parts.view();
-    if (!followsHolds(view)) return undefined;
-    const pinned = leases.pinnedTo(digest, view);
-    const isPinned = pinned !== undefined && acceptsNewSessions(view, pinned);
-    const home = isPinned ? pinned : leases.holds.winnerOf(digest, view)?.instance;
-    return home === failedOverFrom ? leases.holds.winnerOf(digest, view, true)?.instance : home;
   }
 
   #expire(nowMs: number): void {
@@ -231,7 +218,7 @@ export class OpenConnections {
 
   /** Returns whether calls or sessions would bring a room's clients back to the draining instance. */
   #mustStay({ instance, digest, connections }: Room): boolean {
-    const holds = this.#parts.leases.holds.of(digest);
+    const holds = this.#parts.keyOverrides.holds.of(digest);
     if (holds.some((hold) => hold.basis === 'calls' && hold.instance === instance)) return true;
     return [...connections].some(({ isSessionBound }) => isSessionBound);
   }

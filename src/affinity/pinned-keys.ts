@@ -5,7 +5,7 @@ import type { Pin } from '../cluster/state/index.ts';
 import type { KeyResult } from '../dcr/index.ts';
 import { digestInPool } from '../ring/index.ts';
 import { digestOf } from '../routing/routing-key.ts';
-import type { PinTable } from './leases.ts';
+import type { PinTable } from './key-overrides.ts';
 import { formerKeyLimits } from './limits.ts';
 
 /**

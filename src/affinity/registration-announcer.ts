@@ -7,7 +7,7 @@ import type { RegistrationReport } from '../cluster/messages/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { hash64, parseNameAddress, type Assignment, type SipMessage } from '../sip/index.ts';
-import { givenKeyOf } from './keys-in-use.ts';
+import { ruleKeyOf } from './keys-in-use.ts';
 import { leaseLimits, registrationLimits } from './limits.ts';
 import { clientOf, followsRegistrations, type Registrations } from './registrations.ts';
 
@@ -47,7 +47,7 @@ export class RegistrationAnnouncer {
     const { view, isEnabled } = this.#parts;
     const { instance } = envelope;
     if (!isEnabled() || view().instances.get(instance)?.applications[0] === undefined) return;
-    const keyDigest = givenKeyOf(envelope, request.callId);
+    const keyDigest = ruleKeyOf(envelope, request.callId);
     if (keyDigest === '') return;
     this.#sent ??= new BoundedCache(registrationLimits.pendingMax);
     this.#sent.set(nameOf(request), { instance: own(instance), keyDigest: own(keyDigest) });

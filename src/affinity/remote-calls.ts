@@ -7,7 +7,7 @@ import type { KeyedCall } from '../cluster/messages/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
-import { givenKeyOf, type KeysInUse } from './keys-in-use.ts';
+import { ruleKeyOf, type KeysInUse } from './keys-in-use.ts';
 import { leaseLimits } from './limits.ts';
 
 export interface RemoteCallsParts {
@@ -49,7 +49,7 @@ export class RemoteCalls {
   sentTo(instance: string, request: SipMessage, envelope: Envelope): void {
     const isInitial = request.method === 'INVITE' && request.toTag === undefined;
     if ((!isInitial && request.method !== 'BYE') || !this.#parts.isEnabled()) return;
-    const digest = givenKeyOf(envelope, request.callId);
+    const digest = ruleKeyOf(envelope, request.callId);
     if (digest === '') {
       if (!isInitial) return;
       this.#keyless ??= new RecentNames(leaseLimits.keysMax, transactionLimits.timeoutMs);

@@ -18,7 +18,7 @@ export class PathCounts {
 
 /** Request counts and response times by instance, method and status class. */
 export class RequestCounts {
-  readonly ways: Readonly<Record<CountedProtocol, PathCounts>> = {
+  readonly paths: Readonly<Record<CountedProtocol, PathCounts>> = {
     sip: new PathCounts(),
     http: new PathCounts(),
   };
@@ -46,7 +46,7 @@ export class RequestCounts {
   }
 
   /** Records a SIP request to an instance. Call it before delivery, because the instance may respond synchronously. */
-  given(
+  delivering(
     request: { topVia: ClientVia | undefined; callId: string; method: string },
     instance: string,
     nowMs: number,
@@ -84,7 +84,7 @@ export class RequestCounts {
    * Records a SIP response that this peer generates itself, because it found no instance for the request or no instance
    * accepted the request.
    */
-  refused(
+  rejected(
     request: { topVia: ClientVia | undefined; callId: string; method: string },
     status: number,
     nowMs: number,

@@ -38,7 +38,7 @@ export class CallCounts {
   }
 
   /** Records that this peer routed a new call to an instance. */
-  gave(instance: string): void {
+  assigned(instance: string): void {
     this.#routed.set(instance, (this.#routed.get(instance) ?? 0) + 1);
   }
 

@@ -5,7 +5,7 @@ import { transactionLimits } from '../sip/limits.ts';
 import type { DialogState, SipMessage } from '../sip/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { own } from '../base/bounded-cache.ts';
-import { givenKeyOf, type KeysInUse } from '../affinity/keys-in-use.ts';
+import { ruleKeyOf, type KeysInUse } from '../affinity/keys-in-use.ts';
 import { RecentNames } from './recent-names.ts';
 import { callName, dialogOf, inviteOf } from './call-names.ts';
 
@@ -204,7 +204,7 @@ export class Dialogs {
     const call = newCall(callId, nowMs);
     call.invite = invite;
     const hasKey = envelope !== undefined && this.#keys !== undefined;
-    if (hasKey) call.key = own(givenKeyOf(envelope, callId));
+    if (hasKey) call.key = own(ruleKeyOf(envelope, callId));
     this.#put(name, call, nowMs);
   }
 

@@ -8,7 +8,9 @@ import type { PeerAsk } from './messages/index.ts';
 /** The part of a lane that a query needs. A reply must arrive on the same lane object that carried the query. */
 export interface QueryLane {
   /** `ask` queues a query, and returns false if the lane is too full for it. */
-  readonly outbox: { ask(id: number, transaction: string, claim: Assignment | undefined): boolean };
+  readonly outbox: {
+    ask(id: number, transaction: string, proposal: Assignment | undefined): boolean;
+  };
 }
 
 export interface QueriesOptions {
@@ -85,10 +87,10 @@ export class Queries {
       waiting: 0,
       unanswered: [],
     };
-    asked.forEach(({ peer, transaction, claim }, index) => {
+    asked.forEach(({ peer, transaction, proposal }, index) => {
       const lane = laneOf(peer);
       if (lane === undefined) this.#counters.count('link_ask_drops', 'not_up');
-      else if (lane.outbox.ask(firstId + index, transaction, claim)) {
+      else if (lane.outbox.ask(firstId + index, transaction, proposal)) {
         this.#questions.set(firstId + index, { peer, lane, ask });
         ask.waiting += 1;
       } else ask.unanswered.push(peer);

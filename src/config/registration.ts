@@ -5,9 +5,9 @@ import { shapeErrors } from './shape-errors.ts';
 /** Validates the settings that a remote server sends when it registers itself. An error includes a remedy. */
 export function readRegistration(
   name: string,
-  given: Readonly<Record<string, unknown>>,
+  configured: Readonly<Record<string, unknown>>,
 ): { readonly ok: true; readonly server: Server } | { readonly ok: false; readonly error: string } {
-  const result = registration.safeParse(given, { reportInput: true });
+  const result = registration.safeParse(configured, { reportInput: true });
   if (result.success) return { ok: true, server: { name, ...result.data } };
   const [issue] = result.error.issues;
   if (issue?.code === 'unrecognized_keys') {

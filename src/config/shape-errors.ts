@@ -92,8 +92,8 @@ function noAlternative(branches: readonly JsonSchema[], input: unknown): [string
   const forms = branches.map(({ const: word, type = '' }) =>
     word === undefined ? (kinds[type === 'integer' ? 'int' : type]?.noun ?? type) : `"${word}"`,
   );
-  const given = typeof input === 'string' ? `"${cut(input)}"` : nounOf(input);
-  return [`must be ${forms.join(' or ')}, not ${given}`, 'write one of these'];
+  const actual = typeof input === 'string' ? `"${cut(input)}"` : nounOf(input);
+  return [`must be ${forms.join(' or ')}, not ${actual}`, 'write one of these'];
 }
 
 function tooBig(issue: ShapeIssue & { code: 'too_big' }): [string, string] {
@@ -118,18 +118,18 @@ function oneOf(
 function wrongKind(path: KeyPath, issue: ShapeIssue & { code: 'invalid_union' }): ConfigError {
   const values = 'options' in issue ? issue.options.map(String) : [];
   const last = path.at(-1);
-  const given =
+  const actual =
     typeof issue.input === 'object' && issue.input !== null && typeof last === 'string'
       ? (issue.input as Record<string, unknown>)[last]
       : issue.input;
   const error = (message: string, remedy: string): ConfigError => ({
     path,
-    at: given === undefined ? 'key' : 'value',
+    at: actual === undefined ? 'key' : 'value',
     message: `${formatPath(path)} ${message}`,
     remedy,
   });
-  if (given === undefined) return error('is missing', `add it: one of ${values.join(', ')}`);
-  return oneOf(error, values, given);
+  if (actual === undefined) return error('is missing', `add it: one of ${values.join(', ')}`);
+  return oneOf(error, values, actual);
 }
 
 function unknownKey(path: KeyPath, key: string, input: unknown): ConfigError {
@@ -166,8 +166,8 @@ function schemasAt(path: KeyPath): JsonSchema[] {
 function mayBe(branch: JsonSchema, input: unknown): boolean {
   const wanted = branch.properties?.['kind']?.const;
   if (wanted === undefined || typeof input !== 'object' || input === null) return true;
-  const given = (input as Record<string, unknown>)['kind'];
-  return given === undefined || given === wanted;
+  const actual = (input as Record<string, unknown>)['kind'];
+  return actual === undefined || actual === wanted;
 }
 
 function nounOf(input: unknown): string {

@@ -206,8 +206,8 @@ export class ClusterNode {
     const { application } = config;
     const isUpstream = application.kind === 'upstream';
     if (isUpstream ? application.proxyKeep === true : application.kind === 'embedded') {
-      const { leases } = this.affinity;
-      const options = { ...common, isUpstream, epoch, cluster: membership, leases, dialogs };
+      const { keyOverrides } = this.affinity;
+      const options = { ...common, isUpstream, epoch, cluster: membership, keyOverrides, dialogs };
       this.sessions = new SessionRouter(options);
     }
     this.life = new LifeCycle({

@@ -84,14 +84,14 @@ export class DirectUpstreams {
 
   /** Returns the members, with the remote servers added and with each adopted upstream in place of its dead peer. */
   withInstances(members: readonly AnnouncedMember[]): readonly AnnouncedMember[] {
-    const keepsKeys = hasLevel(members, featureLevels.restarts);
+    const retainsKeys = hasLevel(members, featureLevels.restarts);
     this.#wereReady = new Set(
-      members.filter((member) => keepsKeys && this.#wasReady(member)).map(({ name }) => name),
+      members.filter((member) => retainsKeys && this.#wasReady(member)).map(({ name }) => name),
     );
     for (const name of this.#kept) if (!this.#wereReady.has(name)) this.#kept.delete(name);
     this.#update(members);
     const all = this.#withServers(members);
-    return keepsKeys ? withHandoversReady(all) : all;
+    return retainsKeys ? withHandoversReady(all) : all;
   }
 
   /** Returns whether this peer kept an instance on the ring while its peer was away, and resets that record. */

@@ -19,7 +19,7 @@ import { IssuerSearch } from '../http-proxy/issuers/issuer-search.ts';
 import { HttpPipeline, type HttpPipelineParts } from '../http-proxy/pipeline.ts';
 import { RetryBudget } from '../http-proxy/retry.ts';
 import { httpRoutingOf } from '../http-proxy/routing.ts';
-import { HttpWindows } from '../http-proxy/windows.ts';
+import { HttpWindows } from '../overload/http-windows.ts';
 import type { ListenerContext } from '../io/http/listener-context.ts';
 import { StoredValuePages } from '../replication/stored-value-pages.ts';
 import { tagOfPool } from '../ring/index.ts';
@@ -54,7 +54,7 @@ export class HttpProxy {
       stamper,
       counters,
       newTraceIds,
-      leases: node.affinity.leases,
+      keyOverrides: node.affinity.keyOverrides,
       connections: node.affinity.connections,
       keys: () => node.keySelector.keys,
       routing: httpRoutingOf(http, stamps.onInvalid),
@@ -110,7 +110,7 @@ export class HttpProxy {
   ): RequestReceiver {
     const { config, world, instance, affinity, sessions } = this.#node;
     const { application, counters, clock } = world;
-    const ways = counters.requests.ways.http;
+    const paths = counters.requests.paths.http;
     if (envelope.pool !== config.pool && !this.#mayServe(envelope.pool)) {
       counters.count('http_upstream', 'wrong-pool');
       response.reset('refused');
@@ -118,11 +118,11 @@ export class HttpProxy {
     }
     const forwarded = sessions?.http(request, envelope, response);
     if (forwarded !== undefined) {
-      ways.toPeer++;
+      paths.toPeer++;
       return forwarded;
     }
-    if (envelope.ingressPeer === config.name) ways.here++;
-    else ways.fromPeer++;
+    if (envelope.ingressPeer === config.name) paths.here++;
+    else paths.fromPeer++;
     const counted = affinity.keysOf(instance).httpRequest(envelope, response, clock.now);
     if (this.#stored === undefined) return application.serveHttp(request, envelope, counted);
     return this.#stored.serve(request, envelope, counted, (head, receiver) =>
@@ -144,20 +144,20 @@ export class HttpProxy {
     const { world, membership, affinity } = this.#node;
     const { view } = membership;
     if (instance === view.instance) return this.serveLocally(request, envelope, response);
-    const ways = world.counters.requests.ways.http;
+    const paths = world.counters.requests.paths.http;
     const target = view.instances.get(instance);
     if (target === undefined) return undefined;
     if (target.isServer === true) {
       const counted = affinity.keysOf(instance).httpRequest(envelope, response, world.clock.now);
       const receiver = world.httpServers.poolOf(instance)?.serve(request, envelope, counted);
-      if (receiver !== undefined) ways.toServer++;
+      if (receiver !== undefined) paths.toServer++;
       return receiver;
     }
     const head = view.level < featureLevels.connectionLogins ? withOwnConnection(request) : request;
     for (const { peer = instance } of this.#workers.workersFor(target, envelope)) {
       const receiver = world.links.openHttp(peer, head, envelope, response);
       if (receiver === undefined) continue;
-      ways.toPeer++;
+      paths.toPeer++;
       return receiver;
     }
     return undefined;

@@ -1,5 +1,5 @@
-import { ownLoadLimits } from '../availability/limits.ts';
-import { OverloadReadiness } from '../availability/overload-readiness.ts';
+import { ownLoadLimits } from '../overload/limits.ts';
+import { OverloadReadiness } from '../overload/readiness.ts';
 import { Timer } from '../base/timer.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { instanceNameOf, type LivingPeer } from '../cluster/view/index.ts';

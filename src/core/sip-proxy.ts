@@ -16,13 +16,13 @@ import {
   type SipMessage,
 } from '../sip/index.ts';
 import { Admission } from '../sip-proxy/admission/admission.ts';
-import { Shedding } from '../sip-proxy/admission/shedding.ts';
+import { Shedding } from '../overload/shedding.ts';
 import { sipNames, type Arrival, type ListenerNames } from '../sip-proxy/arrival.ts';
 import { loopDetected, returnedBy, unknownSource } from '../sip-proxy/classify.ts';
 import { combineEvents, requestMetrics, type SipEvents } from '../sip-proxy/events.ts';
 import { answerRequest } from '../sip-proxy/local-response.ts';
 import { callTableFlow, isApplicationFlow } from '../sip-proxy/flows/flow-id.ts';
-import { InstanceWindows } from '../sip-proxy/instance-windows.ts';
+import { InstanceWindows } from '../overload/sip-windows.ts';
 import { readReturnPath, readUnverified } from '../sip-proxy/rewrite/return-path.ts';
 import { moduleArrival, moduleFlow } from '../sip-proxy/module-flow.ts';
 import { Pipeline } from '../sip-proxy/pipeline.ts';
@@ -136,7 +136,7 @@ export class SipProxy implements ApplicationOutlet {
       callCounts: calls.countExchange.counts,
       hasCall: (call) => dialogs.has(call, clock.now()),
       callsAtServers: new BoundedCache(dialogLimits.callsMax),
-      leases: affinity.leases,
+      keyOverrides: affinity.keyOverrides,
       holderOf: (digest) => affinity.announcer.holderOf(digest),
       sessionValues: this.#stored,
       shedding,
@@ -388,12 +388,12 @@ export class SipProxy implements ApplicationOutlet {
       const locally = (): boolean => this.#deliverLocally(message, envelope, request);
       return sessions.sip(message, envelope, request, locally);
     }
-    const ways = counters.requests.ways.sip;
+    const paths = counters.requests.paths.sip;
     if (view.instances.get(instance)?.isServer !== true) {
       const isSent =
         links.sendSipRequest(peer, message, envelope) ||
         (isBound(request, envelope) && this.detours.sendRequest(peer, message, envelope));
-      if (isSent) ways.toPeer++;
+      if (isSent) paths.toPeer++;
       return isSent;
     }
     const final = this.#sanitized(message, request);
@@ -402,7 +402,7 @@ export class SipProxy implements ApplicationOutlet {
     affinity.remoteCalls.sentTo(instance, request, envelope);
     calls.countExchange.sentTo(instance, request);
     calls.delivered(instance);
-    ways.toServer++;
+    paths.toServer++;
     return true;
   }
 
@@ -410,15 +410,15 @@ export class SipProxy implements ApplicationOutlet {
     const { config, dialogs, calls } = this.#node;
     const { application, counters, clock } = this.#world;
     const { instance, ingressPeer } = envelope;
-    const ways = counters.requests.ways.sip;
+    const paths = counters.requests.paths.sip;
     // A module may respond synchronously, so the call is recorded before the delivery.
     dialogs.request(request, clock.now(), envelope);
     calls.delivered(instance);
     const final = this.#stored?.withValues(message, envelope, request) ?? message;
     const isDelivered = application.deliverSip(final, envelope);
     if (!isDelivered) this.#undelivered(instance, request);
-    else if (ingressPeer === config.name) ways.here++;
-    else ways.fromPeer++;
+    else if (ingressPeer === config.name) paths.here++;
+    else paths.fromPeer++;
     return isDelivered;
   }
 

@@ -1,4 +1,4 @@
-import type { OwnLoad } from '../availability/backlog.ts';
+import type { OwnLoad } from '../overload/backlog.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import type { Health, HealthState, Unavailability } from '../base/health.ts';

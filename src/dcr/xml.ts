@@ -285,9 +285,13 @@ class TreeReader {
       }
       attributes.set(name, { name, value, offset });
     }
-    return [...attributes.values()].filter((given) => {
-      if (!isForXmlTools(given)) return true;
-      this.#report.addition(given.offset, element, `<${element}>: attribute "${given.name}"`);
+    return [...attributes.values()].filter((attribute) => {
+      if (!isForXmlTools(attribute)) return true;
+      this.#report.addition(
+        attribute.offset,
+        element,
+        `<${element}>: attribute "${attribute.name}"`,
+      );
       return false;
     });
   }

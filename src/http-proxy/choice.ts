@@ -5,7 +5,7 @@ import { networkKey, NetworkSet, parseAddress } from '../base/network.ts';
 import type { HttpSubject } from '../dcr/index.ts';
 import { clientAddress, type ReceivedRequest } from '../http/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
-import { type Leases, ownerOf } from '../affinity/leases.ts';
+import { type KeyOverrides, ownerOf } from '../affinity/key-overrides.ts';
 import { digestInPool } from '../ring/index.ts';
 import type { RoutingReason } from '../routing/envelope.ts';
 import { digestOf, type KeyDeriver, type PendingKey } from '../routing/routing-key.ts';
@@ -17,7 +17,7 @@ import { type ConnectionLogin, hopOf, type HttpRemote } from './forward.ts';
 import { isSessionName } from './issuers/id-rules.ts';
 import type { IssuedIds } from './issuers/issued-ids.ts';
 import { leastConnected } from './least-connections.ts';
-import type { HttpWindows } from './windows.ts';
+import type { HttpWindows } from '../overload/http-windows.ts';
 import { asksForConnection, type ConnectionPlace } from './long-connection.ts';
 import { followsHolds } from '../affinity/holds.ts';
 import type { HttpRouting } from './routing.ts';
@@ -155,7 +155,7 @@ export interface HttpChooserParts {
   readonly balancing: HttpBalancing;
   readonly counters: Counters;
   /** The routing keys that are held at an instance other than their owner. */
-  readonly leases: Leases;
+  readonly keyOverrides: KeyOverrides;
   readonly issuedIds: IssuedIds;
 }
 
@@ -196,13 +196,21 @@ export class HttpChooser {
   /** Whether `http.affinityKeys` lists a session ID parameter such as `sid`. */
   readonly #hasIdParameters: boolean;
   readonly #proxies: NetworkSet;
-  readonly #leases: Leases;
+  readonly #keyOverrides: KeyOverrides;
   /** Whether a `BEKEY` cookie may be the hash of an address, which unrelated clients share. */
   readonly #hasAddressKeys: boolean;
 
-  constructor({ pool, routing, keys, balancing, counters, leases, issuedIds }: HttpChooserParts) {
+  constructor({
+    pool,
+    routing,
+    keys,
+    balancing,
+    counters,
+    keyOverrides,
+    issuedIds,
+  }: HttpChooserParts) {
     this.#pool = pool;
-    this.#leases = leases;
+    this.#keyOverrides = keyOverrides;
     this.#hasAddressKeys = routing.contextRoots.some(({ balance }) => balance === 'client-address');
     const sessionNames = routing.affinityKeys.filter(isSessionName);
     this.#affinityKeys = routing.affinityKeys.filter((name) => !isSessionName(name));
@@ -393,8 +401,8 @@ export class HttpChooser {
     const holder = this.#holderOf(key.digest, view);
     const candidates = this.#candidates.byKey(view, key.digest, holder);
     const isRestamped = isStamped && !isOthers;
-    const isClaimed = holder !== undefined && holder !== ownerOf(key.digest, view);
-    const basis = isClaimed ? 'claim' : key.basis;
+    const isOverridden = holder !== undefined && holder !== ownerOf(key.digest, view);
+    const basis = isOverridden ? 'claim' : key.basis;
     return { basis, keyDigest: key.digest, candidates, isRestamped, home };
   }
 
@@ -437,8 +445,8 @@ export class HttpChooser {
   }
 
   #heldAt(digest: KeyDigest, view: ClusterView): string | undefined {
-    const leases = this.#leases;
-    return leases.holds.size === 0 ? undefined : leases.heldAt(digest, view);
+    const keyOverrides = this.#keyOverrides;
+    return keyOverrides.holds.size === 0 ? undefined : keyOverrides.heldAt(digest, view);
   }
 
   /** Returns which routing key a long-lived connection holds at `instance`, and what binds it there. */
@@ -471,8 +479,8 @@ export class HttpChooser {
 
   /** Returns the instance that holds a routing key by lease or pin, or undefined if the ring decides. */
   #holderOf(digest: KeyDigest, view: ClusterView): string | undefined {
-    const leases = this.#leases;
-    return leases.size === 0 ? undefined : leases.homeOf(digest, view);
+    const keyOverrides = this.#keyOverrides;
+    return keyOverrides.size === 0 ? undefined : keyOverrides.homeOf(digest, view);
   }
 
   /** Routes a request of an existing session, or returns undefined if it has none. */

@@ -1,7 +1,7 @@
 import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
 import type { Turn } from '../routing/candidates.ts';
 import { slowStartLimits as limits } from './limits.ts';
-import type { HttpWindows } from './windows.ts';
+import type { HttpWindows } from '../overload/http-windows.ts';
 
 /*
  * Selects the instance with the fewest open requests for its weight. A WebSocket or event stream is an open request

@@ -17,7 +17,7 @@ import type { HeldStamps } from './stamp-cookies.ts';
 import { ExchangeObserver, type ObserverParts } from './exchange/observer.ts';
 import type { TraceIdSource } from './traceparent.ts';
 import type { HttpRoute } from './route.ts';
-import type { HttpOverloaded, HttpSpill, HttpWindows } from './windows.ts';
+import type { HttpOverloaded, HttpSpill, HttpWindows } from '../overload/http-windows.ts';
 
 /*
  * Routes HTTP requests at their ingress peer. This code decides, and `exchange/` carries out each decision.

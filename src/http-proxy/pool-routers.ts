@@ -1,4 +1,4 @@
-import type { Leases } from '../affinity/leases.ts';
+import type { KeyOverrides } from '../affinity/key-overrides.ts';
 import type { Counters } from '../base/counters.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
@@ -21,7 +21,7 @@ export interface PoolRouterParts extends HttpBalancing {
   readonly counters: Counters;
   readonly routing: HttpRouting;
   /** The routing keys that are held at an instance other than their owner. */
-  readonly leases: Leases;
+  readonly keyOverrides: KeyOverrides;
 }
 
 /** Routes and stamps the requests of one pool. */
@@ -67,12 +67,20 @@ export class PoolRouters {
   }
 
   #create(pool: string, turn: Turn): PoolRouter {
-    const { routing, keys, stamper, counters, leases } = this.#parts;
+    const { routing, keys, stamper, counters, keyOverrides } = this.#parts;
     const { issuedIds } = this;
     const balancing = { ...this.#parts, turn };
     const cookies = new StampCookies(routing, stamper, counters, pool);
     return {
-      chooser: new HttpChooser({ pool, routing, keys, balancing, counters, leases, issuedIds }),
+      chooser: new HttpChooser({
+        pool,
+        routing,
+        keys,
+        balancing,
+        counters,
+        keyOverrides,
+        issuedIds,
+      }),
       cookies,
       stamps: new SessionStamps(routing, cookies),
     };

@@ -155,11 +155,11 @@ function endToEnd(
   isTunnel: boolean,
 ): HeaderBlock {
   const isListed = connectionOptions.some((option) => !usualOptions.has(option));
-  const keeps = (lower: string): boolean => {
+  const isRetained = (lower: string): boolean => {
     const isRemoved = isHopByHop(lower, connectionOptions) || isInternal(lower);
     return !isRemoved || (isTunnel && lower === 'upgrade');
   };
-  return headers.filtered(keeps, isListed ? undefined : mayBeRemoved);
+  return headers.filtered(isRetained, isListed ? undefined : mayBeRemoved);
 }
 
 /** The Connection options that name no header, or a header that is removed anyway. */

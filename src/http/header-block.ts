@@ -122,7 +122,7 @@ export class HeaderBlock {
    *   call to `keeps`
    */
   filtered(
-    keeps: (lower: string) => boolean,
+    isRetained: (lower: string) => boolean,
     prefilter?: (first: number, length: number) => boolean,
   ): HeaderBlock {
     const { text } = this;
@@ -134,7 +134,7 @@ export class HeaderBlock {
       const start = index[at]!;
       const colon = index[at + 1]!;
       const stays = prefilter?.(text.charCodeAt(start), colon - start) === false;
-      if (stays || keeps(lowerName(text, start, colon))) {
+      if (stays || isRetained(lowerName(text, start, colon))) {
         const gone = from - kept.length;
         keptIndex?.push(start - gone, colon - gone);
       } else {

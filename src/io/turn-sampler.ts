@@ -1,5 +1,5 @@
-import type { Backlog } from '../availability/backlog.ts';
-import { ownLoadLimits } from '../availability/limits.ts';
+import type { Backlog } from '../overload/backlog.ts';
+import { ownLoadLimits } from '../overload/limits.ts';
 import { systemClock } from './system-clock.ts';
 import { datagramReads } from './udp/index.ts';
 

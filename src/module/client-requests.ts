@@ -11,9 +11,9 @@ import {
 import { sessionParameter } from '../sip-proxy/module-flow.ts';
 import type { Clock } from '../base/clock.ts';
 import { Timer } from '../base/timer.ts';
-import { DigestClient } from './digest-client.ts';
+import { DigestClient } from './authentication/digest-client.ts';
 import { applicationLimits } from './limits.ts';
-import { withLongerInterval } from './session-timer.ts';
+import { withLongerInterval } from './supervision/session-timer.ts';
 
 /** A request without the Via sent-by and branch, which identify its transaction and are added when it is sent. */
 export type UnsentRequest = Omit<RequestParts, 'sentBy' | 'branch'>;

@@ -14,13 +14,13 @@ import {
 import { DialogBridge } from './bridge/dialog-bridge.ts';
 import { addressOfRecordOf } from './bridge/registered-contacts.ts';
 import { Relay } from './bridge/relay.ts';
-import { originOf } from './sdp-origin.ts';
-import { CallSupervisor, type CallSupervisorOptions } from './call-supervisor.ts';
-import { EarlyDialogs } from './early-dialogs.ts';
-import { withTag } from './option-tags.ts';
+import { originOf } from './messages/sdp-origin.ts';
+import { CallSupervisor, type CallSupervisorOptions } from './supervision/call-supervisor.ts';
+import { EarlyDialogs } from './dialogs/early-dialogs.ts';
+import { withTag } from './messages/option-tags.ts';
 import { OwnRegistrations } from './own-registrations.ts';
-import { requestFieldsWith } from './session-timer.ts';
-import { checkUri, contactField, senderOf } from './call-address.ts';
+import { requestFieldsWith } from './supervision/session-timer.ts';
+import { checkUri, contactField, senderOf } from './messages/call-address.ts';
 import {
   answerOf,
   withSdp,
@@ -28,20 +28,26 @@ import {
   localAnswer,
   rejectionOf,
   acceptedAnswer,
-} from './call-answer.ts';
+} from './dialogs/call-answer.ts';
 import { ClientRequests, type UnsentRequest } from './client-requests.ts';
-import { bodyType, checkedContent, hasField, type CheckedContent, type Field } from './content.ts';
-import { DialogClient } from './dialog-client.ts';
-import type { Ending } from './ending.ts';
+import {
+  bodyType,
+  checkedContent,
+  hasField,
+  type CheckedContent,
+  type Field,
+} from './messages/content.ts';
+import { DialogClient } from './dialogs/dialog-client.ts';
+import type { Ending } from './dialogs/ending.ts';
 import {
   acknowledgementOf,
   Invitation,
   plainAcknowledgement,
   type Acknowledgement,
   type CallOut,
-} from './invitation.ts';
-import type { DialogActions, KeyedSession, StoredDialog } from './stored-dialog.ts';
-import { nameOf, StoredDialogs, type StoredDialogsOptions } from './stored-dialogs.ts';
+} from './dialogs/invitation.ts';
+import type { DialogActions, KeyedSession, StoredDialog } from './dialogs/stored-dialog.ts';
+import { nameOf, StoredDialogs, type StoredDialogsOptions } from './dialogs/stored-dialogs.ts';
 import type {
   BridgedCall,
   CallAnswer,
@@ -51,7 +57,7 @@ import type {
   OutgoingRequest,
   SipAnswer,
 } from './interface.ts';
-import { silentOffer, type Origin } from './silent-media.ts';
+import { silentOffer, type Origin } from './supervision/silent-media.ts';
 import { defaultPool } from '../base/pool.ts';
 import { digestInPool } from '../ring/index.ts';
 

@@ -8,11 +8,11 @@ import {
   type SipMessage,
   type TransactionEffect,
 } from '../sip/index.ts';
-import { checkField, responseFields } from './content.ts';
-import type { DialogRequests } from './dialog-requests.ts';
-import type { DigestAuthenticator } from './digest-authenticator.ts';
+import { checkField, responseFields } from './messages/content.ts';
+import type { DialogRequests } from './dialogs/dialog-requests.ts';
+import type { DigestAuthenticator } from './authentication/digest-authenticator.ts';
 import type { EmbeddedCalls } from './embedded-calls.ts';
-import { UnknownDialogError, UnknownDialogs } from './unknown-dialogs.ts';
+import { UnknownDialogError, UnknownDialogs } from './dialogs/unknown-dialogs.ts';
 import { IncomingRequest } from './incoming-request.ts';
 import { applicationLimits } from './limits.ts';
 import type { ModuleErrorLog } from './module-error-log.ts';
@@ -204,11 +204,11 @@ export class EmbeddedSip {
   #send(
     request: IncomingRequest,
     transaction: ServerTransaction | undefined,
-    given: ResponseParts,
+    fromModule: ResponseParts,
   ): void {
     const { dialogs, early, supervisor } = this.#options.calls;
     if (this.#isStopped) return;
-    const checked = this.#unknownDialogs.check(request, given);
+    const checked = this.#unknownDialogs.check(request, fromModule);
     const dialog = request.dialog && dialogs.find(noDigest, request.dialog.id);
     const response =
       dialog === undefined ? checked : supervisor.answer(dialog, request.message, checked);

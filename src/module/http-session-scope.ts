@@ -2,7 +2,7 @@ import type { KeyDigest } from '../base/key-digest.ts';
 import { applicationCookies } from '../http-proxy/limits.ts';
 import { digestInPool } from '../ring/index.ts';
 import { digestOf } from '../routing/routing-key.ts';
-import type { StoredDialogs } from './stored-dialogs.ts';
+import type { StoredDialogs } from './dialogs/stored-dialogs.ts';
 import type { EmbeddedHttpRequest, EmbeddedHttpResponse, Session } from './interface.ts';
 
 /** Gives one HTTP request access to its session, which is opened only if the handler uses it. */

@@ -1,7 +1,7 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import { isToken, parseUri, type ResponseParts, type SipMessage } from '../sip/index.ts';
-import { checkedBody, checkField, responseFields, type Field } from './content.ts';
-import type { DigestAuthenticator } from './digest-authenticator.ts';
+import { checkedBody, checkField, responseFields, type Field } from './messages/content.ts';
+import type { DigestAuthenticator } from './authentication/digest-authenticator.ts';
 import type {
   Address,
   Authentication,
@@ -14,7 +14,7 @@ import type {
   EmbeddedSipResponse,
   Session,
 } from './interface.ts';
-import { addressesIn, soleAddress, uriAddress } from './parsed-address.ts';
+import { addressesIn, soleAddress, uriAddress } from './messages/parsed-address.ts';
 import { readSource } from '../sip-proxy/rewrite/source-parameter.ts';
 
 /** The operations on sessions and dialogs that an {@link IncomingRequest} delegates to the user agent. */

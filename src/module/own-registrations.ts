@@ -3,7 +3,7 @@ import { OldestFirstMap } from '../base/oldest-first-map.ts';
 import { canonicalName } from '../sip/index.ts';
 import type { ClientRequest, UnsentRequest } from './client-requests.ts';
 import { applicationLimits } from './limits.ts';
-import { addressesIn, soleAddress } from './parsed-address.ts';
+import { addressesIn, soleAddress } from './messages/parsed-address.ts';
 
 /**
  * Gives all REGISTER requests of the module for one binding the same Call-ID and increasing CSeq numbers (RFC 3261

@@ -64,7 +64,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
         : 'this peer is still starting; try again in a moment';
     },
     locate: (key, pool) =>
-      locateText(core.keySelector.keys.spellingOf(key), pool, view(), core.affinity.leases),
+      locateText(core.keySelector.keys.spellingOf(key), pool, view(), core.affinity.keyOverrides),
   };
   const trace = { self: config.name, clock, counters, links, members, view, local: core.trace };
   const overview = overviewSource({ clock, counters, links, monitor: core.monitor });

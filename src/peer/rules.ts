@@ -75,7 +75,7 @@ export class PeerRules {
    */
   #read: { readonly text: string; readonly name: string; readonly result: LoadedRules } | undefined;
   /** The {@link announcedDigest} of the cluster-wide rules, if there are any. */
-  #given: string | undefined;
+  #clusterDigest: string | undefined;
 
   constructor(options: PeerRulesOptions) {
     this.#options = options;
@@ -179,12 +179,13 @@ export class PeerRules {
    * the active rules stay.
    */
   activate(text: string | undefined): void {
-    this.#given = text === undefined ? undefined : announcedDigest(rulesDigest(Buffer.from(text)));
+    this.#clusterDigest =
+      text === undefined ? undefined : announcedDigest(rulesDigest(Buffer.from(text)));
     if (text === undefined) {
       this.#run(this.#own);
       return;
     }
-    if (this.#running.source === 'cluster' && this.#running.digest === this.#given) return;
+    if (this.#running.source === 'cluster' && this.#running.digest === this.#clusterDigest) return;
     const { counters, log } = this.#options;
     const read = this.#readText(text, 'rules');
     this.#read = undefined;
@@ -204,7 +205,7 @@ export class PeerRules {
   /** @param ready the live members that are ready, including this peer if it is */
   membersChanged(ready: readonly RulesRunner[]): void {
     const wasMixed = this.#agreement.verdict.odd.length > 0;
-    this.#agreement.update(this.digest, ready, this.#given, now());
+    this.#agreement.update(this.digest, ready, this.#clusterDigest, now());
     const { clusters, odd } = this.#agreement.verdict;
     // Peers activate new rules one after another, so a brief mismatch is not worth a warning.
     if (odd.length > 0 && !wasMixed)

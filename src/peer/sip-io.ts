@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Logger } from 'pino';
-import { Backlog } from '../availability/backlog.ts';
+import { Backlog } from '../overload/backlog.ts';
 import { formatHostPort } from '../config/address.ts';
 import type { Core } from '../core/core.ts';
 import { MonitoredSipServers, sipServerOptionsOf } from '../core/sip-servers.ts';

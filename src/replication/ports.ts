@@ -39,7 +39,7 @@ export interface SessionPorts {
    */
   send(
     instance: string,
-    keeps: readonly ReplicationItem[],
+    items: readonly ReplicationItem[],
     answered: (answers: readonly ReplicationReply[] | undefined) => void,
   ): void;
   /** Returns monotonic time in ms. */

@@ -1,6 +1,6 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import { ringsWithout, type ClusterView } from '../cluster/view/index.ts';
-import { locateLeased, type Leases } from '../affinity/leases.ts';
+import { locateLeased, type KeyOverrides } from '../affinity/key-overrides.ts';
 import type { Key } from '../routing/routing-key.ts';
 import {
   locateFailover,
@@ -18,14 +18,14 @@ import {
  */
 export class ReplicaPlacement {
   readonly #view: () => ClusterView;
-  readonly #leases: Leases;
+  readonly #keyOverrides: KeyOverrides;
   /** A cache of the cluster view as it would be without certain instances, by the names of those instances. */
   readonly #without = new Map<string, ClusterView>();
   #latest: ClusterView | undefined;
 
-  constructor(view: () => ClusterView, leases: Leases) {
+  constructor(view: () => ClusterView, keyOverrides: KeyOverrides) {
     this.#view = view;
-    this.#leases = leases;
+    this.#keyOverrides = keyOverrides;
   }
 
   /**
@@ -54,8 +54,8 @@ export class ReplicaPlacement {
   }
 
   #located(key: KeyDigest, homes: readonly string[], view: ClusterView): readonly Located[] {
-    const given: Key = { kind: 'key', digest: key, reason: 'rule' };
-    const home = this.#leases.homeOf(key, view);
+    const ruleKey: Key = { kind: 'key', digest: key, reason: 'rule' };
+    const home = this.#keyOverrides.homeOf(key, view);
     const stamped = homes.map((beroute) => {
       const stamp = { bekey: key, beroute };
       const failover = (): Located => {
@@ -64,8 +64,8 @@ export class ReplicaPlacement {
       };
       return locateStamped(stamp, view) ?? failover();
     });
-    const begun = locateLeased(given, home, view) ?? locateNew(given, view);
-    return [...stamped, begun, locateKey(given, view)];
+    const begun = locateLeased(ruleKey, home, view) ?? locateNew(ruleKey, view);
+    return [...stamped, begun, locateKey(ruleKey, view)];
   }
 
   /** Returns the view as it will be once gossip has removed the given instances. */

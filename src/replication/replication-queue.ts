@@ -7,7 +7,7 @@ import type { Replica, SessionRecord } from './record.ts';
 export interface Item {
   readonly record: SessionRecord;
   readonly replica: Replica;
-  readonly keep: ReplicationItem;
+  readonly update: ReplicationItem;
 }
 
 /** The callbacks of a {@link ReplicationQueue}. */
@@ -92,7 +92,7 @@ export class ReplicationQueue {
       const item = this.#events.itemOf(record, this);
       if (item === undefined) continue;
       items.push(item);
-      for (const [name, , text] of item.keep.entries)
+      for (const [name, , text] of item.update.entries)
         characters += name.length + (text?.length ?? 0);
     }
     return items;
@@ -103,8 +103,8 @@ export class ReplicationQueue {
     const cancel = this.#ports.after(sessionLimits.keptMs, () =>
       this.skip(items.map(({ record }) => record)),
     );
-    const keeps = items.map(({ keep }) => keep);
-    this.#ports.send(this.name, keeps, (answers) => {
+    const updates = items.map(({ update }) => update);
+    this.#ports.send(this.name, updates, (answers) => {
       cancel();
       this.#inFlight--;
       if (answers === undefined) this.skip();

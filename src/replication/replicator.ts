@@ -244,7 +244,7 @@ export class Replicator {
     const { clock, forgottenTo } = record.entries;
     replica.epoch = this.#ports.seen(name)?.epoch ?? replica.epoch;
     replica.sent = sentWith(replica, clock);
-    const keep = {
+    const update = {
       key,
       term: holder.term,
       homes,
@@ -255,14 +255,14 @@ export class Replicator {
       ...record.entries.after(replica.acked),
       ...(replica.order === undefined ? {} : { order: replica.order }),
     };
-    return { record, replica, keep };
+    return { record, replica, update };
   }
 
   #answered({ name }: ReplicationQueue, item: Item, answer: ReplicationReply | undefined): void {
     const { record, replica } = item;
     // The session may have been lost, ended or reset for a full snapshot while the update was in flight.
     if (record.copies.get(name) !== replica) return;
-    if (item.keep.order === 'take') withdrawOffer(replica, item.keep.clock);
+    if (item.update.order === 'take') withdrawOffer(replica, item.update.clock);
     if (answer?.result === 'kept') this.#kept(name, item, answer);
     else if (answer?.result === 'held') this.#conflicted(name, item, answer.by);
     else if (answer?.result === 'whole') record.copies.set(name, newReplica(replica.epoch));
@@ -271,19 +271,19 @@ export class Replicator {
     if (isOurs(record)) this.reconcile(record);
   }
 
-  #kept(name: string, { record, replica, keep }: Item, more: PrimaryUpdate): void {
-    replica.acked = Math.max(replica.acked, keep.clock);
+  #kept(name: string, { record, replica, update }: Item, more: PrimaryUpdate): void {
+    replica.acked = Math.max(replica.acked, update.clock);
     const hasEntries = more.entries !== undefined && more.entries.length > 0;
-    const isRemoved = keep.order === 'drop' || keep.order === 'over';
+    const isRemoved = update.order === 'drop' || update.order === 'over';
     if (isRemoved && !hasEntries) record.copies.delete(name);
     if (record.isOver) return;
     this.#events.more(record, more);
     this.#events.accepted(record, name);
   }
 
-  #conflicted(name: string, { record, keep }: Item, by: Primary): void {
+  #conflicted(name: string, { record, update }: Item, by: Primary): void {
     if (record.isOver) record.copies.delete(name);
-    else this.#events.conflict(record, by, by.instance === name && keep.since === 0);
+    else this.#events.conflict(record, by, by.instance === name && update.since === 0);
   }
 }
 

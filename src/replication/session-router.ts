@@ -2,7 +2,7 @@ import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
 import { linkLimits } from '../cluster/limits.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../http/index.ts';
-import type { Leases } from '../affinity/leases.ts';
+import type { KeyOverrides } from '../affinity/key-overrides.ts';
 import type { Dialogs } from '../calls/dialogs.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { ReplicaPlacement } from './replica-placement.ts';
@@ -36,7 +36,7 @@ export interface SessionRouterOptions {
   readonly epoch: number;
   readonly counters: Counters;
   readonly cluster: { readonly view: ClusterView; members(): readonly AnnouncedMember[] };
-  readonly leases: Leases;
+  readonly keyOverrides: KeyOverrides;
   readonly links: () => {
     isUp(peer: string): boolean;
     sendSipRequest(peer: string, message: Buffer, envelope: Envelope): boolean;
@@ -94,7 +94,7 @@ export class SessionRouter {
         if (!this.#isStopped) callback();
       });
     this.#time = { now: time.now, originMs: time.originMs, after };
-    this.#placement = new ReplicaPlacement(() => cluster.view, options.leases);
+    this.#placement = new ReplicaPlacement(() => cluster.view, options.keyOverrides);
     this.store = new ReplicatedStore({
       self,
       epoch,

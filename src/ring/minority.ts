@@ -26,8 +26,7 @@ export class Minority {
 
   /** The number of members that are alive and not suspected, and the size of the cluster before the partition. */
   get counted(): { readonly inSight: number; readonly size: number } {
-    const { inSight, size } = this.#quorum;
-    return { inSight, size };
+    return { inSight: this.#quorum.reachable, size: this.#quorum.size };
   }
 
   /** @param members all members that gossip knows, including this peer */

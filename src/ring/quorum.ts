@@ -20,11 +20,11 @@ export interface CountedMember {
 export class Quorum {
   /** The members that count towards the cluster size, each with the time of its death, or undefined while it lives. */
   readonly #lostAtMs = new Map<string, number | undefined>();
-  #inSight = 0;
+  #reachable = 0;
 
   /** The number of members that are alive and not suspected, including this peer. */
-  get inSight(): number {
-    return this.#inSight;
+  get reachable(): number {
+    return this.#reachable;
   }
 
   /** The size of the cluster, including recently lost members. */
@@ -33,14 +33,14 @@ export class Quorum {
   }
 
   get isMinority(): boolean {
-    return this.#inSight * 2 < this.size;
+    return this.#reachable * 2 < this.size;
   }
 
   /** @param members all members that gossip knows, including this peer */
   update(members: Iterable<CountedMember>, nowMs: number): void {
     if (!this.isMinority) this.#forgetBefore(nowMs - quorumLimits.lostTogetherMs);
     const gone = new Set(this.#lostAtMs.keys());
-    this.#inSight = 0;
+    this.#reachable = 0;
     for (const { name, state } of members) {
       if (state === 'left') continue;
       gone.delete(name);
@@ -53,7 +53,7 @@ export class Quorum {
 
   #meet(name: string): void {
     this.#lostAtMs.set(name, undefined);
-    this.#inSight++;
+    this.#reachable++;
   }
 
   /** Records a member's death. A member that this peer never saw alive does not count as lost. */

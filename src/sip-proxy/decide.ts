@@ -6,7 +6,7 @@ import { mayServe, type ClusterView } from '../cluster/view/index.ts';
 import { addressedInstance, namedCall } from './addressed.ts';
 import { answerOptions } from './local-response.ts';
 import { exchangesCallCounts } from '../calls/call-count-exchange.ts';
-import { followsLeases, locateLeased } from '../affinity/leases.ts';
+import { followsLeases, locateLeased } from '../affinity/key-overrides.ts';
 import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
 import type { Directory } from './directory/directory.ts';
@@ -24,7 +24,7 @@ import {
   type Located,
 } from '../routing/locate.ts';
 import { isGossipSpreading } from './directory/entry-holders.ts';
-import { windowFull } from './instance-windows.ts';
+import { windowFull } from '../overload/sip-windows.ts';
 import type { PipelineOptions } from './ports.ts';
 import {
   chargedAddress,
@@ -207,9 +207,9 @@ export class Decider {
       kind: 'pending',
       wait: (decideAgain) =>
         this.#searcher.findCall(request, search, (found) => {
-          const claim = this.#atCall(request, keyDigest, found);
-          const isCallUnknown = claim === undefined;
-          const queried = isCallUnknown ? undefined : { known: undefined, claim };
+          const proposal = this.#atCall(request, keyDigest, found);
+          const isCallUnknown = proposal === undefined;
+          const queried = isCallUnknown ? undefined : { known: undefined, proposal };
           decideAgain({
             ...request,
             lookedUp: { transaction, numbersAwaited, queried, isCallUnknown },
@@ -233,8 +233,8 @@ export class Decider {
 
   /** Whether the routing key may be in use at another instance whose affinity lease has not reached this peer yet. */
   #mayBeInUse({ lookedUp }: SipRequest, { reason, isNew: begins }: Located): boolean {
-    const isGiven = reason === 'rule' || reason === 'plugin';
-    if (!isGiven || !begins || lookedUp?.isKeyQueried === true) return false;
+    const isFromRule = reason === 'rule' || reason === 'plugin';
+    if (!isFromRule || !begins || lookedUp?.isKeyQueried === true) return false;
     const { view, now } = this.#options;
     return isGossipSpreading(view(), now()) && followsLeases(view());
   }
@@ -270,17 +270,17 @@ export class Decider {
 
   /**
    * Queries the directory for a transaction.
-   * @param claim the proposed assignment, which applies if none exists
+   * @param proposal the proposed assignment, which applies if none exists
    */
-  #ask(request: SipRequest, transaction: string, claim: Located | undefined): Pending {
+  #ask(request: SipRequest, transaction: string, proposal: Located | undefined): Pending {
     const { numbersAwaited = 0 } = request.lookedUp ?? {};
-    const { instance, keyDigest = noDigest } = claim ?? {};
-    const claimed = instance === undefined ? undefined : { instance, keyDigest };
+    const { instance, keyDigest = noDigest } = proposal ?? {};
+    const proposed = instance === undefined ? undefined : { instance, keyDigest };
     return {
       kind: 'pending',
       wait: (decideAgain) =>
-        this.#directory.query(request, { transaction, proposed: claimed }, (known) => {
-          const lookedUp = { transaction, numbersAwaited, queried: { known, claim } };
+        this.#directory.query(request, { transaction, proposed: proposed }, (known) => {
+          const lookedUp = { transaction, numbersAwaited, queried: { known, proposal } };
           decideAgain({ ...request, lookedUp });
         }),
     };
@@ -290,9 +290,9 @@ export class Decider {
   #routeByQuery(
     request: SipRequest,
     transaction: string,
-    { known, claim }: QueryResult,
+    { known, proposal }: QueryResult,
   ): SipRoute | undefined {
-    const located = known === undefined ? claim : locateKnown(known, this.#options.view());
+    const located = known === undefined ? proposal : locateKnown(known, this.#options.view());
     return located && routeTo(located, request, transaction, known);
   }
 
@@ -426,8 +426,8 @@ export class Decider {
    * follow the ring.
    */
   #homeOf(digest: KeyDigest, request?: SipMessage): string | undefined {
-    const { leases, view } = this.#options;
-    return leases.size === 0 ? undefined : leases.homeOf(digest, view(), request);
+    const { keyOverrides, view } = this.#options;
+    return keyOverrides.size === 0 ? undefined : keyOverrides.homeOf(digest, view(), request);
   }
 
   /** Redirects a failed-over request to the instance that holds its routing key by lease or pin, if there is one. */

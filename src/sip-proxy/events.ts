@@ -65,12 +65,12 @@ export const noEvents: SipEvents = {
 export function requestMetrics(counts: RequestCounts, now: () => number): Partial<SipEvents> {
   return {
     delivering: ({ message, isOwn }, _, instance) => {
-      if (isOwn !== true) counts.given(message, instance, now());
+      if (isOwn !== true) counts.delivering(message, instance, now());
     },
     responded: (response, sender) => {
       if (response.status >= 200) counts.answered(sender, response, now());
     },
-    rejected: ({ message }, { status }) => counts.refused(message, status, now()),
+    rejected: ({ message }, { status }) => counts.rejected(message, status, now()),
   };
 }
 

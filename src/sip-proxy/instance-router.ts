@@ -139,7 +139,7 @@ export class InstanceRouter {
     if (decision.located.spilledFrom !== undefined) {
       trackSpillOver(request, decision, acceptedBy, tools);
     }
-    if (isInvite && decision.located.isNew) options.callCounts.gave(acceptedBy);
+    if (isInvite && decision.located.isNew) options.callCounts.assigned(acceptedBy);
     if (message.method !== 'ACK') this.#recent.keep(message.bytes, arrival);
   }
 

@@ -63,7 +63,8 @@ export class Pipeline {
       route: (request) => this.#stages.requests.runFrom(forwardingStage, request),
       respond: (response) => this.#repeat(response),
       answer: (request, rejection) => this.#answer(request, rejection),
-      claim: (name, done) => this.otherPeers.claim(name, (isOurs) => guard(() => done(isOurs))),
+      takeOver: (name, done) =>
+        this.otherPeers.takeOver(name, (isOurs) => guard(() => done(isOurs))),
       guard,
     }));
     const otherPeers = (this.otherPeers = new OtherPeers(options, table, directory, searcher));

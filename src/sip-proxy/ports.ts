@@ -7,16 +7,16 @@ import type { SipMessage, TransactionMemory } from '../sip/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { Arrival, SipNames } from './arrival.ts';
 import type { CallCounts } from '../calls/call-counts.ts';
-import type { Leases } from '../affinity/leases.ts';
+import type { KeyOverrides } from '../affinity/key-overrides.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { BoundedCache } from '../base/bounded-cache.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { ResponseTarget, SipDestination, SipTarget } from './sip-target.ts';
 import type { Stamper } from '../routing/stamp.ts';
-import type { Shedding } from './admission/shedding.ts';
+import type { Shedding } from '../overload/shedding.ts';
 import type { SipEvents } from './events.ts';
 import type { Messenger } from '../cluster/messages/index.ts';
-import type { PipelineWindows } from './instance-windows.ts';
+import type { PipelineWindows } from '../overload/sip-windows.ts';
 import type { FlowId } from './flows/flow-id.ts';
 import type { Trunks } from './trunks/trunks.ts';
 
@@ -118,7 +118,7 @@ export interface PipelineOptions {
   /** For each call that this peer has routed to a remote server, the name of that server, by `callName`. */
   readonly callsAtServers: BoundedCache<string>;
   /** The routing keys that are held at an instance other than their owner on the ring. */
-  readonly leases: Leases;
+  readonly keyOverrides: KeyOverrides;
   /** Returns the instance that has the routing key with this digest in use, as far as this peer knows. */
   readonly holderOf: (digest: KeyDigest) => string | undefined;
 

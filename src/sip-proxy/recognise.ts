@@ -46,11 +46,11 @@ export interface Recognised {
    * The cluster's next Route value below the Routes of other proxies. The other proxy is usually the application, which
    * will forward the request to this Route.
    */
-  readonly onward: OnwardRoute | undefined;
+  readonly laterRoute: LaterRoute | undefined;
 }
 
 /** A Route value of ours that stays in the forwarded request. */
-export interface OnwardRoute {
+export interface LaterRoute {
   readonly value: RouteValue;
   readonly uri: RouteUri;
 }
@@ -58,7 +58,7 @@ export interface OnwardRoute {
 /** The part of {@link Recognised} that says where the request goes next. */
 type Routing = Pick<
   Recognised,
-  'removed' | 'nextRoute' | 'requestUri' | 'appendedRoute' | 'onward'
+  'removed' | 'nextRoute' | 'requestUri' | 'appendedRoute' | 'laterRoute'
 >;
 
 /** The result for a request without Routes, and the value that a request has until its Routes are read. */
@@ -72,7 +72,7 @@ export const noRoutes: Recognised = {
   nextRoute: undefined,
   requestUri: undefined,
   appendedRoute: undefined,
-  onward: undefined,
+  laterRoute: undefined,
 };
 
 /**
@@ -116,10 +116,16 @@ function readRoutes(
     removed.push(values[top]!);
     next = readTop(values, ++top);
   }
-  const onward = found.onward(values.slice(top + 1), names);
+  const laterRoute = found.laterRoute(values.slice(top + 1), names);
   const target = asRequestUri(next);
   if (next === undefined || next.isLoose || target === undefined) {
-    return found.result({ removed, nextRoute: next, requestUri, appendedRoute: undefined, onward });
+    return found.result({
+      removed,
+      nextRoute: next,
+      requestUri,
+      appendedRoute: undefined,
+      laterRoute,
+    });
   }
   // RFC 3261 section 16.6 step 6: a next hop without `lr` expects its own URI as the Request-URI.
   removed.push(values[top]!);
@@ -129,7 +135,7 @@ function readRoutes(
     nextRoute: undefined,
     requestUri: target,
     appendedRoute: current,
-    onward: undefined,
+    laterRoute: undefined,
   });
 }
 
@@ -182,7 +188,7 @@ class OwnUris {
    * Finds the first of these Route values that is the cluster's own. Its stamp is used if no Route above it had a
    * stamp.
    */
-  onward(values: readonly RouteValue[], names: SipNames): OnwardRoute | undefined {
+  laterRoute(values: readonly RouteValue[], names: SipNames): LaterRoute | undefined {
     for (const value of values) {
       const uri = readRouteUri(value.text);
       if (uri === undefined) continue;
@@ -207,7 +213,7 @@ class OwnUris {
     this.#signature = signature;
   }
 
-  result({ removed, nextRoute, requestUri, appendedRoute, onward }: Routing): Recognised {
+  result({ removed, nextRoute, requestUri, appendedRoute, laterRoute }: Routing): Recognised {
     const stamp = this.#stamp;
     // Every member is named, because V8 adds members to a spread object on a slow path.
     return {
@@ -220,7 +226,7 @@ class OwnUris {
       nextRoute,
       requestUri,
       appendedRoute,
-      onward,
+      laterRoute,
     };
   }
 

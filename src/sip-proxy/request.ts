@@ -96,7 +96,7 @@ export interface QueryResult {
    * The instance to use if no peer knows the transaction. It is undefined for a CANCEL or ACK, which cannot start a
    * transaction.
    */
-  readonly claim: Located | undefined;
+  readonly proposal: Located | undefined;
 }
 
 /** The replacement for one Route value. */

@@ -6,8 +6,11 @@ export function valueIn(fields: readonly Field[], name: string): string | undefi
 }
 
 /** Returns the given headers, preceded by the defaults that none of them replaces. */
-export function withDefaults(defaults: readonly Field[], given: readonly Field[] = []): Field[] {
-  return [...defaults.filter(([name]) => valueIn(given, name) === undefined), ...given];
+export function withDefaults(
+  defaults: readonly Field[],
+  specified: readonly Field[] = [],
+): Field[] {
+  return [...defaults.filter(([name]) => valueIn(specified, name) === undefined), ...specified];
 }
 
 /** Splits a header line into its name and its value. */

@@ -227,10 +227,10 @@ export class SimulatedLinks {
       defer: (callback) => void schedule(clock.nowMs, callback),
     });
     const laneTo = (peer: string): QueryLane | undefined => {
-      const ask: QueryLane['outbox']['ask'] = (id, transaction, claim) =>
+      const ask: QueryLane['outbox']['ask'] = (id, transaction, proposal) =>
         this.#send(trace.word('ask', from, peer, transaction), ({ core }) => {
           if (this.isDirectoryDown) return;
-          const found = core.linkHandler.ask(transaction, claim);
+          const found = core.linkHandler.ask(transaction, proposal);
           // The reply travels on the gRPC stream of the query, so it is sent even if the queried peer does not know the
           // sender as a member.
           this.#carryHop(trace.word('answer', peer, from, transaction), (end) => {

@@ -7,7 +7,7 @@ export type Leg = 'outside' | 'link' | 'application';
 /**
  * The kind of a link frame that is not a SIP message, such as a directory entry (`note`), a query (`ask`) or its reply.
  */
-export type Word = 'note' | 'ask' | 'answer' | 'http';
+export type FrameKind = 'note' | 'ask' | 'answer' | 'http';
 
 /** The outcome of one hop of a message. */
 export type Fate = 'arrived' | 'lost' | 'refused';
@@ -21,7 +21,7 @@ export interface Hop {
   readonly to: string;
   /** The SIP message, or undefined for another kind of link frame. */
   readonly message: SipMessage | undefined;
-  readonly word: Word | undefined;
+  readonly word: FrameKind | undefined;
   /**
    * The routing decision that accompanies a request. It is set only for a request that is sent over a link or delivered
    * to the local application.
@@ -65,7 +65,7 @@ export class Trace {
     });
   }
 
-  word(word: Word, from: string, to: string, transaction: string): Hop {
+  word(word: FrameKind, from: string, to: string, transaction: string): Hop {
     return this.#add({
       leg: 'link',
       from,

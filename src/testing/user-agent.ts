@@ -574,9 +574,9 @@ function addressesOf({
   to,
   headers = [],
 }: Pick<RequestParts, 'from' | 'to' | 'headers'>): Pick<RequestParts, 'from' | 'to'> {
-  const given = valueIn(headers, 'From') ?? from;
-  const tag = given.includes(';tag=') ? '' : (/;tag=[^;]*/.exec(from)?.[0] ?? '');
-  return { from: given + tag, to: valueIn(headers, 'To') ?? to };
+  const specified = valueIn(headers, 'From') ?? from;
+  const tag = specified.includes(';tag=') ? '' : (/;tag=[^;]*/.exec(from)?.[0] ?? '');
+  return { from: specified + tag, to: valueIn(headers, 'To') ?? to };
 }
 
 function nameOf({ state }: Dialog): string {

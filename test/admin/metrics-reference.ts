@@ -1,4 +1,4 @@
-import type { HttpWindowStatus } from '../../src/http-proxy/windows.ts';
+import type { HttpWindowStatus } from '../../src/overload/http-windows.ts';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { format, resolveConfig } from 'prettier';

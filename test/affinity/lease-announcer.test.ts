@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { Counters } from '../../src/base/counters.ts';
 import { leaseLimits } from '../../src/affinity/limits.ts';
 import { LeaseAnnouncer } from '../../src/affinity/lease-announcer.ts';
-import { Leases } from '../../src/affinity/leases.ts';
+import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import { KeysInUse } from '../../src/affinity/keys-in-use.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
@@ -15,7 +15,7 @@ const four = { ...three, d: 'ready' } as const;
 
 /** Peer `a` and its instance, alone with its time. */
 class Given {
-  readonly leases: Leases = new Leases();
+  readonly leases: KeyOverrides = new KeyOverrides();
   readonly counters: Counters = new Counters();
   readonly told: { peer: string; digest: string; instance: string }[] = [];
   readonly keys: KeysInUse;
@@ -30,7 +30,7 @@ class Given {
       () => undefined,
     );
     this.announcer = new LeaseAnnouncer({
-      leases: this.leases,
+      keyOverrides: this.leases,
       keys: () => [this.keys],
       view: () => this.view,
       counters: this.counters,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Leases } from '../../src/affinity/leases.ts';
+import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { OpenConnections } from '../../src/affinity/open-connections.ts';
 import { Counters } from '../../src/base/counters.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
@@ -27,7 +27,7 @@ function drain(view: ClusterView, mayServeHttp = true): number[] {
   const [clock, closedMs] = [new Clock(), [] as number[]];
   const ignore = (): void => undefined;
   const connections = new OpenConnections({
-    leases: new Leases(),
+    keyOverrides: new KeyOverrides(),
     view: () => view,
     clock,
     counters: new Counters(),

@@ -34,11 +34,11 @@ describe('requests by their answer', () => {
   it('are counted once, whatever is sent again', () => {
     const counts = new Counts();
     const invite = transaction('z9hG4bK1');
-    counts.given(invite, 'b', 100);
-    counts.given(invite, 'b', 600);
+    counts.delivering(invite, 'b', 100);
+    counts.delivering(invite, 'b', 600);
     assert.equal(counts.answer(invite, 486, 1_100), true);
     assert.equal(counts.answer(invite, 486, 1_200), false);
-    counts.given(invite, 'b', 1_300);
+    counts.delivering(invite, 'b', 1_300);
     assert.equal(counts.answer(invite, 486, 1_400), false);
     assert.deepEqual(counts.seen('b'), { 'INVITE 4xx': 1 });
     const { inviteTimes } = counts.of('b');
@@ -47,8 +47,8 @@ describe('requests by their answer', () => {
 
   it('belong to the instance that was asked last', () => {
     const counts = new Counts();
-    counts.given(transaction('z9hG4bK1'), 'a', 0);
-    counts.given(transaction('z9hG4bK1'), 'b', 5);
+    counts.delivering(transaction('z9hG4bK1'), 'a', 0);
+    counts.delivering(transaction('z9hG4bK1'), 'b', 5);
     counts.answer(transaction('z9hG4bK1'), 200, 10);
     assert.deepEqual([counts.seen('b'), counts.seen('a')], [{ 'INVITE 2xx': 1 }, {}]);
   });
@@ -64,7 +64,7 @@ describe('requests by their answer', () => {
       transaction(undefined, 'BYE', '1'),
       transaction(undefined, 'BYE', '2'),
     ];
-    for (const each of all) counts.given(each, 'b', 0);
+    for (const each of all) counts.delivering(each, 'b', 0);
     for (const each of all) assert.equal(counts.answer(each, 200, 0), true);
     const expected = { 'INVITE 2xx': 2, 'CANCEL 2xx': 1, 'other 2xx': 1, 'BYE 2xx': 2 };
     assert.deepEqual(counts.seen('b'), expected);
@@ -72,8 +72,8 @@ describe('requests by their answer', () => {
 
   it('have none when it has not come in time, which for a call that rings is long', () => {
     const counts = new Counts();
-    counts.given(transaction('z9hG4bK1'), 'b', 0);
-    counts.given(transaction('z9hG4bK2', 'BYE'), 'b', 0);
+    counts.delivering(transaction('z9hG4bK1'), 'b', 0);
+    counts.delivering(transaction('z9hG4bK2', 'BYE'), 'b', 0);
     const { timeoutMs, inviteTimeoutMs } = transactionLimits;
     assert.deepEqual(counts.seen('b', timeoutMs - 1), {});
     assert.deepEqual(counts.seen('b', timeoutMs), { 'BYE 0xx': 1 });
@@ -82,9 +82,9 @@ describe('requests by their answer', () => {
 
   it('are refused by nobody where no instance was asked', () => {
     const counts = new Counts();
-    counts.refused(transaction('z9hG4bK1', 'REGISTER'), 503, 0);
-    counts.given(transaction('z9hG4bK2'), 'b', 0);
-    counts.refused(transaction('z9hG4bK2'), 500, 0);
+    counts.rejected(transaction('z9hG4bK1', 'REGISTER'), 503, 0);
+    counts.delivering(transaction('z9hG4bK2'), 'b', 0);
+    counts.rejected(transaction('z9hG4bK2'), 500, 0);
     assert.deepEqual(counts.seen('b'), { 'INVITE 5xx': 1 });
     assert.deepEqual(counts.seen('none'), { 'REGISTER 5xx': 1 });
   });
@@ -92,7 +92,7 @@ describe('requests by their answer', () => {
   it('are left out above the limit, and that is counted', () => {
     const counts = new Counts();
     const { openMax } = openRequestLimits;
-    for (let n = 0; n < 2 * openMax; n++) counts.given(transaction(`z9hG4bK${n}`), 'b', 0);
+    for (let n = 0; n < 2 * openMax; n++) counts.delivering(transaction(`z9hG4bK${n}`), 'b', 0);
     assert.ok(counts.uncounted >= openMax);
     const { inviteTimeoutMs } = transactionLimits;
     assert.deepEqual(counts.seen('b', inviteTimeoutMs), {
@@ -108,7 +108,7 @@ describe('requests by their answer', () => {
 
   it('are forgotten with their instance', () => {
     const counts = new Counts();
-    counts.refused(transaction('z9hG4bK1'), 503, 0);
+    counts.rejected(transaction('z9hG4bK1'), 503, 0);
     counts.of('gone');
     assert.deepEqual([...counts.shown(['b'], 0).keys()].sort(), ['b', 'none']);
     assert.deepEqual(counts.seen('none'), { 'INVITE 5xx': 1 });

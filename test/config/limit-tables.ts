@@ -6,7 +6,7 @@ import {
   leaseLimits,
   registrationLimits,
 } from '../../src/affinity/limits.ts';
-import { windowLimits } from '../../src/availability/limits.ts';
+import { windowLimits } from '../../src/overload/limits.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
 import { clusterLimits, serverLimits } from '../../src/cluster/state/limits.ts';
@@ -17,7 +17,8 @@ import { recordLimits } from '../../src/diagnostics/logs/limits.ts';
 import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
 import { gossipLimits } from '../../src/gossip/limits.ts';
 import { httpLimits } from '../../src/http/limits.ts';
-import { httpWindowLimits, poolCookieLimits } from '../../src/http-proxy/limits.ts';
+import { poolCookieLimits } from '../../src/http-proxy/limits.ts';
+import { httpWindowLimits } from '../../src/overload/limits.ts';
 import { acceptLimits } from '../../src/io/accept/limits.ts';
 import { hepLimits } from '../../src/io/hep/limits.ts';
 import { http2Limits } from '../../src/io/http/limits.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Leases } from '../../src/affinity/leases.ts';
+import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { connectionLimits } from '../../src/affinity/limits.ts';
 import { OpenConnections } from '../../src/affinity/open-connections.ts';
 import { Counters } from '../../src/base/counters.ts';
@@ -21,7 +21,7 @@ function opened(kind: ConnectionKind): {
   const clock = new Clock();
   const counters = new Counters();
   const connections = new OpenConnections({
-    ...{ clock, counters, leases: new Leases(), view: () => view },
+    ...{ clock, counters, keyOverrides: new KeyOverrides(), view: () => view },
     ...{ isShuttingDown: () => false, mayServeHttp: () => true },
     ...{ roomChanged: ignore, roomEmptied: ignore, roomMoving: ignore },
     config: { drainQuietMs: 0, drainTimeoutMs: 0 },

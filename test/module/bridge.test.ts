@@ -6,7 +6,7 @@ import type {
   EmbeddedApplication,
 } from '../../src/module/interface.ts';
 import { applicationLimits } from '../../src/module/limits.ts';
-import { continueOrigin, originOf } from '../../src/module/sdp-origin.ts';
+import { continueOrigin, originOf } from '../../src/module/messages/sdp-origin.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import { latestBranch } from './embedded-bench.ts';
 import { FarEnd, settled, words } from './far-end.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { rejectingAnswer, silentAnswer } from '../../src/module/silent-media.ts';
+import { rejectingAnswer, silentAnswer } from '../../src/module/supervision/silent-media.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import { FarEnd } from './far-end.ts';
 

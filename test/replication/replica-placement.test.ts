@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Leases, locateLeased } from '../../src/affinity/leases.ts';
+import { KeyOverrides, locateLeased } from '../../src/affinity/key-overrides.ts';
 import { digestOf, type Key } from '../../src/routing/routing-key.ts';
 import {
   locateFailover,
@@ -29,7 +29,7 @@ class History {
   readonly #random: () => number;
   readonly #kind: (name: string) => Partial<Announcement>;
   readonly #there = new Set(['a', 'b', 'c']);
-  readonly #leases = new Leases();
+  readonly #leases = new KeyOverrides();
   readonly #places = new ReplicaPlacement(() => this.#view, this.#leases);
   #view: ClusterView;
   deaths = 0;
@@ -117,7 +117,7 @@ describe('the next request of a session whose holder has died', () => {
   it('finds who holds a key that was pinned or claimed elsewhere', () => {
     const members = names.map((name) => moduleMember(name));
     const view = viewOf('a', members, 0);
-    const leases = new Leases();
+    const leases = new KeyOverrides();
     const key = digestOf('a room');
     const owner = view.ring.owner(key)!;
     const [pinned, holder] = names.filter((name) => name !== owner) as [string, string];

@@ -5,7 +5,7 @@ import type { ResponseReceiver } from '../../src/http/index.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import { SessionRouter, type SessionRouterOptions } from '../../src/replication/session-router.ts';
 import { peerClock } from '../../src/peer/clock.ts';
-import { Leases } from '../../src/affinity/leases.ts';
+import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import type { Envelope } from '../../src/routing/envelope.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import type { HeldSession } from '../../src/replication/index.ts';
@@ -73,7 +73,7 @@ class Sides {
       const side = new SessionRouter({
         isUpstream: false,
         clock: { ...peerClock, now: () => peerClock.now() + this.stillMs },
-        ...{ epoch: 1, counters: this.counters, cluster, leases: new Leases() },
+        ...{ epoch: 1, counters: this.counters, cluster, keyOverrides: new KeyOverrides() },
         links: () => this.#links(),
         messenger: { query: this.#query },
         dialogs: { has: () => false, isRinging: () => false },

@@ -25,9 +25,9 @@ describe('Quorum', () => {
   it('is lost with more than half of the members at once, and back with them', () => {
     const quorum = quorumOf(5);
     quorum.update(members(5, 'de'), 1_000);
-    assert.deepEqual([quorum.inSight, quorum.size, quorum.isMinority], [3, 5, false]);
+    assert.deepEqual([quorum.reachable, quorum.size, quorum.isMinority], [3, 5, false]);
     quorum.update(members(5, 'cde'), 2_000);
-    assert.deepEqual([quorum.inSight, quorum.size, quorum.isMinority], [2, 5, true]);
+    assert.deepEqual([quorum.reachable, quorum.size, quorum.isMinority], [2, 5, true]);
     quorum.update(members(5, 'de'), 3_000);
     assert.equal(quorum.isMinority, false);
   });
@@ -57,11 +57,11 @@ describe('Quorum', () => {
     const suspected = (names: string): CountedMember[] =>
       members(5).map(({ name }) => ({ name, state: names.includes(name) ? 'suspect' : 'alive' }));
     quorum.update(suspected('de'), 1_000);
-    assert.deepEqual([quorum.inSight, quorum.size, quorum.isMinority], [3, 5, false]);
+    assert.deepEqual([quorum.reachable, quorum.size, quorum.isMinority], [3, 5, false]);
     quorum.update(suspected('cde'), 1_100);
-    assert.deepEqual([quorum.inSight, quorum.size, quorum.isMinority], [2, 5, true]);
+    assert.deepEqual([quorum.reachable, quorum.size, quorum.isMinority], [2, 5, true]);
     quorum.update(suspected('d'), 1_200);
-    assert.deepEqual([quorum.inSight, quorum.size, quorum.isMinority], [4, 5, false]);
+    assert.deepEqual([quorum.reachable, quorum.size, quorum.isMinority], [4, 5, false]);
   });
 
   it('learns nobody from a suspicion', () => {
@@ -69,7 +69,7 @@ describe('Quorum', () => {
     const [first, ...others] = members(5);
     const heard = others.map(({ name }) => ({ name, state: 'suspect' as const }));
     quorum.update([first!, ...heard], 0);
-    assert.deepEqual([quorum.inSight, quorum.size, quorum.isMinority], [1, 1, false]);
+    assert.deepEqual([quorum.reachable, quorum.size, quorum.isMinority], [1, 1, false]);
   });
 
   it('forgets losses that lie far enough apart: the cluster became smaller', () => {

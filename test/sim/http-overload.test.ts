@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import type { Core } from '../../src/core/core.ts';
 import { HeaderBlock } from '../../src/http/index.ts';
 import { RetryBudget } from '../../src/http-proxy/retry.ts';
-import { HttpWindows } from '../../src/http-proxy/windows.ts';
+import { HttpWindows } from '../../src/overload/http-windows.ts';
 import type { ServeHttp } from '../../src/http-proxy/exchange/ports.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { seededRandom } from '../../src/testing/seeded-random.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { fullness, openGate } from '../../src/cluster/gate.ts';
-import { windowLimits } from '../../src/availability/limits.ts';
+import { windowLimits } from '../../src/overload/limits.ts';
 import { featureLevels } from '../../src/cluster/features.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
 import { type WindowGate, type WindowReport } from '../../src/cluster/messages/index.ts';
@@ -9,7 +9,7 @@ import { notificationTable } from '../../src/cluster/messages/notifications.ts';
 import { locatedBy } from '../../src/routing/locate.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import { buildResponse } from '../../src/sip/index.ts';
-import { InstanceWindows } from '../../src/sip-proxy/instance-windows.ts';
+import { InstanceWindows } from '../../src/overload/sip-windows.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { clusterView, parsed } from '../support/pipeline-parts.ts';
 import { request } from '../support/sip-text.ts';

@@ -1,6 +1,6 @@
-import { HttpWindows } from '../../src/http-proxy/windows.ts';
+import { HttpWindows } from '../../src/overload/http-windows.ts';
 import { clusterView } from './pipeline-parts.ts';
-import { Leases } from '../../src/affinity/leases.ts';
+import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import type { HttpPipelineParts } from '../../src/http-proxy/pipeline.ts';
 
 /** Returns the inputs of an HTTP pipeline that has no leases and neither traces nor generates trace IDs. */
@@ -13,5 +13,10 @@ export function withoutExtras(): Pick<
     () => 0,
     () => clusterView('', {}),
   );
-  return { windows, leases: new Leases(), newTraceIds: undefined, traceBuffer: undefined };
+  return {
+    windows,
+    keyOverrides: new KeyOverrides(),
+    newTraceIds: undefined,
+    traceBuffer: undefined,
+  };
 }

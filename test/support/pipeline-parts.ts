@@ -1,4 +1,4 @@
-import { Leases } from '../../src/affinity/leases.ts';
+import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { BoundedCache } from '../../src/base/bounded-cache.ts';
 import { CallCounts } from '../../src/calls/call-counts.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
@@ -320,7 +320,7 @@ export function pipelineOptions(
     hasCall: () => false,
     callCounts: new CallCounts(),
     callsAtServers: new BoundedCache(dialogLimits.callsMax),
-    leases: new Leases(),
+    keyOverrides: new KeyOverrides(),
     holderOf: ignore,
     keys: () => keys,
     view,

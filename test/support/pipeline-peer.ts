@@ -56,8 +56,8 @@ export class PipelinePeer extends RecordedPorts {
       }),
     );
     subscribePipeline(this.messages, () => this.pipeline);
-    this.directory = ({ peer, transaction, claim }) =>
-      this.#reachable(peer)?.messages.ask(transaction, claim);
+    this.directory = ({ peer, transaction, proposal }) =>
+      this.#reachable(peer)?.messages.ask(transaction, proposal);
   }
 
   /** A request from outside; what it asks directories for stays open. */

@@ -3,7 +3,7 @@ import { Counters } from '../../src/base/counters.ts';
 import { GrpcLinks } from '../../src/io/link/index.ts';
 import { SessionRouter } from '../../src/replication/session-router.ts';
 import { peerClock } from '../../src/peer/clock.ts';
-import { Leases } from '../../src/affinity/leases.ts';
+import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import type { AnnouncedMember, ClusterView } from '../../src/cluster/view/index.ts';
 import { viewOf } from '../../src/cluster/view/view.ts';
 import { moduleMember } from './module-members.ts';
@@ -46,7 +46,7 @@ const cluster = {
 const side: SessionRouter = new SessionRouter({
   isUpstream: false,
   clock: peerClock,
-  ...{ epoch: 1, counters, cluster, leases: new Leases(), links: () => links },
+  ...{ epoch: 1, counters, cluster, keyOverrides: new KeyOverrides(), links: () => links },
   messenger: createMessenger(
     () => links,
     () => view.level,

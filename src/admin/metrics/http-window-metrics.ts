@@ -1,4 +1,4 @@
-import type { HttpWindowStatus } from '../../http-proxy/windows.ts';
+import type { HttpWindowStatus } from '../../overload/http-windows.ts';
 import { metricText } from './text.ts';
 
 /** Renders the gauges of HTTP overload control for each instance. */

@@ -51,7 +51,7 @@ export function requestMetrics(
       'deliveries_total',
       'Requests delivered to the local instance (here), forwarded to another peer (to-peer), received from another ' +
         'peer (from-peer) or sent to a remote server (to-server).',
-      protocols.flatMap((protocol) => waySamples(protocol, requests.ways[protocol])),
+      protocols.flatMap((protocol) => waySamples(protocol, requests.paths[protocol])),
     ),
     metricText(
       'counter',
@@ -114,8 +114,8 @@ function timeSamples(served_by: string, answers: InstanceStats): Sample[] {
 }
 
 function waySamples(protocol: string, { here, toPeer, fromPeer, toServer }: PathCounts): Sample[] {
-  const ways = { here, 'to-peer': toPeer, 'from-peer': fromPeer, 'to-server': toServer };
-  return Object.entries(ways).map(([way, value]) => ({ labels: { protocol, way }, value }));
+  const paths = { here, 'to-peer': toPeer, 'from-peer': fromPeer, 'to-server': toServer };
+  return Object.entries(paths).map(([way, value]) => ({ labels: { protocol, way }, value }));
 }
 
 /** Converts per-bucket counts to the cumulative buckets that Prometheus expects. */

@@ -74,12 +74,12 @@ class CasesReader {
       numbers: Object.fromEntries(
         numbers.map(([number, uri]) => [number, this.#text(['numbers', number], uri)]),
       ),
-      cases: cases.map((given, at) => this.#case(['cases', at], given)),
+      cases: cases.map((entry, at) => this.#case(['cases', at], entry)),
     };
   }
 
-  #case(path: KeyPath, given: unknown): Case {
-    const keys = this.#keys(path, given, ['name', 'sip', 'http', 'same', 'key', 'pool']);
+  #case(path: KeyPath, entry: unknown): Case {
+    const keys = this.#keys(path, entry, ['name', 'sip', 'http', 'same', 'key', 'pool']);
     const key = keys['key'];
     const pool = this.#poolOf(path, keys['pool']);
     const checksKey = 'key' in keys || pool === undefined;

@@ -65,7 +65,7 @@ async function testPair(pair: RulePair, options: TestOptions, out: CliOutput): P
   for (const warning of loaded.warnings) out.err(`${formatRuleWarning(warning)}\n`);
   const coverage = new Coverage();
   const rules = rulesFor(loaded.rules, options);
-  const wrong = cases.cases.flatMap((given) => wrongResults(given, rules, coverage));
+  const wrong = cases.cases.flatMap((testCase) => wrongResults(testCase, rules, coverage));
   const branches = loaded.document === undefined ? [] : coverage.branches(loaded.document);
   for (const fault of new Set(faults)) out.err(`${pair.rules}: error: plug-in error: ${fault}\n`);
   report({ ...pair, ...countsOf(cases, branches), wrong }, options, out);
@@ -113,16 +113,16 @@ interface Answer {
 }
 
 /** Returns the requests of a test case that get an unexpected routing key or pool. */
-function wrongResults(given: Case, rules: Rules, coverage: Coverage): readonly WrongKey[] {
+function wrongResults(testCase: Case, rules: Rules, coverage: Coverage): readonly WrongKey[] {
   const answersOf = (evaluate: typeof routingKeyOf): readonly Answer[] =>
-    given.messages.map((message) =>
+    testCase.messages.map((message) =>
       answerOf(message, (trace) => evaluate(rules, message.request, trace), coverage),
     );
   const keys = answersOf(routingKeyOf);
   const pools = answersOf(poolOf).map((answer) => ({ ...answer, key: answer.key ?? defaultPool }));
   return [
-    ...(given.checksKey ? wrongValues(keys, given.key) : []),
-    ...wrongValues(pools, given.pool).map((wrong) => ({ ...wrong, isPool: true as const })),
+    ...(testCase.checksKey ? wrongValues(keys, testCase.key) : []),
+    ...wrongValues(pools, testCase.pool).map((wrong) => ({ ...wrong, isPool: true as const })),
   ];
 }
 

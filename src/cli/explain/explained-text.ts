@@ -87,8 +87,8 @@ function sourceText({ address, port, transport, sender, trunk }: Explanation['so
 }
 
 function copyRow({ by, to }: NonNullable<Explanation['delivered']>): Row {
-  const taker = to === undefined ? 'an application' : `the application of ${to}`;
-  return ['copy', `as ${by} delivered it to ${taker}; explained as the client sent it`];
+  const receiver = to === undefined ? 'an application' : `the application of ${to}`;
+  return ['copy', `as ${by} delivered it to ${receiver}; explained as the client sent it`];
 }
 
 /** Explains why no rule was evaluated: either the protocol has no rules, or the request was routed without them. */

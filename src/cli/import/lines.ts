@@ -21,8 +21,8 @@ export interface Line {
 export function line(parts: TemplateStringsArray, ...values: readonly (Value | Scalar)[]): Line {
   let text = parts[0]!;
   const origins: Line['origins'][number][] = [];
-  values.forEach((given, at) => {
-    const { value, from } = typeof given === 'object' ? given : { value: given, from: undefined };
+  values.forEach((entry, at) => {
+    const { value, from } = typeof entry === 'object' ? entry : { value: entry, from: undefined };
     if (from !== undefined) origins.push({ column: text.length + 1, from });
     text += typeof value === 'object' ? `[${value.map(scalar).join(', ')}]` : scalar(value);
     text += parts[at + 1]!;

@@ -53,8 +53,8 @@ export class MessageDispatcher {
   };
 
   /** Handles an `Ask` frame, and returns the content of the `Answer` frame. */
-  readonly ask = (transaction: string, claim: Assignment | undefined): Assignment | undefined =>
-    this.#dispatch(queryTable.decode(transaction, claim)) as Assignment | undefined;
+  readonly ask = (transaction: string, proposal: Assignment | undefined): Assignment | undefined =>
+    this.#dispatch(queryTable.decode(transaction, proposal)) as Assignment | undefined;
 
   /** Handles an HTTP exchange whose envelope names no instance. An unknown path throws, which resets the exchange. */
   request(head: RequestHead, response: ResponseReceiver): RequestReceiver {

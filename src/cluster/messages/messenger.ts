@@ -8,7 +8,7 @@ import { queryTable } from './queries.ts';
 export interface PeerAsk {
   readonly peer: string;
   readonly transaction: string;
-  readonly claim: Assignment | undefined;
+  readonly proposal: Assignment | undefined;
 }
 
 /** The link methods that send notifications (`Note` frames) and queries (`Ask` frames). */
@@ -34,8 +34,8 @@ export function createMessenger(links: () => MessageLinks, level: () => number):
       const encoded = queryTable.encode(query, level());
       // The links complete an empty query later, so `done` is not called synchronously.
       if (encoded === undefined) return links().ask([], done);
-      const { transaction, assignment: claim } = encoded;
-      const asks = peers.map((peer) => ({ peer, transaction, claim }));
+      const { transaction, assignment: proposal } = encoded;
+      const asks = peers.map((peer) => ({ peer, transaction, proposal }));
       const batchSize = linkLimits.queriesPerAskMax;
       if (asks.length <= batchSize) return links().ask(asks, done);
       let openBatches = Math.ceil(asks.length / batchSize);

@@ -24,11 +24,14 @@ export interface RulesVerdict {
  * runs the cluster's rules.
  *
  * @param ready the live members that are ready
- * @param given the announced digest of the rules in the cluster state
+ * @param clusterDigest the announced digest of the rules in the cluster state
  */
-export function judgeRules(ready: readonly RulesRunner[], given: string | undefined): RulesVerdict {
-  const clusters = ready.some(({ rules }) => rules !== undefined && rules === given)
-    ? given
+export function judgeRules(
+  ready: readonly RulesRunner[],
+  clusterDigest: string | undefined,
+): RulesVerdict {
+  const clusters = ready.some(({ rules }) => rules !== undefined && rules === clusterDigest)
+    ? clusterDigest
     : mostCommon(ready, ({ rules }) => rules);
   const odd = ready.filter(({ rules }) => rules !== undefined && rules !== clusters);
   return { clusters, odd: odd.map(({ name }) => name).sort(compareText) };
@@ -51,10 +54,10 @@ export class RulesAgreement {
   update(
     own: string,
     ready: readonly RulesRunner[],
-    given: string | undefined,
+    clusterDigest: string | undefined,
     nowMs: number,
   ): void {
-    this.#verdict = judgeRules(ready, given);
+    this.#verdict = judgeRules(ready, clusterDigest);
     const { clusters } = this.#verdict;
     const isOdd = clusters !== undefined && clusters !== own;
     this.#oddSinceMs = isOdd ? Math.min(this.#oddSinceMs, nowMs) : Infinity;

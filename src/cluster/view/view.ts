@@ -547,12 +547,12 @@ function byUniqueValue(
   const found = new Map<string, string>();
   const shared = new Set<string>();
   for (const instance of instances) {
-    for (const claim of valuesOf(instance)) {
-      if (found.has(claim)) shared.add(claim);
-      found.set(claim, instance.name);
+    for (const value of valuesOf(instance)) {
+      if (found.has(value)) shared.add(value);
+      found.set(value, instance.name);
     }
   }
-  for (const claim of shared) found.delete(claim);
+  for (const value of shared) found.delete(value);
   return found;
 }
 

@@ -62,10 +62,11 @@ const listener = z
         'For HTTPS clients, changes `http` to `https` in a `Location` for the requested host, and adds `Secure` to cookies. Defaults to `false`.',
       ),
   })
-  .transform((given) => ({
-    ...given,
-    port: given.port ?? (given.tls === undefined ? defaultPorts.http : defaultPorts.https),
-    http2: given.http2 ?? given.tls !== undefined,
+  .transform((configured) => ({
+    ...configured,
+    port:
+      configured.port ?? (configured.tls === undefined ? defaultPorts.http : defaultPorts.https),
+    http2: configured.http2 ?? configured.tls !== undefined,
   }));
 
 const cookies = z.strictObject({

@@ -105,9 +105,9 @@ const dns = z
     httpPort: port.min(1).exactOptional().describe('HTTP port at the same addresses.'),
     pool: poolName.exactOptional().describe('Pool of the servers. Defaults to `default`.'),
   })
-  .transform((given) => ({
-    ...given,
-    transport: given.transport ?? transportOfName(given.name),
+  .transform((configured) => ({
+    ...configured,
+    transport: configured.transport ?? transportOfName(configured.name),
   }));
 
 /** Returns the transport that an SRV name implies (RFC 3263 section 4.1). */

@@ -175,9 +175,9 @@ const protection = z
       )
       .meta({ reloadable: true }),
   })
-  .transform((given) => ({
-    ...given,
-    burst: given.burst ?? Math.max(1, given.requestsPerSecond * 2),
+  .transform((configured) => ({
+    ...configured,
+    burst: configured.burst ?? Math.max(1, configured.requestsPerSecond * 2),
   }));
 
 const overload = z.strictObject({

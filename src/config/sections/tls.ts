@@ -33,10 +33,10 @@ export const serverTls = z
         '`none` requests no client certificate, `optional` verifies one if it is presented, and `required` rejects clients without one. Defaults to `optional` with `clientCa`, otherwise `none`.',
       ),
   })
-  .transform((given) => ({
-    ...given,
+  .transform((configured) => ({
+    ...configured,
     clientCertificates:
-      given.clientCertificates ?? (given.clientCa === undefined ? 'none' : 'optional'),
+      configured.clientCertificates ?? (configured.clientCa === undefined ? 'none' : 'optional'),
   }));
 
 export type ServerTlsConfig = Parsed<typeof serverTls>;

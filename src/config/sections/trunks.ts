@@ -298,16 +298,20 @@ export function resolveTrunks(all: readonly TrunkSettings[], resolver: Resolver)
   });
 }
 
-function resolveTls(given: TrunkTlsConfig, path: KeyPath, resolver: Resolver): TrunkTlsConfig {
+function resolveTls(configured: TrunkTlsConfig, path: KeyPath, resolver: Resolver): TrunkTlsConfig {
   const files = (['ca', 'certificate', 'key'] as const).flatMap((key) =>
-    given[key] === undefined ? [] : [[key, given[key]] as const],
+    configured[key] === undefined ? [] : [[key, configured[key]] as const],
   );
-  return { ...given, ...resolver.pemFiles(path, Object.fromEntries(files)) };
+  return { ...configured, ...resolver.pemFiles(path, Object.fromEntries(files)) };
 }
 
-function resolveHeaders(given: HeaderSettings, path: KeyPath, resolver: Resolver): HeaderConfig {
+function resolveHeaders(
+  configured: HeaderSettings,
+  path: KeyPath,
+  resolver: Resolver,
+): HeaderConfig {
   const { headerValueBytesMax } = trunkConfigLimits;
-  const entries = Object.entries(given.set).map(([name, source]) => {
+  const entries = Object.entries(configured.set).map(([name, source]) => {
     const at = [...path, name];
     const value = resolver.secret(at, source) ?? Buffer.alloc(0);
     if (value.some((byte) => (byte < 0x20 && byte !== 0x09) || byte === 0x7f)) {
@@ -319,5 +323,5 @@ function resolveHeaders(given: HeaderSettings, path: KeyPath, resolver: Resolver
     }
     return [name, value] as const;
   });
-  return { ...given, set: Object.fromEntries(entries) };
+  return { ...configured, set: Object.fromEntries(entries) };
 }

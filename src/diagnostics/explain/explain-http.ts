@@ -39,7 +39,7 @@ const unknownSource: Source = { address: '', port: 0 };
 /** Explains where an HTTP request would be routed and why. Returns an error message if it cannot be explained. */
 export async function explainHttp(
   saved: SavedRequest,
-  givenSource: Source | undefined,
+  statedSource: Source | undefined,
   scene: HttpScene,
 ): Promise<Explanation | string> {
   const { parts, surroundings, entrances } = scene;
@@ -48,7 +48,7 @@ export async function explainHttp(
   if (parsed.kind !== 'head')
     return `a peer would reject the HTTP request with ${parsed.status}: ${causeOf(parsed) || parsed.code}`;
   const { head } = parsed;
-  const { address, port } = givenSource ?? saved.source ?? unknownSource;
+  const { address, port } = statedSource ?? saved.source ?? unknownSource;
   const remote = syntheticRemote(entrances, { address, port }, head.host);
   if (remote === undefined) return 'this peer has no HTTP listener (http.listeners)';
 
@@ -66,7 +66,7 @@ export async function explainHttp(
     steps: keys.steps,
     ...(digest === ''
       ? {}
-      : { key: locationOfKey(digest, keys.textOf(digest), view, parts.leases) }),
+      : { key: locationOfKey(digest, keys.textOf(digest), view, parts.keyOverrides) }),
     ring: ringOf(view.ring),
     asks: queried,
     outcome,

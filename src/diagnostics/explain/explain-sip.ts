@@ -50,22 +50,22 @@ export interface SipScene {
  * Explains where a SIP request would be routed and why, by running the real pipeline on a read-only view of the peer's
  * state.
  *
- * @param givenSource the source address of the request; by default it is taken from the capture or the top Via
+ * @param statedSource the source address of the request; by default it is taken from the capture or the top Via
  * @returns the explanation, or an error message if the request cannot be explained
  */
 export async function explainSip(
   saved: SavedRequest,
-  givenSource: Source | undefined,
+  statedSource: Source | undefined,
   scene: SipScene,
 ): Promise<Explanation | string> {
   const { options, stampKeys } = scene;
-  const { names, stamper, leases } = options;
+  const { names, stamper, keyOverrides } = options;
   const view = options.view();
   const parsed = parseSipMessage(saved.bytes);
   if (!parsed.ok) return `the SIP request cannot be parsed: ${parsed.fault}`;
   const { message, delivered } = asSent(parsed.message, stamper);
   // A request captured at an application was sent by a peer, so the packet's source is not the client.
-  const source = givenSource ?? (delivered === undefined ? saved.source : undefined);
+  const source = statedSource ?? (delivered === undefined ? saved.source : undefined);
   const arrival = syntheticArrival(message, source, names, view, options.trunks);
   if (typeof arrival === 'string') return arrival;
 
@@ -93,7 +93,9 @@ export async function explainSip(
     stamp: seenStamp(message, recognised, stampKeys),
     ...explainedPool(latest, view),
     steps: keys.steps,
-    ...(digest === '' ? {} : { key: locationOfKey(digest, keys.textOf(digest), view, leases) }),
+    ...(digest === ''
+      ? {}
+      : { key: locationOfKey(digest, keys.textOf(digest), view, keyOverrides) }),
     ...(anew === undefined ? {} : { anew: anew.outcome }),
     ring: ringOf(view.ring),
     asks: first.queried,

@@ -28,12 +28,12 @@ const noRequestFound =
  * therefore not queried. The result lists the peers that would be, and assumes that they have no entry.
  *
  * @param text any text that contains the request, which {@link savedRequest} extracts
- * @param givenSource the source address of the request; by default it is taken from the capture or the request
+ * @param statedSource the source address of the request; by default it is taken from the capture or the request
  * @returns the explanation, or an error message if the request cannot be explained
  */
 export async function explain(
   text: string,
-  givenSource: Source | undefined,
+  statedSource: Source | undefined,
   { surroundings, stampKeys, sip, http }: KnownPeer,
 ): Promise<Explanation | string> {
   const saved = savedRequest(text);
@@ -43,8 +43,8 @@ export async function explain(
   const stamper = new Stamper(stampKeys);
   const shared = { surroundings, stampKeys: stampKeys.map(({ id }) => id) };
   if (saved.protocol === 'sip') {
-    return explainSip(saved, givenSource, { ...shared, options: { ...sip, stamper } });
+    return explainSip(saved, statedSource, { ...shared, options: { ...sip, stamper } });
   }
   const parts = { ...http.parts, stamper };
-  return explainHttp(saved, givenSource, { ...shared, ...http, parts });
+  return explainHttp(saved, statedSource, { ...shared, ...http, parts });
 }

@@ -1,6 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
-import { locateLeased, ownerOf, type Leases } from '../../affinity/leases.ts';
+import { locateLeased, ownerOf, type KeyOverrides } from '../../affinity/key-overrides.ts';
 import { digestInPool } from '../../ring/index.ts';
 import { seenPool } from './seen-pool.ts';
 import { digestOf } from '../../routing/routing-key.ts';
@@ -17,10 +17,10 @@ export function locateText(
   key: string,
   pool: string,
   view: ClusterView,
-  leases: Leases | undefined,
+  keyOverrides: KeyOverrides | undefined,
 ): LocatedKey {
   const { self: peer, ring } = view;
-  const location = locationOfKey(digestInPool(digestOf(key), pool), key, view, leases);
+  const location = locationOfKey(digestInPool(digestOf(key), pool), key, view, keyOverrides);
   return { peer, ring: ringOf(ring), ...seenPool(pool, view, location.instance), ...location };
 }
 
@@ -33,14 +33,14 @@ export function locationOfKey(
   digest: KeyDigest,
   key: string | undefined,
   view: ClusterView,
-  leases: Leases | undefined,
+  keyOverrides: KeyOverrides | undefined,
 ): KeyLocation {
   const owner = ownerOf(digest, view);
-  const home = leases?.homeOf(digest, view);
+  const home = keyOverrides?.homeOf(digest, view);
   const isElsewhere = home !== undefined && home !== owner;
   const found = { kind: 'key', digest, reason: 'rule' } as const;
   const { instance } = locateLeased(found, home, view) ?? locateNew(found, view);
-  const homeBy = leases?.pinnedTo(digest, view) === undefined ? 'use' : 'pin';
+  const homeBy = keyOverrides?.pinnedTo(digest, view) === undefined ? 'use' : 'pin';
   return {
     ...(key === undefined ? {} : { key }),
     digest,

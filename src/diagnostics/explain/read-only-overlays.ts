@@ -1,4 +1,4 @@
-import type { PipelineWindows } from '../../sip-proxy/instance-windows.ts';
+import type { PipelineWindows } from '../../overload/sip-windows.ts';
 import { TransactionMemory, type Assignment } from '../../sip/index.ts';
 import { CallCounts } from '../../calls/call-counts.ts';
 import { BoundedCache } from '../../base/bounded-cache.ts';

@@ -12,12 +12,12 @@ import {
 /**
  * Reconstructs how a saved SIP request would have arrived: its source address, transport and listener.
  *
- * @param givenSource the source address from the user or the capture, which takes precedence over the top Via
+ * @param statedSource the source address from the user or the capture, which takes precedence over the top Via
  * @returns the arrival, or an error message if the request could not have been received
  */
 export function syntheticArrival(
   { topVia }: SipMessage,
-  givenSource: Source | undefined,
+  statedSource: Source | undefined,
   names: SipNames,
   view: ClusterView,
   trunks?: Trunks,
@@ -27,7 +27,7 @@ export function syntheticArrival(
   if (topVia === undefined)
     return 'the SIP request has no valid Via header, so a peer would drop it';
   const transport = topVia.transport in flowLetters ? (topVia.transport as SipTransport) : 'UDP';
-  const { address, port } = givenSource ?? sourceOf(topVia);
+  const { address, port } = statedSource ?? sourceOf(topVia);
   const host = address.includes(':') ? `[${address}]` : address;
   if (view.applications.has(`${host}:${port}`)) {
     const listener = { ...first, type: 'internal', transport, flow: applicationUdpFlow } as const;

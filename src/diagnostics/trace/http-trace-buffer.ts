@@ -80,7 +80,7 @@ export class HttpTraceBuffer {
     return this.#count - attempt <= this.table.slots;
   }
 
-  #begin(kind: HopKind, { isTls, isTrusted, port }: HttpRemote, taker: string): number {
+  #begin(kind: HopKind, { isTls, isTrusted, port }: HttpRemote, receiver: string): number {
     const attempt = this.#count++;
     const slot = attempt % this.table.slots;
     const { table } = this;
@@ -89,7 +89,7 @@ export class HttpTraceBuffer {
     table.transport[slot] = transports.indexOf(isTls ? 'HTTPS' : 'HTTP');
     // The source port of a proxy does not identify its client.
     table.port[slot] = isTrusted ? 0 : port;
-    table.write(taker);
+    table.write(receiver);
     return attempt;
   }
 

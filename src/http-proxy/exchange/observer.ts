@@ -5,8 +5,8 @@ import type { HttpTraceBuffer } from '../../diagnostics/trace/http-trace-buffer.
 import type { ReceivedRequest } from '../../http/index.ts';
 import type { HttpRemote } from '../forward.ts';
 import type { HttpRoute } from '../route.ts';
-import type { HttpWindow } from '../window.ts';
-import type { HttpWindows } from '../windows.ts';
+import type { HttpWindow } from '../../overload/http-window.ts';
+import type { HttpWindows } from '../../overload/http-windows.ts';
 
 /** The places in which requests are recorded. */
 export interface ObserverParts {

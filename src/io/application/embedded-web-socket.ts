@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { Duplex } from 'node:stream';
 import { WebSocketServer, type WebSocket } from 'ws';
-import type { Field } from '../../module/content.ts';
+import type { Field } from '../../module/messages/content.ts';
 import type { RequestHead, ResponseReceiver } from '../../http/index.ts';
 import type { EmbeddedWebSocket } from '../../module/interface.ts';
 import { applicationLimits } from '../../module/limits.ts';

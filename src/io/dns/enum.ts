@@ -99,7 +99,7 @@ export class EnumResolver implements NumberResolver {
     abort: AbortController,
   ): Promise<{ text: string; outcome: Outcome; seconds: number }> {
     const none = { text: number, seconds: enumLimits.negativeSeconds };
-    const given = new Promise<Outcome>((resolve) =>
+    const aborted = new Promise<Outcome>((resolve) =>
       abort.signal.addEventListener('abort', () => resolve('failed')),
     );
     let cancel = (): void => undefined;
@@ -110,7 +110,7 @@ export class EnumResolver implements NumberResolver {
       const answer = await Promise.race([
         this.#options.query(nameOf(number, this.#suffix), abort.signal),
         late,
-        given,
+        aborted,
       ]);
       if (typeof answer === 'string') return { ...none, outcome: answer };
       const text = chooseSipUri(answer.records, number);

@@ -119,12 +119,12 @@ export class BatchEncoder {
     this.#end();
   }
 
-  ask(id: number, transaction: string, claim: Assignment | undefined): void {
-    const size = assignmentSize(claim);
+  ask(id: number, transaction: string, proposal: Assignment | undefined): void {
+    const size = assignmentSize(proposal);
     this.#begin(tag.ask, uintSize(id) + bytesSize(transaction.length) + bytesSize(size));
     this.#out.uint(0x08, id);
     this.#out.ascii(0x12, transaction);
-    this.#assignment(0x1a, claim, size);
+    this.#assignment(0x1a, proposal, size);
     this.#end();
   }
 

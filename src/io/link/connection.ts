@@ -149,9 +149,9 @@ export class Connection {
    * earlier batches have been read.
    */
   #watchEnd(call: Call, kind: LaneKind): void {
-    call.on('status', (given: StatusObject) => {
-      if (given.code === status.OK) call.once('end', () => this.#left(kind));
-      else this.#end(endOf(given), given.details.replace(grpcErrorWrapper, '$1'));
+    call.on('status', (callStatus: StatusObject) => {
+      if (callStatus.code === status.OK) call.once('end', () => this.#left(kind));
+      else this.#end(endOf(callStatus), callStatus.details.replace(grpcErrorWrapper, '$1'));
     });
     // The status event reports the same error. Without a listener, the error event would throw.
     call.on('error', () => undefined);

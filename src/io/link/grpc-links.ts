@@ -186,7 +186,7 @@ export class GrpcLinks implements Links {
   measure(): void {
     for (const [peer, link] of this.#outbound) {
       if (!link.isUp) continue;
-      this.ask([{ peer, transaction: 'nobodyknows', claim: undefined }], () => undefined);
+      this.ask([{ peer, transaction: 'nobodyknows', proposal: undefined }], () => undefined);
     }
   }
 

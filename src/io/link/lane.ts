@@ -162,11 +162,11 @@ export class Lane implements FrameSink {
   }
 
   /** Replies to a query immediately on the same lane. If the handler throws, the reply is "not found". */
-  ask(id: number, transaction: string, claim: Assignment | undefined): void {
+  ask(id: number, transaction: string, proposal: Assignment | undefined): void {
     if (!this.#isLive('sip')) return;
     let known: Assignment | undefined;
     try {
-      known = this.#context.handler.ask(transaction, claim);
+      known = this.#context.handler.ask(transaction, proposal);
     } catch (error) {
       this.#handlerFailed(error);
     }

@@ -113,7 +113,7 @@ export interface LinkHandler {
    * Returns the instance assigned to a SIP transaction, in reply to another peer's directory query (`Ask` frame).
    * `claim` is a proposed assignment, which the directory stores if it has no entry for the transaction yet.
    */
-  ask(transaction: string, claim: Assignment | undefined): Assignment | undefined;
+  ask(transaction: string, proposal: Assignment | undefined): Assignment | undefined;
   http(request: RequestHead, envelope: Envelope, response: ResponseReceiver): RequestReceiver;
   /**
    * Called when another peer reports that an HTTP client's connection that used NTLM or Negotiate has closed; see

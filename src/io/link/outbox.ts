@@ -130,9 +130,9 @@ export class Outbox {
   }
 
   /** Queues a query. Returns false if it was dropped. */
-  ask(id: number, transaction: string, claim: Assignment | undefined): boolean {
+  ask(id: number, transaction: string, proposal: Assignment | undefined): boolean {
     if (!this.#takesSmall('link_ask_drops', this.#limits.laneQueueAskBytesMax)) return false;
-    this.#encoder.ask(id, transaction, claim);
+    this.#encoder.ask(id, transaction, proposal);
     this.#schedule();
     return true;
   }

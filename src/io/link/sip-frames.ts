@@ -28,16 +28,16 @@ export function readNote(reader: WireReader, end: number, sink: SipFrameSink): v
 export function readAsk(reader: WireReader, end: number, sink: SipFrameSink): void {
   let id = 0;
   let transaction = '';
-  let claim: Assignment | undefined;
+  let proposal: Assignment | undefined;
   while (reader.more(end)) {
     const tag = reader.uint32(end);
     if (tag === 0x08) id = reader.varint(end);
     else if (tag === 0x12) transaction = readTransaction(reader, end);
-    else if (tag === 0x1a) claim = readAssignment(reader, reader.block(end));
+    else if (tag === 0x1a) proposal = readAssignment(reader, reader.block(end));
     else reader.skip(tag, end);
   }
   if (id === 0 || transaction === '') reader.fail();
-  else if (!reader.faulty) sink.ask(id, transaction, claim);
+  else if (!reader.faulty) sink.ask(id, transaction, proposal);
 }
 
 export function readAnswer(reader: WireReader, end: number, sink: SipFrameSink): void {
@@ -64,16 +64,16 @@ export function readToApplication(reader: WireReader, end: number, sink: SipFram
 }
 
 export function readToFlow(reader: WireReader, end: number, sink: SipFrameSink): void {
-  const given = { transport: '', address: '', port: 0 };
+  const targetFields = { transport: '', address: '', port: 0 };
   let message = noBytes;
   let flow = '';
   while (reader.more(end)) {
     const tag = reader.uint32(end);
     if (tag === 0x0a) message = reader.view(end);
     else if (tag === 0x12) flow = reader.shortLatin1(end, linkLimits.flowCharactersMax);
-    else readTargetField(reader, tag, end, given);
+    else readTargetField(reader, tag, end, targetFields);
   }
-  const target = targetOf(given);
+  const target = targetOf(targetFields);
   if (flow === '' || target === 'bad') reader.fail();
   else if (target === 'unknown') sink.unknown();
   else if (!reader.faulty) sink.toFlow(message, flow, target);
@@ -85,11 +85,16 @@ interface TargetFields {
   port: number;
 }
 
-function readTargetField(reader: WireReader, tag: number, end: number, given: TargetFields): void {
+function readTargetField(
+  reader: WireReader,
+  tag: number,
+  end: number,
+  targetFields: TargetFields,
+): void {
   const { transportCharactersMax, addressCharactersMax } = linkLimits;
-  if (tag === 0x1a) given.transport = reader.shortLatin1(end, transportCharactersMax);
-  else if (tag === 0x22) given.address = reader.shortLatin1(end, addressCharactersMax);
-  else if (tag === 0x28) given.port = reader.uint32(end);
+  if (tag === 0x1a) targetFields.transport = reader.shortLatin1(end, transportCharactersMax);
+  else if (tag === 0x22) targetFields.address = reader.shortLatin1(end, addressCharactersMax);
+  else if (tag === 0x28) targetFields.port = reader.uint32(end);
   else reader.skip(tag, end);
 }
 
@@ -107,11 +112,11 @@ export function isFlowTarget({ address, port }: Pick<SipTarget, 'address' | 'por
  * address is an IP, because the sender has resolved any name. `unknown` means a transport that only a newer release
  * knows.
  */
-function targetOf(given: TargetFields): SipTarget | 'bad' | 'unknown' | undefined {
-  const { address, port } = given;
-  if (given.transport === '' && address === '' && port === 0) return undefined;
-  const transport = transports.find((name) => name === given.transport);
-  if (given.transport === '' || !isFlowTarget(given)) return 'bad';
+function targetOf(targetFields: TargetFields): SipTarget | 'bad' | 'unknown' | undefined {
+  const { address, port } = targetFields;
+  if (targetFields.transport === '' && address === '' && port === 0) return undefined;
+  const transport = transports.find((name) => name === targetFields.transport);
+  if (targetFields.transport === '' || !isFlowTarget(targetFields)) return 'bad';
   return transport === undefined ? 'unknown' : { transport, address, port, serverName: address };
 }
 

@@ -17,7 +17,7 @@ export interface Libc {
 
 /** The part of `koffi` that is used. */
 interface Koffi {
-  load(library: null): { func(prototype: string): (...given: unknown[]) => number };
+  load(library: null): { func(prototype: string): (...parameters: unknown[]) => number };
   address(memory: Buffer): bigint;
   errno(): number;
 }

@@ -141,14 +141,14 @@ export class UpstreamSipUdp implements SipServerTransport {
   #returnRequest(): void {
     const count = Math.min(this.#unconfirmed, upstreamLimits.unheardRequestsMax);
     this.#unconfirmed = 0;
-    const given: Buffer[] = [];
+    const reported: Buffer[] = [];
     for (let at = this.#sent - count; at < this.#sent; at++) {
       const request = this.#requests[at % upstreamLimits.unheardRequestsMax]!;
       // Report each undelivered request for failover only once. A client's retransmissions are rewritten to identical
       // bytes, so comparing the bytes finds them.
-      if (!given.some((other) => other.equals(request))) given.push(request);
+      if (!reported.some((other) => other.equals(request))) reported.push(request);
     }
-    for (const request of given) this.#options.refused(request);
+    for (const request of reported) this.#options.refused(request);
   }
 
   #isTooLarge(message: Buffer): boolean {

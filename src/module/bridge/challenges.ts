@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import type { SipMessage } from '../../sip/index.ts';
-import type { Field } from '../content.ts';
+import type { Field } from '../messages/content.ts';
 import { applicationLimits } from '../limits.ts';
 
 /**

@@ -6,9 +6,9 @@ import {
   localAnswer,
   rejectionOf,
   withSdp,
-} from '../call-answer.ts';
-import { checkedContent, type CheckedContent } from '../content.ts';
-import type { DialogClient } from '../dialog-client.ts';
+} from '../dialogs/call-answer.ts';
+import { checkedContent, type CheckedContent } from '../messages/content.ts';
+import type { DialogClient } from '../dialogs/dialog-client.ts';
 import type { BridgedCall, CallAnswer, RelayedSdp, Side } from '../interface.ts';
 import {
   plainAcknowledgement,
@@ -16,11 +16,11 @@ import {
   type Acknowledgement,
   type CallOut,
   type Invitation,
-} from '../invitation.ts';
-import { originOf } from '../sdp-origin.ts';
-import type { Origin } from '../silent-media.ts';
-import { legOf, type StoredDialog } from '../stored-dialog.ts';
-import type { StoredDialogs } from '../stored-dialogs.ts';
+} from '../dialogs/invitation.ts';
+import { originOf } from '../messages/sdp-origin.ts';
+import type { Origin } from '../supervision/silent-media.ts';
+import { legOf, type StoredDialog } from '../dialogs/stored-dialog.ts';
+import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 import type { Relay } from './relay.ts';
 
 /** The parts of the user agent that a {@link DialogBridge} uses. */

@@ -7,11 +7,11 @@ import {
   type ResponseParts,
   type SipMessage,
 } from '../../sip/index.ts';
-import { addressText } from '../call-address.ts';
-import { acceptedAnswer, decliningAck, localAnswer, rejectionOf } from '../call-answer.ts';
-import { checkedContent, hasField, type CheckedContent, type Field } from '../content.ts';
+import { addressText } from '../messages/call-address.ts';
+import { acceptedAnswer, decliningAck, localAnswer, rejectionOf } from '../dialogs/call-answer.ts';
+import { checkedContent, hasField, type CheckedContent, type Field } from '../messages/content.ts';
 import type { EmbeddedCalls } from '../embedded-calls.ts';
-import type { Ending } from '../ending.ts';
+import type { Ending } from '../dialogs/ending.ts';
 import type { IncomingRequest } from '../incoming-request.ts';
 import type { BridgedCall, CallAnswer, Side } from '../interface.ts';
 import {
@@ -19,14 +19,14 @@ import {
   type Accepted,
   type Invitation,
   type Outcome,
-} from '../invitation.ts';
+} from '../dialogs/invitation.ts';
 import { applicationLimits } from '../limits.ts';
-import { requires, supports, withTag } from '../option-tags.ts';
-import type { OutgoingEarlyDialog } from '../outgoing-early-dialog.ts';
-import type { Cross } from '../early-dialogs.ts';
-import { originOf } from '../sdp-origin.ts';
-import { legOf, type StoredDialog } from '../stored-dialog.ts';
-import { nameOf } from '../stored-dialogs.ts';
+import { requires, supports, withTag } from '../messages/option-tags.ts';
+import type { OutgoingEarlyDialog } from '../dialogs/outgoing-early-dialog.ts';
+import type { Cross } from '../dialogs/early-dialogs.ts';
+import { originOf } from '../messages/sdp-origin.ts';
+import { legOf, type StoredDialog } from '../dialogs/stored-dialog.ts';
+import { nameOf } from '../dialogs/stored-dialogs.ts';
 import { carriesSdp, Steps, type Direction } from './relay.ts';
 
 /** With this header in the CANCEL, a phone does not list the call as missed (RFC 3326 section 3.1). */
@@ -37,7 +37,7 @@ export class IncomingBridge {
   readonly #calls: EmbeddedCalls;
   readonly #request: IncomingRequest;
   readonly #call: BridgedCall;
-  readonly #given: CheckedContent;
+  readonly #moduleContent: CheckedContent;
   readonly #result = Promise.withResolvers<CallAnswer>();
   readonly #steps = new Steps();
   /** Our To tag for each To tag of the callee. Each fork is a separate early dialog with its own SDP for the caller too. */
@@ -52,7 +52,7 @@ export class IncomingBridge {
     this.#calls = calls;
     this.#request = request;
     this.#call = call;
-    this.#given = checkedContent(call);
+    this.#moduleContent = checkedContent(call);
     this.#firstTag = calls.newTag();
   }
 
@@ -61,7 +61,7 @@ export class IncomingBridge {
     relay.checkSession(this.#call.session, request.session);
     const direction = this.#direction('caller');
     const relayed = relay.requestHeaders(request.message, direction, this.#call.uri);
-    const content = replacing(request.message, relayed, this.#given);
+    const content = replacing(request.message, relayed, this.#moduleContent);
     request.connecting();
     request.onCancel(() => {
       this.#invitation?.giveUp(487);
@@ -274,18 +274,18 @@ function callerOf(message: SipMessage): string {
 function replacing(
   message: SipMessage,
   relayed: readonly Field[],
-  given: CheckedContent,
+  moduleContent: CheckedContent,
 ): CheckedContent {
-  const isBodyGiven = given.body.length > 0;
+  const hasModuleBody = moduleContent.body.length > 0;
   const kept = relayed.filter(([name]) => {
     const canonical = canonicalName(name);
     const isOfBody = canonical.startsWith('content-');
-    return !hasField(given.headers, canonical) && !(isBodyGiven && isOfBody);
+    return !hasField(moduleContent.headers, canonical) && !(hasModuleBody && isOfBody);
   });
   return {
-    headers: [...kept, ...given.headers, ...decrementedMaxForwards(message)],
-    routes: given.routes,
-    body: isBodyGiven ? given.body : message.body,
+    headers: [...kept, ...moduleContent.headers, ...decrementedMaxForwards(message)],
+    routes: moduleContent.routes,
+    body: hasModuleBody ? moduleContent.body : message.body,
   };
 }
 

@@ -8,7 +8,7 @@ import { hasRoom } from '../../replication/store.ts';
 import { canonicalName, type ResponseParts } from '../../sip/index.ts';
 import type { Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
-import { addressesIn } from '../parsed-address.ts';
+import { addressesIn } from '../messages/parsed-address.ts';
 
 /** The list is an ordinary session value, so that it is replicated and expires like the module's own bindings. */
 const valueName = 'sailring:contacts';

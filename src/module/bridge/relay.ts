@@ -1,5 +1,5 @@
 import { canonicalName, type ResponseParts, type SipMessage } from '../../sip/index.ts';
-import { withSdp } from '../call-answer.ts';
+import { withSdp } from '../dialogs/call-answer.ts';
 import {
   checkedBody,
   checkField,
@@ -7,13 +7,13 @@ import {
   relayedFields,
   requestFields,
   type Field,
-} from '../content.ts';
+} from '../messages/content.ts';
 import type { EmbeddedApplication, RelayedMessage, RelayedSdp, Session } from '../interface.ts';
-import { plainAcknowledgement, type Acknowledgement } from '../invitation.ts';
+import { plainAcknowledgement, type Acknowledgement } from '../dialogs/invitation.ts';
 import { applicationLimits } from '../limits.ts';
-import { negotiatesMedia } from '../sdp-origin.ts';
-import type { StoredDialog } from '../stored-dialog.ts';
-import type { StoredDialogs } from '../stored-dialogs.ts';
+import { negotiatesMedia } from '../messages/sdp-origin.ts';
+import type { StoredDialog } from '../dialogs/stored-dialog.ts';
+import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 import { fieldsIn, RelayedChallenges } from './challenges.ts';
 import { withTranslatedDialogs } from './transfer.ts';
 
@@ -179,8 +179,8 @@ export class Relay {
   }
 
   /** Logs an error if the module asks `connect` for a session that the new leg cannot join. */
-  checkSession(given: Session | undefined, own: Session): void {
-    if (given === undefined || given.key === own.key) return;
+  checkSession(requested: Session | undefined, own: Session): void {
+    if (requested === undefined || requested.key === own.key) return;
     this.#options.guard(() => {
       throw new TypeError(
         'connect() cannot put the new call into another session, because both legs must fail over together; it uses the session of the existing leg. Remove the session option, or write a rule that gives both the same routing key',

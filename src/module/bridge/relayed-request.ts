@@ -1,12 +1,12 @@
 import type { SipMessage } from '../../sip/index.ts';
-import { decliningAck, isSuccess } from '../call-answer.ts';
-import { relayedFields, type CheckedContent } from '../content.ts';
+import { decliningAck, isSuccess } from '../dialogs/call-answer.ts';
+import { relayedFields, type CheckedContent } from '../messages/content.ts';
 import type { EmbeddedCalls } from '../embedded-calls.ts';
-import type { Ending } from '../ending.ts';
+import type { Ending } from '../dialogs/ending.ts';
 import type { IncomingRequest } from '../incoming-request.ts';
-import { plainAcknowledgement, type Acknowledgement } from '../invitation.ts';
-import { isGlare } from '../overlapping-requests.ts';
-import type { StoredDialog } from '../stored-dialog.ts';
+import { plainAcknowledgement, type Acknowledgement } from '../dialogs/invitation.ts';
+import { isGlare } from '../dialogs/overlapping-requests.ts';
+import type { StoredDialog } from '../dialogs/stored-dialog.ts';
 import { carriesSdp, directionOf, Steps } from './relay.ts';
 import { rememberRefer, withTranslatedEvent } from './transfer.ts';
 

@@ -4,11 +4,11 @@
  */
 import { noDigest } from '../../base/key-digest.ts';
 import { canonicalName, dialogName } from '../../sip/index.ts';
-import type { Field } from '../content.ts';
+import type { Field } from '../messages/content.ts';
 import type { Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
-import type { StoredDialog } from '../stored-dialog.ts';
-import type { StoredDialogs } from '../stored-dialogs.ts';
+import type { StoredDialog } from '../dialogs/stored-dialog.ts';
+import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 
 /**
  * Rewrites Replaces (RFC 3891), Join (RFC 3911) and the Replaces inside Refer-To, if they name a bridged leg at this
@@ -25,9 +25,9 @@ export function withTranslatedDialogs(
     if (canonical === 'replaces' || canonical === 'join') return [name, translate(value)];
     if (canonical !== 'refer-to') return [name, value];
     const rewritten = value.replace(/(?<=[?&]Replaces=)[^&>]*/i, (escaped) => {
-      const given = unescaped(escaped);
-      const translated = translate(given);
-      return translated === given ? escaped : encodeURIComponent(translated);
+      const decoded = unescaped(escaped);
+      const translated = translate(decoded);
+      return translated === decoded ? escaped : encodeURIComponent(translated);
     });
     return [name, rewritten];
   });

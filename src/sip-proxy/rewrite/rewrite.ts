@@ -12,7 +12,7 @@ import { innerInterface, routeValue, type RouteInterface } from './route-uri.ts'
 import { digestOf } from '../../routing/routing-key.ts';
 import { moduleFlow, sessionKeyOf } from '../module-flow.ts';
 import { recordSource } from './received-parameter.ts';
-import type { OnwardRoute } from '../recognise.ts';
+import type { LaterRoute } from '../recognise.ts';
 import { routeBack, routeOut, type RecordTools } from './record-route.ts';
 import type { OutsideReceiver, Readdress, SipRequest } from '../request.ts';
 import { stampParameters, type Stamp } from '../../routing/stamp.ts';
@@ -43,7 +43,10 @@ export function rewriteRequest(
   const { sipTransport: transport } = instance;
   const home = homeStamp(request, tools) ?? stamp;
   const recorded = routeBack(request, stamp, home, instance, tools);
-  const changes = [request.readdress, onwardChange(request.recognised.onward, instance, tools)];
+  const changes = [
+    request.readdress,
+    laterRouteChange(request.recognised.laterRoute, instance, tools),
+  ];
   const source = instance.applications.length === 0 ? sourceParameter(request) : '';
   const leg = { transport, sentBy: sentByOf(instance), source };
   return rewrite(request, home, leg, recorded, tools, changes);
@@ -65,14 +68,14 @@ function sentByOf({ sipTransport, sipInternal, sentBy }: InstanceView): string {
  * Rewrites the cluster's Route that follows the application's Route, so that the application forwards the request to
  * its own peer.
  */
-function onwardChange(
-  onward: OnwardRoute | undefined,
+function laterRouteChange(
+  laterRoute: LaterRoute | undefined,
   instance: InstanceView,
   { config }: RecordTools,
 ): Readdress | undefined {
-  const routeInterface = innerInterface(instance, onward?.uri.user ?? '', config);
-  if (onward === undefined || routeInterface === undefined) return undefined;
-  const { value, uri } = onward;
+  const routeInterface = innerInterface(instance, laterRoute?.uri.user ?? '', config);
+  if (laterRoute === undefined || routeInterface === undefined) return undefined;
+  const { value, uri } = laterRoute;
   if (uri.hostPort === routeInterface.address) return undefined;
   const { bekey = noDigest, beroute = '', besig } = uri;
   const stamp = besig === undefined ? '' : stampParameters({ bekey, beroute }, besig);

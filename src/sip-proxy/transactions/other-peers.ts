@@ -47,8 +47,8 @@ export class OtherPeers {
     this.#query({ kind: 'cancel-forwarded', branch }, done);
   }
 
-  /** Implements `TableHost.claim`. */
-  claim(branch: string, done: (isOurs: boolean) => void): void {
+  /** Implements `TableHost.takeOver`. */
+  takeOver(branch: string, done: (isOurs: boolean) => void): void {
     const query = { kind: 'claim-forwarded', branch, peer: this.#options.names.self } as const;
     this.#query(query, (isKept) => done(!isKept));
   }
@@ -82,7 +82,7 @@ export class OtherPeers {
       case 'cancel-forwarded':
         return this.#table.cancel(query.branch);
       case 'claim-forwarded':
-        return this.#table.keeps(query.branch, query.peer);
+        return this.#table.retains(query.branch, query.peer);
       case 'call-moved': {
         const { transaction, call, assignment } = query;
         if (this.#directory.store(transaction, assignment)) {

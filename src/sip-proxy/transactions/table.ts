@@ -45,7 +45,7 @@ export interface TableHost {
   /** Sends a response of the peer itself. */
   answer(request: SipRequest, rejection: Rejection): void;
   /** Calls back with true unless another peer forwards the same request and is further ahead with it. */
-  claim(name: string, done: (isOurs: boolean) => void): void;
+  takeOver(name: string, done: (isOurs: boolean) => void): void;
   /** Runs a step, and catches its exceptions. */
   guard(step: () => void): void;
 }
@@ -128,7 +128,7 @@ export class TransactionTable {
   lastAttemptAt(message: SipMessage): number | undefined {
     const transaction = this.#byName.get(nameOf(message));
     if (transaction === undefined) return undefined;
-    const hasNext = transaction.failOverAt < Infinity || transaction.isClaiming;
+    const hasNext = transaction.failOverAt < Infinity || transaction.isTakingOver;
     return hasNext
       ? this.#options.now()
       : Math.min(transaction.endAt - timeoutMs, this.#options.now());
@@ -270,15 +270,15 @@ export class TransactionTable {
    * Answers another peer that wants to try the next target for a request, which both have received a copy of. This peer
    * gives the transaction up unless it is further ahead. If both peers want to go on, the lower name wins.
    *
-   * @returns whether this peer keeps the transaction
+   * @returns whether this peer retains the transaction
    */
-  keeps(name: string, otherPeer: string): boolean {
+  retains(name: string, otherPeer: string): boolean {
     const transaction = this.#byName.get(name);
     if (this.#inherited.peek(name) !== undefined) return true;
     if (transaction === undefined) return false;
-    const { running, attempts, isClaiming } = transaction;
+    const { running, attempts, isTakingOver } = transaction;
     const isAhead = running.hasResponded || attempts.length > 1;
-    if (isAhead || (isClaiming && this.#options.names.self < otherPeer)) return true;
+    if (isAhead || (isTakingOver && this.#options.names.self < otherPeer)) return true;
     this.#delete(transaction);
     return false;
   }
@@ -543,9 +543,9 @@ export class TransactionTable {
   /** The silence may only mean that the responses go to another peer, which got an earlier copy of the request. */
   #leaveSilent(transaction: Transaction): void {
     const { running } = transaction;
-    transaction.isClaiming = true;
-    this.#host.claim(transaction.name, (isOurs) => {
-      transaction.isClaiming = false;
+    transaction.isTakingOver = true;
+    this.#host.takeOver(transaction.name, (isOurs) => {
+      transaction.isTakingOver = false;
       const isGone = this.#byName.get(transaction.name) !== transaction;
       const isUnchanged = transaction.running === running && transaction.status === 0;
       if (isGone || !isUnchanged || running.hasResponded || transaction.isCancelled) return;

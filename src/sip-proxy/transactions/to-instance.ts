@@ -146,7 +146,7 @@ class InstanceDestination implements Destination {
       const assignment = { instance, keyDigest: route.located.keyDigest };
       if (!next.#deliver(request, route)) continue;
       options.counters.count('sip_failovers', 'rejected');
-      options.callCounts.gave(instance);
+      options.callCounts.assigned(instance);
       otherPeers.moved(request.message, route.transaction, assignment);
       return true;
     }

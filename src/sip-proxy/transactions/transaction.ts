@@ -85,7 +85,7 @@ export class Transaction implements Timed {
   isProceeding = false;
   isCancelled = false;
   /** Whether the peer is waiting for other peers to confirm that none of them forwards the same request. */
-  isClaiming = false;
+  isTakingOver = false;
   intervalMs = 0;
   retransmitAt = Infinity;
   failOverAt = Infinity;

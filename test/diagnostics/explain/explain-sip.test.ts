@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
 import type { KeyResult, Rules, SipSubject, Trace } from '../../../src/dcr/index.ts';
-import { Leases } from '../../../src/affinity/leases.ts';
+import { KeyOverrides } from '../../../src/affinity/key-overrides.ts';
 import { explain, type Explanation, type Source } from '../../../src/diagnostics/explain/index.ts';
 import { BoundedCache } from '../../../src/base/bounded-cache.ts';
 import { defaultHttpRouting } from '../../../src/http-proxy/routing.ts';
@@ -50,7 +50,7 @@ const members = ['a', 'b', 'c'].map((name, at) => memberOf(name, at + 1));
 /** Peer `a` with a pipeline that runs, and one that only tells. */
 class Peer extends RecordedPorts {
   readonly counters = new Counters();
-  readonly leases = new Leases();
+  readonly leases = new KeyOverrides();
   readonly memory = new TransactionMemory();
   readonly options: PipelineOptions;
   readonly #pipeline: Pipeline;
@@ -61,7 +61,7 @@ class Peer extends RecordedPorts {
     const keys = new KeyDeriver(roomRules);
     this.options = pipelineOptions('a', this, () => view, {
       counters: this.counters,
-      leases: this.leases,
+      keyOverrides: this.leases,
       memory: this.memory,
       keys: () => keys,
       ...overrides,

@@ -28,8 +28,8 @@ const target = {
   serverName: '192.0.2.7',
 } as const;
 
-function question(peer: string, transaction = 'i1', claim?: Assignment): PeerAsk {
-  return { peer, transaction, claim };
+function question(peer: string, transaction = 'i1', proposal?: Assignment): PeerAsk {
+  return { peer, transaction, proposal };
 }
 
 function asked(peer: TestPeer, questions: readonly PeerAsk[]): Promise<Assignment | undefined> {

@@ -191,7 +191,7 @@ export class SimulatedDeployment implements Deployment {
   async shutDown(): Promise<string[]> {
     const left: string[] = [];
     for (const { name, core } of this.site.cluster.running) {
-      const { size } = core.affinity.leases.holds;
+      const { size } = core.affinity.keyOverrides.holds;
       if (size > 0) left.push(`${name} still has holds for ${size} routing keys`);
     }
     for (const { name, core } of this.site.cluster.running) {

@@ -275,7 +275,7 @@ describe('Questions to the directory', () => {
       const expected = [...holdersOf(peer.view.ring, callId), ...holdersOf(past, callId)];
       assert.deepEqual(new Set(asked), new Set(expected.filter((name) => name !== 'a')));
       assert.equal(asked.length, new Set(asked).size);
-      assert.ok(peer.questions.every(({ claim }) => claim === undefined));
+      assert.ok(peer.questions.every(({ proposal }) => proposal === undefined));
     }
   });
 
@@ -314,7 +314,7 @@ describe('Questions to the directory', () => {
       const claim = { instance, keyDigest: peer.last.envelope.keyDigest };
       for (const question of asked) {
         const isFirst = question.peer === holders[0];
-        assert.deepEqual(question.claim, isFirst ? claim : undefined);
+        assert.deepEqual(question.proposal, isFirst ? claim : undefined);
         if (isFirst) leases.push(callId);
       }
       assert.equal(asked.length, holders.filter((name) => name !== 'a').length);

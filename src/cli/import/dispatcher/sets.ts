@@ -64,7 +64,7 @@ class SetConverter {
 
   pool(set: number, members: readonly Destination[]): ImportedPool {
     const fallback = this.#fallback(members.filter((one) => unusable(one) === undefined));
-    const reasons = members.map((one) => unusable(one) ?? this.#claim(one, fallback));
+    const reasons = members.map((one) => unusable(one) ?? this.#reserve(one, fallback));
     const imported = members.filter((_, at) => reasons[at] === undefined);
     this.#imported.set(set, imported);
     const shares = new Shares(imported, this.#algorithm);
@@ -122,7 +122,7 @@ class SetConverter {
   }
 
   /** Reserves the destination's address, or returns the reason why that is impossible. */
-  #claim(destination: Destination, fallback: number | undefined): string | undefined {
+  #reserve(destination: Destination, fallback: number | undefined): string | undefined {
     const owner = this.#owners.get(destination.address);
     if (owner === undefined) {
       this.#owners.set(destination.address, destination);

@@ -71,9 +71,10 @@ function remarkOf({ destination: { line, set, address }, notes }: PoolServer): R
 /** Chooses the peer's address. The addresses for documentation (RFC 5737, RFC 3849) serve as placeholders. */
 function ownAddress(
   used: readonly Destination[],
-  given: string | undefined,
+  specified: string | undefined,
 ): { readonly address: string; readonly note: string } {
-  if (given !== undefined) return { address: given, note: `the peer listens on ${given}` };
+  if (specified !== undefined)
+    return { address: specified, note: `the peer listens on ${specified}` };
   const isV6 = used.every(({ host }) => isIPv6(host));
   if (used.every(({ host }) => isLoopback(host))) {
     const address = isV6 ? '::1' : '127.0.0.1';

@@ -1,0 +1,214 @@
+import type { KeyDigest } from '../base/key-digest.ts';
+import { followsHolds, Holds, isServing } from './holds.ts';
+import { leaseLimits } from './limits.ts';
+import type { Registrations, RoutedRequest } from './registrations.ts';
+import {
+  acceptsNewSessions,
+  disputedUntil,
+  mayServe,
+  ringsFor,
+  type ClusterView,
+} from '../cluster/view/index.ts';
+import { own } from '../base/bounded-cache.ts';
+import type { Key } from '../routing/routing-key.ts';
+import { locateNew, type Located } from '../routing/locate.ts';
+import { featureLevels } from '../cluster/features.ts';
+
+/** States that an instance uses a routing key that the ring maps, or may soon map, to another instance. */
+export interface Lease {
+  readonly digest: KeyDigest;
+  readonly instance: string;
+  /**
+   * The Unix time in ms at which the instance began to use the routing key. Of two leases on one key, the older one
+   * wins.
+   */
+  readonly sinceMs: number;
+}
+
+/** Maps the digest of each pinned routing key to its instance. */
+export type PinTable = Pick<ReadonlyMap<KeyDigest, string>, 'get' | 'size'>;
+
+/** A lease in the lease table. It is updated in place, because peers announce their leases again periodically. */
+interface StoredLease {
+  instance: string;
+  sinceMs: number;
+  receivedMs: number;
+}
+
+/**
+ * Returns whether leases and pins apply. They do not while the cluster has older peers that ignore them, because all
+ * peers must route alike.
+ */
+export function followsLeases({ level }: ClusterView): boolean {
+  return level >= featureLevels.leases;
+}
+
+/**
+ * The exceptions to the ring: routing keys that an instance holds or has leased, or that an operator has pinned. All
+ * peers have the same table, except while an announcement is in transit.
+ */
+export class KeyOverrides {
+  readonly holds: Holds = new Holds();
+  readonly #leases = new Map<KeyDigest, StoredLease>();
+  #pins: PinTable = new Map();
+  readonly #registrations: Registrations | undefined;
+
+  constructor(registrations?: Registrations) {
+    this.#registrations = registrations;
+  }
+
+  /** The number of holds, registrations, leases and pins. If it is 0, the ring alone decides where every routing key goes. */
+  get size(): number {
+    return this.holds.size + this.#leases.size + this.#pins.size + (this.#registrations?.size ?? 0);
+  }
+
+  pin(pins: PinTable): void {
+    this.#pins = pins;
+  }
+
+  /** Returns the instance that owns a routing key according to pins and the ring, regardless of leases. */
+  ownerOf(digest: KeyDigest, view: ClusterView): string | undefined {
+    return this.pinnedTo(digest, view) ?? ownerOf(digest, view);
+  }
+
+  /**
+   * Returns the instance to which a routing key is pinned, held, registered or leased, or undefined if the ring decides. An instance
+   * that is gone or disabled is skipped, but a suspect one is not.
+   *
+   * @param request the initial SIP request that is being routed, if any
+   */
+  homeOf(digest: KeyDigest, view: ClusterView, request?: RoutedRequest): string | undefined {
+    if (this.size === 0 || !followsLeases(view)) return undefined;
+    return (
+      this.pinnedTo(digest, view) ??
+      this.holds.winnerOf(digest, view)?.instance ??
+      this.#registrations?.instanceOf(digest, view, request) ??
+      this.leaseOf(digest, view)?.instance
+    );
+  }
+
+  /**
+   * Returns the instance that a request must join because calls or connections with its routing key are active, or
+   * undefined if none are. A pin moves the connections, so it takes precedence.
+   */
+  heldAt(digest: KeyDigest, view: ClusterView): string | undefined {
+    const held = this.holds.winnerOf(digest, view)?.instance;
+    if (held === undefined) return undefined;
+    const pinned = this.pinnedTo(digest, view);
+    return pinned !== undefined && acceptsNewSessions(view, pinned) ? pinned : held;
+  }
+
+  /**
+   * Returns the instance at which open connections belong. A pin or calls do not count if their instance has just rejected
+   * one of the connections, because the client would otherwise reconnect in a tight loop.
+   */
+  homeOfConnections(
+    digest: KeyDigest,
+    view: ClusterView,
+    rejectedBy: string | undefined,
+  ): string | undefined {
+    if (!followsHolds(view)) return undefined;
+    const pinned = this.pinnedTo(digest, view);
+    const isPinned = pinned !== undefined && acceptsNewSessions(view, pinned);
+    const home = isPinned ? pinned : this.holds.winnerOf(digest, view)?.instance;
+    return home === rejectedBy ? this.holds.winnerOf(digest, view, true)?.instance : home;
+  }
+
+  /** Returns the instance that has announced that it uses a routing key. Pins and registrations do not prove any use. */
+  usedAt(digest: KeyDigest, view: ClusterView): string | undefined {
+    return (this.holds.winnerOf(digest, view) ?? this.leaseOf(digest, view))?.instance;
+  }
+
+  /** Returns the lease on a routing key, or undefined if there is none or it does not apply. */
+  leaseOf(digest: KeyDigest, view: ClusterView): Omit<Lease, 'digest'> | undefined {
+    const known = this.#leases.get(digest);
+    if (known === undefined || !leasesApplyTo(known.instance, view)) return undefined;
+    return mayServe(view, known.instance, digest) ? known : undefined;
+  }
+
+  /**
+   * Stores or refreshes a lease, unless an older lease of a serving instance wins. Returns false if the table is full.
+   */
+  take(lease: Lease, view: ClusterView, nowMs: number): boolean {
+    const { digest, instance, sinceMs } = lease;
+    const known = this.#leases.get(digest);
+    if (known === undefined) {
+      if (this.#leases.size >= leaseLimits.leasesMax) return false;
+      this.#leases.set(own(digest), { instance: own(instance), sinceMs, receivedMs: nowMs });
+      return true;
+    }
+    const isConflict = known.instance !== instance;
+    const wins = precedes(lease, known) && view.instances.get(instance)?.status !== 'draining';
+    const isWinner = followsHolds(view) ? wins : precedes(lease, known);
+    if (isConflict && this.leaseOf(digest, view) !== undefined && !isWinner) return true;
+    known.sinceMs = isConflict ? sinceMs : Math.min(sinceMs, known.sinceMs);
+    if (isConflict) known.instance = own(instance);
+    known.receivedMs = nowMs;
+    return true;
+  }
+
+  /** Yields all leases and deletes expired ones. The table may change while the iteration is paused. */
+  *all(now: () => number): Generator<Lease> {
+    for (const [digest, { instance, sinceMs, receivedMs }] of this.#leases) {
+      if (now() - receivedMs >= leaseLimits.lifeMs) this.#leases.delete(digest);
+      else yield { digest, instance, sinceMs };
+    }
+  }
+
+  /**
+   * Returns the instance to which a routing key is pinned, if that instance is ready and serves the key's pool. A pin to a draining instance is
+   * ignored, because the drain would otherwise never end.
+   */
+  pinnedTo(digest: KeyDigest, view: ClusterView): string | undefined {
+    const pinned = this.#pins.size === 0 ? undefined : this.#pins.get(digest);
+    if (pinned === undefined || view.instances.get(pinned)?.status !== 'ready') return undefined;
+    return mayServe(view, pinned, digest) ? pinned : undefined;
+  }
+}
+
+/**
+ * Returns whether lease `one` wins against lease `other` on the same routing key. The result is the same on all peers,
+ * in any order of arrival.
+ */
+export function precedes(one: Omit<Lease, 'digest'>, other: Omit<Lease, 'digest'>): boolean {
+  if (one.sinceMs !== other.sinceMs) return one.sinceMs < other.sinceMs;
+  return one.instance < other.instance;
+}
+
+/**
+ * Locates an initial request whose routing key is leased or pinned. It goes to that instance or, while the instance
+ * accepts no new sessions, to the ring's choice. Returns undefined if the ring alone decides.
+ *
+ * @param home The result of {@link KeyOverrides.homeOf} for the routing key.
+ */
+export function locateLeased(
+  key: Key,
+  home: string | undefined,
+  view: ClusterView,
+): Located | undefined {
+  if (home === undefined || home === ownerOf(key.digest, view)) return undefined;
+  if (!mayServe(view, home, key.digest)) return undefined;
+  // Peers may disagree on whether the leased or pinned instance is available, just as they may for a suspect owner.
+  const disputedUntilMs = disputedUntil(view, home);
+  if (!acceptsNewSessions(view, home)) return { ...locateNew(key, view), disputedUntilMs };
+  const { digest: keyDigest } = key;
+  return {
+    kind: 'located',
+    keyDigest,
+    reason: 'claim',
+    instance: home,
+    isNew: true,
+    disputedUntilMs,
+  };
+}
+
+/** Returns the owner of a routing key on the ring of the highest priority, regardless of health, pins and leases. */
+export function ownerOf(digest: KeyDigest, view: ClusterView): string | undefined {
+  return ringsFor(view, digest)[0]?.owner(digest);
+}
+
+/** Returns whether the leases of an instance apply. A draining instance keeps only the routing keys that it holds. */
+export function leasesApplyTo(instance: string, view: ClusterView): boolean {
+  const isDraining = view.instances.get(instance)?.status === 'draining';
+  return isServing(instance, view) && !(isDraining && followsHolds(view));
+}

@@ -1,0 +1,379 @@
+import { admits, openGate, type Gate, type Precedence } from '../cluster/gate.ts';
+import { windowLimits } from './limits.ts';
+import { SharedWindow } from './shared-window.ts';
+import type { Clock } from '../base/clock.ts';
+import { fnv1aText } from '../base/fnv1a.ts';
+import type { WindowSize } from '../base/counters.ts';
+import { featureLevels } from '../cluster/features.ts';
+import type { WindowGate, WindowReport } from '../cluster/messages/index.ts';
+import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
+import { isFreeChoice } from '../routing/envelope.ts';
+import type { Located } from '../routing/locate.ts';
+import { digestOf } from '../routing/routing-key.ts';
+import { consistentHash, selectInstances } from '../routing/selection.ts';
+import { hasCredentials, type Rejection, type SipMessage } from '../sip/index.ts';
+import { transactionLimits } from '../sip/limits.ts';
+import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
+import { hashOfDigest } from '../ring/index.ts';
+import { isEmergencyCall } from '../sip-proxy/emergency-call.ts';
+import type { SipRequest } from '../sip-proxy/request.ts';
+
+/*
+ * Applies the overload window of each instance (availability/window.ts) to SIP. A new call that finds its instance's
+ * window full spills over to the next instance with room, unless a rule gave its routing key. Any other initial request
+ * that finds no room gets 503. In-dialog requests and known transactions are never held back. While an instance is
+ * late, all peers share one window for it (availability/shared-window.ts).
+ */
+
+/** A request that has been sent to an instance. The objects are reused, so that a request allocates nothing. */
+interface Sent {
+  id: number;
+  instance: string;
+  shared: SharedWindow;
+  ticket: number;
+  atMs: number;
+  isInitial: boolean;
+  /** The Via parameter that marks this attempt after a failover, or ''. */
+  attempt: string;
+  /** Whether another peer sent the request, and will report its responses. */
+  isReported: boolean;
+  /** The time until the first response; negative before it. */
+  delayMs: number;
+  /** Whether it has had a response other than 100 Trying. */
+  isSettled: boolean;
+  /** Announces the instance of a call that has spilled over, which is needed only if that instance challenges it. */
+  onChallenge: (() => void) | undefined;
+}
+
+type Outcome = Extract<WindowReport['event'], { type: 'responded' }>['outcome'];
+
+/** What a window needs from the rest of the peer. */
+export interface InstanceWindowOptions {
+  readonly view: () => ClusterView;
+  readonly clock: Clock;
+  readonly notify: (peer: string, message: WindowGate | WindowReport) => void;
+  /** Whether this peer reads its messages late, so that it would misjudge the reports of other peers. */
+  readonly isCongested: () => boolean;
+  /** Returns the statuses with which an instance's server says that it accepts no new sessions. */
+  readonly statuses: (instance: string) => readonly number[];
+  /** Whether a response has a Via that this cluster signed. */
+  readonly isAuthentic: (response: SipMessage) => boolean;
+  /** Whether the top Via of a response names this peer as the ingress peer. */
+  readonly isForThisPeer: (response: SipMessage) => boolean;
+  /** Receives the time until the first response to each initial INVITE. */
+  readonly onInviteDelay?: (instance: string, delayMs: number) => void;
+}
+
+/** The part of the windows that the pipeline uses. */
+export type PipelineWindows = Pick<
+  InstanceWindows,
+  'place' | 'hasRoom' | 'turnedAway' | 'sent' | 'onChallenge' | 'responded'
+>;
+
+const slotMask = windowLimits.sipRequestsMax - 1;
+/** Routing keys are abbreviated, so that a gate with all hot keys fits in one notification. */
+const keyCharacters = 4;
+/** Background requests compete with calls like one routing key. */
+const backgroundKey = '_'.repeat(keyCharacters);
+
+/** The windows that this peer keeps for the SIP requests that enter the cluster here. */
+export class InstanceWindows {
+  readonly #options: InstanceWindowOptions;
+  readonly #windows = new Map<string, SharedWindow>();
+  /** A direct-mapped table. A request that loses its slot is cleared by the response to a later request. */
+  #sent: (Sent | undefined)[] | undefined;
+
+  constructor(options: InstanceWindowOptions) {
+    this.#options = options;
+  }
+
+  stop(): void {
+    for (const shared of this.#windows.values()) shared.stop();
+  }
+
+  /** Returns where a request goes in view of the windows, or undefined if it must be rejected. It enters nothing. */
+  place(request: SipRequest, located: Located): Located | undefined {
+    const { instance, isNew, keyDigest } = located;
+    if (!isNew || instance === undefined) return located;
+    const gate = this.#gateOf(instance);
+    if (gate.size === Infinity) return located;
+    const precedence = precedenceOf(request);
+    const isFree = maySpill(request, located);
+    if (admits(gate, isFree ? 'normal' : precedence, keyOf(located))) return located;
+    // The health check must see these rejections, because it moves routing keys at all peers alike.
+    if (!isFree) return gate.isRejectingAll ? located : undefined;
+
+    const view = this.#options.view();
+    const others = selectInstances(consistentHash, view, keyDigest, windowLimits.candidatesMax);
+    const candidates = [instance, ...others.filter((name) => acceptsNewSessions(view, name))];
+    const chosen =
+      candidates.find((name) => admits(this.#gateOf(name), 'normal')) ??
+      candidates.find((name) => admits(this.#gateOf(name), precedence));
+    if (chosen === undefined) return undefined;
+    if (chosen === instance) return located;
+    return { ...located, instance: chosen, spilledFrom: instance, disputedUntilMs: Infinity };
+  }
+
+  /** Whether an instance has room for a call that another one has rejected. */
+  hasRoom(instance: string, request: SipRequest): boolean {
+    return admits(this.#gateOf(instance), precedenceOf(request));
+  }
+
+  /** Records that a request found the window of its first instance full. */
+  turnedAway({ spilledFrom, instance = '' }: Located): void {
+    this.#windows.get(spilledFrom ?? instance)?.turnedAway(this.#options.clock.now());
+  }
+
+  /**
+   * Enters a request in an instance's window. Call it before delivery, because a module may respond synchronously.
+   * @returns whether it is a retransmission whose original is still queued at a late instance
+   */
+  sent(
+    request: Pick<SipRequest, 'message' | 'attempt'>,
+    instance: string,
+    located: Located,
+  ): boolean {
+    const { message, attempt } = request;
+    const { method } = message;
+    if (method === 'ACK') return false;
+    const id = idOf(message);
+    const isInitial = message.toTag === undefined && method !== 'CANCEL';
+    const sent = this.#enter(id, instance, isInitial);
+    if (sent === undefined) return this.#isQueued(this.#find(id)!);
+    sent.attempt = attempt;
+    const { shared, atMs } = sent;
+    if (!shared.isShared(atMs) && !shared.window.isLate(atMs)) return false;
+    const key = isInitial ? competingKeyOf(message, located) : undefined;
+    if (shared.mustReport(atMs)) {
+      this.#report(instance, { type: 'sent', id, key });
+    } else if (key !== undefined) shared.window.admitted(key, atMs);
+    shared.changed(atMs);
+    return false;
+  }
+
+  /** Calls back if the instance responds to a request that was just sent with 401 or 407. */
+  onChallenge(request: SipMessage, callback: () => void): void {
+    const sent = this.#find(idOf(request));
+    if (sent !== undefined) sent.onChallenge = callback;
+  }
+
+  /** Records a response, if it belongs to a request that entered at this peer. */
+  responded(response: SipMessage): void {
+    const sent = this.#sent && this.#find(idOf(response));
+    if (sent === undefined || sent.isSettled || !this.#isCredible(response, sent)) return;
+    const { status, cseqMethod } = response;
+    const { id, shared, onChallenge } = sent;
+    const outcome = sent.isInitial ? this.#outcomeOf(sent, status) : 'pending';
+    const isPrompt = status === 100 || isAnsweredAtOnce(cseqMethod);
+    const nowMs = this.#options.clock.now();
+    if (shared.mustReport(nowMs)) {
+      this.#report(sent.instance, { type: 'responded', id, isPrompt, outcome });
+    }
+    if (cseqMethod === 'INVITE') this.#timeInvite(sent, nowMs);
+    this.#record(sent, isPrompt, outcome, nowMs);
+    if (status === 100) return;
+    sent.isSettled = true;
+    sent.onChallenge = undefined;
+    if (isChallenge(status)) onChallenge?.();
+  }
+
+  /** Handles a notification with which another peer shares a window. */
+  receive(message: WindowGate | WindowReport): void {
+    const { instance } = message;
+    if (!this.#options.view().instances.has(instance)) return;
+    const shared = this.#windowOf(instance);
+    const nowMs = this.#options.clock.now();
+    if (message.kind === 'window-gate') return shared.follow(message.gate, nowMs);
+    const { event } = message;
+    if (event.type === 'late') return shared.coordinate(event.usualMs, nowMs);
+    if (event.type === 'responded') {
+      const sent = this.#find(event.id);
+      if (sent?.shared === shared) this.#record(sent, event.isPrompt, event.outcome, nowMs);
+      return;
+    }
+    if (event.type === 'turned-away') return shared.window.turnedAway(event.count, nowMs);
+    const sent = this.#enter(event.id, instance, event.key !== undefined);
+    if (sent === undefined) return;
+    sent.isReported = true;
+    if (event.key !== undefined) shared.window.admitted(event.key, nowMs);
+    shared.changed(nowMs);
+  }
+
+  /** Returns the state of each instance's window, for the metrics. */
+  sizes(): readonly WindowSize[] {
+    const nowMs = this.#options.clock.now();
+    return [...this.#options.view().instances.keys()].map((instance) => {
+      const waiting = this.#windows.get(instance)?.window.waiting(nowMs) ?? 0;
+      return { instance, size: this.#gateOf(instance).size, waiting };
+    });
+  }
+
+  #gateOf(instance: string): Gate {
+    return this.#windows.get(instance)?.gate(this.#options.clock.now()) ?? openGate;
+  }
+
+  /** Returns undefined for a retransmission, which is not entered. */
+  #enter(id: number, instance: string, isInitial: boolean): Sent | undefined {
+    const table = (this.#sent ??= Array.from({ length: slotMask + 1 }, () => undefined));
+    const atMs = this.#options.clock.now();
+    const shared = this.#windowOf(instance);
+    const old = table[id & slotMask];
+    const isKnown = old?.id === id && old.shared === shared;
+    if (isKnown && atMs - old.atMs < transactionLimits.timeoutMs) return undefined;
+    const slot = (table[id & slotMask] = old ?? ({} as Sent));
+    slot.id = id;
+    slot.instance = instance;
+    slot.shared = shared;
+    slot.ticket = shared.window.sent(atMs);
+    slot.atMs = atMs;
+    slot.isInitial = isInitial;
+    slot.attempt = '';
+    slot.isReported = false;
+    slot.delayMs = -1;
+    slot.isSettled = false;
+    slot.onChallenge = undefined;
+    return slot;
+  }
+
+  #isQueued({ shared, ticket, atMs }: Sent): boolean {
+    const nowMs = this.#options.clock.now();
+    const ageMs = nowMs - atMs;
+    if (ageMs < windowLimits.absorbedAgeMsMin || ageMs > windowLimits.absorbedAgeMsMax)
+      return false;
+    return shared.window.isWaiting(ticket) && shared.gate(nowMs).size < Infinity;
+  }
+
+  #isCredible(response: SipMessage, sent: Sent): boolean {
+    // A server responds to the peer that sent the first copy. That response says nothing about the wait of a
+    // retransmission that entered here, although it passes through this peer if the server is its sidecar.
+    if (sent.isReported || (sent.delayMs < 0 && !this.#options.isForThisPeer(response)))
+      return false;
+    // After a failover, responses from the previous instance may still arrive.
+    if (sent.attempt !== '' && response.topVia?.parameters.includes(sent.attempt) !== true)
+      return false;
+    // A caller could otherwise close a window by forging rejections of its own requests.
+    return (
+      this.#outcomeOf(sent, response.status) !== 'rejected' || this.#options.isAuthentic(response)
+    );
+  }
+
+  #outcomeOf({ instance }: Sent, status: number): Outcome {
+    if (status >= 300 && this.#options.statuses(instance).includes(status)) return 'rejected';
+    return status === 100 || isChallenge(status) ? 'pending' : 'accepted';
+  }
+
+  #timeInvite({ instance, isInitial, delayMs, atMs }: Sent, nowMs: number): void {
+    if (isInitial && delayMs < 0) this.#options.onInviteDelay?.(instance, nowMs - atMs);
+  }
+
+  #record(sent: Sent, isPrompt: boolean, outcome: Outcome, nowMs: number): void {
+    const { shared, isInitial } = sent;
+    const { window } = shared;
+    if (sent.delayMs < 0) {
+      sent.delayMs = nowMs - sent.atMs;
+      window.responded(sent.ticket, sent.atMs, nowMs, { isInitial, isPrompt });
+    }
+    if (outcome === 'accepted') window.accepted(nowMs);
+    if (outcome === 'rejected') window.rejected(sent.delayMs, nowMs);
+    // A peer that sends the instance few sessions cannot tell an occasional rejection from many.
+    shared.changed(nowMs, outcome === 'rejected' && !window.hasAccepted(nowMs));
+  }
+
+  #find(id: number): Sent | undefined {
+    const sent = this.#sent?.[id & slotMask];
+    return sent?.id === id ? sent : undefined;
+  }
+
+  #report(instance: string, event: WindowReport['event']): void {
+    const view = this.#options.view();
+    const coordinator = coordinatorOf(instance, view);
+    const report = { kind: 'window-report', instance, event } as const;
+    if (coordinator === undefined) return;
+    if (coordinator !== view.self) this.#options.notify(coordinator, report);
+    else if (event.type === 'late') this.receive(report);
+  }
+
+  #windowOf(instance: string): SharedWindow {
+    const known = this.#windows.get(instance);
+    if (known !== undefined) return known;
+    const { view, clock, notify, isCongested } = this.#options;
+    for (const [name, window] of this.#windows) {
+      if (view().instances.has(name)) continue;
+      window.stop();
+      this.#windows.delete(name);
+    }
+    const shared = new SharedWindow({
+      clock,
+      isCoordinator: () => coordinatorOf(instance, view()) === view().self && !isCongested(),
+      peerCount: () => peersOf(view()).length,
+      reportLate: (usualMs) => this.#report(instance, { type: 'late', usualMs }),
+      reportTurnedAway: (count) => this.#report(instance, { type: 'turned-away', count }),
+      broadcast: (gate) => {
+        const others = peersOf(view()).filter((peer) => peer !== view().self);
+        for (const peer of others) notify(peer, { kind: 'window-gate', instance, gate });
+      },
+    });
+    this.#windows.set(instance, shared);
+    return shared;
+  }
+}
+
+/** Returns the peer that keeps an instance's shared window, or undefined if the peers do not share windows. */
+function coordinatorOf(instance: string, view: ClusterView): string | undefined {
+  const ring = view.peers ?? view.ring;
+  if (view.level < featureLevels.sharedWindows || ring.members.length < 2) return undefined;
+  return ring.successors(digestOf(instance), 1)[0];
+}
+
+/**
+ * Returns the response to a request that found no room. A trunk would apply Retry-After to the whole cluster (RFC 3261
+ * section 21.5.4), so only a REGISTER gets one. Its value is spread, so that phones do not all return in one second.
+ */
+export function windowFull({ method, callId, cseqNumber }: SipMessage): Rejection {
+  const rejection = { status: 503, reason: 'Service Unavailable', cause: 'window-full' };
+  if (method !== 'REGISTER') return rejection;
+  const hash = fnv1aText(callId, cseqNumber) >>> 8;
+  const seconds = 1 + (hash % windowLimits.retryAfterSecondsMax);
+  return { ...rejection, headers: [['Retry-After', String(seconds)]] };
+}
+
+/** A server has already spent work on a request that it forwards or that answers its challenge. */
+function precedenceOf({ message, sender }: SipRequest): Precedence {
+  if (isEmergencyCall(message)) return 'urgent';
+  if (sender !== undefined) return 'favoured';
+  if (message.method === 'INVITE') return hasCredentials(message) ? 'favoured' : 'normal';
+  return hasCredentials(message) ? 'normal' : 'background';
+}
+
+/** Credentials are valid only at the instance that sent the challenge (RFC 3261 section 22.2). */
+function maySpill({ message }: SipRequest, located: Located): boolean {
+  return message.method === 'INVITE' && keyOf(located) === '' && !hasCredentials(message);
+}
+
+/** Returns the abbreviated routing key if it binds the request to its instance, and '' otherwise. */
+function keyOf({ reason, keyDigest }: Located): string {
+  return reason === 'fallback' || isFreeChoice(reason)
+    ? ''
+    : hashOfDigest(keyDigest).slice(0, keyCharacters);
+}
+
+/** Returns the key under which a new session counts in the search for hot keys. */
+function competingKeyOf(request: SipMessage, located: Located): string {
+  return request.method === 'INVITE' ? keyOf(located) : backgroundKey;
+}
+
+function isChallenge(status: number): boolean {
+  return status === 401 || status === 407;
+}
+
+/** Other methods may wait for a user or a distant device before their first response. */
+function isAnsweredAtOnce(method: string): boolean {
+  return method === 'BYE' || method === 'CANCEL' || method === 'REGISTER';
+}
+
+/** Returns a hash that a request shares with its retransmissions and responses, whichever Via is on top. */
+function idOf({ callIdHash, cseqNumber, cseqMethod }: SipMessage): number {
+  const seed = Math.imul(cseqNumber, 0x9e3779b1) ^ cseqMethod.charCodeAt(0);
+  const hash = Math.imul(callIdHash ^ seed, 0x85ebca6b);
+  return hash ^ (hash >>> 15);
+}

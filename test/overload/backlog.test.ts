@@ -1,0 +1,106 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { Backlog } from '../../src/overload/backlog.ts';
+import { ownLoadLimits } from '../../src/overload/limits.ts';
+import { pauseLimits } from '../../src/base/limits.ts';
+
+/** An event loop on virtual time. */
+class Loop {
+  nowMs = 0;
+  wasOverloaded = false;
+  readonly backlog: Backlog;
+
+  constructor(delayMsMax = 500) {
+    this.backlog = new Backlog(delayMsMax, () => this.nowMs);
+    this.turns(1, 1);
+  }
+
+  turns(count: number, eachMs: number, hasUnread = false): void {
+    for (let turn = 0; turn < count; turn++) {
+      const beganMs = this.nowMs;
+      this.nowMs += eachMs;
+      this.wasOverloaded ||= this.backlog.isOverloaded;
+      this.backlog.turnEnded(beganMs, hasUnread);
+    }
+  }
+}
+
+describe('the backlog of a process', () => {
+  it('is no overload while a busy loop empties its queues', () => {
+    const loop = new Loop();
+    loop.turns(1_000, 100);
+    assert.equal(loop.wasOverloaded, false);
+  });
+
+  it('is no overload after one or two pauses of any length, however often that happens', () => {
+    for (const pauseMs of [350, 900, 2_000, 60_000]) {
+      const loop = new Loop();
+      for (let round = 0; round < 10; round++) {
+        loop.turns(1 + (round % 2), pauseMs);
+        loop.turns(20, 50);
+      }
+      assert.equal(loop.wasOverloaded, false, `pauses of ${pauseMs} ms`);
+    }
+  });
+
+  it('is overload when datagrams stay unread, until the loop has caught up', () => {
+    const loop = new Loop();
+    loop.turns(110, 10, true);
+    assert.equal(loop.backlog.isOverloaded, true);
+    assert.deepEqual(
+      [loop.backlog.isStale('datagrams'), loop.backlog.isStale('streams')],
+      [true, false],
+    );
+    loop.turns(1, 10);
+    assert.deepEqual([loop.backlog.isOverloaded, loop.backlog.isCongested], [false, true]);
+    loop.turns(31, 10, true);
+    assert.equal(loop.backlog.isOverloaded, true, 'a congested process reacts at once');
+    loop.turns(ownLoadLimits.congestedMs / 10 + 1, 10);
+    assert.equal(loop.backlog.isCongested, false);
+  });
+
+  it('is overload when every turn is long, as under a CPU quota', () => {
+    const loop = new Loop();
+    loop.turns(6, 400);
+    assert.equal(loop.wasOverloaded, true);
+  });
+
+  it('is overload when only dropping stale requests empties the queue', () => {
+    const loop = new Loop();
+    for (let round = 0; round < 3; round++) {
+      loop.turns(5, 100, true);
+      loop.turns(1, 50);
+    }
+    assert.equal(loop.wasOverloaded, true);
+  });
+
+  it('shows only stalls with the limit 0', () => {
+    const loop = new Loop(0);
+    loop.turns(100, 100, true);
+    assert.deepEqual([loop.wasOverloaded, loop.backlog.isStale('datagrams')], [false, false]);
+    assert.equal(loop.backlog.isResuming(), false);
+    loop.nowMs += pauseLimits.stallMs;
+    assert.equal(loop.backlog.isResuming(), true);
+  });
+
+  it('reports a stall until the sockets are empty, but for a limited time', () => {
+    for (const [count, hasUnread] of [
+      [1, false],
+      [pauseLimits.resumingMsMax / 10, true],
+    ] as const) {
+      const loop = new Loop();
+      loop.turns(1, pauseLimits.stallMs);
+      loop.turns(3, 10, true);
+      assert.equal(loop.backlog.isResuming(), true);
+      loop.turns(count, 10, hasUnread);
+      assert.equal(loop.backlog.isResuming(), false);
+    }
+  });
+
+  it('shows nothing after the measurement has stopped', () => {
+    const loop = new Loop();
+    loop.backlog.stop();
+    loop.nowMs += 60_000;
+    assert.deepEqual([loop.backlog.isResuming(), loop.backlog.isStale('streams')], [false, false]);
+  });
+});
