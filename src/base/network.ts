@@ -56,7 +56,7 @@ export class NetworkMap<Value> {
   }
 
   /** Returns the values of the networks that contain an address, or its whole network of `prefixBits` bits. */
-  containing(address: AddressGroups, prefixBits: number = Infinity): Value[] {
+  containing(address: AddressGroups, prefixBits = Infinity): Value[] {
     return this.#sizes
       .filter(({ groupCount, bits }) => groupCount === address.length && bits <= prefixBits)
       .map(({ bits, values }) => values.get(networkKey(address, bits)))

@@ -36,7 +36,7 @@ export class OwnRegistrations {
 }
 
 /** Identifies a binding by its registrar, route, address of record and contacts, without parameters such as `expires`. */
-function bindingId({ uri, routes = [], to, headers = [] }: UnsentRequest): string {
+function bindingId({ uri, routes, to, headers = [] }: UnsentRequest): string {
   const values = headers.flatMap(([name, value]) =>
     canonicalName(name) === 'contact' ? value : [],
   );

@@ -111,11 +111,11 @@ describe('a call to a pinned room', () => {
   });
 
   it('goes to the instance that operators chose, and by the ring when that is gone', () => {
-    const leases = new KeyOverrides();
+    const keyOverrides = new KeyOverrides();
     const peer = new PipelinePeer('a', clusterView('a', statuses), { keyOverrides });
     peer.rules = roomRules;
     assert.equal(peer.route(call('one')), owner);
-    leases.pin(new Map([[digest, other]]));
+    keyOverrides.pin(new Map([[digest, other]]));
     assert.equal(peer.route(call('two')), other);
     assert.equal(peer.last.envelope.reason, 'claim');
     peer.view = clusterView('a', { ...statuses, [other]: 'disabled' });

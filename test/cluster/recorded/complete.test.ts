@@ -43,7 +43,13 @@ function declaredType(file: string, name: string): ts.Type {
   return checker.getTypeOfSymbol(checker.tryGetMemberInModuleExports(name, module)!);
 }
 
-const branchesOf = (type: ts.Type): ts.Type[] => (type.isUnion() ? type.types : [type]);
+/** A branded string, such as a `KeyDigest`, is a plain string on the wire. */
+const unbranded = (type: ts.Type): ts.Type =>
+  (type.isIntersection() ? type.types : []).find(({ flags }) => flags & ts.TypeFlags.String) ??
+  type;
+
+const branchesOf = (type: ts.Type): ts.Type[] =>
+  (type.isUnion() ? type.types : [type]).map(unbranded);
 
 const isStructure = (type: ts.Type): boolean => (type.flags & ts.TypeFlags.StructuredType) !== 0;
 

@@ -102,7 +102,10 @@ function* httpLines({ plan, journal, records, browserHost }: Evidence): Iterable
 }
 
 function* compare(name: string, found: readonly Line[], expected: Line): Iterable<string> {
-  if (found.length !== 1) return yield `${name} was written ${found.length} times`;
+  if (found.length !== 1) {
+    yield `${name} was written ${found.length} times`;
+    return;
+  }
   for (const [member, wanted] of Object.entries(expected)) {
     const value = found[0]![member];
     const isRight =
