@@ -26,6 +26,16 @@ export function trimmed(text: string): string {
   return end - start === text.length ? text : text.slice(start, end);
 }
 
+/** Returns the same as `text.trim()`, which costs several times more if there is nothing to remove. */
+export function withoutWhiteSpace(text: string): string {
+  const isBare = isVisible(text.charCodeAt(0)) && isVisible(text.charCodeAt(text.length - 1));
+  return isBare ? text : text.trim();
+}
+
+function isVisible(code: number): boolean {
+  return code > 0x20 && code < 0x7f;
+}
+
 /** Whether a character code is linear white space. */
 export function isBlank(code: number): boolean {
   return code === 32 || code === 9 || code === 13 || code === 10;

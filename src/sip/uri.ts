@@ -1,5 +1,6 @@
 import { percentDecoded } from '../base/unicode.ts';
 import { decimal } from './decimal.ts';
+import { withoutWhiteSpace } from './token.ts';
 
 /** A parsed URI (RFC 3261 section 19.1, RFC 3966). Absent parts are undefined. */
 export interface SipUri {
@@ -92,13 +93,13 @@ function parseGeneric(scheme: string, rest: string): SipUri {
 export function splitHostPort(
   text: string,
 ): { host: string; port: string | undefined } | undefined {
-  const trimmed = text.trim();
+  const trimmed = withoutWhiteSpace(text);
   const end = endOfHost(trimmed);
   if (end <= 0) return undefined;
   if (end === trimmed.length) return { host: trimmed, port: undefined };
-  const rest = trimmed.slice(end).trimStart();
-  if (!rest.startsWith(':')) return undefined;
-  const port = rest.slice(1).trimStart();
+  const colon = trimmed[end] === ':' ? end : trimmed.length - trimmed.slice(end).trimStart().length;
+  if (trimmed[colon] !== ':') return undefined;
+  const port = withoutWhiteSpace(trimmed.slice(colon + 1));
   const number = decimal(port, 5);
   if (number < 0 || number > 65_535) return undefined;
   return { host: trimmed.slice(0, end), port };

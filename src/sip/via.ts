@@ -1,5 +1,5 @@
 import { decimal } from './decimal.ts';
-import { isBlank } from './token.ts';
+import { isBlank, withoutWhiteSpace } from './token.ts';
 import { splitHostPort } from './uri.ts';
 
 /** One Via value (RFC 3261 section 20.42). */
@@ -48,7 +48,9 @@ export function readVia(head: string, start: number, lineEnd: number): Via | und
   const protocol = readProtocol(value);
   if (protocol === undefined) return undefined;
   const semicolon = value.indexOf(';', protocol.length);
-  const sentBy = value.slice(protocol.length, semicolon < 0 ? undefined : semicolon).trim();
+  const sentBy = withoutWhiteSpace(
+    value.slice(protocol.length, semicolon < 0 ? undefined : semicolon),
+  );
   const address = readAddress(sentBy);
   if (address === undefined) return undefined;
   const visible = semicolon < 0 ? '' : value.slice(semicolon);
@@ -191,7 +193,7 @@ function valueOf(text: string, start: number, end: number, name: string): string
   const after = start + name.length;
   if (after === end) return '';
   if (after > end) return undefined;
-  if (text.charCodeAt(after) === 0x3d) return text.slice(after + 1, end).trim();
+  if (text.charCodeAt(after) === 0x3d) return withoutWhiteSpace(text.slice(after + 1, end));
   const rest = text.slice(after, end).trim();
   if (rest === '') return '';
   return rest.startsWith('=') ? rest.slice(1).trim() : undefined;

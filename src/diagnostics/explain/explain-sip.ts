@@ -134,7 +134,7 @@ async function run(
   });
   pipeline.receive(message.bytes, arrival);
   await ports.settle();
-  const [cause = 'user-agent'] = counters.entries().get('sip_drops')?.keys() ?? [];
+  const [cause = 'unfinished'] = counters.entries().get('sip_drops')?.keys() ?? [];
   const outcome = ports.outcome ?? { kind: 'drop', cause };
   const traced = { outcome, digest: ports.digest, keys, queried: ports.queried };
   return { ...traced, outcome: widenRoundRobin(traced, options.view()), overloaded };

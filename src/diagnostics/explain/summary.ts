@@ -57,6 +57,7 @@ export function fateOf(outcome: Outcome): string {
 const dropReasons: Readonly<Record<string, string>> = {
   unanswerable: 'it lacks the Via or CSeq header that a response needs',
   'user-agent': 'its User-Agent is one of sip.protection.droppedUserAgents',
+  unfinished: 'a stage waits for something that explain cannot provide',
   'own-ack': 'it acknowledges a response that the peer generated itself',
 };
 
