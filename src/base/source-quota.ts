@@ -71,7 +71,11 @@ export class SourceQuota {
     if (freeCount < 0 || freeBytes < 0) return false;
     if (source !== undefined) {
       const used = this.#bySource.get(source) ?? { count: 0, bytes: 0 };
-      if (used.count > freeCount || used.bytes > freeBytes) return false;
+      // In a table that stays crowded, all entries of a lone source are charged, and its threshold falls to one half.
+      const isBelowLimits =
+        this.count + count <= this.#countMax * loneSourceShare &&
+        this.bytes + bytes <= this.#bytesMax * loneSourceShare;
+      if (!isBelowLimits && (used.count > freeCount || used.bytes > freeBytes)) return false;
       this.#bySource.set(source, { count: used.count + count, bytes: used.bytes + bytes });
     }
     this.count += count;

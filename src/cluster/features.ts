@@ -110,4 +110,6 @@ export const featureLevels = {
    * keys that keep their former spelling because they were in use when the scheme changed.
    */
   distinctKeys: 5,
+  /** The `fe` parameter marks a call to a carrier's address that belongs to no single trunk, and a relayed request needs that mark. */
+  carrierDialogs: 5,
 } as const;

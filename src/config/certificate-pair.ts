@@ -177,7 +177,7 @@ export function linkCertificateError(
   return {
     path,
     message: `the certificate in ${path} is for ${names ?? 'no name'}, not for this peer, ${peer}`,
-    remedy: `issue one with the subject alternative name DNS:${peer}, or correct the key "name"`,
+    remedy: `issue one with the subject alternative name DNS:${peer}, or correct the key "name"; for a worker process of a generated site, run sailring init --renew`,
   };
 }
 

@@ -43,7 +43,9 @@ export function pastedCharacters(
   const forbidsTabs = areSyntaxErrors && !/^\s*[{[]/u.test(text);
   return lines.flatMap((line, at) => {
     if (!suspects.has(at)) return [];
-    const found = (forbidsTabs ? indentingTab(line) : undefined) ?? firstPasted(line);
+    const own = areSyntaxErrors ? [] : problems.filter((problem) => problem.line === at + 1);
+    const searched = own.length === 0 ? line : itemsAt(line, own);
+    const found = (forbidsTabs ? indentingTab(line) : undefined) ?? firstPasted(searched);
     if (found === undefined) return [];
     const { offset, message, remedy } = found;
     return { file: problems[0]!.file, line: at + 1, column: offset + 1, message, remedy };
@@ -59,6 +61,15 @@ export function pastedDelimiter(value: string): string | undefined {
   const found = [value[0], value.at(-1), beforeComment].find((one = '') => unseen.test(one));
   const character = found ?? quote.exec(value[0] ?? '')?.[0];
   return character && nameOf(character);
+}
+
+/** Blanks the items of a line in flow style that have no problem. They may rightly have such characters, or be secrets. */
+function itemsAt(line: string, problems: readonly Problem[]): string {
+  return line.replace(/[^,{}[\]]+/gu, (item, start: number) =>
+    problems.some(({ column }) => column >= start && column <= start + item.length + 1)
+      ? item
+      : ' '.repeat(item.length),
+  );
 }
 
 function indentingTab(line: string): Finding | undefined {

@@ -26,6 +26,16 @@ describe('SourceQuota', () => {
     assert.equal(quota.bytes, 5_200);
   });
 
+  it('keeps giving one source the whole limit while its entries come and go', () => {
+    const quota = new SourceQuota(500);
+    const reserved = Array.from({ length: 500 }, () => quota.reserve('192.0.2.1'));
+    for (let at = 0; at < 1_000; at++) {
+      quota.release(reserved.shift()!);
+      reserved.push(quota.reserve('192.0.2.1'));
+      assert.notEqual(reserved.at(-1), undefined);
+    }
+  });
+
   it('counts an IPv6 /64 as one source', () => {
     assert.equal(fill(new SourceQuota(500), (at) => `2001:db8::${at.toString(16)}`).length, 500);
   });

@@ -91,6 +91,7 @@ describe('a pasted character', () => {
   for (const [where, text] of [
     ['in a comment', 'name: [a # a\u00a0\u2013 b\n'],
     ['on another line', `dataDir: a\u00a0\u2013b\nname: []\n`],
+    ['in another value of the line', `{ dataDir: 'a\u2013b', nam: a }\n`],
     ['in JSON, where tabs are allowed', '{\n\t"name": "a"\n\t"dataDir": "b"\n}\n'],
   ])
     it(`is not blamed for an error if it is ${where}`, () => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { buildResponse, type SipMessage } from '../../src/sip/index.ts';
 import type { Arrival } from '../../src/sip-proxy/arrival.ts';
+import type { SipEvents } from '../../src/sip-proxy/events.ts';
 import { forwardingLimits } from '../../src/sip-proxy/limits.ts';
 import type { SipTarget } from '../../src/sip-proxy/sip-target.ts';
 import { Clock } from '../../src/testing/clock.ts';
@@ -30,11 +31,11 @@ const outgoing: RequestOptions = {
   via: ['SIP/2.0/UDP 10.0.0.1:5080;branch=z9hG4bKserver'],
 };
 
-function cluster() {
+function cluster(events: Partial<SipEvents> = {}) {
   const clock = new Clock();
   const peers = Object.keys(statuses).map((name) => {
     const { now, schedule } = clock;
-    const peer = new PipelinePeer(name, clusterView(name, statuses), { now, schedule });
+    const peer = new PipelinePeer(name, clusterView(name, statuses), { now, schedule, events });
     peer.targets = [udp(east), udp(west)];
     return peer;
   });
@@ -105,6 +106,17 @@ describe('An outgoing call with two targets', () => {
     run(10_000);
     assert.equal(a.sent.length, 5);
     assert.deepEqual(answers(a), [180]);
+  });
+
+  it('is reported once for each target, although the silent one gets retransmissions', () => {
+    const reported: string[] = [];
+    const { a, run } = cluster({ sent: (_, destination) => void reported.push(destination) });
+    a.hear(outgoing, fromServer);
+    run(2_100);
+    respond(a, sent(a, 1), 180);
+    run(10_000);
+    assert.ok(sentLines(a).lastIndexOf(`INVITE ${east}`) > 1);
+    assert.deepEqual(reported, [`${east}:5060`, `${west}:5060`]);
   });
 
   it('returns to a slow first target if the second is silent too', () => {

@@ -26,6 +26,8 @@ export interface FarEnd {
   /** The name to expect in the far end's TLS certificate. */
   readonly serverName?: string | undefined;
   readonly trunk?: string | undefined;
+  /** Set if the call went to a carrier's address that belongs to no single trunk; see `SipTarget.isCarrier`. */
+  readonly isCarrier?: boolean | undefined;
 }
 
 /** The dialog and the party that a `fe` parameter is valid for. */
@@ -35,17 +37,23 @@ export interface FarEndScope {
   readonly tag: string;
 }
 
-/** Matches `;fe=<signature>~<listener>~<source>~<server name>~<trunk>`, where trailing empty parts are omitted. */
+/** Matches `;fe=<signature>~<listener>~<source>~<server name>~<trunk>~c`, where trailing empty parts are omitted. */
 const parameterPattern = /;fe=([\w-]{11})~([\w.!~-]+)/;
 const namePattern = /^[\w.-]{1,253}$/;
 
 /** Returns the signed `fe` parameter with its leading `;`, or an empty string if there is nothing to remember. */
 export function farEndParameter(farEnd: FarEnd, scope: FarEndScope, stamper: Stamper): string {
-  const { listener = '', source, serverName, trunk } = farEnd;
+  const { listener = '', source, serverName, trunk, isCarrier } = farEnd;
   const from = source && flowLetters[source.transport] + addressText(source.address, source.port);
   // The zone of a link-local address is valid on one machine only, and a URI cannot contain it.
   const portable = from === undefined || from.includes('%') ? '' : from;
-  const text = [listener, portable, safeName(serverName), safeName(trunk)]
+  const text = [
+    listener,
+    portable,
+    safeName(serverName),
+    safeName(trunk),
+    isCarrier === true ? 'c' : '',
+  ]
     .join('~')
     .replace(/~+$/, '');
   if (text === '') return '';
@@ -62,10 +70,13 @@ export function readFarEnd(uri: string, scope: FarEndScope, stamper: Stamper): F
   const [, signature, text] = parameterPattern.exec(uri) ?? [];
   if (signature === undefined || text === undefined) return undefined;
   if (!stamper.verifyBrief('far-end', signedText(text, scope), signature)) return undefined;
-  const [listener, from = '', serverName, trunk] = text.split('~').map((part) => part || undefined);
+  const [listener, from = '', serverName, trunk, mark] = text
+    .split('~')
+    .map((part) => part || undefined);
   const transport = flowTransports[from.charAt(0)];
   const address = readAddress(from.slice(1));
-  return { listener, source: transport && address && { transport, ...address }, serverName, trunk };
+  const source = transport && address && { transport, ...address };
+  return { listener, source, serverName, trunk, ...(mark === 'c' && { isCarrier: true }) };
 }
 
 /** Returns the scope of the party that receives an in-dialog request, or that has sent a response. */

@@ -8,7 +8,7 @@ import type { OtherPeers } from '../transactions/other-peers.ts';
 import { cancelAccepted, type TransactionTable } from '../transactions/table.ts';
 import type { Destination, FailoverCause } from '../transactions/transaction.ts';
 import { trunkRejection } from '../trunks/dialled-trunk.ts';
-import { trunkDialogRejection } from '../trunks/trunk-dialogs.ts';
+import { trunkDialogRejection, trunkOfTarget } from '../trunks/trunk-dialogs.ts';
 import { writeFor, type Hop } from './leg.ts';
 import { namedListener } from './named-listener.ts';
 import { findTargets, hostPortOf, listenerFor } from './next-hop.ts';
@@ -62,10 +62,10 @@ function resolveAndSend(request: SipRequest, options: PipelineOptions, outgoing:
     const { message } = request;
     // An earlier copy of the request may have waited for the same DNS lookup.
     if (outgoing.table.request(request) === undefined) return;
-    const rejection = trunkDialogRejection(request, found, options.stamper);
+    const rejection = trunkDialogRejection(request, found, options);
     if (rejection !== undefined) return outgoing.reject(request, rejection);
     const targets = outgoing.history.order(found, message, options.now());
-    const hops = targets.flatMap((target) => hopTo(target, targets.length, options) ?? []);
+    const hops = targets.flatMap((target) => hopTo(request, target, targets.length, options) ?? []);
     if (hops.length === 0) outgoing.reject(request, unreachable);
     else if (message.method === 'CANCEL') cancelEverywhere(request, hops, options);
     else new TargetDestination(hops, 0, options, outgoing).begin(request);
@@ -78,13 +78,14 @@ function resolveAndSend(request: SipRequest, options: PipelineOptions, outgoing:
  * attempts, so every peer computes the same one.
  */
 function hopTo(
+  request: SipRequest,
   target: SipTarget,
   targetCount: number,
-  { names, trunks }: PipelineOptions,
+  options: PipelineOptions,
 ): Hop | undefined {
-  const listener = listenerFor(target, names);
+  const listener = listenerFor(target, options.names);
   const id = targetCount === 1 ? '' : `.${hash64(keyOf(target)).slice(-6)}`;
-  return listener && { target, listener, id, trunk: trunks?.named(target.trunk) };
+  return listener && { target, listener, id, trunk: trunkOfTarget(request, target, options) };
 }
 
 /**
@@ -180,7 +181,8 @@ class TargetDestination implements Destination {
   send(request: SipRequest): void {
     const options = this.#options;
     options.counters.count('sip_outgoing', 'resolved');
-    reportSent(request, this.#hop, options);
+    // Any other request has been reported when its attempt began.
+    if (request.message.method === 'CANCEL') reportSent(request, this.#hop, options);
     options.ports.send(this.#hop.target, writeFor(this.#hop, request, options), () =>
       this.#sendFailed(request),
     );

@@ -109,7 +109,7 @@ export function routeOut(
   const inner = innerInterface(instance, '', tools.config);
   const callee = calleeParameter(target, message, tools);
   if (inner === undefined) return recordRoute(routeInterface, signed + callee);
-  // Without a trunk in the `fe` parameter, only the stamp can prove the dialog; see `trunks/trunk-dialogs.ts`.
+  // Without a trunk in the `fe` parameter, the stamp proves the dialog below level 5; see `trunks/trunk-dialogs.ts`.
   const isBare = isKnownToAll(routeInterface, tools) && target?.isCarrier !== true;
   const outer = recordRoute(routeInterface, (isBare ? '' : signed) + callee);
   return isBare && isPassedOn(message, instance, tools)
@@ -158,11 +158,11 @@ function calleeParameter(
   { stamper }: RecordTools,
 ): string {
   if (target === undefined) return '';
-  const { transport, address, trunk } = target;
+  const { transport, address, trunk, isCarrier } = target;
   const isNamed = transport === 'TLS' && target.serverName !== address;
   const serverName = isNamed ? target.serverName : undefined;
-  if ((serverName ?? trunk) === undefined) return '';
-  return farEndParameter({ serverName, trunk }, { callId, tag: '' }, stamper);
+  if ((serverName ?? trunk ?? isCarrier) === undefined) return '';
+  return farEndParameter({ serverName, trunk, isCarrier }, { callId, tag: '' }, stamper);
 }
 
 function signedDialog(stamp: Stamp, { callId }: SipMessage, { stamper }: RecordTools): string {

@@ -55,9 +55,13 @@ export function withTrunksOfAddresses(
     const [trunk, other] =
       target.trunk === undefined ? trunks.at(target.address) : [trunks.named(target.trunk)];
     if (trunk !== undefined && other === undefined) return onTrunk(target, trunk, names);
-    const isCarrier = trunk !== undefined || namesOf(target).some((name) => trunks.isGateway(name));
+    const isCarrier = trunk !== undefined || isGateway(target, trunks);
     return isCarrier ? { ...target, isCarrier } : target;
   });
+}
+
+export function isGateway(target: SipTarget, trunks: Trunks): boolean {
+  return namesOf(target).some((name) => trunks.isGateway(name));
 }
 
 /** Returns the spellings that `gateways` may use for a target. */

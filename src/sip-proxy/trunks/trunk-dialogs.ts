@@ -1,9 +1,13 @@
+import { featureLevels } from '../../cluster/features.ts';
 import type { Stamper } from '../../routing/stamp.ts';
 import { readRouteUri, type Rejection } from '../../sip/index.ts';
-import { readFarEnd } from '../flows/far-end.ts';
+import { readFarEnd, type FarEnd } from '../flows/far-end.ts';
+import type { PipelineOptions } from '../ports.ts';
 import { hasDialogStamp } from '../recognise.ts';
 import type { SipRequest } from '../request.ts';
 import type { SipTarget } from '../sip-target.ts';
+import { isGateway } from './gateways.ts';
+import type { Trunk } from './trunks.ts';
 
 /*
  * Keeps requests with an invented To tag away from trunks.
@@ -26,25 +30,53 @@ const harmless: ReadonlySet<string> = new Set(['ACK', 'BYE', 'CANCEL', 'INFO', '
 export function trunkDialogRejection(
   request: SipRequest,
   targets: readonly SipTarget[],
-  stamper: Stamper,
+  { stamper, view }: PipelineOptions,
 ): Rejection | undefined {
   const { message } = request;
   if (message.toTag === undefined || harmless.has(message.method)) return undefined;
-  const isRelayed = message.headers('via').length > 1;
-  if (!isRelayed && message.method !== 'INVITE') return undefined;
+  if (!isRelayed(request) && message.method !== 'INVITE') return undefined;
   const isAllowed = ({ trunk, isCarrier }: SipTarget): boolean => {
-    if (trunk === undefined) return isCarrier !== true || isStamped(request, stamper);
+    if (trunk === undefined && isCarrier !== true) return true;
+    const isProven = farEndsOf(request, stamper).some((farEnd) =>
+      trunk === undefined ? farEnd.isCarrier : farEnd.trunk === trunk,
+    );
     // Anybody who can reach a server can get a stamp for a Call-ID, so a relayed request needs the stronger proof.
-    return isOnTrunk(request, trunk, stamper) || (!isRelayed && isStamped(request, stamper));
+    const mayLackProof = trunk === undefined && view().level < featureLevels.carrierDialogs;
+    return isProven || ((mayLackProof || !isRelayed(request)) && isStamped(request, stamper));
   };
   return targets.every(isAllowed) ? undefined : unknownDialog;
 }
 
-/** Whether one of our Routes has a signed `fe` parameter which says that this call runs on the trunk. */
-function isOnTrunk(request: SipRequest, trunk: string, stamper: Stamper): boolean {
+/**
+ * Returns the trunk whose settings apply to a target. The caller behind a proxy chooses the Request-URI of its in-dialog
+ * requests, so only a host that is known to be the carrier's gets the values of `outgoingHeaders`, which are secrets.
+ */
+export function trunkOfTarget(
+  request: SipRequest,
+  target: SipTarget,
+  { trunks, stamper }: PipelineOptions,
+): Trunk | undefined {
+  const trunk = trunks?.named(target.trunk);
+  if (trunks === undefined || trunk === undefined) return undefined;
+  const isTrusted =
+    target.gateway !== undefined ||
+    trunks.at(target.address).includes(trunk) ||
+    !isRelayed(request) ||
+    isGateway(target, trunks) ||
+    farEndsOf(request, stamper).some(({ source }) => source?.address === target.address);
+  return isTrusted ? trunk : { ...trunk, outgoingHeaders: { ...trunk.outgoingHeaders, set: {} } };
+}
+
+/** Whether the server is a proxy that forwards the request of somebody else. */
+function isRelayed({ message }: SipRequest): boolean {
+  return message.headers('via').length > 1;
+}
+
+/** Returns what the signed `fe` parameters in our Routes say about the receiver. */
+function farEndsOf(request: SipRequest, stamper: Stamper): FarEnd[] {
   const { callId, toTag = '' } = request.message;
-  return ownUris(request).some((uri) =>
-    [toTag, ''].some((tag) => readFarEnd(uri, { callId, tag }, stamper)?.trunk === trunk),
+  return ownUris(request).flatMap((uri) =>
+    [toTag, ''].flatMap((tag) => readFarEnd(uri, { callId, tag }, stamper) ?? []),
   );
 }
 

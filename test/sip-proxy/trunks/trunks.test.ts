@@ -308,10 +308,36 @@ describe('a request with a To tag for a trunk', () => {
   }
 
   it('is not relayed with the stamp of a call to a stranger', () => {
-    const site = setUp();
+    const site = setUp(outside);
     const extra = [...relayed, ...routesOfCall(site, 'sip:me@198.51.100.7')];
-    site.peer.hear({ ...inDialog, uri: 'sip:+1@203.0.113.1', extra }, server);
-    assert.deepEqual([site.peer.sent.length, site.peer.answered[0]?.message.status], [0, 403]);
+    for (const host of ['203.0.113.1', '192.0.2.77:5062'])
+      site.peer.hear({ ...inDialog, uri: `sip:+1@${host}`, extra }, server);
+    const statuses = site.peer.answered.map(({ message }) => message.status);
+    assert.deepEqual([site.peer.sent.length, statuses], [0, [403, 403]]);
+  });
+
+  it("gets the trunk's secret only on its way to the carrier, unless the server wrote it", () => {
+    const site = setUp(outside);
+    site.peer.hear({ uri: 'sip:+1@acme.trunk.invalid' }, server);
+    const contact: [string, string] = ['Contact', '<sip:+1@192.0.2.99>'];
+    const invite = site.lastSent();
+    const recorded = invite.headers('record-route').map((it) => ['Record-Route', it] as const);
+    const headers = [contact, ...recorded];
+    site.peer.pipeline.receive(
+      buildResponse(invite, { status: 200, toTag: 'invented', headers }),
+      carrier,
+    );
+    const routes = routesOf(site.peer.answered.at(-1)!.message);
+    const secretFor = (host: string, via: readonly string[]): string | undefined => {
+      const extra = [...via, ...routes];
+      site.peer.hear({ ...inDialog, method: 'BYE', uri: `sip:+1@${host}`, extra }, server);
+      assert.equal(site.peer.sent.at(-1)!.target.address, host.split(':')[0]);
+      return site.lastSent().header('X-Account');
+    };
+    assert.equal(secretFor('198.51.100.7', relayed), undefined);
+    assert.equal(secretFor('203.0.113.9', relayed), '4711');
+    assert.equal(secretFor('192.0.2.77:5062', relayed), '4711');
+    assert.equal(secretFor('192.0.2.99', []), '4711');
   });
 
   it('passes from a server whose call is older than the trunk', () => {
