@@ -113,12 +113,17 @@ interface Candidate {
   readonly id: HeaderId;
 }
 
-const byLength: Candidate[][] = [];
+/** The known names by their {@link slotOf}, so that a name is compared with at most one or two of them. */
+const bySlot: (Candidate[] | undefined)[] = Array.from({ length: 32 * 32 }, () => undefined);
 const compactIds = new Uint8Array(128);
 const ids = new Map<string, HeaderId>();
 for (const [name, id] of known) {
   ids.set(name, id);
-  (byLength[name.length] ??= []).push({ text: name, usual: usualCase(name), id });
+  (bySlot[slotOf(name.length, name.charCodeAt(0))] ??= []).push({
+    text: name,
+    usual: usualCase(name),
+    id,
+  });
 }
 for (const [letter, name] of compactForms) {
   compactIds[letter.charCodeAt(0)] = ids.get(name) ?? HeaderId.other;
@@ -168,17 +173,18 @@ function usualCase(name: string): string {
 export function idAt(header: string, start: number, end: number): HeaderId {
   const length = end - start;
   if (length === 1) return compactId(header.charCodeAt(start));
-  const candidates = byLength[length];
+  const candidates = bySlot[slotOf(length, header.charCodeAt(start))];
   if (candidates === undefined) return HeaderId.other;
-  // Slicing the name and comparing whole strings is faster than `startsWith`.
-  const name = header.slice(start, end);
-  for (const candidate of candidates) {
-    if (name === candidate.usual) return candidate.id;
-  }
-  for (const candidate of candidates) {
-    if (equalsIgnoringCase(header, start, candidate.text)) return candidate.id;
+  for (const { text, usual, id } of candidates) {
+    // Slicing the name and comparing whole strings is faster than comparing its characters.
+    if (header.slice(start, end) === usual || equalsIgnoringCase(header, start, text)) return id;
   }
   return HeaderId.other;
+}
+
+/** The low five bits of a letter are the same in both cases. */
+function slotOf(length: number, firstCode: number): number {
+  return length * 32 + (firstCode & 31);
 }
 
 function compactId(code: number): HeaderId {

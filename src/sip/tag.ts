@@ -70,7 +70,8 @@ function afterAddress(value: string, from: number, open: number): number {
     const semicolon = value.indexOf(';', value.charCodeAt(0) === QUOTE ? from : 0);
     return semicolon < 0 ? value.length : semicolon;
   }
-  for (let at = from; at < open; at++) if (value[at] === ';') return -1;
+  const semicolon = open === from ? -1 : value.indexOf(';', from);
+  if (semicolon >= 0 && semicolon < open) return -1;
   let at = value.indexOf('>', open) + 1;
   if (at === 0) return -1;
   while (at < value.length && isBlank(value.charCodeAt(at))) at++;

@@ -165,9 +165,13 @@ function checkUri(message: SipMessage): Rejection | undefined {
 /** Checks that `parseUri` would succeed, without building its result. */
 function hasUsableHost(uri: string, colon: number): boolean {
   const start = Math.max(lastAt(uri), colon) + 1;
-  let end = start;
-  while (end < uri.length && uri[end] !== ';' && uri[end] !== '?') end++;
-  return splitHostPort(uri.slice(start, end)) !== undefined;
+  const semicolon = uri.indexOf(';', start);
+  const beforeParameters = uri.slice(start, semicolon < 0 ? uri.length : semicolon);
+  const question = beforeParameters.indexOf('?');
+  return (
+    splitHostPort(question < 0 ? beforeParameters : beforeParameters.slice(0, question)) !==
+    undefined
+  );
 }
 
 function checkLength(message: SipMessage, bodyBytesMax: number): Rejection | undefined {
