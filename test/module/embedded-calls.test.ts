@@ -224,7 +224,14 @@ describe('a module that calls', () => {
     const registrations = new OwnRegistrations((reason) => counted.push(reason));
     const next = (user: number): number => {
       const address = `<sip:${user}@carrier.example>`;
-      const parts = { ...registration, from: address, to: address, callId: 'new', sequence: 1 };
+      const parts = {
+        ...registration,
+        routes: [],
+        from: address,
+        to: address,
+        callId: 'new',
+        sequence: 1,
+      };
       return registrations.continued(parts).parts.sequence;
     };
     const { ownRegistrationsMax } = applicationLimits;
