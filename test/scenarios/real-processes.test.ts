@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { it, type TestContext } from 'node:test';
-import { unexplained } from '../scenarios/known-faults.ts';
-import { planOf, rowNamed } from '../scenarios/options.ts';
-import { checkInvariants, play, rigOf } from '../scenarios/play.ts';
-import { loopbackPremises, RealDeployment } from '../scenarios/rig/real-deployment.ts';
-import { scenarioNamed } from '../scenarios/scenarios.ts';
+import { unexplained } from './known-faults.ts';
+import { planOf, rowNamed } from './options.ts';
+import { checkInvariants, play, rigOf } from './play.ts';
+import { loopbackPremises, RealDeployment } from './rig/real-deployment.ts';
+import { scenarioNamed } from './scenarios.ts';
 import { requireTool } from '../support/tools.ts';
 
-/* Plays the scenarios of `test/scenarios/` on real processes, one after another on one site for each row. */
+/* Plays the scenarios on real processes, one after another on one site for each row. */
 
 /** `room` is first, because peers may briefly split a new room while they disagree about a failing server. */
 const common = [
@@ -51,7 +51,7 @@ async function playAll(t: TestContext, name: string, names: readonly string[]): 
     } while (broken.length > 0 && deployment.nowMs < endMs);
     if (unmet.length + broken.length === 0) continue;
     const variables = `SAILRING_ROW=${name} SAILRING_SCENARIO=${played.join()}`;
-    const heading = `${scenario} failed. Repeat this with: ${variables} npm test -- test/e2e/scenarios.test.ts`;
+    const heading = `${scenario} failed. Repeat this with: ${variables} npm test -- test/scenarios/real-processes.test.ts`;
     assert.fail([heading, ...new Set([...unmet, ...broken])].join('\n'));
   }
 }
