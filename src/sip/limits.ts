@@ -135,6 +135,8 @@ export const serverTransactionLimits = {
    * are evicted to make room. If unfinished transactions alone fill this memory, initial requests get 503.
    */
   bytesMax: 134_217_728,
+  /** The earlier copies of an INVITE that also get its 2xx. A client retransmits at most six times (RFC 3261 section 17.1.1.2). */
+  ringingCopiesMax: 6,
   /** The factor by which in-dialog requests and CANCELs may exceed `bytesMax`, so that calls can always end. */
   inDialogFactor: 1.5,
   /** The estimated memory of one transaction without its keys and messages. */

@@ -98,6 +98,8 @@ class Entry implements ServerTransaction, Timed {
   queueIndex = -1;
   /** The latest retransmission of the request. It is released after the final response. */
   request: SipMessage | undefined;
+  /** The earlier copies of an INVITE, which came through other peers and have had a provisional response. */
+  ringingCopies: readonly SipMessage[] = [];
   /** The parts of the last response, and its bytes while it may be retransmitted. */
   response: ResponseParts | undefined;
   bytes: Buffer | undefined;
@@ -140,7 +142,8 @@ class Entry implements ServerTransaction, Timed {
     const { key, acknowledgementKey = '', mergeKey = '', request, bytes, responseBytes } = this;
     const keys = key.length + acknowledgementKey.length + mergeKey.length;
     const messages = 2 * (request?.bytes.length ?? 0) + (bytes?.length ?? 0) + responseBytes;
-    return serverTransactionLimits.overheadBytes + keys + messages;
+    const copies = this.ringingCopies.reduce((sum, copy) => sum + 2 * copy.bytes.length, 0);
+    return serverTransactionLimits.overheadBytes + keys + messages + copies;
   }
 
   /** Frees a response that will not be retransmitted. Only its status and To tag are still needed. */
@@ -318,6 +321,11 @@ export class ServerTransactions {
       entry.bytes = buildResponse(message, entry.response);
     }
     if (entry.request !== undefined) {
+      if (message.method === 'INVITE' && entry.response !== undefined) {
+        entry.ringingCopies = [...entry.ringingCopies, entry.request]
+          .filter((copy) => copy.header('via') !== message.header('via'))
+          .slice(-serverTransactionLimits.ringingCopiesMax);
+      }
       entry.request = message;
     }
     this.#applyStep(entry, entry.machine.onRequest(), now, effects);
@@ -398,7 +406,14 @@ export class ServerTransactions {
       this.#awaitAcknowledgement(entry, request, tagged);
       entry.request = undefined;
     }
+    const { ringingCopies } = entry;
+    if (response.status >= 200) entry.ringingCopies = [];
     this.#applyStep(entry, step, now, effects);
+    if (response.status < 200 || response.status >= 300) return;
+    // A peer that has forwarded a provisional response does not shut down before the final one or Timer C. The caller takes
+    // the further 2xx as a retransmission (RFC 3261 section 13.2.2.4), whereas a further rejection could fail over twice.
+    for (const copy of ringingCopies)
+      effects.push({ kind: 'send', bytes: buildResponse(copy, tagged) });
   }
 
   #awaitAcknowledgement(entry: Entry, request: SipMessage, response: ResponseParts): void {

@@ -217,6 +217,15 @@ describe('a copy of an INVITE', () => {
     assert.match(bench.sent[0]!.message.headers('Via')[0]!, /;peer=b$/);
   });
 
+  it('sends a 2xx through each peer that has forwarded a provisional response, once', () => {
+    const bench = invited(180);
+    for (const peer of 'bcbb') bench.receive(request({ viaRest: `;peer=${peer}` }));
+    bench.respond(200);
+    const answers = bench.sent.filter(({ message }) => message.status === 200);
+    const peers = answers.map(({ message }) => message.headers('Via')[0]!.split(';')[2]);
+    assert.deepEqual(peers, ['peer=b', undefined, 'peer=c']);
+  });
+
   it('differs from another request by branch, sent-by or method', () => {
     const bench = invited();
     bench.receive(request({ branch: 'z9hG4bKb', toTag: 'in-dialog' }));
