@@ -12,6 +12,7 @@ const features = [
   'http-proxy',
   'calls',
   'affinity',
+  'legacy',
   'replication',
   'module',
   'diagnostics',

@@ -47,6 +47,7 @@ function links(name: string, onMessage: () => void): GrpcLinks {
       toApplication: onMessage,
       toFlow: onMessage,
       note: () => undefined,
+      tables: () => undefined,
       ask: () => undefined,
       clientGone: () => undefined,
       http: () => {

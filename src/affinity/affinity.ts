@@ -1,18 +1,26 @@
-import type { Clock } from '../base/clock.ts';
-import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
-import { Timer } from '../base/timer.ts';
-import type { MessageDispatcher, Messenger, Notification } from '../cluster/messages/index.ts';
+import {
+  answerOf,
+  type HoldAnnouncement,
+  type MessageDispatcher,
+  type Messenger,
+} from '../cluster/messages/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
-import { HoldAnnouncer } from './hold-announcer.ts';
-import { followsHolds } from './holds.ts';
+import { preferredRingVersions } from '../routing/instance-pool.ts';
+import { hash64 } from '../sip/index.ts';
+import { isServing } from './holds.ts';
 import { KeysInUse } from './keys-in-use.ts';
-import { LeaseAnnouncer } from './lease-announcer.ts';
-import { KeyOverrides, type PinTable } from './key-overrides.ts';
+import {
+  KeyOverrides,
+  leasesApplyTo,
+  sharesTables,
+  type Home,
+  type PinTable,
+} from './key-overrides.ts';
 import { OpenConnections, type OpenConnectionsParts } from './open-connections.ts';
-import { RegistrationAnnouncer } from './registration-announcer.ts';
-import { Registrations } from './registrations.ts';
-import { RemoteCalls } from './remote-calls.ts';
+import { RegistrationObserver } from './registration-observer.ts';
+import { Registrations, type Registration } from './registrations.ts';
+import { SharedKeys, type SharedKeysParts } from './shared-keys.ts';
 
 /*
  * Keeps the users of one routing key, such as a conference or a document, at one instance.
@@ -21,169 +29,197 @@ import { RemoteCalls } from './remote-calls.ts';
  * are at one instance. A connection is a WebSocket, an event stream or a gRPC stream. Calls cannot be moved, so calls
  * that began at two instances during a failure stay there, and the connections join the older ones.
  *
- * A routing key goes to the first of these that applies:
+ * 1. The calls, connections and registrations of an instance are in its shard of the shared tables (`calls/`,
+ *    instance-keys.ts). A peer keeps the recent uses that it has seen to itself (keys-in-use.ts).
+ * 2. The shard's owner publishes those routing keys that the ring would send elsewhere (key-publisher.ts).
+ * 3. Every peer routes by what is published, in the precedence that `KeyOverrides.find` states. If the ring's choice is
+ *    silent, it queries that instance's keepers for whether the routing key is in use there.
+ * 4. If a routing key is active at two instances, each ingress peer closes its connections to the loser. It also closes
+ *    the connections to a draining instance, room by room (open-connections.ts).
  *
- * 1. An operator's pin.
- * 2. A hold, which lasts exactly as long as calls or connections are active (holds.ts, hold-announcer.ts). The ingress
- *    peer reports its clients' connections, and an instance's peer reports its calls. All peers report the calls of a
- *    remote server (remote-calls.ts).
- * 3. A registration, at the server that last accepted a REGISTER (registrations.ts, registration-announcer.ts).
- * 4. A lease, which outlasts the use, so that callers and HTTP sessions can return (leases.ts, lease-announcer.ts). The
- *    leases of a draining instance are ignored.
- * 5. The ring.
- *
- * If two instances hold one routing key, all peers select the same winner, and each ingress peer closes its connections
- * to the loser. It also closes the connections to a draining instance, room by room (open-connections.ts).
- * `test/sim/held-keys.test.ts` checks the invariant on random histories.
+ * In the source, a "hold" is the fact that calls or connections are active. `test/chaos/` checks the invariant.
  */
 
-export interface AffinityOptions {
-  readonly config: OpenConnectionsParts['config'] & { readonly name: string };
-  /** The name of the local instance. */
-  readonly instance: string;
-  /** `originMs` is the Unix time at which `now()` was 0. */
-  readonly clock: Clock & { readonly originMs: number };
-  readonly counters: Counters;
-  readonly view: () => ClusterView;
-  readonly links: () => { isUp(peer: string): boolean };
+export interface AffinityOptions extends Pick<
+  SharedKeysParts,
+  'self' | 'tables' | 'clock' | 'counters' | 'view' | 'isAlive' | 'returnedUnixMs'
+> {
+  readonly config: OpenConnectionsParts['config'];
+  /** Returns the other living peers. */
+  readonly peers: () => readonly string[];
   readonly messenger: Pick<Messenger, 'notify'>;
-  readonly dispatcher: Pick<MessageDispatcher, 'on'>;
-  readonly hasRules: () => boolean;
-  readonly hasRegistrationAffinity: () => boolean;
+  readonly dispatcher: Pick<MessageDispatcher, 'on' | 'answer'>;
+  readonly followsRegistrations: () => boolean;
   readonly isShuttingDown: () => boolean;
   readonly mayServeHttp: OpenConnectionsParts['mayServeHttp'];
 }
 
-/** A peer's affinity state: its routing keys in use, its clients' connections, and all peers' holds and leases. */
+/** Receives the local changes while the cluster has peers that do not share tables; see `legacy/`. */
+export interface OlderPeers {
+  useBegan(keys: KeysInUse, digest: KeyDigest): void;
+  callsChanged(keys: KeysInUse, digest: KeyDigest): void;
+  roomChanged(instance: string, digest: KeyDigest, sinceMs: number | undefined): void;
+  registered(registration: Registration): void;
+  receiveHold(hold: HoldAnnouncement): void;
+  pinsChanged(): void;
+}
+
+/** A peer's affinity state: the routing keys in use, its clients' connections, and the exceptions to the ring. */
 export class Affinity {
   readonly keyOverrides: KeyOverrides;
-  readonly registrations: RegistrationAnnouncer;
-  readonly announcer: LeaseAnnouncer;
-  readonly holds: HoldAnnouncer;
+  readonly registrations: RegistrationObserver;
   readonly connections: OpenConnections;
-  readonly remoteCalls: RemoteCalls;
-  readonly #options: AffinityOptions;
+  readonly shared: SharedKeys;
   /** The routing keys that this peer knows to be in use, by instance. */
-  readonly #keys = new Map<string, KeysInUse>();
-  readonly #registered: Registrations;
-  readonly #timer: Timer;
+  readonly keys: Map<string, KeysInUse> = new Map();
+  older: OlderPeers | undefined;
+  readonly #options: AffinityOptions;
+  #seen = '';
 
   constructor(options: AffinityOptions) {
-    const { config, clock, counters, view, links, messenger, dispatcher, hasRules } = options;
+    const { self, clock, view, messenger, dispatcher, peers } = options;
+    const isEnabled = (): boolean => sharesTables(view());
+    const keyOverrides = new KeyOverrides(new Registrations(clock.now));
     this.#options = options;
-    // A peer without a link receives all holds and leases when its link comes up.
-    const notify = (peer: string, message: Notification): void => {
-      if (links().isUp(peer)) messenger.notify(peer, message);
-    };
-    const registrations = (this.#registered = new Registrations(clock.now));
-    this.keyOverrides = new KeyOverrides(registrations);
-    const common = { keyOverrides: this.keyOverrides, view, counters, clock, notify };
-    this.registrations = new RegistrationAnnouncer({
-      ...common,
-      registrations,
-      isEnabled: () => hasRules() && options.hasRegistrationAffinity(),
-      peers: () => this.holds.peers,
-    });
-    this.announcer = new LeaseAnnouncer({
-      ...common,
-      keys: () => this.#keys.values(),
-      now: clock.now,
-      originMs: clock.originMs,
-    });
+    this.keyOverrides = keyOverrides;
     const connections = (this.connections = new OpenConnections({
-      ...common,
-      config,
-      isShuttingDown: options.isShuttingDown,
-      mayServeHttp: options.mayServeHttp,
-      roomChanged: (...room) => this.holds.connectionsChanged(...room),
-      roomEmptied: (instance, digest) => this.keysOf(instance).linger(digest, clock.now()),
-      roomMoving: (instance, digest) => this.holds.moving(instance, digest),
-    }));
-    this.holds = new HoldAnnouncer(config.name, { ...common, keys: this.#keys, connections });
-    this.remoteCalls = new RemoteCalls({
-      keysOf: (instance) => this.keysOf(instance),
-      now: clock.now,
-      isEnabled: () => hasRules() && followsHolds(view()),
-      broadcast: (message) => {
-        for (const peer of this.holds.peers) notify(peer, message);
+      ...options,
+      keyOverrides,
+      roomChanged: (...room) => {
+        this.older?.roomChanged(...room);
+        this.shared.roomChanged(...room);
       },
-      full: () => counters.count('claims', 'keys-full'),
+      roomEmptied: (instance, digest) => {
+        this.keysOf(instance).linger(digest, clock.now());
+        this.shared.review(instance, digest);
+      },
+      // The other peers close their connections of the room as well, so that all its clients move together.
+      roomMoving: (instance, digest) => {
+        const hold = { reporter: hash64(self.name), digest, instance, sinceMs: 0 };
+        for (const peer of peers())
+          messenger.notify(peer, { kind: 'hold', state: 'moving', ...hold });
+      },
+    }));
+    const { keys } = this;
+    this.shared = new SharedKeys({ ...options, keyOverrides, keys, connections, isEnabled });
+    this.registrations = new RegistrationObserver({
+      registrations: keyOverrides.registrations,
+      view,
+      unixMs: clock.unixMs,
+      isEnabled: options.followsRegistrations,
+      onRegistration: (registration) => {
+        this.older?.registered(registration);
+        if (isEnabled()) this.shared.instanceKeys.setRegistration(registration);
+      },
     });
-    dispatcher.on('lease', (lease) => {
-      this.announcer.receive(lease);
-      // Calls at another instance respond to a lease with a hold.
-      this.holds.review(lease.digest);
+    dispatcher.on('hold', (hold) => {
+      if (hold.state === 'moving') connections.follow(hold.instance, hold.digest);
+      else this.older?.receiveHold(hold);
     });
-    dispatcher.on('hold', (hold) => this.holds.receive(hold));
-    dispatcher.on('holds-reset', (reset) => this.holds.receive(reset));
-    dispatcher.on('keyed-call', (call) => this.remoteCalls.receive(call));
-    dispatcher.on('registration', (report) => this.registrations.receive(report));
-    this.#timer = new Timer(clock, () => {
-      this.remoteCalls.sweep();
-      this.announcer.step();
-      this.#schedule();
+    dispatcher.answer('find-use', ({ instance, digest }) => {
+      const state = this.shared.stateAt(instance, digest);
+      return answerOf(state && instance, state as KeyDigest | undefined);
     });
-    this.#schedule();
   }
 
   keysOf(instance: string): KeysInUse {
-    const known = this.#keys.get(instance);
+    const known = this.keys.get(instance);
     if (known !== undefined) return known;
     const keys: KeysInUse = new KeysInUse(
       instance,
-      (digest) => this.announcer.useBegan(keys, digest),
+      (digest) => {
+        this.older?.useBegan(keys, digest);
+        if (keys.get(digest, this.#options.clock.now())?.calls === 0)
+          this.shared.review(instance, digest);
+      },
       () => this.#options.counters.count('claims', 'keys-full'),
-      (digest) => this.holds.callsChanged(keys, digest),
+      (digest) => {
+        this.older?.callsChanged(keys, digest);
+        this.shared.review(instance, digest);
+      },
     );
-    this.#keys.set(instance, keys);
+    this.keys.set(instance, keys);
     return keys;
   }
 
   viewChanged(): void {
-    const { instance: own, view } = this.#options;
-    for (const instance of this.#keys.keys()) {
-      const known = view().instances.get(instance);
-      if (instance === own || (known !== undefined && known.health !== 'gone')) continue;
-      this.remoteCalls.forget(instance);
-      this.#keys.delete(instance);
+    const view = this.#options.view();
+    const seen = stateOf(view);
+    if (seen === this.#seen) return;
+    this.#seen = seen;
+    for (const [instance, keys] of this.keys) {
+      const known = view.instances.get(instance);
+      if (known?.health === 'gone' || (known === undefined && instance !== view.instance))
+        keys.clear();
+      if (known === undefined && keys.size === 0 && instance !== view.instance)
+        this.keys.delete(instance);
     }
-    this.announcer.viewChanged();
-    this.holds.viewChanged();
-    this.#schedule();
+    this.shared.rescan();
+  }
+
+  /** Returns the instance that has a routing key in use, as far as this peer knows. A pin proves no use. */
+  holderOf(digest: KeyDigest): string | undefined {
+    const { clock, tables } = this.#options;
+    const view = this.#options.view();
+    const isUse = ({ rank }: Home): boolean =>
+      rank !== 'pin' && (rank !== 'registration' || sharesTables(view));
+    const published = this.keyOverrides.find(digest, view, isUse);
+    if (published !== undefined) return published.instance;
+    const local = [...new Set([...this.keys.keys(), ...tables.keptInstances()])];
+    const { instanceKeys } = this.shared;
+    const isActive = (instance: string): boolean =>
+      isServing(instance, view) && this.shared.stateAt(instance, digest) === 'active';
+    const isIdle = (instance: string): boolean =>
+      leasesApplyTo(instance, view) &&
+      (this.keys.get(instance)?.get(digest, clock.now()) ??
+        instanceKeys.registrationOf(instance, digest)) !== undefined;
+    return local.find(isActive) ?? local.find(isIdle);
   }
 
   /** Lists the digests that this peer knows to be in use, except registrations that expire within the given time. */
   *digestsInUse(registrationMsMin: number): Generator<KeyDigest> {
-    const { now } = this.#options.clock;
-    yield* this.keyOverrides.holds.digests();
-    for (const { digest } of this.keyOverrides.all(now)) yield digest;
-    for (const keys of this.#keys.values()) for (const [digest] of keys.all(now)) yield digest;
-    for (const digest of this.#registered.digests()) {
-      const seconds = this.#registered.reportOf(digest)?.expiresSeconds ?? 0;
-      if (seconds * 1_000 > registrationMsMin) yield digest;
+    const { clock, tables } = this.#options;
+    const { holds, registrations } = this.keyOverrides;
+    const { instanceKeys } = this.shared;
+    const lasts = (registration: Registration | undefined): boolean =>
+      (registration?.expiresSeconds ?? 0) * 1_000 > registrationMsMin;
+    yield* holds.digests();
+    for (const { digest } of this.keyOverrides.all(clock.now)) yield digest;
+    for (const keys of this.keys.values()) for (const [digest] of keys.all(clock.now)) yield digest;
+    for (const digest of registrations.digests())
+      if (lasts(registrations.reportOf(digest))) yield digest;
+    for (const instance of tables.keptInstances()) {
+      for (const digest of instanceKeys.registeredAt(instance))
+        if (lasts(instanceKeys.registrationOf(instance, digest))) yield digest;
     }
   }
 
   /** Replaces the operators' pins. */
   pin(pins: PinTable): void {
     this.keyOverrides.pin(pins);
-    this.announcer.ownersChanged();
-    this.holds.rescan();
-    this.#schedule();
+    this.older?.pinsChanged();
+    this.shared.rescan();
   }
 
-  peerUp(peer: string): void {
-    this.announcer.peerUp(peer);
-    this.holds.peerUp(peer);
-    this.registrations.peerUp(peer);
-    this.#schedule();
+  /** Builds the exceptions to the ring anew, after the cluster has changed the way in which it exchanges them. */
+  rebuild(): void {
+    const digests = [...this.keyOverrides.holds.digests()];
+    this.keyOverrides.clear();
+    this.shared.published.copyAll();
+    for (const digest of digests) this.connections.review(digest);
   }
 
   stop(): void {
-    for (const each of [this.#timer, this.holds, this.connections, this.registrations]) each.stop();
+    this.shared.stop();
+    this.connections.stop();
   }
+}
 
-  #schedule(): void {
-    this.#timer.set(this.announcer.dueMs);
-  }
+/** Returns a fingerprint of those parts of a view that decide where routing keys belong. */
+function stateOf(view: ClusterView): string {
+  const states = [...view.instances.values()].map(({ name, status }) => {
+    const { health, extent } = view.unavailable.get(name) ?? {};
+    return `${name} ${status} ${health} ${extent}`;
+  });
+  return [view.ring.version, ...preferredRingVersions(view), view.level, ...states].join(' ');
 }

@@ -7,7 +7,7 @@ import { leaseLimits } from './limits.ts';
 
 /** One peer's report that calls or connections with a routing key are active at an instance. */
 export interface Hold {
-  /** The `hash64` of the name of the peer that sees the calls or connections. */
+  /** The `hash64` of the name of the peer that sees the calls or connections, or empty if the hold is published. */
   readonly reporter: string;
   readonly instance: string;
   readonly basis: HoldBasis;
@@ -15,7 +15,8 @@ export interface Hold {
   readonly sinceMs: number;
 }
 
-interface StoredHold extends Hold {
+export interface StoredHold extends Hold {
+  /** The monotonic time at which the hold was stored. */
   readonly receivedMs: number;
 }
 
@@ -47,7 +48,7 @@ export class Holds {
     return this.#holds.size;
   }
 
-  of(digest: KeyDigest): readonly Hold[] {
+  of(digest: KeyDigest): readonly StoredHold[] {
     return this.#holds.get(digest) ?? none;
   }
 
@@ -57,12 +58,16 @@ export class Holds {
   }
 
   /** Returns the hold that decides where a routing key belongs, or undefined if no serving instance has one. */
-  winnerOf(digest: KeyDigest, view: ClusterView, ignoresCalls = false): Hold | undefined {
+  winnerOf(
+    digest: KeyDigest,
+    view: ClusterView,
+    accepts?: (hold: Hold) => boolean,
+  ): Hold | undefined {
     const holds = this.#holds.get(digest);
     if (holds === undefined || !followsHolds(view)) return undefined;
     let winner: Hold | undefined;
     for (const hold of holds) {
-      if (!isServing(hold.instance, view) || (ignoresCalls && hold.basis === 'calls')) continue;
+      if (!isServing(hold.instance, view) || accepts?.(hold) === false) continue;
       if (!mayServe(view, hold.instance, digest)) continue;
       if (winner === undefined || outranks(hold, winner)) winner = hold;
     }

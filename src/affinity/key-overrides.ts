@@ -1,7 +1,7 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import { followsHolds, Holds, isServing } from './holds.ts';
 import { leaseLimits } from './limits.ts';
-import type { Registrations, RoutedRequest } from './registrations.ts';
+import { Registrations, type RoutedRequest } from './registrations.ts';
 import {
   acceptsNewSessions,
   disputedUntil,
@@ -12,6 +12,7 @@ import {
 import { own } from '../base/bounded-cache.ts';
 import type { Key } from '../routing/routing-key.ts';
 import { locateNew, type Located } from '../routing/locate.ts';
+import type { HoldBasis } from '../cluster/messages/index.ts';
 import { featureLevels } from '../cluster/features.ts';
 
 /** States that an instance uses a routing key that the ring maps, or may soon map, to another instance. */
@@ -43,80 +44,116 @@ export function followsLeases({ level }: ClusterView): boolean {
   return level >= featureLevels.leases;
 }
 
+/** The reasons for which a routing key goes to an instance, other than the ring. */
+export type Rank = 'pin' | HoldBasis | 'registration' | 'lease';
+
+/** The instance to which a routing key goes, and why. */
+export interface Home {
+  readonly instance: string;
+  readonly rank: Rank;
+}
+
+/** Whether a rank stands for calls or connections, which a new caller or client must join. */
+export function isActive(rank: Rank): boolean {
+  return rank === 'calls' || rank === 'connections' || rank === 'yielding';
+}
+
 /**
- * The exceptions to the ring: routing keys that an instance holds or has leased, or that an operator has pinned. All
- * peers have the same table, except while an announcement is in transit.
+ * The exceptions to the ring, as routing reads them: routing keys that are active, registered or leased at an instance,
+ * or that an operator has pinned. All peers route alike, except while a change is in transit.
  */
 export class KeyOverrides {
   readonly holds: Holds = new Holds();
+  readonly registrations: Registrations;
   readonly #leases = new Map<KeyDigest, StoredLease>();
   #pins: PinTable = new Map();
-  readonly #registrations: Registrations | undefined;
 
-  constructor(registrations?: Registrations) {
-    this.#registrations = registrations;
+  constructor(registrations = new Registrations(() => 0)) {
+    this.registrations = registrations;
   }
 
   /** The number of holds, registrations, leases and pins. If it is 0, the ring alone decides where every routing key goes. */
   get size(): number {
-    return this.holds.size + this.#leases.size + this.#pins.size + (this.#registrations?.size ?? 0);
+    return this.holds.size + this.#leases.size + this.#pins.size + this.registrations.size;
   }
 
   pin(pins: PinTable): void {
     this.#pins = pins;
   }
 
-  /** Returns the instance that owns a routing key according to pins and the ring, regardless of leases. */
+  /** Returns the instance that owns a routing key according to pins and the ring, regardless of its use. */
   ownerOf(digest: KeyDigest, view: ClusterView): string | undefined {
     return this.pinnedTo(digest, view) ?? ownerOf(digest, view);
   }
 
   /**
-   * Returns the instance to which a routing key is pinned, held, registered or leased, or undefined if the ring decides. An instance
-   * that is gone or disabled is skipped, but a suspect one is not.
+   * States the precedence: a routing key goes to its pin, its calls, its connections, its registration or its lease, and
+   * otherwise follows the ring. An instance that is gone or disabled is skipped, but a suspect one is not.
    *
+   * @param accepts lets a caller skip what does not apply to it
    * @param request the initial SIP request that is being routed, if any
    */
-  homeOf(digest: KeyDigest, view: ClusterView, request?: RoutedRequest): string | undefined {
+  find(
+    digest: KeyDigest,
+    view: ClusterView,
+    accepts: (home: Home) => boolean,
+    request?: RoutedRequest,
+  ): Home | undefined {
     if (this.size === 0 || !followsLeases(view)) return undefined;
+    const at = (rank: Rank, instance: string | undefined): Home | undefined =>
+      instance !== undefined && accepts({ instance, rank }) ? { instance, rank } : undefined;
+    const active = this.holds.winnerOf(digest, view, (it) => !!at(it.basis, it.instance));
+    const registered = this.registrations.find(digest, view, request);
+    const leased = this.leaseOf(digest, view)?.instance;
+    // A lease from a short outage must not move a phone away from its mailbox.
+    const isLeaseBarred = registered !== undefined && barsLease(registered.instance, leased, view);
     return (
-      this.pinnedTo(digest, view) ??
-      this.holds.winnerOf(digest, view)?.instance ??
-      this.#registrations?.instanceOf(digest, view, request) ??
-      this.leaseOf(digest, view)?.instance
+      at('pin', this.pinnedTo(digest, view)) ??
+      (active && at(active.basis, active.instance)) ??
+      at('registration', registered?.mayLeave === false ? registered.instance : undefined) ??
+      at('lease', isLeaseBarred ? undefined : leased)
     );
+  }
+
+  /** Returns the instance to which a new session of a routing key goes, or undefined if the ring decides. */
+  homeOf(digest: KeyDigest, view: ClusterView, request?: RoutedRequest): string | undefined {
+    return this.find(digest, view, always, request)?.instance;
   }
 
   /**
    * Returns the instance that a request must join because calls or connections with its routing key are active, or
    * undefined if none are. A pin moves the connections, so it takes precedence.
+   *
+   * @param rejectedBy an instance that has just rejected a connection. Its pin or calls do not count, because the client
+   *   would otherwise reconnect in a tight loop.
    */
-  heldAt(digest: KeyDigest, view: ClusterView): string | undefined {
-    const held = this.holds.winnerOf(digest, view)?.instance;
-    if (held === undefined) return undefined;
-    const pinned = this.pinnedTo(digest, view);
-    return pinned !== undefined && acceptsNewSessions(view, pinned) ? pinned : held;
+  heldAt(digest: KeyDigest, view: ClusterView, rejectedBy?: string): string | undefined {
+    if (this.holds.winnerOf(digest, view) === undefined) return undefined;
+    const accepts = ({ instance, rank }: Home): boolean => {
+      if (rank !== 'pin') return isActive(rank) && (rank !== 'calls' || instance !== rejectedBy);
+      return instance !== rejectedBy && acceptsNewSessions(view, instance);
+    };
+    return this.find(digest, view, accepts)?.instance;
   }
 
-  /**
-   * Returns the instance at which open connections belong. A pin or calls do not count if their instance has just rejected
-   * one of the connections, because the client would otherwise reconnect in a tight loop.
-   */
-  homeOfConnections(
-    digest: KeyDigest,
-    view: ClusterView,
-    rejectedBy: string | undefined,
-  ): string | undefined {
-    if (!followsHolds(view)) return undefined;
-    const pinned = this.pinnedTo(digest, view);
-    const isPinned = pinned !== undefined && acceptsNewSessions(view, pinned);
-    const home = isPinned ? pinned : this.holds.winnerOf(digest, view)?.instance;
-    return home === rejectedBy ? this.holds.winnerOf(digest, view, true)?.instance : home;
+  /** Whether any use of a routing key at another instance is known. */
+  pointsElsewhere(digest: KeyDigest, instance: string): boolean {
+    const others = [this.#leases.get(digest), this.registrations.reportOf(digest)];
+    return [...this.holds.of(digest), ...others].some((it) => it && it.instance !== instance);
   }
 
-  /** Returns the instance that has announced that it uses a routing key. Pins and registrations do not prove any use. */
-  usedAt(digest: KeyDigest, view: ClusterView): string | undefined {
-    return (this.holds.winnerOf(digest, view) ?? this.leaseOf(digest, view))?.instance;
+  /** Replaces the lease on a routing key with the one that the shared tables have settled on. */
+  setLease(digest: KeyDigest, lease: Omit<Lease, 'digest'> | undefined, nowMs: number): void {
+    if (lease === undefined) this.#leases.delete(digest);
+    else this.#leases.set(digest, { ...lease, receivedMs: nowMs });
+  }
+
+  /** Removes everything but the pins. */
+  clear(): void {
+    this.#leases.clear();
+    for (const digest of this.holds.digests()) this.holds.remove(digest, always);
+    for (const digest of this.registrations.digests())
+      this.registrations.replace(digest, undefined);
   }
 
   /** Returns the lease on a routing key, or undefined if there is none or it does not apply. */
@@ -127,7 +164,7 @@ export class KeyOverrides {
   }
 
   /**
-   * Stores or refreshes a lease, unless an older lease of a serving instance wins. Returns false if the table is full.
+   * Stores or refreshes a lease that an older peer has announced, unless an older lease of a serving instance wins. Returns false if the table is full.
    */
   take(lease: Lease, view: ClusterView, nowMs: number): boolean {
     const { digest, instance, sinceMs } = lease;
@@ -164,6 +201,17 @@ export class KeyOverrides {
     if (pinned === undefined || view.instances.get(pinned)?.status !== 'ready') return undefined;
     return mayServe(view, pinned, digest) ? pinned : undefined;
   }
+}
+
+const always = (): boolean => true;
+
+function barsLease(registered: string, leased: string | undefined, view: ClusterView): boolean {
+  return sharesTables(view) && leased !== registered && leasesApplyTo(registered, view);
+}
+
+/** Returns whether the peers exchange the uses of routing keys through the shared tables. */
+export function sharesTables({ level }: ClusterView): boolean {
+  return level >= featureLevels.sharedTables;
 }
 
 /**

@@ -11,7 +11,7 @@ import { digestWithTag, tagOfDigest } from '../ring/index.ts';
 /** The use of one routing key at one instance. */
 export interface KeyUse {
   /** The monotonic time in ms at which the instance began to use the routing key. */
-  readonly sinceMs: number;
+  sinceMs: number;
   /** The number of current calls with this routing key. */
   calls: number;
   /** The time until which the routing key stays in use even without calls. */
@@ -68,10 +68,14 @@ export class KeysInUse {
     }
   }
 
-  callBegan(digest: KeyDigest, nowMs: number): void {
+  /** @param sinceMs the time at which the call began, if this peer learns of it later */
+  callBegan(digest: KeyDigest, nowMs: number, sinceMs = nowMs): void {
     const known = this.get(digest, nowMs);
-    if (known !== undefined) known.calls++;
-    else this.#begin(digest, { sinceMs: nowMs, calls: 1, untilMs: nowMs });
+    if (known === undefined) this.#begin(digest, { sinceMs, calls: 1, untilMs: nowMs });
+    else {
+      known.calls++;
+      known.sinceMs = Math.min(known.sinceMs, sinceMs);
+    }
     if (known === undefined || known.calls === 1) this.#callsChanged?.(digest);
   }
 
@@ -93,8 +97,8 @@ export class KeysInUse {
   }
 
   /**
-   * Observes a SIP request to a remote server. The BYE of its call may pass another peer, so the routing key stays in
-   * use for a long time after the last request.
+   * Observes a SIP request to a remote server in a cluster with older peers. The BYE of its call may pass one of them
+   * unseen, so the routing key stays in use for a long time after the last request.
    */
   sipRequest({ method }: SipMessage, { keyDigest, reason }: Envelope, nowMs: number): void {
     if (keyDigest === '') return;
@@ -142,9 +146,12 @@ export class KeysInUse {
     this.#begin(digest, { sinceMs, calls: 0, untilMs: nowMs + leaseLimits.unendedMs });
   }
 
-  /** Removes all routing keys, because the application has lost its state. */
+  /** Ends all uses that have no calls, because the application may have lost its state. */
   clear(): void {
-    this.#uses.clear();
+    for (const [digest, use] of this.#uses) {
+      if (use.calls === 0) this.#uses.delete(digest);
+      else use.untilMs = 0;
+    }
   }
 
   #begin(digest: KeyDigest, use: KeyUse): void {

@@ -11,7 +11,14 @@ export const leaseLimits = {
   emptyMs: 32_000,
   /** The time for which a routing key stays in use after an HTTP request. */
   sessionMs: 300_000,
-  /** The interval at which leases are announced again. */
+  /** The interval at which all routing keys in use are reviewed. */
+  scanMs: 60_000,
+  /** The delay after which an owner corrects what another peer has published about its instance. */
+  reviewDelayMs: 1_000,
+  /** The time for which the answer to a query for a routing key is reused, and the number of such answers. */
+  answerMs: 2_000,
+  answersMax: 16_384,
+  /** The interval at which what is published about a routing key is renewed. */
   repeatMs: 120_000,
   /**
    * The delay after a ring change at which leases are announced once more. The repetition is for peers that did not yet

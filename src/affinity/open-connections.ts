@@ -103,8 +103,7 @@ export class OpenConnections {
       if (room === undefined) continue;
       this.#parts.roomChanged(room.instance, digest, room.sinceMs);
       const { keyOverrides, view } = this.#parts;
-      const home =
-        keyOverrides.homeOfConnections(digest, view(), room.failedOverFrom) ?? room.instance;
+      const home = keyOverrides.heldAt(digest, view(), room.failedOverFrom) ?? room.instance;
       if (home !== room.instance) this.#close(room, digest, 'moved');
     }
   }

@@ -10,9 +10,9 @@ import { registrationLimits } from './limits.ts';
 /** The fields of a SIP request that decide whether it follows a registration. */
 export type RoutedRequest = Pick<SipMessage, 'method' | 'callId'>;
 
-type Report = Omit<RegistrationReport, 'kind'>;
+export type Registration = Omit<RegistrationReport, 'kind'>;
 
-interface Registration extends Pick<Report, 'instance' | 'atMs' | 'soleClient'> {
+interface StoredRegistration extends Pick<Registration, 'instance' | 'atMs' | 'soleClient'> {
   /** The monotonic time in ms at which the last binding expires. */
   readonly untilMs: number;
 }
@@ -37,7 +37,7 @@ export function clientOf({ callId }: RoutedRequest): string {
  */
 export class Registrations {
   readonly #now: () => number;
-  readonly #registrations = new Map<KeyDigest, Registration>();
+  readonly #registrations = new Map<KeyDigest, StoredRegistration>();
 
   constructor(now: () => number) {
     this.#now = now;
@@ -48,23 +48,27 @@ export class Registrations {
   }
 
   /**
-   * Returns the instance at which a registration keeps a routing key, or undefined if there is none.
+   * Returns the instance at which a routing key is registered, and whether a request may leave it.
    *
    * @param request the initial SIP request that is being routed. Other traffic, such as a WebSocket that a drain has
    *   just closed, does not follow a registration to a draining instance.
    */
-  instanceOf(digest: KeyDigest, view: ClusterView, request?: RoutedRequest): string | undefined {
+  find(
+    digest: KeyDigest,
+    view: ClusterView,
+    request?: RoutedRequest,
+  ): { readonly instance: string; readonly mayLeave: boolean } | undefined {
     const known = this.#registrations.get(digest);
     if (known === undefined || known.untilMs <= this.#now()) return undefined;
     const { instance, soleClient } = known;
     if (!followsRegistrations(view) || !isServing(instance, view)) return undefined;
     if (!mayServe(view, instance, digest)) return undefined;
     const isDraining = view.instances.get(instance)?.status === 'draining';
-    return leaves(request, isDraining, soleClient) ? undefined : instance;
+    return { instance, mayLeave: leaves(request, isDraining, soleClient) };
   }
 
   /** Returns a routing key's registration as a report for other peers, or undefined if it has expired. */
-  reportOf(digest: KeyDigest): Report | undefined {
+  reportOf(digest: KeyDigest): Registration | undefined {
     const known = this.#registrations.get(digest);
     if (known === undefined) return undefined;
     const { untilMs, ...rest } = known;
@@ -73,7 +77,7 @@ export class Registrations {
   }
 
   /** Stores a registration unless a later one is known. Returns false if the table is full. */
-  put({ digest, instance, atMs, soleClient, expiresSeconds }: Report): boolean {
+  put({ digest, instance, atMs, soleClient, expiresSeconds }: Registration): boolean {
     const known = this.#registrations.get(digest);
     if (known === undefined && this.size >= registrationLimits.keysMax) return false;
     if (known !== undefined && isLater(known, { atMs, instance })) return true;
@@ -84,6 +88,11 @@ export class Registrations {
       untilMs: this.#now() + expiresSeconds * 1_000,
     });
     return true;
+  }
+
+  replace(digest: KeyDigest, registration: Registration | undefined): void {
+    this.#registrations.delete(digest);
+    if (registration !== undefined) this.put(registration);
   }
 
   /** Yields all routing keys and deletes expired ones. The table may change while the iteration is paused. */
@@ -105,9 +114,9 @@ function leaves(
 }
 
 /** Orders two registrations in the same way on all peers, in whatever order their reports arrive. */
-function isLater(
-  one: Pick<Report, 'atMs' | 'instance'>,
-  other: Pick<Report, 'atMs' | 'instance'>,
+export function isLater(
+  one: Pick<Registration, 'atMs' | 'instance'>,
+  other: Pick<Registration, 'atMs' | 'instance'>,
 ): boolean {
   return one.atMs === other.atMs ? one.instance < other.instance : one.atMs > other.atMs;
 }

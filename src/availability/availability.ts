@@ -1,6 +1,6 @@
 import type { Clock } from '../base/clock.ts';
 import { Timer } from '../base/timer.ts';
-import { worstOf, type Health, type Unavailability } from '../base/health.ts';
+import { worstOf, type Extent, type Health, type Unavailability } from '../base/health.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import { healthLimits } from './limits.ts';
 import type { AvailabilitySource } from './source.ts';
@@ -59,6 +59,11 @@ function localSources(options: AvailabilityOptions): readonly AvailabilitySource
   ];
 }
 
+const extentOf: Readonly<Record<string, Extent>> = {
+  'sip-silent': 'suspicion',
+  'http-ejected': 'http',
+};
+
 function avoidWhile(cause: string, applies: (instance: string) => boolean): AvailabilitySource {
   return { check: (instance) => (applies(instance) ? { health: 'avoided', cause } : undefined) };
 }
@@ -86,6 +91,14 @@ export class Availability {
   /** Returns the state to publish for an instance: the worst one that a local source reports. */
   localHealth(instance: string): Health {
     return worstOf(...this.#sources.map((source) => source.check(instance)?.health));
+  }
+
+  /** Returns the {@link Extent} to publish for an instance that local sources avoid. */
+  localExtent(instance: string): Extent | undefined {
+    const found = this.#sources.flatMap((source) => source.check(instance) ?? []);
+    const extents = found.map(({ health, cause }) => health === 'avoided' && extentOf[cause]);
+    if (extents.length === 0 || !extents.every(Boolean)) return undefined;
+    return extents.includes('http') ? 'http' : 'suspicion';
   }
 
   /**

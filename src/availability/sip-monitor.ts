@@ -59,6 +59,9 @@ const healthMessages = {
  */
 const continuing = /^CSeq[ \t]*:[ \t]*\d+[ \t]+(?:BYE|CANCEL|PRACK|UPDATE|INFO)[ \t]*$/im;
 
+/** Matches the error for an ICMP Port Unreachable or a reset connection attempt. */
+const closedPort = /ECONNREFUSED/;
+
 /**
  * Runs the health checks of one SIP server. All messages to and from the server pass through its monitor, which decides
  * when to send a probe or a keep-alive, and passes the evidence to `ServerHealth`.
@@ -79,6 +82,7 @@ export class SipMonitor {
   readonly #sentBys = new Map<string, boolean>();
   #keptAliveMs: number;
   #reason = '';
+  #hasResponded = false;
 
   constructor(options: SipMonitorOptions) {
     const { server, now } = options;
@@ -104,7 +108,9 @@ export class SipMonitor {
   }
 
   get unavailability(): Unavailability | undefined {
-    return this.#health.unavailability;
+    const found = this.#health.unavailability;
+    if (found?.cause !== 'sip-refused' || !closedPort.test(this.#reason)) return found;
+    return { ...found, closedPort: this.#hasResponded ? 'was-open' : 'never-open' };
   }
 
   /** Whether the server was found unreachable, so that only probes may be sent to it. */
@@ -132,8 +138,11 @@ export class SipMonitor {
   }
 
   refused(reason: string): void {
+    const before = this.#health.unavailability?.cause === 'sip-refused' ? this.#reason : reason;
     this.#reason = reason;
     this.#health.refused();
+    // A host that reboots is unreachable at first, and then has a closed port.
+    if (closedPort.test(reason) && !closedPort.test(before)) this.#options.healthChanged();
   }
 
   connected(): void {
@@ -151,6 +160,7 @@ export class SipMonitor {
    */
   responded(message: Buffer, transport: string): boolean {
     if (transport !== this.transport) return false;
+    this.#hasResponded = true;
     const status = statusOf(message);
     if (this.#probedUntilMs > 0 && this.#probe.isAnswer(message)) {
       const sentBy = [...this.#sentBys.keys()].find((each) => this.#probe.isAnswer(message, each));

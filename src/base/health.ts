@@ -13,7 +13,18 @@ export interface Unavailability {
   readonly health: Exclude<Health, 'up'>;
   /** A short name in kebab case, such as `calls-max` or `sip-silent`. */
   readonly cause: string;
+  /** Set if the instance probably still accepts calls; see {@link Extent}. */
+  readonly extent?: Extent | undefined;
+  /** Set if the port of the SIP server is closed. It says whether this peer has ever had a response from there. */
+  readonly closedPort?: 'was-open' | 'never-open';
 }
+
+/**
+ * How far the trouble of an `avoided` instance reaches, unless it rejects calls or is full. With `suspicion`, it has
+ * only been silent for a short time. With `http`, only its HTTP server fails. In both cases a caller still joins the
+ * calls of its routing key there.
+ */
+export type Extent = 'suspicion' | 'http';
 
 /** The current health of a server, with its cause and the time at which it began. */
 export interface HealthState {

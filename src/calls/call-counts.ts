@@ -1,4 +1,11 @@
+import { featureLevels } from '../cluster/features.ts';
+import type { ClusterView } from '../cluster/view/index.ts';
 import { callCountLimits } from './limits.ts';
+
+/** Returns whether all peers report call counts. */
+export function exchangesCallCounts({ level }: ClusterView): boolean {
+  return level >= featureLevels.callCounts;
+}
 
 /** The latest number of calls that one peer reported for an instance. */
 interface Report {
@@ -49,6 +56,11 @@ export class CallCounts {
   record(reporter: string, instance: string, calls: number, nowMs: number): void {
     const reports = new Map(this.#counts.get(instance)?.reports);
     this.#set(instance, reports.set(reporter, { calls, receivedMs: nowMs }));
+  }
+
+  /** Replaces all reports for an instance by the count that the owner of its shard has published. */
+  replace(instance: string, calls: number, nowMs: number): void {
+    this.#set(instance, new Map([['', { calls, receivedMs: nowMs }]]));
   }
 
   /**

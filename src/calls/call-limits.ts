@@ -4,14 +4,15 @@ import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import type { Server } from '../base/server.ts';
 import { Timer } from '../base/timer.ts';
-import type { Messenger } from '../cluster/messages/index.ts';
+import { featureLevels } from '../cluster/features.ts';
+import { globalShard, type SharedTable, type SharedTables } from '../cluster/tables/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
-import { CallCountExchange } from './call-count-exchange.ts';
-import { callCountLimits } from './limits.ts';
+import { CallCounts } from './call-counts.ts';
+import type { CallTracker } from './call-tracker.ts';
+import { callCountLimits, dialogLimits } from './limits.ts';
 
 export interface CallLimitsOptions {
   readonly config: {
-    readonly name: string;
     readonly application: { readonly kind: string };
     readonly callsMax?: number;
     readonly instances?: { readonly countCalls?: boolean };
@@ -23,38 +24,36 @@ export interface CallLimitsOptions {
   readonly clock: Clock;
   readonly counters: Counters;
   readonly view: () => ClusterView;
-  readonly links: () => { isUp(peer: string): boolean };
-  readonly messenger: Pick<Messenger, 'notify'>;
-  /** The table of the local instance's current calls, of which only the size is read. */
-  readonly dialogs: { readonly size: number };
+  readonly tables: SharedTables;
+  readonly tracker: CallTracker;
   readonly algorithm: (pool?: string) => Algorithm;
   /** Called when the result of {@link CallLimits.isFull} changes for an instance. */
   readonly onChange: (instance: string) => void;
 }
 
-/** Enforces `callsMax`, and runs the exchange of call counts while a limit or `least-calls` needs it. */
+/**
+ * Enforces `callsMax`. While a limit, `least-calls` or `instances.countCalls` needs it, the owner of each instance's
+ * shard also publishes the number of its calls to all peers.
+ */
 export class CallLimits {
-  readonly countExchange: CallCountExchange;
+  readonly counts: CallCounts = new CallCounts();
   readonly #options: CallLimitsOptions;
+  readonly #published: SharedTable<number>;
   readonly #full = new FullInstances();
   readonly #timer: Timer;
   /** The `callsMax` of each limited instance that this peer delivers to. */
   #limits: ReadonlyMap<string, number> = new Map();
 
   constructor(options: CallLimitsOptions) {
-    const { config, instance, clock, counters, view, links, messenger, dialogs } = options;
+    const { clock, counters, tables } = options;
     this.#options = options;
-    this.countExchange = new CallCountExchange({
-      name: config.name,
-      instance,
-      ownCalls: () => (config.application.kind === 'none' ? undefined : dialogs.size),
-      isNeeded: () => this.#isExchangeNeeded(),
-      view,
-      counters,
-      now: clock.now,
-      // A peer without a link receives all call counts when its link comes up.
-      notify: (peer, message) => {
-        if (links().isUp(peer)) messenger.notify(peer, message);
+    this.#published = tables.define<number>({
+      name: 'counts',
+      entriesMax: dialogLimits.historyMax,
+      onEvicted: () => counters.count('census', 'full'),
+      lifeMs: () => callCountLimits.sharedLifeMs,
+      onChange: ({ key, value }) => {
+        if (value !== undefined) this.counts.replace(key, value, clock.now());
       },
     });
     this.serversChanged([]);
@@ -79,9 +78,13 @@ export class CallLimits {
     this.#limits = new Map(limited);
   }
 
-  /** Returns the number of calls that the peers report for an instance, or undefined while none reports any. */
-  readonly reported = (instance: string): number | undefined =>
-    this.countExchange.counts.callsOf(instance);
+  /** Returns the number of calls of an instance as this peer tracks it or as others report it, if either applies. */
+  readonly reported = (instance: string): number | undefined => {
+    const { tables, tracker, view } = this.#options;
+    const isTracked = this.#sharesTables && this.#hasCalls(instance, view());
+    if (isTracked && tables.isCaughtUp(instance)) return tracker.of(instance).size;
+    return this.counts.callsOf(instance);
+  };
 
   /** Whether an instance has reached its `callsMax` and must get no new calls. */
   isFull(instance: string): boolean {
@@ -93,10 +96,10 @@ export class CallLimits {
   }
 
   /**
-   * Whether peers must exchange call counts. The local instance's `callsMax` does not require that, unless several
+   * Whether all peers need the call counts. The local instance's `callsMax` does not require that, unless several
    * worker processes deliver to that instance.
    */
-  #isExchangeNeeded(): boolean {
+  get areCountsNeeded(): boolean {
     const { config, instance, algorithm, view } = this.#options;
     if (config.instances?.countCalls === true) return true;
     const isWorker = config.others !== undefined && config.application.kind === 'upstream';
@@ -107,19 +110,46 @@ export class CallLimits {
     );
   }
 
+  get #sharesTables(): boolean {
+    return this.#options.view().level >= featureLevels.sharedTables;
+  }
+
+  /** A peer without an application has an instance that can have no calls. */
+  #hasCalls(instance: string, { instances }: ClusterView): boolean {
+    const { instance: own, config } = this.#options;
+    if (instance === own) return config.application.kind !== 'none';
+    const { isServer = false, applications = [] } = instances.get(instance) ?? {};
+    return isServer || applications.length > 0;
+  }
+
   #step(): void {
-    const { clock, onChange } = this.#options;
-    this.countExchange.step();
+    const { clock, view, onChange } = this.#options;
+    const peers = [...view().instances.values()].filter(({ isServer }) => isServer !== true);
+    this.counts.tick(Math.max(peers.length, 1), clock.now());
+    if (this.#sharesTables && this.areCountsNeeded) this.#publish();
     const changed = this.#full.judge(this.#limits, (instance) => this.#callsOf(instance));
     for (const instance of changed) onChange(instance);
     this.#timer.set(clock.now() + callCountLimits.reportIntervalMs);
   }
 
+  #publish(): void {
+    const { tables, tracker, clock } = this.#options;
+    const view = this.#options.view();
+    for (const instance of view.instances.keys()) {
+      const known = this.#published.get(globalShard, instance);
+      if (known !== undefined) this.counts.replace(instance, known, clock.now());
+      if (!tables.owns(instance) || !this.#hasCalls(instance, view)) continue;
+      const { size } = tracker.of(instance);
+      if (size < (known ?? 0) && !tables.isCaughtUp(instance)) continue;
+      const isOld = this.#published.ageMs(globalShard, instance) > callCountLimits.sharedLifeMs / 2;
+      if (size !== known || isOld) this.#published.set(globalShard, instance, size);
+    }
+  }
+
   #callsOf(instance: string): number {
-    const { instance: own, dialogs } = this.#options;
+    const { instance: own, tracker } = this.#options;
     const reported = this.reported(instance) ?? 0;
-    // This process's own call table is more recent, but the reported counts include the calls of the other worker
-    // processes.
-    return instance === own ? Math.max(dialogs.size, reported) : reported;
+    // Among older peers, only the reported counts include the calls of the other worker processes.
+    return instance === own ? Math.max(tracker.own.size, reported) : reported;
   }
 }

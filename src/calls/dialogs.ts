@@ -1,54 +1,14 @@
-import { noDigest, type KeyDigest } from '../base/key-digest.ts';
-import { OldestFirstMap } from '../base/oldest-first-map.ts';
-import { dialogLimits } from './limits.ts';
-import { transactionLimits } from '../sip/limits.ts';
-import type { DialogState, SipMessage } from '../sip/index.ts';
-import type { Envelope } from '../routing/envelope.ts';
+import { ruleKeyOf } from '../affinity/keys-in-use.ts';
 import { own } from '../base/bounded-cache.ts';
-import { ruleKeyOf, type KeysInUse } from '../affinity/keys-in-use.ts';
-import { RecentNames } from './recent-names.ts';
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
+import type { SharedTable } from '../cluster/tables/index.ts';
+import type { Envelope } from '../routing/envelope.ts';
+import type { DialogState, SipMessage } from '../sip/index.ts';
+import { transactionLimits } from '../sip/limits.ts';
 import { callName, dialogOf, inviteOf } from './call-names.ts';
-
-/*
- * The calls of this peer's own instance, early and confirmed (RFC 3261 section 12), identified by Call-ID.
- *
- * The proxy is stateless, but four features need to know which calls exist: a drain waits for them to end, a request
- * without a stamp is routed to the instance that has its call, call counts report their number, and affinity leases
- * keep their routing keys in place. All four read this table, which observes the messages to and from the application.
- *
- * An INVITE adds a call, a 2xx confirms a dialog, and a rejection or the BYE of the last dialog removes the call. A
- * call whose end is never seen expires. At the size limit, the oldest call is evicted and counted.
- *
- * The calls of remote servers are in `server-calls.ts` instead. That table is fed by events from several peers, which
- * arrive in any order and include neither ACK, CANCEL, provisional responses nor dialog tags, so it needs other rules.
- */
-
-/** One call, which comprises all dialogs with the same Call-ID. */
-interface Call {
-  /** The Call-ID, truncated if it is very long. It lets an operator find a call that holds up a drain. */
-  readonly callId: string;
-  readonly beganMs: number;
-  /** The time from which the call's lifetime runs: when it last began, rang, was cancelled or was confirmed. */
-  sinceMs: number;
-  /**
-   * The identifier ({@link inviteOf}) of the call's initial INVITE transaction, or empty if this peer did not see that
-   * INVITE.
-   */
-  invite: string;
-  /** The digest of the routing key that a rule or plug-in gave the call, or empty if it has none. */
-  key: KeyDigest;
-  /** Whether the call has not been answered yet. */
-  isEarly: boolean;
-  /**
-   * For an unanswered call, whether its INVITE has received a provisional response. For an answered call, whether its
-   * 2xx has received an ACK.
-   */
-  isAcknowledged: boolean;
-  /** Whether the application forwarded the INVITE as a proxy, so that the call does not terminate there. */
-  isProxied: boolean;
-  /** The confirmed dialogs. There are several if more than one fork was answered. */
-  dialogs: readonly string[];
-}
+import { advanced, isAnswered, legOf, stageOf, stages, withLegs, type Call } from './call-state.ts';
+import { dialogLimits } from './limits.ts';
+import { RecentNames } from './recent-names.ts';
 
 /** An active call, as a drain lists it. */
 export interface ListedCall {
@@ -57,77 +17,44 @@ export interface ListedCall {
   readonly isRinging: boolean;
 }
 
-/** The table of the calls of this peer's own instance. */
+export interface DialogsParts {
+  readonly calls: SharedTable<Call>;
+  readonly clock: { readonly now: () => number; readonly unixMs: () => number };
+  /** The INVITEs whose provisional response this peer has recently recorded. */
+  readonly rung: RecentNames;
+}
+
+/**
+ * How much of an instance's traffic passes this peer. With `all`, the peer also waits for the ACK of each 2xx. With
+ * `some`, the ACK may pass another peer, so it relies on the BYE that a server sends if it misses the ACK (RFC 3261
+ * section 13.3.1.4).
+ */
+export type Coverage = 'all' | 'some';
+
+/** Whether a message goes to the instance or comes from it. */
+export type Direction = 'to' | 'from';
+
+/**
+ * The calls of one instance, early and confirmed (RFC 3261 section 12). It turns the messages that pass this peer into
+ * entries of the shared table. An INVITE adds a call, a 2xx confirms a dialog, and a rejection or the BYE of the last
+ * dialog ends the call. Only a peer that keeps the instance's shard can read the calls.
+ */
 export class Dialogs {
-  readonly #onForgotten: () => void;
-  readonly #endedUnknown: ((call: string, dialog: string) => void) | undefined;
-  /** The routing keys in use, or undefined if they are not tracked. */
-  readonly #keys: KeysInUse | undefined;
-  /** The calls by {@link callName}. */
-  readonly #calls = new OldestFirstMap<string, Call>(dialogLimits.callsMax);
-  /**
-   * Recently ended dialogs and INVITEs, so that late messages do not revive a call. A 2xx is retransmitted until its
-   * ACK arrives, even after a BYE (RFC 3261 section 13.3.1.4), and a delayed INVITE can arrive after its call has
-   * ended. The INVITEs that the application has forwarded are entered at once, because they never begin a call.
-   */
-  readonly #ended = new RecentNames(dialogLimits.endedMax, transactionLimits.timeoutMs);
+  readonly #instance: string;
+  readonly #coverage: Coverage;
+  readonly #parts: DialogsParts;
   /** Recently challenged calls, whose request will be repeated with credentials (RFC 3261 section 22.2). */
-  readonly #challenged = new RecentNames(dialogLimits.challengedMax, transactionLimits.timeoutMs);
+  #challenged: RecentNames | undefined;
   #requests = 0;
 
-  /**
-   * @param onForgotten Called for each call that is evicted at the size limit.
-   * @param keys Is updated with the routing key of each call that begins or ends.
-   * @param endedUnknown Called for a BYE of an unknown call, which another worker of the instance may be tracking. It is
-   *   undefined if the instance has only one worker.
-   */
-  constructor(
-    onForgotten: () => void,
-    keys?: KeysInUse,
-    endedUnknown?: (call: string, dialog: string) => void,
-  ) {
-    this.#onForgotten = onForgotten;
-    this.#endedUnknown = endedUnknown;
-    this.#keys = keys;
+  constructor(instance: string, coverage: Coverage, parts: DialogsParts) {
+    this.#instance = instance;
+    this.#coverage = coverage;
+    this.#parts = parts;
   }
 
   get size(): number {
-    return this.#calls.size;
-  }
-
-  /**
-   * Returns whether a call terminates at the application, or was recently challenged by it and may be attempted again.
-   *
-   * @param name The {@link callName} of the Call-ID.
-   */
-  has(name: string, nowMs: number): boolean {
-    const call = this.#calls.get(name);
-    return call === undefined ? this.#challenged.has(nowMs, name) : !call.isProxied;
-  }
-
-  /** Returns up to `count` calls, the oldest first. */
-  oldest(count: number, nowMs: number): ListedCall[] {
-    const calls: ListedCall[] = [];
-    for (const [, { callId, beganMs, isEarly }] of this.#calls) {
-      if (calls.length === count) break;
-      calls.push({ callId, ageMs: Math.round(nowMs - beganMs), isRinging: isEarly });
-    }
-    return calls;
-  }
-
-  /** @param name The {@link callName} of the Call-ID. */
-  isRinging(name: string): boolean {
-    return this.#calls.get(name)?.isEarly === true;
-  }
-
-  /** Selects the current calls, or those that ring, and returns a function that counts how many of them still do. */
-  watch(selected: 'active' | 'ringing'): () => number {
-    const isSelected = (name: string): boolean => {
-      const call = this.#calls.get(name);
-      return call !== undefined && (selected === 'active' || call.isEarly);
-    };
-    let names = Array.from(this.#calls, ([name]) => name);
-    return () => (names = names.filter(isSelected)).length;
+    return this.#parts.calls.sizeOf(this.#instance);
   }
 
   /** The number of requests so far, in or outside calls. OPTIONS is excluded, because pings continue during a drain. */
@@ -136,218 +63,169 @@ export class Dialogs {
   }
 
   /**
-   * Observes a request to or from the application.
-   *
-   * @param envelope The envelope of a request to the application, which supplies its routing key.
-   */
-  request(message: SipMessage, nowMs: number, envelope?: Envelope): void {
-    const { method } = message;
-    if (method !== 'OPTIONS') this.#requests++;
-    if (method === 'INVITE') this.#invited(message, nowMs, envelope);
-    else if (method === 'BYE') this.bye(message, nowMs);
-    else if (method === 'ACK') {
-      const call = this.#calls.get(callName(message.callId));
-      if (call?.isEarly === false) call.isAcknowledged = true;
-    } else if (method === 'CANCEL') this.#cancelled(message, nowMs);
-  }
-
-  /** Removes the call of an INVITE that could not be delivered to the application and now goes to another instance. */
-  undelivered(message: SipMessage, nowMs: number): void {
-    if (message.method !== 'INVITE') return;
-    this.#rejected(callName(message.callId), inviteOf(message), nowMs);
-  }
-
-  /** Observes a response to or from the application. */
-  response(message: SipMessage, nowMs: number): void {
-    const { status } = message;
-    const isChallenge = status === 401 || status === 407;
-    if (!isChallenge && message.cseqMethod !== 'INVITE') return;
-    const name = callName(message.callId);
-    if (isChallenge && name !== noCall) this.#challenged.add(nowMs, name);
-    if (message.cseqMethod !== 'INVITE') return;
-    if (status >= 300) this.#rejected(name, inviteOf(message), nowMs);
-    else if (status >= 200) this.#confirmed(name, message, nowMs);
-    else {
-      const call = this.#calls.get(name);
-      if (call?.isEarly !== true) return;
-      call.isAcknowledged = true;
-      // Each provisional response other than 100 restarts Timer C (RFC 3261 section 16.7).
-      if (status > 100) call.sinceMs = nowMs;
-    }
-  }
-
-  /**
-   * Removes the calls whose end was not seen. A ringing call expires after Timer C, and a confirmed call after a day.
-   * An INVITE without any response expires with the caller's Timer B (RFC 3261 section 17.1.1.2). A 2xx without an ACK
-   * expires after the same time (section 13.3.1.4), because its caller is gone or talks to another instance.
-   */
-  sweep(nowMs: number): void {
-    this.#calls.releaseIterator();
-    for (const [name, call] of this.#calls) {
-      if (nowMs - call.sinceMs >= lifetimeMs(call)) this.#delete(name, call, nowMs);
-    }
-  }
-
-  /** Adds a call for an initial INVITE. A re-INVITE changes no state. */
-  #invited(message: SipMessage, nowMs: number, envelope: Envelope | undefined): void {
-    const { callId } = message;
-    const name = callName(callId);
-    const known = this.#calls.get(name);
-    const invite = inviteOf(message);
-    if (known !== undefined) {
-      if (invite !== known.invite) this.#invitedAgain(name, known, invite, nowMs, envelope);
-      return;
-    }
-    if (invite !== '' && this.#ended.has(nowMs, name, invite)) return;
-    // A re-INVITE can cross the BYE of its dialog (RFC 5407 section 3.2.2).
-    if (message.toTag !== undefined && this.#ended.has(nowMs, name, dialogOf(message))) return;
-    const call = newCall(callId, nowMs);
-    call.invite = invite;
-    const hasKey = envelope !== undefined && this.#keys !== undefined;
-    if (hasKey) call.key = own(ruleKeyOf(envelope, callId));
-    this.#put(name, call, nowMs);
-  }
-
-  /** Observes a further INVITE transaction of a known call. */
-  #invitedAgain(
-    name: string,
-    call: Call,
-    invite: string,
-    nowMs: number,
-    envelope?: Envelope,
-  ): void {
-    // An incoming INVITE can arrive again with another branch, after an upstream fork or after a peer timed out.
-    if (envelope !== undefined) {
-      if (call.isEarly) call.sinceMs = nowMs;
-      return;
-    }
-    if (call.isEarly) call.isProxied = true;
-    // A proxy cannot cancel a fork that has not responded (RFC 3261 section 9.1), so it retransmits that INVITE even
-    // after the call has ended.
-    if (invite !== '') this.#ended.add(nowMs, name, invite);
-  }
-
-  /** Shortens the lifetime of a cancelled call. The caller waits only 64*T1 for the 487 (RFC 3261 section 9.1). */
-  #cancelled(message: SipMessage, nowMs: number): void {
-    const call = this.#calls.get(callName(message.callId));
-    if (call?.isEarly !== true || call.invite !== inviteOf(message)) return;
-    call.isAcknowledged = false;
-    call.sinceMs = nowMs;
-  }
-
-  /** Ends a call only if its initial INVITE is rejected. If the application forks, the other branches keep ringing. */
-  #rejected(name: string, invite: string, nowMs: number): void {
-    const call = this.#calls.get(name);
-    if (call?.isEarly === true && call.invite === invite) this.#end(name, call, nowMs);
-  }
-
-  #confirmed(
-    name: string,
-    message: Pick<SipMessage, 'callId' | 'fromTag' | 'toTag'>,
-    nowMs: number,
-  ): void {
-    const dialog = dialogOf(message);
-    if (this.#ended.has(nowMs, name, dialog)) return;
-    const known = this.#calls.get(name);
-    const call = known ?? newCall(message.callId, nowMs);
-    const isKnown = call.dialogs.includes(dialog);
-    if (!isKnown) call.dialogs = latest([...call.dialogs, dialog]);
-    // A retransmitted 2xx does not extend the time to wait for the ACK.
-    if (!isKnown || call.isAcknowledged) call.sinceMs = nowMs;
-    // If the instance has several worker processes, the ACK may pass through another one, so this process does not wait
-    // for it. A server that misses the ACK sends a BYE (RFC 3261 section 13.3.1.4), which ends the call here as well.
-    if (this.#endedUnknown !== undefined) call.isAcknowledged = true;
-    else if (call.isEarly) call.isAcknowledged = false;
-    call.isEarly = false;
-    if (known === undefined) this.#put(name, call, nowMs);
-  }
-
-  /**
-   * Ends a dialog whose BYE another peer, or another worker of the instance, has seen.
+   * Returns whether a call terminates at the instance, or was recently challenged by it and may be attempted again.
    *
    * @param name The {@link callName} of the Call-ID.
    */
-  endedElsewhere(name: string, dialog: string, nowMs: number): void {
-    if (this.#calls.has(name)) this.#dialogEnded(name, dialog, nowMs);
+  has(name: string): boolean {
+    const call = this.#get(name);
+    if (call !== undefined) return call[5] === 0;
+    return this.#challenged?.has(this.#parts.clock.now(), name) === true;
+  }
+
+  /** Returns up to `count` calls, the oldest first. */
+  oldest(count: number): ListedCall[] {
+    const { calls, clock } = this.#parts;
+    const all = Array.from(calls.entriesOf(this.#instance), ([, call]) => call);
+    return all
+      .sort((one, other) => one[3] - other[3])
+      .slice(0, count)
+      .map((call) => ({
+        callId: call[2],
+        ageMs: call[3] === 0 ? 0 : Math.max(0, Math.round(clock.unixMs() - call[3])),
+        isRinging: !isAnswered(call),
+      }));
+  }
+
+  /** @param name The {@link callName} of the Call-ID. */
+  isRinging(name: string): boolean {
+    const call = this.#get(name);
+    return call !== undefined && !isAnswered(call);
+  }
+
+  /** Selects the current calls, or those that ring, and returns a function that counts how many of them still do. */
+  watch(selected: 'active' | 'ringing'): () => number {
+    const isSelected = (name: string): boolean =>
+      selected === 'active' ? this.#get(name) !== undefined : this.isRinging(name);
+    let names = Array.from(this.#parts.calls.entriesOf(this.#instance), ([name]) => name);
+    return () => (names = names.filter(isSelected)).length;
+  }
+
+  /** @param envelope The envelope of a request to the instance, which supplies its routing key. */
+  observe(message: SipMessage, direction: Direction, envelope?: Envelope): void {
+    if (message.callId === '') return;
+    if (!message.isRequest) return this.#response(message, direction === 'from' ? 'i' : 'o');
+    const { method } = message;
+    const kind = direction === 'to' ? 'i' : 'o';
+    if (method !== 'OPTIONS') this.#requests++;
+    if (method === 'INVITE') this.#invited(message, kind, envelope);
+    else if (method === 'BYE') this.ended(callName(message.callId), dialogOf(message));
+    else if (method === 'ACK') this.#acknowledged(message);
+    else if (method === 'CANCEL') this.#cancelled(message, kind);
+  }
+
+  /** Ends the call of an INVITE that could not be delivered to the instance and now goes to another one. */
+  undelivered(message: SipMessage): void {
+    if (message.method !== 'INVITE') return;
+    const leg = legOf('i', inviteOf(message), stages.rejected);
+    this.#merge(callName(message.callId), withLegs(leg));
+  }
+
+  /**
+   * Ends the dialog of a BYE, even of one that the instance does not receive (RFC 3261 section 15.1.1).
+   *
+   * @param name The {@link callName} of the Call-ID.
+   */
+  ended(name: string, dialog: string): void {
+    this.#merge(name, withLegs(legOf('d', dialog, stages.ended)));
+  }
+
+  /** Adds a call that an older peer has reported. Its rejection or any BYE ends it. */
+  presume(name: string, invite: string, digest: KeyDigest): void {
+    this.#merge(name, [legOf('i', invite, stages.presumed), digest, '', 0, 0, 0], false);
   }
 
   /** Adds an answered call that this instance has taken over from another. */
-  resumed({ callId, localTag, remoteTag }: DialogState, nowMs: number): void {
-    const name = callName(callId);
-    this.#confirmed(name, { callId, fromTag: localTag, toTag: remoteTag }, nowMs);
-    const call = this.#calls.get(name);
-    if (call !== undefined) call.isAcknowledged = true;
+  resumed({ callId, localTag, remoteTag }: DialogState): void {
+    const dialog = dialogOf({ fromTag: localTag, toTag: remoteTag });
+    this.#merge(callName(callId), this.#newCall(legOf('d', dialog, stages.confirmed), callId));
   }
 
-  /** Removes a call that another instance has taken over. */
-  takenOver(callId: string, nowMs: number): void {
-    const name = callName(callId);
-    const call = this.#calls.get(name);
-    if (call !== undefined) this.#end(name, call, nowMs);
+  /** Removes a call that another instance has taken over, and that may come back. */
+  takenOver(callId: string): void {
+    this.#parts.calls.forget(this.#instance, callName(callId));
   }
 
-  /** Ends the dialog of a BYE, even of one that the application does not receive (RFC 3261 section 15.1.1). */
-  bye(message: SipMessage, nowMs: number): void {
-    const name = callName(message.callId);
-    if (name === noCall) return;
+  /** A re-INVITE restores a call that is unknown, together with its routing key. */
+  #invited(message: SipMessage, kind: 'i' | 'o', envelope: Envelope | undefined): void {
+    const { callId } = message;
+    const name = callName(callId);
+    const known = this.#get(name);
+    const leg = legOf(kind, inviteOf(message), stages.trying);
+    const isEarly = known !== undefined && !isAnswered(known);
+    const isProxied = kind === 'o' && isEarly && stageOf(known, leg) === undefined;
+    const digest = envelope === undefined ? noDigest : own(ruleKeyOf(envelope, callId));
+    // The first response follows within moments, and then shares the frame.
+    this.#merge(name, this.#newCall(leg, callId, digest, isProxied), false);
+  }
+
+  #response(message: SipMessage, kind: 'i' | 'o'): void {
+    const { status, cseqMethod, callId } = message;
+    const isChallenge = status === 401 || status === 407;
+    if (!isChallenge && cseqMethod !== 'INVITE') return;
+    const name = callName(callId);
+    if (isChallenge) this.#challenge(name);
+    if (cseqMethod !== 'INVITE') return;
+    if (status < 200) this.#rang(name, legOf(kind, inviteOf(message), stages.ringing));
+    else if (status < 300) this.#answered(name, message);
+    else this.#merge(name, withLegs(legOf(kind, inviteOf(message), stages.rejected)));
+  }
+
+  #challenge(name: string): void {
+    const { calls, clock } = this.#parts;
+    if (!calls.keeps(this.#instance)) return;
+    this.#challenged ??= new RecentNames(dialogLimits.challengedMax, transactionLimits.timeoutMs);
+    this.#challenged.add(clock.now(), name);
+  }
+
+  /** Each provisional response restarts Timer C (RFC 3261 section 16.7). Those that follow closely add nothing. */
+  #rang(name: string, leg: string): void {
+    const { rung, clock } = this.#parts;
+    const nowMs = clock.now();
+    if (rung.has(nowMs, leg, this.#instance)) return;
+    rung.add(nowMs, leg, this.#instance);
+    this.#merge(name, [leg, noDigest, '', 0, Math.round(clock.unixMs()), 0], false);
+  }
+
+  #answered(name: string, message: SipMessage): void {
+    const known = this.#get(name);
     const dialog = dialogOf(message);
-    const isUnknown = !this.#calls.has(name) && !this.#ended.has(nowMs, name, dialog);
-    if (isUnknown) this.#endedUnknown?.(name, dialog);
-    this.#dialogEnded(name, dialog, nowMs);
+    const confirmed = legOf('d', dialog, stages.confirmed);
+    const isConfirmed = known !== undefined && stageOf(known, confirmed) === stages.confirmed;
+    // A retransmitted 2xx does not extend the time to wait for the ACK, whereas that of a re-INVITE extends the call.
+    const mustWait = this.#coverage === 'all' && !isConfirmed;
+    const leg = mustWait ? legOf('d', dialog, stages.answered) : confirmed;
+    const [, , callId, beganUnixMs] = known ?? this.#newCall(leg, message.callId);
+    const refreshedUnixMs = mustWait ? 0 : Math.round(this.#parts.clock.unixMs());
+    this.#merge(name, [leg, noDigest, callId, beganUnixMs, refreshedUnixMs, 0], !mustWait);
   }
 
-  #dialogEnded(name: string, dialog: string, nowMs: number): void {
-    this.#ended.add(nowMs, name, dialog);
-    const call = this.#calls.get(name);
-    if (call === undefined) return;
-    call.dialogs = call.dialogs.filter((each) => each !== dialog);
-    if (call.dialogs.length === 0) this.#end(name, call, nowMs);
+  #acknowledged({ callId }: SipMessage): void {
+    const name = callName(callId);
+    const known = this.#get(name);
+    if (known !== undefined && isAnswered(known))
+      this.#merge(name, withLegs(advanced(known, 'confirmed')));
   }
 
-  #end(name: string, call: Call, nowMs: number): void {
-    this.#delete(name, call, nowMs);
-    if (call.invite !== '') this.#ended.add(nowMs, name, call.invite);
+  /** A CANCEL only shortens the wait for the final response, so a peer that cannot read the call skips it. */
+  #cancelled(message: SipMessage, kind: 'i' | 'o'): void {
+    const name = callName(message.callId);
+    const known = this.#get(name);
+    const leg = legOf(kind, inviteOf(message), stages.cancelled);
+    if (known !== undefined && stageOf(known, leg) !== undefined)
+      this.#merge(name, withLegs(leg), false);
   }
 
-  #delete(name: string, { key, isEarly }: Call, nowMs: number): void {
-    this.#calls.delete(name);
-    if (key !== '') this.#keys?.callEnded(key, !isEarly, nowMs);
+  #newCall(leg: string, callId: string, digest = noDigest, isProxied = false): Call {
+    const text = own(callId.slice(0, dialogLimits.callIdCharactersMax));
+    return [leg, digest, text, Math.round(this.#parts.clock.unixMs()), 0, isProxied ? 1 : 0];
   }
 
-  #put(name: string, call: Call, nowMs: number): void {
-    if (name === noCall) return;
-    if (this.#calls.size >= dialogLimits.callsMax) {
-      const { key } = this.#calls.evict();
-      if (key !== '') this.#keys?.callEnded(key, true, nowMs);
-      this.#onForgotten();
-    }
-    this.#calls.set(name, call);
-    if (call.key !== '') this.#keys?.callBegan(call.key, nowMs);
+  #get(name: string): Call | undefined {
+    return this.#parts.calls.get(this.#instance, name);
+  }
+
+  #merge(name: string, call: Call, isUrgent = true): void {
+    this.#parts.calls.merge(this.#instance, name, call, isUrgent);
   }
 }
-
-function newCall(callId: string, nowMs: number): Call {
-  return {
-    callId: own(callId.slice(0, dialogLimits.callIdCharactersMax)),
-    beganMs: nowMs,
-    sinceMs: nowMs,
-    invite: '',
-    key: noDigest,
-    isEarly: true,
-    isAcknowledged: false,
-    isProxied: false,
-    dialogs: [],
-  };
-}
-
-function latest(dialogs: readonly string[]): readonly string[] {
-  return dialogs.length > dialogLimits.forksMax ? dialogs.slice(-dialogLimits.forksMax) : dialogs;
-}
-
-function lifetimeMs({ isEarly, isAcknowledged }: Call): number {
-  if (!isAcknowledged) return transactionLimits.timeoutMs;
-  return isEarly ? dialogLimits.earlyMs : dialogLimits.confirmedMs;
-}
-
-/** The result of {@link callName} for a message without a Call-ID. */
-const noCall = callName('');

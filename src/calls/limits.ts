@@ -1,13 +1,18 @@
-/** Limits of the table that tracks an instance's calls. A drain waits for the calls in this table to end. */
+/** Limits of the table that tracks the calls of the instances. A drain waits for the calls in this table to end. */
 export const dialogLimits = {
-  /** The maximum number of tracked calls. Above it, the oldest call is evicted. */
+  /** The maximum number of calls that one peer tracks, and also of ended ones. Above it, the oldest call is evicted. */
   callsMax: 262_144,
   /** The length to which the Call-ID of a tracked call is truncated. It is kept only to be shown during a drain. */
   callIdCharactersMax: 128,
-  /** The maximum number of answered forks of one call. Above it, the oldest dialog is evicted. */
+  /** The maximum number of INVITEs or dialogs of one call. Above it, those that have ended are forgotten first. */
   forksMax: 16,
-  /** The maximum number of recently ended dialogs and INVITEs that are remembered for one transaction timeout. */
-  endedMax: 262_144,
+  /** The time after a provisional response in which further ones are not recorded, and for how many INVITEs. */
+  ringingRefreshMs: 10_000,
+  ringingMax: 65_536,
+  /** The maximum number of entries about restarts and outages, of which each instance has at most four. */
+  historyMax: 65_536,
+  /** The interval at which the owner of a shard renews the entries that show that the shard is complete. */
+  historyRenewalMs: 3_600_000,
   /** The maximum number of recently challenged calls that are remembered for one transaction timeout. */
   challengedMax: 65_536,
   /** The time after which a ringing call is considered ended. It exceeds Timer C (RFC 3261 section 16.6). */
@@ -34,6 +39,8 @@ export const callCountLimits = {
   reportIntervalMs: 1_000,
   /** The interval at which a peer sends all of its call counts again, because a report can be lost. */
   repeatMs: 10_000,
+  /** The time after which a count in the shared tables expires. It is renewed after half of that time. */
+  sharedLifeMs: 600_000,
   /** The time after which a call count from another peer expires if that peer has not sent it again. */
   lifeMs: 32_000,
   /**

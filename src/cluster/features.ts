@@ -112,4 +112,9 @@ export const featureLevels = {
   distinctKeys: 5,
   /** The `fe` parameter marks a call to a carrier's address that belongs to no single trunk, and a relayed request needs that mark. */
   carrierDialogs: 5,
+  /**
+   * Calls, registrations and affinity travel in the shared tables, and a routing key that is in use waits for its
+   * silent instance. Below this level, `src/legacy/` exchanges them.
+   */
+  sharedTables: 5,
 } as const;

@@ -4,7 +4,8 @@ import { KeySelector } from '../affinity/key-selector.ts';
 import { Availability } from '../availability/availability.ts';
 import type { Algorithm } from '../base/algorithm.ts';
 import { CallLimits } from '../calls/call-limits.ts';
-import { Dialogs } from '../calls/dialogs.ts';
+import { CallTracker } from '../calls/call-tracker.ts';
+import type { Dialogs } from '../calls/dialogs.ts';
 import { featureLevels } from '../cluster/features.ts';
 import {
   answerOf,
@@ -12,12 +13,20 @@ import {
   MessageDispatcher,
   type Messenger,
 } from '../cluster/messages/index.ts';
-import { livingPeers, type ClusterView, type LivingPeer } from '../cluster/view/index.ts';
+import { SharedTables, type TablePeer } from '../cluster/tables/index.ts';
+import {
+  instanceNameOf,
+  livingPeers,
+  type ClusterView,
+  type LivingPeer,
+} from '../cluster/view/index.ts';
 import { instanceOf, type Config } from '../config/index.ts';
 import { logReportsRequest, SipLogs } from '../diagnostics/logs/sip-logs.ts';
+import { LevelSwitch } from '../legacy/level-switch.ts';
 import { replicationRequest } from '../replication/index.ts';
 import { SessionRouter } from '../replication/session-router.ts';
 import { Stamper } from '../routing/stamp.ts';
+import { CallTracking } from './call-tracking.ts';
 import { DirectUpstreams } from './direct-upstreams.ts';
 import { handoverObstacle } from './handover.ts';
 import { Floating } from './floating.ts';
@@ -46,8 +55,12 @@ export class ClusterNode {
   readonly upstreams: DirectUpstreams;
   readonly servers: RemoteServers;
   readonly membership: Membership;
+  readonly tables: SharedTables;
   readonly affinity: Affinity;
   readonly keySelector: KeySelector;
+  readonly tracker: CallTracker;
+  readonly tracking: CallTracking;
+  readonly legacy: LevelSwitch;
   /** The calls of the local instance. */
   readonly dialogs: Dialogs;
   readonly calls: CallLimits;
@@ -63,6 +76,8 @@ export class ClusterNode {
   readonly sipLogs: SipLogs | undefined;
   /** Undefined unless `sip.floating` is set. */
   readonly floating: Floating | undefined;
+  /** The other living peers by name. */
+  #peers: ReadonlyMap<string, LivingPeer> = new Map();
 
   readonly view = (): ClusterView => this.membership.view;
 
@@ -80,7 +95,9 @@ export class ClusterNode {
     const messenger = createMessenger(links, () => view().level);
     const common = { config, instance, clock, counters, log, view, links, messenger };
     const hasJoined = (): boolean => this.life.hasJoined;
-    const healthChanged = (name: string): void => this.membership.healthChanged(name);
+    const healthChanged = (name: string): void => this.healthChanged(name);
+    const hasRules = (): boolean => world.rules.keys.hasRules;
+    const hasWorkers = config.others !== undefined && config.application.kind === 'upstream';
     this.config = config;
     this.world = world;
     this.instance = instance;
@@ -116,6 +133,7 @@ export class ClusterNode {
       isDisabled: (name) => this.state.instance(name)?.status === 'disabled',
       isDrained: (name) => this.state.instance(name)?.status === 'draining',
       healthOf: (name) => this.availability.localHealth(name),
+      extentOf: (name) => this.availability.localExtent(name),
     });
     this.servers = new RemoteServers({
       ...common,
@@ -149,27 +167,48 @@ export class ClusterNode {
       state: this.state,
       upstreams: this.upstreams,
       health: () => this.availability.localHealth(instance),
+      extent: () => this.availability.localExtent(instance),
       isOverloaded: () => this.overload.readiness.isAnnounced,
       isHandingOver: () => this.life.isHandingOver,
       floatingSince: () => this.floating?.heldSince,
       onView: () => {
         this.floating?.membersChanged();
         this.keySelector.review();
+        this.legacy.viewChanged();
         this.affinity.viewChanged();
+        this.tracking.viewChanged();
         this.sessions?.viewChanged();
       },
       onPeers: (living) => this.#peersChanged(living),
     });
-    this.affinity = new Affinity({
+    const { application } = config;
+    const hasSipServer = application.kind === 'upstream' && application.sip !== undefined;
+    const tables = (this.tables = new SharedTables({
       ...common,
-      dispatcher: this.dispatcher,
-      hasRules: () => world.rules.keys.hasRules,
-      hasRegistrationAffinity: () => config.sip.registrationAffinity,
+      self: {
+        name: config.name,
+        instance,
+        isSelfContained: !hasSipServer && config.instance === undefined,
+      },
+      isActive: (peer) => this.#isActive(peer),
+      isAnyPeerAway: () =>
+        this.membership.members().some(({ state, announced }) => announced && state === 'dead') ||
+        [...this.#peers.keys()].some((peer) => !world.links.isUp(peer)),
+    }));
+    const { dispatcher } = this;
+    const affinity = (this.affinity = new Affinity({
+      ...{ ...common, tables, dispatcher },
+      self: { name: config.name, epoch },
+      peers: () => [...this.#peers.keys()],
+      isAlive: (peer, started) =>
+        started === (peer === config.name ? epoch : this.#peers.get(peer)?.announced.epoch),
+      returnedUnixMs: (name) => this.tracker.history.returnedUnixMs(name),
+      followsRegistrations: () => hasRules() && config.sip.registrationAffinity,
       mayServeHttp: (name) =>
         view().instances.get(name)?.isServer !== true ||
         world.httpServers.poolOf(name) !== undefined,
       isShuttingDown: () => this.life.leftMs > 0,
-    });
+    }));
     this.keySelector = new KeySelector({
       ...common,
       base: () => world.rules.keys,
@@ -183,18 +222,28 @@ export class ClusterNode {
         ...(this.sessions?.store.keys() ?? []),
       ],
     });
-    const notifyWorkers = (call: string, dialog: string): void => {
-      const message = { kind: 'dialog-ended', instance, call, dialog } as const;
-      for (const { name } of this.membership.otherWorkers) messenger.notify(name, message);
-    };
-    const hasWorkers = config.others !== undefined && config.application.kind === 'upstream';
-    this.dialogs = new Dialogs(
-      () => counters.count('dialogs_forgotten', 'calls-full'),
-      this.affinity.keysOf(instance),
-      hasWorkers ? notifyWorkers : undefined,
-    );
-    const { dialogs, membership } = this;
-    this.calls = new CallLimits({ ...common, dialogs, algorithm, onChange: healthChanged });
+    const tracker = (this.tracker = new CallTracker({
+      ...{ ...common, tables },
+      coverage: hasWorkers ? 'some' : 'all',
+      keysOf: (name) => affinity.keysOf(name),
+      onReturn: () => affinity.shared.rescan(),
+    }));
+    const dialogs = (this.dialogs = tracker.own);
+    const { membership } = this;
+    const calls = (this.calls = new CallLimits({
+      ...common,
+      tables,
+      tracker,
+      algorithm,
+      onChange: healthChanged,
+    }));
+    this.tracking = new CallTracking(this);
+    this.legacy = new LevelSwitch({
+      ...{ ...common, tables, dispatcher, affinity, tracker, calls, hasRules },
+      name: config.name,
+      hasApplication: application.kind !== 'none',
+      otherWorkers: () => (hasWorkers ? membership.otherWorkers.map(({ name }) => name) : []),
+    });
     this.availability = new Availability({
       ...common,
       checkSipServer: (name) => world.sipServers?.check(name),
@@ -203,7 +252,6 @@ export class ClusterNode {
       hasHarmfulDifference: () => membership.differences.isHarmful,
       changed: healthChanged,
     });
-    const { application } = config;
     const isUpstream = application.kind === 'upstream';
     if (isUpstream ? application.proxyKeep === true : application.kind === 'embedded') {
       const { keyOverrides } = this.affinity;
@@ -262,10 +310,16 @@ export class ClusterNode {
     if (this.upstreams.takeKept(peer))
       this.messenger.notify(peer, { kind: 'server-adopted', instance: peer });
     this.membership.peerUp();
-    this.affinity.peerUp(peer);
+    this.tables.peerUp(peer);
+    this.legacy.announcers?.peerUp(peer);
     this.keySelector.formerKeys.peerUp(peer);
     this.sessions?.store.linkUp(peer);
-    this.calls.countExchange.peerUp();
+  }
+
+  /** Must be called when an availability source has a new result for an instance. */
+  healthChanged(instance: string): void {
+    this.tracking.healthChanged(instance);
+    this.membership.healthChanged(instance);
   }
 
   /**
@@ -275,35 +329,40 @@ export class ClusterNode {
   stop(): void {
     const { affinity, calls, availability, sessions, servers, membership } = this;
     for (const each of [affinity, calls, availability, sessions, servers, membership]) each?.stop();
-    this.keySelector.stop();
+    for (const each of [this.keySelector, this.tables, this.tracking, this.legacy]) each.stop();
     this.overload.stop();
     this.sipLogs?.stop();
     this.floating?.stop();
   }
 
   #subscribe(): void {
-    const { dispatcher, dialogs, membership, keySelector, sipLogs, world } = this;
-    const { countExchange } = this.calls;
+    const { dispatcher, membership, keySelector, sipLogs } = this;
     const store = this.sessions?.store;
     dispatcher.on('server-adopted', () => membership.skipRampUp());
-    dispatcher.on('dialog-ended', ({ call, dialog }) =>
-      dialogs.endedElsewhere(call, dialog, world.clock.now()),
-    );
-    dispatcher.on('call-count', (count) => countExchange.receiveCount(count));
-    dispatcher.on('call-event', ({ event, instance }) =>
-      countExchange.receiveEvent(event, instance),
-    );
     dispatcher.answer('find-primary', (query) => answerOf(store?.findPrimary(query), query.digest));
     dispatcher.serve(replicationRequest, store && ((message) => store.receive(message)));
     dispatcher.serve(formerKeysRequest, (entries) => keySelector.formerKeys.receive(entries));
     dispatcher.serve(logReportsRequest, (batch) => sipLogs?.receive(batch) ?? false);
   }
 
+  #isActive(peer: string): boolean {
+    if (peer === this.config.name) return this.life.hasJoined;
+    const isJoining = this.#peers.get(peer)?.announced.status === 'joining';
+    return !isJoining && this.view().unavailable.get(peer)?.cause !== 'suspected';
+  }
+
   #peersChanged(living: readonly LivingPeer[]): void {
     this.overload.peersChanged(living);
     this.sipLogs?.peersChanged(living);
-    const names = living.map(({ name }) => name);
-    this.affinity.holds.setPeers(names.filter((name) => name !== this.config.name));
+    const others = living.filter(({ name }) => name !== this.config.name);
+    const sharing = this.view().level < featureLevels.sharedTables ? [] : others;
+    const before = this.#peers;
+    this.#peers = new Map(others.map((peer) => [peer.name, peer]));
+    this.legacy.setPeers([...this.#peers.keys()]);
+    const hasRestarted = ({ name, announced }: LivingPeer): boolean =>
+      before.get(name)?.announced.epoch !== announced.epoch;
+    if (this.tables.setPeers(sharing.map(tablePeerOf)) || others.some(hasRestarted))
+      this.affinity.shared.peersChanged();
     this.keySelector.formerKeys.setPeers(
       living.flatMap(({ name, announced: { level } }) =>
         name === this.config.name || level < featureLevels.distinctKeys ? [] : name,
@@ -321,6 +380,13 @@ export class ClusterNode {
         .map(({ name, announced: { epoch, rulesDigest: rules } }) => ({ name, epoch, rules })),
     );
   }
+}
+
+/** Only the first worker process announces the address of the SIP server. */
+function tablePeerOf(peer: LivingPeer): TablePeer {
+  const { applications, isFurtherWorker } = peer.announced;
+  const isSelfContained = applications.length === 0 && isFurtherWorker !== true;
+  return { name: peer.name, instance: instanceNameOf(peer), isSelfContained };
 }
 
 function sipLogsOf({ name }: Config, world: World): SipLogs | undefined {

@@ -60,6 +60,7 @@ export class Core extends ClusterNode {
         else if (!world.sip.sendOnFlow(flow, target, message)) sip.pipeline?.flowGone(message);
       },
       note: dispatcher.note,
+      tables: this.tables.receive,
       ask: dispatcher.ask,
       http: (request, envelope, response) => {
         if (envelope.instance === '') return dispatcher.request(request, response);

@@ -1,4 +1,4 @@
-import type { Health } from '../base/health.ts';
+import type { Extent, Health } from '../base/health.ts';
 import { viaTransports, type Server } from '../base/server.ts';
 import { formatHostPort, isLoopback, parseHostPort } from '../config/address.ts';
 import type { SipServer } from '../io/upstream-sip/server.ts';
@@ -37,6 +37,7 @@ export interface DirectUpstreamsOptions {
   readonly isDrained?: (instance: string) => boolean;
   /** Returns the health of a remote server, combined from all availability sources. */
   readonly healthOf: (instance: string) => Health;
+  readonly extentOf?: (instance: string) => Extent | undefined;
 }
 
 /**
@@ -230,8 +231,9 @@ export class DirectUpstreams {
   #asMember(server: Server): AnnouncedMember {
     const { name, status = 'ready', weight } = server;
     const { host = '', port = 0, transport = 'udp' } = server.sip ?? {};
+    const { healthOf, extentOf } = this.#options;
     const announced: Announcement = {
-      ...traitsOf({ ...server, health: this.#options.healthOf(name) }),
+      ...traitsOf({ ...server, health: healthOf(name), extent: extentOf?.(name) }),
       ...this.#standIn,
       status,
       weight,
@@ -252,7 +254,8 @@ export class DirectUpstreams {
     const { weight, sipTransport, applications } = announced;
     const status = this.#statusOfAdopted(name, announced);
     const before = { status, weight, sipTransport, applications } as const;
-    const seen = { ...before, ...traitsOf({ ...announced, health }), ...this.#standIn };
+    const traits = traitsOf({ ...announced, health, extent: this.#options.extentOf?.(name) });
+    const seen = { ...before, ...traits, ...this.#standIn };
     return [{ ...memberNamed(name, address), announced: seen }];
   }
 

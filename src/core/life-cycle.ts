@@ -51,7 +51,7 @@ interface Relaying {
 export interface LifeCycleOptions {
   readonly config: Pick<Config, 'drainTimeoutMs' | 'drainQuietMs' | 'shutdown'>;
   readonly log: Log<'info' | 'warn'>;
-  readonly dialogs: Dialogs;
+  readonly dialogs: Pick<Dialogs, 'size' | 'watch'>;
   /** Returns the number of active HTTP exchanges and tunnels of the application. */
   readonly exchanges: () => number;
   /** Returns the number of SIP requests to and from the application so far, excluding OPTIONS. */
@@ -93,7 +93,6 @@ export class LifeCycle {
    */
   #retiredAtMs = Infinity;
   #servedBefore = 0;
-  #sweptAtMs = -Infinity;
   #busyAtMs: number;
   #drain: Drain | undefined;
   #handover: Handover | undefined;
@@ -284,13 +283,9 @@ export class LifeCycle {
     this.#relaying?.over.resolve();
   }
 
-  /** Expires old calls, records whether the instance was busy, and advances a quiesce period or a drain. */
+  /** Records whether the instance was busy, and advances a quiesce period or a drain. */
   #tick(nowMs: number): void {
-    const { dialogs, served, hasOtherWorker } = this.#options;
-    if (nowMs - this.#sweptAtMs >= lifeLimits.sweepIntervalMs) {
-      this.#sweptAtMs = nowMs;
-      dialogs.sweep(nowMs);
-    }
+    const { served, hasOtherWorker } = this.#options;
     this.#options.handOverSessions?.(this.#status === 'draining' || this.#status === 'disabled');
     const servedNow = served();
     const hasServed = servedNow !== this.#servedBefore && this.#handover === undefined;

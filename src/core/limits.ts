@@ -2,8 +2,6 @@
 export const lifeLimits = {
   /** The interval at which a peer checks whether its instance is busy. */
   pollIntervalMs: 250,
-  /** The interval at which a peer scans all calls for those whose end it has missed. */
-  sweepIntervalMs: 10_000,
   /** The time that gossip needs to spread a new status. Other peers may send new sessions until then. */
   gossipDelayMs: 1_000,
   /** The interval at which the progress of a drain is logged. */

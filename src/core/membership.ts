@@ -1,4 +1,4 @@
-import type { Health } from '../base/health.ts';
+import type { Extent, Health } from '../base/health.ts';
 import { Timer } from '../base/timer.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { Differences } from '../cluster/state/index.ts';
@@ -64,6 +64,7 @@ export interface MembershipOptions {
   readonly upstreams: Pick<DirectUpstreams, 'withInstances'>;
   /** Returns the health of the local instance. */
   readonly health: () => Health;
+  readonly extent?: () => Extent | undefined;
   /** Whether this process announces that it is overloaded. */
   readonly isOverloaded: () => boolean;
   /** Whether this peer is stopping and leaves its SIP server to the other peers. */
@@ -373,6 +374,7 @@ export class Membership {
     const share = this.#rampUp.share(this.#now());
     return announcementTags({
       ...traitsOf({ jvmRoute: http.jvmRoute, health: health(), pool, priority, group, heir }),
+      ...traitsOf({ extent: this.#options.extent?.() }),
       ...this.#poolFacts(),
       ...this.#handover,
       ...world.advertised(),

@@ -1,3 +1,4 @@
+import { sharesTables } from '../affinity/key-overrides.ts';
 import type { Unavailability } from '../base/health.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { ServerAddress } from '../base/server.ts';
@@ -79,7 +80,8 @@ export class Monitor {
       view: view(),
       members: membership.members(),
       servers: servers.servers,
-      countsServerCalls: calls.countExchange.isEnabled,
+      countsServerCalls:
+        sharesTables(view()) || this.#node.legacy.announcers?.countExchange.isEnabled === true,
       reportedCalls: calls.reported,
       hasOverride: (instance) => state.instance(instance) !== undefined,
       forMs: (kind, name) => this.#states.forMs(kind, name, world.clock.now()),
@@ -97,7 +99,7 @@ export class Monitor {
       ...this.#traffic.report(nowMs),
       calls: this.#calls(),
       connections: this.#connections(),
-      oldestCalls: life.status === 'ready' ? [] : dialogs.oldest(listedCallsMax, nowMs),
+      oldestCalls: life.status === 'ready' ? [] : dialogs.oldest(listedCallsMax),
       unavailable: this.#unavailable(),
       throttled: this.#throttled(),
       ...this.#links(),
@@ -191,8 +193,11 @@ export class Monitor {
   }
 
   #calls(): PeerReport['calls'] {
-    const { instance, dialogs, calls } = this.#node;
-    return [[instance, dialogs.size], ...calls.countExchange.trackedCalls];
+    const { instance, dialogs, tables, tracker, legacy, view } = this.#node;
+    if (!sharesTables(view()))
+      return [[instance, dialogs.size], ...(legacy.announcers?.countExchange.trackedCalls ?? [])];
+    const owned = tables.keptInstances().filter((name) => tables.owns(name));
+    return owned.map((name) => [name, tracker.of(name).size]);
   }
 
   #connections(): PeerReport['connections'] {

@@ -1,7 +1,7 @@
 import { BoundedCache } from '../base/bounded-cache.ts';
 import { LimitedLog } from '../base/limited-log.ts';
-import { callName, dialogOf } from '../calls/call-names.ts';
 import { dialogLimits } from '../calls/limits.ts';
+import type { Direction } from '../calls/dialogs.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { formatHostPort } from '../config/address.ts';
 import { applicationSources } from '../config/index.ts';
@@ -133,11 +133,13 @@ export class SipProxy implements ApplicationOutlet {
         ),
       trunks: this.trunks.table,
       takesProbeResponse: (response) => this.trunks.probes?.takeResponse(response) === true,
-      callCounts: calls.countExchange.counts,
-      hasCall: (call) => dialogs.has(call, clock.now()),
+      callCounts: calls.counts,
+      hasCall: (call) => dialogs.has(call),
       callsAtServers: new BoundedCache(dialogLimits.callsMax),
       keyOverrides: affinity.keyOverrides,
-      holderOf: (digest) => affinity.announcer.holderOf(digest),
+      holderOf: (digest) => affinity.holderOf(digest),
+      keyStateAt: (instance, digest) => affinity.shared.stateAt(instance, digest),
+      keepersOf: (instance) => node.tables.keepersOf(instance),
       sessionValues: this.#stored,
       shedding,
       events: this.#events(),
@@ -207,7 +209,7 @@ export class SipProxy implements ApplicationOutlet {
   /** Reroutes a request that was accepted for a SIP server but could not be delivered to it. */
   serverUnreachable(message: Buffer, instance: string): void {
     const parsed = parseSipMessage(message);
-    if (parsed.ok) this.#undelivered(instance, parsed.message);
+    if (parsed.ok) this.#node.tracking.undelivered(instance, parsed.message);
     this.pipeline?.undelivered(message, instance);
   }
 
@@ -229,10 +231,15 @@ export class SipProxy implements ApplicationOutlet {
     this.#world.counters.count('sip_drops', 'application-lost');
   }
 
-  /** Updates the call table with a message of the local server that passed through the holder of the floating addresses. */
-  observeCopy(message: Buffer): void {
-    const parsed = parseSipMessage(message);
-    if (parsed.ok) this.#observe(this.#node.instance, parsed.message);
+  /**
+   * Updates the call table with a message of the local server that passed through the holder of the floating addresses.
+   * Only a server's own requests and the responses to them pass the holder.
+   */
+  observeCopy(copy: Buffer): void {
+    const { instance, tracking } = this.#node;
+    const parsed = parseSipMessage(copy);
+    if (!parsed.ok) return;
+    tracking.observe(instance, parsed.message, parsed.message.isRequest ? 'from' : 'to');
   }
 
   /**
@@ -268,11 +275,11 @@ export class SipProxy implements ApplicationOutlet {
   }
 
   callResumed(dialog: DialogState): void {
-    this.#node.dialogs.resumed(dialog, this.#world.clock.now());
+    this.#node.dialogs.resumed(dialog);
   }
 
   callTaken(callId: string): void {
-    this.#node.dialogs.takenOver(callId, this.#world.clock.now());
+    this.#node.dialogs.takenOver(callId);
   }
 
   #createAdmission(): Admission {
@@ -287,12 +294,12 @@ export class SipProxy implements ApplicationOutlet {
 
   /** Combines the observers of the pipeline. */
   #events(): SipEvents {
-    const { config, stamper, membership, affinity, sipLogs } = this.#node;
+    const { config, stamper, membership, affinity, tracking, sipLogs } = this.#node;
     const { counters, clock } = this.#world;
     const log = new LimitedLog(this.#world.log, clock.now);
     const peer: Partial<SipEvents> = {
-      sentBy: (instance, message) => this.#sentBy(instance, message),
-      missedBye: (instance, bye) => this.#missedBye(instance, bye),
+      sentBy: (instance, message) => this.#observe(instance, message, 'from'),
+      missedBye: (instance, bye) => tracking.missedBye(instance, bye),
       registered: (response) => {
         if (readReturnPath(response, stamper)?.ingressPeer === config.name)
           affinity.registrations.accepted(response);
@@ -324,7 +331,7 @@ export class SipProxy implements ApplicationOutlet {
   }
 
   #ports(): PipelinePorts {
-    const { view, instance: own, messenger, upstreams, calls } = this.#node;
+    const { view, instance: own, messenger, upstreams, tracking } = this.#node;
     const { links, sip: sockets, sipServers, rules, log } = this.#world;
     const peersOf = (instance: string): readonly string[] =>
       view()
@@ -357,7 +364,7 @@ export class SipProxy implements ApplicationOutlet {
         if (view().instances.get(instance)?.isServer !== true) {
           return peersOf(instance).some((peer) => links.sendToApplication(peer, message));
         }
-        calls.countExchange.sentTo(instance, response);
+        tracking.observe(instance, response, 'to');
         return sipServers?.deliverResponse(instance, this.#sanitized(message, response)) === true;
       },
       answer: (flow, target, response) => {
@@ -379,8 +386,8 @@ export class SipProxy implements ApplicationOutlet {
 
   /** Implements {@link PipelinePorts.deliver}. */
   #deliver(message: Buffer, envelope: Envelope, request: SipMessage, peer: string): boolean {
-    const { membership, sessions, calls, affinity } = this.#node;
-    const { links, sipServers, counters, clock } = this.#world;
+    const { membership, sessions, calls, tracking } = this.#node;
+    const { links, sipServers, counters } = this.#world;
     const { view } = membership;
     const { instance } = envelope;
     if (instance === view.instance) {
@@ -398,32 +405,30 @@ export class SipProxy implements ApplicationOutlet {
     }
     const final = this.#sanitized(message, request);
     if (sipServers?.deliver(instance, final) !== true) return false;
-    affinity.keysOf(instance).sipRequest(request, envelope, clock.now());
-    affinity.remoteCalls.sentTo(instance, request, envelope);
-    calls.countExchange.sentTo(instance, request);
+    tracking.observe(instance, request, 'to', envelope);
     calls.delivered(instance);
     paths.toServer++;
     return true;
   }
 
   #deliverLocally(message: Buffer, envelope: Envelope, request: SipMessage): boolean {
-    const { config, dialogs, calls } = this.#node;
-    const { application, counters, clock } = this.#world;
+    const { config, tracking, calls } = this.#node;
+    const { application, counters } = this.#world;
     const { instance, ingressPeer } = envelope;
     const paths = counters.requests.paths.sip;
     // A module may respond synchronously, so the call is recorded before the delivery.
-    dialogs.request(request, clock.now(), envelope);
+    tracking.observe(instance, request, 'to', envelope);
     calls.delivered(instance);
     const final = this.#stored?.withValues(message, envelope, request) ?? message;
     const isDelivered = application.deliverSip(final, envelope);
-    if (!isDelivered) this.#undelivered(instance, request);
+    if (!isDelivered) tracking.undelivered(instance, request);
     else if (ingressPeer === config.name) paths.here++;
     else paths.fromPeer++;
     return isDelivered;
   }
 
   #respondLocally(message: Buffer, response: SipMessage): boolean {
-    this.#node.dialogs.response(response, this.#world.clock.now());
+    this.#node.dialogs.observe(response, 'to');
     return this.#world.application.deliverResponse(this.#sanitized(message, response));
   }
 
@@ -431,7 +436,7 @@ export class SipProxy implements ApplicationOutlet {
   #respondOnFlow(flow: string, target: ResponseTarget, response: SipMessage): void {
     const { application, sipServers } = this.#world;
     const instance = this.#sender(this.#serverAt(target));
-    if (instance !== undefined) this.#observe(instance, response);
+    if (instance !== undefined) this.#observe(instance, response, 'to');
     const message = this.#sanitized(target.message, response);
     const final = message === target.message ? target : { ...target, message };
     // A peer with an embedded module may also be the outbound proxy of remote servers.
@@ -448,37 +453,13 @@ export class SipProxy implements ApplicationOutlet {
     return this.#node.floating === undefined ? undefined : name;
   }
 
-  #sentBy(instance: string, message: SipMessage): void {
-    const { instance: own, calls } = this.#node;
-    if (instance !== own) {
-      calls.countExchange.receivedFrom(instance, message);
-      this.#node.affinity.remoteCalls.receivedFrom(instance, message);
-    }
-    this.#observe(instance, message);
+  #observe(instance: string, message: SipMessage, direction: Direction): void {
+    const { instance: own, tracking, floating } = this.#node;
+    tracking.observe(instance, message, direction);
+    if (instance !== own && floating !== undefined) this.#copyToPeer(instance, message);
   }
 
-  /** Ends a call at the peer that counts it, although the BYE has not reached the call's server. */
-  #missedBye(instance: string, bye: SipMessage): void {
-    const { instance: own, dialogs, calls, messenger, view } = this.#node;
-    if (instance === own) return dialogs.bye(bye, this.#world.clock.now());
-    const seen = view().instances.get(instance);
-    if (seen?.isServer === true) return calls.countExchange.sentTo(instance, bye);
-    if (seen === undefined) return;
-    const ended = { instance, call: callName(bye.callId), dialog: dialogOf(bye) };
-    for (const { peer = instance } of seen.workers ?? [seen])
-      messenger.notify(peer, { kind: 'dialog-ended', ...ended });
-  }
-
-  /** Passes a message from or to a sidecar server to the call table of that server's peer. */
-  #observe(instance: string, message: SipMessage): void {
-    const { instance: own, dialogs, floating } = this.#node;
-    if (instance !== own) {
-      if (floating !== undefined) this.#copyToPeer(instance, message);
-    } else if (message.isRequest) dialogs.request(message, this.#world.clock.now());
-    else dialogs.response(message, this.#world.clock.now());
-  }
-
-  /** Without the copy, the peer would miss its server's BYEs, and its drain would wait for calls that have ended. */
+  /** Without the copy, a drain would take the server for quiet, and an older peer would miss its server's BYEs. */
   #copyToPeer(instance: string, message: SipMessage): void {
     const { instances, level } = this.#node.view();
     const seen = instances.get(instance);
@@ -486,15 +467,6 @@ export class SipProxy implements ApplicationOutlet {
     if (message.cseqMethod === 'OPTIONS') return;
     const peer = seen.workers?.[0]?.peer ?? instance;
     this.#world.links.sendToFlow(peer, callTableFlow, undefined, message.bytes);
-  }
-
-  #undelivered(instance: string, request: SipMessage): void {
-    const { instance: own, dialogs, calls } = this.#node;
-    if (instance === own) dialogs.undelivered(request, this.#world.clock.now());
-    else {
-      calls.countExchange.undelivered(instance, request);
-      this.#node.affinity.remoteCalls.undelivered(instance, request);
-    }
   }
 
   /** Attributes a message of an unidentified server to the local instance, if this peer has an application. */
@@ -509,7 +481,7 @@ export class SipProxy implements ApplicationOutlet {
   }
 }
 
-/** Whether only the chosen instance can serve a request. A new session takes no detour, because any instance will do. */
+/** Whether only the chosen instance can serve a request. Other new sessions take no detour, because any instance will do. */
 function isBound({ toTag, method }: SipMessage, { reason }: Envelope): boolean {
-  return toTag !== undefined || method === 'CANCEL' || reason === 'memory';
+  return toTag !== undefined || method === 'CANCEL' || reason === 'memory' || reason === 'claim';
 }

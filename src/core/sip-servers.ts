@@ -53,7 +53,7 @@ export interface SipServersOptions {
 export function sipServerOptionsOf(
   node: ClusterNode,
 ): Omit<SipServersOptions, 'sockets' | 'newToken'> {
-  const { config, instance, membership } = node;
+  const { config, instance } = node;
   const { clock, counters, log } = node.world;
   const own = config.application.kind === 'upstream' ? config.application.sip : undefined;
   return {
@@ -69,7 +69,7 @@ export function sipServerOptionsOf(
       };
     },
     health: poolHealth(config, config.pool),
-    healthChanged: (name) => membership.healthChanged(name),
+    healthChanged: (name) => node.healthChanged(name),
     clock,
     counters,
     log,

@@ -290,10 +290,7 @@ export class SessionRouter {
     // link to a failed instance breaks before gossip declares the instance dead and changes the ring.
     const isStamped = reason === 'stamp' || reason === 'stamp-key';
     if (!isStamped && cluster.view.convergingUntilMs <= this.#time.now()) return false;
-    return (
-      this.store.whereIs(keyDigest) === undefined &&
-      !dialogs.has(callName(callId), this.#time.now())
-    );
+    return this.store.whereIs(keyDigest) === undefined && !dialogs.has(callName(callId));
   }
 
   /**

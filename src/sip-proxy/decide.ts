@@ -5,8 +5,8 @@ import { assignmentKey, hasCredentials, type Assignment, type SipMessage } from 
 import { mayServe, type ClusterView } from '../cluster/view/index.ts';
 import { addressedInstance, namedCall } from './addressed.ts';
 import { answerOptions } from './local-response.ts';
-import { exchangesCallCounts } from '../calls/call-count-exchange.ts';
-import { followsLeases, locateLeased } from '../affinity/key-overrides.ts';
+import { exchangesCallCounts } from '../calls/call-counts.ts';
+import { followsLeases, locateLeased, ownerOf, sharesTables } from '../affinity/key-overrides.ts';
 import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
 import type { Directory } from './directory/directory.ts';
@@ -154,9 +154,17 @@ export class Decider {
     const rejection = poolRejection(request, chosen, keys(), view());
     if (rejection !== undefined) return { kind: 'answer', answer: rejection };
     if (this.#mayBeInUse(request, chosen)) return this.#findKey(request, transaction, chosen);
+    const doubted = this.#doubtedHome(request, chosen);
+    const isInUse = request.lookedUp?.isInUse;
+    if (doubted !== undefined && isInUse === undefined)
+      return this.#findUse(request, transaction, {
+        instance: doubted,
+        keyDigest: chosen.keyDigest,
+      });
+    const wanted = doubted !== undefined && isInUse ? joining(chosen, doubted, view()) : chosen;
     const { windows } = this.#options;
-    const located = windows === undefined ? chosen : windows.place(request, chosen);
-    if (located === undefined) return this.#turnAway(chosen, request, transaction);
+    const located = windows === undefined ? wanted : windows.place(request, wanted);
+    if (located === undefined) return this.#turnAway(wanted, request, transaction);
     return located.instance === undefined || this.#isCertain(request, located)
       ? routeTo(located, request, transaction, undefined)
       : this.#ask(request, transaction, located);
@@ -247,6 +255,33 @@ export class Decider {
         this.#searcher.findKey(request, transaction, keyDigest, (holder) => {
           const before = { queried: undefined, ...request.lookedUp, transaction, numbersAwaited };
           decideAgain({ ...request, lookedUp: { ...before, isKeyQueried: true, holder } });
+        }),
+    };
+  }
+
+  /**
+   * Returns the instance to which a new session's routing key belongs, if the session would go elsewhere although that
+   * instance may still accept it: it is silent or suspect, its link is down, or only its HTTP server fails.
+   */
+  #doubtedHome({ message, lookedUp }: SipRequest, chosen: Located): string | undefined {
+    const { reason, isNew: begins, keyDigest, instance = '', disputedUntilMs } = chosen;
+    const view = this.#options.view();
+    const isKeyed = reason === 'rule' || reason === 'plugin' || reason === 'claim';
+    if (!isKeyed || !begins || !sharesTables(view)) return undefined;
+    if (disputedUntilMs < Infinity)
+      return this.#options.ports.linkTo(instance) === 'up' ? undefined : instance;
+    const home = this.#homeOf(keyDigest, message) ?? lookedUp?.holder ?? ownerOf(keyDigest, view);
+    return view.unavailable.get(home ?? '')?.extent === undefined ? undefined : home;
+  }
+
+  #findUse(request: SipRequest, transaction: string, home: Assignment): Pending {
+    const { numbersAwaited = 0 } = request.lookedUp ?? {};
+    return {
+      kind: 'pending',
+      wait: (decideAgain) =>
+        this.#searcher.findUse(request, transaction, home, (isInUse) => {
+          const before = { queried: undefined, ...request.lookedUp, transaction, numbersAwaited };
+          decideAgain({ ...request, lookedUp: { ...before, isInUse } });
         }),
     };
   }
@@ -475,6 +510,15 @@ function stampedInstance(
   return isBound || mayServe(view, stamp.beroute, stamp.bekey)
     ? locateStamped(stamp, view)
     : undefined;
+}
+
+/**
+ * Routes a new session to the instance at which its routing key is in use. It waits for a silent instance like a request
+ * of an existing call, because any other instance would start a second conference.
+ */
+function joining(chosen: Located, instance: string, view: ClusterView): Located {
+  const isNew = view.unavailable.get(instance)?.extent === 'http';
+  return { ...chosen, instance, reason: 'claim', isNew, disputedUntilMs: Infinity };
 }
 
 function routeTo(

@@ -60,12 +60,13 @@ function isWorthWaiting(
   { located }: SipRoute,
   { ports }: PipelineOptions,
 ): boolean {
-  const { instance = '', isNew } = located;
+  const { instance = '', isNew, reason } = located;
   if (isNew) return false;
   if (ports.isSilent(instance) || ports.linkTo(instance) === 'congested') return true;
-  // An initial INVITE does not wait for an adoption: a server treats a copy that arrives through another peer as a loop
-  // (RFC 3261 section 8.2.2.2).
-  return (message.toTag !== undefined || message.method === 'CANCEL') && ports.isExpected(instance);
+  // An INVITE that may have been delivered does not wait for an adoption: a server treats a copy that arrives through
+  // another peer as a loop (RFC 3261 section 8.2.2.2).
+  const mayWait = message.toTag !== undefined || message.method === 'CANCEL' || reason === 'claim';
+  return mayWait && ports.isExpected(instance);
 }
 
 /**

@@ -15,7 +15,7 @@ import type { ResponseTarget, SipDestination, SipTarget } from './sip-target.ts'
 import type { Stamper } from '../routing/stamp.ts';
 import type { Shedding } from '../overload/shedding.ts';
 import type { SipEvents } from './events.ts';
-import type { Messenger } from '../cluster/messages/index.ts';
+import type { KeyState, Messenger } from '../cluster/messages/index.ts';
 import type { PipelineWindows } from '../overload/sip-windows.ts';
 import type { FlowId } from './flows/flow-id.ts';
 import type { Trunks } from './trunks/trunks.ts';
@@ -121,6 +121,9 @@ export interface PipelineOptions {
   readonly keyOverrides: KeyOverrides;
   /** Returns the instance that has the routing key with this digest in use, as far as this peer knows. */
   readonly holderOf: (digest: KeyDigest) => string | undefined;
+  /** Returns how a routing key is used at an instance, or undefined if only `keepersOf` that instance can know. */
+  readonly keyStateAt: (instance: string, digest: KeyDigest) => KeyState | undefined;
+  readonly keepersOf: (instance: string) => readonly string[];
 
   // The following features are absent in some peers, and in a dry run.
   /** Rejects or drops initial requests while this peer is overloaded. */

@@ -84,6 +84,8 @@ export interface LookupResults {
   readonly isKeyQueried?: boolean;
   /** The instance that has the routing key in use; undefined if there is none. */
   readonly holder?: string | undefined;
+  /** Whether the routing key is in use at its silent instance; undefined until that has been looked up. */
+  readonly isInUse?: boolean;
 }
 
 /** The result of querying other peers about a transaction. */

@@ -61,6 +61,8 @@ export class SimulatedLinks {
   readonly #blocked = new Map<string, number>();
   /** Simulates a failed transaction directory: all notifications between peers are lost, and no query gets a reply. */
   isDirectoryDown = false;
+  /** Returns the delay in ms of each copy of a `Tables` frame that arrives, so that a test can lose, repeat or reorder it. */
+  interceptTables: ((from: string, to: string, text: string) => readonly number[]) | undefined;
 
   constructor(options: LinksOptions) {
     this.#options = options;
@@ -166,10 +168,25 @@ export class SimulatedLinks {
         if (this.isDirectoryDown) hop.fate = 'lost';
         else this.#send(hop, ({ core }) => core.linkHandler.note(transaction, { ...assignment }));
       },
+      sendTables: (to, json) => this.#sendTables(from, to, json),
       ask: this.#askOf(own),
       openHttp: (to, ...exchange) => this.openHttp(from, to, ...exchange),
       clientGone: () => undefined,
     };
+  }
+
+  #sendTables(from: string, to: string, json: Buffer): boolean {
+    const { clock, trace } = this.#options;
+    const hop = trace.word('tables', from, to, '');
+    const intercepted = this.isDirectoryDown ? [] : this.interceptTables?.(from, to, String(json));
+    if (intercepted?.length === 0) hop.fate = 'lost';
+    return this.#send(hop, (end) => {
+      const arrive = (): void => end.core.linkHandler.tables(json);
+      for (const delayMs of intercepted ?? [0]) {
+        if (delayMs === 0) arrive();
+        else clock.after(delayMs, () => end.run(arrive));
+      }
+    });
   }
 
   /** Replaces the live members that a peer knows. A link comes up once both of its ends know each other. */

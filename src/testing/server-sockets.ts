@@ -27,7 +27,7 @@ interface SocketOwner {
   run(action: () => void): void;
 }
 
-const reason = 'connection refused';
+const reason = 'ECONNREFUSED';
 
 /** Replaces `io/upstream-sip/` in a simulation. Like those sockets, it reports traffic and errors to the monitors. */
 export class SimulatedServerSockets implements SipServerSockets {

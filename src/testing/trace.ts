@@ -7,7 +7,7 @@ export type Leg = 'outside' | 'link' | 'application';
 /**
  * The kind of a link frame that is not a SIP message, such as a directory entry (`note`), a query (`ask`) or its reply.
  */
-export type FrameKind = 'note' | 'ask' | 'answer' | 'http';
+export type FrameKind = 'note' | 'ask' | 'answer' | 'http' | 'tables';
 
 /** The outcome of one hop of a message. */
 export type Fate = 'arrived' | 'lost' | 'refused';

@@ -192,7 +192,7 @@ describe('a drain', () => {
     const drained = life.drained();
     pass(dialogLimits.earlyMs);
     assert.equal(await settled(drained), false);
-    pass(lifeLimits.sweepIntervalMs + 32_000 + lifeLimits.gossipDelayMs);
+    pass(1_000 + 32_000 + lifeLimits.gossipDelayMs);
     assert.equal(await settled(drained), true);
   });
 
@@ -201,7 +201,7 @@ describe('a drain', () => {
     life.joined();
     dialogs.request(invite, 1_000_000);
     const drained = life.drained();
-    pass(32_000 + lifeLimits.sweepIntervalMs + 32_000 + lifeLimits.gossipDelayMs);
+    pass(32_000 + 1_000 + 32_000 + lifeLimits.gossipDelayMs);
     assert.equal(await settled(drained), true);
   });
 

@@ -1,6 +1,7 @@
 import { Counters } from '../../src/base/counters.ts';
+import { CallCounts } from '../../src/calls/call-counts.ts';
 import { callCountLimits } from '../../src/calls/limits.ts';
-import { CallCountExchange } from '../../src/calls/call-count-exchange.ts';
+import { CallCountExchange } from '../../src/legacy/call-count-exchange.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
 import { parsed, type PipelineOverrides } from './pipeline-parts.ts';
 import { PipelinePeer, connected } from './pipeline-peer.ts';
@@ -33,12 +34,15 @@ export class CensusPeers {
   tick(): void {
     this.nowMs += callCountLimits.reportIntervalMs;
     for (const peer of this.peers.values()) peer.nowMs = this.nowMs;
-    for (const countExchange of this.countExchange.values()) countExchange.step();
+    for (const countExchange of this.countExchange.values()) {
+      countExchange.counts.tick(this.peers.size, this.nowMs);
+      countExchange.step();
+    }
   }
 
   hangUp(callId: string): void {
     const bye = parsed(request({ method: 'BYE', callId, toTag: 't', cseq: 2 }));
-    for (const { dialogs } of this.peers.values()) dialogs.request(bye, this.nowMs);
+    for (const { dialogs } of this.peers.values()) dialogs.observe(bye, 'to');
   }
 
   /** Calls of each instance that has a peer. */
@@ -49,6 +53,7 @@ export class CensusPeers {
   #censusOf(name: string): CallCountExchange {
     return new CallCountExchange({
       name,
+      counts: new CallCounts(),
       instance: name,
       ownCalls: () => this.peers.get(name)!.dialogs.size,
       isNeeded: () => true,

@@ -322,6 +322,8 @@ export function pipelineOptions(
     callsAtServers: new BoundedCache(dialogLimits.callsMax),
     keyOverrides: new KeyOverrides(),
     holderOf: ignore,
+    keyStateAt: () => 'unused',
+    keepersOf: () => [],
     keys: () => keys,
     view,
     memory: new TransactionMemory(),

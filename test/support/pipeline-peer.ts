@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { Counters } from '../../src/base/counters.ts';
 import type { KeyResult, Rules } from '../../src/dcr/index.ts';
 import type { Arrival } from '../../src/sip-proxy/arrival.ts';
-import { Dialogs } from '../../src/calls/dialogs.ts';
+import type { Dialogs } from '../../src/calls/dialogs.ts';
+import { loneTracker } from './lone-tracker.ts';
 import { returnedEnvelope, type Envelope } from '../../src/routing/envelope.ts';
 import { digestOf, KeyDeriver } from '../../src/routing/routing-key.ts';
 import { Pipeline } from '../../src/sip-proxy/pipeline.ts';
@@ -25,7 +26,7 @@ export class PipelinePeer extends RecordedPorts {
   readonly name: string;
   readonly counters: Counters = new Counters();
   readonly memory: TransactionMemory = new TransactionMemory();
-  readonly dialogs: Dialogs = new Dialogs(() => undefined);
+  readonly dialogs: Dialogs = loneTracker().dialogs;
   readonly pipeline: Pipeline;
   /** What the application here was given. */
   readonly served: Delivered[] = [];
@@ -51,7 +52,7 @@ export class PipelinePeer extends RecordedPorts {
         memory,
         keys: () => new KeyDeriver(this.rules),
         now: () => this.nowMs,
-        hasCall: (name) => this.dialogs.has(name, this.nowMs),
+        hasCall: (name) => this.dialogs.has(name),
         ...overrides,
       }),
     );
@@ -81,7 +82,7 @@ export class PipelinePeer extends RecordedPorts {
     if (envelope.instance === this.name && this.refuses) this.#untaken.push(message);
     else if (envelope.instance === this.name) {
       this.served.push(this.last);
-      this.dialogs.request(this.last.message, this.nowMs);
+      this.dialogs.observe(this.last.message, 'to');
     } else this.others.get(envelope.instance)?.pipeline.receiveRelayed(message, envelope);
     return true;
   }

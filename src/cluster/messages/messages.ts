@@ -266,6 +266,16 @@ export interface RoutingKeyQuery {
   readonly digest: KeyDigest;
 }
 
+/** A routing key has calls or connections (`active`), only a registration or a recent use (`idle`), or no use at all. */
+export type KeyState = 'active' | 'idle' | 'unused';
+
+/** Queries a keeper of an instance's shard for the {@link KeyState} of a routing key, which it returns as the digest. */
+export interface KeyUseQuery {
+  readonly kind: 'find-use';
+  readonly digest: KeyDigest;
+  readonly instance: string;
+}
+
 /** Queries which instance is the primary of a replicated session. */
 export interface PrimaryQuery {
   readonly kind: 'find-primary';
@@ -308,6 +318,7 @@ export type Query =
   | TransactionQuery
   | CallQuery
   | RoutingKeyQuery
+  | KeyUseQuery
   | PrimaryQuery
   | IssuerQuery
   | DetourQuery

@@ -33,6 +33,15 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
     encode: ({ digest }) => bare(digest),
     decode: (digest) => (isKeyDigest(digest) ? { kind: 'find-key', digest } : undefined),
   },
+  'find-use': {
+    prefix: 'u',
+    level: featureLevels.sharedTables,
+    encode: ({ digest, instance }) => fields(digest, instance, ''),
+    decode(digest, assignment) {
+      if (!isKeyDigest(digest) || assignment === undefined) return undefined;
+      return { kind: 'find-use', digest, instance: assignment.instance };
+    },
+  },
   // The sender omits the peers that cannot replicate, so that the others keep their sessions in a mixed cluster.
   'find-primary': {
     prefix: 'h',

@@ -1,4 +1,4 @@
-import type { Health } from '../../base/health.ts';
+import type { Extent, Health } from '../../base/health.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { gossipLimits } from '../../gossip/limits.ts';
 import { tagsBytes, type Member, type Tags } from '../../gossip/index.ts';
@@ -36,6 +36,7 @@ export interface Announcement {
   readonly jvmRoute?: string;
   /** The health of the instance's application; omitted while it is `up`. */
   readonly health?: Exclude<Health, 'up'>;
+  readonly extent?: Extent;
   /** The instance's pool; omitted for the default pool. */
   readonly pool?: string;
   /** Set if the peer's rules select pools. It changes only what older peers read; see {@link statusForOlderPeers}. */
@@ -91,8 +92,10 @@ export function announcementTags(announcement: Announcement): Record<string, str
 }
 
 /** Returns the gossip tags of the conditions that come and go while a peer runs. */
-function conditionTags({ isOverloaded, floatingSince }: Announcement): Record<string, string> {
+function conditionTags(announcement: Announcement): Record<string, string> {
+  const { isOverloaded, floatingSince, extent } = announcement;
   return {
+    ...(extent === undefined ? {} : { de: extentTags[extent] }),
     ...(isOverloaded === true ? { ol: '1' } : {}),
     ...(floatingSince === undefined ? {} : { fl: floatingSince.toString(36) }),
   };
@@ -164,6 +167,7 @@ const optionalTags = new Map([
   ['hr', 'heir'],
   ['ho', 'handover'],
   ['fl', 'floating addresses'],
+  ['de', 'extent of a failure'],
 ]);
 
 export interface FittedTags {
@@ -194,6 +198,7 @@ export function fitTags(wanted: Tags): FittedTags {
 }
 
 const healthTags = { avoided: '1', gone: '2' } as const;
+const extentTags = { suspicion: 's', http: 'h' } as const;
 
 /** Decodes gossip tags. Returns undefined for a member that is not a peer, such as a Serf observer. */
 export function readAnnouncement(tags: Readonly<Record<string, string>>): Announcement | undefined {
@@ -215,7 +220,7 @@ export function readAnnouncement(tags: Readonly<Record<string, string>>): Announ
     sipInternal: sip[2]!,
     sipTransport: announcedTransport(sip[1]!, tags['tls']),
     ...announcedServer(tags),
-    ...announcedHealth(tags['dn']),
+    ...announcedHealth(tags['dn'], tags['de']),
     ...announcedFailover(tags),
     ...announcedOverload(tags['ol']),
     ...announcedFloating(tags['fl']),
@@ -283,9 +288,14 @@ function announcedServer(
 }
 
 /** Decodes the health tag. An unknown value from a later version counts as `avoided`. */
-function announcedHealth(tag: string | undefined): Pick<Announcement, 'health'> {
+function announcedHealth(
+  tag?: string,
+  extentTag?: string,
+): Pick<Announcement, 'health' | 'extent'> {
   if (tag === undefined) return {};
-  return { health: tag === healthTags.gone ? 'gone' : 'avoided' };
+  if (tag === healthTags.gone) return { health: 'gone' };
+  const extent = (['suspicion', 'http'] as const).find((each) => extentTags[each] === extentTag);
+  return { health: 'avoided', ...(extent && { extent }) };
 }
 
 function announcedFailover(
@@ -313,18 +323,18 @@ function announcedDigest(
 /** The optional properties of an instance that affect routing, besides its weight. */
 export type Traits = Pick<
   Announcement,
-  'jvmRoute' | 'health' | 'pool' | 'priority' | 'group' | 'heir'
+  'jvmRoute' | 'health' | 'extent' | 'pool' | 'priority' | 'group' | 'heir'
 >;
 
 /**
  * Returns the optional routing properties ({@link Traits}) to announce, without those that have their default value.
  */
 export function traitsOf(traits: {
-  readonly [Name in keyof Traits]: Traits[Name] | 'up' | undefined;
+  readonly [Name in keyof Traits]?: Traits[Name] | 'up' | undefined;
 }): Traits {
-  const { jvmRoute, health, priority, group, heir } = traits;
+  const { jvmRoute, health, extent, priority, group, heir } = traits;
   const isUsual = (value: unknown): boolean => value === undefined || value === 'up' || value === 1;
-  const all = Object.entries({ jvmRoute, health, priority, group, heir });
+  const all = Object.entries({ jvmRoute, health, extent, priority, group, heir });
   const { pool = defaultPool } = traits;
   const unusual = Object.fromEntries(all.filter(([, value]) => !isUsual(value)));
   return pool === defaultPool ? unusual : { ...unusual, pool };

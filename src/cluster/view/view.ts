@@ -481,9 +481,10 @@ function ringLike(members: readonly RingMember[], known: Ring | undefined): Ring
  */
 function unavailabilityOf(member: AnnouncedMember): Unavailability | undefined {
   if (member.hasReturnedRequest === true) return { health: 'gone', cause: 'returned-request' };
-  const health = member.announced?.health;
-  if (health !== undefined) return { health, cause: 'reported' };
-  return member.state === 'suspect' ? { health: 'avoided', cause: 'suspected' } : undefined;
+  const { health, extent } = member.announced ?? {};
+  if (health !== undefined) return { health, cause: 'reported', ...(extent && { extent }) };
+  if (member.state !== 'suspect') return undefined;
+  return { health: 'avoided', cause: 'suspected', extent: 'suspicion' };
 }
 
 function recoveredOf(

@@ -11,7 +11,14 @@ import {
 } from '../../http/index.ts';
 import type { Envelope } from '../../routing/envelope.ts';
 import { laneKinds, reasonOf, resetCodes, type BodyPart, type FrameSink } from './frame.ts';
-import { readAnswer, readAsk, readNote, readToApplication, readToFlow } from './sip-frames.ts';
+import {
+  readAnswer,
+  readAsk,
+  readNote,
+  readTables,
+  readToApplication,
+  readToFlow,
+} from './sip-frames.ts';
 import { WireReader } from './wire-reader.ts';
 
 /** The reason why a batch could not be decoded. The frames before the error have already been delivered. */
@@ -66,7 +73,7 @@ export class BatchDecoder {
     let contents = 0;
     while (reader.more(end)) {
       const tag = reader.uint32(end);
-      if (tag > 0x7a || (tag & 7) !== 2) {
+      if (tag > 0x82 || (tag & 7) !== 2) {
         reader.skip(tag, end);
         if (!reader.faulty) this.#sink.unknown();
         continue;
@@ -135,6 +142,9 @@ export class BatchDecoder {
         break;
       case 0x7a:
         this.#clientGone(reader, end);
+        break;
+      case 0x82:
+        readTables(reader, end, this.#sink);
         break;
       default:
         reader.fail();

@@ -34,6 +34,7 @@ const tag = {
   toApplication: 0x6a,
   toFlow: 0x72,
   clientGone: 0x7a,
+  tables: 0x82,
 } as const;
 
 /**
@@ -108,6 +109,12 @@ export class BatchEncoder {
     this.#out.ascii(0x1a, transport);
     this.#out.ascii(0x22, address);
     this.#out.uint(0x28, port);
+    this.#end();
+  }
+
+  tables(json: Uint8Array): void {
+    this.#begin(tag.tables, bytesSize(json.length));
+    this.#out.bytes(0x0a, json);
     this.#end();
   }
 
@@ -265,14 +272,15 @@ export class BatchEncoder {
    * output buffer.
    */
   #begin(contentTag: number, bodySize: number): void {
-    const frameSize = 1 + varintSize(bodySize) + bodySize;
+    const frameSize = (contentTag < 0x80 ? 1 : 2) + varintSize(bodySize) + bodySize;
     const total = 1 + varintSize(frameSize) + frameSize;
     if (!this.#out.fits(total)) {
       this.flush();
       this.#out.newSlab(total);
     }
     this.#out.length(tag.frame, frameSize);
-    this.#out.length(contentTag, bodySize);
+    this.#out.varint(contentTag);
+    this.#out.varint(bodySize);
   }
 
   #end(): void {

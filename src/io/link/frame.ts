@@ -112,6 +112,7 @@ export interface SipFrameSink {
   toApplication(message: Buffer): void;
   toFlow(message: Buffer, flow: string, target: SipTarget | undefined): void;
   note(transaction: string, assignment: Assignment): void;
+  tables(json: Buffer): void;
   ask(id: number, transaction: string, proposal: Assignment | undefined): void;
   answer(id: number, assignment: Assignment | undefined): void;
   /** Called when the decoder has skipped a kind of frame that only a newer release knows. */

@@ -175,6 +175,10 @@ export class GrpcLinks implements Links {
     else lane.outbox.note(transaction, assignment, isShared);
   }
 
+  sendTables(peer: string, json: Buffer): boolean {
+    return this.#laneTo(peer)?.outbox.tables(json) === true;
+  }
+
   ask(questions: readonly PeerAsk[], answered: Answered): void {
     this.#context.queries.ask(questions, (peer) => this.#laneTo(peer), answered);
   }

@@ -161,6 +161,15 @@ export class Lane implements FrameSink {
     }
   }
 
+  tables(json: Buffer): void {
+    if (!this.#isLive('sip')) return;
+    try {
+      this.#context.handler.tables(json);
+    } catch (error) {
+      this.#handlerFailed(error);
+    }
+  }
+
   /** Replies to a query immediately on the same lane. If the handler throws, the reply is "not found". */
   ask(id: number, transaction: string, proposal: Assignment | undefined): void {
     if (!this.#isLive('sip')) return;

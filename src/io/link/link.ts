@@ -59,6 +59,8 @@ export interface Links {
    *   wait longer to be batched
    */
   sendNote(peer: string, transaction: string, assignment: Assignment, isShared?: boolean): void;
+  /** Sends a frame of the shared tables. Returns false if it was not sent. */
+  sendTables(peer: string, json: Buffer): boolean;
   /**
    * Queries several peers in parallel for the instance to which a SIP transaction is assigned. `answered` is called
    * exactly once, and never before this method returns. It receives the first assignment that a peer reports, or
@@ -107,6 +109,8 @@ export interface LinkHandler {
   toApplication(message: Buffer): void;
   /** Handles a request from another peer's application for a client flow of this peer. */
   toFlow(message: Buffer, flow: string, target: SipTarget | undefined): void;
+  /** Handles a frame of the shared tables. */
+  tables(json: Buffer): void;
   /** Handles a one-way `Note` frame, such as a directory entry. */
   note(transaction: string, assignment: Assignment): void;
   /**

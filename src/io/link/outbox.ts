@@ -129,6 +129,14 @@ export class Outbox {
     return true;
   }
 
+  /** Queues a `Tables` frame, which is dropped as early as a `Note`. Returns false if it was dropped. */
+  tables(json: Uint8Array): boolean {
+    if (!this.#takesSmall('link_note_drops', this.#limits.laneQueueNoteBytesMax)) return false;
+    this.#encoder.tables(json);
+    this.#schedule();
+    return true;
+  }
+
   /** Queues a query. Returns false if it was dropped. */
   ask(id: number, transaction: string, proposal: Assignment | undefined): boolean {
     if (!this.#takesSmall('link_ask_drops', this.#limits.laneQueueAskBytesMax)) return false;

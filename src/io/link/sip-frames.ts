@@ -54,13 +54,23 @@ export function readAnswer(reader: WireReader, end: number, sink: SipFrameSink):
 }
 
 export function readToApplication(reader: WireReader, end: number, sink: SipFrameSink): void {
-  let message = noBytes;
+  const message = readFirstField(reader, end);
+  if (!reader.faulty) sink.toApplication(message);
+}
+
+export function readTables(reader: WireReader, end: number, sink: SipFrameSink): void {
+  const json = readFirstField(reader, end);
+  if (!reader.faulty) sink.tables(json);
+}
+
+function readFirstField(reader: WireReader, end: number): Buffer {
+  let bytes = noBytes;
   while (reader.more(end)) {
     const tag = reader.uint32(end);
-    if (tag === 0x0a) message = reader.view(end);
+    if (tag === 0x0a) bytes = reader.view(end);
     else reader.skip(tag, end);
   }
-  if (!reader.faulty) sink.toApplication(message);
+  return bytes;
 }
 
 export function readToFlow(reader: WireReader, end: number, sink: SipFrameSink): void {

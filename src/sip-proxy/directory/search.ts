@@ -9,7 +9,7 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { UnansweredQueries } from './unanswered-queries.ts';
 import type { WaitingRequests } from './waiting-requests.ts';
-import type { Query } from '../../cluster/messages/index.ts';
+import type { KeyState, Query } from '../../cluster/messages/index.ts';
 import { callName } from '../../calls/call-names.ts';
 import { SharedRateLimiter } from '../../base/rate-limiter.ts';
 
@@ -108,6 +108,27 @@ export class Searcher {
     if (peers.length === 0 || this.#waiting.isFull()) return found(holder);
     const settle = this.#waiting.hold(message, transaction, (known) => found(known?.instance));
     this.search(peers, { kind: 'find-key', digest }, settle, arrival.address);
+  }
+
+  /**
+   * Finds out whether a routing key is in use at an instance. If no keeper of the instance responds, it may be.
+   *
+   * @param found Called exactly once, and synchronously if no query is sent.
+   */
+  findUse(
+    { message }: SipRequest,
+    transaction: string,
+    { instance, keyDigest: digest }: Assignment,
+    found: (isInUse: boolean) => void,
+  ): void {
+    const { keyStateAt, keepersOf, view, ports } = this.#options;
+    const state = keyStateAt(instance, digest);
+    if (state !== undefined || this.#waiting.isFull()) return found(state !== 'unused');
+    const settle = this.#waiting.hold(message, transaction, (answer) =>
+      found((answer?.keyDigest as KeyState | undefined) !== 'unused'),
+    );
+    const keepers = keepersOf(instance).filter((peer) => peer !== view().self);
+    ports.query(keepers, { kind: 'find-use', digest, instance }, settle);
   }
 
   /** Returns the instance that has a routing key in use, as far as this peer knows. */

@@ -36,6 +36,7 @@ import type {
 
 type SmallFrame =
   | { kind: 'to-application'; message: Buffer }
+  | { kind: 'tables'; message: Buffer }
   | { kind: 'to-flow'; message: Buffer; flow: string; target: SipTarget | undefined }
   | { kind: 'note'; transaction: string; assignment: Assignment }
   | { kind: 'ask'; id: number; transaction: string; claim: Assignment | undefined }
@@ -137,6 +138,7 @@ const frame: fc.Arbitrary<AnyFrame> = fc.oneof(
   fc.record({ kind: fc.constant('sip-request' as const), message: bytes(600), envelope }),
   fc.record({ kind: fc.constant('sip-response' as const), message: bytes(600) }),
   fc.record({ kind: fc.constant('to-application' as const), message: bytes(600) }),
+  fc.record({ kind: fc.constant('tables' as const), message: bytes(600) }),
   fc.record({
     kind: fc.constant('to-flow' as const),
     message: bytes(600),
@@ -197,6 +199,9 @@ function write(encoder: BatchEncoder, item: AnyFrame): void {
     case 'to-application':
       encoder.toApplication(item.message);
       break;
+    case 'tables':
+      encoder.tables(item.message);
+      break;
     case 'to-flow':
       encoder.toFlow(item.message, item.flow, item.target);
       break;
@@ -225,6 +230,9 @@ class Collector implements FrameSink {
   }
   toApplication(message: Buffer): void {
     this.frames.push({ kind: 'to-application', message });
+  }
+  tables(json: Buffer): void {
+    this.frames.push({ kind: 'tables', message: json });
   }
   toFlow(message: Buffer, flow: string, given: SipTarget | undefined): void {
     this.frames.push({ kind: 'to-flow', message, flow, target: given });
@@ -303,6 +311,8 @@ function toMessage(item: AnyFrame): Message {
       return { sipResponse: { message: item.message } };
     case 'to-application':
       return { toApplication: { message: item.message } };
+    case 'tables':
+      return { tables: { json: item.message } };
     case 'to-flow': {
       const { transport = '', address = '', port = 0 } = item.target ?? {};
       return { toFlow: { message: item.message, flow: item.flow, transport, address, port } };
@@ -471,7 +481,7 @@ describe('the codec of a link', () => {
   });
 
   it('passes over fields and frames of a later version', () => {
-    const frameOfLater = Buffer.from([0x0a, 0x05, 0x82, 0x01, 0x02, 0x08, 0x01]);
+    const frameOfLater = Buffer.from([0x0a, 0x05, 0x8a, 0x01, 0x02, 0x08, 0x01]);
     const fieldOfLater = Buffer.from([0x98, 0x06, 0x05]);
     const known = encode([{ kind: 'reset', exchange: 7, code: 'timeout' }])[0]!;
     const sink = new Collector();

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { callCountLimits, dialogLimits } from '../../src/calls/limits.ts';
 import { transactionLimits } from '../../src/sip/limits.ts';
 import { FullInstances } from '../../src/availability/full-instances.ts';
-import { ServerCalls } from '../../src/calls/server-calls.ts';
+import { ServerCalls } from '../../src/legacy/server-calls.ts';
 import { createRing } from '../../src/ring/index.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';

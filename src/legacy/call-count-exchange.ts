@@ -1,12 +1,11 @@
 import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
-import { callName, inviteOf } from './call-names.ts';
-import { callCountLimits } from './limits.ts';
+import { callName, inviteOf } from '../calls/call-names.ts';
+import { callCountLimits } from '../calls/limits.ts';
 import { hash64, type SipMessage } from '../sip/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
-import { CallCounts } from './call-counts.ts';
+import { exchangesCallCounts, type CallCounts } from '../calls/call-counts.ts';
 import { ServerCalls } from './server-calls.ts';
-import { featureLevels } from '../cluster/features.ts';
 import type { CallCount, CallEvent, CallEventReport } from '../cluster/messages/index.ts';
 
 /*
@@ -35,6 +34,7 @@ export interface CallCountExchangeParts {
    * sent.
    */
   readonly isNeeded: () => boolean;
+  readonly counts: CallCounts;
   readonly view: () => ClusterView;
   readonly counters: Counters;
   /** Returns monotonic time in ms. */
@@ -42,14 +42,9 @@ export interface CallCountExchangeParts {
   readonly notify: (peer: string, message: CallCount | CallEventReport) => void;
 }
 
-/** Returns whether all peers report call counts. */
-export function exchangesCallCounts({ level }: ClusterView): boolean {
-  return level >= featureLevels.callCounts;
-}
-
 /** Tracks the calls of remote servers and exchanges call counts with the other peers. */
 export class CallCountExchange {
-  readonly counts: CallCounts = new CallCounts();
+  readonly counts: CallCounts;
   readonly #parts: CallCountExchangeParts;
   readonly #calls = new ServerCalls();
   /** The hash that identifies this peer in the call counts that it reports to other peers. */
@@ -60,6 +55,7 @@ export class CallCountExchange {
 
   constructor(parts: CallCountExchangeParts) {
     this.#parts = parts;
+    this.counts = parts.counts;
     this.#reporter = hash64(parts.name);
   }
 
@@ -95,7 +91,6 @@ export class CallCountExchange {
     const { view, now } = this.#parts;
     const { instances } = view();
     const peers = [...instances.values()].filter(({ isServer }) => isServer !== true);
-    this.counts.tick(Math.max(peers.length, 1), now());
     this.#calls.sweep(now(), (event, instance) => this.#handOver(event, instance));
     if (this.isEnabled) this.#reportCounts(peers.map(({ name }) => name));
   }
@@ -103,6 +98,16 @@ export class CallCountExchange {
   /** The number of calls of each remote server that this peer tracks. */
   get trackedCalls(): ReadonlyMap<string, number> {
     return this.#calls.sizes;
+  }
+
+  /** Lists the running calls that this peer tracks. */
+  running(): Iterable<readonly [instance: string, event: CallEvent]> {
+    return this.#calls.running();
+  }
+
+  /** Adds a call that this peer has tracked in another way. */
+  adopt(instance: string, event: CallEvent): void {
+    if (this.isEnabled) this.#report(event, instance);
   }
 
   get isEnabled(): boolean {

@@ -5,11 +5,11 @@ import { Timer } from '../base/timer.ts';
 import type { HoldAnnouncement, HoldBasis, HoldsReset } from '../cluster/messages/index.ts';
 import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
 import { hash64 } from '../sip/index.ts';
-import { followsHolds, isSameHold, type Hold } from './holds.ts';
-import type { KeysInUse } from './keys-in-use.ts';
-import type { KeyOverrides } from './key-overrides.ts';
-import { leaseLimits } from './limits.ts';
-import type { OpenConnections } from './open-connections.ts';
+import { followsHolds, isSameHold, type Hold } from '../affinity/holds.ts';
+import type { KeysInUse } from '../affinity/keys-in-use.ts';
+import type { KeyOverrides } from '../affinity/key-overrides.ts';
+import { leaseLimits } from '../affinity/limits.ts';
+import type { OpenConnections } from '../affinity/open-connections.ts';
 
 export interface HoldAnnouncerParts {
   readonly keyOverrides: KeyOverrides;
@@ -97,13 +97,13 @@ export class HoldAnnouncer {
 
   receive(message: HoldAnnouncement | HoldsReset): void {
     if (message.kind === 'holds-reset') return this.#reset(message.reporter);
-    const { keyOverrides, connections } = this.#parts;
+    const { keyOverrides } = this.#parts;
     const { digest, reporter, instance, state, sinceMs } = message;
     if (state === 'calls-ended' || state === 'connections-ended') {
       const basis = state === 'calls-ended' ? 'calls' : 'connections';
       keyOverrides.holds.remove(digest, (hold) => isSameHold(hold, { reporter, instance, basis }));
-    } else if (state === 'moving') connections.follow(instance, digest);
-    else this.#store(digest, { reporter, instance, basis: state, sinceMs });
+    } else if (state !== 'moving')
+      this.#store(digest, { reporter, instance, basis: state, sinceMs });
     this.review(digest);
   }
 
@@ -132,11 +132,6 @@ export class HoldAnnouncer {
     if (sinceMs === undefined) return this.#release(digest, instance, 'connections');
     const isAvailable = acceptsNewSessions(this.#parts.view(), instance);
     this.#hold(digest, instance, isAvailable ? 'connections' : 'yielding', sinceMs);
-  }
-
-  /** Asks the other peers to close their connections of a room as well, so that all its clients move together. */
-  moving(instance: string, digest: KeyDigest): void {
-    this.#send(this.#peers, { digest, instance, state: 'moving', sinceMs: 0 });
   }
 
   stop(): void {

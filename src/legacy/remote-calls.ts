@@ -7,8 +7,8 @@ import type { KeyedCall } from '../cluster/messages/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
-import { ruleKeyOf, type KeysInUse } from './keys-in-use.ts';
-import { leaseLimits } from './limits.ts';
+import { ruleKeyOf, type KeysInUse } from '../affinity/keys-in-use.ts';
+import { leaseLimits } from '../affinity/limits.ts';
 
 export interface RemoteCallsParts {
   readonly keysOf: (instance: string) => KeysInUse;
@@ -100,9 +100,15 @@ export class RemoteCalls {
     }
   }
 
-  /** Removes the calls of a server that is gone. */
-  forget(instance: string): void {
-    for (const [name, call] of this.#calls) if (call.instance === instance) this.#end(name, '');
+  /** Removes the calls of the selected servers. */
+  forget(isSelected: (instance: string) => boolean): void {
+    for (const [name, call] of this.#calls)
+      if (isSelected(call.instance)) this.#end(name, call.invite);
+  }
+
+  *running(): Generator<KeyedCall> {
+    for (const [name, { instance, invite, digest }] of this.#calls)
+      yield { kind: 'keyed-call', instance, call: name.slice(0, -instance.length), invite, digest };
   }
 
   /** @param invite the rejected INVITE, or empty for a BYE. The rejection of a re-INVITE does not end the call. */

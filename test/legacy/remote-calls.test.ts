@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { KeysInUse } from '../../src/affinity/keys-in-use.ts';
 import { leaseLimits } from '../../src/affinity/limits.ts';
-import { RemoteCalls } from '../../src/affinity/remote-calls.ts';
+import { RemoteCalls } from '../../src/legacy/remote-calls.ts';
 
 it('tracks a new call of a remote server although ignored INVITEs have filled the table', () => {
   const ignore = (): undefined => undefined;

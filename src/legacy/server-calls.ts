@@ -1,4 +1,4 @@
-import { callCountLimits, dialogLimits } from './limits.ts';
+import { callCountLimits, dialogLimits } from '../calls/limits.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { own } from '../base/bounded-cache.ts';
 import type { CallEvent } from '../cluster/messages/index.ts';
@@ -35,6 +35,11 @@ export class ServerCalls {
   /** The number of running calls of each remote server. A count of 0 stays until {@link forgetEmpty} is called. */
   get sizes(): ReadonlyMap<string, number> {
     return this.#sizes;
+  }
+
+  *running(): Generator<readonly [instance: string, event: CallEvent]> {
+    for (const [name, call] of this.#calls)
+      if (isRunning(call)) yield [call.instance, eventOfCall(name, call)];
   }
 
   /** Removes the servers without calls from {@link sizes}. */

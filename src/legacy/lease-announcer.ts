@@ -1,16 +1,16 @@
 import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
-import { leaseLimits } from './limits.ts';
+import { leaseLimits } from '../affinity/limits.ts';
 import { mayServe, type ClusterView } from '../cluster/view/index.ts';
-import { isServing } from './holds.ts';
+import { isServing } from '../affinity/holds.ts';
 import {
   followsLeases,
   leasesApplyTo,
   precedes,
   type Lease,
   type KeyOverrides,
-} from './key-overrides.ts';
-import type { KeysInUse, KeyUse } from './keys-in-use.ts';
+} from '../affinity/key-overrides.ts';
+import type { KeysInUse, KeyUse } from '../affinity/keys-in-use.ts';
 import type { LeaseAnnouncement } from '../cluster/messages/index.ts';
 import { preferredRingVersions } from '../routing/instance-pool.ts';
 
@@ -85,9 +85,6 @@ export class LeaseAnnouncer {
     const seen = stateOf(view);
     if (seen === this.#seen) return;
     this.#seen = seen;
-    for (const keys of this.#parts.keys()) {
-      if (view.instances.get(keys.instance)?.health === 'gone') keys.clear();
-    }
     this.ownersChanged();
   }
 
@@ -128,19 +125,6 @@ export class LeaseAnnouncer {
       else if (isRestarted) own.restore(digest, sinceMs - this.#parts.originMs, now());
     }
     this.#store(lease);
-  }
-
-  /** Returns the instance that has a routing key in use, as far as this peer knows. */
-  holderOf(digest: KeyDigest): string | undefined {
-    const { keyOverrides, keys, view, now } = this.#parts;
-    const announced = keyOverrides.usedAt(digest, view());
-    if (announced !== undefined) return announced;
-    for (const own of keys()) {
-      const use = own.get(digest, now());
-      if (use === undefined) continue;
-      if (use.calls > 0 || leasesApplyTo(own.instance, view())) return own.instance;
-    }
-    return undefined;
   }
 
   /** Scans the next batch of routing keys. Call it at {@link dueMs}. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../src/base/counters.ts';
 import { leaseLimits } from '../../src/affinity/limits.ts';
-import { LeaseAnnouncer } from '../../src/affinity/lease-announcer.ts';
+import { LeaseAnnouncer } from '../../src/legacy/lease-announcer.ts';
 import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import { KeysInUse } from '../../src/affinity/keys-in-use.ts';

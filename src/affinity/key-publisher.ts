@@ -1,0 +1,139 @@
+import type { Clock } from '../base/clock.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
+import type { SharedTables } from '../cluster/tables/index.ts';
+import { acceptsNewSessions, mayServe, type ClusterView } from '../cluster/view/index.ts';
+import { isServing } from './holds.ts';
+import type { Activity, InstanceKeys } from './instance-keys.ts';
+import { leasesApplyTo, precedes, type KeyOverrides } from './key-overrides.ts';
+import type { KeysInUse } from './keys-in-use.ts';
+import { leaseLimits } from './limits.ts';
+import type { ActivityKind, PublishedKeys } from './published-keys.ts';
+import { isLater } from './registrations.ts';
+
+export interface KeyPublisherParts {
+  readonly tables: Pick<SharedTables, 'owns' | 'isCaughtUp'>;
+  readonly keyOverrides: KeyOverrides;
+  readonly instanceKeys: InstanceKeys;
+  readonly published: PublishedKeys;
+  /** The calls of each instance whose shard this peer keeps, and the recent uses that this peer has seen. */
+  readonly keys: ReadonlyMap<string, KeysInUse>;
+  readonly view: () => ClusterView;
+  readonly clock: Clock & { readonly unixMs: () => number };
+  /** Returns the time at which an instance last returned after it was declared down, or 0. */
+  readonly returnedUnixMs: (instance: string) => number;
+}
+
+/**
+ * Decides which routing keys all peers must know about. A key at the instance that the ring names costs no broadcast.
+ * It is published only while the ring names another instance, while its instance is unavailable, or while something
+ * published points elsewhere. The last case lets calls at the ring's choice win against a lease from a short outage.
+ *
+ * The decision depends only on the present tables, so it can be repeated at any time and by a new owner.
+ */
+export class KeyPublisher {
+  readonly #parts: KeyPublisherParts;
+
+  constructor(parts: KeyPublisherParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Brings what is published about a routing key at an instance up to date.
+   *
+   * @param mayChange false to add only what is missing. Two owners that disagree would otherwise answer each other's
+   *   changes without a pause.
+   */
+  review(instance: string, digest: KeyDigest, mayChange = true): void {
+    const { tables, view } = this.#parts;
+    this.#reviewLease(instance, digest);
+    if (!tables.owns(instance)) return;
+    const isException = isServing(instance, view()) && this.#isException(instance, digest);
+    const isSure = mayChange && tables.isCaughtUp(instance);
+    // A stray connection is sent back to an unavailable instance only if all peers know that its room is there.
+    const isWanted = isException || !acceptsNewSessions(view(), instance);
+    for (const kind of ['calls', 'connections'] as const)
+      this.#reviewActivity({ instance, digest, kind }, isWanted, isSure);
+    this.#reviewRegistration(instance, digest, isException, isSure);
+  }
+
+  /** Returns how a routing key is active at an instance whose shard this peer keeps. */
+  activityOf(instance: string, digest: KeyDigest, kind: ActivityKind): Activity | undefined {
+    const { keys, instanceKeys, clock, returnedUnixMs } = this.#parts;
+    if (kind === 'connections') return instanceKeys.connectionsOf(instance, digest);
+    const use = keys.get(instance)?.get(digest, clock.now());
+    if (use === undefined || use.calls === 0) return undefined;
+    // Calls from before an outage may be gone, so they rank behind those that began elsewhere during the outage.
+    const sinceMs = Math.max(this.#unixMsOf(use.sinceMs), returnedUnixMs(instance));
+    return { basis: 'calls', sinceMs };
+  }
+
+  #isException(instance: string, digest: KeyDigest): boolean {
+    const { keyOverrides, view } = this.#parts;
+    if (view().instances.size < 2) return false;
+    if (keyOverrides.ownerOf(digest, view()) !== instance) return true;
+    return keyOverrides.size > 0 && keyOverrides.pointsElsewhere(digest, instance);
+  }
+
+  #reviewActivity(
+    { instance, digest, kind }: { instance: string; digest: KeyDigest; kind: ActivityKind },
+    isWanted: boolean,
+    isSure: boolean,
+  ): void {
+    const { published, returnedUnixMs } = this.#parts;
+    const known = published.activityOf(instance, digest, kind);
+    if (known === undefined ? !isWanted : !isSure) return;
+    const activity = this.activityOf(instance, digest, kind);
+    const set = (next?: Activity): void => published.setActivity(instance, digest, kind, next);
+    if (known === undefined) return activity && set(activity);
+    const isDue = known.ageMs >= leaseLimits.repeatMs;
+    // An entry outlasts its reason for a while, so that the clients that it has sent back can find the room.
+    if (activity === undefined || (isDue && !isWanted)) return set();
+    const sinceMs = Math.max(known.sinceMs, kind === 'calls' ? returnedUnixMs(instance) : 0);
+    if (isDue || known.basis !== activity.basis || known.sinceMs !== sinceMs)
+      set({ basis: activity.basis, sinceMs });
+  }
+
+  #reviewRegistration(
+    instance: string,
+    digest: KeyDigest,
+    isException: boolean,
+    isSure: boolean,
+  ): void {
+    const { published, instanceKeys } = this.#parts;
+    const own = instanceKeys.registrationOf(instance, digest);
+    const known = published.registrationOf(digest);
+    if (own === undefined) {
+      if (isSure && known?.instance === instance) published.setRegistration(digest, undefined);
+    } else if (known !== undefined && !isLater(own, known)) {
+      if (known.instance !== instance) instanceKeys.deleteRegistration(instance, digest);
+    } else if (isException) published.setRegistration(digest, own);
+    else if (known?.instance === instance && known.soleClient !== own.soleClient)
+      published.setRegistration(digest, own);
+  }
+
+  /** Any peer publishes a lease for the recent uses that it has seen itself. */
+  #reviewLease(instance: string, digest: KeyDigest): void {
+    const { keys, keyOverrides, published, clock } = this.#parts;
+    const use = keys.get(instance)?.get(digest, clock.now());
+    const lifeMs = (use?.untilMs ?? 0) - clock.now();
+    if (use === undefined || lifeMs <= 0) return;
+    const view = this.#parts.view();
+    if (!leasesApplyTo(instance, view) || !mayServe(view, instance, digest)) return;
+    const lease = { digest, instance, sinceMs: this.#unixMsOf(use.sinceMs) };
+    const known = keyOverrides.leaseOf(digest, view);
+    if (known !== undefined && known.instance !== instance) {
+      // An idle peer cannot know whether a remote server has lost its sessions meanwhile.
+      if (instance === view.instance && precedes(lease, known)) published.setLease(lease, lifeMs);
+      return;
+    }
+    if (view.instances.size < 2 || keyOverrides.ownerOf(digest, view) === instance) return;
+    const leftMs = known === undefined ? 0 : published.leaseLeftMs(digest);
+    if (leftMs < Math.min(leaseLimits.repeatMs, lifeMs - leaseLimits.reviewDelayMs))
+      published.setLease({ ...lease, sinceMs: known?.sinceMs ?? lease.sinceMs }, lifeMs);
+  }
+
+  #unixMsOf(monotonicMs: number): number {
+    const { clock } = this.#parts;
+    return Math.round(clock.unixMs() - clock.now() + monotonicMs);
+  }
+}

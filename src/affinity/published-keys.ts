@@ -1,0 +1,142 @@
+import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
+import { globalShard, type SharedTable, type SharedTables } from '../cluster/tables/index.ts';
+import type { HoldBasis } from '../cluster/messages/index.ts';
+import { isSameHold } from './holds.ts';
+import type { Activity } from './instance-keys.ts';
+import type { KeyOverrides, Lease } from './key-overrides.ts';
+import { leaseLimits, registrationLimits } from './limits.ts';
+import type { Registration } from './registrations.ts';
+
+/** Calls and connections are published apart, because connections may have to ignore the calls. */
+export type ActivityKind = 'calls' | 'connections';
+
+type ActiveEntry = readonly [basis: HoldBasis, sinceUnixMs: number];
+type LeaseEntry = readonly [instance: string, sinceUnixMs: number, lifeMs: number];
+type RegistrationEntry = readonly [
+  instance: string,
+  atUnixMs: number,
+  expiresSeconds: number,
+  soleClient: string,
+];
+
+export interface PublishedKeysParts {
+  readonly tables: SharedTables;
+  readonly keyOverrides: KeyOverrides;
+  readonly counters: Counters;
+  readonly now: () => number;
+  readonly onChange: (digest: KeyDigest) => void;
+}
+
+/** The reporter of a hold that comes from the global shard. */
+const reporter = '';
+
+/** The routing keys that are in use away from the ring's choice. Every peer has them, and copies them into `KeyOverrides`. */
+export class PublishedKeys {
+  readonly #parts: PublishedKeysParts;
+  readonly #active: SharedTable<ActiveEntry>;
+  readonly #leases: SharedTable<LeaseEntry>;
+  readonly #registrations: SharedTable<RegistrationEntry>;
+
+  constructor(parts: PublishedKeysParts) {
+    const { tables, counters } = parts;
+    this.#parts = parts;
+    const limit = {
+      entriesMax: leaseLimits.leasesMax,
+      onEvicted: () => counters.count('claims', 'full'),
+    };
+    this.#active = tables.define<ActiveEntry>({
+      name: 'active-keys',
+      ...limit,
+      lifeMs: () => leaseLimits.lifeMs,
+      onChange: ({ key, value }) => this.#copyActivity(key, value),
+    });
+    this.#leases = tables.define<LeaseEntry>({
+      name: 'leases',
+      ...limit,
+      lifeMs: ([, , lifeMs]) => lifeMs,
+      onChange: ({ key, value }) => this.#copyLease(key as KeyDigest, value),
+    });
+    this.#registrations = tables.define<RegistrationEntry>({
+      name: 'registered-keys',
+      entriesMax: registrationLimits.keysMax,
+      onEvicted: () => counters.count('claims', 'registrations-full'),
+      lifeMs: ([, , expiresSeconds]) => expiresSeconds * 1_000,
+      onChange: ({ key }) => this.#copyRegistration(key as KeyDigest),
+    });
+  }
+
+  /** Returns a published activity, with the time since it was last written. */
+  activityOf(
+    instance: string,
+    digest: KeyDigest,
+    kind: ActivityKind,
+  ): (Activity & { readonly ageMs: number }) | undefined {
+    if (this.#parts.keyOverrides.holds.of(digest).length === 0) return undefined;
+    const key = `${digest} ${kind} ${instance}`;
+    const entry = this.#active.get(globalShard, key);
+    return (
+      entry && { basis: entry[0], sinceMs: entry[1], ageMs: this.#active.ageMs(globalShard, key) }
+    );
+  }
+
+  setActivity(instance: string, digest: KeyDigest, kind: ActivityKind, activity?: Activity): void {
+    const entry: ActiveEntry | null = activity ? [activity.basis, activity.sinceMs] : null;
+    this.#active.set(globalShard, `${digest} ${kind} ${instance}`, entry);
+  }
+
+  /** Returns the time for which the published lease of a routing key still lasts. */
+  leaseLeftMs(digest: KeyDigest): number {
+    const lifeMs = this.#leases.get(globalShard, digest)?.[2];
+    return lifeMs === undefined ? 0 : lifeMs - this.#leases.ageMs(globalShard, digest);
+  }
+
+  setLease({ digest, instance, sinceMs }: Lease, lifeMs: number): void {
+    this.#parts.counters.count('claims', 'told');
+    this.#leases.set(globalShard, digest, [instance, sinceMs, Math.round(lifeMs)]);
+  }
+
+  /** Returns a published registration with its remaining lifetime. */
+  registrationOf(digest: KeyDigest): Registration | undefined {
+    const entry = this.#registrations.get(globalShard, digest);
+    if (entry === undefined) return undefined;
+    const [instance, atMs, seconds, soleClient] = entry;
+    const expiresSeconds = seconds - this.#registrations.ageMs(globalShard, digest) / 1_000;
+    return { digest, instance, atMs, expiresSeconds, soleClient };
+  }
+
+  setRegistration(digest: KeyDigest, registration: Registration | undefined): void {
+    if (registration === undefined) return this.#registrations.delete(globalShard, digest);
+    const { instance, atMs, expiresSeconds, soleClient } = registration;
+    this.#registrations.set(globalShard, digest, [instance, atMs, expiresSeconds, soleClient]);
+  }
+
+  /** Copies all entries into `KeyOverrides` again, after those have been cleared. */
+  copyAll(): void {
+    for (const [key, entry] of this.#active.entriesOf(globalShard)) this.#copyActivity(key, entry);
+    for (const [key, entry] of this.#leases.entriesOf(globalShard))
+      this.#copyLease(key as KeyDigest, entry);
+    for (const [key] of this.#registrations.entriesOf(globalShard))
+      this.#copyRegistration(key as KeyDigest);
+  }
+
+  #copyActivity(key: string, entry: ActiveEntry | undefined): void {
+    const { keyOverrides, now, onChange } = this.#parts;
+    const [digest, kind, instance] = key.split(' ') as [KeyDigest, ActivityKind, string];
+    const named = { reporter, instance, basis: entry?.[0] ?? kind };
+    if (entry === undefined) keyOverrides.holds.remove(digest, (hold) => isSameHold(hold, named));
+    else keyOverrides.holds.put(digest, { ...named, sinceMs: entry[1] }, now());
+    onChange(digest);
+  }
+
+  #copyLease(digest: KeyDigest, entry: LeaseEntry | undefined): void {
+    const { keyOverrides, now, onChange } = this.#parts;
+    keyOverrides.setLease(digest, entry && { instance: entry[0], sinceMs: entry[1] }, now());
+    onChange(digest);
+  }
+
+  #copyRegistration(digest: KeyDigest): void {
+    this.#parts.keyOverrides.registrations.replace(digest, this.registrationOf(digest));
+    this.#parts.onChange(digest);
+  }
+}

@@ -1,0 +1,137 @@
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
+import { transactionLimits } from '../sip/limits.ts';
+import { dialogLimits } from './limits.ts';
+
+/*
+ * The state of one call, which comprises all INVITE transactions and dialogs with the same Call-ID at one instance.
+ *
+ * Different peers see different messages of a call, in any order and some of them twice. Each message therefore only
+ * advances one leg, which is an INVITE or a dialog, and two states merge by taking the later stage of each leg.
+ */
+
+/** The stages of an INVITE, and then those of a dialog. Each leg only moves to stages that sort later. */
+export const stages = {
+  /** The INVITE has no response yet. */
+  trying: 'a',
+  ringing: 'b',
+  cancelled: 'c',
+  /** An older peer has reported the INVITE, and it is unknown whether the call was answered. */
+  presumed: 'd',
+  rejected: 'e',
+  /** The 2xx has no ACK yet. */
+  answered: 'f',
+  confirmed: 'g',
+  ended: 'h',
+} as const;
+
+export type Stage = (typeof stages)[keyof typeof stages];
+
+/** An INVITE to the instance, an INVITE from the instance, or a dialog. */
+export type LegKind = 'i' | 'o' | 'd';
+
+/** A call as the shared table stores it. A message that does not show a member leaves it empty or 0. */
+export type Call = readonly [
+  /** The legs in sorted order. Each one is its kind, a hash of 13 characters and its stage. */
+  legs: string,
+  /** The digest of the routing key that a rule or plug-in gave the call. */
+  digest: KeyDigest,
+  /** The Call-ID, truncated if it is very long. It lets an operator find a call that delays a drain. */
+  callId: string,
+  beganUnixMs: number,
+  /** Changes when a message restarts the lifetime of the call. */
+  refreshedUnixMs: number,
+  /** 1 if the instance has forwarded the INVITE as a proxy, so that the call does not terminate there. */
+  isProxied: 0 | 1,
+];
+
+const idLength = 14;
+const legLength = idLength + 1;
+
+/**
+ * An INVITE without a response expires with the caller's Timer B (RFC 3261 section 17.1.1.2). A cancelled one expires
+ * after the same time (section 9.1), and so does a 2xx without an ACK (section 13.3.1.4).
+ */
+const lifetimesMs: Readonly<Record<string, number>> = {
+  [stages.trying]: transactionLimits.timeoutMs,
+  [stages.ringing]: dialogLimits.earlyMs,
+  [stages.cancelled]: transactionLimits.timeoutMs,
+  [stages.presumed]: dialogLimits.confirmedMs,
+  [stages.rejected]: 0,
+  [stages.answered]: transactionLimits.timeoutMs,
+  [stages.confirmed]: dialogLimits.confirmedMs,
+  [stages.ended]: 0,
+};
+
+/** @param id a `hash64`, or empty if the INVITE has no branch */
+export function legOf(kind: LegKind, id: string, stage: Stage): string {
+  return kind + (id || '0'.repeat(idLength - 1)) + stage;
+}
+
+/** Returns a state that contributes nothing but legs. */
+export function withLegs(legs: string): Call {
+  return [legs, noDigest, '', 0, 0, 0];
+}
+
+export function isAnswered([legs]: Call): boolean {
+  return legs.startsWith('d');
+}
+
+/** Returns the stage of the leg that `leg` names, or undefined if the call has no such leg. */
+export function stageOf([legs]: Call, leg: string): string | undefined {
+  const id = leg.slice(0, idLength);
+  for (let at = 0; at < legs.length; at += legLength)
+    if (legs.startsWith(id, at)) return legs[at + idLength];
+  return undefined;
+}
+
+/** Returns the legs of a call, each moved to a final stage or from `answered` to `confirmed`. */
+export function advanced([legs]: Call, to: 'over' | 'confirmed'): string {
+  const stageFor = (leg: string): Stage => {
+    if (to === 'confirmed') return stages.confirmed;
+    return leg.startsWith('d') ? stages.ended : stages.rejected;
+  };
+  return split(legs)
+    .map((leg) => leg.slice(0, idLength) + stageFor(leg))
+    .join('');
+}
+
+/**
+ * Returns the time for which a call lasts without a further message, which is 0 if it has ended. Only the legs of the
+ * first kind count. An instance that forks an incoming INVITE thus ends the call by rejecting it, even if a fork never
+ * responds.
+ */
+export function lifeMsOf([legs]: Call): number {
+  let lifeMs = 0;
+  for (let at = 0; at < legs.length && legs[at] === legs[0]; at += legLength)
+    lifeMs = Math.max(lifeMs, lifetimesMs[legs[at + idLength]!]!);
+  return lifeMs;
+}
+
+export function mergeCalls(known: Call, other: Call): Call {
+  const merged: Call = [
+    mergeLegs(known[0], other[0]),
+    known[1] > other[1] ? known[1] : other[1],
+    known[2] > other[2] ? known[2] : other[2],
+    Math.min(known[3] || other[3], other[3] || known[3]),
+    Math.max(known[4], other[4]),
+    known[5] || other[5],
+  ];
+  return merged.every((member, at) => member === known[at]) ? known : merged;
+}
+
+/** Once a call has a dialog, its INVITEs no longer matter, so that re-INVITEs leave no trace. */
+function mergeLegs(known: string, other: string): string {
+  const [isKnownAnswered, isOtherAnswered] = [known.startsWith('d'), other.startsWith('d')];
+  if (isKnownAnswered !== isOtherAnswered) return isKnownAnswered ? known : other;
+  const isOneLeg = known.length === legLength && other.length === legLength;
+  if (isOneLeg && known.startsWith(other.slice(0, idLength))) return known > other ? known : other;
+  const sorted = [...split(known), ...split(other)].sort();
+  const legs = sorted.filter((leg, at) => !sorted[at + 1]?.startsWith(leg.slice(0, idLength)));
+  const isOver = (leg: string): number => Number(lifetimesMs[leg[idLength]!] === 0);
+  const kept = legs.toSorted((one, next) => isOver(one) - isOver(next));
+  return kept.slice(0, dialogLimits.forksMax).sort().join('');
+}
+
+function split(legs: string): string[] {
+  return legs.match(/.{15}/g) ?? [];
+}

@@ -1,0 +1,105 @@
+import type { KeysInUse } from '../affinity/keys-in-use.ts';
+import type { Counters } from '../base/counters.ts';
+import { noDigest } from '../base/key-digest.ts';
+import type { SharedTable, SharedTables, TableChange } from '../cluster/tables/index.ts';
+import { advanced, isAnswered, lifeMsOf, mergeCalls, withLegs, type Call } from './call-state.ts';
+import { Dialogs, type Coverage, type DialogsParts } from './dialogs.ts';
+import { dialogLimits } from './limits.ts';
+import { RecentNames } from './recent-names.ts';
+import { ServerHistory } from './server-history.ts';
+
+/*
+ * Tracks the calls of all instances: incoming and outgoing, ringing and answered, of sidecar and of remote servers.
+ *
+ * The proxy is stateless, but four features need to know which calls exist: a drain waits for them to end, a request
+ * without a stamp is routed to the instance that has its call, `least-calls` and `callsMax` need their number, and a
+ * call keeps its routing key at its instance. All four read this table.
+ *
+ * Each peer records the messages that pass it (dialogs.ts). The calls of an instance are in that instance's shard of the
+ * shared tables, so they outlive the peer that saw them. A call whose end is never seen expires (call-state.ts), and a
+ * server that restarts loses all its calls (server-history.ts).
+ */
+
+export interface CallTrackerParts {
+  /** The name of the local instance, and how much of its traffic passes this process. */
+  readonly instance: string;
+  readonly coverage: Coverage;
+  readonly tables: SharedTables;
+  readonly clock: DialogsParts['clock'];
+  readonly counters: Counters;
+  readonly keysOf: (instance: string) => KeysInUse;
+  /** Called when {@link ServerHistory.returnedUnixMs} has changed for an instance. */
+  readonly onReturn: () => void;
+}
+
+export class CallTracker {
+  /** The calls of the local instance. */
+  readonly own: Dialogs;
+  readonly history: ServerHistory;
+  readonly #parts: CallTrackerParts;
+  readonly #calls: SharedTable<Call>;
+  readonly #dialogsParts: DialogsParts;
+  readonly #dialogs = new Map<string, Dialogs>();
+
+  constructor(parts: CallTrackerParts) {
+    const { instance, coverage, tables, clock, counters, onReturn } = parts;
+    this.#parts = parts;
+    this.#calls = tables.define<Call>({
+      name: 'calls',
+      entriesMax: dialogLimits.callsMax,
+      onEvicted: () => counters.count('dialogs_forgotten', 'calls-full'),
+      lifeMs: lifeMsOf,
+      merge: mergeCalls,
+      onChange: (change) => this.#changed(change),
+    });
+    this.history = new ServerHistory({
+      ...{ tables, clock, counters, onReturn },
+      onRestart: (server) => {
+        for (const [name, call] of this.#calls.entriesOf(server))
+          this.#endIfLost(server, name, call);
+      },
+    });
+    const rung = new RecentNames(dialogLimits.ringingMax, dialogLimits.ringingRefreshMs);
+    this.#dialogsParts = { calls: this.#calls, clock, rung };
+    this.#dialogs.set(instance, (this.own = new Dialogs(instance, coverage, this.#dialogsParts)));
+  }
+
+  of(instance: string): Dialogs {
+    let dialogs = this.#dialogs.get(instance);
+    if (dialogs === undefined)
+      this.#dialogs.set(instance, (dialogs = new Dialogs(instance, 'some', this.#dialogsParts)));
+    return dialogs;
+  }
+
+  /** Lists the calls of an instance by their `callName`. */
+  callsOf(instance: string): Iterable<readonly [name: string, call: Call]> {
+    return this.#calls.entriesOf(instance);
+  }
+
+  /** Releases what this peer has allocated for instances that have left the cluster. */
+  retain(isPresent: (instance: string) => boolean): void {
+    for (const [instance, dialogs] of this.#dialogs)
+      if (dialogs !== this.own && !isPresent(instance)) this.#dialogs.delete(instance);
+  }
+
+  #changed({ shard: instance, key, value, before }: TableChange<Call>): void {
+    const { keysOf, tables, clock } = this.#parts;
+    const [digest, former] = [value?.[1] ?? noDigest, before?.[1] ?? noDigest];
+    if (digest !== former) {
+      const nowMs = clock.now();
+      // Only the owner lets the routing key linger, or every keeper would publish the same lease.
+      if (former !== '')
+        keysOf(instance).callEnded(former, isAnswered(before!) && tables.owns(instance), nowMs);
+      const ageMs = value?.[3] ? Math.max(0, clock.unixMs() - value[3]) : 0;
+      if (digest !== '') keysOf(instance).callBegan(digest, nowMs, nowMs - ageMs);
+    }
+    if (value !== undefined && before === undefined) this.#endIfLost(instance, key, value);
+  }
+
+  /** Ends a call of which nothing was seen after its server's port was closed. */
+  #endIfLost(instance: string, name: string, call: Call): void {
+    const restartAgeMs = this.history.restartAgeMs(instance);
+    if (restartAgeMs < Infinity && this.#calls.ageMs(instance, name) > restartAgeMs)
+      this.#calls.merge(instance, name, withLegs(advanced(call, 'over')), false);
+  }
+}

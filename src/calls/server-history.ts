@@ -1,0 +1,89 @@
+import type { Counters } from '../base/counters.ts';
+import { globalShard, type SharedTable, type SharedTables } from '../cluster/tables/index.ts';
+import { dialogLimits } from './limits.ts';
+
+export interface ServerHistoryParts {
+  readonly tables: SharedTables;
+  readonly clock: { readonly unixMs: () => number };
+  readonly counters: Counters;
+  readonly onRestart: (instance: string) => void;
+  readonly onReturn: () => void;
+}
+
+/** The keys of the entries in an instance's shard. Each value is the Unix time in ms at which it was written. */
+const restart = 'restart';
+const returned = 'returned';
+const whole = 'whole';
+
+/**
+ * Records the events that decide how far the tracked calls of an instance can be trusted. Any peer may notice them,
+ * while the keepers of the instance's shard are idle.
+ *
+ * If all keepers fail together, the shard is lost, and its successor looks like that of a server without calls. To tell
+ * the two apart, the shard has the entry `whole`, and the global shard has an entry for each instance that has had calls.
+ */
+export class ServerHistory {
+  readonly #parts: ServerHistoryParts;
+  readonly #events: SharedTable<number>;
+
+  constructor(parts: ServerHistoryParts) {
+    const { tables, counters, onRestart, onReturn } = parts;
+    this.#parts = parts;
+    this.#events = tables.define<number>({
+      name: 'history',
+      entriesMax: dialogLimits.historyMax,
+      onEvicted: () => counters.count('shared_tables', 'history-full'),
+      lifeMs: () => dialogLimits.confirmedMs + dialogLimits.historyRenewalMs,
+      onChange({ shard, key, value }) {
+        if (value === undefined || shard === globalShard) return;
+        if (key === restart) onRestart(shard);
+        else if (key === returned) onReturn();
+      },
+    });
+  }
+
+  /** Records that the port of an instance's SIP server is closed. It has no calls now, so their count is complete. */
+  portClosed(instance: string): void {
+    this.#write(instance, restart);
+    this.#write(instance, whole);
+  }
+
+  /** Records that an instance serves again after it was declared down. */
+  returned(instance: string): void {
+    this.#write(instance, returned);
+  }
+
+  /** Records that an instance may have calls that no peer has tracked. */
+  missedCalls(instance: string): void {
+    if (this.#events.get(globalShard, instance) === undefined) this.#write(globalShard, instance);
+  }
+
+  /** Returns the time since the port of an instance was last seen closed, or Infinity. */
+  restartAgeMs(instance: string): number {
+    return this.#events.ageMs(instance, restart);
+  }
+
+  /** Returns the time at which an instance last returned, or 0. Its earlier calls may have ended unseen. */
+  returnedUnixMs(instance: string): number {
+    return this.#events.get(instance, returned) ?? 0;
+  }
+
+  /** Whether the shard that this peer keeps has all calls that have passed the cluster. */
+  isComplete(instance: string): boolean {
+    if (!this.#parts.tables.isCaughtUp(instance)) return false;
+    const hasHadCalls = this.#events.get(globalShard, instance) !== undefined;
+    return !hasHadCalls || this.#events.get(instance, whole) !== undefined;
+  }
+
+  /** Must be called periodically by the owner of an instance's shard while the instance has calls. */
+  hasCalls(instance: string): void {
+    if (this.#events.ageMs(globalShard, instance) < dialogLimits.historyRenewalMs) return;
+    if (!this.isComplete(instance)) return;
+    this.#write(instance, whole);
+    this.#write(globalShard, instance);
+  }
+
+  #write(shard: string, key: string): void {
+    this.#events.set(shard, key, Math.round(this.#parts.clock.unixMs()));
+  }
+}

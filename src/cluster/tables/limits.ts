@@ -1,0 +1,29 @@
+/** Limits of the tables that peers share. Each table names its own maximum size. */
+export const tableLimits = {
+  /** The number of hosts that keep the shard of an instance, in a cluster of at most `smallClusterHosts` hosts. */
+  smallClusterCopies: 3,
+  smallClusterHosts: 8,
+  /** The number of hosts that keep the shard of an instance in a larger cluster. */
+  copies: 2,
+  /** The longest time for which a change that is not urgent waits for others, so that they share a frame. */
+  batchMs: 100,
+  /** The interval at which a peer compares its shards with other keepers. */
+  compareMs: 2_000,
+  /** The number of digests into which a shard is divided. A repair sends all entries of the buckets that differ. */
+  buckets: 256,
+  /** The size above which no further entry is added to a frame, and the pause before the next frame to that peer. */
+  frameCharactersMax: 32_768,
+  framePauseMs: 5,
+  /** The number of shards whose bucket digests fit into one frame. */
+  shardsPerFrame: 8,
+  /** The interval at which entries expire, and at which a handover without an acknowledgement is repeated. */
+  sweepMs: 1_000,
+  /** The number of entries of one table that each sweep checks for expiry. */
+  sweepEntries: 20_000,
+  /** The time for which a tombstone is kept. It covers the retransmissions of a SIP transaction (RFC 3261 timer B). */
+  tombstoneMs: 32_000,
+  /** The time for which a tombstone is kept while a peer is away, because that peer may still have the entry. */
+  awayTombstoneMs: 3_600_000,
+  /** The time after which a new keeper assumes that it has received its shard. */
+  catchUpMs: 3_000,
+} as const;

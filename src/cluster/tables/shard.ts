@@ -1,0 +1,107 @@
+import { OldestFirstMap } from '../../base/oldest-first-map.ts';
+import { hashInto } from '../../sip/index.ts';
+import { tableLimits } from './limits.ts';
+
+/** One entry of a shared table. It is updated in place, so a queue sends the latest state once. */
+export interface Entry<Value = unknown> {
+  readonly table: string;
+  readonly shard: Shard;
+  readonly key: string;
+  /** Of two states, the one with the higher version wins. */
+  version: number;
+  /** Null if the entry was deleted. */
+  value: Value | null;
+  /** False for a tombstone, which is kept only so that older states of the entry cannot return. */
+  isLive: boolean;
+  /** The monotonic time of the last change. Peers exchange it as an age, so their clocks need not agree. */
+  changedAtMs: number;
+  /** Counts the changes at this peer, so that an acknowledgement can be matched with the state that was sent. */
+  changes: number;
+  /** The entry's part of its bucket's digest; 0 if it has none yet. */
+  hash: number;
+  /** The index of the entry's bucket; -1 until it is needed. */
+  bucket: number;
+}
+
+/** The entries of one table in one shard, each oldest first. */
+export interface Section<Value = unknown> {
+  readonly live: OldestFirstMap<string, Entry<Value>>;
+  readonly tombstones: OldestFirstMap<string, Entry<Value>>;
+}
+
+const halves = new Int32Array(2);
+
+/**
+ * The entries of all tables that have the same keepers, and their digests. Tombstones are no part of a digest, because
+ * each peer removes them on its own.
+ */
+export class Shard {
+  readonly name: string;
+  readonly sections: Map<string, Section> = new Map();
+  /** The time since which this peer is a keeper; undefined if it only stores entries until it has handed them over. */
+  keptSinceMs: number | undefined;
+  #digests: Int32Array | undefined;
+  /** The entries that have changed since the last digest. Most short calls end before they are ever hashed. */
+  #unhashed: Entry[] = [];
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  get isEmpty(): boolean {
+    return [...this.sections.values()].every((each) => each.live.size + each.tombstones.size === 0);
+  }
+
+  /** The digest of each bucket. */
+  get digests(): Int32Array {
+    const digests = (this.#digests ??= new Int32Array(tableLimits.buckets));
+    for (const entry of this.#unhashed) {
+      if (!entry.isLive || entry.hash !== 0) continue;
+      hashInto(halves, [entry.table, entry.key, JSON.stringify([entry.version, entry.value])]);
+      entry.hash = halves[1]! || 1;
+      digests[bucketOf(entry)]! ^= entry.hash;
+    }
+    this.#unhashed = [];
+    return digests;
+  }
+
+  /** The digest of the whole shard, which is 0 if it has no live entry. */
+  get total(): number {
+    return this.digests.reduce((total, digest) => total ^ digest, 0);
+  }
+
+  sectionOf<Value>(table: string): Section<Value> {
+    let section = this.sections.get(table);
+    if (section === undefined) {
+      section = { live: new OldestFirstMap(Infinity), tombstones: new OldestFirstMap(Infinity) };
+      this.sections.set(table, section);
+    }
+    return section as Section<Value>;
+  }
+
+  /** Updates the digests after an entry has changed or has been removed. */
+  changed(entry: Entry): void {
+    if (entry.hash !== 0) this.#digests![bucketOf(entry)]! ^= entry.hash;
+    entry.hash = 0;
+    if (entry.isLive) this.#unhashed.push(entry);
+  }
+
+  /** Hashes the changed entries now, because they would pile up at a peer that compares nothing. */
+  compact(): void {
+    if (this.#unhashed.length > 0) void this.digests;
+  }
+
+  /** Lists all entries, including tombstones. */
+  *entries(): Generator<Entry> {
+    for (const { live, tombstones } of this.sections.values()) {
+      yield* live.values();
+      yield* tombstones.values();
+    }
+  }
+}
+
+export function bucketOf(entry: Entry): number {
+  if (entry.bucket >= 0) return entry.bucket;
+  hashInto(halves, [entry.key]);
+  return (entry.bucket = (halves[1]! >>> 8) % tableLimits.buckets);
+}

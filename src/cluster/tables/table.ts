@@ -1,0 +1,264 @@
+import { own } from '../../base/own-text.ts';
+import { tableLimits } from './limits.ts';
+import type { Entry, Section, Shard } from './shard.ts';
+
+/** The rules of one shared table. A value must survive a round trip through JSON. */
+export interface TableDefinition<Value> {
+  /** The name of the table on the wire. It must not change after a release. */
+  readonly name: string;
+  /** The maximum number of live entries at one peer. Above it, the oldest entry of the largest shard is deleted. */
+  readonly entriesMax: number;
+  readonly onEvicted: () => void;
+  /** Returns the time for which a value lasts after its last change. With 0, the value is kept as a tombstone. */
+  readonly lifeMs: (value: Value) => number;
+  /**
+   * Combines two values of a table that is written with {@link SharedTable.merge}. The result must not depend on the
+   * order or the repetition of calls, and must be `known` itself if `other` adds nothing.
+   */
+  readonly merge?: (known: Value, other: Value) => Value;
+  /** Called for each change in a shard that this peer keeps. An undefined value stands for no live entry. */
+  readonly onChange?: (change: TableChange<Value>) => void;
+}
+
+export interface TableChange<Value> {
+  readonly shard: string;
+  readonly key: string;
+  readonly value: Value | undefined;
+  readonly before: Value | undefined;
+}
+
+/** The state of an entry, as a peer writes or receives it. */
+export type EntryState<Value> = Pick<Entry<Value>, 'version' | 'value' | 'changedAtMs'>;
+
+/** What a table needs from the set of all tables. */
+export interface TableHost {
+  readonly shards: ReadonlyMap<string, Shard>;
+  readonly now: () => number;
+  readonly unixMs: () => number;
+  readonly keeps: (shard: string) => boolean;
+  /** Returns a shard, and creates it if this peer has none of its entries yet. */
+  readonly shardOf: (name: string) => Shard;
+  /** Sends a changed entry to the other keepers of its shard. */
+  readonly publish: (entry: Entry, isUrgent: boolean) => void;
+}
+
+/** One shared table. Any peer may write any entry, but it can read only the shards that it keeps. */
+export class SharedTable<Value> {
+  readonly #definition: TableDefinition<Value>;
+  readonly #host: TableHost;
+  #liveCount = 0;
+  #tombstoneCount = 0;
+  #sweep: Iterator<Entry<Value>, undefined> | undefined;
+
+  constructor(definition: TableDefinition<Value>, host: TableHost) {
+    this.#definition = definition;
+    this.#host = host;
+  }
+
+  keeps(shard: string): boolean {
+    return this.#host.keeps(shard);
+  }
+
+  get(shard: string, key: string): Value | undefined {
+    return this.#keptSection(shard)?.live.get(key)?.value ?? undefined;
+  }
+
+  /** Returns the time since a live entry last changed, or Infinity if there is none. */
+  ageMs(shard: string, key: string): number {
+    return this.#host.now() - (this.#keptSection(shard)?.live.get(key)?.changedAtMs ?? -Infinity);
+  }
+
+  sizeOf(shard: string): number {
+    return this.#keptSection(shard)?.live.size ?? 0;
+  }
+
+  /** Lists the live entries of a shard in the order in which they arrived. The table may change meanwhile. */
+  *entriesOf(shard: string): Generator<readonly [key: string, value: Value], undefined> {
+    for (const [key, { value }] of this.#keptSection(shard)?.live ?? []) yield [key, value!];
+  }
+
+  /** Replaces an entry. Of concurrent writes, the later one wins. */
+  set(shard: string, key: string, value: Value | null, isUrgent = true): void {
+    const { shardOf, unixMs, now } = this.#host;
+    const stored = shardOf(shard);
+    // The write must win against the known state even if that came from a peer whose clock is ahead.
+    const version = Math.max(Math.round(unixMs()), (this.#find(stored, key)?.version ?? 0) + 1);
+    this.#write(stored, key, { version, value, changedAtMs: now() }, isUrgent);
+  }
+
+  delete(shard: string, key: string): void {
+    this.set(shard, key, null);
+  }
+
+  /** Removes a live entry without a tombstone. That lasts only in a shard that no other peer keeps. */
+  forget(shard: string, key: string): void {
+    const entry = this.#keptSection(shard)?.live.get(key);
+    if (entry !== undefined) this.remove(entry);
+  }
+
+  /** Combines an entry with a further value, so that peers which each see a part of the facts need not read first. */
+  merge(shard: string, key: string, value: Value, isUrgent = true): void {
+    const { shardOf, now } = this.#host;
+    this.#write(shardOf(shard), key, { version: 0, value, changedAtMs: now() }, isUrgent);
+  }
+
+  /** Applies a state that was written here or elsewhere. Returns the entry if it has changed. */
+  apply(shard: Shard, key: string, state: EntryState<Value>): Entry | undefined {
+    const known = this.#find(shard, key);
+    const value = known === undefined ? state.value : this.#winner(known, state);
+    if (known?.value === value && state.version <= known.version) return undefined;
+    const entry = known ?? this.#create(shard, key);
+    const before = entry.isLive ? entry.value! : undefined;
+    const isLive = value !== null && this.#definition.lifeMs(value) > 0;
+    // A live entry keeps its place, so that the oldest one is evicted first.
+    if (known === undefined || !isLive || !entry.isLive) this.#move(entry, isLive, !known);
+    entry.version = Math.max(entry.version, state.version);
+    entry.value = value;
+    entry.changedAtMs = Math.max(entry.changedAtMs, state.changedAtMs);
+    entry.changes++;
+    shard.changed(entry);
+    this.#report(entry, isLive ? value : undefined, before);
+    if (this.#liveCount > this.#definition.entriesMax) this.#evict();
+    if (this.#tombstoneCount > this.#definition.entriesMax) this.#dropOldestTombstone();
+    return entry;
+  }
+
+  /** Removes an entry at this peer only. */
+  remove(entry: Entry): void {
+    const { live, tombstones } = this.#sectionOf(entry.shard);
+    const wasLive = entry.isLive;
+    const entries = wasLive ? live : tombstones;
+    if (entries.get(entry.key) !== entry) return;
+    entries.delete(entry.key);
+    if (!wasLive) return void this.#tombstoneCount--;
+    this.#liveCount--;
+    entry.isLive = false;
+    entry.shard.changed(entry);
+    this.#report(entry, undefined, entry.value as Value);
+  }
+
+  /** Reports the entries of a shard as added or removed, because this peer begins or ceases to keep it. */
+  replay(shard: Shard, isAdded: boolean): void {
+    const { onChange } = this.#definition;
+    for (const { key, value } of [...this.#sectionOf(shard).live.values()]) {
+      const [after, before] = isAdded ? [value!, undefined] : [undefined, value!];
+      onChange?.({ shard: shard.name, key, value: after, before });
+    }
+  }
+
+  /** Expires the next batch of live entries, and removes the tombstones that were written before a given time. */
+  sweep(tombstonesBeforeMs: number): void {
+    if (this.#liveCount + this.#tombstoneCount === 0) return;
+    for (const shard of this.#host.shards.values()) {
+      const section = shard.sections.get(this.#definition.name);
+      section?.live.releaseIterator();
+      section?.tombstones.releaseIterator();
+      for (const entry of section?.tombstones.values() ?? []) {
+        if (entry.changedAtMs > tombstonesBeforeMs) break;
+        this.remove(entry);
+      }
+    }
+    const nowMs = this.#host.now();
+    this.#sweep ??= this.#liveEntries();
+    for (let scanned = 0; scanned < tableLimits.sweepEntries; scanned++) {
+      const entry = this.#sweep.next().value;
+      if (entry === undefined) return void (this.#sweep = undefined);
+      if (nowMs - entry.changedAtMs >= this.#definition.lifeMs(entry.value!))
+        this.#expire(entry, nowMs);
+    }
+  }
+
+  /** Every keeper expires an entry by itself. A merged entry leaves no tombstone, because a late fact may revive it. */
+  #expire(entry: Entry<Value>, changedAtMs: number): void {
+    const { shard, key, version } = entry;
+    if (version === 0) this.remove(entry);
+    else this.apply(shard, key, { version, value: null, changedAtMs });
+  }
+
+  *#liveEntries(): Generator<Entry<Value>, undefined> {
+    for (const shard of this.#host.shards.values()) {
+      const section = shard.sections.get(this.#definition.name) as Section<Value> | undefined;
+      if (section !== undefined) yield* section.live.values();
+    }
+  }
+
+  #write(shard: Shard, key: string, state: EntryState<Value>, isUrgent: boolean): void {
+    const entry = this.apply(shard, key, state);
+    if (entry !== undefined) this.#host.publish(entry, isUrgent);
+  }
+
+  #winner(known: Entry<Value>, { version, value }: EntryState<Value>): Value | null {
+    if (version !== known.version) return version > known.version ? value : known.value;
+    if (value === null || known.value === null) return null;
+    const { merge } = this.#definition;
+    if (merge !== undefined) return merge(known.value, value);
+    return JSON.stringify(value) > JSON.stringify(known.value) ? value : known.value;
+  }
+
+  #create(shard: Shard, key: string): Entry<Value> {
+    return {
+      table: this.#definition.name,
+      shard,
+      key: own(key),
+      version: 0,
+      value: null,
+      isLive: false,
+      changedAtMs: -Infinity,
+      changes: 0,
+      hash: 0,
+      bucket: -1,
+    };
+  }
+
+  /** Makes an entry the newest live entry or the newest tombstone. */
+  #move(entry: Entry<Value>, isLive: boolean, isNew: boolean): void {
+    const { live, tombstones } = this.#sectionOf(entry.shard);
+    if (!isNew) {
+      (entry.isLive ? live : tombstones).delete(entry.key);
+      if (entry.isLive) this.#liveCount--;
+      else this.#tombstoneCount--;
+    }
+    (isLive ? live : tombstones).set(entry.key, entry);
+    if (isLive) this.#liveCount++;
+    else this.#tombstoneCount++;
+    entry.isLive = isLive;
+  }
+
+  #report({ shard, key }: Entry, value: Value | undefined, before: Value | undefined): void {
+    if (shard.keptSinceMs === undefined || (value === undefined && before === undefined)) return;
+    this.#definition.onChange?.({ shard: shard.name, key, value, before });
+  }
+
+  /** The eviction is a write like any other, because a repair would otherwise bring the entry back. */
+  #evict(): void {
+    const { live } = this.#largest('live');
+    const oldest = live.evict();
+    live.set(oldest.key, oldest);
+    this.#definition.onEvicted();
+    this.set(oldest.shard.name, oldest.key, null, false);
+  }
+
+  #dropOldestTombstone(): void {
+    this.#largest('tombstones').tombstones.evict();
+    this.#tombstoneCount--;
+  }
+
+  #largest(part: keyof Section): Section<Value> {
+    const sections = Array.from(this.#host.shards.values(), (shard) => this.#sectionOf(shard));
+    return sections.reduce((most, each) => (each[part].size > most[part].size ? each : most));
+  }
+
+  #find(shard: Shard, key: string): Entry<Value> | undefined {
+    const { live, tombstones } = this.#sectionOf(shard);
+    return live.get(key) ?? tombstones.get(key);
+  }
+
+  #sectionOf(shard: Shard): Section<Value> {
+    return shard.sectionOf<Value>(this.#definition.name);
+  }
+
+  #keptSection(name: string): Section<Value> | undefined {
+    const shard = this.#host.shards.get(name);
+    return shard?.keptSinceMs === undefined ? undefined : this.#sectionOf(shard);
+  }
+}

@@ -1,0 +1,112 @@
+import { sharesTables } from '../affinity/key-overrides.ts';
+import { isServing } from '../affinity/holds.ts';
+import { Timer } from '../base/timer.ts';
+import { callName, dialogOf } from '../calls/call-names.ts';
+import type { Direction } from '../calls/dialogs.ts';
+import { callCountLimits } from '../calls/limits.ts';
+import type { Envelope } from '../routing/envelope.ts';
+import type { SipMessage } from '../sip/index.ts';
+import type { ClusterNode } from './cluster-node.ts';
+
+type Node = Pick<
+  ClusterNode,
+  'instance' | 'world' | 'view' | 'tables' | 'tracker' | 'legacy' | 'servers'
+>;
+
+/** Passes the messages of all instances, and the changes of their health, to the call tracker. */
+export class CallTracking {
+  readonly #node: Node;
+  readonly #timer: Timer;
+  /** Whether each instance was serving in the previous view. */
+  #wasServing = new Map<string, boolean>();
+  /** The instances whose SIP port this peer has found closed. */
+  readonly #closed = new Set<string>();
+
+  constructor(node: Node) {
+    const { clock } = node.world;
+    this.#node = node;
+    this.#timer = new Timer(clock, () => this.#tick());
+    this.#timer.set(clock.now() + callCountLimits.reportIntervalMs);
+  }
+
+  /** @param envelope the envelope of a request to the instance */
+  observe(instance: string, message: SipMessage, direction: Direction, envelope?: Envelope): void {
+    const { instance: own, tracker, legacy, view } = this.#node;
+    const { announcers } = legacy;
+    if (instance === own) {
+      if (message.method === 'BYE') announcers?.ownBye(message);
+      return tracker.own.observe(message, direction, envelope);
+    }
+    if (direction === 'from') announcers?.receivedFrom(instance, message);
+    else if (view().instances.get(instance)?.isServer === true)
+      announcers?.sentTo(instance, message, envelope);
+    if (sharesTables(view())) tracker.of(instance).observe(message, direction, envelope);
+  }
+
+  /** Observes that a request could not be delivered to an instance after all. */
+  undelivered(instance: string, request: SipMessage): void {
+    const { instance: own, tracker, legacy, view } = this.#node;
+    if (instance !== own) legacy.announcers?.undelivered(instance, request);
+    if (instance === own || sharesTables(view())) tracker.of(instance).undelivered(request);
+  }
+
+  /** Ends a call although its BYE has not reached its instance. */
+  missedBye(instance: string, bye: SipMessage): void {
+    const { instance: own, tracker, legacy, view } = this.#node;
+    if (instance === own) legacy.announcers?.ownBye(bye);
+    else legacy.announcers?.missedBye(instance, bye);
+    if (instance === own || sharesTables(view()))
+      tracker.of(instance).ended(callName(bye.callId), dialogOf(bye));
+  }
+
+  /** Must be called when the health checks have a new result for an instance. */
+  healthChanged(instance: string): void {
+    const { instance: own, world, tracker, view } = this.#node;
+    const wasClosed = this.#closed.delete(instance);
+    const { closedPort } = world.sipServers?.check(instance) ?? {};
+    // A firewall looks the same to a peer that has never reached the server.
+    if (closedPort === undefined || (closedPort === 'never-open' && instance !== own)) return;
+    this.#closed.add(instance);
+    // An error that has waited while this process was paused says nothing about the calls that began meanwhile.
+    if (wasClosed || world.sip.stalls.isResuming()) return;
+    if (instance === own || sharesTables(view())) tracker.history.portClosed(instance);
+  }
+
+  viewChanged(): void {
+    const { tracker } = this.#node;
+    const view = this.#node.view();
+    const before = this.#wasServing;
+    const names = new Set([...view.instances.keys(), ...before.keys()]);
+    this.#wasServing = new Map([...names].map((name) => [name, isServing(name, view)]));
+    for (const [name, serves] of this.#wasServing) {
+      const hasReturned = serves && before.get(name) === false && sharesTables(view);
+      if (hasReturned && this.#judges(name)) tracker.history.returned(name);
+    }
+  }
+
+  stop(): void {
+    this.#timer.stop();
+  }
+
+  /** Only a remote server can be down for one peer alone. About any other instance, its keepers know as much. */
+  #judges(instance: string): boolean {
+    const { tables, servers } = this.#node;
+    return tables.keeps(instance) || servers.servers.some(({ name }) => name === instance);
+  }
+
+  #tick(): void {
+    const { world, tables, tracker, view } = this.#node;
+    const { instances, departed } = view();
+    this.#timer.set(world.clock.now() + callCountLimits.reportIntervalMs);
+    tracker.retain((name) => instances.has(name));
+    const mayReturn = new Set(departed.values());
+    for (const name of this.#wasServing.keys())
+      if (!instances.has(name) && !mayReturn.has(name)) this.#wasServing.delete(name);
+    if (!sharesTables(view())) return;
+    for (const name of tables.keptInstances()) {
+      const hasServer = instances.get(name)?.applications[0] !== undefined;
+      if (hasServer && tables.owns(name) && tracker.of(name).size > 0)
+        tracker.history.hasCalls(name);
+    }
+  }
+}
