@@ -13,6 +13,8 @@ export interface Hold {
   readonly basis: HoldBasis;
   /** The Unix time in ms at which the use began. */
   readonly sinceMs: number;
+  /** Set if none of the calls is answered. A call that rings in vain must not take a conference's routing key. */
+  readonly isRinging?: boolean;
 }
 
 export interface StoredHold extends Hold {
@@ -78,10 +80,10 @@ export class Holds {
   put(digest: KeyDigest, hold: Hold, nowMs: number): boolean {
     const known = this.#holds.get(digest);
     if (known === undefined && this.#holds.size >= leaseLimits.leasesMax) return false;
-    const { reporter, instance, basis, sinceMs } = hold;
+    const { reporter, instance } = hold;
     const names = { reporter: own(reporter), instance: own(instance) };
     const others = (known ?? none).filter((each) => !isSameHold(each, hold));
-    this.#holds.set(own(digest), [...others, { ...names, basis, sinceMs, receivedMs: nowMs }]);
+    this.#holds.set(own(digest), [...others, { ...hold, ...names, receivedMs: nowMs }]);
     return true;
   }
 
@@ -104,6 +106,7 @@ export function isSameHold(one: Hold, other: Omit<Hold, 'sinceMs'>): boolean {
 
 function outranks(one: Hold, other: Hold): boolean {
   if (one.basis !== other.basis) return ranks[one.basis] < ranks[other.basis];
+  if (!one.isRinging !== !other.isRinging) return other.isRinging === true;
   if (one.sinceMs !== other.sinceMs) return one.sinceMs < other.sinceMs;
   return one.instance < other.instance;
 }

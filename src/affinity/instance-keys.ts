@@ -16,7 +16,7 @@ type Room = readonly [
 type Binding = readonly [atUnixMs: number, expiresSeconds: number, soleClient: string];
 
 /** How a routing key is active at an instance, and since which Unix time in ms. */
-export type Activity = Pick<Hold, 'basis' | 'sinceMs'>;
+export type Activity = Pick<Hold, 'basis' | 'sinceMs' | 'isRinging'>;
 
 export interface InstanceKeysParts {
   readonly self: { readonly name: string; readonly epoch: number };

@@ -64,7 +64,7 @@ export class KeyPublisher {
     if (use === undefined || use.calls === 0) return undefined;
     // Calls from before an outage may be gone, so they rank behind those that began elsewhere during the outage.
     const sinceMs = Math.max(this.#unixMsOf(use.sinceMs), returnedUnixMs(instance));
-    return { basis: 'calls', sinceMs };
+    return { basis: 'calls', sinceMs, isRinging: !use.answered };
   }
 
   #isException(instance: string, digest: KeyDigest): boolean {
@@ -89,8 +89,8 @@ export class KeyPublisher {
     // An entry outlasts its reason for a while, so that the clients that it has sent back can find the room.
     if (activity === undefined || (isDue && !isWanted)) return set();
     const sinceMs = Math.max(known.sinceMs, kind === 'calls' ? returnedUnixMs(instance) : 0);
-    if (isDue || known.basis !== activity.basis || known.sinceMs !== sinceMs)
-      set({ basis: activity.basis, sinceMs });
+    const isSame = known.basis === activity.basis && !known.isRinging === !activity.isRinging;
+    if (isDue || !isSame || known.sinceMs !== sinceMs) set({ ...activity, sinceMs });
   }
 
   #reviewRegistration(

@@ -14,6 +14,8 @@ export interface KeyUse {
   sinceMs: number;
   /** The number of current calls with this routing key. */
   calls: number;
+  /** How many of them are known to be answered. */
+  answered?: number;
   /** The time until which the routing key stays in use even without calls. */
   untilMs: number;
 }
@@ -34,7 +36,7 @@ export class KeysInUse {
   /**
    * @param begun Called when a routing key comes into use.
    * @param full Called when a new routing key finds the table full.
-   * @param callsChanged Called when the first call of a routing key has begun, or its last call has ended.
+   * @param callsChanged Called when a routing key has got its first call or answered call, or has lost its last one.
    */
   constructor(
     instance: string,
@@ -77,6 +79,15 @@ export class KeysInUse {
       known.sinceMs = Math.min(known.sinceMs, sinceMs);
     }
     if (known === undefined || known.calls === 1) this.#callsChanged?.(digest);
+  }
+
+  /** Records that a current call was answered, or that an answered one is about to end. */
+  countAnswered(digest: KeyDigest, change: 1 | -1): void {
+    const use = this.#uses.get(digest);
+    if (use === undefined) return;
+    use.answered = (use.answered ?? 0) + change;
+    const isFirstOrLast = change > 0 ? use.answered === 1 : use.answered === 0 && use.calls > 1;
+    if (isFirstOrLast) this.#callsChanged?.(digest);
   }
 
   /** @param wasAnswered The call was answered, so its routing key stays in use for a while in case callers return. */

@@ -11,7 +11,7 @@ import type { Registration } from './registrations.ts';
 /** Calls and connections are published apart, because connections may have to ignore the calls. */
 export type ActivityKind = 'calls' | 'connections';
 
-type ActiveEntry = readonly [basis: HoldBasis, sinceUnixMs: number];
+type ActiveEntry = readonly [basis: HoldBasis, sinceUnixMs: number, isRinging: boolean];
 type LeaseEntry = readonly [instance: string, sinceUnixMs: number, lifeMs: number];
 type RegistrationEntry = readonly [
   instance: string,
@@ -75,13 +75,12 @@ export class PublishedKeys {
     if (this.#parts.keyOverrides.holds.of(digest).length === 0) return undefined;
     const key = `${digest} ${kind} ${instance}`;
     const entry = this.#active.get(globalShard, key);
-    return (
-      entry && { basis: entry[0], sinceMs: entry[1], ageMs: this.#active.ageMs(globalShard, key) }
+    return (entry && { ...activityFrom(entry), ageMs: this.#active.ageMs(globalShard, key) }
     );
   }
 
   setActivity(instance: string, digest: KeyDigest, kind: ActivityKind, activity?: Activity): void {
-    const entry: ActiveEntry | null = activity ? [activity.basis, activity.sinceMs] : null;
+    const entry: ActiveEntry | null = activity ? [activity.basis, activity.sinceMs, activity.isRinging === true] : null;
     this.#active.set(globalShard, `${digest} ${kind} ${instance}`, entry);
   }
 
@@ -125,7 +124,7 @@ export class PublishedKeys {
     const [digest, kind, instance] = key.split(' ') as [KeyDigest, ActivityKind, string];
     const named = { reporter, instance, basis: entry?.[0] ?? kind };
     if (entry === undefined) keyOverrides.holds.remove(digest, (hold) => isSameHold(hold, named));
-    else keyOverrides.holds.put(digest, { ...named, sinceMs: entry[1] }, now());
+    else keyOverrides.holds.put(digest, { ...named, ...activityFrom(entry) }, now());
     onChange(digest);
   }
 
@@ -139,4 +138,8 @@ export class PublishedKeys {
     this.#parts.keyOverrides.registrations.replace(digest, this.registrationOf(digest));
     this.#parts.onChange(digest);
   }
+}
+
+function activityFrom([basis, sinceMs, isRinging]: ActiveEntry): Activity {
+  return { basis, sinceMs, isRinging };
 }

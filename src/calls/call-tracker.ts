@@ -82,18 +82,29 @@ export class CallTracker {
       if (dialogs !== this.own && !isPresent(instance)) this.#dialogs.delete(instance);
   }
 
-  #changed({ shard: instance, key, value, before }: TableChange<Call>): void {
+  #changed(change: TableChange<Call>): void {
+    const { shard: instance, key, value, before } = change;
+    if ((value?.[1] ?? before?.[1]) !== '') this.#countKey(change);
+    if (value !== undefined && before === undefined) this.#endIfLost(instance, key, value);
+  }
+
+  /** A call learns its routing key late if its response is recorded before its INVITE. */
+  #countKey({ shard: instance, value, before }: TableChange<Call>): void {
     const { keysOf, tables, clock } = this.#parts;
     const [digest, former] = [value?.[1] ?? noDigest, before?.[1] ?? noDigest];
-    if (digest !== former) {
-      const nowMs = clock.now();
+    const wasAnswered = former !== '' && isAnswered(before!);
+    const nowMs = clock.now();
+    if (digest !== former && former !== '') {
+      if (wasAnswered) keysOf(instance).countAnswered(former, -1);
       // Only the owner lets the routing key linger, or every keeper would publish the same lease.
-      if (former !== '')
-        keysOf(instance).callEnded(former, isAnswered(before!) && tables.owns(instance), nowMs);
-      const ageMs = value?.[3] ? Math.max(0, clock.unixMs() - value[3]) : 0;
-      if (digest !== '') keysOf(instance).callBegan(digest, nowMs, nowMs - ageMs);
+      keysOf(instance).callEnded(former, wasAnswered && tables.owns(instance), nowMs);
     }
-    if (value !== undefined && before === undefined) this.#endIfLost(instance, key, value);
+    if (digest !== former && digest !== '') {
+      const ageMs = value![3] === 0 ? 0 : Math.max(0, clock.unixMs() - value![3]);
+      keysOf(instance).callBegan(digest, nowMs, nowMs - ageMs);
+    }
+    if (digest !== '' && isAnswered(value!) && (digest !== former || !wasAnswered))
+      keysOf(instance).countAnswered(digest, 1);
   }
 
   /** Ends a call of which nothing was seen after its server's port was closed. */

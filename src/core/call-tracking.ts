@@ -1,5 +1,4 @@
 import { sharesTables } from '../affinity/key-overrides.ts';
-import { isServing } from '../affinity/holds.ts';
 import { Timer } from '../base/timer.ts';
 import { callName, dialogOf } from '../calls/call-names.ts';
 import type { Direction } from '../calls/dialogs.ts';
@@ -10,15 +9,15 @@ import type { ClusterNode } from './cluster-node.ts';
 
 type Node = Pick<
   ClusterNode,
-  'instance' | 'world' | 'view' | 'tables' | 'tracker' | 'legacy' | 'servers'
+  'instance' | 'world' | 'view' | 'tables' | 'tracker' | 'legacy' | 'servers' | 'life'
 >;
 
 /** Passes the messages of all instances, and the changes of their health, to the call tracker. */
 export class CallTracking {
   readonly #node: Node;
   readonly #timer: Timer;
-  /** Whether each instance was serving in the previous view. */
-  #wasServing = new Map<string, boolean>();
+  /** The instances that were down in the previous view. */
+  readonly #down = new Set<string>();
   /** The instances whose SIP port this peer has found closed. */
   readonly #closed = new Set<string>();
 
@@ -72,15 +71,17 @@ export class CallTracking {
     if (instance === own || sharesTables(view())) tracker.history.portClosed(instance);
   }
 
+  /**
+   * Records the servers that were down and have returned. A sidecar peer judges its own server, which may also have
+   * restarted with it. The other peers cannot tell that from a partition.
+   */
   viewChanged(): void {
-    const { tracker } = this.#node;
-    const view = this.#node.view();
-    const before = this.#wasServing;
-    const names = new Set([...view.instances.keys(), ...before.keys()]);
-    this.#wasServing = new Map([...names].map((name) => [name, isServing(name, view)]));
-    for (const [name, serves] of this.#wasServing) {
-      const hasReturned = serves && before.get(name) === false && sharesTables(view);
-      if (hasReturned && this.#judges(name)) tracker.history.returned(name);
+    const { instance: own, tracker, servers, life, view } = this.#node;
+    for (const name of [own, ...servers.servers.map((server) => server.name)]) {
+      const { health, applications = [] } = view().instances.get(name) ?? {};
+      if (health === 'gone' || (name === own && !life.hasJoined)) this.#down.add(name);
+      else if (applications.length > 0 && this.#down.delete(name) && sharesTables(view()))
+        tracker.history.returned(name);
     }
   }
 
@@ -88,20 +89,13 @@ export class CallTracking {
     this.#timer.stop();
   }
 
-  /** Only a remote server can be down for one peer alone. About any other instance, its keepers know as much. */
-  #judges(instance: string): boolean {
-    const { tables, servers } = this.#node;
-    return tables.keeps(instance) || servers.servers.some(({ name }) => name === instance);
-  }
-
   #tick(): void {
     const { world, tables, tracker, view } = this.#node;
-    const { instances, departed } = view();
+    const { instances } = view();
     this.#timer.set(world.clock.now() + callCountLimits.reportIntervalMs);
     tracker.retain((name) => instances.has(name));
-    const mayReturn = new Set(departed.values());
-    for (const name of this.#wasServing.keys())
-      if (!instances.has(name) && !mayReturn.has(name)) this.#wasServing.delete(name);
+    for (const names of [this.#down, this.#closed])
+      for (const name of names) if (!instances.has(name)) names.delete(name);
     if (!sharesTables(view())) return;
     for (const name of tables.keptInstances()) {
       const hasServer = instances.get(name)?.applications[0] !== undefined;

@@ -240,11 +240,14 @@ export class Decider {
   }
 
   /** Whether the routing key may be in use at another instance whose affinity lease has not reached this peer yet. */
-  #mayBeInUse({ lookedUp }: SipRequest, { reason, isNew: begins }: Located): boolean {
+  #mayBeInUse({ lookedUp }: SipRequest, chosen: Located): boolean {
+    const { reason, isNew: begins, keyDigest } = chosen;
     const isFromRule = reason === 'rule' || reason === 'plugin';
     if (!isFromRule || !begins || lookedUp?.isKeyQueried === true) return false;
-    const { view, now } = this.#options;
-    return isGossipSpreading(view(), now()) && followsLeases(view());
+    const { view, now, keyOverrides } = this.#options;
+    if (!isGossipSpreading(view(), now()) || !followsLeases(view())) return false;
+    // A query would only find the registration that this request is free to leave.
+    return keyOverrides.registrations.reportOf(keyDigest) === undefined;
   }
 
   #findKey(request: SipRequest, transaction: string, { keyDigest }: Located): Pending {

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { leaseLimits } from '../../src/affinity/limits.ts';
 import type { ResponseHead, ResponseReceiver } from '../../src/http/index.ts';
-import { Dialogs } from '../../src/calls/dialogs.ts';
+import type { Dialogs } from '../../src/calls/dialogs.ts';
+import { Clock } from '../../src/testing/clock.ts';
+import { loneTracker } from '../support/lone-tracker.ts';
 import type { Envelope, RoutingReason } from '../../src/routing/envelope.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import { KeysInUse } from '../../src/affinity/keys-in-use.ts';
@@ -16,7 +18,7 @@ function envelope(reason: RoutingReason, keyDigest = room): Envelope {
   return { keyDigest, instance: 'a', reason, ...shared };
 }
 
-function given(): { keys: KeysInUse; dialogs: Dialogs; begun: string[]; full: () => number } {
+function given() {
   const begun: string[] = [];
   let full = 0;
   const keys = new KeysInUse(
@@ -24,7 +26,7 @@ function given(): { keys: KeysInUse; dialogs: Dialogs; begun: string[]; full: ()
     (digest) => begun.push(digest),
     () => full++,
   );
-  return { keys, dialogs: new Dialogs(() => undefined, keys), begun, full: () => full };
+  return { ...loneTracker(new Clock(), keys), begun, full: () => full };
 }
 
 function message(first: string, method: string, callId = 'one'): SipMessage {
@@ -51,16 +53,17 @@ function served(keys: KeysInUse, request: Envelope, nowMs: number, status = 200)
 
 describe('a key', () => {
   it('is in use from the first call to a while after the last one', () => {
-    const { keys, dialogs, begun } = given();
-    dialogs.request(invite('one'), 0, envelope('rule'));
-    dialogs.request(invite('two'), 10, envelope('claim'));
-    dialogs.response(ok('one'), 20);
-    dialogs.response(ok('two'), 20);
-    dialogs.request(bye('one'), 30);
+    const { keys, dialogs, begun, clock } = given();
+    dialogs.observe(invite('one'), 'to', envelope('rule'));
+    dialogs.observe(invite('two'), 'to', envelope('claim'));
+    dialogs.observe(ok('one'), 'from');
+    dialogs.observe(ok('two'), 'from');
+    dialogs.observe(bye('one'), 'to');
     assert.equal(keys.get(room, 1e9)?.sinceMs, 0);
-    dialogs.request(bye('two'), 1e6);
-    assert.equal(keys.get(room, 1e6 + leaseLimits.emptyMs - 1)?.calls, 0);
-    assert.equal(keys.get(room, 1e6 + leaseLimits.emptyMs), undefined);
+    clock.run(1e4);
+    dialogs.observe(bye('two'), 'to');
+    assert.equal(keys.get(room, 1e4 + leaseLimits.emptyMs - 1)?.calls, 0);
+    assert.equal(keys.get(room, 1e4 + leaseLimits.emptyMs), undefined);
     assert.deepEqual(begun, [room]);
   });
 
@@ -68,21 +71,21 @@ describe('a key', () => {
     [
       'was refused',
       (dialogs: Dialogs) => {
-        dialogs.response(busy(), 0);
+        dialogs.observe(busy(), 'from');
       },
     ],
     [
       'rang for too long',
-      (dialogs: Dialogs) => {
-        dialogs.sweep(200_000);
+      (_: Dialogs, clock: Clock) => {
+        clock.run(200_000);
       },
     ],
   ] as const) {
     it(`is not in use by a call that ${how}`, () => {
-      const { keys, dialogs } = given();
-      dialogs.request(invite(), 0, envelope('plugin'));
+      const { keys, dialogs, clock } = given();
+      dialogs.observe(invite(), 'to', envelope('plugin'));
       assert.equal(keys.get(room, 0)?.calls, 1);
-      end(dialogs);
+      end(dialogs, clock);
       assert.equal(keys.get(room, 0), undefined);
     });
   }
@@ -101,7 +104,7 @@ describe('a key', () => {
     const what = digest === room ? 'a room' : 'its Call-ID';
     it(`of ${what} (${reason}) ${isInUse ? 'counts' : 'does not count'}`, () => {
       const { keys, dialogs } = given();
-      dialogs.request(invite(), 0, envelope(reason, digest));
+      dialogs.observe(invite(), 'to', envelope(reason, digest));
       assert.equal(keys.size, Number(isInUse));
     });
   }
@@ -130,8 +133,8 @@ describe('a key', () => {
 
   it('is not in use by a call that its application did not take', () => {
     const { keys, dialogs } = given();
-    dialogs.request(invite(), 0, envelope('rule'));
-    dialogs.undelivered(invite(), 0);
+    dialogs.observe(invite(), 'to', envelope('rule'));
+    dialogs.undelivered(invite());
     assert.equal(keys.get(room, 0), undefined);
     assert.equal(dialogs.size, 0);
   });

@@ -3,7 +3,8 @@ import { describe, it, type TestContext } from 'node:test';
 import { dialogLimits } from '../../src/calls/limits.ts';
 import { lifeLimits } from '../../src/core/limits.ts';
 import { LifeCycle } from '../../src/core/life-cycle.ts';
-import { Dialogs } from '../../src/calls/dialogs.ts';
+import type { Dialogs } from '../../src/calls/dialogs.ts';
+import { loneTracker } from '../support/lone-tracker.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { parsed } from '../support/pipeline-parts.ts';
@@ -23,7 +24,7 @@ function given(t: TestContext, drainTimeoutMs = 600_000, drainQuietMs = 32_000):
   clock.run(1_000_000);
   const work = { served: 0, exchanges: 0, hasOtherWorker: false };
   const [announced, turned, lines]: [string[], boolean[], string[]] = [[], [], []];
-  const dialogs = new Dialogs(() => undefined);
+  const { dialogs } = loneTracker(clock);
   const tell = (_fields: object, line: string): void => void lines.push(line);
   const life = new LifeCycle({
     config: { drainTimeoutMs, drainQuietMs, shutdown: 'drain' },
@@ -170,14 +171,14 @@ describe('a drain', () => {
   it('waits for the last call and then for its transactions', async (t) => {
     const { life, dialogs, pass, lines, announced } = given(t);
     life.joined();
-    dialogs.request(invite, 1_000_000);
-    dialogs.response(ringing, 1_000_000);
+    dialogs.observe(invite, 'to');
+    dialogs.observe(ringing, 'from');
     const drained = life.drained();
     pass(100_000);
     assert.equal(await settled(drained), false);
     assert.deepEqual(life.progress(), { calls: 1, exchanges: 0, quietMs: 0, leftMs: 500_000 });
     assert.ok(lines.includes('draining'));
-    dialogs.request(bye, 1_100_000);
+    dialogs.observe(bye, 'to');
     pass(31_750);
     assert.equal(announced.at(-1), 'draining');
     pass(250 + lifeLimits.gossipDelayMs);
@@ -187,8 +188,8 @@ describe('a drain', () => {
   it('does not wait for a call that has rung for longer than any may', async (t) => {
     const { life, dialogs, pass } = given(t);
     life.joined();
-    dialogs.request(invite, 1_000_000);
-    dialogs.response(ringing, 1_000_000);
+    dialogs.observe(invite, 'to');
+    dialogs.observe(ringing, 'from');
     const drained = life.drained();
     pass(dialogLimits.earlyMs);
     assert.equal(await settled(drained), false);
@@ -199,7 +200,7 @@ describe('a drain', () => {
   it('does not wait for a call that a silent server never answered', async (t) => {
     const { life, dialogs, pass } = given(t);
     life.joined();
-    dialogs.request(invite, 1_000_000);
+    dialogs.observe(invite, 'to');
     const drained = life.drained();
     pass(32_000 + 1_000 + 32_000 + lifeLimits.gossipDelayMs);
     assert.equal(await settled(drained), true);
@@ -225,7 +226,7 @@ describe('a drain', () => {
   it('that does not get quiet ends with its time, and says so', async (t) => {
     const { life, dialogs, pass, lines } = given(t, 5_000);
     life.joined();
-    dialogs.request(invite, 1_000_000);
+    dialogs.observe(invite, 'to');
     const drained = life.drained();
     pass(4_750);
     assert.equal(await settled(drained), false);

@@ -176,7 +176,7 @@ describe('a claimant', () => {
       const claim = { digest: own, instance: 'b', sinceMs };
       given.announcer.receive(claim);
       assert.deepEqual(given.news(), news);
-      assert.equal(given.announcer.holderOf(own), news.length > 0 ? 'a' : 'b');
+      assert.equal(given.leases.homeOf(own, given.view), news.length > 0 ? 'a' : 'b');
     }
   });
 
@@ -191,7 +191,7 @@ describe('a claimant', () => {
     given.announcer.receive(claim);
     given.run(leaseLimits.repeatMs);
     assert.deepEqual(given.news(), []);
-    assert.equal(given.announcer.holderOf(own), 'b');
+    assert.equal(given.leases.homeOf(own, given.view), 'b');
   });
 
   it('looks at many keys in portions', () => {

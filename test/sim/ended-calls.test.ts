@@ -8,7 +8,9 @@ function start(options: Partial<SimulationOptions>): Simulation {
 }
 
 function countedCalls({ running }: Simulation): number {
-  return running.reduce((sum, { core }) => sum + core.dialogs.size, 0);
+  // The worker processes of a peer all count the same calls.
+  const sizes = new Map(running.map(({ core }) => [core.instance, core.dialogs.size]));
+  return [...sizes.values()].reduce((sum, size) => sum + size, 0);
 }
 
 describe('the call table of a peer', () => {

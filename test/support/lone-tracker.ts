@@ -1,14 +1,13 @@
 import { KeysInUse } from '../../src/affinity/keys-in-use.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { CallTracker } from '../../src/calls/call-tracker.ts';
-import type { Coverage } from '../../src/calls/dialogs.ts';
 import { SharedTables } from '../../src/cluster/tables/index.ts';
 import { Clock } from '../../src/testing/clock.ts';
 
 const ignore = (): undefined => undefined;
 
 /** Builds the call tracker of a peer that has no other peers. Its instance is `a`. */
-export function loneTracker(clock: Clock = new Clock(), coverage: Coverage = 'all') {
+export function loneTracker(clock: Clock = new Clock(), keys = new KeysInUse('a', ignore, ignore)) {
   const counters = new Counters();
   const time = { now: clock.now, schedule: clock.schedule, unixMs: () => 1e12 + clock.now() };
   const tables = new SharedTables({
@@ -19,9 +18,8 @@ export function loneTracker(clock: Clock = new Clock(), coverage: Coverage = 'al
     isActive: () => true,
     isAnyPeerAway: () => false,
   });
-  const keys = new KeysInUse('a', ignore, ignore);
   const tracker = new CallTracker({
-    ...{ instance: 'a', coverage, tables, clock: time, counters },
+    ...{ instance: 'a', coverage: 'all', tables, clock: time, counters },
     keysOf: () => keys,
     onReturn: ignore,
   });
