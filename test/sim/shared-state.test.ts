@@ -1,0 +1,262 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { leaseLimits } from '../../src/affinity/limits.ts';
+import { healthLimits } from '../../src/availability/limits.ts';
+import { dialogLimits } from '../../src/calls/limits.ts';
+import { keyOptions } from './keys.ts';
+import { Simulation } from './simulation.ts';
+
+const rooms = Array.from({ length: 12 }, (_, room) => room);
+const list = [1, 2, 3].map((at) => ({ name: `s${at}`, sip: `10.0.2.${at}:5080` }));
+
+/** A cluster with a running conference in each room. */
+class Site {
+  readonly simulation: Simulation;
+  readonly calls;
+  readonly homes: (string | undefined)[];
+  readonly servers: readonly string[];
+
+  constructor(mode: 'remote' | 'sidecar', peers: number, keys: object = {}) {
+    const remote = mode === 'remote' ? { application: undefined, instances: { list } } : {};
+    this.simulation = new Simulation({
+      ...{ seed: 1, peers, sprayer: 'per-packet', ...keyOptions('private header') },
+      config: () => ({ ...remote, ...keys }),
+    });
+    this.servers = (mode === 'remote' ? list : this.simulation.running).map(({ name }) => name);
+    this.calls = this.call(rooms);
+    this.run(2_000);
+    this.homes = this.placesOf(this.calls);
+  }
+
+  run(durationMs: number): void {
+    this.simulation.clock.run(durationMs);
+  }
+
+  call(called: readonly number[]) {
+    return called.map((room) => {
+      const headers = [`Room-Id: ${room}`];
+      const call = this.simulation.phone().call({ uri: 'sip:answer@example.com', headers });
+      call.start();
+      return call;
+    });
+  }
+
+  placesOf(calls: ReturnType<Site['call']>): (string | undefined)[] {
+    const { servers } = this.simulation;
+    return calls.map(({ callId, state }) =>
+      state === 'established'
+        ? this.servers.filter((name) => servers.agentOf(name).incoming.has(callId)).join()
+        : state,
+    );
+  }
+
+  /** Returns where new callers of all rooms arrive. They hang up again. */
+  visit(waitMs = 1_000): (string | undefined)[] {
+    const calls = this.call(rooms);
+    this.run(waitMs);
+    const places = this.placesOf(calls);
+    for (const call of calls) call.bye();
+    this.run(1_000);
+    return places;
+  }
+
+  drain(name: string): void {
+    for (const { core } of this.simulation.running)
+      core.state.setInstance(name, { status: 'draining' });
+    this.run(3_000);
+  }
+
+  /** Returns the different counts that the keepers of an instance have. */
+  countsOf(name: string): number[] {
+    const keepers = this.simulation.running.filter(({ core }) => core.tables.keeps(name));
+    return [...new Set(keepers.map(({ core }) => core.tracker.of(name).size))];
+  }
+
+  isComplete(name: string): boolean {
+    return this.simulation.running.some(({ core }) => core.tracker.history.isComplete(name));
+  }
+
+  callsAt(name: string): number {
+    return this.homes.filter((home) => home === name).length;
+  }
+
+  announceLevel(peer: string, level: number): void {
+    const { world, membership } = this.simulation.peer(peer).core;
+    const setTags = (this.#setTags ??= world.gossip!.setTags.bind(world.gossip));
+    world.gossip!.setTags = (tags) => setTags({ ...tags, ver: String(level) });
+    membership.announce();
+    this.run(2 * leaseLimits.settleMs);
+  }
+
+  #setTags: ((tags: Record<string, string>) => void) | undefined;
+}
+
+for (const peers of [3, 10])
+  describe(`the conferences of remote servers behind ${peers} peers`, () => {
+    it('stay together through a rolling restart and a drain', () => {
+      const site = new Site('remote', peers);
+      for (const { name } of site.simulation.running) {
+        site.simulation.leave(name);
+        site.run(1_000);
+        site.simulation.join(name);
+        site.run(1_000);
+      }
+      site.drain('s1');
+      assert.deepEqual(site.visit(), site.homes);
+      assert.deepEqual([site.countsOf('s1'), site.isComplete('s1')], [[site.callsAt('s1')], true]);
+    });
+
+    it('leave nothing behind if they end while the owner of their shard is paused', () => {
+      const site = new Site('remote', peers);
+      const owner = site.simulation.running.find(({ core }) => core.tables.owns('s1'))!;
+      site.simulation.standStill(owner.name, 20_000, 3_000);
+      for (const call of site.calls) call.bye();
+      site.run(30_000);
+      assert.deepEqual(
+        site.servers.map((name) => site.countsOf(name)),
+        [[0], [0], [0]],
+      );
+      site.drain('s1');
+      assert.ok(!site.visit().includes('s1'));
+    });
+
+    it('keep their callers while their server is silent, but new rooms go elsewhere', () => {
+      const site = new Site('remote', peers);
+      const { servers, running } = site.simulation;
+      const unused = rooms.map((room) => room + 100);
+      servers.silent.add('s1');
+      const early = site.call(Array.from({ length: 20 }, () => rooms).flat());
+      site.run(3_000);
+      assert.ok(running.some(({ view }) => view.unavailable.has('s1')));
+      const late = site.call(rooms);
+      const entry = running.find(({ view }) => view.unavailable.has('s1'))!;
+      const fresh = unused.map((room) =>
+        site.simulation
+          .phone({ proxy: entry.address })
+          .call({ uri: 'sip:answer@example.com', headers: [`Room-Id: ${room}`] }),
+      );
+      for (const call of fresh) call.start();
+      site.run(1_000);
+      assert.deepEqual(new Set(site.placesOf(fresh)), new Set(['s2', 's3']));
+      servers.silent.delete('s1');
+      site.run(10_000);
+      assert.deepEqual(site.placesOf(late), site.homes);
+      assert.deepEqual(site.placesOf(early.slice(0, rooms.length)), site.homes);
+    });
+
+    it('are forgotten by idle peers too when their server restarts', () => {
+      const site = new Site('remote', peers);
+      const { servers, running } = site.simulation;
+      servers.down.add('s1');
+      const phone = site.simulation.phone({ proxy: running[0]!.address });
+      const moved = rooms.map((room) =>
+        phone.call({ uri: 'sip:answer@example.com', headers: [`Room-Id: ${room}`] }),
+      );
+      for (const call of moved) call.start();
+      site.run(3_000);
+      servers.down.delete('s1');
+      site.run(10_000);
+      assert.deepEqual(site.countsOf('s1'), [0]);
+      assert.deepEqual(site.visit(), site.placesOf(moved));
+    });
+  });
+
+describe('the count of a remote server', () => {
+  it('includes the calls that it places, and drops an INVITE that it ignores', () => {
+    const site = new Site('remote', 5);
+    const before = site.callsAt('s1');
+    const outgoing = site.simulation.servers
+      .agentOf('s1')
+      .call({ uri: 'sip:answer@198.51.100.1:5062' });
+    outgoing.start();
+    site.run(1_000);
+    assert.deepEqual([outgoing.state, site.countsOf('s1')], ['established', [before + 1]]);
+    outgoing.bye();
+    site.simulation.servers.silent.add('s1');
+    site.call([site.homes.indexOf('s1')]);
+    site.run(1_000);
+    assert.deepEqual(site.countsOf('s1'), [before + 1]);
+    site.run(healthLimits.silentGoneMs + dialogLimits.earlyMs);
+    assert.deepEqual(site.countsOf('s1'), [before]);
+  });
+
+  it('is known to be incomplete after all its keepers have failed together, until the server restarts', () => {
+    const site = new Site('remote', 10);
+    site.run(5_000);
+    for (const name of site.simulation.running[0]!.core.tables.keepersOf('s1'))
+      site.simulation.kill(name, 'process', 1_000);
+    site.run(60_000);
+    assert.deepEqual([site.countsOf('s1'), site.isComplete('s1')], [[0], false]);
+    site.simulation.servers.down.add('s1');
+    site.run(healthLimits.keepAliveMs + 1_000);
+    assert.equal(site.isComplete('s1'), true);
+  });
+});
+
+describe('the conferences of a sidecar server', () => {
+  it('get their callers through a third peer while a link is down', () => {
+    const site = new Site('sidecar', 4);
+    site.simulation.cut('p1', 'p2');
+    for (let round = 0; round < 4; round++) assert.deepEqual(site.visit(4_000), site.homes);
+  });
+
+  it('keep their callers while their peer is suspected', () => {
+    const site = new Site('sidecar', 10);
+    site.simulation.suspect(site.homes[0]!, 5_000);
+    site.run(500);
+    assert.deepEqual(site.visit(), site.homes);
+  });
+
+  it('are counted together by all worker processes, for callsMax', () => {
+    const simulation = new Simulation({
+      ...{ seed: 1, peers: 1, workers: 2, sprayer: 'per-packet' },
+      config: () => ({ callsMax: 10 }),
+    });
+    const phone = simulation.phone();
+    for (let call = 0; call < 13; call++) phone.call({ uri: 'sip:answer@example.com' }).start();
+    simulation.clock.run(3_000);
+    const seen = simulation.running.map(({ core }) => [
+      core.calls.reported('p1'),
+      core.calls.isFull('p1'),
+    ]);
+    assert.deepEqual(seen, [
+      [13, true],
+      [13, true],
+    ]);
+  });
+});
+
+describe('a change of the cluster protocol level', () => {
+  for (const mode of ['remote', 'sidecar'] as const)
+    it(`carries the conferences of ${mode} servers over in both directions`, () => {
+      const site = new Site(
+        mode,
+        4,
+        mode === 'remote' ? { instances: { list, countCalls: true } } : {},
+      );
+      const drained = site.homes[0]!;
+      site.announceLevel('p2', 4);
+      if (mode === 'remote') site.drain(drained);
+      else site.simulation.drain(drained);
+      site.run(3_000);
+      assert.deepEqual(site.visit(), site.homes);
+      site.announceLevel('p2', 5);
+      assert.ok(site.simulation.running.every(({ core }) => core.legacy.announcers === undefined));
+      assert.deepEqual(site.visit(), site.homes);
+      assert.deepEqual(
+        [site.countsOf(drained), site.isComplete(drained)],
+        [[site.callsAt(drained)], true],
+      );
+      for (const call of site.calls) call.bye();
+      site.run(5_000);
+      assert.deepEqual(site.countsOf(drained), [0]);
+      assert.ok(!site.visit().includes(drained));
+    });
+
+  it('leaves the count of a remote server incomplete if older peers did not count', () => {
+    const site = new Site('remote', 4);
+    site.announceLevel('p2', 4);
+    site.announceLevel('p2', 5);
+    assert.equal(site.isComplete('s1'), false);
+  });
+});
