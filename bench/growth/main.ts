@@ -12,14 +12,16 @@ type Operation = readonly [
   run: (site: GrowthSite) => void | Promise<void>,
 ];
 
-/** The idle time covers one period in which holds are repeated. */
+/** The idle time covers one period in which the entries of open connections are renewed. */
 const idleSeconds = 120;
 
 const operations: Readonly<Record<'sidecar' | 'remote', readonly Operation[]>> = {
   sidecar: [
     ['Call', 300, (site) => site.call(false)],
     ['Call with a routing key', 300, (site) => site.call(true)],
+    ['The same, ringing first', 300, (site) => site.ringingCall()],
     ['REGISTER with a routing key', 300, (site) => site.register()],
+    ['Repeated REGISTER', 300, (site) => site.register(true)],
     ['WebSocket with a new routing key', 200, (site) => site.webSocket()],
     ['Suspicion and its refutation', 3, (site) => site.suspicion()],
     ['`/overview` with history', 3, (site) => site.overview()],
@@ -29,7 +31,10 @@ const operations: Readonly<Record<'sidecar' | 'remote', readonly Operation[]>> =
     ['Remote servers: call', 300, (site) => site.call(false)],
     ['Remote servers: rejected call', 300, (site) => site.rejectedCall()],
     ['Remote servers: call with a routing key', 200, (site) => site.call(true)],
-    ['Remote servers: call to a room with a WebSocket', 20, (site) => site.callToOpenRoom()],
+    ['Remote servers: the same, ringing first', 300, (site) => site.ringingCall()],
+    ['Remote servers: call to a room with a WebSocket', 200, (site) => site.callToOpenRoom()],
+    ['Remote servers: REGISTER', 300, (site) => site.register()],
+    ['Remote servers: WebSocket with a new routing key', 200, (site) => site.webSocket()],
   ],
 };
 

@@ -1,4 +1,5 @@
 import { overviewSource } from '../../src/admin/overview/cluster-overview.ts';
+import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import type { UserAgent, UserAgentOptions } from '../../src/testing/user-agent.ts';
 import { keyOptions } from '../../test/sim/keys.ts';
 import { Simulation } from '../../test/sim/simulation.ts';
@@ -85,6 +86,8 @@ export class GrowthSite {
       this.#run(paceMs);
     }
     this.#complete();
+    // The acknowledgements and the changes that were not urgent belong to the operations too.
+    this.#run(2 * tableLimits.batchMs);
     const { user, system } = process.threadCpuUsage(before);
     const [defect] = this.#simulation.running.flatMap(({ defects }) => defects);
     if (defect !== undefined) throw new Error('a simulated peer has failed', { cause: defect });
@@ -108,8 +111,26 @@ export class GrowthSite {
     this.#call([`Room-Id: ${1 + (this.#visits++ % this.#open)}`], true);
   }
 
-  register(): void {
-    const request = this.#phone.single('REGISTER', [`Room-Id: ${++this.#rooms}`]);
+  /** Places a call with a routing key that rings before it is answered, so that no two of its events share a frame. */
+  ringingCall(): void {
+    const headers = [`Room-Id: ${++this.#rooms}`];
+    const call = this.#phone.call({ uri: 'sip:ring@example.com', headers });
+    const { clock, servers, running } = this.#simulation;
+    call.start();
+    clock.after(3 * tableLimits.batchMs, () => {
+      const names = [...running[0]!.view.instances.keys()];
+      for (const name of names) servers.agentOf(name).incoming.get(call.callId)?.answer();
+    });
+    this.#pending.push(() => {
+      if (call.state === 'established') call.bye();
+      return call.state === 'ended';
+    });
+  }
+
+  /** @param isRepeated whether one of the last few routing keys registers again */
+  register(isRepeated = false): void {
+    const room = isRepeated ? this.#rooms - (this.#visits++ % 10) : ++this.#rooms;
+    const request = this.#phone.single('REGISTER', [`Room-Id: ${room}`]);
     this.#pending.push(() => request.status() === 200);
   }
 

@@ -108,7 +108,8 @@ export class Availability {
    */
   check(instance: string): Unavailability | undefined {
     const local = this.#sources.map((source) => source.check(instance));
-    const all = [...local, this.#view().unavailable.get(instance)];
+    const seen = this.#view().unavailable.get(instance);
+    const all = [...local, seen && { health: seen.health, cause: seen.cause }];
     return all.find((each) => each?.health === 'gone') ?? all.find((each) => each !== undefined);
   }
 

@@ -108,9 +108,14 @@ export class SipMonitor {
   }
 
   get unavailability(): Unavailability | undefined {
-    const found = this.#health.unavailability;
-    if (found?.cause !== 'sip-refused' || !closedPort.test(this.#reason)) return found;
-    return { ...found, closedPort: this.#hasResponded ? 'was-open' : 'never-open' };
+    return this.#health.unavailability;
+  }
+
+  /** Undefined unless the server's port is closed. It then says whether this peer has ever had a response from there. */
+  get closedPort(): 'was-open' | 'never-open' | undefined {
+    const isClosed = this.unavailability?.cause === 'sip-refused' && closedPort.test(this.#reason);
+    if (!isClosed) return undefined;
+    return this.#hasResponded ? 'was-open' : 'never-open';
   }
 
   /** Whether the server was found unreachable, so that only probes may be sent to it. */

@@ -13,10 +13,6 @@ export interface Unavailability {
   readonly health: Exclude<Health, 'up'>;
   /** A short name in kebab case, such as `calls-max` or `sip-silent`. */
   readonly cause: string;
-  /** Set if the instance probably still accepts calls; see {@link Extent}. */
-  readonly extent?: Extent | undefined;
-  /** Set if the port of the SIP server is closed. It says whether this peer has ever had a response from there. */
-  readonly closedPort?: 'was-open' | 'never-open';
 }
 
 /**

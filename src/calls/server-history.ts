@@ -20,7 +20,7 @@ const whole = 'whole';
  * while the keepers of the instance's shard are idle.
  *
  * If all keepers fail together, the shard is lost, and its successor looks like that of a server without calls. To tell
- * the two apart, the shard has the entry `whole`, and the global shard has an entry for each instance that has had calls.
+ * the two apart, the shard has the entry `whole`, and the global shard has an entry for each instance whose calls are tracked.
  */
 export class ServerHistory {
   readonly #parts: ServerHistoryParts;
@@ -71,12 +71,12 @@ export class ServerHistory {
   /** Whether the shard that this peer keeps has all calls that have passed the cluster. */
   isComplete(instance: string): boolean {
     if (!this.#parts.tables.isCaughtUp(instance)) return false;
-    const hasHadCalls = this.#events.get(globalShard, instance) !== undefined;
-    return !hasHadCalls || this.#events.get(instance, whole) !== undefined;
+    const wasTracked = this.#events.get(globalShard, instance) !== undefined;
+    return !wasTracked || this.#events.get(instance, whole) !== undefined;
   }
 
-  /** Must be called periodically by the owner of an instance's shard while the instance has calls. */
-  hasCalls(instance: string): void {
+  /** Must be called periodically by the owner of an instance's shard. */
+  renew(instance: string): void {
     if (this.#events.ageMs(globalShard, instance) < dialogLimits.historyRenewalMs) return;
     if (!this.isComplete(instance)) return;
     this.#write(instance, whole);

@@ -62,7 +62,7 @@ export class CallTracking {
   healthChanged(instance: string): void {
     const { instance: own, world, tracker, view } = this.#node;
     const wasClosed = this.#closed.delete(instance);
-    const { closedPort } = world.sipServers?.check(instance) ?? {};
+    const closedPort = world.sipServers?.closedPortOf(instance);
     // A firewall looks the same to a peer that has never reached the server.
     if (closedPort === undefined || (closedPort === 'never-open' && instance !== own)) return;
     this.#closed.add(instance);
@@ -97,10 +97,7 @@ export class CallTracking {
     for (const names of [this.#down, this.#closed])
       for (const name of names) if (!instances.has(name)) names.delete(name);
     if (!sharesTables(view())) return;
-    for (const name of tables.keptInstances()) {
-      const hasServer = instances.get(name)?.applications[0] !== undefined;
-      if (hasServer && tables.owns(name) && tracker.of(name).size > 0)
-        tracker.history.hasCalls(name);
-    }
+    for (const { name, applications } of instances.values())
+      if (applications.length > 0 && tables.owns(name)) tracker.history.renew(name);
   }
 }

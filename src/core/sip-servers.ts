@@ -126,6 +126,10 @@ export class MonitoredSipServers implements SipServers {
     return this.#monitors.get(instance)?.unavailability;
   }
 
+  closedPortOf(instance: string): SipMonitor['closedPort'] {
+    return this.#monitors.get(instance)?.closedPort;
+  }
+
   /** See {@link SipMonitor.acceptsSentBy}. `healthChanged` is called when the result changes. */
   acceptsSentBy(instance: string, sentBy: string): boolean {
     return this.#monitors.get(instance)?.acceptsSentBy(sentBy) === true;

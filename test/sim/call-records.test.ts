@@ -77,11 +77,10 @@ describe('call records', () => {
       for (const call of cancelled) call.cancel();
       hangUp(simulation, left);
 
-      assertOneRecordEach(simulation, left, {
-        ...hungUp,
-        direction: 'incoming',
-        reason: 'fallback',
-      });
+      assertOneRecordEach(simulation, left, { ...hungUp, direction: 'incoming' });
+      // A copy of the INVITE that another peer routes by the directory may be reported first.
+      const reasons = left.flatMap(({ callId }) => linesOf(simulation, 'call', callId, 'reason'));
+      assert.deepEqual(new Set([...reasons.flat(), 'memory']), new Set(['fallback', 'memory']));
       ended.forEach((call, at) =>
         assertOneRecordEach(simulation, [call], {
           ...hungUp,

@@ -1,4 +1,4 @@
-import type { Health, Unavailability } from '../../base/health.ts';
+import type { Extent, Health, Unavailability } from '../../base/health.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { endpointText, type Member } from '../../gossip/index.ts';
@@ -107,6 +107,11 @@ export interface PastRing {
   readonly heldMs: number;
 }
 
+/** Why an instance gets no new sessions. It has an extent if it probably still accepts calls. */
+interface SeenUnavailability extends Unavailability {
+  readonly extent?: Extent;
+}
+
 /** An immutable snapshot of the cluster as one peer knows it. */
 export interface ClusterView {
   /** The name of this peer. */
@@ -155,7 +160,7 @@ export interface ClusterView {
   /** The time until which other peers may still act on the previous cluster protocol level. */
   readonly levelSettlesAtMs: number;
   /** The living instances that get no new sessions, with the cause. Query it with {@link acceptsNewSessions}. */
-  readonly unavailable: ReadonlyMap<string, Unavailability>;
+  readonly unavailable: ReadonlyMap<string, SeenUnavailability>;
   /**
    * Maps each instance that became available within the last SIP transaction timeout to the time at which that timeout
    * ends.
@@ -311,7 +316,7 @@ function instancesOf(
 ): SeenInstances {
   const instances = new Map<string, InstanceView>();
   const departed = new Map<string, string>();
-  const unavailable = new Map<string, Unavailability>();
+  const unavailable = new Map<string, SeenUnavailability>();
   let level = Infinity;
   for (const member of members) {
     const { name, address: host, announced } = member;
@@ -479,7 +484,7 @@ function ringLike(members: readonly RingMember[], known: Ring | undefined): Ring
  * Returns why an instance gets no new sessions: it returned a request undelivered, its application is reported as
  * unhealthy, or gossip suspects its peer. Returns undefined if the instance is available.
  */
-function unavailabilityOf(member: AnnouncedMember): Unavailability | undefined {
+function unavailabilityOf(member: AnnouncedMember): SeenUnavailability | undefined {
   if (member.hasReturnedRequest === true) return { health: 'gone', cause: 'returned-request' };
   const { health, extent } = member.announced ?? {};
   if (health !== undefined) return { health, cause: 'reported', ...(extent && { extent }) };

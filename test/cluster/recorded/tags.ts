@@ -74,6 +74,14 @@ export const announcements: readonly (readonly [Announcement, tags: Record<strin
     { ...plainTags, state: 'joining', sip: 'tcp:192.0.2.1:5065', dn: '2', dcr: 'none' },
   ],
   [
+    { ...plain, level: 5, health: 'avoided', extent: 'suspicion' },
+    { ...plainTags, ver: '5', dn: '1', de: 's' },
+  ],
+  [
+    { ...plain, level: 5, health: 'avoided', extent: 'http' },
+    { ...plainTags, ver: '5', dn: '1', de: 'h' },
+  ],
+  [
     { ...plain, status: 'disabled' },
     { ...plainTags, state: 'disabled' },
   ],
