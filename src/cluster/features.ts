@@ -117,4 +117,9 @@ export const featureLevels = {
    * silent instance. Below this level, `src/legacy/` exchanges them.
    */
   sharedTables: 5,
+  /**
+   * HTTP requests with affinity take a detour around a link that is down, or wait for one. An older peer would pass
+   * such a request to its own application.
+   */
+  httpDetours: 5,
 } as const;

@@ -44,7 +44,7 @@ export class Core extends ClusterNode {
     super(config, world);
     const { clock, counters } = world;
     const sip = (this.sip = new SipProxy(this));
-    const http = (this.http = new HttpProxy(this));
+    const http = (this.http = new HttpProxy(this, sip.detours));
     this.trace = traceResultOf(sip.traceBuffer, http.options.traceBuffer, clock.unixMs);
     this.monitor = new Monitor(this, sip.trunks.monitor);
     const { dispatcher } = this;
@@ -66,7 +66,7 @@ export class Core extends ClusterNode {
         if (envelope.instance === '') return dispatcher.request(request, response);
         const ring = compareRings(envelope, this.membership.view, counters, 'http');
         if (ring === 'unknown') this.membership.otherRingSeen();
-        return http.serveLocally(request, envelope, response);
+        return http.receiveRelayed(request, envelope, response);
       },
       clientGone: (client) => world.httpServers.poolOf(this.instance)?.clientGone(client),
     };
@@ -99,6 +99,7 @@ export class Core extends ClusterNode {
   override stop(): void {
     this.sip.pipeline?.stop();
     this.http.issuerReplicas.stop();
+    this.http.stop();
     this.sip.windows?.stop();
     this.monitor.stop();
     super.stop();

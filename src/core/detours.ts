@@ -23,17 +23,22 @@ interface Detour {
   /** The time of that offer, or of the query that got none. */
   learnedAtMs: number;
   isQuerying: boolean;
+  /** Whether an HTTP request on the detour has been reset since the latest query. */
+  isDoubted: boolean;
 }
 
 /**
- * Carries the SIP messages of existing calls through a third peer while the link between two live peers is down. Gossip
- * probes indirectly, so it never declares such a peer dead, and the calls must stay at its instance.
+ * Carries the SIP messages of existing calls, and HTTP requests with affinity, through a third peer while the link between
+ * two live peers is down. Gossip probes indirectly, so it never declares such a peer dead, and the calls and sessions
+ * must stay at its instance.
  *
  * The ingress peer queries the other peers for one that has a link to the target. That peer also notifies the target,
  * which then sends its responses the same way. A peer that has offered a detour to a target does not take one to it, so
- * no message can circle.
+ * no SIP message can circle. An HTTP response returns on the exchange of its request.
  */
 export class Detours {
+  /** Called when a query for a detour has ended. */
+  onSearched: (() => void) | undefined;
   readonly #options: DetoursOptions;
   readonly #byPeer = new Map<string, Detour>();
   /** The time of this peer's latest offer to pass messages on to each peer. */
@@ -45,11 +50,10 @@ export class Detours {
 
   /** Sends a request through a third peer. Returns false if there is a direct link, or no detour is known yet. */
   sendRequest(peer: string, message: Buffer, envelope: Envelope): boolean {
-    const { links, view, now, counters } = this.#options;
+    const { links, view, counters } = this.#options;
     if (links.isUp(peer) || links.hasEnded(peer)) return false;
     if (view().level < featureLevels.slowLinks) return false;
-    const detour = this.#entryOf(peer);
-    if (now() - detour.learnedAtMs >= detourLimits.refreshMs) this.#search(peer, detour);
+    this.#refreshed(peer);
     const via = this.#via(peer, detourLimits.requestsMs);
     if (via === undefined) return false;
     const isSent = links.sendSipRequest(via, message, { ...envelope, hop: 2 });
@@ -63,8 +67,35 @@ export class Detours {
     return via !== undefined && this.#options.links.sendSipResponse(via, message);
   }
 
-  /** Whether a running query may find a detour, so that requests should wait for its result. */
+  /** Returns the third peer for an HTTP request to a peer without a link, or undefined if none is known yet. */
+  viaForHttp(peer: string): string | undefined {
+    const { links, now } = this.#options;
+    const { via, learnedAtMs, isDoubted } = this.#refreshed(peer);
+    const isCurrent = !isDoubted && now() - learnedAtMs < detourLimits.requestsMs;
+    return via !== undefined && isCurrent && links.isUp(via) ? via : undefined;
+  }
+
+  /** Keeps HTTP requests off the detour to a peer until a new query has confirmed or replaced it. */
+  doubt(peer: string): void {
+    const detour = this.#byPeer.get(peer);
+    if (detour?.via !== undefined) detour.isDoubted = true;
+  }
+
+  /**
+   * Whether a peer's process has ended. A firewall or a missing route also makes a connection attempt fail, so the
+   * link's finding counts only if no third peer reaches that peer.
+   */
+  hasEnded(peer: string): boolean {
+    if (!this.#options.links.hasEnded(peer)) return false;
+    return this.viaForHttp(peer) === undefined && !this.#mayFind(peer);
+  }
+
+  /** Whether a running query may find a detour, so that SIP requests should wait for its result. */
   isSearching(peer: string): boolean {
+    return this.#mayFind(peer) && !this.#options.links.hasEnded(peer);
+  }
+
+  #mayFind(peer: string): boolean {
     const detour = this.#byPeer.get(peer);
     if (detour?.isQuerying !== true) return false;
     const ageMs = this.#options.now() - detour.learnedAtMs;
@@ -113,6 +144,14 @@ export class Detours {
     return hasOffered || nowMs - detour.learnedAtMs >= ageMsMax ? undefined : detour.via;
   }
 
+  /** Returns the entry of a peer, and starts a query if the entry is due for one. */
+  #refreshed(peer: string): Detour {
+    const detour = this.#entryOf(peer);
+    const isOld = this.#options.now() - detour.learnedAtMs >= detourLimits.refreshMs;
+    if (isOld || detour.isDoubted) this.#search(peer, detour);
+    return detour;
+  }
+
   #search(to: string, detour: Detour): void {
     const { links, messenger, view, now } = this.#options;
     if (detour.isQuerying) return;
@@ -120,7 +159,9 @@ export class Detours {
     if (others.length === 0) return;
     detour.isQuerying = true;
     messenger.query(others, { kind: 'find-detour', from: hash64(view().self), to }, (found) => {
-      Object.assign(detour, { via: found?.instance, learnedAtMs: now(), isQuerying: false });
+      Object.assign(detour, { via: found?.instance, learnedAtMs: now() });
+      detour.isQuerying = detour.isDoubted = false;
+      this.onSearched?.();
     });
   }
 
@@ -128,7 +169,7 @@ export class Detours {
     const known = this.#byPeer.get(peer);
     if (known !== undefined) return known;
     this.#forgetDeparted();
-    const detour = { via: undefined, learnedAtMs: -Infinity, isQuerying: false };
+    const detour = { via: undefined, learnedAtMs: -Infinity, isQuerying: false, isDoubted: false };
     this.#byPeer.set(peer, detour);
     return detour;
   }

@@ -1,7 +1,12 @@
 import { defaultPool } from '../base/pool.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { answerOf } from '../cluster/messages/index.ts';
-import { HttpWorkerChooser } from '../cluster/view/index.ts';
+import {
+  announcedMember,
+  HttpWorkerChooser,
+  isLiving,
+  type InstanceView,
+} from '../cluster/view/index.ts';
 import { poolSettings } from '../config/index.ts';
 import { HttpAccessLog } from '../diagnostics/logs/http-access-log.ts';
 import { HttpTraceBuffer } from '../diagnostics/trace/index.ts';
@@ -16,6 +21,7 @@ import type { ClientGone, ServeHttp } from '../http-proxy/exchange/ports.ts';
 import { pathRedactor } from '../http-proxy/issuers/id-rules.ts';
 import { IssuerReplicas } from '../http-proxy/issuers/issuer-replicas.ts';
 import { IssuerSearch } from '../http-proxy/issuers/issuer-search.ts';
+import { LinkWaits, type Reach } from '../http-proxy/link-waits.ts';
 import { HttpPipeline, type HttpPipelineParts } from '../http-proxy/pipeline.ts';
 import { RetryBudget } from '../http-proxy/retry.ts';
 import { httpRoutingOf } from '../http-proxy/routing.ts';
@@ -25,8 +31,9 @@ import { StoredValuePages } from '../replication/stored-value-pages.ts';
 import { tagOfPool } from '../ring/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import type { Detours } from './detours.ts';
 
-/** Connects the HTTP pipeline to the rest of the peer, and sends each routed request to a pool or over a link. */
+/** Connects the HTTP pipeline to the rest of the peer, and sends each routed request to a pool, over a link or on a detour. */
 export class HttpProxy {
   readonly options: HttpPipelineParts;
   readonly pipeline: HttpPipeline;
@@ -42,14 +49,25 @@ export class HttpProxy {
    */
   readonly #stored: StoredValuePages | undefined;
   readonly #workers = new HttpWorkerChooser();
+  readonly #detours: Detours;
 
-  constructor(node: ClusterNode) {
+  constructor(node: ClusterNode, detours: Detours) {
     const { config, world, view, messenger, dispatcher, stamper, sessions } = node;
     const { counters, clock, newTraceIds } = world;
     const { http, trace, stamps } = config;
     const write = world.records?.access;
     this.#node = node;
+    this.#detours = detours;
+    const linkWaits = new LinkWaits({
+      clock,
+      counters,
+      view,
+      reachOf: (instance) => this.#reachOf(instance),
+      doubtLinks: (instance) => this.#doubtLinks(instance),
+    });
+    detours.onSearched = () => linkWaits.checkNow();
     this.options = {
+      linkWaits,
       view,
       stamper,
       counters,
@@ -102,6 +120,27 @@ export class HttpProxy {
     };
   }
 
+  stop(): void {
+    this.options.linkWaits?.stop();
+  }
+
+  /** Receives a request that another peer has routed, for the local instance or on a detour to another one. */
+  receiveRelayed(
+    request: RequestHead,
+    envelope: Envelope,
+    response: ResponseReceiver,
+  ): RequestReceiver {
+    const { world, view, instance: own } = this.#node;
+    if (envelope.hop < 2 || envelope.instance === own)
+      return this.serveLocally(request, envelope, response);
+    const target = view().instances.get(envelope.instance);
+    // The request arrives as if it had come directly, so it takes no second detour and may still go to its session's primary.
+    const receiver = target && this.#overLink(target, request, { ...envelope, hop: 1 }, response);
+    if (receiver === undefined) response.reset('refused');
+    else world.counters.count('http_slow_links', 'passed-on');
+    return receiver ?? discardBody;
+  }
+
   /** Sends a request to the local application, unless another instance is the primary of its session. */
   serveLocally(
     request: RequestHead,
@@ -140,28 +179,92 @@ export class HttpProxy {
     return own === pool || fallbacks.includes(own);
   }
 
-  readonly #serve: ServeHttp = (instance, request, envelope, response) => {
+  readonly #serve: ServeHttp = (instance, request, envelope, response, isBound) => {
     const { world, membership, affinity } = this.#node;
     const { view } = membership;
     if (instance === view.instance) return this.serveLocally(request, envelope, response);
     const paths = world.counters.requests.paths.http;
     const target = view.instances.get(instance);
     if (target === undefined) return undefined;
-    if (target.isServer === true) {
+    const pool = target.isServer === true ? world.httpServers.poolOf(instance) : undefined;
+    if (pool !== undefined) {
       const counted = affinity.keysOf(instance).httpRequest(envelope, response, world.clock.now);
-      const receiver = world.httpServers.poolOf(instance)?.serve(request, envelope, counted);
-      if (receiver !== undefined) paths.toServer++;
-      return receiver;
+      paths.toServer++;
+      return pool.serve(request, envelope, counted);
     }
+    if (target.isServer === true && (isBound !== true || this.#peersOf(instance).length === 0))
+      return undefined;
     const head = view.level < featureLevels.connectionLogins ? withOwnConnection(request) : request;
-    for (const { peer = instance } of this.#workers.workersFor(target, envelope)) {
-      const receiver = world.links.openHttp(peer, head, envelope, response);
+    const receiver =
+      this.#overLink(target, head, envelope, response) ??
+      (isBound === true ? this.#onDetour(head, envelope, response) : undefined);
+    if (receiver !== undefined) paths.toPeer++;
+    return receiver;
+  };
+
+  #overLink(
+    target: InstanceView,
+    request: RequestHead,
+    envelope: Envelope,
+    response: ResponseReceiver,
+  ): RequestReceiver | undefined {
+    for (const { peer = target.name } of this.#workers.workersFor(target, envelope)) {
+      const receiver = this.#node.world.links.openHttp(peer, request, envelope, response);
+      if (receiver !== undefined) return receiver;
+    }
+    return undefined;
+  }
+
+  #onDetour(
+    request: RequestHead,
+    envelope: Envelope,
+    response: ResponseReceiver,
+  ): RequestReceiver | undefined {
+    const { links, counters } = this.#node.world;
+    for (const peer of this.#peersOf(envelope.instance)) {
+      const via = links.isUp(peer) ? undefined : this.#detours.viaForHttp(peer);
+      if (via === undefined) continue;
+      const receiver = links.openHttp(via, request, { ...envelope, hop: 2 }, response);
       if (receiver === undefined) continue;
-      paths.toPeer++;
+      counters.count('http_slow_links', 'detour');
       return receiver;
     }
     return undefined;
-  };
+  }
+
+  #reachOf(instance: string): Reach {
+    const { links } = this.#node.world;
+    const detours = this.#detours;
+    const peers = this.#peersOf(instance);
+    if (peers.some((peer) => links.isUp(peer) || detours.viaForHttp(peer) !== undefined))
+      return 'open';
+    return peers.every((peer) => detours.hasEnded(peer)) ? 'absent' : 'cut-off';
+  }
+
+  #doubtLinks(instance: string): boolean {
+    const unlinked = this.#peersOf(instance).filter((peer) => !this.#node.world.links.isUp(peer));
+    for (const peer of unlinked) this.#detours.doubt(peer);
+    return unlinked.length > 0;
+  }
+
+  /** Returns the other live peers that serve an instance's sessions, if requests may wait for them or take a detour. */
+  #peersOf(instance: string): readonly string[] {
+    const { level, instances, instance: own } = this.#node.view();
+    const target = instances.get(instance);
+    if (level < featureLevels.httpDetours || instance === own || target === undefined) return [];
+    if (target.isServer === true) return this.#hasLiveSidecar(instance) ? [instance] : [];
+    const workers = isServing(target.status) ? (target.workers ?? [target]) : [];
+    return workers.map(({ peer = instance }) => peer);
+  }
+
+  /** This peer adopts the SIP server of a peer that it cannot link to, but only that peer reaches the HTTP server. */
+  #hasLiveSidecar(server: string): boolean {
+    const { httpServers, gossip } = this.#node.world;
+    if (httpServers.poolOf(server) !== undefined) return false;
+    const member = gossip?.members().find(({ name }) => name === server);
+    const peer = member && announcedMember(member);
+    return peer !== undefined && isLiving(peer) && isServing(peer.announced?.status);
+  }
 
   readonly #clientGone: ClientGone = (instance, client) => {
     const { world, view } = this.#node;
@@ -170,6 +273,10 @@ export class HttpProxy {
     const { workers = [{ peer: instance }] } = view().instances.get(instance) ?? {};
     for (const { peer = instance } of workers) world.links.clientGone(peer, client);
   };
+}
+
+function isServing(status: InstanceView['status'] | undefined): boolean {
+  return status === 'ready' || status === 'draining';
 }
 
 /**

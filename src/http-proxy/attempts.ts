@@ -53,6 +53,12 @@ export class HttpAttempts {
     return true;
   }
 
+  /** Makes {@link next} select the current candidate again. */
+  repeat(): void {
+    this.#asked--;
+    this.#made--;
+  }
+
   /** Records that {@link instance} was unreachable, so that nothing was sent. */
   unreached(): void {
     this.#made--;

@@ -52,3 +52,20 @@ export const slowStartLimits = {
   /** Those instances must also have at least this multiple of the instance's connections per weight. */
   loadRatioMin: 4,
 } as const;
+
+/** The limits of requests that wait for a link or a detour to their instance's live peer. */
+export const linkWaitLimits = {
+  /**
+   * The time for which requests wait. It is longer than gossip needs to confirm a failure. Once an instance has been
+   * unreachable for this long, further requests do not wait.
+   */
+  waitMs: 8_000,
+  /** The number of requests that wait at one peer. */
+  requestsMax: 4_096,
+  /** The number of times that a request is sent to the same instance again after a reset. */
+  resendsMax: 2,
+  /** The interval at which the peer checks the way to an instance for which requests wait. */
+  checkIntervalMs: 20,
+  /** The interval at which it checks an unreachable instance for which no request waits. */
+  idleCheckIntervalMs: 250,
+} as const;

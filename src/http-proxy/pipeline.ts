@@ -6,6 +6,7 @@ import type { HeaderBlock, ReceivedRequest, RequestHead, ResponseHead } from '..
 import { type ClusterView, viewOfPool } from '../cluster/view/index.ts';
 import type { OpenConnections } from '../affinity/open-connections.ts';
 import { type ConnectionClient, type ConnectionKind, LongConnection } from './long-connection.ts';
+import type { LinkWaits } from './link-waits.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { PendingKey } from '../routing/routing-key.ts';
 import { type HttpChoice, type PendingIssuer, routingReasonOf, startsSession } from './choice.ts';
@@ -25,7 +26,8 @@ import type { HttpOverloaded, HttpSpill, HttpWindows } from '../overload/http-wi
  * 1. `decide` selects the pool and narrows the cluster view to it, so that no later step can leave the pool. It
  *    verifies the stamp cookies, lists the candidate instances (choice.ts) and builds the forwarded headers.
  *    A new session avoids a slow or overloaded instance, or is rejected (windows.ts).
- * 2. The exchange tries the candidates in order, each with an `envelope`, as far as retry.ts allows.
+ * 2. The exchange tries the candidates in order, each with an `envelope`, as far as retry.ts allows. A request with
+ *    affinity does not pass over an instance whose peer lives but has no link (link-waits.ts).
  * 3. `responseCookies` stamps the response, so that the client's next request returns to the same instance.
  *
  * The client stores the location of its session, so any peer with the same view routes it alike. If the session's
@@ -44,6 +46,8 @@ export interface HttpPipelineParts extends PoolRouterParts, ObserverParts {
   readonly isOverloaded?: () => boolean;
   /** The table of long-lived connections. If it is undefined, connections hold no routing key and are never closed. */
   readonly connections?: OpenConnections;
+  /** The requests that wait for a link. If it is undefined, every request fails over at once. */
+  readonly linkWaits?: LinkWaits;
   /** Returns whole seconds since 1970. */
   readonly epochSeconds: () => number;
   /** The generator of new trace IDs. If it is undefined, `traceparent` is passed on unchanged. */
@@ -117,6 +121,11 @@ export class HttpPipeline {
     return this.#parts.windows;
   }
 
+  /** The requests that wait for a link or a detour. */
+  get linkWaits(): LinkWaits | undefined {
+    return this.#parts.linkWaits;
+  }
+
   /** The table of which instance issued each session ID. */
   get issuedIds(): IssuedIds {
     return this.#routers.issuedIds;
@@ -183,7 +192,8 @@ export class HttpPipeline {
     const { basis, candidates, keyDigest, isRestamped, home } = choice;
     if (this.#sheds(choice))
       return { kind: 'unavailable', retryAfterSeconds: this.retryAfterSeconds };
-    const diverted = this.#admit(request, choice, view, pool);
+    const isMovable = this.#routers.of(pool).chooser.isMovable(basis, request);
+    const diverted = this.#admit(choice, view, isMovable);
     if (diverted?.kind === 'overloaded') return diverted;
     const first = diverted?.instance;
     counters.count('http_routed', basis);
@@ -193,6 +203,7 @@ export class HttpPipeline {
         first === undefined ? candidates : [first, ...candidates.filter((it) => it !== first)],
       spilledFrom: first === undefined ? undefined : candidates[0],
       reason: routingReasonOf(basis),
+      isBound: !isMovable,
       keyDigest,
       isRestamped,
       home,
@@ -277,15 +288,13 @@ export class HttpPipeline {
 
   /** Applies overload control. Returns undefined if the request goes to the chosen instance. */
   #admit(
-    request: ReceivedRequest,
     choice: HttpChoice,
     view: ClusterView,
-    pool: string,
+    isMovable: boolean,
   ): HttpSpill | HttpOverloaded | undefined {
     const { windows, counters } = this.#parts;
     const instance = choice.candidates[0]!;
     if (!startsSession(choice) || windows.isIdle(instance)) return undefined;
-    const isMovable = this.#routers.of(pool).chooser.isMovable(choice.basis, request);
     const diverted = isMovable
       ? windows.admitMovable(instance, view)
       : windows.admitKeyed(instance);

@@ -14,6 +14,8 @@ export interface HttpRoute {
    */
   readonly candidates: readonly string[];
   readonly reason: RoutingReason;
+  /** Whether a session or a routing key has selected the instance, so that no other would do as well. */
+  readonly isBound: boolean;
   /** The instance that was chosen first, if the new session spilled over because that one is slow or overloaded. */
   readonly spilledFrom: string | undefined;
   /** The digest of the request's routing key; empty if the request was routed without a routing key. */

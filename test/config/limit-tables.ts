@@ -17,7 +17,7 @@ import { recordLimits } from '../../src/diagnostics/logs/limits.ts';
 import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
 import { gossipLimits } from '../../src/gossip/limits.ts';
 import { httpLimits } from '../../src/http/limits.ts';
-import { poolCookieLimits } from '../../src/http-proxy/limits.ts';
+import { linkWaitLimits, poolCookieLimits } from '../../src/http-proxy/limits.ts';
 import { httpWindowLimits } from '../../src/overload/limits.ts';
 import { acceptLimits } from '../../src/io/accept/limits.ts';
 import { hepLimits } from '../../src/io/hep/limits.ts';
@@ -164,6 +164,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Addresses and names that a peer announces', bytes(gossipLimits.metaBytesMax), '`check` warns if optional ones are omitted, and fails if required ones do not fit.', 'gossip_tags{omitted}'],
     ['Runtime overrides, including removed ones', count(clusterLimits.entriesMax), 'A new override is rejected.', 'cluster_state{entries-full}'],
     ['Concurrent HTTP requests relayed over one link', count(linkLimits.exchangesMax), 'The link rejects further requests.', 'link_http_refusals{exchanges_max}'],
+    ['Wait of an HTTP request for a link or a detour', time(linkWaitLimits.waitMs), 'The request of a session gets 503, and any other fails over.', 'http_slow_links{timeout}'],
+    ['HTTP requests that wait for a link or a detour', count(linkWaitLimits.requestsMax), 'Further requests of sessions get 503, and others fail over.', 'http_slow_links{full}'],
     ['Unsent data on a link stream', bytes(linkLimits.laneQueueBytesMax), `SIP is dropped and HTTP is paused. Initial SIP requests are dropped from ${bytes(linkLimits.laneQueueInitialBytesMax)}.`, 'link_sip_drops{congested}'],
   ],
   files: [

@@ -58,6 +58,8 @@ export const httpCounters: CounterTexts = {
     idle head body response write tunnel linger request`,
   http_reconnects: `WebSockets, event streams and gRPC streams that the peer closed so that their clients reconnect, by cause. Those that did not close in time also count as cut.
     moved drain disabled shutdown cut`,
+  http_slow_links: `HTTP requests with affinity that found no link to their instance's peer: those that waited, took a detour, were passed on for another peer, or reached a limit on waiting.
+    waited detour passed-on timeout full`,
   http_tunnels: `Upgraded connections, such as WebSocket, that were opened or ended.
     opened closed idle aborted broken`,
   upstream_tls_failures: `Failed TLS handshakes with upstream SIP and HTTP servers, and failed reads of their TLS files.

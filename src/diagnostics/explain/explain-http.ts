@@ -7,6 +7,7 @@ import { httpLimits } from '../../http/limits.ts';
 import { causeOf, cookieValues, parseRequestHead, type ReceivedRequest } from '../../http/index.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
 import type { HttpRemote } from '../../http-proxy/forward.ts';
+import type { Verdict } from '../../http-proxy/link-waits.ts';
 import {
   HttpPipeline,
   type HttpDecision,
@@ -110,7 +111,11 @@ async function run(
   }
   const fallback = (route: HttpRoute): HttpDecision | undefined =>
     pipeline.whenAllRejected(request, route);
-  const outcome = outcomeOf(decision, basis, surroundings, fallback);
+  const verdictOf = (route: HttpRoute, instance: string): Verdict => {
+    if (surroundings.isReached(instance)) return 'stay';
+    return (route.isBound ? parts.linkWaits?.foresee(route, instance) : undefined) ?? 'fail-over';
+  };
+  const outcome = outcomeOf(decision, basis, verdictOf, fallback);
   const traced = { outcome, digest, keys, queried };
   return { ...traced, outcome: widenRoundRobin(traced, view) };
 }
@@ -123,14 +128,18 @@ async function run(
 function outcomeOf(
   decision: HttpDecision,
   by: string,
-  surroundings: Surroundings,
+  verdictOf: (route: HttpRoute, instance: string) => Verdict,
   fallback: (route: HttpRoute) => HttpDecision | undefined,
 ): Outcome {
   switch (decision.kind) {
     case 'route': {
       const { candidates } = decision;
-      const at = candidates.findIndex((name) => surroundings.isReached(name));
+      const at = candidates.findIndex((name) => verdictOf(decision, name) !== 'fail-over');
       if (at >= 0) {
+        if (verdictOf(decision, candidates[at]!) === 'reject') {
+          const reason = `Service Unavailable, because its session is at ${candidates[at]}, to which this peer has no link and no detour`;
+          return { kind: 'answer', status: 503, reason };
+        }
         return {
           kind: 'instance',
           instance: candidates[at]!,
@@ -139,7 +148,7 @@ function outcomeOf(
         };
       }
       const last = fallback(decision);
-      return last === undefined ? badGateway : outcomeOf(last, by, surroundings, fallback);
+      return last === undefined ? badGateway : outcomeOf(last, by, verdictOf, fallback);
     }
     case 'overloaded': {
       const { instance, waiting, size } = decision;

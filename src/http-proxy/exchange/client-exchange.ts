@@ -20,6 +20,7 @@ import {
   kindOpenedBy,
   type LongConnection,
 } from '../long-connection.ts';
+import type { Verdict, WaitingRequest } from '../link-waits.ts';
 import { mayRetry } from '../retry.ts';
 import { returnHead } from '../return-head.ts';
 import type { HttpEnd } from '../../diagnostics/logs/http-access-log.ts';
@@ -78,6 +79,8 @@ export class ClientExchange implements ResponseReceiver {
   #idReaders: readonly BodyReader[] | undefined;
   /** Set while the exchange is a WebSocket, an event stream or a gRPC call. */
   #connection: LongConnection | undefined;
+  /** Set once an attempt of a request with affinity has failed. */
+  #waiting: WaitingRequest | undefined;
 
   /** @param timeouts the timeouts of the request's context root, if it has any */
   constructor(
@@ -309,7 +312,9 @@ export class ClientExchange implements ResponseReceiver {
     this.#connection = undefined;
     this.#host.context.counters.count('http_resets', code);
     this.#observer.attemptFailed(code);
-    if (!this.#mayTryAgain(code)) return this.fail(statusOfReset[code]);
+    const verdict = this.#mayTryAgain(code) ? this.#verdictOn('reset') : 'reject';
+    if (verdict === 'reject') return this.fail(statusOfReset[code]);
+    if (verdict === 'stay') this.#attempts?.repeat();
     this.#failure = code;
     this.#attempts?.failed(code);
     if (!this.#isAttempting) this.#guard(() => this.#attempt());
@@ -359,15 +364,34 @@ export class ClientExchange implements ResponseReceiver {
     return false;
   }
 
-  /** Tries the candidate instances in order until one accepts the request. */
-  #attempt(): void {
+  /** Returns whether the request stays with the current candidate, whose link may be all that has failed. */
+  #verdictOn(failure: 'unsent' | 'reset'): Verdict {
+    const { linkWaits } = this.#host.context.pipeline;
+    const { route, instance } = this.#attempts!;
+    if (linkWaits === undefined || !route.isBound) return 'fail-over';
+    this.#waiting ??= { route, resends: 0, resume: () => this.#guard(() => this.#resume()) };
+    return linkWaits[failure](this.#waiting, instance);
+  }
+
+  #resume(): void {
+    if (!this.#body.canReplay) this.fail(502);
+    else if (!this.#isOver) this.#attempt(true);
+  }
+
+  /**
+   * Tries the candidate instances in order until one accepts the request.
+   * @param hasWaited the attempt at the current candidate has begun, but the request has not been sent
+   */
+  #attempt(hasWaited = false): void {
     const attempts = this.#attempts!;
     this.#isAttempting = true;
-    let isTaken = false;
+    let isTaken = hasWaited && this.#sendTo(attempts);
     while (!isTaken && attempts.next()) {
       if (attempts.isRepeated) {
         this.#host.context.counters.count('http_retries', this.#failure ?? 'refused');
       }
+      this.#observer.attemptBegan(attempts.route, attempts.instance);
+      if (this.#body.isComplete) this.#observer.requestSent();
       isTaken = this.#sendTo(attempts);
     }
     this.#isAttempting = false;
@@ -388,20 +412,28 @@ export class ClientExchange implements ResponseReceiver {
   #sendTo(attempts: HttpAttempts): boolean {
     const { pipeline, serve } = this.#host.context;
     const { route, instance, hasNext } = attempts;
-    this.#observer.attemptBegan(route, instance);
     this.#beginAttempt();
     if (bringsConnectionLogin(route.head.headers)) route.remote.login?.begin(instance);
     const envelope = pipeline.envelope(route, instance, !hasNext);
-    if (this.#body.isComplete) this.#observer.requestSent();
-    const serving = serve(instance, route.head, envelope, this);
-    if (serving === undefined) {
-      attempts.unreached();
-      this.#observer.attemptFailed('unreached');
-    }
+    const serving = serve(instance, route.head, envelope, this, route.isBound);
+    if (serving === undefined) return this.#staysUnsent(attempts);
     const isTaken = this.#hasTaken(serving);
     // A gRPC server may send no response headers until it has a message, so the request opens the connection.
     if (isTaken && isGrpc(route.head)) this.#openConnection('grpc');
     return isTaken;
+  }
+
+  /** Lets a request that could not be sent wait, or rejects it. Returns false if it must fail over instead. */
+  #staysUnsent(attempts: HttpAttempts): boolean {
+    const verdict = this.#verdictOn('unsent');
+    if (verdict === 'stay') {
+      this.#host.holdBody(true);
+      return true;
+    }
+    attempts.unreached();
+    this.#observer.attemptFailed('unreached');
+    if (verdict === 'reject') this.fail(503);
+    return verdict === 'reject';
   }
 
   /** Lets the exchange hold its routing key, and lets the peer close it when that key has to move. */
@@ -483,6 +515,8 @@ export class ClientExchange implements ResponseReceiver {
 
   #finish(end: HttpEnd): void {
     this.#isOver = true;
+    if (this.#waiting !== undefined)
+      this.#host.context.pipeline.linkWaits?.cancel(this.#waiting, this.#attempts!.instance);
     this.#observer.ended(end);
   }
 

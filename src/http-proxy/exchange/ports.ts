@@ -20,12 +20,15 @@ import type { RetryBudget } from '../retry.ts';
 /**
  * Sends a request to an instance, either to the local application or over the link to the instance's peer. Returns
  * undefined if the instance is unreachable and the request was not sent. The response may begin before this returns.
+ *
+ * @param isBound the request has affinity, so it may take a detour through a third peer
  */
 export type ServeHttp = (
   instance: string,
   request: RequestHead,
   envelope: Envelope,
   response: ResponseReceiver,
+  isBound?: boolean,
 ) => RequestReceiver | undefined;
 
 /**

@@ -160,10 +160,11 @@ export class Connection {
   /** Handles the graceful end of one lane. The other lane may still have frames to read. */
   #left(kind: LaneKind): void {
     if (this.#isEnded) return;
+    // The exchanges that the lane resets must find the link down, or they would blame the server.
+    this.#isLeaving = true;
     this.#lanes.get(kind)?.close(true);
     this.#lanes.delete(kind);
     if (this.#lanes.size === 0) return this.#end('left');
-    this.#isLeaving = true;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#end('left'), this.#context.limits.helloTimeoutMs);
   }
