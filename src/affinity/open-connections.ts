@@ -3,18 +3,20 @@ import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
 import { defaultPool } from '../base/pool.ts';
 import { Timer } from '../base/timer.ts';
-import { viewOfPool, type ClusterView } from '../cluster/view/index.ts';
+import { acceptsNewSessions, viewOfPool, type ClusterView } from '../cluster/view/index.ts';
 import { fractionOfDigest } from '../ring/index.ts';
 import type { KeyOverrides } from './key-overrides.ts';
 import { connectionLimits } from './limits.ts';
 
-/** A WebSocket, event stream or gRPC stream, as its ingress peer sees it. */
+/** A WebSocket, an event stream, a gRPC stream or the long polls of a room, as its ingress peer sees it. */
 export interface Connection {
   readonly instance: string;
   /** The digest of the routing key that the connection holds, or empty if it holds none. */
   readonly digest: KeyDigest;
   /** Whether only a session led the connection to its instance, so that a reconnect would return there in a drain. */
   readonly isSessionBound: boolean;
+  /** Set for long polls, whose clients do not notice {@link close}. */
+  readonly isPolled?: true;
   /** The instance that was tried first and did not accept the connection, if any. */
   readonly failedOverFrom: string | undefined;
   /** Ends the connection at the next message boundary, in a way that makes its client reconnect. */
@@ -106,6 +108,17 @@ export class OpenConnections {
       const home = keyOverrides.heldAt(digest, view(), room.failedOverFrom) ?? room.instance;
       if (home !== room.instance) this.#close(room, digest, 'moved');
     }
+  }
+
+  /** Returns whether a connection that opened at an instance now could stay there. */
+  belongsAt(instance: string, digest: KeyDigest): boolean {
+    const view = this.#parts.view();
+    if ((view.instances.get(instance)?.status ?? 'disabled') === 'disabled') return false;
+    const home = this.#parts.keyOverrides.heldAt(digest, view) ?? instance;
+    // The connections at an unavailable instance yield to those at an available one.
+    return (
+      home === instance || (!acceptsNewSessions(view, home) && acceptsNewSessions(view, instance))
+    );
   }
 
   /** Closes a room because another peer has closed its part of that room for a drain. */
@@ -228,7 +241,7 @@ export class OpenConnections {
     this.#remove(room, id);
     for (const connection of room.connections) {
       this.#closing.set(connection, clock.now() + connectionLimits.closeMs);
-      counters.count('http_reconnects', reason);
+      if (connection.isPolled !== true) counters.count('http_reconnects', reason);
       connection.close();
     }
   }

@@ -122,4 +122,6 @@ export const featureLevels = {
    * such a request to its own application.
    */
   httpDetours: 5,
+  /** Requests with an issued session ID keep their routing key at the issuer, as an open connection does. */
+  polledRooms: 5,
 } as const;

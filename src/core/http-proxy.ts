@@ -23,6 +23,7 @@ import { IssuerReplicas } from '../http-proxy/issuers/issuer-replicas.ts';
 import { IssuerSearch } from '../http-proxy/issuers/issuer-search.ts';
 import { LinkWaits, type Reach } from '../http-proxy/link-waits.ts';
 import { HttpPipeline, type HttpPipelineParts } from '../http-proxy/pipeline.ts';
+import { PolledRooms } from '../http-proxy/polled-rooms.ts';
 import { RetryBudget } from '../http-proxy/retry.ts';
 import { httpRoutingOf } from '../http-proxy/routing.ts';
 import { HttpWindows } from '../overload/http-windows.ts';
@@ -68,6 +69,7 @@ export class HttpProxy {
     detours.onSearched = () => linkWaits.checkNow();
     this.options = {
       linkWaits,
+      polledRooms: new PolledRooms({ connections: node.affinity.connections, clock, counters }),
       view,
       stamper,
       counters,
@@ -122,6 +124,7 @@ export class HttpProxy {
 
   stop(): void {
     this.options.linkWaits?.stop();
+    this.options.polledRooms?.stop();
   }
 
   /** Receives a request that another peer has routed, for the local instance or on a detour to another one. */

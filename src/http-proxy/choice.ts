@@ -467,6 +467,23 @@ export class HttpChooser {
     return { instance, digest, failedOverFrom, isSessionBound: source !== 'request' };
   }
 
+  /** Returns the routing key of a request that also carries a session ID that `instance` has issued. */
+  polledKeyOf(
+    request: ReceivedRequest,
+    { remote, home }: Pick<HttpChoice, 'home'> & { readonly remote: HttpRemote },
+    instance: string,
+  ): KeyDigest | undefined {
+    if (home?.by !== 'issuer' || home.instance !== instance) {
+      // A sticky cookie takes precedence over a parameter such as `sid`, so that ID has not been looked up yet.
+      const [id] = this.#hasIdParameters ? this.#sessionIds.of(request.target, []) : noIds;
+      if (id === undefined || this.#issuedIds.use(this.#digestOfId(id)) !== instance)
+        return undefined;
+    }
+    const { kind, prefer } = this.#roots.of(request.target);
+    const key = prefer === 'cookie' ? undefined : this.#keyOf(request, remote, kind);
+    return key === undefined || 'kind' in key || key.basis === 'fallback' ? undefined : key.digest;
+  }
+
   /** Returns where the routing key comes from for a request that was routed by its session. */
   #keySourceOf(target: string): 'request' | 'stamp' | 'none' {
     const { kind, prefer } = this.#roots.of(target);

@@ -69,3 +69,15 @@ export const linkWaitLimits = {
   /** The interval at which it checks an unreachable instance for which no request waits. */
   idleCheckIntervalMs: 250,
 } as const;
+
+/** The limits of the rooms of long-polling clients. */
+export const pollLimits = {
+  /** The time after which a request without a response counts as accepted. A server rejects a request sooner. */
+  acceptedMs: 1_000,
+  /** The time for which a routing key stays active after a response, in which the client sends its next poll. */
+  lingerMs: 10_000,
+  /** The number of rooms that one peer tracks. */
+  roomsMax: 65_536,
+  /** The interval at which a peer with such rooms checks them. */
+  checkIntervalMs: 500,
+} as const;

@@ -5,7 +5,14 @@ import { httpDefaults } from '../http/limits.ts';
 import type { HeaderBlock, ReceivedRequest, RequestHead, ResponseHead } from '../http/index.ts';
 import { type ClusterView, viewOfPool } from '../cluster/view/index.ts';
 import type { OpenConnections } from '../affinity/open-connections.ts';
-import { type ConnectionClient, type ConnectionKind, LongConnection } from './long-connection.ts';
+import { featureLevels } from '../cluster/features.ts';
+import type { Poll, PolledRooms } from './polled-rooms.ts';
+import {
+  asksForConnection,
+  type ConnectionClient,
+  type ConnectionKind,
+  LongConnection,
+} from './long-connection.ts';
 import type { LinkWaits } from './link-waits.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { PendingKey } from '../routing/routing-key.ts';
@@ -46,6 +53,8 @@ export interface HttpPipelineParts extends PoolRouterParts, ObserverParts {
   readonly isOverloaded?: () => boolean;
   /** The table of long-lived connections. If it is undefined, connections hold no routing key and are never closed. */
   readonly connections?: OpenConnections;
+  /** The rooms of long-polling clients. If it is undefined, polls keep no routing key active. */
+  readonly polledRooms?: PolledRooms;
   /** The requests that wait for a link. If it is undefined, every request fails over at once. */
   readonly linkWaits?: LinkWaits;
   /** Returns whole seconds since 1970. */
@@ -272,6 +281,14 @@ export class HttpPipeline {
     if (connections === undefined) return undefined;
     const { chooser } = this.#routers.of(route.pool);
     return new LongConnection(kind, chooser.placeOf(route, instance), client, connections);
+  }
+
+  /** Records a request that was sent to `instance` if it is a poll of a room. The caller must end it. */
+  poll(request: ReceivedRequest, route: HttpRoute, instance: string): Poll | undefined {
+    if (!route.isBound || route.view.level < featureLevels.polledRooms) return undefined;
+    const digest = this.#routers.of(route.pool).chooser.polledKeyOf(request, route, instance);
+    if (digest === undefined || asksForConnection(request)) return undefined;
+    return this.#parts.polledRooms?.began(instance, digest);
   }
 
   /** Returns the routing key digest of the session that a response starts; see {@link SessionStamps.keyBegunBy}. */

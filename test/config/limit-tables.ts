@@ -17,7 +17,7 @@ import { recordLimits } from '../../src/diagnostics/logs/limits.ts';
 import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
 import { gossipLimits } from '../../src/gossip/limits.ts';
 import { httpLimits } from '../../src/http/limits.ts';
-import { linkWaitLimits, poolCookieLimits } from '../../src/http-proxy/limits.ts';
+import { linkWaitLimits, pollLimits, poolCookieLimits } from '../../src/http-proxy/limits.ts';
 import { httpWindowLimits } from '../../src/overload/limits.ts';
 import { acceptLimits } from '../../src/io/accept/limits.ts';
 import { hepLimits } from '../../src/io/hep/limits.ts';
@@ -103,6 +103,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Calls of remote servers with a routing key', count(leaseLimits.keysMax), 'The oldest call stops holding its routing key.', 'claims{keys-full}'],
     ['Call of a remote server without a BYE', time(leaseLimits.remoteCallMs), 'The call stops holding its routing key.'],
     ['Closing a WebSocket or stream that has to move', time(connectionLimits.closeMs), 'The connection is reset.', 'http_reconnects{cut}'],
+    ['Rooms of long-polling clients at one peer', count(pollLimits.roomsMax), 'Further rooms have only an affinity lease, so a drain may split them.', 'http_overlooked{polled-room}'],
+    ['Pause between two polls of a room', time(pollLimits.lingerMs), 'The routing key is no longer active, and has only an affinity lease.'],
     ['SIP requests waiting for ENUM', `${count(pipelineLimits.pendingRequestsMax)}, shared`, 'Further requests that need a lookup are dropped.', 'sip_drops{waiting-for-enum}'],
     ['Drain', time(drainTimeoutMs), 'The peer stops although calls are still active.', 'drainTimeoutMs'],
   ],

@@ -38,8 +38,8 @@ export const httpCounters: CounterTexts = {
     tls-client-certificate tls-refused-by-client tls-other`,
   http_overload_rejections: `New HTTP sessions that got 503 because the windows of all instances, or of the routing key's instance, were full.
     all-full owner-full`,
-  http_overlooked: `Session ids, session lookups, response bodies, forwarded addresses and stamps of pools that were dropped because of a limit.
-    forwarded-address issuer pool-stamps response-body session-id`,
+  http_overlooked: `Session ids, session lookups, response bodies, forwarded addresses, rooms of long-polling clients and stamps of pools that were dropped because of a limit.
+    forwarded-address issuer polled-room pool-stamps response-body session-id`,
   http_redirects: `Redirects to HTTPS, or to http.unavailableHost because no instance was available.
     https unavailable`,
   http_requests: `HTTP requests received.

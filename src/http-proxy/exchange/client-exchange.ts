@@ -21,6 +21,7 @@ import {
   type LongConnection,
 } from '../long-connection.ts';
 import type { Verdict, WaitingRequest } from '../link-waits.ts';
+import type { Poll } from '../polled-rooms.ts';
 import { mayRetry } from '../retry.ts';
 import { returnHead } from '../return-head.ts';
 import type { HttpEnd } from '../../diagnostics/logs/http-access-log.ts';
@@ -79,6 +80,8 @@ export class ClientExchange implements ResponseReceiver {
   #idReaders: readonly BodyReader[] | undefined;
   /** Set while the exchange is a WebSocket, an event stream or a gRPC call. */
   #connection: LongConnection | undefined;
+  /** Set if the request carries both a routing key and a session ID of the current attempt's instance. */
+  #poll: Poll | undefined;
   /** Set once an attempt of a request with affinity has failed. */
   #waiting: WaitingRequest | undefined;
 
@@ -300,6 +303,7 @@ export class ClientExchange implements ResponseReceiver {
       else this.#host.responseEnded();
       return;
     }
+    this.#poll?.ended(true);
     this.#finish('completed');
     if (!this.#body.isComplete) this.#release('cancelled');
     this.#host.answered(this.#writer.isPersistent);
@@ -390,7 +394,10 @@ export class ClientExchange implements ResponseReceiver {
       if (attempts.isRepeated) {
         this.#host.context.counters.count('http_retries', this.#failure ?? 'refused');
       }
-      this.#observer.attemptBegan(attempts.route, attempts.instance);
+      const { route, instance } = attempts;
+      this.#observer.attemptBegan(route, instance);
+      this.#poll?.ended(false);
+      this.#poll = this.#host.context.pipeline.poll(this.#request, route, instance);
       if (this.#body.isComplete) this.#observer.requestSent();
       isTaken = this.#sendTo(attempts);
     }
@@ -441,6 +448,7 @@ export class ClientExchange implements ResponseReceiver {
     const attempts = this.#attempts;
     if (attempts === undefined || this.#isFallback || this.#isOver) return;
     const { route, instance } = attempts;
+    this.#poll?.ended(false);
     this.#connection?.ended();
     this.#connection = this.#host.context.pipeline.connection(kind, route, instance, {
       hasResponse: () => this.hasResponse,
@@ -458,6 +466,7 @@ export class ClientExchange implements ResponseReceiver {
   #sendToFallback({ head }: HttpElsewhere): void {
     const { serveElsewhere } = this.#host.context;
     this.#isFallback = true;
+    this.#poll?.ended(false);
     this.#observer.fallbackBegan();
     this.#beginAttempt();
     if (!this.#hasTaken(serveElsewhere?.(head, this))) this.fail(503);
@@ -515,6 +524,7 @@ export class ClientExchange implements ResponseReceiver {
 
   #finish(end: HttpEnd): void {
     this.#isOver = true;
+    this.#poll?.ended(false);
     if (this.#waiting !== undefined)
       this.#host.context.pipeline.linkWaits?.cancel(this.#waiting, this.#attempts!.instance);
     this.#observer.ended(end);
@@ -529,6 +539,7 @@ export class ClientExchange implements ResponseReceiver {
     if (head.status < 200 && head.status !== 101) return this.#writer.interim(head);
     const { pipeline, date } = this.#host.context;
     this.#observer.responseReceived(head.status);
+    if (head.status >= 400) this.#poll?.ended(false);
     this.#decidePersistence(asksForConnectionLogin(head.status, head.headers));
     const attempts = this.#isFallback ? undefined : this.#attempts;
     let cookies = HeaderBlock.empty;
