@@ -150,19 +150,31 @@ export class HttpProxy {
     envelope: Envelope,
     response: ResponseReceiver,
   ): RequestReceiver {
-    const { config, world, instance, affinity, sessions } = this.#node;
-    const { application, counters, clock } = world;
-    const paths = counters.requests.paths.http;
+    const { config, world, sessions } = this.#node;
+    const { counters } = world;
     if (envelope.pool !== config.pool && !this.#mayServe(envelope.pool)) {
       counters.count('http_upstream', 'wrong-pool');
       response.reset('refused');
       return discardBody;
     }
-    const forwarded = sessions?.http(request, envelope, response);
-    if (forwarded !== undefined) {
-      paths.toPeer++;
-      return forwarded;
+    if (sessions?.mayHaveLost(envelope) === true) {
+      const here = (): RequestReceiver => this.#toApplication(request, envelope, response);
+      return sessions.findHttp(request, envelope, response, here);
     }
+    const forwarded = sessions?.http(request, envelope, response);
+    if (forwarded === undefined) return this.#toApplication(request, envelope, response);
+    counters.requests.paths.http.toPeer++;
+    return forwarded;
+  }
+
+  #toApplication(
+    request: RequestHead,
+    envelope: Envelope,
+    response: ResponseReceiver,
+  ): RequestReceiver {
+    const { config, world, instance, affinity } = this.#node;
+    const { application, counters, clock } = world;
+    const paths = counters.requests.paths.http;
     if (envelope.ingressPeer === config.name) paths.here++;
     else paths.fromPeer++;
     const counted = affinity.keysOf(instance).httpRequest(envelope, response, clock.now);

@@ -54,6 +54,11 @@ export const sessionLimits = {
    */
   keptMs: 100,
   /**
+   * The time after joining for which a peer queries the others before it starts a session for an HTTP request. By then
+   * it has received the replicas of the sessions that it had before a restart.
+   */
+  restoreMs: 10_000,
+  /**
    * The interval at which a primary checks whether its process has stalled. It is also the shortest pause of the
    * process that counts as a stall.
    */

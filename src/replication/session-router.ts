@@ -1,10 +1,17 @@
 import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
 import { linkLimits } from '../cluster/limits.ts';
-import type { RequestHead, RequestReceiver, ResponseReceiver } from '../http/index.ts';
+import {
+  discardBody,
+  type RequestHead,
+  type RequestReceiver,
+  type ResponseReceiver,
+} from '../http/index.ts';
 import type { KeyOverrides } from '../affinity/key-overrides.ts';
 import type { Dialogs } from '../calls/dialogs.ts';
-import type { Envelope } from '../routing/envelope.ts';
+import { lastingKey, type Envelope } from '../routing/envelope.ts';
+import { DeferredRequest } from './deferred-request.ts';
+import { sessionLimits } from './limits.ts';
 import { ReplicaPlacement } from './replica-placement.ts';
 import { isRetransmitted } from '../sip-proxy/rewrite/return-path.ts';
 import {
@@ -83,6 +90,8 @@ export class SessionRouter {
    * The fingerprint ({@link stateOf}) of the cluster at the last call of {@link viewChanged}, kept to detect changes.
    */
   #seen = '';
+  /** The time until which other peers may have sessions of this peer's previous process that it does not know yet. */
+  #restoredAtMs = Infinity;
   #isStopped = false;
 
   constructor(options: SessionRouterOptions) {
@@ -125,6 +134,8 @@ export class SessionRouter {
   /** Updates the placement of replicas if the view has changed in a way that affects it. */
   viewChanged(): void {
     const { cluster } = this.#options;
+    if (this.#restoredAtMs === Infinity && !this.#isJoining)
+      this.#restoredAtMs = this.#time.now() + sessionLimits.restoreMs;
     const known = cluster.members();
     const seen = stateOf(cluster.view, known);
     if (seen === this.#seen) return;
@@ -253,6 +264,48 @@ export class SessionRouter {
     const receiver = this.#options.links().openHttp(primary, request, passed, response);
     this.#passed(envelope, receiver !== undefined);
     return receiver;
+  }
+
+  /** Whether an HTTP request may belong to a session that this peer has lost in a restart. */
+  mayHaveLost(envelope: Envelope): boolean {
+    if (this.values !== undefined || this.#time.now() >= this.#restoredAtMs) return false;
+    const key = lastingKey(envelope);
+    if (key === '' || this.store.whereIs(key) !== undefined) return false;
+    const { self, ring } = this.#options.cluster.view;
+    return ring.members.some(({ name }) => name !== self);
+  }
+
+  /**
+   * Queries the other peers for the session of an HTTP request, and forwards the request to the instance that has it.
+   * A joining peer may lack the links for that, so if it finds none, it lets the request fail over.
+   *
+   * @param here Delivers the request to the local application.
+   */
+  findHttp(
+    request: RequestHead,
+    envelope: Envelope,
+    response: ResponseReceiver,
+    here: () => RequestReceiver,
+  ): RequestReceiver {
+    const { links, cluster } = this.#options;
+    const deferred = new DeferredRequest(response);
+    // The last hop makes a replica take over, even if it still takes this peer for the primary.
+    const pass = (to: string): boolean =>
+      deferred.deliver(() =>
+        links().openHttp(to, request, { ...passedOn(envelope, to), hop: 2 }, response),
+      );
+    const refuse = (): RequestReceiver => {
+      response.reset('refused');
+      return discardBody;
+    };
+    const unknown = (): void => void deferred.deliver(this.#isJoining ? refuse : here);
+    this.#ask(envelope.keyDigest, pass, unknown, cluster.view.self);
+    return deferred;
+  }
+
+  get #isJoining(): boolean {
+    const { instances, instance } = this.#options.cluster.view;
+    return (instances.get(instance)?.status ?? 'joining') === 'joining';
   }
 
   /**

@@ -17,7 +17,12 @@ const counter: CreateApplication = ({ instance }) => ({
 /** Three peers with an embedded module that counts the requests of each session. */
 export class ModuleSite {
   readonly cluster = new SimulatedCluster<HostedModule>(
-    { seed: 1, sprayer: 'per-packet', peers: 3, config: moduleConfig },
+    {
+      seed: 1,
+      sprayer: 'per-packet',
+      peers: 3,
+      config: () => ({ ...moduleConfig(), http: { affinityKeys: ['room'] } }),
+    },
     hostModule(counter, () => undefined),
   );
   readonly time = new VirtualTime(this.cluster.clock);
@@ -29,9 +34,9 @@ export class ModuleSite {
   }
 
   /** Sends a POST to a peer, and returns the session's count and the Cookie header for any new cookies. */
-  async count(through: string, cookies: string) {
+  async count(through: string, cookies: string, target = '/') {
     const peer = this.cluster.peer(through);
-    const request = httpRequest('/', `${cookies}Content-Length: 1\r\n`, 'POST');
+    const request = httpRequest(target, `${cookies}Content-Length: 1\r\n`, 'POST');
     const pages: (Page | undefined)[] = [];
     const visit = { request, remote: httpClient, body: Buffer.from('x') };
     peer.run(() => peer.application.web.enter({ ...visit, answered: (it) => pages.push(it) }));
