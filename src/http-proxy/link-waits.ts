@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import { Timer } from '../base/timer.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
+import type { ResetCode } from '../http/index.ts';
 import { linkWaitLimits } from './limits.ts';
 import type { HttpRoute } from './route.ts';
 
@@ -84,9 +85,13 @@ export class LinkWaits {
    * Decides about a request that was reset and may be retried. While a link is down, a reset does not show whether the
    * server or a link has failed. A session therefore fails over only if gossip reports that its server is unhealthy.
    */
-  reset(request: WaitingRequest, instance: string): Verdict {
-    const { doubtLinks, view } = this.#parts;
-    if (!doubtLinks(instance)) return 'fail-over';
+  reset(request: WaitingRequest, instance: string, code: ResetCode): Verdict {
+    const { doubtLinks, reachOf, view } = this.#parts;
+    if (!doubtLinks(instance)) {
+      // A peer that has declared this one dead breaks its requests just before it closes the link.
+      const mayBeClosing = code === 'broken' && reachOf(instance) === 'open';
+      return mayBeClosing && request.resends++ === 0 ? 'stay' : 'fail-over';
+    }
     if (request.resends++ < linkWaitLimits.resendsMax) return 'stay';
     const isHealthy = view().instances.get(instance)?.health === undefined;
     return isHealthy ? lastVerdict(request.route, instance) : 'fail-over';

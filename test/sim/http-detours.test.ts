@@ -227,6 +227,18 @@ describe('HTTP sessions at a peer that does not respond', () => {
     for (const page of pages) assertKept(page);
   });
 
+  it('survive a reset that arrives before the end of the link, but fail over after a second one', () => {
+    const { site, cookies } = withSession();
+    const before = site.deliveries.length;
+    site.fetch('p2', '/open', cookies);
+    for (let resets = 0; resets < 2; resets++) {
+      site.deliveries.at(-1)!.response.reset('broken');
+      site.run(100);
+    }
+    const isAtHome = site.deliveries.slice(before).map(({ peer }) => peer === 'p1');
+    assert.deepEqual(isAtHome, [true, true, false]);
+  });
+
   it('fail over without waiting for gossip when the process has ended', () => {
     const { site, cluster, cookies } = withSession();
     cluster.kill('p1', 'process', 3_000);

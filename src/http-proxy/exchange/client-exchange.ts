@@ -316,7 +316,7 @@ export class ClientExchange implements ResponseReceiver {
     this.#connection = undefined;
     this.#host.context.counters.count('http_resets', code);
     this.#observer.attemptFailed(code);
-    const verdict = this.#mayTryAgain(code) ? this.#verdictOn('reset') : 'reject';
+    const verdict = this.#mayTryAgain(code) ? this.#verdictOn(code) : 'reject';
     if (verdict === 'reject') return this.fail(statusOfReset[code]);
     if (verdict === 'stay') this.#attempts?.repeat();
     this.#failure = code;
@@ -369,12 +369,14 @@ export class ClientExchange implements ResponseReceiver {
   }
 
   /** Returns whether the request stays with the current candidate, whose link may be all that has failed. */
-  #verdictOn(failure: 'unsent' | 'reset'): Verdict {
+  #verdictOn(failure: 'unsent' | ResetCode): Verdict {
     const { linkWaits } = this.#host.context.pipeline;
     const { route, instance } = this.#attempts!;
     if (linkWaits === undefined || !route.isBound) return 'fail-over';
     this.#waiting ??= { route, resends: 0, resume: () => this.#guard(() => this.#resume()) };
-    return linkWaits[failure](this.#waiting, instance);
+    return failure === 'unsent'
+      ? linkWaits.unsent(this.#waiting, instance)
+      : linkWaits.reset(this.#waiting, instance, failure);
   }
 
   #resume(): void {

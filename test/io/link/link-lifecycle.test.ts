@@ -310,6 +310,17 @@ describe('the life of a link', () => {
     assert.equal(a.counters.get('link_failures', 'bad_address'), addresses.length);
   });
 
+  it('is down by the time that it refuses a request which the other end never read', async () => {
+    const [a, b] = [peer('a'), peer('b')];
+    await linked(a, b);
+    const response = new Recorder();
+    const wasUp = Promise.withResolvers<[string, boolean]>();
+    response.reset = (code) => wasUp.resolve([code, a.links.isUp('b')]);
+    b.links.setPeers([]);
+    a.links.openHttp('b', getRequest, envelope, response);
+    assert.deepEqual(await wasUp.promise, ['refused', false]);
+  });
+
   it('closes the links of a member that is gone, on both sides', async () => {
     const a = peer('a');
     const b = peer('b');
