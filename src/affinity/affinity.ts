@@ -9,6 +9,7 @@ import type { ClusterView } from '../cluster/view/index.ts';
 import { preferredRingVersions } from '../routing/instance-pool.ts';
 import { hash64 } from '../sip/index.ts';
 import { isServing } from './holds.ts';
+import { KeyLookups } from './key-lookups.ts';
 import { KeysInUse } from './keys-in-use.ts';
 import {
   KeyOverrides,
@@ -47,7 +48,7 @@ export interface AffinityOptions extends Pick<
   readonly config: OpenConnectionsParts['config'];
   /** Returns the other living peers. */
   readonly peers: () => readonly string[];
-  readonly messenger: Pick<Messenger, 'notify'>;
+  readonly messenger: Messenger;
   readonly dispatcher: Pick<MessageDispatcher, 'on' | 'answer'>;
   readonly followsRegistrations: () => boolean;
   readonly isShuttingDown: () => boolean;
@@ -70,6 +71,7 @@ export class Affinity {
   readonly registrations: RegistrationObserver;
   readonly connections: OpenConnections;
   readonly shared: SharedKeys;
+  readonly lookups: KeyLookups;
   /** The routing keys that this peer knows to be in use, by instance. */
   readonly keys: Map<string, KeysInUse> = new Map();
   older: OlderPeers | undefined;
@@ -102,6 +104,11 @@ export class Affinity {
     }));
     const { keys } = this;
     this.shared = new SharedKeys({ ...options, keyOverrides, keys, connections, isEnabled });
+    this.lookups = new KeyLookups({
+      ...{ keyOverrides, clock, messenger },
+      stateAt: (instance, digest) => this.shared.stateAt(instance, digest),
+      keepersOf: (instance) => options.tables.keepersOf(instance).filter((it) => it !== self.name),
+    });
     this.registrations = new RegistrationObserver({
       registrations: keyOverrides.registrations,
       view,

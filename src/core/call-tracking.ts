@@ -1,16 +1,29 @@
 import { sharesTables } from '../affinity/key-overrides.ts';
 import { Timer } from '../base/timer.ts';
 import { callName, dialogOf } from '../calls/call-names.ts';
+import type { CallTracker } from '../calls/call-tracker.ts';
 import type { Direction } from '../calls/dialogs.ts';
 import { callCountLimits } from '../calls/limits.ts';
+import type { SharedTables } from '../cluster/tables/index.ts';
+import type { ClusterView } from '../cluster/view/index.ts';
+import type { LevelSwitch } from '../legacy/level-switch.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { SipMessage } from '../sip/index.ts';
-import type { ClusterNode } from './cluster-node.ts';
+import type { LifeCycle } from './life-cycle.ts';
+import type { RemoteServers } from './remote-servers.ts';
+import type { World } from './world.ts';
 
-type Node = Pick<
-  ClusterNode,
-  'instance' | 'world' | 'view' | 'tables' | 'tracker' | 'legacy' | 'servers' | 'life'
->;
+/** The parts of a peer that {@link CallTracking} uses. Some of them are built after it. */
+interface Node {
+  readonly instance: string;
+  readonly world: World;
+  readonly view: () => ClusterView;
+  readonly tables: SharedTables;
+  readonly tracker: CallTracker;
+  readonly legacy: LevelSwitch;
+  readonly servers: RemoteServers;
+  readonly life: LifeCycle;
+}
 
 /** Passes the messages of all instances, and the changes of their health, to the call tracker. */
 export class CallTracking {

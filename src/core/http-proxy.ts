@@ -75,6 +75,7 @@ export class HttpProxy {
       counters,
       newTraceIds,
       keyOverrides: node.affinity.keyOverrides,
+      keyLookups: node.affinity.lookups,
       connections: node.affinity.connections,
       keys: () => node.keySelector.keys,
       routing: httpRoutingOf(http, stamps.onInvalid),
@@ -118,7 +119,10 @@ export class HttpProxy {
       clientGone: this.#clientGone,
       retries: new RetryBudget(http.retries.budgetPercent),
       whenNumberKnown: (number) => world.rules.numberKnown(number),
-      whenIssuerAsked: (digest, client, done) => issuers.ask(digest, client, done),
+      whenIssuerAsked: (digest, client, done, activeAt) =>
+        activeAt === undefined
+          ? issuers.ask(digest, client, done)
+          : node.affinity.lookups.ask(activeAt, digest, done),
     };
   }
 

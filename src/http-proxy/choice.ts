@@ -1,3 +1,4 @@
+import type { KeyLookups } from '../affinity/key-lookups.ts';
 import type { HttpAlgorithm } from '../base/algorithm.ts';
 import type { Counters } from '../base/counters.ts';
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
@@ -95,11 +96,15 @@ export interface SessionHome {
 export interface PendingIssuer {
   readonly kind: 'asking';
   readonly question: KeyDigest;
+  /** Set if the question is instead whether the routing key with that digest is active at this instance. */
+  readonly activeAt?: string;
   /** The client's IP address, whose share of the rate limit the queries use. */
   readonly client: string;
 }
 
 export interface HttpChoice {
+  /** Set if the request follows a stamp that was issued for the routing key which the request itself carries. */
+  readonly isStampForOwnKey?: true;
   readonly basis: HttpBasis;
   /** The digest of the routing key; empty if the request needed none. */
   readonly keyDigest: KeyDigest;
@@ -156,6 +161,7 @@ export interface HttpChooserParts {
   readonly counters: Counters;
   /** The routing keys that are held at an instance other than their owner. */
   readonly keyOverrides: KeyOverrides;
+  readonly keyLookups?: Pick<KeyLookups, 'dueFor'> | undefined;
   readonly issuedIds: IssuedIds;
 }
 
@@ -197,6 +203,7 @@ export class HttpChooser {
   readonly #hasIdParameters: boolean;
   readonly #proxies: NetworkSet;
   readonly #keyOverrides: KeyOverrides;
+  readonly #keyLookups: HttpChooserParts['keyLookups'];
   /** Whether a `BEKEY` cookie may be the hash of an address, which unrelated clients share. */
   readonly #hasAddressKeys: boolean;
 
@@ -207,8 +214,10 @@ export class HttpChooser {
     balancing,
     counters,
     keyOverrides,
+    keyLookups,
     issuedIds,
   }: HttpChooserParts) {
+    this.#keyLookups = keyLookups;
     this.#pool = pool;
     this.#keyOverrides = keyOverrides;
     this.#hasAddressKeys = routing.contextRoots.some(({ balance }) => balance === 'client-address');
@@ -243,8 +252,12 @@ export class HttpChooser {
     const question = mayAsk ? this.#questionOf(issued, session, view) : undefined;
     if (question !== undefined)
       return { kind: 'asking', question, client: this.#clientOf(request, remote) };
-    if (issued === undefined) return this.#decide(request, remote, session, view);
-    return this.#withIssuedId(issued, request, remote, session, view);
+    if (issued !== undefined) return this.#withIssuedId(issued, request, remote, session, view);
+    const choice = this.#decide(request, remote, session, view);
+    if ('kind' in choice || !choice.isStampForOwnKey || hasAsked) return choice;
+    const activeAt = this.#keyLookups?.dueFor(choice.keyDigest, session.stamped!, view);
+    if (activeAt === undefined) return choice;
+    return { kind: 'asking', question: choice.keyDigest, activeAt, client: '' };
   }
 
   /**
@@ -397,6 +410,8 @@ export class HttpChooser {
     if (isMovedOn) return this.#sticky(home.by, view, home, key.digest, isStamped);
     const isOthers = bekey !== undefined && bekey !== key.digest;
     const existing = isOthers ? undefined : this.#existing(session, view);
+    if (existing?.basis === 'stamp' && bekey === key.digest)
+      return { ...existing, isStampForOwnKey: true };
     if (existing !== undefined) return existing;
     const holder = this.#holderOf(key.digest, view);
     const candidates = this.#candidates.byKey(view, key.digest, holder);

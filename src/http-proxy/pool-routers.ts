@@ -1,3 +1,4 @@
+import type { KeyLookups } from '../affinity/key-lookups.ts';
 import type { KeyOverrides } from '../affinity/key-overrides.ts';
 import type { Counters } from '../base/counters.ts';
 import { defaultPool } from '../base/pool.ts';
@@ -22,6 +23,7 @@ export interface PoolRouterParts extends HttpBalancing {
   readonly routing: HttpRouting;
   /** The routing keys that are held at an instance other than their owner. */
   readonly keyOverrides: KeyOverrides;
+  readonly keyLookups?: Pick<KeyLookups, 'dueFor'>;
 }
 
 /** Routes and stamps the requests of one pool. */
@@ -67,7 +69,7 @@ export class PoolRouters {
   }
 
   #create(pool: string, turn: Turn): PoolRouter {
-    const { routing, keys, stamper, counters, keyOverrides } = this.#parts;
+    const { routing, keys, stamper, counters, keyOverrides, keyLookups } = this.#parts;
     const { issuedIds } = this;
     const balancing = { ...this.#parts, turn };
     const cookies = new StampCookies(routing, stamper, counters, pool);
@@ -79,6 +81,7 @@ export class PoolRouters {
         balancing,
         counters,
         keyOverrides,
+        keyLookups,
         issuedIds,
       }),
       cookies,

@@ -7,6 +7,7 @@ import {
   registrationLimits,
 } from '../../src/affinity/limits.ts';
 import { windowLimits } from '../../src/overload/limits.ts';
+import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
 import { clusterLimits, serverLimits } from '../../src/cluster/state/limits.ts';
@@ -93,15 +94,15 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, `A duplicate of the oldest INVITE is not cancelled. A source that occupies ${bytes(slowLinkLimits.divertedSourceBytes)} loses its own INVITEs first.`, 'sip_slow_links{diverted-forgotten}'],
     ['Queries to other peers for an unknown call', `${count(transactionLimits.searchQueriesPerSecond)} per second, shared`, 'The request is routed by its routing key.', 'sip_directory{too-many-searches}'],
     ['Instances on the ring tried for one SIP request', count(pipelineLimits.candidatesMax), 'The request gets 500 No instance available.', 'sip_refusals{no-instance}'],
-    ['Calls tracked for an instance', count(dialogLimits.callsMax), 'The oldest call is no longer counted, and a drain does not wait for it.', 'dialogs_forgotten{calls-full}'],
+    ['Calls tracked at one peer, for all instances', count(dialogLimits.callsMax), 'The oldest call of the busiest instance is no longer counted, and a drain does not wait for it.', 'dialogs_forgotten{calls-full}'],
     ['Ringing call without a final response', time(dialogLimits.earlyMs), 'The call is no longer counted.'],
     ['Answered call without a BYE', time(dialogLimits.confirmedMs), 'The call is no longer counted.'],
     ['Routing keys in use at an instance', count(leaseLimits.keysMax), 'The oldest key without calls loses its affinity lease, so its sessions may be split when the ring changes.', 'claims{keys-full}'],
     ['Routing keys that keep their spelling after an upgrade', count(formerKeyLimits.keysMax), 'Further keys change their spelling at once, and may start a new session.', 'claims{former-keys-full}'],
     ['Affinity lease of an unused routing key', `${time(leaseLimits.emptyMs)} after a call, ${time(leaseLimits.sessionMs)} after HTTP`, 'The routing key follows the ring again.'],
-    ['Routing keys with a registration', count(registrationLimits.keysMax), 'Further keys follow the ring, so their phones may be unreachable after a ring change until they register again.', 'claims{registrations-full}'],
-    ['Calls of remote servers with a routing key', count(leaseLimits.keysMax), 'The oldest call stops holding its routing key.', 'claims{keys-full}'],
-    ['Call of a remote server without a BYE', time(leaseLimits.remoteCallMs), 'The call stops holding its routing key.'],
+    ['Routing keys with a registration, at one peer', count(registrationLimits.keysMax), 'The oldest keys follow the ring, so their phones may be unreachable after a ring change until they register again.', 'claims{registrations-full}'],
+    ['Rooms with connections, or routing keys away from their owner on the ring', count(leaseLimits.leasesMax), 'The oldest routing key follows the ring again.', 'claims{full}'],
+    ['Time for which a peer may be away without reviving ended calls', time(tableLimits.awayTombstoneMs), 'Calls that ended in its absence may be counted again, for up to 24 h.'],
     ['Closing a WebSocket or stream that has to move', time(connectionLimits.closeMs), 'The connection is reset.', 'http_reconnects{cut}'],
     ['Rooms of long-polling clients at one peer', count(pollLimits.roomsMax), 'Further rooms have only an affinity lease, so a drain may split them.', 'http_overlooked{polled-room}'],
     ['Pause between two polls of a room', time(pollLimits.lingerMs), 'The routing key is no longer active, and has only an affinity lease.'],

@@ -5,6 +5,7 @@ import { healthLimits } from '../../src/availability/limits.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
 import { keyOptions } from './keys.ts';
 import { Simulation } from './simulation.ts';
+import { RoomClient, RoomServers } from './web-rooms.ts';
 
 const rooms = Array.from({ length: 12 }, (_, room) => room);
 const list = [1, 2, 3].map((at) => ({ name: `s${at}`, sip: `10.0.2.${at}:5080` }));
@@ -223,6 +224,41 @@ describe('the conferences of a sidecar server', () => {
       [13, true],
       [13, true],
     ]);
+  });
+});
+
+describe('a client with an old cookie', () => {
+  it("joins its room at the ring's choice at once, although that room is not published", () => {
+    const config = () => ({ http: { affinityKeys: ['room'] } });
+    const simulation = new Simulation(
+      { seed: 1, peers: 10, sprayer: 'per-packet', config },
+      new RoomServers(),
+    );
+    const connect = (room: number, cookies = ''): RoomClient => {
+      const client = Object.assign(new RoomClient(simulation, room, 'websocket', true), {
+        cookies,
+      });
+      client.connect();
+      simulation.clock.run(3_000);
+      return client;
+    };
+    for (const room of [1, 2, 3]) {
+      const probe = connect(room);
+      const owner = probe.instance!;
+      probe.leave();
+      simulation.drain(owner);
+      simulation.clock.run(3_000);
+      const displaced = connect(room);
+      assert.notEqual(displaced.instance, owner);
+      displaced.leave();
+      simulation.peer(owner).core.life.undrain();
+      simulation.clock.run(2 * leaseLimits.sessionMs);
+      const [present, returning] = [connect(room), connect(room, displaced.cookies)];
+      assert.deepEqual(
+        [present.instance, returning.instance, returning.closedAtMs],
+        [owner, owner, []],
+      );
+    }
   });
 });
 

@@ -134,7 +134,12 @@ export class ClientExchange implements ResponseReceiver {
       case 'asking':
         this.#hasQueriedIssuer = true;
         this.#startAfter((again) =>
-          this.#host.context.whenIssuerAsked(decision.question, decision.client, again),
+          this.#host.context.whenIssuerAsked(
+            decision.question,
+            decision.client,
+            again,
+            decision.activeAt,
+          ),
         );
         return;
       case 'unavailable':

@@ -53,9 +53,14 @@ export interface ExchangeContext {
   readonly whenNumberKnown: (number: string) => Promise<void>;
   /**
    * Queries the other peers for the instance that issued a session ID. Calls `done` when they have responded or timed
-   * out, or at once if no query is sent.
+   * out, or at once if no query is sent. With `activeAt`, it queries whether a routing key is active at that instance.
    */
-  readonly whenIssuerAsked: (question: KeyDigest, client: string, done: () => void) => void;
+  readonly whenIssuerAsked: (
+    question: KeyDigest,
+    client: string,
+    done: () => void,
+    activeAt?: string,
+  ) => void;
   readonly counters: Counters;
   /** Reports the number of body bytes received from or sent to a client. */
   readonly passed: (bytes: number) => void;
