@@ -9,7 +9,7 @@ import type { PinTable } from './key-overrides.ts';
 import { formerKeyLimits } from './limits.ts';
 import { PinnedKeys } from './pinned-keys.ts';
 
-export interface KeySelectorParts extends Pick<FormerKeysParts, 'clock' | 'counters' | 'links'> {
+export interface KeySelectorParts extends Pick<FormerKeysParts, 'clock' | 'counters' | 'tables'> {
   /** Returns the deriver of the active rules in the default scheme. */
   readonly base: () => KeyDeriver;
   readonly level: () => number;
@@ -47,6 +47,7 @@ export class KeySelector implements PinTable {
   readonly #switchTimer: Timer;
   #scheme: KeyScheme;
   #isSwitching = false;
+  #wasCarrying = true;
   #pins: readonly Pin[] = [];
   #selection: Selection | undefined;
 
@@ -84,6 +85,8 @@ export class KeySelector implements PinTable {
   review(): void {
     const { clock, level, digestsInUse, hasServers } = this.#parts;
     if (this.#selection?.isCarrying !== this.#isCarrying) this.#selection = undefined;
+    if (this.#isCarrying && !this.#wasCarrying) this.formerKeys.share();
+    this.#wasCarrying = this.#isCarrying;
     if (this.#wanted === this.#scheme) return;
     // Older peers switch as soon as they see the new level.
     if (level() < featureLevels.distinctKeys) return this.#switch();

@@ -69,11 +69,6 @@ export const formerKeyLimits = {
   sweepMs: 240_000,
   /** The time for which peers keep the former scheme, so that they all have the entries before any needs them. */
   switchDelayMs: 1_000,
-  /** The number of entries in one message, and the size limit of a received message. */
-  batchKeys: 5_000,
-  batchBytesMax: 1_048_576,
-  /** The delay before entries are sent again to a peer that has not acknowledged them. */
-  retryMs: 1_000,
   /** The maximum number of spellings that follow the pin of a merged routing key. The oldest makes room. */
   pinnedSpellingsMax: 16_384,
 } as const;

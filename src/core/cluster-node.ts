@@ -1,5 +1,4 @@
 import { Affinity } from '../affinity/affinity.ts';
-import { formerKeysRequest } from '../affinity/former-keys.ts';
 import { KeySelector } from '../affinity/key-selector.ts';
 import { Availability } from '../availability/availability.ts';
 import type { Algorithm } from '../base/algorithm.ts';
@@ -210,7 +209,7 @@ export class ClusterNode {
       isShuttingDown: () => this.life.leftMs > 0,
     }));
     this.keySelector = new KeySelector({
-      ...common,
+      ...{ ...common, tables },
       base: () => world.rules.keys,
       level: () => view().level,
       mergesSimilarKeys: () => config.rules.mergeSimilarKeys,
@@ -312,7 +311,6 @@ export class ClusterNode {
     this.membership.peerUp();
     this.tables.peerUp(peer);
     this.legacy.announcers?.peerUp(peer);
-    this.keySelector.formerKeys.peerUp(peer);
     this.sessions?.store.linkUp(peer);
   }
 
@@ -336,12 +334,11 @@ export class ClusterNode {
   }
 
   #subscribe(): void {
-    const { dispatcher, membership, keySelector, sipLogs } = this;
+    const { dispatcher, membership, sipLogs } = this;
     const store = this.sessions?.store;
     dispatcher.on('server-adopted', () => membership.skipRampUp());
     dispatcher.answer('find-primary', (query) => answerOf(store?.findPrimary(query), query.digest));
     dispatcher.serve(replicationRequest, store && ((message) => store.receive(message)));
-    dispatcher.serve(formerKeysRequest, (entries) => keySelector.formerKeys.receive(entries));
     dispatcher.serve(logReportsRequest, (batch) => sipLogs?.receive(batch) ?? false);
   }
 
@@ -363,11 +360,6 @@ export class ClusterNode {
       before.get(name)?.announced.epoch !== announced.epoch;
     if (this.tables.setPeers(sharing.map(tablePeerOf)) || others.some(hasRestarted))
       this.affinity.shared.peersChanged();
-    this.keySelector.formerKeys.setPeers(
-      living.flatMap(({ name, announced: { level } }) =>
-        name === this.config.name || level < featureLevels.distinctKeys ? [] : name,
-      ),
-    );
     this.servers.membersChanged();
     this.state.membersChanged(
       living.flatMap(({ name, announced: { stateDigest: digest } }) =>

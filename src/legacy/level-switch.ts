@@ -1,3 +1,4 @@
+import { formerKeysTable } from '../affinity/former-keys.ts';
 import { sharesTables } from '../affinity/key-overrides.ts';
 import { leaseLimits } from '../affinity/limits.ts';
 import { noDigest } from '../base/key-digest.ts';
@@ -120,7 +121,9 @@ export class LevelSwitch {
     this.announcers = affinity.older = announcers;
     announcers.holds.setPeers(this.#peers);
     // A call's BYE may now pass an older peer, so only the calls of the local instance stay up to date.
-    tables.forget((shard, table) => shard !== own || table !== 'calls');
+    tables.forget(
+      (shard, table) => table !== formerKeysTable && (shard !== own || table !== 'calls'),
+    );
     affinity.rebuild();
     announce();
     return announce;

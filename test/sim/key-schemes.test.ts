@@ -2,16 +2,16 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { FormerKeys } from '../../src/affinity/former-keys.ts';
 import { formerKeyLimits } from '../../src/affinity/limits.ts';
-import { Counters } from '../../src/base/counters.ts';
 import { ownLevel } from '../../src/cluster/features.ts';
 import type { CreateApplication } from '../../src/module/interface.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
-import { Clock } from '../../src/testing/clock.ts';
 import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/module-host.ts';
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import type { UserAgent } from '../../src/testing/user-agent.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
 import { rulesOf, section, toolsOf } from '../dcr/request.ts';
+import { loneTracker } from '../support/lone-tracker.ts';
+import { announceLevel } from './announce-level.ts';
 import { RegistrarSite } from './registrar-site.ts';
 
 const rules = rulesOf(
@@ -22,15 +22,6 @@ const rules = rulesOf(
      <header name="To" return="request.to.uri.user"><exist/></header>`,
   ),
 );
-
-function announceLevel(cluster: SimulatedCluster<unknown>, name: string, level: number): void {
-  const { world, membership } = cluster.peer(name).core;
-  const gossip = world.gossip!;
-  const setTags = gossip.setTags.bind(gossip);
-  gossip.setTags = (tags) => setTags({ ...tags, ver: String(level) });
-  membership.announce();
-  cluster.settle();
-}
 
 interface Visit {
   readonly instance: string;
@@ -210,6 +201,41 @@ describe('a routing key that was in use before an upgrade', () => {
     const sizes = rooms.cluster.running.map(({ core }) => core.keySelector.formerKeys.size);
     assert.deepEqual(sizes, [12, 12, 12]);
   });
+
+  it('keeps its session although the first frames about it are lost', async () => {
+    const rooms = new Rooms(4);
+    await rooms.time.run(100);
+    const names = Array.from({ length: 12 }, (_, at) => `7-${at}`);
+    await rooms.counts(names);
+    const { links, clock } = rooms.cluster.peer('p1').environment;
+    const untilMs = clock.nowMs + 5_000;
+    links.interceptTables = () => (clock.nowMs < untilMs ? [] : [0]);
+    announceLevel(rooms.cluster, 'p1', ownLevel);
+    await rooms.time.run(10_000);
+    assert.deepEqual(await rooms.counts(names), Array<number>(12).fill(2));
+  });
+
+  it('reaches all peers of a large cluster by the switch, also from below level 5', () => {
+    const cluster = new SimulatedCluster({ seed: 1, peers: 12, sprayer: 'per-packet' }, () => ({
+      application: undefined,
+      take: () => false,
+      stop: () => undefined,
+    }));
+    const keysAt = (name: string): FormerKeys => cluster.peer(name).core.keySelector.formerKeys;
+    keysAt('p2').add('written', [digestOf('before the fall')]);
+    const { links } = cluster.peer('p1').environment;
+    links.interceptTables = () => [];
+    announceLevel(cluster, 'p1', 4);
+    keysAt('p3').add('uniform', [digestOf('among older peers')]);
+    // Without comparisons, only the entries that their writer sends itself can arrive.
+    links.interceptTables = (_from, _to, text) => (text.includes('"buckets"') ? [] : [0]);
+    announceLevel(cluster, 'p1', ownLevel);
+    cluster.clock.run(formerKeyLimits.switchDelayMs);
+    for (const { name } of cluster.running) {
+      assert.ok(keysAt(name).use('written', digestOf('before the fall')), name);
+      assert.ok(keysAt(name).use('uniform', digestOf('among older peers')), name);
+    }
+  });
 });
 
 it('rules.mergeSimilarKeys keeps the routing keys of 0.3.0', async () => {
@@ -228,11 +254,11 @@ it('a pin is spelled without ENUM, whose results differ between peers', () => {
 
 describe('the table of former routing keys', () => {
   function table(digestsInUse: string[] = []) {
-    const [clock, counters] = [new Clock(), new Counters()];
+    const { clock, counters, tables } = loneTracker();
     const keys = new FormerKeys({
       clock: { now: clock.now, unixMs: clock.now, schedule: clock.schedule.bind(clock) },
       counters,
-      links: () => ({ openHttp: () => undefined }),
+      tables,
       digestsInUse: () => digestsInUse,
       onSchemes: () => undefined,
     });

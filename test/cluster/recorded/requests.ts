@@ -1,4 +1,3 @@
-import type { formerKeysRequest } from '../../../src/affinity/former-keys.ts';
 import type { PeerRequest } from '../../../src/cluster/messages/index.ts';
 import type { logReportsRequest } from '../../../src/diagnostics/logs/sip-logs.ts';
 import type { reportRequest } from '../../../src/diagnostics/overview/report.ts';
@@ -22,5 +21,4 @@ export const requests = recorded as unknown as {
   readonly 'GET /trace': Exchanges<typeof traceRequest>;
   readonly 'POST /log-reports': Exchanges<typeof logReportsRequest>;
   readonly 'POST /report': Exchanges<typeof reportRequest>;
-  readonly 'POST /former-keys': Exchanges<typeof formerKeysRequest>;
 };
