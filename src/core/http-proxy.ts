@@ -1,3 +1,4 @@
+import { sharesTables } from '../affinity/key-overrides.ts';
 import { defaultPool } from '../base/pool.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { answerOf } from '../cluster/messages/index.ts';
@@ -19,13 +20,15 @@ import {
 } from '../http/index.ts';
 import type { ClientGone, ServeHttp } from '../http-proxy/exchange/ports.ts';
 import { pathRedactor } from '../http-proxy/issuers/id-rules.ts';
-import { IssuerReplicas } from '../http-proxy/issuers/issuer-replicas.ts';
+import type { IssuedIds } from '../http-proxy/issuers/issued-ids.ts';
 import { IssuerSearch } from '../http-proxy/issuers/issuer-search.ts';
+import { SharedIssuers } from '../http-proxy/issuers/shared-issuers.ts';
 import { LinkWaits, type Reach } from '../http-proxy/link-waits.ts';
 import { HttpPipeline, type HttpPipelineParts } from '../http-proxy/pipeline.ts';
 import { PolledRooms } from '../http-proxy/polled-rooms.ts';
 import { RetryBudget } from '../http-proxy/retry.ts';
 import { httpRoutingOf } from '../http-proxy/routing.ts';
+import { IssuerReplicas } from '../legacy/issuer-replicas.ts';
 import { HttpWindows } from '../overload/http-windows.ts';
 import type { ListenerContext } from '../io/http/listener-context.ts';
 import { StoredValuePages } from '../replication/stored-value-pages.ts';
@@ -109,8 +112,7 @@ export class HttpProxy {
       values && new StoredValuePages(values, (head, pool) => pipeline.keyBegunBy(head, pool));
     const { issuedIds } = pipeline;
     const issuers = new IssuerSearch({ issuedIds, messenger, view, counters, now: clock.now });
-    this.issuerReplicas = new IssuerReplicas({ table: issuedIds.table, messenger, view, clock });
-    issuedIds.onChange = (record, hasMoved) => this.issuerReplicas.publish(record, hasMoved);
+    this.issuerReplicas = shareIssuers(node, issuedIds);
     dispatcher.on('issuer-entry', (entry) => this.issuerReplicas.receive(entry, entry.hasMoved));
     dispatcher.answer('find-issuer', ({ digest }) => answerOf(issuedIds.issuerOf(digest)));
     this.forListeners = {
@@ -306,4 +308,21 @@ function isServing(status: InstanceView['status'] | undefined): boolean {
 function withOwnConnection(request: RequestHead): RequestHead {
   if (!bringsConnectionLogin(request.headers)) return request;
   return { ...request, headers: request.headers.followedBy('Connection: close\r\n') };
+}
+
+/** Copies session IDs through the shared tables. Returns the mechanism that takes their place among older peers. */
+function shareIssuers(node: ClusterNode, issuedIds: IssuedIds): IssuerReplicas {
+  const { tables, messenger, view, legacy } = node;
+  const { clock, counters } = node.world;
+  const { table } = issuedIds;
+  const isEnabled = (): boolean => sharesTables(view());
+  const shared = new SharedIssuers({ cache: table, tables, clock, counters, isEnabled });
+  const replicas = new IssuerReplicas({ table, shared, messenger, view, clock });
+  table.shared = shared;
+  legacy.carried.push(replicas);
+  issuedIds.onChange = (record, hasMoved) => {
+    if (!isEnabled()) replicas.publish(record, hasMoved);
+    else if (!record.isUsed) shared.issued(record, hasMoved);
+  };
+  return replicas;
 }

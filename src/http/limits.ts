@@ -77,7 +77,13 @@ export const httpLimits = {
   issuedIdBufferBytesMax: 2_097_152,
   /** The size of the largest compiled expression in `http.sessionIds`, which bounds the time per character. */
   issuedIdPatternProgramMax: 2_000,
-  /** The number of peers on the ring that store a copy of each session ID's entry. */
+  /** The maximum number of issued, of used and of moved session IDs in the shared tables of one peer. */
+  sharedIdsMax: 131_072,
+  /** The interval at which a peer records again that a session ID is used. */
+  usedIdRepeatMs: 600_000,
+  /** The time for which all peers keep the entry of a session ID that a second instance has issued. */
+  movedIdLifeMs: 86_400_000,
+  /** Among older peers, the number of peers on the ring that store a copy of each session ID's entry. */
   issuerReplicas: 3,
   /** After a change of the cluster, a peer copies this many entries to their replicas in each interval. */
   issuerRepairEntriesMax: 1_000,

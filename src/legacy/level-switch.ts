@@ -19,10 +19,16 @@ export interface LevelSwitchParts extends AnnouncersParts {
   readonly dispatcher: Pick<MessageDispatcher, 'on'>;
 }
 
+/** A table that moves its entries by itself. It is called before the shared tables learn of the new level. */
+export interface CarriedTable {
+  levelChanged(sharesTables: boolean): void;
+}
+
 /** Starts and stops the {@link Announcers} when the cluster protocol level changes, and carries the state over. */
 export class LevelSwitch {
   /** Undefined once all peers share tables. */
   announcers: Announcers | undefined;
+  readonly carried: CarriedTable[] = [];
   readonly #parts: LevelSwitchParts;
   readonly #timer: Timer;
   #sharesTables = true;
@@ -54,6 +60,7 @@ export class LevelSwitch {
     const shares = sharesTables(this.#parts.view());
     if (shares !== this.#sharesTables) {
       this.#sharesTables = shares;
+      for (const table of this.carried) table.levelChanged(shares);
       this.#afterSettling = shares ? this.#risen() : this.#fallen();
       this.#timer.set(this.#parts.clock.now() + leaseLimits.settleMs);
     }

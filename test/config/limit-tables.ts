@@ -117,6 +117,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Session ID of `http.sessionIds`', bytes(httpLimits.issuedIdCharactersMax), 'The ID is ignored.', 'http_overlooked{session-id}'],
     ['JSON response searched for a session ID', `${bytes(httpLimits.issuedIdJsonBytesMax)}, or ${bytes(httpLimits.issuedIdBufferBytesMax)} compressed`, 'The rest is forwarded without a search.', 'http_overlooked{response-body}'],
     ['Session IDs remembered by a peer', `at least ${count(httpLimits.issuedIdsRemembered)} used and as many unused`, 'The least recently used IDs are forgotten.'],
+    ['Session IDs that a peer keeps for the cluster', `${count(httpLimits.sharedIdsMax)} used and as many unused`, 'The oldest IDs no longer survive a restart of the peers that have seen them.', 'shared_tables{session-ids-full}'],
     ['Queries to other peers for an unknown session ID', `${count(httpLimits.issuerQueriesPerSecond)} per second, shared`, 'The request is routed by the ring.', 'http_overlooked{issuer}'],
     ['Connections per listener', count(http.connections.max), 'New connections are closed.', 'http.connections.max http_connections{refused}'],
     ['Connections from one source', count(http.connections.perSourceMax), 'New connections are closed.', 'http.connections.perSourceMax http_connections{source-limit}'],

@@ -9,8 +9,8 @@ import { HeaderBlock, type HeaderList } from '../../src/http/index.ts';
 import { httpLimits } from '../../src/http/limits.ts';
 import { JsonScanner } from '../../src/http-proxy/issuers/body-scanner.ts';
 import { pathRedactor } from '../../src/http-proxy/issuers/id-rules.ts';
-import { IssuerReplicas } from '../../src/http-proxy/issuers/issuer-replicas.ts';
 import { IssuerTable } from '../../src/http-proxy/issuers/issuer-table.ts';
+import { IssuerReplicas } from '../../src/legacy/issuer-replicas.ts';
 import { createRing } from '../../src/ring/index.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import { Clock } from '../../src/testing/clock.ts';
@@ -168,6 +168,9 @@ describe('the table of issuers', () => {
     assert.deepEqual([table.issuerOf('idle'), table.issuerOf('0')], ['p1', undefined]);
   });
 
+  const unused = (): never => assert.fail('the shared tables were used among older peers');
+  const shared = { issued: unused, adopt: unused, records: unused };
+
   function replicating(level: number): {
     clock: Clock;
     sent: string[];
@@ -183,7 +186,7 @@ describe('the table of issuers', () => {
     );
     const record = { digest: digestOf('a'), instance: 'p3', isUsed: false };
     table.store(record);
-    const replicas = new IssuerReplicas({ table, messenger, view: () => current, clock });
+    const replicas = new IssuerReplicas({ table, shared, messenger, view: () => current, clock });
     replicas.publish(record, false);
     return { clock, sent, replicas, changeView: (change) => (current = { ...current, ...change }) };
   }
@@ -210,6 +213,7 @@ describe('the table of issuers', () => {
     const sent: string[] = [];
     const replicas = new IssuerReplicas({
       table: new IssuerTable(),
+      shared,
       messenger: { notify: (peer) => void sent.push(peer) },
       view: () => ({ ...view, level: 4, peers }),
       clock: new Clock(),

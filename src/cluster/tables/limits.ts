@@ -5,6 +5,8 @@ export const tableLimits = {
   smallClusterHosts: 8,
   /** The number of hosts that keep the shard of an instance in a larger cluster. */
   copies: 2,
+  /** The number of shards over which entries without an instance are spread. All peers must agree on it. */
+  hashedShards: 64,
   /** The longest time for which a change that is not urgent waits for others, so that they share a frame. */
   batchMs: 100,
   /** The interval at which a peer compares its shards with other keepers. */

@@ -1,8 +1,24 @@
+import { fnv1aText } from '../../base/fnv1a.ts';
 import { hash64 } from '../../sip/index.ts';
 import { tableLimits } from './limits.ts';
 
-/** The shard that every peer keeps. Each other shard has the name of an instance. */
+/** The shard that every peer keeps. */
 export const globalShard = '';
+
+/** The shards for entries that belong to no instance. No instance can have such a name. */
+export const hashedShards: readonly string[] = Array.from(
+  { length: tableLimits.hashedShards },
+  (_, at) => `#${at}`,
+);
+
+export function hashedShardOf(key: string): string {
+  return hashedShards[(fnv1aText(key) >>> 16) % hashedShards.length]!;
+}
+
+/** Whether a shard has the name of an instance. */
+export function isInstanceShard(shard: string): boolean {
+  return shard !== globalShard && !shard.startsWith('#');
+}
 
 /** A living process that takes part in the shared tables. */
 export interface TablePeer {

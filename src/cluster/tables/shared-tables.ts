@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { Timer } from '../../base/timer.ts';
 import { tableLimits } from './limits.ts';
-import { globalShard, Placement, type TablePeer } from './placement.ts';
+import { globalShard, isInstanceShard, Placement, type TablePeer } from './placement.ts';
 import { Shard } from './shard.ts';
 import { SharedTable, type TableDefinition, type TableHost } from './table.ts';
 import { TableSync, type TableSyncParts, type WireEntry } from './table-sync.ts';
@@ -11,7 +11,7 @@ import { TableSync, type TableSyncParts, type WireEntry } from './table-sync.ts'
  *
  * Every entry belongs to a shard. The shard of an instance has what is known about that instance, and two or three
  * peers keep it (placement.ts). The first of these keepers is the shard's owner, which acts on the entries. The global
- * shard has the few entries that every peer needs.
+ * shard has the few entries that every peer needs. Entries without an instance go to the shard that their hash selects.
  *
  * Any peer may write any entry, and sends the change to the keepers at once. A peer that is no keeper repeats the entry
  * until a keeper acknowledges it, which also moves the shards when peers come and go. Keepers compare digests when a
@@ -110,7 +110,7 @@ export class SharedTables {
   /** Lists the instances whose shard this peer keeps and has entries of. */
   keptInstances(): string[] {
     return [...this.#shards.values()].flatMap(({ name, keptSinceMs }) =>
-      name === globalShard || keptSinceMs === undefined ? [] : name,
+      isInstanceShard(name) && keptSinceMs !== undefined ? name : [],
     );
   }
 

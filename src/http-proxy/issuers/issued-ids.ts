@@ -12,7 +12,7 @@ import { type IssuerRecord, IssuerTable } from './issuer-table.ts';
  * cookies sends no stamp, and the ID names no instance.
  *
  * 1. The ingress peer finds IDs in each response (id-rules.ts) and stores their digests before the client gets them.
- * 2. It copies each entry to a few other peers, so that the entry survives its restart (issuer-replicas.ts).
+ * 2. It copies each entry to a few other peers, so that the entry survives its restart (shared-issuers.ts).
  * 3. A peer that does not know the ID of a request queries all other peers before it routes (issuer-search.ts).
  *
  * The digest of an ID names the pool of the request, so two pools may issue the same ID.
@@ -59,6 +59,7 @@ export class IssuedIds {
     if (instance !== undefined && !this.table.isUsed(digest)) {
       this.#publish({ digest, instance, isUsed: true }, false);
     }
+    if (instance !== undefined) this.table.shared?.used(digest, instance);
     return instance;
   }
 

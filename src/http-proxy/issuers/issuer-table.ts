@@ -11,11 +11,21 @@ export interface IssuerRecord {
   readonly isUsed: boolean;
 }
 
+/** The entries that a peer has in the shared tables. */
+export interface IssuerCopies {
+  /** Returns the instance that has taken an ID over from another. It takes precedence over any cached entry. */
+  movedTo(digest: KeyDigest): string | undefined;
+  issuerOf(digest: KeyDigest): string | undefined;
+  /** Must be called for each request that carries a known ID. */
+  used(digest: KeyDigest, instance: string): void;
+}
+
 /**
  * Maps the digests of session IDs to their issuers. Entries do not expire, because a session may be idle for hours.
  * IDs that a client has used have their own cache, so that a flood of abandoned sessions cannot evict them.
  */
 export class IssuerTable {
+  shared: IssuerCopies | undefined;
   readonly #used: BoundedCache<string, KeyDigest>;
   readonly #unused: BoundedCache<string, KeyDigest>;
 
@@ -25,10 +35,11 @@ export class IssuerTable {
   }
 
   issuerOf(digest: KeyDigest): string | undefined {
-    return this.#used.get(digest) ?? this.#unused.get(digest);
+    const cached = this.#used.get(digest) ?? this.#unused.get(digest);
+    return this.shared?.movedTo(digest) ?? cached ?? this.shared?.issuerOf(digest);
   }
 
-  /** Like {@link issuerOf}, without marking the entry as recently used. */
+  /** Returns a cached entry without marking it as recently used. */
   peek(digest: KeyDigest): string | undefined {
     return this.#used.peek(digest) ?? this.#unused.peek(digest);
   }
@@ -40,6 +51,11 @@ export class IssuerTable {
   store({ digest, instance, isUsed }: IssuerRecord): void {
     const cache = isUsed || this.isUsed(digest) ? this.#used : this.#unused;
     if (cache.peek(digest) !== instance) cache.set(digest, instance);
+  }
+
+  /** Replaces the instance of an entry, if it is cached. */
+  correct(digest: KeyDigest, instance: string): void {
+    if (this.peek(digest) !== undefined) this.store({ digest, instance, isUsed: false });
   }
 
   /** Lists the entries without marking them as recently used. */

@@ -1,24 +1,28 @@
-import type { Clock } from '../../base/clock.ts';
-import { Timer } from '../../base/timer.ts';
-import type { Messenger } from '../../cluster/messages/index.ts';
-import type { ClusterView } from '../../cluster/view/index.ts';
-import { httpLimits } from '../../http/limits.ts';
-import { otherPeersOf } from './issuer-search.ts';
-import type { IssuerRecord, IssuerTable } from './issuer-table.ts';
+import { sharesTables } from '../affinity/key-overrides.ts';
+import type { Clock } from '../base/clock.ts';
+import { Timer } from '../base/timer.ts';
+import type { Messenger } from '../cluster/messages/index.ts';
+import type { ClusterView } from '../cluster/view/index.ts';
+import { httpLimits } from '../http/limits.ts';
+import { otherPeersOf } from '../http-proxy/issuers/issuer-search.ts';
+import type { IssuerRecord, IssuerTable } from '../http-proxy/issuers/issuer-table.ts';
+import type { SharedIssuers } from '../http-proxy/issuers/shared-issuers.ts';
+import type { CarriedTable } from './level-switch.ts';
 
 export interface IssuerReplicasParts {
   readonly table: IssuerTable;
+  readonly shared: Pick<SharedIssuers, 'issued' | 'adopt' | 'records'>;
   readonly messenger: Pick<Messenger, 'notify'>;
   readonly view: () => ClusterView;
   readonly clock: Clock;
 }
 
 /**
- * Copies the entries of the issuer table to other peers, so that a session outlives the peer that saw its ID issued.
+ * Copies the entries of the issuer table among older peers, so that a session outlives the peer that saw its ID issued.
  * The whole table is copied again when the peers change or a link comes up, because a restarted peer has lost its copies.
  * Idle sessions therefore survive a rolling restart of all peers.
  */
-export class IssuerReplicas {
+export class IssuerReplicas implements CarriedTable {
   readonly #parts: IssuerReplicasParts;
   readonly #timer: Timer;
   /** The {@link placementOf} at the latest check; undefined until there is an entry, so that an unused table needs no timer. */
@@ -41,10 +45,21 @@ export class IssuerReplicas {
 
   /** Stores an entry from another peer. A copy may be outdated, so only a move replaces an existing entry. */
   receive(record: IssuerRecord, hasMoved: boolean): void {
-    const { table } = this.#parts;
+    const { table, shared, view } = this.#parts;
     const instance = hasMoved ? record.instance : (table.peek(record.digest) ?? record.instance);
     table.store({ ...record, instance });
-    this.#watch();
+    // A peer that has not yet seen the new level sends its moves only this way.
+    if (!sharesTables(view())) this.#watch();
+    else if (hasMoved) shared.issued(record, true);
+  }
+
+  levelChanged(isSharing: boolean): void {
+    const { table, shared } = this.#parts;
+    this.#timer.set(Infinity);
+    this.#seen = this.#repair = undefined;
+    if (isSharing) for (const record of table.records()) shared.adopt(record);
+    else for (const record of shared.records()) table.store(record);
+    if (!isSharing && table.records().next().done !== true) this.#watch();
   }
 
   peerUp(): void {

@@ -1,0 +1,135 @@
+import { BoundedCache } from '../../base/bounded-cache.ts';
+import type { Counters } from '../../base/counters.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
+import {
+  globalShard,
+  hashedShardOf,
+  hashedShards,
+  type SharedTable,
+  type SharedTables,
+} from '../../cluster/tables/index.ts';
+import { httpLimits } from '../../http/limits.ts';
+import type { IssuerCopies, IssuerRecord, IssuerTable } from './issuer-table.ts';
+
+/** The time is 0 if the writer did not see the ID issued. Its cache may be outdated, so any other entry wins. */
+type Issue = readonly [instance: string, atUnixMs: number];
+
+export interface SharedIssuersParts {
+  readonly cache: IssuerTable;
+  readonly tables: SharedTables;
+  readonly clock: { readonly now: () => number; readonly unixMs: () => number };
+  readonly counters: Counters;
+  /** False while the cluster has older peers. Nothing is then written. */
+  readonly isEnabled: () => boolean;
+}
+
+/**
+ * Keeps the issuers of session IDs in the shared tables, so that a session outlives the peer that saw its ID issued.
+ *
+ * The ID's digest selects the shard, because the shard of an instance without a SIP server ends with its peer. Used IDs
+ * have their own table, so that a flood of abandoned sessions cannot evict them. Only an ID that a second instance has
+ * issued goes to the global shard, because any peer may have the first instance in its cache.
+ */
+export class SharedIssuers implements IssuerCopies {
+  readonly #parts: SharedIssuersParts;
+  readonly #issued: SharedTable<Issue>;
+  readonly #used: SharedTable<Issue>;
+  readonly #moved: SharedTable<Issue>;
+  /** The time at which this peer last wrote that an ID is used. */
+  readonly #writtenAtMs = new BoundedCache<number, KeyDigest>(httpLimits.issuedIdsRemembered);
+
+  constructor(parts: SharedIssuersParts) {
+    const { tables, counters, cache } = parts;
+    this.#parts = parts;
+    const common = {
+      entriesMax: httpLimits.sharedIdsMax,
+      onEvicted: () => counters.count('shared_tables', 'session-ids-full'),
+      merge: later,
+    };
+    const define = (name: string): SharedTable<Issue> =>
+      tables.define<Issue>({
+        name,
+        ...common,
+        lifeMs: () => Infinity,
+        onChange: ({ shard, key, value, before }) => {
+          if (value !== undefined) this.#findMove(shard, key, before);
+        },
+      });
+    this.#issued = define('issued-ids');
+    this.#used = define('used-ids');
+    this.#moved = tables.define<Issue>({
+      name: 'moved-ids',
+      ...common,
+      lifeMs: () => httpLimits.movedIdLifeMs,
+      // The cache must still be right when the entry has expired.
+      onChange: ({ key, value, before }) => cache.correct(key as KeyDigest, (value ?? before)![0]),
+    });
+  }
+
+  movedTo(digest: KeyDigest): string | undefined {
+    return this.#moved.get(globalShard, digest)?.[0];
+  }
+
+  issuerOf(digest: KeyDigest): string | undefined {
+    return this.#kept(hashedShardOf(digest), digest)?.[0];
+  }
+
+  /** Records that a response has issued an ID. `hasMoved` means that another instance had issued it before. */
+  issued({ digest, instance }: IssuerRecord, hasMoved: boolean): void {
+    const shard = hashedShardOf(digest);
+    // The entry must win against the known ones, even if those came from a peer whose clock is ahead.
+    const known = [this.#moved.get(globalShard, digest), this.#kept(shard, digest)];
+    const nowUnixMs = Math.round(this.#parts.clock.unixMs());
+    const issue: Issue = [instance, Math.max(nowUnixMs, ...known.map((it) => (it?.[1] ?? 0) + 1))];
+    if (hasMoved) this.#moved.merge(globalShard, digest, issue);
+    this.#issued.merge(shard, digest, issue);
+  }
+
+  /** The entry is repeated at intervals, because newer IDs may have evicted that of a long session. */
+  used(digest: KeyDigest, instance: string): void {
+    const { clock, isEnabled } = this.#parts;
+    const nowMs = clock.now();
+    const ageMs = nowMs - (this.#writtenAtMs.get(digest) ?? -Infinity);
+    if (ageMs < httpLimits.usedIdRepeatMs || !isEnabled()) return;
+    this.#writtenAtMs.set(digest, nowMs);
+    this.#used.merge(hashedShardOf(digest), digest, [instance, 0], false);
+  }
+
+  /** Adds an entry that was recorded among older peers. */
+  adopt({ digest, instance, isUsed }: IssuerRecord): void {
+    (isUsed ? this.#used : this.#issued).merge(hashedShardOf(digest), digest, [instance, 0], false);
+  }
+
+  /** Lists the entries of the shards that this peer keeps. */
+  *records(): Generator<IssuerRecord> {
+    for (const shard of hashedShards) {
+      for (const table of [this.#issued, this.#used]) {
+        for (const [key, [kept]] of table.entriesOf(shard)) {
+          const digest = key as KeyDigest;
+          yield { digest, instance: this.movedTo(digest) ?? kept, isUsed: table === this.#used };
+        }
+      }
+    }
+  }
+
+  #kept(shard: string, key: string): Issue | undefined {
+    const [issued, used] = [this.#issued.get(shard, key), this.#used.get(shard, key)];
+    return issued && used ? later(issued, used) : (issued ?? used);
+  }
+
+  /** A keeper also finds the moves whose ingress peer did not know the ID. */
+  #findMove(shard: string, key: string, before: Issue | undefined): void {
+    const latest = this.#kept(shard, key);
+    if (latest === undefined) return;
+    const used = this.#used.get(shard, key);
+    const isOther = (issue: Issue | undefined): boolean => (issue ?? latest)[0] !== latest[0];
+    if (![before, used, this.#issued.get(shard, key)].some(isOther)) return;
+    this.#moved.merge(globalShard, key, latest);
+    if (used !== undefined) this.#used.merge(shard, key, latest, false);
+  }
+}
+
+function later(known: Issue, other: Issue): Issue {
+  const isLater = other[1] === known[1] ? other[0] > known[0] : other[1] > known[1];
+  return isLater ? other : known;
+}
