@@ -27,10 +27,12 @@ export const dialogLimits = {
   /** The number of such clients in one call. Above it, the one that has been silent for longest is forgotten. */
   movedPartiesMax: 4,
   /**
-   * The number of registered WebSocket connections in the cluster that each peer remembers. With more than twice as
-   * many, the oldest are forgotten, and a new REGISTER no longer moves their calls.
+   * The number of clients with a registered WebSocket that one peer keeps for the cluster, and of replaced WebSockets.
+   * Above it, the oldest are forgotten, and a new REGISTER no longer moves their calls.
    */
-  registeredFlowsMax: 65_536,
+  registeredFlowsMax: 131_072,
+  /** The number of a client's latest flows that are kept in case their registrations arrive out of order. */
+  clientFlowsMax: 4,
 } as const;
 
 /** Limits of the call counts that peers exchange for `least-calls` and `callsMax`. */

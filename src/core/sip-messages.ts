@@ -23,7 +23,6 @@ export function subscribePipeline(
   });
   dispatcher.on('invite-diverted', (message) => pipeline()?.divertedInvites.announced(message));
   dispatcher.on('invite-conflict', (message) => pipeline()?.divertedInvites.conflict(message));
-  dispatcher.on('registered-flow', (flow) => pipeline()?.registeredFlows.store(flow));
   dispatcher.answer('find-transaction', ({ transaction, proposed }) =>
     pipeline()?.directory.answer(transaction, proposed),
   );

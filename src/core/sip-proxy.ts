@@ -1,3 +1,4 @@
+import { sharesTables } from '../affinity/key-overrides.ts';
 import { BoundedCache } from '../base/bounded-cache.ts';
 import { LimitedLog } from '../base/limited-log.ts';
 import { dialogLimits } from '../calls/limits.ts';
@@ -16,6 +17,7 @@ import {
   type SipMessage,
 } from '../sip/index.ts';
 import { Admission } from '../sip-proxy/admission/admission.ts';
+import { FlowAnnouncer } from '../legacy/flow-announcer.ts';
 import { Shedding } from '../overload/shedding.ts';
 import { sipNames, type Arrival, type ListenerNames } from '../sip-proxy/arrival.ts';
 import { loopDetected, returnedBy, unknownSource } from '../sip-proxy/classify.ts';
@@ -26,7 +28,8 @@ import { InstanceWindows } from '../overload/sip-windows.ts';
 import { readReturnPath, readUnverified } from '../sip-proxy/rewrite/return-path.ts';
 import { moduleArrival, moduleFlow } from '../sip-proxy/module-flow.ts';
 import { Pipeline } from '../sip-proxy/pipeline.ts';
-import type { PipelineOptions, PipelinePorts } from '../sip-proxy/ports.ts';
+import { SharedFlows } from '../sip-proxy/flows/shared-flows.ts';
+import type { FlowRegistry, PipelineOptions, PipelinePorts } from '../sip-proxy/ports.ts';
 import { isRetransmitted } from '../sip-proxy/rewrite/return-path.ts';
 import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
 import type { ApplicationOutlet } from './application.ts';
@@ -58,6 +61,7 @@ export class SipProxy implements ApplicationOutlet {
    * in its peer.
    */
   readonly #stored: StoredValueMessages | undefined;
+  readonly #flowRegistry: FlowRegistry;
   #admission: Admission;
 
   constructor(node: ClusterNode) {
@@ -79,6 +83,7 @@ export class SipProxy implements ApplicationOutlet {
       now: clock.now,
     });
     this.#admission = this.#createAdmission();
+    this.#flowRegistry = flowRegistryOf(node);
     const values = sessions?.values;
     const count = (reason: string): void => world.counters.count('sessions', reason);
     this.#stored = values && new StoredValueMessages({ values, stamper, count, pool: config.pool });
@@ -141,6 +146,7 @@ export class SipProxy implements ApplicationOutlet {
       keyStateAt: (instance, digest) => affinity.shared.stateAt(instance, digest),
       keepersOf: (instance) => node.tables.keepersOf(instance),
       sessionValues: this.#stored,
+      flowRegistry: this.#flowRegistry,
       shedding,
       events: this.#events(),
       peer: {
@@ -484,4 +490,18 @@ export class SipProxy implements ApplicationOutlet {
 /** Whether only the chosen instance can serve a request. Other new sessions take no detour, because any instance will do. */
 function isBound({ toTag, method }: SipMessage, { reason }: Envelope): boolean {
   return toTag !== undefined || method === 'CANCEL' || reason === 'memory' || reason === 'claim';
+}
+
+/** Keeps the registered flows in the shared tables, or announces them while the cluster has older peers. */
+function flowRegistryOf(node: ClusterNode): FlowRegistry {
+  const { tables, world, messenger, view, dispatcher, legacy } = node;
+  const shared = new SharedFlows({ tables, clock: world.clock, counters: world.counters });
+  const announcer = new FlowAnnouncer({ shared, messenger, view });
+  const current = (): FlowRegistry => (sharesTables(view()) ? shared : announcer);
+  legacy.carried.push(announcer);
+  dispatcher.on('registered-flow', (flow) => announcer.receive(flow));
+  return {
+    registered: (client, flow) => current().registered(client, flow),
+    latestOf: (flow) => current().latestOf(flow),
+  };
 }

@@ -45,7 +45,6 @@ export class Pipeline {
   readonly searcher: Searcher;
   readonly transactions: TransactionTable;
   readonly otherPeers: OtherPeers;
-  readonly registeredFlows: RegisteredFlows;
   readonly divertedInvites: DivertedInvites;
   readonly #options: PipelineOptions;
   readonly #parts: StageParts;
@@ -70,13 +69,12 @@ export class Pipeline {
     const otherPeers = (this.otherPeers = new OtherPeers(options, table, directory, searcher));
     const tools = { options, table, otherPeers, directory, searcher, waiting, guard, reject };
     const divertedInvites = (this.divertedInvites = new DivertedInvites(options, tools));
-    this.registeredFlows = new RegisteredFlows(options);
     this.#parts = {
       directory,
       divertedInvites,
       transactions: table,
       movedFlows: new MovedFlows(options.stamper),
-      registeredFlows: this.registeredFlows,
+      registeredFlows: new RegisteredFlows(options),
       router: new InstanceRouter({ ...tools, divertedInvites }),
       outgoing: {
         reject: (request, answer) => guard(() => reject(request, { kind: 'answer', answer })),

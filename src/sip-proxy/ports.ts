@@ -31,6 +31,14 @@ export interface SessionValues {
   store(message: SipMessage, instance: string, stored: (rest: Buffer) => void): void;
 }
 
+/** The WebSockets on which clients have registered, by their `flowNameOf`. */
+export interface FlowRegistry {
+  /** @param client the hash of the address of record and the Contact */
+  registered(client: string, flow: string): void;
+  /** Returns the latest flow of the client that registered on a flow. It may be undefined if that is the same flow. */
+  latestOf(flow: string): string | undefined;
+}
+
 /**
  * The I/O that the pipeline performs. A real peer implements it with sockets and links, and the simulator in memory.
  */
@@ -134,6 +142,7 @@ export interface PipelineOptions {
   /** Handles the response to a gateway probe, and returns false for any other response. */
   readonly takesProbeResponse?: (response: SipMessage) => boolean;
   readonly sessionValues?: SessionValues | undefined;
+  readonly flowRegistry?: FlowRegistry | undefined;
 }
 
 /** The facts about its own peer that the pipeline reads. */

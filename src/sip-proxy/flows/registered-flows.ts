@@ -2,7 +2,6 @@ import { BoundedCache, own } from '../../base/bounded-cache.ts';
 import { dialogLimits } from '../../calls/limits.ts';
 import type { RegisteredFlow } from '../../cluster/messages/index.ts';
 import { hash64, parseNameAddress, readUri, type SipMessage } from '../../sip/index.ts';
-import { peersOf } from '../directory/entry-holders.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { readReturnPath } from '../rewrite/return-path.ts';
@@ -16,17 +15,13 @@ type Flow = Pick<RegisteredFlow, 'peer' | 'flow'>;
  * REGISTER but nothing in their calls, so the route sets still name the closed connection.
  *
  * A client is identified by its address of record and its Contact. Only a REGISTER that the registrar has accepted
- * counts, so a client cannot take over the calls of another user. The ingress peer announces each new flow to all
- * peers, because any peer may serve the client's calls and the previous ingress peer may be gone.
+ * counts, so a client cannot take over the calls of another user. The flows are shared with other peers
+ * (shared-flows.ts), because any peer may serve the client's calls and the previous ingress peer may be gone.
  */
 export class RegisteredFlows {
   readonly #options: PipelineOptions;
   /** The Contact URI of the latest REGISTER on each WebSocket of this peer. */
   readonly #contacts = new BoundedCache<string>(dialogLimits.registeredFlowsMax);
-  /** The client that registered on each flow of the cluster, including closed ones. */
-  readonly #clients = new BoundedCache<string>(dialogLimits.registeredFlowsMax);
-  /** The latest flow of each client. */
-  readonly #latest = new BoundedCache<Flow>(dialogLimits.registeredFlowsMax);
 
   constructor(options: PipelineOptions) {
     this.#options = options;
@@ -48,34 +43,23 @@ export class RegisteredFlows {
     return typeof flow === 'object' ? { ...request, recognised: { ...recognised, flow } } : request;
   }
 
-  /** Announces a client's flow if this response accepts the client's first REGISTER on a WebSocket of this peer. */
+  /** Records a client's flow if this response accepts its REGISTER on a WebSocket of this peer. */
   observe(response: SipMessage): void {
     if (response.status !== 200 || response.cseqMethod !== 'REGISTER') return;
-    const { names, stamper, view, ports } = this.#options;
+    const { names, stamper, flowRegistry } = this.#options;
     const path = readReturnPath(response, stamper);
     if (path?.ingressPeer !== names.self) return;
     const contact = this.#contacts.get(path.flow);
     if (contact === undefined || !hasBinding(response, contact)) return;
     const client = hash64(uriOf(response.header('to')), ' ', contact);
-    const registered = { client, peer: names.self, flow: path.flow };
-    const isKnown = this.#clients.get(nameOf(registered)) === client;
-    this.store(registered);
-    if (isKnown) return;
-    for (const peer of peersOf(view())) {
-      if (peer !== names.self) ports.notify(peer, { kind: 'registered-flow', ...registered });
-    }
-  }
-
-  /** Records the flow on which a client has registered. */
-  store({ client, peer, flow }: Omit<RegisteredFlow, 'kind'>): void {
-    this.#clients.set(nameOf({ peer, flow }), own(client));
-    this.#latest.set(client, { peer: own(peer), flow: own(flow) });
+    flowRegistry?.registered(client, flowNameOf({ peer: names.self, flow: path.flow }));
   }
 
   #movedTo(routed: Flow): Flow | undefined {
-    const client = isWebSocket(routed.flow) ? this.#clients.get(nameOf(routed)) : undefined;
-    const latest = client === undefined ? undefined : this.#latest.get(client);
-    return latest && nameOf(latest) !== nameOf(routed) ? latest : undefined;
+    if (!isWebSocket(routed.flow)) return undefined;
+    const name = flowNameOf(routed);
+    const latest = this.#options.flowRegistry?.latestOf(name) ?? name;
+    return latest === name ? undefined : flowOfName(latest);
   }
 }
 
@@ -98,6 +82,12 @@ function isWebSocket(flow: FlowId): boolean {
   return transport === 'WS' || transport === 'WSS';
 }
 
-function nameOf({ peer, flow }: Flow): string {
+/** Returns a name for a flow that is unique in the cluster. */
+export function flowNameOf({ peer, flow }: Flow): string {
   return `${peer} ${flow}`;
+}
+
+export function flowOfName(name: string): Flow {
+  const [peer = '', flow = ''] = name.split(' ');
+  return { peer, flow };
 }

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { buildResponse, type SipMessage } from '../../../src/sip/index.ts';
 import type { Arrival, SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import { SharedFlows } from '../../../src/sip-proxy/flows/shared-flows.ts';
 import type { SipDestination, SipTarget } from '../../../src/sip-proxy/sip-target.ts';
+import { loneTracker } from '../../support/lone-tracker.ts';
 import {
   arrivalOf,
   clusterView,
@@ -38,10 +40,10 @@ const fromServer = arrivalOf({
 
 /** A peer of a cluster in which only `a` has a server. Each instance of this class starts without any state. */
 class Peer extends PipelinePeer {
-  constructor(name = 'a') {
+  constructor(name = 'a', flowRegistry?: SharedFlows) {
     const own = new Set(['sip.example.net:5060', 'line:5060', '10.0.0.1:5090']);
     const view = clusterView(name, { a: 'ready', b: 'draining', c: 'draining' });
-    super(name, view, { names: sipNamesOf(name, { own, listeners }) });
+    super(name, view, { names: sipNamesOf(name, { own, listeners }), flowRegistry });
   }
 
   override resolve(
@@ -241,7 +243,9 @@ describe('a browser that reconnects during a call and only registers', () => {
   ] as const;
   for (const [name, status, user, expected] of cases) {
     it(name, () => {
-      const [a, b, c] = [new Peer(), new Peer('b'), new Peer('c')];
+      let unixMs = 0;
+      const flows = new SharedFlows({ ...loneTracker(), clock: { unixMs: () => ++unixMs } });
+      const [a, b, c] = [new Peer('a', flows), new Peer('b', flows), new Peer('c', flows)];
       connected([a, b, c]);
       register(b, 'x4-1', 200, 'alice');
       const via = ['SIP/2.0/WSS h7d.invalid;branch=z9hG4bKcall'];

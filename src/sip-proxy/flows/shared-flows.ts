@@ -1,0 +1,105 @@
+import type { Counters } from '../../base/counters.ts';
+import { dialogLimits } from '../../calls/limits.ts';
+import {
+  globalShard,
+  hashedShardOf,
+  hashedShards,
+  type SharedTable,
+  type SharedTables,
+} from '../../cluster/tables/index.ts';
+import type { FlowRegistry } from '../ports.ts';
+
+/** The name of a flow or of a client, and the Unix time in ms of a REGISTER. */
+type Dated = readonly [name: string, atUnixMs: number];
+
+export interface SharedFlowsParts {
+  readonly tables: SharedTables;
+  readonly clock: { readonly unixMs: () => number };
+  readonly counters: Counters;
+}
+
+/**
+ * Keeps the WebSockets on which clients have registered in the shared tables.
+ *
+ * A registration goes only to the shard that the client's hash selects. When a client has registered on a second flow,
+ * the keepers of that shard publish both flows to all peers, because any peer may serve the client's calls.
+ */
+export class SharedFlows implements FlowRegistry {
+  readonly #clock: SharedFlowsParts['clock'];
+  /** The most recent flows of each client, the newest first. */
+  readonly #recent: SharedTable<readonly Dated[]>;
+  /** In the global shard: the client of each flow that was replaced, and the latest flow of those clients. */
+  readonly #replaced: SharedTable<Dated>;
+  readonly #latest: SharedTable<Dated>;
+
+  constructor({ tables, clock, counters }: SharedFlowsParts) {
+    const common = {
+      entriesMax: dialogLimits.registeredFlowsMax,
+      onEvicted: () => counters.count('shared_tables', 'flows-full'),
+      lifeMs: () => dialogLimits.confirmedMs,
+    };
+    const merge = (known: Dated, other: Dated): Dated =>
+      newestFirst(other, known) < 0 ? other : known;
+    this.#clock = clock;
+    this.#replaced = tables.define<Dated>({ name: 'replaced-flows', ...common, merge });
+    this.#latest = tables.define<Dated>({ name: 'latest-flows', ...common, merge });
+    this.#recent = tables.define<readonly Dated[]>({
+      name: 'registered-flows',
+      ...common,
+      merge: mergeFlows,
+      onChange: ({ key, value = [], before = [] }) => {
+        // A repeated REGISTER changes only a time.
+        if (value.every(([flow], at) => flow === before[at]?.[0])) return;
+        for (const former of value.slice(1)) this.#publish(key, former, value[0]!);
+      },
+    });
+  }
+
+  registered(client: string, flow: string): void {
+    const nowUnixMs = Math.round(this.#clock.unixMs());
+    this.#recent.merge(hashedShardOf(client), client, [[flow, nowUnixMs]]);
+    // Another user has registered on the flow, or its name has been reused after a restart.
+    const [owner = client] = this.#replaced.get(globalShard, flow) ?? [];
+    if (owner !== client) this.#replaced.merge(globalShard, flow, [client, nowUnixMs]);
+  }
+
+  latestOf(flow: string): string | undefined {
+    const client = this.#replaced.get(globalShard, flow)?.[0];
+    return client && this.#latest.get(globalShard, client)?.[0];
+  }
+
+  /** Adds a flow that was announced among older peers. Its time is unknown, so any later REGISTER wins. */
+  adopt(client: string, flow: string, latest: string): void {
+    if (flow === latest) this.#recent.merge(hashedShardOf(client), client, [[flow, 0]], false);
+    else this.#publish(client, [flow, 0], [latest, 0]);
+  }
+
+  /** Lists the flows that all peers know, so that the latest one of a client follows its others. */
+  *published(): Generator<readonly [client: string, flow: string]> {
+    for (const [flow, [client]] of this.#replaced.entriesOf(globalShard)) yield [client, flow];
+    for (const [client, [flow]] of this.#latest.entriesOf(globalShard)) yield [client, flow];
+  }
+
+  /** Lists the latest flow of each client whose shard this peer keeps. */
+  *kept(): Generator<readonly [client: string, flow: string]> {
+    for (const shard of hashedShards)
+      for (const [client, flows] of this.#recent.entriesOf(shard)) yield [client, flows[0]![0]];
+  }
+
+  #publish(client: string, [flow, atUnixMs]: Dated, latest: Dated): void {
+    this.#replaced.merge(globalShard, flow, [client, atUnixMs]);
+    this.#latest.merge(globalShard, client, latest);
+  }
+}
+
+function newestFirst(one: Dated, other: Dated): number {
+  return other[1] - one[1] || Number(one[0] < other[0]) - Number(one[0] > other[0]);
+}
+
+function mergeFlows(known: readonly Dated[], other: readonly Dated[]): readonly Dated[] {
+  const merged = [...known, ...other]
+    .sort(newestFirst)
+    .filter(([flow], at, all) => all.findIndex(([name]) => name === flow) === at)
+    .slice(0, dialogLimits.clientFlowsMax);
+  return merged.every((each, at) => each === known[at]) ? known : merged;
+}
