@@ -64,12 +64,13 @@ export function instancesPages(
   members: () => readonly MemberStatus[],
   audit: AuditLog,
   servers: ServersSource = noServers,
-  callsOf: (instance: string) => number | undefined = () => undefined,
+  calls: () => Promise<(instance: string) => number | undefined> = () =>
+    Promise.resolve(() => undefined),
 ): readonly Route[] {
   const pages = new InstancesPages(source, servers, members, audit);
   const path = '/instances/';
   return [
-    { method: 'GET', path: '/instances', serve: () => pages.list(callsOf) },
+    { method: 'GET', path: '/instances', serve: async () => pages.list(await calls()) },
     { method: 'PUT', path, serve: (request) => pages.put(request) },
     { method: 'DELETE', path, serve: (request) => pages.forget(request) },
   ];

@@ -32,6 +32,8 @@ export interface AdminSource {
   instanceNames?(): Iterable<string>;
   /** Returns the HTTP window of each instance. */
   httpWindows?(): readonly HttpWindowStatus[];
+  /** Returns the calls that this process counts, by instance. No other process counts the same ones. */
+  countedCalls?(): readonly (readonly [instance: string, calls: number])[];
   /** Sends a query over the link to each other peer, to measure the link's round-trip time. */
   measureLinks?(): void;
   /** Starts draining this peer. Repeated calls have no effect. */

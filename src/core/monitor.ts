@@ -11,6 +11,7 @@ import type {
   LocalKnowledge,
   PeerReport,
   ReportQuery,
+  ShardReport,
   TrunkReport,
 } from '../diagnostics/overview/report.ts';
 import { StateLog, type Subject } from '../diagnostics/overview/state-log.ts';
@@ -71,7 +72,7 @@ export class Monitor {
   }
 
   knowledge(): LocalKnowledge {
-    const { config, world, view, membership, servers, calls, state } = this.#node;
+    const { config, world, view, membership, servers, calls, state, legacy } = this.#node;
     this.#watchStates();
     return {
       self: config.name,
@@ -80,8 +81,7 @@ export class Monitor {
       view: view(),
       members: membership.members(),
       servers: servers.servers,
-      countsServerCalls:
-        sharesTables(view()) || this.#node.legacy.announcers?.countExchange.isEnabled === true,
+      countsServerCalls: legacy.announcers?.countExchange.isEnabled === true,
       reportedCalls: calls.reported,
       hasOverride: (instance) => state.instance(instance) !== undefined,
       forMs: (kind, name) => this.#states.forMs(kind, name, world.clock.now()),
@@ -89,7 +89,7 @@ export class Monitor {
   }
 
   readonly report = ({ hasHistory, hasEvents }: ReportQuery): PeerReport => {
-    const { world, dialogs, life } = this.#node;
+    const { world } = this.#node;
     const nowMs = world.clock.now();
     this.#traffic.read(world.counters.requests.all(nowMs));
     return {
@@ -97,9 +97,9 @@ export class Monitor {
       uptimeMs: Math.round(nowMs - this.#startedMs),
       ...this.#application(),
       ...this.#traffic.report(nowMs),
-      calls: this.#calls(),
+      calls: this.calls(),
       connections: this.#connections(),
-      oldestCalls: life.status === 'ready' ? [] : dialogs.oldest(listedCallsMax),
+      ...this.#callDetails(),
       unavailable: this.#unavailable(),
       throttled: this.#throttled(),
       ...this.#links(),
@@ -112,6 +112,18 @@ export class Monitor {
     };
   };
 
+  /**
+   * Returns the calls that this process adds to sums over all processes, as in the history and in Prometheus. The first
+   * keeper of a shard counts them and not its owner, because a broken link makes two peers owners.
+   */
+  calls(): PeerReport['calls'] {
+    const { config, instance, dialogs, tables, tracker, legacy, view } = this.#node;
+    if (!sharesTables(view()))
+      return [[instance, dialogs.size], ...(legacy.announcers?.countExchange.trackedCalls ?? [])];
+    const counted = this.#keptInstances().filter((it) => tables.keepersOf(it)[0] === config.name);
+    return counted.map((name) => [name, tracker.of(name).size]);
+  }
+
   #tick(): void {
     const { clock, counters } = this.#node.world;
     const [nowMs, unixMs] = [clock.now(), clock.unixMs()];
@@ -120,7 +132,7 @@ export class Monitor {
     const sample = Math.floor(unixMs / sampleMs);
     if (sample === this.#sample) return;
     const step = Math.floor((this.#sample * sampleMs) / historyStepMs);
-    const calls = this.#calls().reduce((sum, [, count]) => sum + count, 0);
+    const calls = this.calls().reduce((sum, [, count]) => sum + count, 0);
     this.#sample = sample;
     this.#traffic.read(counters.requests.all(nowMs));
     this.#traffic.endSample(step, calls, nowMs);
@@ -192,12 +204,43 @@ export class Monitor {
     return { application: { sip: text(application.sip), http: text(application.http) } };
   }
 
-  #calls(): PeerReport['calls'] {
-    const { instance, dialogs, tables, tracker, legacy, view } = this.#node;
+  #callDetails(): Pick<PeerReport, 'oldestCalls' | 'shards' | 'unacknowledged'> {
+    const { dialogs, life, tables, view } = this.#node;
     if (!sharesTables(view()))
-      return [[instance, dialogs.size], ...(legacy.announcers?.countExchange.trackedCalls ?? [])];
-    const owned = tables.keptInstances().filter((name) => tables.owns(name));
-    return owned.map((name) => [name, tracker.of(name).size]);
+      return { oldestCalls: life.status === 'ready' ? [] : dialogs.oldest(listedCallsMax) };
+    const shards = this.#keptInstances().map((name) => this.#shard(name));
+    return { oldestCalls: [], shards, unacknowledged: tables.unacknowledgedInstances() };
+  }
+
+  #shard(instance: string): ShardReport {
+    const { config, tables, tracker, affinity, view } = this.#node;
+    const dialogs = tracker.of(instance);
+    const isOwner = tables.owns(instance);
+    const isListed = isOwner && view().instances.get(instance)?.status !== 'ready';
+    return {
+      instance,
+      rank: tables.keepersOf(instance).indexOf(config.name),
+      isOwner,
+      isCaughtUp: tables.isCaughtUp(instance),
+      isComplete: tracker.history.isComplete(instance),
+      calls: dialogs.size,
+      registrations: affinity.shared.instanceKeys.registrationsAt(instance),
+      oldestCalls: isListed ? dialogs.oldest(listedCallsMax) : [],
+    };
+  }
+
+  /** Lists the instances whose shard this process keeps, including empty shards and those of dead peers. */
+  #keptInstances(): string[] {
+    const { view, membership, servers, tables } = this.#node;
+    const ofPeers = membership
+      .members()
+      .filter(
+        ({ name, announced, state }) =>
+          announced && (state !== 'left' || view().instances.has(name)),
+      )
+      .map(instanceNameOf);
+    const names = new Set([...ofPeers, ...servers.servers.map(({ name }) => name)]);
+    return [...names].filter((name) => tables.keeps(name));
   }
 
   #connections(): PeerReport['connections'] {

@@ -17,6 +17,7 @@ import {
   type ExplainSource,
   type PeerStatus,
 } from '../admin/index.ts';
+import { callsSource } from '../admin/overview/call-counts.ts';
 import { overviewPages, overviewSource } from '../admin/overview/cluster-overview.ts';
 import { noticesOf } from '../admin/warnings.ts';
 import { packageVersion } from '../cli/package.ts';
@@ -68,6 +69,10 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
   };
   const trace = { self: config.name, clock, counters, links, members, view, local: core.trace };
   const overview = overviewSource({ clock, counters, links, monitor: core.monitor });
+  const calls = callsSource(
+    () => core.monitor.knowledge(),
+    () => overview({ hasHistory: false }),
+  );
   core.monitor.start({
     version: packageVersion(),
     notices: () => noticesOf(statusOf(peer), peerWarnings(peer)),
@@ -78,6 +83,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
     counters,
     ...(config.others === undefined ? {} : { others: config.others }),
     httpWindows: () => core.http.pipeline.windows.status(),
+    countedCalls: () => core.monitor.calls(),
     measureLinks: (): void => links.measure(),
     drain: (): void => life.drain(),
     undrain: (): void => life.undrain(),
@@ -88,7 +94,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
       ...rulesPages(state, rules, audit, (file) =>
         missingPoolWarnings(rules.document && { ...rules.document, file }, servedPools(view())),
       ),
-      ...instancesPages(state, instances, audit, core.servers, core.calls.reported),
+      ...instancesPages(state, instances, audit, core.servers, calls),
       ...policyPages(state, audit),
       ...pinsPages(state, view, audit),
       ...statePages(state),

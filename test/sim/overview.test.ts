@@ -6,6 +6,7 @@ import { overviewTables, problemLines } from '../../src/cli/status/overview-text
 import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
 import type { Behaviour } from '../../src/testing/incoming-call.ts';
 import type { SimulatedPeer } from '../../src/testing/peer.ts';
+import { announceLevel } from './announce-level.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
 
 function start(options: Partial<SimulationOptions> = {}): Simulation {
@@ -227,7 +228,7 @@ describe('the cluster overview', () => {
     assert.ok(oldestCalls.every(({ callId }) => simulation.instanceOf(callId) === 'p2'));
   });
 
-  it('counts the calls of remote servers only on request', async () => {
+  it('counts the calls of remote servers among older peers only on request', async () => {
     const list = [{ name: 's1', sip: '10.0.2.1:5080' }];
     for (const countCalls of [false, true]) {
       const config = (): Record<string, unknown> => ({
@@ -235,6 +236,7 @@ describe('the cluster overview', () => {
         instances: { list, countCalls },
       });
       const simulation = start({ config });
+      announceLevel(simulation, 'p3', 4);
       traffic(simulation, 3, 600_000);
       const { instances } = await look(simulation);
       assert.deepEqual(

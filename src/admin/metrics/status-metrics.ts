@@ -14,10 +14,31 @@ export function statusMetrics(status: PeerStatus, nowMs: number): string {
   ].join('');
 }
 
+/** Renders the calls that this process counts. Other processes have copies of them, which a sum must not include. */
+export function callMetrics(
+  { name, members }: PeerStatus,
+  counted: readonly (readonly [instance: string, calls: number])[],
+): string {
+  const own = members.find((member) => member.name === name)?.instance ?? name;
+  return [
+    gauge(
+      'calls',
+      'Active calls of the local instance. Only one worker process of a peer counts each call.',
+      counted.find(([instance]) => instance === own)?.[1] ?? 0,
+    ),
+    metricText(
+      'gauge',
+      'instance_calls',
+      'Active calls of an instance, including remote servers. Only one process of the cluster counts each call, so sum by served_by.',
+      counted.map(([instance, value]) => ({ labels: { served_by: instance }, value })),
+    ),
+  ].join('');
+}
+
 const noSessions = { held: 0, copies: 0, uncopied: 0 };
 
 function ownMetrics(status: PeerStatus, nowMs: number): string[] {
-  const { state, calls, exchanges = 0, keysInUse = 0, drain } = status;
+  const { state, exchanges = 0, keysInUse = 0, drain } = status;
   const { certificates = [], warnings, sessions = noSessions } = status;
   const isLeaving = state === 'draining' || state === 'disabled';
   return [
@@ -31,7 +52,6 @@ function ownMetrics(status: PeerStatus, nowMs: number): string[] {
       'Number of problems that do not affect readiness. "sailring status" lists them.',
       warnings.length,
     ),
-    gauge('calls', 'Active calls of the local instance.', calls),
     gauge('exchanges', 'Active HTTP requests and tunnels of the local instance.', exchanges),
     gauge(
       'keys_in_use',

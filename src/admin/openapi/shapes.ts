@@ -192,7 +192,7 @@ const instance = z.object({
   pool,
   decided: z.object(override).nullable().describe('the runtime override, if there is one'),
   health,
-  calls: count.exactOptional().describe('active calls; omitted unless peers exchange call counts'),
+  calls: count.exactOptional().describe('active calls; omitted if no peer reports them'),
   ...serverAddresses,
 });
 

@@ -1,9 +1,11 @@
+import { sharesTables } from '../../affinity/key-overrides.ts';
 import type { Unavailability } from '../../base/health.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Server, ServerAddress } from '../../base/server.ts';
 import { formatHostPort } from '../../config/address.ts';
 import type { LocalKnowledge } from '../../diagnostics/overview/report.ts';
 import { failureOf, slownessOf } from '../../diagnostics/overview/judge-traffic.ts';
+import { ownerOf, silentPeersOf, uncertaintyOf } from './call-counts.ts';
 import type { JudgedPeer } from './peers.ts';
 import { Load, type Reports } from './reports.ts';
 import type { InstanceOverview, Problem } from './shape.ts';
@@ -16,6 +18,8 @@ export interface JudgedInstance {
 }
 
 type InstanceFinding = Finding<InstanceOverview['state']>;
+
+type Calls = Pick<InstanceOverview, 'calls' | 'oldestCalls' | 'registrations' | 'uncertainty'>;
 
 /** An instance in sidecar mode, an embedded module or a remote server. */
 interface Instance {
@@ -95,16 +99,16 @@ function judge(
   reports: Reports,
   pool: Load,
 ): JudgedInstance {
-  const { name, weight, sip, http, peer } = instance;
+  const { name, weight, sip, http } = instance;
   const load = reports.of(name);
   const finding =
     peerFinding(instance, known) ??
     statusFinding(name, known) ??
     worse(checkFinding(instance, known, reports), trafficFinding(load, pool)) ??
     upFinding(instance, known);
-  const oldestCalls = (peer?.reports ?? [])
-    .flatMap((report) => report.oldestCalls)
-    .sort((one, other) => other.ageMs - one.ageMs);
+  const { oldestCalls = [], ...calls } = sharesTables(known.view)
+    ? sharedCalls(instance, finding, known, reports)
+    : callsAmongOlderPeers(instance, known, load);
   const row: InstanceOverview = {
     name,
     pool: instance.pool,
@@ -112,7 +116,7 @@ function judge(
     servers: [sip, http].filter((address) => address !== undefined),
     weight,
     ...load.traffic,
-    calls: callsOf(instance, known, load),
+    ...calls,
     share: load.shareOf(pool),
     ...(oldestCalls.length === 0 ? {} : { oldestCalls }),
   };
@@ -120,6 +124,33 @@ function judge(
   if (severity === 'ok' || advice === undefined) return { row, load, problems: [] };
   const text = findingText(`instance ${name}`, finding);
   return { row, load, problems: [{ severity, kind: 'instance', subject: name, text, advice }] };
+}
+
+function sharedCalls(
+  { name, peer, sip }: Instance,
+  { state }: InstanceFinding,
+  known: LocalKnowledge,
+  reports: Reports,
+): Calls {
+  const owner = ownerOf(name, reports);
+  const isDrained = state === 'draining' || state === 'disabled';
+  const uncertainty = isDrained && uncertaintyOf(name, reports, silentPeersOf(known, reports));
+  // A remote server without SIP has no calls to lose, but a peer that does not report may have connections to it.
+  if (peer === undefined && sip === undefined)
+    return { calls: 0, ...(uncertainty && !uncertainty.isLasting && { uncertainty }) };
+  return {
+    calls: owner?.calls ?? null,
+    ...(owner && { oldestCalls: owner.oldestCalls }),
+    ...(owner && sip !== undefined && { registrations: owner.registrations }),
+    ...(uncertainty && { uncertainty }),
+  };
+}
+
+function callsAmongOlderPeers(instance: Instance, known: LocalKnowledge, load: Load): Calls {
+  const oldestCalls = (instance.peer?.reports ?? [])
+    .flatMap((report) => report.oldestCalls)
+    .sort((one, other) => other.ageMs - one.ageMs);
+  return { calls: callsOf(instance, known, load), oldestCalls };
 }
 
 function callsOf({ name, peer, sip }: Instance, known: LocalKnowledge, load: Load): number | null {

@@ -1,5 +1,5 @@
 import type { Unavailability } from '../../base/health.ts';
-import type { PeerReport, TrafficRow } from '../../diagnostics/overview/report.ts';
+import type { PeerReport, ShardReport, TrafficRow } from '../../diagnostics/overview/report.ts';
 import { requestKinds, Tally } from '../../diagnostics/overview/tally.ts';
 import type { Traffic } from './shape.ts';
 
@@ -19,6 +19,10 @@ export class Load {
   isThrottled = false;
   /** The failed checks of the instance's servers, by the process that made them. */
   readonly unavailable: Map<string, Unavailability> = new Map<string, Unavailability>();
+  /** The copies of the instance's shard, by the process that keeps them. */
+  readonly shards: Map<string, ShardReport> = new Map<string, ShardReport>();
+  /** The processes that have entries of that shard which no keeper has acknowledged. */
+  readonly unacknowledgedAt: string[] = [];
 
   /** Adds up the traffic of several instances. */
   static sum(loads: Iterable<Load>): Load {
@@ -69,6 +73,9 @@ export class Reports {
     for (const [instance, count] of report.connections) this.of(instance).connections += count;
     for (const [instance, why] of report.unavailable)
       this.of(instance).unavailable.set(process, why);
+    for (const shard of report.shards ?? []) this.of(shard.instance).shards.set(process, shard);
+    for (const instance of report.unacknowledged ?? [])
+      this.of(instance).unacknowledgedAt.push(process);
     for (const instance of report.throttled) this.of(instance).isThrottled = true;
     for (const member of ['failingForMs', 'slowForMs'] as const) {
       for (const [instance, ms] of report[member])

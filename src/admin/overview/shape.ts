@@ -74,7 +74,24 @@ const instance = z.object({
   oldestCalls: z
     .array(z.object({ callId: text, ageMs: count, isRinging: z.boolean() }))
     .exactOptional()
-    .describe('the oldest calls of a draining instance; omitted for a remote server'),
+    .describe(
+      'the oldest calls of a draining instance; omitted for a remote server while the cluster has peers of 0.3.0 or earlier',
+    ),
+  registrations: count
+    .exactOptional()
+    .describe(
+      'routing keys whose registration leads calls to its SIP server; omitted while the cluster has peers of 0.3.0 or earlier',
+    ),
+  uncertainty: z
+    .object({
+      cause: text,
+      advice: text,
+      isLasting: z.boolean().describe('whether waiting will not help'),
+    })
+    .exactOptional()
+    .describe(
+      'why a draining or disabled instance may have more calls or connections than are counted',
+    ),
 });
 
 const trunk = z.object({

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiBody } from '../../admin/index.ts';
 import type { InstanceOverview, Overview } from '../../admin/overview/shape.ts';
 import { durationText } from '../../base/time-text.ts';
+import { dialogLimits } from '../../calls/limits.ts';
 import { overviewLimits } from '../../diagnostics/overview/limits.ts';
 import type { AdminClient } from '../admin-client.ts';
 import { cliLimits } from '../limits.ts';
@@ -20,14 +21,21 @@ export interface DrainWait {
 
 const ownClock = { now: () => performance.now(), wait: sleep };
 
+/** One overview, and the row of the draining instance in it. */
+interface Seen {
+  readonly row: InstanceOverview;
+  readonly overview: Overview;
+}
+
 /**
  * Prints the progress of a drain until the instance has no calls and connections. The instance must be idle in two
- * overviews in a row, because a peer that has not yet learnt of the drain may still send it a call.
+ * overviews in a row, because a peer that has not yet learnt of the drain may still send it a call. A count that may be
+ * incomplete never ends the drain successfully.
  *
  * @returns the exit code
  */
 export async function waitForDrain(drain: DrainWait): Promise<number> {
-  const { name, timeoutMs, out, clock = ownClock } = drain;
+  const { timeoutMs, out, clock = ownClock } = drain;
   const say = (text: string): void => (drain.isJson ? out.err(`${text}\n`) : out.out(`${text}\n`));
   const startMs = clock.now();
   let idleAtUnixMs: number | undefined;
@@ -35,12 +43,15 @@ export async function waitForDrain(drain: DrainWait): Promise<number> {
   for (;;) {
     const seen = await look(drain);
     if (seen === undefined) return 1;
-    const { row, atUnixMs } = seen;
+    const {
+      row,
+      overview: { atUnixMs },
+    } = seen;
     const elapsedMs = clock.now() - startMs;
     const work = workOf(row);
     idleAtUnixMs = work === '' ? (idleAtUnixMs ?? atUnixMs) : undefined;
     if (atUnixMs > (idleAtUnixMs ?? Infinity)) {
-      say(`${name} is drained after ${durationText(elapsedMs)}: no calls and no connections`);
+      for (const line of successLines(seen, elapsedMs)) say(line);
       return 0;
     }
     if (work !== '') {
@@ -51,20 +62,45 @@ export async function waitForDrain(drain: DrainWait): Promise<number> {
   }
 }
 
+function successLines({ row, overview }: Seen, elapsedMs: number): string[] {
+  const uptimeMs = Math.max(...overview.peers.map((peer) => peer.uptimeMs ?? 0));
+  // Only the calls of a SIP server outlive the peers.
+  const mayPredate = row.registrations !== undefined && uptimeMs < dialogLimits.confirmedMs;
+  const caveat = `Note: no peer has run for longer than ${durationText(uptimeMs)}. If all peers were stopped at the same time, calls from before that are not counted; check on the server that it has none.`;
+  return [
+    `${row.name} is drained after ${durationText(elapsedMs)}: no calls and no connections`,
+    ...registrationLines(row),
+    ...(mayPredate ? [caveat] : []),
+  ];
+}
+
+function registrationLines({ name, registrations = 0 }: InstanceOverview): string[] {
+  if (registrations === 0) return [];
+  return [
+    `Note: ${name} still has ${counted(registrations, 'registration')}. Calls to those users go there until they register again; the drain does not wait for that.`,
+  ];
+}
+
 /** Returns a function that prints each change, and lists the calls at the start, at intervals and at the timeout. */
 function progressPrinter(
   drain: DrainWait,
   say: (text: string) => void,
 ): (row: InstanceOverview, work: string, elapsedMs: number) => Promise<void> {
   let shown = '';
+  let hasAdvised = false;
   let listDueMs = 0;
   return async (row, work, elapsedMs) => {
     const isListDue = elapsedMs >= Math.min(listDueMs, drain.timeoutMs);
     if (isListDue || work !== shown) say(`${durationText(elapsedMs)}: ${drain.name} ${work}`);
     shown = work;
+    const { cause, advice } = row.uncertainty ?? {};
+    if (!hasAdvised && cause !== undefined && work.endsWith(cause)) {
+      say(`  ${advice!}`);
+      hasAdvised = true;
+    }
     if (!isListDue) return;
     listDueMs = elapsedMs + cliLimits.drainProgressMs;
-    for (const line of await callLines(drain, row)) say(line);
+    for (const line of [...(await callLines(drain, row)), ...registrationLines(row)]) say(line);
   };
 }
 
@@ -77,11 +113,7 @@ function timedOut({ name, timeoutMs, out }: DrainWait, work: string): number {
 }
 
 /** Returns the instance's row. If the drain cannot be followed, it prints the reason and returns undefined. */
-async function look({
-  name,
-  client,
-  out,
-}: DrainWait): Promise<{ row: InstanceOverview; atUnixMs: number } | undefined> {
+async function look({ name, client, out }: DrainWait): Promise<Seen | undefined> {
   const answer = await client.request('GET', '/overview', undefined, 404);
   if (answer === undefined) return undefined;
   const found =
@@ -94,25 +126,31 @@ async function look({
 }
 
 /** Returns the row of an instance whose calls are counted, or the reason why there is none. */
-function rowOf(
-  name: string,
-  { instances, peers, atUnixMs }: Overview,
-): { row: InstanceOverview; atUnixMs: number } | string {
-  const row = instances.find((instance) => instance.name === name);
+function rowOf(name: string, overview: Overview): Seen | string {
+  const row = overview.instances.find((instance) => instance.name === name);
   if (row === undefined) return 'the cluster has no such instance';
-  if (row.calls === null && !peers.some((peer) => peer.name === name))
-    return 'calls of remote servers are not counted; set instances.countCalls on all peers';
-  return { row, atUnixMs };
+  const { calls, uncertainty } = row;
+  if (uncertainty?.isLasting === true)
+    return `it may have more than the ${counted(calls ?? 0, 'call')} that the peers count, because ${uncertainty.cause}. It goes on draining. ${uncertainty.advice}`;
+  const isRemote = !overview.peers.some((peer) => peer.name === name);
+  if (calls === null && uncertainty === undefined && isRemote)
+    return 'calls of remote servers are not counted among older peers; upgrade all peers, or set instances.countCalls on them';
+  return { row, overview };
 }
 
 /** Describes what holds the drain up, or returns an empty text if nothing does. */
-function workOf({ state, calls, connections }: InstanceOverview): string {
-  if (calls === null) return 'has an unknown number of calls, because its peer does not report';
-  const counted = (count: number, noun: string): string =>
-    `${count} ${noun}${count === 1 ? '' : 's'}`;
+function workOf({ state, calls, connections, uncertainty }: InstanceOverview): string {
+  if (calls === null)
+    return `has an unknown number of calls, because ${uncertainty?.cause ?? 'its peer does not report'}`;
   if (calls + connections > 0)
     return `still has ${counted(calls, 'call')} and ${counted(connections, 'connection')}`;
+  if (uncertainty !== undefined)
+    return `may still have calls or connections, because ${uncertainty.cause}`;
   return state === 'draining' || state === 'disabled' ? '' : `is ${state}, not draining`;
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 /** Lists the oldest calls. Their caller and callee come from the trace buffers, as long as those have the call. */

@@ -96,7 +96,9 @@ function footer({ totals, windowMs, peer, peers, instances }: Overview): readonl
   const [calls, connections, rate, errors] = trafficCells({ ...totals, share: null });
   const silent = peers.filter(({ isReporting, processes }) => processes > 0 && !isReporting);
   const names = new Set(peers.map(({ name }) => name));
-  const isUncounted = instances.some((row) => row.calls === null && !names.has(row.name));
+  // A peer that does not report may be the one that counts the calls.
+  const isUncounted =
+    silent.length === 0 && instances.some((row) => row.calls === null && !names.has(row.name));
   return [
     `Total: calls ${calls!}, connections ${connections!}, requests/s ${rate!}, errors ${errors!} (last ${durationText(windowMs)}, gathered by ${peer})`,
     ...(silent.length === 0
@@ -104,7 +106,9 @@ function footer({ totals, windowMs, peer, peers, instances }: Overview): readonl
       : [
           `The figures lack the traffic that enters at ${namesText(silent.map(({ name }) => name))}.`,
         ]),
-    ...(isUncounted ? ['Set instances.countCalls to see the calls of remote servers.'] : []),
+    ...(isUncounted
+      ? ['To see the calls of remote servers, upgrade all peers or set instances.countCalls.']
+      : []),
   ].map(visible);
 }
 

@@ -114,6 +114,13 @@ export class SharedTables {
     );
   }
 
+  /** Lists the instances for which this peer has entries that no keeper has acknowledged yet. */
+  unacknowledgedInstances(): string[] {
+    return [...this.#shards.values()]
+      .filter((it) => isInstanceShard(it.name) && it.keptSinceMs === undefined && !it.isEmpty)
+      .map(({ name }) => name);
+  }
+
   /** Replaces the other living processes that take part. Returns whether they have changed. */
   setPeers(others: readonly TablePeer[]): boolean {
     const { self, clock } = this.#parts;

@@ -139,7 +139,7 @@ export const instances = z.strictObject({
     .boolean()
     .exactOptional()
     .describe(
-      'Track the active calls of remote servers for `sailring status` and `instance drain --wait`, which costs a few messages between peers for each call. Set it on all peers. `least-calls` and `callsMax` track them in any case.',
+      'Needed only while the cluster has peers of 0.3.0 or earlier. It then tracks the active calls of remote servers for `sailring status` and `instance drain --wait`, as `least-calls` and `callsMax` do. Set it on all peers. Once all peers are upgraded, these calls are always tracked.',
     )
     .meta({ reloadable: true }),
   ...remoteSettingKeys,

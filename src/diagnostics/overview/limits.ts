@@ -12,7 +12,7 @@ export const overviewLimits = {
   historyMs: 900_000,
   /** The number of most recent events that a peer keeps. */
   eventsMax: 100,
-  /** The number of oldest calls that a draining instance lists. */
+  /** The number of oldest calls that are listed for a draining instance. */
   listedCallsMax: 10,
   /** The time that another peer gets to send its report. */
   reportTimeoutMs: 1_500,

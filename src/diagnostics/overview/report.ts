@@ -55,6 +55,21 @@ export interface TrunkReport {
   readonly gateways: readonly (GatewayHealth & { readonly forMs?: number | undefined })[];
 }
 
+/** What one keeper has in the shard of an instance; see `cluster/tables/`. */
+export interface ShardReport {
+  readonly instance: string;
+  /** The position of the process among the keepers, from 0. */
+  readonly rank: number;
+  readonly isOwner: boolean;
+  readonly isCaughtUp: boolean;
+  /** Whether the shard has all calls that have passed the cluster; see `calls/server-history.ts`. */
+  readonly isComplete: boolean;
+  readonly calls: number;
+  readonly registrations: number;
+  /** Only the owner lists calls, and only while the instance is draining or disabled. */
+  readonly oldestCalls: readonly ListedCall[];
+}
+
 /** The traffic and the findings of one process. */
 export interface PeerReport {
   readonly version: string;
@@ -67,11 +82,15 @@ export interface PeerReport {
   /** The time for which the requests to an instance have been failing or slow. */
   readonly failingForMs: readonly (readonly [instance: string, ms: number])[];
   readonly slowForMs: readonly (readonly [instance: string, ms: number])[];
-  /** The calls that this process tracks. No call is tracked by two processes. */
+  /** The calls that this process counts. No call is counted by two processes. */
   readonly calls: readonly (readonly [instance: string, calls: number])[];
   readonly connections: readonly (readonly [instance: string, connections: number])[];
-  /** The oldest calls of the local instance while it drains. */
+  /** Among older peers, the oldest calls of the local instance while it drains. */
   readonly oldestCalls: readonly ListedCall[];
+  /** The shards that this process keeps. Like `unacknowledged`, it is omitted below `featureLevels.sharedTables`. */
+  readonly shards?: readonly ShardReport[];
+  /** The instances for which this process has entries that no keeper has acknowledged. */
+  readonly unacknowledged?: readonly string[];
   /** The servers that fail the checks of this process. */
   readonly unavailable: readonly (readonly [instance: string, Unavailability])[];
   /** The instances for which overload control is holding requests back. */
@@ -109,7 +128,7 @@ export interface LocalKnowledge {
   /** All members that gossip knows, including dead ones. */
   readonly members: readonly AnnouncedMember[];
   readonly servers: readonly Server[];
-  /** Whether peers track the calls of remote servers. */
+  /** Whether peers that do not share tables track the calls of remote servers. */
   readonly countsServerCalls: boolean;
   /** Returns the calls of an instance according to the exchange of call counts, if that is running. */
   reportedCalls(instance: string): number | undefined;
