@@ -101,3 +101,19 @@ tests:
             value: 1
           - labels: '{alertname="SailringWarns", severity="ticket"}'
             value: 1
+
+  - name: two peers report that a conference is on two servers
+    interval: 1m
+    input_series:
+      - { series: 'sailring_split_keys{job="sailring", instance="a", served_by="x"}', values: 1x9 }
+      - { series: 'sailring_split_keys{job="sailring", instance="a", served_by="y"}', values: 1x9 }
+      - { series: 'sailring_split_keys{job="sailring", instance="a", served_by="z"}', values: 0x9 }
+      - { series: 'sailring_split_keys{job="sailring", instance="b", served_by="x"}', values: 1x9 }
+    promql_expr_test:
+      - expr: count by (alertname, served_by) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="SailringKeysSplit", served_by="x"}'
+            value: 1
+          - labels: '{alertname="SailringKeysSplit", served_by="y"}'
+            value: 1

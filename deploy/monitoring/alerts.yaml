@@ -53,6 +53,16 @@ groups:
             Run "sailring status" on this peer to list them. Typical causes are an unresponsive backend, unusable TLS
             files, an unreachable etcd, or rules that differ from those of the cluster.
 
+      - alert: SailringKeysSplit
+        expr: max by (job, served_by) (sailring_split_keys) > 0
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $value }} routing keys are active at {{ $labels.served_by }} and also at another instance'
+          description: >-
+            The users of one conference or room are on different servers, usually after a failure. Run "sailring status"
+            to see the instances and how to find the calls. The users at one instance must hang up and call again.
+
       - alert: SailringLinkDown
         expr: sailring_link_up < 1
         for: 5m

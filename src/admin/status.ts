@@ -1,5 +1,6 @@
 import type { Counters } from '../base/counters.ts';
 import type { OtherProcess } from '../config/config.ts';
+import type { Split } from '../diagnostics/overview/split-keys.ts';
 import type { HttpWindowStatus } from '../overload/http-windows.ts';
 import type { PeerStatus } from './openapi/shapes.ts';
 import type { Route } from './route.ts';
@@ -34,6 +35,8 @@ export interface AdminSource {
   httpWindows?(): readonly HttpWindowStatus[];
   /** Returns the calls that this process counts, by instance. No other process counts the same ones. */
   countedCalls?(): readonly (readonly [instance: string, calls: number])[];
+  /** Returns the routing keys that are active at several instances. */
+  splits?(): readonly Split[];
   /** Sends a query over the link to each other peer, to measure the link's round-trip time. */
   measureLinks?(): void;
   /** Starts draining this peer. Repeated calls have no effect. */

@@ -14,6 +14,7 @@ import type {
   ShardReport,
   TrunkReport,
 } from '../diagnostics/overview/report.ts';
+import { SplitKeys, type Split } from '../diagnostics/overview/split-keys.ts';
 import { StateLog, type Subject } from '../diagnostics/overview/state-log.ts';
 import { TrafficLog } from '../diagnostics/overview/traffic-log.ts';
 import { TrafficStates } from '../diagnostics/overview/traffic-states.ts';
@@ -43,6 +44,7 @@ export class Monitor {
   readonly #traffic: TrafficLog;
   readonly #states = new StateLog();
   readonly #trafficStates = new TrafficStates();
+  readonly #splitKeys = new SplitKeys();
   readonly #timer: Timer;
   readonly #startedMs: number;
   #facts: ProcessFacts = { version: 'unknown', notices: () => [] };
@@ -83,6 +85,7 @@ export class Monitor {
       servers: servers.servers,
       countsServerCalls: legacy.announcers?.countExchange.isEnabled === true,
       reportedCalls: calls.reported,
+      splits: () => this.splits(),
       hasOverride: (instance) => state.instance(instance) !== undefined,
       forMs: (kind, name) => this.#states.forMs(kind, name, world.clock.now()),
     };
@@ -124,8 +127,16 @@ export class Monitor {
     return counted.map((name) => [name, tracker.of(name).size]);
   }
 
+  /** Older peers can miss the end of a call, so their announcements would raise false alarms. */
+  splits(): Split[] {
+    const { affinity, view, world } = this.#node;
+    if (!sharesTables(view())) return [];
+    return this.#splitKeys.list(affinity.keyOverrides.holds, view(), world.clock.now());
+  }
+
   #tick(): void {
-    const { clock, counters } = this.#node.world;
+    const { affinity, view, world } = this.#node;
+    const { clock, counters } = world;
     const [nowMs, unixMs] = [clock.now(), clock.unixMs()];
     this.#timer.set(nowMs + tickMs - (unixMs % tickMs));
     this.#watchStates();
@@ -137,6 +148,7 @@ export class Monitor {
     this.#traffic.read(counters.requests.all(nowMs));
     this.#traffic.endSample(step, calls, nowMs);
     this.#judgeTraffic(nowMs, unixMs);
+    this.#splitKeys.scan(affinity.keyOverrides.holds, view(), nowMs);
     const recent = this.#trunkCounts.filter(({ atMs }) => nowMs - atMs < windowMs);
     this.#trunkCounts = [...recent, { atMs: nowMs, trunks: this.#trunks.status }];
   }

@@ -84,6 +84,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
     ...(config.others === undefined ? {} : { others: config.others }),
     httpWindows: () => core.http.pipeline.windows.status(),
     countedCalls: () => core.monitor.calls(),
+    splits: () => core.monitor.splits(),
     measureLinks: (): void => links.measure(),
     drain: (): void => life.drain(),
     undrain: (): void => life.undrain(),

@@ -58,7 +58,7 @@ const sections: readonly (readonly [title: string, names: RegExp])[] = [
   ['Peer status', /^(ready|warnings|calls|exchanges|keys_in_use|drain|certificate_)/u],
   ['SIP', /^(sip_|application_(sip|failures)|hep_|enum_|transactions_|dialogs_)/u],
   ['HTTP', /^(http|application_http)/u],
-  ['Routing and affinity', /^(ring_|rule|stamps_|claims_|census_|misroutes_|relayed_)/u],
+  ['Routing and affinity', /^(ring_|rule|split_|stamps_|claims_|census_|misroutes_|relayed_)/u],
   ['Instances and sessions', /^(instance_|pool_|server|sessions_|module_)/u],
   ['Links between peers', /^link_/u],
   ['Membership and discovery', /^(gossip_|members|minority|discovery_|keyring_)/u],

@@ -9,7 +9,7 @@ import type { PeerStatus } from '../../src/admin/index.ts';
 import { createMetrics } from '../../src/admin/metrics/metrics.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { findTool, requireTool } from '../support/tools.ts';
-import { metricsReference, referenceFile } from './metrics-reference.ts';
+import { fullSource, metricsReference, referenceFile } from './metrics-reference.ts';
 
 const root = join(import.meta.dirname, '../..');
 const monitoring = join(root, 'deploy/monitoring');
@@ -89,6 +89,26 @@ describe('the metrics of a peer that has just started', () => {
       asked.filter((name) => !names.has(name)),
       [],
     );
+  });
+
+  it('count the calls of the local instance only at the process that counts them', async () => {
+    const callLines = async (counted: [string, number][]) => {
+      const source = {
+        ...fullSource,
+        status: () => ({ ...fresh, calls: 5 }),
+        counters: new Counters(),
+      };
+      const page = await createMetrics({ ...source, countedCalls: () => counted }).page();
+      return page.match(/^sailring_(?:instance_)?calls\b.*/gmu);
+    };
+    assert.deepEqual(await callLines([['peer-1', 5]]), [
+      'sailring_calls 5',
+      'sailring_instance_calls{served_by="peer-1"} 5',
+    ]);
+    assert.deepEqual(await callLines([['fs-1', 2]]), [
+      'sailring_calls 0',
+      'sailring_instance_calls{served_by="fs-1"} 2',
+    ]);
   });
 
   it('have a series for each reason that the source counts', async () => {

@@ -1,11 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { splitMetrics } from '../../src/admin/metrics/status-metrics.ts';
 import { overviewSource } from '../../src/admin/overview/cluster-overview.ts';
 import { overview as shape, type Overview } from '../../src/admin/overview/shape.ts';
 import { overviewTables, problemLines } from '../../src/cli/status/overview-text.ts';
 import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
+import { digestOf } from '../../src/routing/routing-key.ts';
 import type { Behaviour } from '../../src/testing/incoming-call.ts';
 import type { SimulatedPeer } from '../../src/testing/peer.ts';
+import type { UserAgent } from '../../src/testing/user-agent.ts';
 import { announceLevel } from './announce-level.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
 
@@ -244,6 +247,50 @@ describe('the cluster overview', () => {
         [['s1', countCalls ? 12 : null]],
       );
     }
+  });
+
+  it('warns at every peer while a conference is at two servers', async () => {
+    const list = [1, 2, 3].map((at) => ({ name: `s${at}`, sip: `10.0.2.${at}:5080` }));
+    const rules = { kind: 'rule', sipKey: () => 'room-7', httpKey: () => null } as const;
+    const simulation = start({
+      peers: 5,
+      rules,
+      config: () => ({ application: undefined, instances: { list } }),
+    });
+    const join = (): ReturnType<UserAgent['call']> => {
+      const call = simulation.phone().call({ uri: 'sip:answer@example.com' });
+      call.start();
+      simulation.clock.run(2_000);
+      return call;
+    };
+    const busiest = async (): Promise<string[]> =>
+      (await look(simulation)).instances.filter(({ calls }) => calls! > 0).map(({ name }) => name);
+    join();
+    const [first] = await busiest();
+    const setFirst = (status: 'disabled' | 'enabled', runMs: number): void => {
+      for (const { core } of simulation.running) void core.state.setInstance(first!, { status });
+      simulation.clock.run(runMs);
+    };
+    setFirst('disabled', 40_000);
+    const late = join();
+    const names = (await busiest()).join(', ');
+    simulation.clock.run(15_000);
+    assert.deepEqual(simulation.peer('p1').core.monitor.splits(), []);
+    setFirst('enabled', 4_000);
+    assert.deepEqual(simulation.peer('p1').core.monitor.splits(), []);
+    simulation.clock.run(7_000);
+    for (const { name, core } of simulation.running) {
+      const overview = await look(simulation, name);
+      assert.equal(overview.severity, 'warning');
+      assert.match(overview.summary, new RegExp(`; 1 routing key SPLIT between ${names} for`, 'u'));
+      assert.ok(textOf(overview).includes(`--key=${digestOf('room-7')}`));
+      assert.doesNotMatch(JSON.stringify(overview), /room-7/u);
+      const metrics = splitMetrics(core.monitor.splits(), ['s1', 's2', 's3']);
+      assert.equal(Array.from(metrics.matchAll(/"(s\d)"\} 1/gu), ([, it]) => it).join(', '), names);
+    }
+    late.bye();
+    simulation.clock.run(1_000);
+    assert.deepEqual((await look(simulation)).problems, []);
   });
 
   it('shares one gathering among its viewers', async () => {

@@ -83,7 +83,7 @@ export class SharedPages {
         () => [member],
         audit,
         this.#servers(),
-        (name) => this.calls.get(name),
+        () => Promise.resolve((name) => this.calls.get(name)),
       ),
       ...policyPages(source, audit),
       ...pinsPages(source, () => this.view, audit),

@@ -7,7 +7,13 @@ import { httpCounters } from './http-counters.ts';
 import { httpWindowMetrics } from './http-window-metrics.ts';
 import { linkMetrics, requestMetrics, windowMetrics } from './request-metrics.ts';
 import { sipCounters } from './sip-counters.ts';
-import { callMetrics, hasInstance, pooledInstances, statusMetrics } from './status-metrics.ts';
+import {
+  callMetrics,
+  hasInstance,
+  pooledInstances,
+  splitMetrics,
+  statusMetrics,
+} from './status-metrics.ts';
 import { metricText } from './text.ts';
 
 /** Renders `/metrics` in the Prometheus text format. */
@@ -49,6 +55,7 @@ export function createMetrics(source: AdminSource): Metrics {
         httpWindowMetrics(source.httpWindows?.() ?? []),
         statusMetrics(status, Date.now()),
         callMetrics(status, source.countedCalls?.() ?? [[status.name, status.calls]]),
+        splitMetrics(source.splits?.() ?? [], [...instances, ...(source.instanceNames?.() ?? [])]),
         counterMetrics(
           counters,
           status.members.map(({ name }) => name),

@@ -1,5 +1,6 @@
 import { ringShares } from '../pool-status.ts';
 import { differenceKinds } from '../../cluster/state/index.ts';
+import type { Split } from '../../diagnostics/overview/split-keys.ts';
 import { unreadyReasons, type MemberStatus, type PeerStatus } from '../status.ts';
 import { metricText, type Sample } from './text.ts';
 
@@ -33,6 +34,18 @@ export function callMetrics(
       counted.map(([instance, value]) => ({ labels: { served_by: instance }, value })),
     ),
   ].join('');
+}
+
+export function splitMetrics(splits: readonly Split[], instances: readonly string[]): string {
+  const counts = new Map(instances.map((name) => [name, 0]));
+  for (const name of splits.flatMap((split) => split.instances))
+    counts.set(name, (counts.get(name) ?? 0) + 1);
+  return metricText(
+    'gauge',
+    'split_keys',
+    'Routing keys that are active at an instance and also at another one, such as a conference on two servers. All peers report the same number.',
+    Array.from(counts, ([name, value]) => ({ labels: { served_by: name }, value })),
+  );
 }
 
 const noSessions = { held: 0, copies: 0, uncopied: 0 };

@@ -1,5 +1,7 @@
+import { durationText } from '../../base/time-text.ts';
 import { overviewLimits } from '../../diagnostics/overview/limits.ts';
 import type { LocalKnowledge } from '../../diagnostics/overview/report.ts';
+import type { Split } from '../../diagnostics/overview/split-keys.ts';
 import { judgeInstances } from './instances.ts';
 import { failureOf } from '../../diagnostics/overview/judge-traffic.ts';
 import { judgePeers, type JudgedPeer } from './peers.ts';
@@ -21,6 +23,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...peers.flatMap(({ problems }) => problems),
     ...requestProblems(total, reports.of('none'), instances),
     ...judged.flatMap(({ problems }) => problems),
+    ...splitProblems(known.splits()),
     ...pools.problems,
     ...trunks.problems,
     ...outage(instances),
@@ -67,6 +70,22 @@ function requestProblems(
     ? 'The peers send these responses themselves. "sailring trace" shows the cause of each.'
     : 'The servers send these responses. Check their logs, and see "sailring trace".';
   return [{ severity: 'critical', kind: 'requests', subject: '', text: failure, advice }];
+}
+
+/** Reports one problem for each set of instances that share routing keys, with the oldest of those as an example. */
+function splitProblems(splits: readonly Split[]): Problem[] {
+  return [...Map.groupBy(splits, ({ instances }) => instances.join()).values()].map((alike) => {
+    const { digest, instances, forMs } = alike[0]!;
+    const [keys, their] =
+      alike.length === 1 ? ['1 routing key', 'its'] : [`${alike.length} routing keys`, 'their'];
+    return {
+      severity: 'warning',
+      kind: 'instance',
+      subject: instances[0]!,
+      text: `${keys} SPLIT between ${namesText(instances)} for ${durationText(forMs)}: ${their} users are on different instances and may not reach each other`,
+      advice: `Calls cannot be moved. Find them with "sailring trace --key=${digest}", and have the users at one instance hang up and call again.`,
+    };
+  });
 }
 
 /** Reports a cluster that cannot serve although nothing has failed, for example because every instance is drained. */

@@ -2,7 +2,7 @@
 export const overviewLimits = {
   /** The interval at which a peer looks for state changes. */
   tickMs: 1_000,
-  /** The interval at which a peer reads its request counters. It must divide `historyStepMs`. */
+  /** The interval at which a peer reads its request counters and looks for split routing keys. It must divide `historyStepMs`. */
   sampleMs: 5_000,
   /** The period that rates, error ratios and response times cover. */
   windowMs: 20_000,

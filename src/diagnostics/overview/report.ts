@@ -5,6 +5,7 @@ import { PeerRequest } from '../../cluster/messages/index.ts';
 import type { AnnouncedMember, ClusterView } from '../../cluster/view/index.ts';
 import type { GatewayHealth } from '../../sip-proxy/trunks/trunks.ts';
 import { overviewLimits } from './limits.ts';
+import type { Split } from './split-keys.ts';
 import type { RequestKind, TallyRow } from './tally.ts';
 
 /*
@@ -132,6 +133,7 @@ export interface LocalKnowledge {
   readonly countsServerCalls: boolean;
   /** Returns the calls of an instance according to the exchange of call counts, if that is running. */
   reportedCalls(instance: string): number | undefined;
+  splits(): readonly Split[];
   hasOverride(instance: string): boolean;
   /** Returns the time since the last state change, or undefined if this peer has seen none. */
   forMs(kind: 'peer' | 'instance', name: string): number | undefined;
