@@ -58,7 +58,10 @@ async function drain(cluster: Cluster, name: string): Promise<string> {
       }),
     },
     out: { out: write, err: write, readStdin: () => Promise.resolve(Buffer.alloc(0)) },
-    clock: { now: cluster.clock.now, wait: (ms) => Promise.resolve(cluster.clock.run(ms)) },
+    clock: {
+      now: cluster.clock.now,
+      wait: (ms) => Promise.resolve().then(() => cluster.clock.run(ms)),
+    },
   });
   return `${text}exit ${exitCode}`;
 }

@@ -282,7 +282,10 @@ describe('the cluster overview', () => {
     for (const { name, core } of simulation.running) {
       const overview = await look(simulation, name);
       assert.equal(overview.severity, 'warning');
-      assert.match(overview.summary, new RegExp(`; 1 routing key SPLIT between ${names} for`, 'u'));
+      assert.match(
+        overview.summary,
+        new RegExp(`; 1 routing key SPLIT for .* over ${names} and`, 'u'),
+      );
       assert.ok(textOf(overview).includes(`--key=${digestOf('room-7')}`));
       assert.doesNotMatch(JSON.stringify(overview), /room-7/u);
       const metrics = splitMetrics(core.monitor.splits(), ['s1', 's2', 's3']);

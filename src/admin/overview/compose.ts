@@ -82,7 +82,7 @@ function splitProblems(splits: readonly Split[]): Problem[] {
       severity: 'warning',
       kind: 'instance',
       subject: instances[0]!,
-      text: `${keys} SPLIT between ${namesText(instances)} for ${durationText(forMs)}: ${their} users are on different instances and may not reach each other`,
+      text: `${keys} SPLIT for ${durationText(forMs)}: ${their} users are spread over ${namesText(instances)} and may not reach each other`,
       advice: `Calls cannot be moved. Find them with "sailring trace --key=${digest}", and have the users at one instance hang up and call again.`,
     };
   });

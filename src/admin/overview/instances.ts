@@ -3,7 +3,7 @@ import type { Unavailability } from '../../base/health.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Server, ServerAddress } from '../../base/server.ts';
 import { formatHostPort } from '../../config/address.ts';
-import type { LocalKnowledge } from '../../diagnostics/overview/report.ts';
+import type { LocalKnowledge, ShardReport } from '../../diagnostics/overview/report.ts';
 import { failureOf, slownessOf } from '../../diagnostics/overview/judge-traffic.ts';
 import { ownerOf, silentPeersOf, uncertaintyOf } from './call-counts.ts';
 import type { JudgedPeer } from './peers.ts';
@@ -127,23 +127,28 @@ function judge(
 }
 
 function sharedCalls(
-  { name, peer, sip }: Instance,
+  instance: Instance,
   { state }: InstanceFinding,
   known: LocalKnowledge,
   reports: Reports,
 ): Calls {
-  const owner = ownerOf(name, reports);
+  const { name, peer, sip } = instance;
   const isDrained = state === 'draining' || state === 'disabled';
   const uncertainty = isDrained && uncertaintyOf(name, reports, silentPeersOf(known, reports));
   // A remote server without SIP has no calls to lose, but a peer that does not report may have connections to it.
   if (peer === undefined && sip === undefined)
     return { calls: 0, ...(uncertainty && !uncertainty.isLasting && { uncertainty }) };
-  return {
-    calls: owner?.calls ?? null,
-    ...(owner && { oldestCalls: owner.oldestCalls }),
-    ...(owner && sip !== undefined && { registrations: owner.registrations }),
-    ...(uncertainty && { uncertainty }),
-  };
+  // A peer that has not yet seen the new level still counts the calls of its instance alone.
+  const calls = peer?.reports.some(({ shards }) => shards === undefined)
+    ? callsAmongOlderPeers(instance, known, reports.of(name))
+    : ownersCalls(ownerOf(name, reports), sip);
+  return { ...calls, ...(uncertainty && { uncertainty }) };
+}
+
+function ownersCalls(owner: ShardReport | undefined, sip: string | undefined): Calls {
+  if (owner === undefined) return { calls: null };
+  const { calls, oldestCalls, registrations } = owner;
+  return { calls, oldestCalls, ...(sip !== undefined && { registrations }) };
 }
 
 function callsAmongOlderPeers(instance: Instance, known: LocalKnowledge, load: Load): Calls {

@@ -9,6 +9,7 @@ import {
   type SharedTables,
 } from '../../cluster/tables/index.ts';
 import { httpLimits } from '../../http/limits.ts';
+import { isKeyDigest } from '../../ring/index.ts';
 import type { IssuerCopies, IssuerRecord, IssuerTable } from './issuer-table.ts';
 
 /** The time is 0 if the writer did not see the ID issued. Its cache may be outdated, so any other entry wins. */
@@ -43,7 +44,7 @@ export class SharedIssuers implements IssuerCopies {
     this.#parts = parts;
     const common = {
       entriesMax: httpLimits.sharedIdsMax,
-      onEvicted: () => counters.count('shared_tables', 'session-ids-full'),
+      onEvicted: (): void => counters.count('shared_tables', 'session-ids-full'),
       merge: later,
     };
     const define = (name: string): SharedTable<Issue> =>
@@ -62,7 +63,9 @@ export class SharedIssuers implements IssuerCopies {
       ...common,
       lifeMs: () => httpLimits.movedIdLifeMs,
       // The cache must still be right when the entry has expired.
-      onChange: ({ key, value, before }) => cache.correct(key as KeyDigest, (value ?? before)![0]),
+      onChange: ({ key, value, before }) => {
+        if (isKeyDigest(key)) cache.correct(key, (value ?? before)![0]);
+      },
     });
   }
 
@@ -104,8 +107,8 @@ export class SharedIssuers implements IssuerCopies {
   *records(): Generator<IssuerRecord> {
     for (const shard of hashedShards) {
       for (const table of [this.#issued, this.#used]) {
-        for (const [key, [kept]] of table.entriesOf(shard)) {
-          const digest = key as KeyDigest;
+        for (const [digest, [kept]] of table.entriesOf(shard)) {
+          if (!isKeyDigest(digest)) continue;
           yield { digest, instance: this.movedTo(digest) ?? kept, isUsed: table === this.#used };
         }
       }

@@ -35,7 +35,7 @@ export class SharedFlows implements FlowRegistry {
   constructor({ tables, clock, counters }: SharedFlowsParts) {
     const common = {
       entriesMax: dialogLimits.registeredFlowsMax,
-      onEvicted: () => counters.count('shared_tables', 'flows-full'),
+      onEvicted: (): void => counters.count('shared_tables', 'flows-full'),
       lifeMs: () => dialogLimits.confirmedMs,
     };
     const merge = (known: Dated, other: Dated): Dated =>
