@@ -45,8 +45,9 @@ const restrictedSyntax = [
 /** The files that may create a `KeyDigest`, because they compute one, decode one, or put other text in its place. */
 const digestSources = [
   'admin/openapi/explanation-shapes',
+  'affinity/instance-keys',
+  'affinity/published-keys',
   'base/key-digest',
-  'calls/call-count-exchange',
   'cluster/messages/notifications',
   'cluster/messages/table',
   'cluster/view/workers',
@@ -54,6 +55,7 @@ const digestSources = [
   'http-proxy/stamp-cookies',
   'io/link/batch-decoder',
   'io/link/sip-frames',
+  'legacy/call-count-exchange',
   'module/embedded-calls',
   'ring/pool-digest',
   'routing/routing-key',

@@ -1,6 +1,6 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import {
-  answerOf,
+  keyStateAnswer,
   type HoldAnnouncement,
   type MessageDispatcher,
   type Messenger,
@@ -73,7 +73,7 @@ export class Affinity {
   readonly shared: SharedKeys;
   readonly lookups: KeyLookups;
   /** The routing keys that this peer knows to be in use, by instance. */
-  readonly keys: Map<string, KeysInUse> = new Map();
+  readonly keys: Map<string, KeysInUse> = new Map<string, KeysInUse>();
   older: OlderPeers | undefined;
   readonly #options: AffinityOptions;
   #seen = '';
@@ -123,10 +123,9 @@ export class Affinity {
       if (hold.state === 'moving') connections.follow(hold.instance, hold.digest);
       else this.older?.receiveHold(hold);
     });
-    dispatcher.answer('find-use', ({ instance, digest }) => {
-      const state = this.shared.stateAt(instance, digest);
-      return answerOf(state && instance, state as KeyDigest | undefined);
-    });
+    dispatcher.answer('find-use', ({ instance, digest }) =>
+      keyStateAnswer(instance, this.shared.stateAt(instance, digest)),
+    );
   }
 
   keysOf(instance: string): KeysInUse {

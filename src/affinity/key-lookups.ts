@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
 import { RecentNames } from '../calls/recent-names.ts';
-import type { KeyState, Messenger } from '../cluster/messages/index.ts';
+import { keyStateOf, type KeyState, type Messenger } from '../cluster/messages/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import { isSameHold } from './holds.ts';
 import { ownerOf, sharesTables, type KeyOverrides } from './key-overrides.ts';
@@ -48,7 +48,7 @@ export class KeyLookups {
     const known = stateAt(instance, digest);
     if (known !== undefined) return answered(known);
     messenger.query(keepersOf(instance), { kind: 'find-use', instance, digest }, (answer) =>
-      answered(answer?.keyDigest as KeyState | undefined),
+      answered(keyStateOf(answer)),
     );
   }
 

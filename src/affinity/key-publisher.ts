@@ -4,7 +4,7 @@ import type { SharedTables } from '../cluster/tables/index.ts';
 import { acceptsNewSessions, mayServe, type ClusterView } from '../cluster/view/index.ts';
 import { isServing } from './holds.ts';
 import type { Activity, InstanceKeys } from './instance-keys.ts';
-import { leasesApplyTo, precedes, type KeyOverrides } from './key-overrides.ts';
+import { leasesApplyTo, precedes, type KeyOverrides, type Lease } from './key-overrides.ts';
 import type { KeysInUse } from './keys-in-use.ts';
 import { leaseLimits } from './limits.ts';
 import type { ActivityKind, PublishedKeys } from './published-keys.ts';
@@ -89,8 +89,7 @@ export class KeyPublisher {
     // An entry outlasts its reason for a while, so that the clients that it has sent back can find the room.
     if (activity === undefined || (isDue && !isWanted)) return set();
     const sinceMs = Math.max(known.sinceMs, kind === 'calls' ? returnedUnixMs(instance) : 0);
-    const isSame = known.basis === activity.basis && !known.isRinging === !activity.isRinging;
-    if (isDue || !isSame || known.sinceMs !== sinceMs) set({ ...activity, sinceMs });
+    if (isDue || !isSame(known, { ...activity, sinceMs })) set({ ...activity, sinceMs });
   }
 
   #reviewRegistration(
@@ -113,13 +112,21 @@ export class KeyPublisher {
 
   /** Any peer publishes a lease for the recent uses that it has seen itself. */
   #reviewLease(instance: string, digest: KeyDigest): void {
-    const { keys, keyOverrides, published, clock } = this.#parts;
+    const { keys, clock } = this.#parts;
     const use = keys.get(instance)?.get(digest, clock.now());
-    const lifeMs = (use?.untilMs ?? 0) - clock.now();
-    if (use === undefined || lifeMs <= 0) return;
+    if (use === undefined || use.untilMs <= clock.now()) return;
     const view = this.#parts.view();
-    if (!leasesApplyTo(instance, view) || !mayServe(view, instance, digest)) return;
-    const lease = { digest, instance, sinceMs: this.#unixMsOf(use.sinceMs) };
+    if (leasesApplyTo(instance, view) && mayServe(view, instance, digest))
+      this.#offer(
+        { digest, instance, sinceMs: this.#unixMsOf(use.sinceMs) },
+        use.untilMs - clock.now(),
+      );
+  }
+
+  #offer(lease: Lease, lifeMs: number): void {
+    const { keyOverrides, published } = this.#parts;
+    const { digest, instance } = lease;
+    const view = this.#parts.view();
     const known = keyOverrides.leaseOf(digest, view);
     if (known !== undefined && known.instance !== instance) {
       // An idle peer cannot know whether a remote server has lost its sessions meanwhile.
@@ -136,4 +143,9 @@ export class KeyPublisher {
     const { clock } = this.#parts;
     return Math.round(clock.unixMs() - clock.now() + monotonicMs);
   }
+}
+
+function isSame(one: Activity, other: Activity): boolean {
+  const isEquallyRinging = !one.isRinging === !other.isRinging;
+  return one.basis === other.basis && one.sinceMs === other.sinceMs && isEquallyRinging;
 }

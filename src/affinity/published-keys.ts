@@ -43,7 +43,7 @@ export class PublishedKeys {
     this.#parts = parts;
     const limit = {
       entriesMax: leaseLimits.leasesMax,
-      onEvicted: () => counters.count('claims', 'full'),
+      onEvicted: (): void => counters.count('claims', 'full'),
     };
     this.#active = tables.define<ActiveEntry>({
       name: 'active-keys',
@@ -75,12 +75,13 @@ export class PublishedKeys {
     if (this.#parts.keyOverrides.holds.of(digest).length === 0) return undefined;
     const key = `${digest} ${kind} ${instance}`;
     const entry = this.#active.get(globalShard, key);
-    return (entry && { ...activityFrom(entry), ageMs: this.#active.ageMs(globalShard, key) }
-    );
+    return entry && { ...activityFrom(entry), ageMs: this.#active.ageMs(globalShard, key) };
   }
 
   setActivity(instance: string, digest: KeyDigest, kind: ActivityKind, activity?: Activity): void {
-    const entry: ActiveEntry | null = activity ? [activity.basis, activity.sinceMs, activity.isRinging === true] : null;
+    const entry: ActiveEntry | null = activity
+      ? [activity.basis, activity.sinceMs, activity.isRinging === true]
+      : null;
     this.#active.set(globalShard, `${digest} ${kind} ${instance}`, entry);
   }
 

@@ -166,19 +166,27 @@ export class SharedKeys {
     this.#scanTimer.set(nowMs + leaseLimits.batchPauseMs);
   }
 
+  /** Yields after each routing key, so that the caller can pause. */
   *#steps(): Generator<undefined> {
-    const { keys, keyOverrides, tables, connections, clock } = this.#parts;
-    for (const each of keys.values())
-      for (const [digest] of each.all(clock.now)) yield void this.review(each.instance, digest);
-    for (const instance of tables.keptInstances().filter((name) => tables.owns(name))) {
-      for (const digest of this.instanceKeys.connectedAt(instance))
-        yield void this.review(instance, digest);
-      for (const digest of this.instanceKeys.registeredAt(instance))
-        yield void this.review(instance, digest);
+    const { keyOverrides, connections } = this.#parts;
+    for (const [instance, digest] of this.#uses()) {
+      this.review(instance, digest);
+      yield undefined;
     }
     for (const digest of [...keyOverrides.holds.digests()]) {
       this.#reviewPublished(digest);
-      yield void connections.review(digest);
+      connections.review(digest);
+      yield undefined;
+    }
+  }
+
+  *#uses(): Generator<readonly [instance: string, digest: KeyDigest]> {
+    const { keys, tables, clock } = this.#parts;
+    for (const each of keys.values())
+      for (const [digest] of each.all(clock.now)) yield [each.instance, digest];
+    for (const instance of tables.keptInstances().filter((name) => tables.owns(name))) {
+      for (const digest of this.instanceKeys.connectedAt(instance)) yield [instance, digest];
+      for (const digest of this.instanceKeys.registeredAt(instance)) yield [instance, digest];
     }
   }
 }

@@ -59,8 +59,8 @@ const healthMessages = {
  */
 const continuing = /^CSeq[ \t]*:[ \t]*\d+[ \t]+(?:BYE|CANCEL|PRACK|UPDATE|INFO)[ \t]*$/im;
 
-/** Matches the error for an ICMP Port Unreachable or a reset connection attempt. */
-const closedPort = /ECONNREFUSED/;
+/** The code of the error for an ICMP Port Unreachable or a reset connection attempt. */
+const closedPort = 'ECONNREFUSED';
 
 /**
  * Runs the health checks of one SIP server. All messages to and from the server pass through its monitor, which decides
@@ -113,7 +113,8 @@ export class SipMonitor {
 
   /** Undefined unless the server's port is closed. It then says whether this peer has ever had a response from there. */
   get closedPort(): 'was-open' | 'never-open' | undefined {
-    const isClosed = this.unavailability?.cause === 'sip-refused' && closedPort.test(this.#reason);
+    const isClosed =
+      this.unavailability?.cause === 'sip-refused' && this.#reason.includes(closedPort);
     if (!isClosed) return undefined;
     return this.#hasResponded ? 'was-open' : 'never-open';
   }
@@ -147,7 +148,7 @@ export class SipMonitor {
     this.#reason = reason;
     this.#health.refused();
     // A host that reboots is unreachable at first, and then has a closed port.
-    if (closedPort.test(reason) && !closedPort.test(before)) this.#options.healthChanged();
+    if (reason.includes(closedPort) && !before.includes(closedPort)) this.#options.healthChanged();
   }
 
   connected(): void {

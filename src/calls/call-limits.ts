@@ -15,9 +15,6 @@ export interface CallLimitsOptions {
   readonly config: {
     readonly application: { readonly kind: string };
     readonly callsMax?: number;
-    readonly instances?: { readonly countCalls?: boolean };
-    /** The other worker processes, if the peer has several. */
-    readonly others?: readonly unknown[];
   };
   /** The name of the local instance. */
   readonly instance: string;
@@ -32,7 +29,7 @@ export interface CallLimitsOptions {
 }
 
 /**
- * Enforces `callsMax`. While a limit, `least-calls` or `instances.countCalls` needs it, the owner of each instance's
+ * Enforces `callsMax`. While a remote server's limit or `least-calls` needs it, the owner of each instance's
  * shard also publishes the number of its calls to all peers.
  */
 export class CallLimits {
@@ -95,16 +92,11 @@ export class CallLimits {
     this.#timer.stop();
   }
 
-  /**
-   * Whether all peers need the call counts. The local instance's `callsMax` does not require that, unless several
-   * worker processes deliver to that instance.
-   */
+  /** Whether all peers need the call counts for routing. The `callsMax` of the local instance does not require that. */
   get areCountsNeeded(): boolean {
-    const { config, instance, algorithm, view } = this.#options;
-    if (config.instances?.countCalls === true) return true;
-    const isWorker = config.others !== undefined && config.application.kind === 'upstream';
-    const isLocalOnly = this.#limits.has(instance) && !isWorker;
-    if (this.#limits.size - Number(isLocalOnly) > 0 || algorithm() === 'least-calls') return true;
+    const { instance, algorithm, view } = this.#options;
+    const remoteLimits = this.#limits.size - Number(this.#limits.has(instance));
+    if (remoteLimits > 0 || algorithm() === 'least-calls') return true;
     return [...(view().pools?.values() ?? [])].some(
       ({ name }) => algorithm(name) === 'least-calls',
     );

@@ -1,6 +1,5 @@
 import type { KeysInUse } from '../affinity/keys-in-use.ts';
 import type { Counters } from '../base/counters.ts';
-import { noDigest } from '../base/key-digest.ts';
 import type { SharedTable, SharedTables, TableChange } from '../cluster/tables/index.ts';
 import { advanced, isAnswered, lifeMsOf, mergeCalls, withLegs, type Call } from './call-state.ts';
 import { Dialogs, type Coverage, type DialogsParts } from './dialogs.ts';
@@ -82,29 +81,32 @@ export class CallTracker {
       if (dialogs !== this.own && !isPresent(instance)) this.#dialogs.delete(instance);
   }
 
-  #changed(change: TableChange<Call>): void {
-    const { shard: instance, key, value, before } = change;
-    if ((value?.[1] ?? before?.[1]) !== '') this.#countKey(change);
+  /** A call learns its routing key late if its response is recorded before its INVITE. */
+  #changed({ shard: instance, key, value, before }: TableChange<Call>): void {
+    if (value?.[1] !== before?.[1]) {
+      if (before !== undefined) this.#releaseKey(instance, before);
+      if (value !== undefined) this.#useKey(instance, value);
+    } else if (value !== undefined && value[1] !== '' && isAnswered(value) && !isAnswered(before!))
+      this.#parts.keysOf(instance).countAnswered(value[1], 1);
     if (value !== undefined && before === undefined) this.#endIfLost(instance, key, value);
   }
 
-  /** A call learns its routing key late if its response is recorded before its INVITE. */
-  #countKey({ shard: instance, value, before }: TableChange<Call>): void {
+  #useKey(instance: string, call: Call): void {
+    const [, digest, , beganUnixMs] = call;
+    if (digest === '') return;
+    const { keysOf, clock } = this.#parts;
+    const ageMs = beganUnixMs === 0 ? 0 : Math.max(0, clock.unixMs() - beganUnixMs);
+    keysOf(instance).callBegan(digest, clock.now(), clock.now() - ageMs);
+    if (isAnswered(call)) keysOf(instance).countAnswered(digest, 1);
+  }
+
+  #releaseKey(instance: string, call: Call): void {
+    const [, digest] = call;
+    if (digest === '') return;
     const { keysOf, tables, clock } = this.#parts;
-    const [digest, former] = [value?.[1] ?? noDigest, before?.[1] ?? noDigest];
-    const wasAnswered = former !== '' && isAnswered(before!);
-    const nowMs = clock.now();
-    if (digest !== former && former !== '') {
-      if (wasAnswered) keysOf(instance).countAnswered(former, -1);
-      // Only the owner lets the routing key linger, or every keeper would publish the same lease.
-      keysOf(instance).callEnded(former, wasAnswered && tables.owns(instance), nowMs);
-    }
-    if (digest !== former && digest !== '') {
-      const ageMs = value![3] === 0 ? 0 : Math.max(0, clock.unixMs() - value![3]);
-      keysOf(instance).callBegan(digest, nowMs, nowMs - ageMs);
-    }
-    if (digest !== '' && isAnswered(value!) && (digest !== former || !wasAnswered))
-      keysOf(instance).countAnswered(digest, 1);
+    if (isAnswered(call)) keysOf(instance).countAnswered(digest, -1);
+    // Only the owner lets the routing key linger, or every keeper would publish the same lease.
+    keysOf(instance).callEnded(digest, isAnswered(call) && tables.owns(instance), clock.now());
   }
 
   /** Ends a call of which nothing was seen after its server's port was closed. */

@@ -241,6 +241,8 @@ export class ClusterNode {
       ...{ ...common, tables, dispatcher, affinity, tracker, calls, hasRules },
       name: config.name,
       hasApplication: application.kind !== 'none',
+      wantsCounts: () =>
+        config.instances.countCalls === true || (hasWorkers && config.callsMax !== undefined),
       otherWorkers: () => (hasWorkers ? membership.otherWorkers.map(({ name }) => name) : []),
     });
     this.availability = new Availability({

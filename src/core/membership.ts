@@ -64,7 +64,7 @@ export interface MembershipOptions {
   readonly upstreams: Pick<DirectUpstreams, 'withInstances'>;
   /** Returns the health of the local instance. */
   readonly health: () => Health;
-  readonly extent?: () => Extent | undefined;
+  readonly extent: () => Extent | undefined;
   /** Whether this process announces that it is overloaded. */
   readonly isOverloaded: () => boolean;
   /** Whether this peer is stopping and leaves its SIP server to the other peers. */
@@ -374,7 +374,7 @@ export class Membership {
     const share = this.#rampUp.share(this.#now());
     return announcementTags({
       ...traitsOf({ jvmRoute: http.jvmRoute, health: health(), pool, priority, group, heir }),
-      ...traitsOf({ extent: this.#options.extent?.() }),
+      ...traitsOf({ extent: this.#options.extent() }),
       ...this.#poolFacts(),
       ...this.#handover,
       ...world.advertised(),

@@ -35,6 +35,8 @@ export interface AnnouncersParts {
   readonly tracker: CallTracker;
   readonly calls: CallLimits;
   readonly hasRules: () => boolean;
+  /** Whether `instances.countCalls` is set, or several worker processes must add up their calls for `callsMax`. */
+  readonly wantsCounts: () => boolean;
   /** Returns the other worker processes that deliver to the local instance. */
   readonly otherWorkers: () => readonly string[];
 }
@@ -77,7 +79,7 @@ export class Announcers implements OlderPeers {
     this.countExchange = new CallCountExchange({
       ...{ ...common, name, instance, counts: calls.counts },
       ownCalls: () => (parts.hasApplication ? tracker.own.size : undefined),
-      isNeeded: () => calls.areCountsNeeded,
+      isNeeded: () => calls.areCountsNeeded || parts.wantsCounts(),
     });
     this.#leaseTimer = new Timer(clock, () => {
       this.remoteCalls.sweep();

@@ -267,10 +267,9 @@ export class Decider {
    * instance may still accept it: it is silent or suspect, its link is down, or only its HTTP server fails.
    */
   #doubtedHome({ message, lookedUp }: SipRequest, chosen: Located): string | undefined {
-    const { reason, isNew: begins, keyDigest, instance = '', disputedUntilMs } = chosen;
+    const { keyDigest, instance = '', disputedUntilMs } = chosen;
     const view = this.#options.view();
-    const isKeyed = reason === 'rule' || reason === 'plugin' || reason === 'claim';
-    if (!isKeyed || !begins || !sharesTables(view)) return undefined;
+    if (!beginsWithKey(chosen) || !sharesTables(view)) return undefined;
     if (disputedUntilMs < Infinity)
       return this.#options.ports.linkTo(instance) === 'up' ? undefined : instance;
     const home = this.#homeOf(keyDigest, message) ?? lookedUp?.holder ?? ownerOf(keyDigest, view);
@@ -513,6 +512,10 @@ function stampedInstance(
   return isBound || mayServe(view, stamp.beroute, stamp.bekey)
     ? locateStamped(stamp, view)
     : undefined;
+}
+
+function beginsWithKey({ reason, isNew: begins }: Located): boolean {
+  return begins && (reason === 'rule' || reason === 'plugin' || reason === 'claim');
 }
 
 /**

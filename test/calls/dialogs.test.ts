@@ -62,7 +62,7 @@ function given() {
       return calls.requests;
     },
     sweep,
-    takenOver: (callId: string) => calls.takenOver(callId),
+    takenOver: (callId: string): void => calls.takenOver(callId),
     has: (name: string, nowMs: number) => (sweep(nowMs), calls.has(name)),
     request(sent: SipMessage, nowMs: number, envelope?: Envelope): void {
       sweep(nowMs);

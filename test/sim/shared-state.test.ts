@@ -63,7 +63,7 @@ class Site {
 
   drain(name: string): void {
     for (const { core } of this.simulation.running)
-      core.state.setInstance(name, { status: 'draining' });
+      void core.state.setInstance(name, { status: 'draining' });
     this.run(3_000);
   }
 

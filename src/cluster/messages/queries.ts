@@ -2,7 +2,7 @@ import { noDigest } from '../../base/key-digest.ts';
 import { isKeyDigest } from '../../ring/index.ts';
 import type { Assignment } from '../../sip/index.ts';
 import { featureLevels } from '../features.ts';
-import type { Query } from './messages.ts';
+import type { KeyState, Query } from './messages.ts';
 import { everyLevel, fields, MessageTable, type Fields } from './table.ts';
 
 const branchPattern = /^\w{22}$/;
@@ -100,6 +100,15 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
     },
   },
 });
+
+/** Returns the answer to `find-use`, which is empty if the state is unknown. */
+export function keyStateAnswer(instance: string, state?: KeyState): Assignment | undefined {
+  return state && fields('', instance, state).assignment;
+}
+
+export function keyStateOf(answer: Assignment | undefined): KeyState | undefined {
+  return (['active', 'idle', 'unused'] as const).find((state) => state === answer?.keyDigest);
+}
 
 /** Returns the answer to a query for an instance, which is empty if the instance is unknown. */
 export function answerOf(

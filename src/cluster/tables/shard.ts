@@ -31,13 +31,16 @@ export interface Section<Value = unknown> {
 
 const halves = new Int32Array(2);
 
+/** The digests of a shard without live entries. */
+export const noDigests: Int32Array = new Int32Array(tableLimits.buckets);
+
 /**
  * The entries of all tables that have the same keepers, and their digests. Tombstones are no part of a digest, because
  * each peer removes them on its own.
  */
 export class Shard {
   readonly name: string;
-  readonly sections: Map<string, Section> = new Map();
+  readonly sections: Map<string, Section> = new Map<string, Section>();
   /** The time since which this peer is a keeper; undefined if it only stores entries until it has handed them over. */
   keptSinceMs: number | undefined;
   #digests: Int32Array | undefined;
@@ -54,6 +57,13 @@ export class Shard {
 
   /** The digest of each bucket. */
   get digests(): Int32Array {
+    this.hashChanges();
+    return this.#digests ?? noDigests;
+  }
+
+  /** Must also be called periodically, because the changes would pile up at a peer that compares nothing. */
+  hashChanges(): void {
+    if (this.#unhashed.length === 0) return;
     const digests = (this.#digests ??= new Int32Array(tableLimits.buckets));
     for (const entry of this.#unhashed) {
       if (!entry.isLive || entry.hash !== 0) continue;
@@ -62,7 +72,6 @@ export class Shard {
       digests[bucketOf(entry)]! ^= entry.hash;
     }
     this.#unhashed = [];
-    return digests;
   }
 
   /** The digest of the whole shard, which is 0 if it has no live entry. */
@@ -84,11 +93,6 @@ export class Shard {
     if (entry.hash !== 0) this.#digests![bucketOf(entry)]! ^= entry.hash;
     entry.hash = 0;
     if (entry.isLive) this.#unhashed.push(entry);
-  }
-
-  /** Hashes the changed entries now, because they would pile up at a peer that compares nothing. */
-  compact(): void {
-    if (this.#unhashed.length > 0) void this.digests;
   }
 
   /** Lists all entries, including tombstones. */

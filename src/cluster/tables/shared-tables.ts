@@ -203,7 +203,7 @@ export class SharedTables {
     for (const table of this.#tables.values()) table.sweep(nowMs - keptMs);
     for (const [name, shard] of this.#shards) {
       if (shard.isEmpty) this.#shards.delete(name);
-      else shard.compact();
+      else shard.hashChanges();
     }
     this.#sync.handOver();
     if (nowMs < this.#compareAtMs) return;

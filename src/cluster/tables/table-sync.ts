@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Counters } from '../../base/counters.ts';
 import { Timer } from '../../base/timer.ts';
 import { tableLimits } from './limits.ts';
-import { bucketOf, type Entry, type Shard } from './shard.ts';
+import { bucketOf, noDigests, type Entry, type Shard } from './shard.ts';
 
 /** An entry on the wire. */
 export type WireEntry = readonly [
@@ -163,18 +163,16 @@ export class TableSync {
     const { shards, keepersOf, self, counters } = this.#parts;
     if (!keepersOf(name).includes(self)) return;
     const shard = shards.get(name);
-    const own = shard?.digests;
+    const own = shard?.digests ?? noDigests;
     const buckets = new Set(
-      digests.flatMap((digest, at) => (digest === null || digest === (own?.[at] ?? 0) ? [] : at)),
+      digests.flatMap((digest, at) => (digest === null || digest === own[at] ? [] : at)),
     );
     if (buckets.size === 0) return;
     const outbox = this.#outboxOf(peer, round === 1 ? tableLimits.batchMs : 0);
     if (outbox === undefined) return;
     if (round < 3) outbox.rounds.set(name, { round: round === 1 ? 2 : 3, buckets });
-    if (round === 1) return;
     if (round === 2) counters.count('shared_tables', 'repair');
-    for (const entry of shard?.entries() ?? [])
-      if (buckets.has(bucketOf(entry))) outbox.backlog.add(entry);
+    if (round > 1 && shard !== undefined) queueRepair(outbox, shard, buckets);
   }
 
   #sharedWith(peer: string): Shard[] {
@@ -266,7 +264,7 @@ export class TableSync {
     const { rounds, isTotalsDue } = outbox;
     const buckets = [...rounds].slice(0, tableLimits.shardsPerFrame).map(([name, next]) => {
       rounds.delete(name);
-      const own = this.#parts.shards.get(name)?.digests ?? new Int32Array(tableLimits.buckets);
+      const own = this.#parts.shards.get(name)?.digests ?? noDigests;
       const isOpen = (at: number): boolean => next.buckets?.has(at) ?? true;
       return [name, next.round, Array.from(own, (it, at) => (isOpen(at) ? it : null))] as const;
     });
@@ -278,6 +276,10 @@ export class TableSync {
       : undefined;
     return { ...(totals && { totals }), ...(buckets.length > 0 && { buckets }) };
   }
+}
+
+function queueRepair({ backlog }: Outbox, shard: Shard, buckets: ReadonlySet<number>): void {
+  for (const entry of shard.entries()) if (buckets.has(bucketOf(entry))) backlog.add(entry);
 }
 
 function isEmpty({ changes, backlog, rounds, acks, isTotalsDue }: Outbox): boolean {

@@ -118,8 +118,7 @@ export class SharedTable<Value> {
     entry.changes++;
     shard.changed(entry);
     this.#report(entry, isLive ? value : undefined, before);
-    if (this.#liveCount > this.#definition.entriesMax) this.#evict();
-    if (this.#tombstoneCount > this.#definition.entriesMax) this.#dropOldestTombstone();
+    this.#enforceLimit();
     return entry;
   }
 
@@ -130,7 +129,10 @@ export class SharedTable<Value> {
     const entries = wasLive ? live : tombstones;
     if (entries.get(entry.key) !== entry) return;
     entries.delete(entry.key);
-    if (!wasLive) return void this.#tombstoneCount--;
+    if (!wasLive) {
+      this.#tombstoneCount--;
+      return;
+    }
     this.#liveCount--;
     entry.isLive = false;
     entry.shard.changed(entry);
@@ -151,9 +153,10 @@ export class SharedTable<Value> {
     if (this.#liveCount + this.#tombstoneCount === 0) return;
     for (const shard of this.#host.shards.values()) {
       const section = shard.sections.get(this.#definition.name);
-      section?.live.releaseIterator();
-      section?.tombstones.releaseIterator();
-      for (const entry of section?.tombstones.values() ?? []) {
+      if (section === undefined) continue;
+      section.live.releaseIterator();
+      section.tombstones.releaseIterator();
+      for (const entry of section.tombstones.values()) {
         if (entry.changedAtMs > tombstonesBeforeMs) break;
         this.remove(entry);
       }
@@ -229,6 +232,14 @@ export class SharedTable<Value> {
     this.#definition.onChange?.({ shard: shard.name, key, value, before });
   }
 
+  #enforceLimit(): void {
+    const { entriesMax } = this.#definition;
+    if (this.#liveCount > entriesMax) this.#evict();
+    if (this.#tombstoneCount <= entriesMax) return;
+    this.#largest('tombstones').tombstones.evict();
+    this.#tombstoneCount--;
+  }
+
   /** The eviction is a write like any other, because a repair would otherwise bring the entry back. */
   #evict(): void {
     const { live } = this.#largest('live');
@@ -236,11 +247,6 @@ export class SharedTable<Value> {
     live.set(oldest.key, oldest);
     this.#definition.onEvicted();
     this.set(oldest.shard.name, oldest.key, null, false);
-  }
-
-  #dropOldestTombstone(): void {
-    this.#largest('tombstones').tombstones.evict();
-    this.#tombstoneCount--;
   }
 
   #largest(part: keyof Section): Section<Value> {

@@ -9,7 +9,7 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { UnansweredQueries } from './unanswered-queries.ts';
 import type { WaitingRequests } from './waiting-requests.ts';
-import type { KeyState, Query } from '../../cluster/messages/index.ts';
+import { keyStateOf, type Query } from '../../cluster/messages/index.ts';
 import { callName } from '../../calls/call-names.ts';
 import { SharedRateLimiter } from '../../base/rate-limiter.ts';
 
@@ -125,7 +125,7 @@ export class Searcher {
     const state = keyStateAt(instance, digest);
     if (state !== undefined || this.#waiting.isFull()) return found(state !== 'unused');
     const settle = this.#waiting.hold(message, transaction, (answer) =>
-      found((answer?.keyDigest as KeyState | undefined) !== 'unused'),
+      found(keyStateOf(answer) !== 'unused'),
     );
     const keepers = keepersOf(instance).filter((peer) => peer !== view().self);
     ports.query(keepers, { kind: 'find-use', digest, instance }, settle);

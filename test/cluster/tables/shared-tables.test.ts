@@ -20,6 +20,10 @@ function assertContent(site: TablePeers, expected: ReadonlyMap<string, string>, 
   }
 }
 
+function entriesSent({ frames }: TablePeers): number {
+  return frames.flatMap((text) => (JSON.parse(text) as { entries: unknown[] }).entries).length;
+}
+
 describe('the shared tables', () => {
   for (const count of [2, 3, 5, 12])
     it(`of ${count} peers are equal 10 s after frames were lost, repeated and reordered`, () => {
@@ -130,7 +134,7 @@ describe('the shared tables', () => {
     site.frames.length = 0;
     site.clock.run(10_000);
     assert.equal(site.peer('p2').table.sizeOf('s1'), 20_001);
-    const sent = site.frames.reduce((sum, text) => sum + JSON.parse(text).entries.length, 0);
+    const sent = entriesSent(site);
     assert.ok(sent < 400, `${sent} entries`);
   });
 
@@ -142,7 +146,7 @@ describe('the shared tables', () => {
       writers[step % 5]!.table.set('s1', `key-${step % 5_000}`, `v${step}`);
       site.clock.run(1);
     }
-    const sent = site.frames.reduce((sum, text) => sum + JSON.parse(text).entries.length, 0);
+    const sent = entriesSent(site);
     assert.ok(sent < 20_000 * tableLimits.smallClusterCopies, `${sent} entries`);
   });
 });
