@@ -57,7 +57,7 @@ export class SimulatedLinks {
   readonly #delaysMs = new Map<string, number>();
   /** The link directions whose send queue a test has filled. */
   readonly #full = new Set<string>();
-  /** The peers whose link port a test has blocked, with the time at which it did so. */
+  /** The link directions that a test has blocked, where `*` stands for any sender, with the time at which it did so. */
   readonly #blocked = new Map<string, number>();
   /** Simulates a failed transaction directory: all notifications between peers are lost, and no query gets a reply. */
   isDirectoryDown = false;
@@ -105,9 +105,17 @@ export class SimulatedLinks {
     this.#breakExchanges(peer, other);
   }
 
-  /** Takes down the links to a peer. Replies still reach it on the links that it has opened itself. */
-  block(peer: string): void {
-    this.#blocked.set(peer, this.#options.clock.nowMs);
+  /**
+   * Takes down the links to a peer, from all peers or from one. Replies still reach it on the links that it has opened
+   * itself.
+   */
+  block(peer: string, from = '*'): void {
+    this.#blocked.set(`${from}>${peer}`, this.#options.clock.nowMs);
+  }
+
+  #blockedSinceMs(from: string, to: string): number | undefined {
+    if (this.#blocked.size === 0) return undefined;
+    return this.#blocked.get(`*>${to}`) ?? this.#blocked.get(`${from}>${to}`);
   }
 
   /** Delays the frames from one peer to another. If `isFull` is set, the link stays up but accepts no frames. */
@@ -117,8 +125,9 @@ export class SimulatedLinks {
     else this.#full.delete(`${from}>${to}`);
   }
 
-  /** Restores a link that was cut. */
+  /** Restores a link that was cut, or blocked from `peer` to `other`. */
   join(peer: string, other: string): void {
+    this.#blocked.delete(`${peer}>${other}`);
     this.#cut.delete(`${peer}>${other}`);
     this.#cut.delete(`${other}>${peer}`);
     this.#reportUp(peer, other);
@@ -148,12 +157,13 @@ export class SimulatedLinks {
       isCongested: (to) => this.#full.has(`${from}>${to}`),
       hasEnded: (to) => this.#ended.get(this.#ends.get(to)!) === 'reset',
       findings: (to) => {
-        const sinceMs = this.#blocked.get(to);
+        const sinceMs = this.#blockedSinceMs(from, to);
+        const isOneWay = this.#blockedSinceMs(to, from) !== undefined && this.isUp(from, to);
         return {
           failure:
             sinceMs === undefined ? undefined : { details: 'silent', isDistrust: false, sinceMs },
           clockAheadMs: undefined,
-          ...(this.#blocked.has(from) && this.isUp(from, to) ? { isOneWay: true } : {}),
+          ...(isOneWay ? { isOneWay } : {}),
         };
       },
       sendSipRequest: (to, message, envelope) =>
@@ -212,7 +222,7 @@ export class SimulatedLinks {
 
   /** Whether a frame could be sent now. */
   isUp(from: string, to: string): boolean {
-    if (this.#blocked.has(to)) return false;
+    if (this.#blockedSinceMs(from, to) !== undefined) return false;
     const end = this.#ends.get(to);
     const isOpen = end !== undefined && this.#ended.get(end) !== 'reset' && !this.#silent.has(end);
     return isOpen && this.#areMembers(from, to) && !this.#cut.has(`${from}>${to}`);
@@ -307,7 +317,8 @@ export class SimulatedLinks {
 
   /** Sends a frame between two members. Returns false if it was not sent. */
   #send(hop: Hop, arrive: (end: LinkEnd) => void): boolean {
-    const isBlocked = this.#blocked.has(hop.to) && hop.message?.isRequest !== false;
+    const isBlocked =
+      this.#blockedSinceMs(hop.from, hop.to) !== undefined && hop.message?.isRequest !== false;
     if (!isBlocked && this.#areMembers(hop.from, hop.to)) return this.#carryHop(hop, arrive);
     hop.fate = 'refused';
     return false;

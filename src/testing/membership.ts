@@ -8,6 +8,8 @@ export interface GossipNode {
   /** Runs an action in the peer's process: now, after a stall, or never if the process has ended. */
   run(action: () => void): void;
   membersChanged(members: readonly Member[]): void;
+  /** Receives the cluster state of another node in a full sync. */
+  stateReceived(bytes: Uint8Array): void;
 }
 
 export interface MembershipOptions {
@@ -23,7 +25,12 @@ export class SimulatedMembership {
   readonly #listeners: GossipNode[] = [];
   /** The member list of each node. */
   readonly #known = new Map<GossipNode, Map<string, Member>>();
+  /** The latest state of each member, apart from the effects of partitions. */
   readonly #truth = new Map<string, Member>();
+  /** One side of each partition. Gossip does not pass between it and the other nodes. */
+  readonly #sides = new Set<readonly string[]>();
+  /** The cluster state that each node offers in a full sync. */
+  readonly #states = new Map<GossipNode, Uint8Array>();
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -32,8 +39,49 @@ export class SimulatedMembership {
   /** Adds a node, which learns the current members at once, as after a full sync with a seed. */
   join(listener: GossipNode): void {
     this.#listeners.push(listener);
-    this.#known.set(listener, new Map(this.#truth));
-    listener.membersChanged([...this.#truth.values()]);
+    const reached = [...this.#truth].filter(([name]) => !this.#areApart(name, listener.name));
+    this.#known.set(listener, new Map(reached));
+    listener.membersChanged(reached.map(([, member]) => member));
+  }
+
+  setState(node: GossipNode, bytes: Uint8Array): void {
+    this.#states.set(node, bytes);
+  }
+
+  /** Exchanges the cluster state between a node and a member that it can reach. */
+  sync(node: GossipNode, name: string): void {
+    const other = this.#listeners.findLast((listener) => listener.name === name);
+    if (other === undefined || this.#areApart(node.name, name)) return;
+    const send = (from: GossipNode, to: GossipNode, next?: () => void): void => {
+      const bytes = this.#states.get(from);
+      const receive = (): void => {
+        if (bytes !== undefined) to.stateReceived(bytes);
+        next?.();
+      };
+      this.#options.clock.after(1, () => to.run(receive));
+    };
+    send(node, other, () => send(other, node));
+  }
+
+  /**
+   * Stops gossip between `side` and the other nodes, which suspect each other, and declare each other dead after `noticedMs`.
+   * @returns a function that ends the partition; the nodes must then announce themselves again
+   */
+  separate(side: readonly string[], noticedMs: number): () => void {
+    const names = this.#listeners.filter(({ isRunning }) => isRunning).map(({ name }) => name);
+    const others = names.filter((name) => !side.includes(name));
+    for (const name of [...side, ...others]) {
+      const member = this.#truth.get(name);
+      if (member === undefined) continue;
+      const incarnation = this.#next(name);
+      const hearers = side.includes(name) ? others : side;
+      if (member.state === 'alive')
+        this.#tell({ ...member, state: 'suspect' }, noticedMs / 3, hearers);
+      this.#tell({ ...member, state: 'dead', incarnation }, noticedMs, hearers);
+      this.#truth.set(name, { ...member, incarnation });
+    }
+    this.#sides.add(side);
+    return () => void this.#sides.delete(side);
   }
 
   /** Publishes the tags of a node. The node itself sees them at once. */
@@ -45,11 +93,10 @@ export class SimulatedMembership {
   /**
    * Declares a member dead or departed.
    * @param delayMs the time until the first peer notices
-   * @param hearers the peers that learn of the change; by default all
    */
-  end(name: string, state: 'dead' | 'left', delayMs = 0, hearers?: readonly string[]): void {
+  end(name: string, state: 'dead' | 'left', delayMs = 0): void {
     const tags = this.#truth.get(name)?.tags ?? {};
-    this.#tell(memberOf(name, state, tags, this.#next(name)), delayMs, hearers);
+    this.#tell(memberOf(name, state, tags, this.#next(name)), delayMs);
   }
 
   /**
@@ -67,6 +114,10 @@ export class SimulatedMembership {
     if (state === 'suspect') this.#tell(memberOf(name, 'alive', tags, this.#next(name)), 0);
   }
 
+  #areApart(one: string, other: string): boolean {
+    return [...this.#sides].some((side) => side.includes(one) !== side.includes(other));
+  }
+
   #next(name: string): number {
     return (this.#truth.get(name)?.incarnation ?? 0) + 1;
   }
@@ -76,6 +127,7 @@ export class SimulatedMembership {
     this.#truth.set(member.name, member);
     for (const listener of this.#listeners) {
       if (!listener.isRunning) continue;
+      if (member.state !== 'dead' && this.#areApart(member.name, listener.name)) continue;
       const isSelf = listener.name === member.name;
       if (isSelf && member.state === 'alive') this.#learn(listener, member);
       else if (isSelf || hearers?.includes(listener.name) === false) continue;

@@ -1,7 +1,7 @@
 import { Counters } from '../base/counters.ts';
 import { RequestCounts } from '../base/request-counts.ts';
 import type { ClusterView, InstanceStatus } from '../cluster/view/index.ts';
-import type { Config } from '../config/index.ts';
+import { copyKey, differentKeys, isReloadable, type Config } from '../config/index.ts';
 import type { Application } from '../core/application.ts';
 import { Core } from '../core/core.ts';
 import { MonitoredSipServers, sipServerOptionsOf } from '../core/sip-servers.ts';
@@ -78,6 +78,8 @@ export interface PeerOptions<Handle> {
    * run of a peer from the next.
    */
   readonly number: number;
+  /** The `ip:port` of the SIP listener, if the peer has had one in an earlier run. */
+  readonly address?: string | undefined;
   readonly rules: Rules | undefined;
   readonly memory: TransactionMemory;
   /** Creates the application. It is called once, after the core has been built. */
@@ -123,7 +125,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
   #envelope: Envelope | undefined;
 
   constructor(
-    { config, number, rules, memory, host, createSipIo }: PeerOptions<Handle>,
+    { config, number, address, rules, memory, host, createSipIo }: PeerOptions<Handle>,
     environment: Environment,
   ) {
     super();
@@ -132,7 +134,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     this.environment = environment;
     this.counters = new Counters(environment.countsRequests === true ? undefined : requestCounts);
     this.memory = memory;
-    this.address = `10.0.0.${number}:5060`;
+    this.address = address ?? `10.0.0.${number}:5060`;
     const udp = { transport: 'UDP', isV6: false } as const;
     this.#listener = { ...udp, type: 'default', advertised: sip.publicAddress!, own: this.address };
     const internal = `${sip.internal.address}:${sip.internal.port}`;
@@ -184,6 +186,18 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
   membersChanged(members: readonly Member[]): void {
     this.#members = members;
     this.core.membership.refresh();
+  }
+
+  stateReceived(bytes: Uint8Array): void {
+    this.core.membership.stateReceived(bytes);
+  }
+
+  /** Applies the reloadable keys of a changed configuration file. */
+  reload(next: Config): void {
+    const { core } = this;
+    const keys = differentKeys(core.config, next).filter(isReloadable);
+    for (const key of keys) copyKey(key, next, core.config);
+    if (keys.length > 0) core.configChanged(keys);
   }
 
   replaceRules(rules: Rules | undefined): void {
@@ -309,6 +323,8 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
         ...stubs.gossip,
         members: () => this.#members,
         setTags: (tags) => membership.announce(this, tags),
+        setUserState: (bytes) => membership.setState(this, bytes),
+        syncWith: (member) => membership.sync(this, member),
       },
       links: links.endOf(this),
       sip: {

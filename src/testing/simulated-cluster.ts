@@ -2,6 +2,8 @@ import { ringChangeLimits } from '../ring/limits.ts';
 import { pauseLimits } from '../base/limits.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import type { Algorithm } from '../base/algorithm.ts';
+import type { Config } from '../config/index.ts';
+import { peerLimits } from '../core/limits.ts';
 import type { Rules } from '../dcr/index.ts';
 import { TransactionMemory } from '../sip/index.ts';
 import { seededRandom } from './seeded-random.ts';
@@ -136,20 +138,25 @@ export class SimulatedCluster<Application> {
   // --- membership changes and faults
 
   /**
-   * Starts a peer. It becomes ready once gossip has reached all other peers, so that they have links to it.
+   * Starts a peer. If it has `gossip.seeds`, it becomes ready as a real peer does, for which promises must be able to
+   * settle while the clock runs. Otherwise it becomes ready once gossip has reached all other peers.
    * @param name the name of an ended peer to restart; by default a new name is chosen
    */
   join(name?: string): SimulatedPeer<Application> {
     const processes = this.#create(name);
+    const { gossip, others = [] } = processes[0]!.core.config;
+    const hasSeeds = gossip.seeds.some((seed) => others.every((other) => other.gossip !== seed));
     for (const peer of processes) {
       this.#membership.join(peer);
       peer.start();
       peer.core.membership.announce();
-      this.clock.after(this.gossipDelayMsMax, () => {
-        if (!peer.isRunning) return;
-        peer.core.life.joined();
-        this.#sprayer.targets = [...this.#sprayer.targets, peer];
-      });
+      const serve = (): void =>
+        peer.run(() => {
+          peer.core.life.joined();
+          this.#sprayer.targets = [...this.#sprayer.targets, peer];
+        });
+      if (hasSeeds) void peer.core.membership.joined().then(serve);
+      else this.clock.after(this.gossipDelayMsMax, serve);
     }
     return processes[0]!;
   }
@@ -158,18 +165,56 @@ export class SimulatedCluster<Application> {
   #create(
     name = `p${this.peers.size / (this.#options.workers ?? 1) + 1}`,
   ): SimulatedPeer<Application>[] {
-    const { algorithm = 'consistent-hash', workers = 1, createMemory, createSipIo } = this.#options;
-    const keys = this.#options.config?.(name);
-    const file = { ...keys, sip: { algorithm, ...keys?.sip } };
-    return configsOf(name, this.#started + 1, workers, file).map((config) => {
+    const { createMemory, createSipIo } = this.#options;
+    return this.#configsOf(name, this.#started + 1).map((parsed) => {
+      // A reload changes the configuration in place, and simulations share the parsed ones.
+      const config = { ...parsed };
+      const { address } = this.peers.get(config.name) ?? {};
       const memory = createMemory?.() ?? new TransactionMemory();
       const options = { config, number: ++this.#started, rules: this.#rules, memory, createSipIo };
-      const peer = new SimulatedPeer({ ...options, host: this.#host }, this.#environment);
+      const peer = new SimulatedPeer({ ...options, address, host: this.#host }, this.#environment);
       this.peers.set(peer.name, peer);
       this.network.attach(peer.address, peer);
       this.#links.attach(peer);
       return peer;
     });
+  }
+
+  #configsOf(name: string, number: number): Config[] {
+    const { algorithm = 'consistent-hash', workers = 1 } = this.#options;
+    const keys = this.#options.config?.(name);
+    return configsOf(name, number, workers, { ...keys, sip: { algorithm, ...keys?.sip } });
+  }
+
+  /** Makes the worker processes of a peer read {@link SimulationOptions.config} again. */
+  reload(name: string): void {
+    for (const config of this.#configsOf(name, this.peer(name).core.world.epoch)) {
+      const peer = this.peer(config.name);
+      peer.run(() => peer.reload(config));
+    }
+  }
+
+  /**
+   * Shuts a process down in the steps that SIGTERM starts in `peer/peer.ts`. Promises must be able to settle while the
+   * clock runs.
+   * @param patienceMs the time until a second signal ends the drain
+   */
+  async terminate(name: string, patienceMs: number): Promise<void> {
+    const peer = this.peer(name);
+    const { core, counters } = peer;
+    const after = (delayMs: number): Promise<void> =>
+      new Promise((resolve) => core.world.clock.after(delayMs, resolve));
+    await after(0);
+    await Promise.race([core.life.drained().then(() => core.finishRelaying()), after(patienceMs)]);
+    core.life.end();
+    const { linkStopMs, answersPollMs } = peerLimits;
+    const startMs = this.clock.nowMs;
+    do await after(answersPollMs);
+    while (
+      counters.requests.isAwaited(startMs - linkStopMs) &&
+      this.clock.nowMs < startMs + linkStopMs
+    );
+    if (peer.isRunning) this.leave(name);
   }
 
   drain(name: string): void {
@@ -259,11 +304,11 @@ export class SimulatedCluster<Application> {
     const others = this.running.map(({ name }) => name).filter((name) => !side.includes(name));
     const pairs = side.flatMap((name) => others.map((other) => [name, other] as const));
     for (const pair of pairs) this.#links.cut(...pair);
-    for (const name of side) this.#membership.end(name, 'dead', noticedMs, others);
-    for (const name of others) this.#membership.end(name, 'dead', noticedMs, side);
+    const heal = this.#membership.separate([...side], noticedMs);
     this.clock.after(durationMs, () => {
+      heal();
       for (const pair of pairs) this.#links.join(...pair);
-      for (const peer of this.running) peer.core.membership.announce();
+      for (const peer of this.running) peer.run(() => peer.core.membership.announce());
     });
   }
 
@@ -271,7 +316,8 @@ export class SimulatedCluster<Application> {
   replaceRules(rules: Rules | undefined): void {
     this.#rules = rules;
     for (const peer of this.running) {
-      this.clock.after(this.random() * this.gossipDelayMsMax, () => peer.replaceRules(rules));
+      const replace = (): void => peer.run(() => peer.replaceRules(rules));
+      this.clock.after(this.random() * this.gossipDelayMsMax, replace);
     }
   }
 

@@ -15,10 +15,16 @@ interface Wait {
 /** Advances a virtual clock for asynchronous code. All pending promise callbacks run before each step of the clock. */
 export class VirtualTime {
   readonly #clock: Clock;
+  readonly #strideMs: number;
   readonly #waits = new Set<Wait>();
 
-  constructor(clock: Clock) {
+  /**
+   * @param strideMs trades precision for speed: the callbacks of promises other than those of this class may then run up
+   *   to this much later
+   */
+  constructor(clock: Clock, strideMs = 0) {
     this.#clock = clock;
+    this.#strideMs = strideMs;
   }
 
   async run(durationMs: number): Promise<void> {
@@ -43,7 +49,7 @@ export class VirtualTime {
       while (this.#waits.size > 0) {
         await settled();
         // If a caller's wait has just ended, let that caller run before the clock advances any further.
-        if (!this.#endWaits()) this.#clock.step(this.#nextEnd());
+        if (!this.#endWaits()) this.#advance();
       }
     } catch (error) {
       for (const wait of this.#waits) wait.failed(error);
@@ -51,6 +57,13 @@ export class VirtualTime {
     } finally {
       returnRequest();
     }
+  }
+
+  #advance(): void {
+    const clock = this.#clock;
+    const endMs = Math.min(this.#nextEnd(), clock.nowMs + (this.#strideMs || Infinity));
+    const waits = [...this.#waits];
+    while (clock.step(endMs) && this.#strideMs > 0 && !waits.some(({ isOver }) => isOver()));
   }
 
   /** Resumes the callers whose condition holds or whose deadline has passed, and returns whether there were any. */

@@ -1,5 +1,6 @@
 import type { Overview } from '../../../src/admin/overview/shape.ts';
 import type { SipSubject } from '../../../src/dcr/index.ts';
+import type { Death } from '../../../src/testing/simulated-cluster.ts';
 import type { StrictAgent } from '../../sim/site/strict-agent.ts';
 import type { StrictTransactions } from '../../sim/site/strict-transactions.ts';
 import type { Plan } from './plan.ts';
@@ -71,12 +72,28 @@ export interface Deployment {
 
   /** Does what `sailring instance drain` does. */
   drain(instance: string): Promise<void>;
-  /** Kills all processes of a peer, and its sidecar server. The sprayer then stops using the peer. */
-  killPeer(peer: string): void;
-  /** Kills the SIP and HTTP servers of an instance, whose ports then refuse. */
-  killServer(instance: string): void;
+  /** Does what `sailring instance enable` does. */
+  enable(instance: string): Promise<void>;
+  /** Does what `sailring rules set` does. */
+  setRules(xml: string): Promise<void>;
+  /** Changes the weight of an instance in the configuration files, and makes the peers reload them. */
+  setWeight(instance: string, weight: number): Promise<void>;
+  /** Kills all processes of a peer, but not its sidecar server. The sprayer then stops using the peer. */
+  killPeer(peer: string, death: Death): void;
+  /** Sends SIGTERM to a peer, and a second one after `patienceMs`. Resolves when the peer has exited. */
+  terminatePeer(peer: string, patienceMs: number): Promise<void>;
+  pausePeer(peer: string, durationMs: number): void;
+  /** Starts a peer that has ended. Resolves when it is ready and the sprayer uses it. */
+  startPeer(peer: string): Promise<void>;
+  /** Kills the SIP and HTTP servers of an instance, whose ports then refuse. A simulated dead host is silent. */
+  killServer(instance: string, death?: Death): void;
+  /** Starts the servers of an instance again, without their former state. */
+  startServer(instance: string): Promise<void>;
+  /** Stalls the SIP server of an instance, which then serves its backlog. */
+  pauseServer(instance: string, durationMs: number): void;
 
-  overview(): Promise<Overview>;
+  /** @param peer the peer that gathers the overview; by default any */
+  overview(peer?: string): Promise<Overview>;
   /** Returns the metrics of all running processes in the text format of Prometheus. */
   metrics(): Promise<string>;
   /** Returns the lines of the access logs and the call records of all processes. */

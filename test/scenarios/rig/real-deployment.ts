@@ -43,6 +43,9 @@ const ports = {
   httpServer: 8081,
 };
 const startMsMax = 60_000;
+const reconnectMs = 100;
+/** The time until the sprayer avoids a peer that does not respond. */
+const healthCheckMs = 1_000;
 
 /** Returns premises on a random loopback network, so that several sites can use the default ports at the same time. */
 export function loopbackPremises(): Premises {
@@ -63,8 +66,11 @@ export class RealDeployment implements Deployment {
   observer: Observer | undefined;
   readonly #folder = mkdtempSync(join(tmpdir(), 'sailring-scenarios-'));
   readonly #processes = new Map<string, ChildProcess>();
+  /** The running peers to which neither the sprayer nor the operator sends anything. */
+  readonly #avoided = new Set<string>();
   readonly #agents = new Map<string, StrictAgent>();
   readonly #webServers = new Map<string, Server>();
+  readonly #webSockets = new Map<string, WebSocketServer>();
   readonly #records: Record<string, unknown>[] = [];
   readonly #log: string[] = [];
   #wire: SocketWire | undefined;
@@ -118,8 +124,9 @@ export class RealDeployment implements Deployment {
   async fetch(path: string, headers: Headers): Promise<Page> {
     const options = { headers, localAddress: this.browserHost, agent: false };
     const request = get(`http://${this.#nextHost()}:${ports.http}${path}`, options);
-    const [response] = (await once(request, 'response')) as [IncomingMessage];
-    await once(response.resume(), 'end');
+    const [response] = (await once(request, 'response').catch(() => [])) as [IncomingMessage?];
+    if (response === undefined) return { status: 0, headers: [] };
+    await once(response.resume(), 'close').catch(() => undefined);
     const lines = Object.entries(response.headersDistinct).flatMap(([name, values = []]) =>
       values.map((value) => [name, value] as const),
     );
@@ -128,7 +135,11 @@ export class RealDeployment implements Deployment {
 
   joinRoom(room: number, headers: Headers): Member {
     let socket: WebSocket;
-    const leave = (): void => socket.removeAllListeners('close').close();
+    let hasLeft = false;
+    const leave = (): void => {
+      hasLeft = true;
+      socket.removeAllListeners('close').close();
+    };
     const member = {
       room,
       instance: undefined as string | undefined,
@@ -146,34 +157,108 @@ export class RealDeployment implements Deployment {
       socket.on('close', (code) => {
         if (code === 1012) member.closedAtMs.push(this.nowMs);
         member.instance = undefined;
-        if (this.#processes.size > 0) connect();
+        // A client that the peers reject must not keep the machine busy.
+        setTimeout(() => hasLeft || this.#processes.size === 0 || connect(), reconnectMs);
       });
     };
     connect();
     return member;
   }
 
-  async drain(instance: string): Promise<void> {
-    const { err } = await run(['instance', 'drain', instance, '--admin', this.#admins[0]!]);
-    assert.equal(err, '');
+  drain(instance: string): Promise<void> {
+    return this.#command('instance', 'drain', instance);
+  }
+
+  enable(instance: string): Promise<void> {
+    return this.#command('instance', 'enable', instance);
+  }
+
+  setRules(xml: string): Promise<void> {
+    const file = join(this.#folder, 'changed-rules.xml');
+    writeFileSync(file, xml);
+    return this.#command('rules', 'set', file);
+  }
+
+  setWeight(instance: string, weight: number): Promise<void> {
+    const at = this.servers.findIndex(({ name }) => name === instance);
+    const isRemote = this.plan.instances === 'remote';
+    for (const peer of isRemote ? this.peers : [instance]) {
+      const file = parseDocument(readFileSync(this.#fileOf(peer), 'utf8'));
+      file.setIn(isRemote ? ['instances', 'list', at, 'weight'] : ['weight'], weight);
+      writeFileSync(this.#fileOf(peer), file.toString());
+      // A peer that is starting may have read its file, and may not handle the signal yet.
+      void this.until(() => !this.#avoided.has(peer), startMsMax).then(() =>
+        this.#processes.get(peer)?.kill('SIGHUP'),
+      );
+    }
+    return Promise.resolve();
   }
 
   killPeer(peer: string): void {
     assert.equal(this.plan.workers, 1, 'the worker processes would outlive their supervisor');
     this.#processes.get(peer)!.kill('SIGKILL');
     this.#processes.delete(peer);
-    if (this.plan.instances === 'sidecar') this.killServer(peer);
+  }
+
+  async terminatePeer(peer: string, patienceMs: number): Promise<void> {
+    const child = this.#processes.get(peer)!;
+    const second = setTimeout(() => child.kill('SIGTERM'), patienceMs);
+    this.#avoided.add(peer);
+    await stop(child);
+    clearTimeout(second);
+    this.#processes.delete(peer);
+  }
+
+  pausePeer(peer: string, durationMs: number): void {
+    const child = this.#processes.get(peer)!;
+    child.kill('SIGSTOP');
+    const noticed = setTimeout(() => this.#avoided.add(peer), healthCheckMs);
+    setTimeout(() => {
+      clearTimeout(noticed);
+      if (child.kill('SIGCONT')) this.#avoided.delete(peer);
+    }, durationMs);
+  }
+
+  async startPeer(peer: string): Promise<void> {
+    this.#avoided.add(peer);
+    this.#startPeer(peer);
+    const hasJoined = async (): Promise<boolean> => {
+      const response = await fetch(`http://${this.#hostOf(peer)}:${ports.admin}/status`);
+      const { members } = (await response.json()) as PeerStatus;
+      return members.some(({ link, status }) => link === 'self' && status !== 'joining');
+    };
+    const endMs = this.nowMs + startMsMax;
+    while (!(await hasJoined().catch(() => false))) {
+      assert.ok(this.nowMs < endMs, `${peer} did not become ready:\n${this.#log.join('\n')}`);
+      await pause(100);
+    }
+    this.#avoided.delete(peer);
   }
 
   killServer(instance: string): void {
     const agent = this.#agents.get(`${instance}-app`)!;
-    agent.isRunning = false;
+    agent.crash();
     this.#wire!.close(agent.address);
     this.#webServers.get(instance)!.close().closeAllConnections();
+    for (const socket of this.#webSockets.get(instance)!.clients) socket.terminate();
   }
 
-  async overview(): Promise<Overview> {
-    return (await (await fetch(`http://${this.#admins[0]}/overview`)).json()) as Overview;
+  async startServer(instance: string): Promise<void> {
+    const agent = this.#agents.get(`${instance}-app`)!;
+    const server = this.#webServers.get(instance)!;
+    agent.start();
+    await once(server.listen(ports.httpServer, agent.address.split(':')[0]), 'listening');
+  }
+
+  pauseServer(instance: string, durationMs: number): void {
+    const agent = this.#agents.get(`${instance}-app`)!;
+    agent.standStill();
+    setTimeout(() => agent.goOn(), durationMs);
+  }
+
+  async overview(peer?: string): Promise<Overview> {
+    const host = peer === undefined ? this.#nextHost(0) : this.#hostOf(peer);
+    return (await (await fetch(`http://${host}:${ports.admin}/overview`)).json()) as Overview;
   }
 
   async metrics(): Promise<string> {
@@ -189,6 +274,11 @@ export class RealDeployment implements Deployment {
 
   defects(): string[] {
     return this.#log.filter((line) => !/^\{"level":[234]0,/u.test(line));
+  }
+
+  async #command(...words: string[]): Promise<void> {
+    const { err } = await run([...words, '--admin', `${this.#nextHost(0)}:${ports.admin}`]);
+    assert.equal(err, '');
   }
 
   /** Returns an address in the site's network. */
@@ -215,7 +305,7 @@ export class RealDeployment implements Deployment {
   }
 
   #nextHost(turn = this.#turn++): string {
-    const running = [...this.#processes.keys()];
+    const running = [...this.#processes.keys()].filter((peer) => !this.#avoided.has(peer));
     return this.#hostOf(running[turn % running.length] ?? 'p1');
   }
 
@@ -268,10 +358,11 @@ export class RealDeployment implements Deployment {
     const server = createServer((request, response) =>
       response.writeHead(200, serve(request)).end(),
     );
-    new WebSocketServer({ server }).on('headers', (lines, request) =>
+    const webSockets = new WebSocketServer({ server }).on('headers', (lines, request) =>
       lines.push(...serve(request).map((pair) => pair.join(': '))),
     );
     this.#webServers.set(name, server);
+    this.#webSockets.set(name, webSockets);
     await once(server.listen(ports.httpServer, host), 'listening');
   }
 
@@ -285,10 +376,10 @@ export class RealDeployment implements Deployment {
     // A busy test machine would make the peers judge themselves overloaded.
     const overload = { eventLoopDelayMs: 0 };
     const settings = {
+      drainTimeoutMs: 0,
       ...config,
       sip: { ...config.sip, ...sip, overload },
       processes: workers,
-      drainTimeoutMs: 0,
     };
     const rules = ruleFile(this.plan);
     const { exitCode, err } = await run([
@@ -360,6 +451,8 @@ export class RealDeployment implements Deployment {
   async #stop(): Promise<void> {
     const running = [...this.#processes.values()];
     this.#processes.clear();
+    // A drain with default settings takes half a minute, and a paused peer would never finish it.
+    if ('drainTimeoutMs' in this.plan.config) for (const child of running) child.kill('SIGKILL');
     await Promise.all(running.map(stop));
     for (const agent of this.#agents.values()) agent.isRunning = false;
     for (const server of this.#webServers.values()) server.close().closeAllConnections();

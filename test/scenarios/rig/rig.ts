@@ -83,7 +83,7 @@ export class Rig {
     this.plan = deployment.plan;
     this.servers = deployment.servers.filter(({ pool }) => pool === this.plan.pool);
     deployment.observer = this.journal;
-    for (const party of [...deployment.servers, ...deployment.gateways]) this.#attach(party);
+    for (const party of [...deployment.servers, ...deployment.gateways]) this.attach(party);
   }
 
   // --- expectations and time
@@ -135,7 +135,7 @@ export class Rig {
   phone(): Party {
     const phone = this.deployment.createPhone(`phone${this.#phones.length + 1}`);
     this.#phones.push(phone);
-    this.#attach(phone);
+    this.attach(phone);
     return phone;
   }
 
@@ -147,8 +147,8 @@ export class Rig {
   }
 
   /** Returns the address of a new user of the cluster's domain. */
-  inside(user: User = {}): Target {
-    return this.addressOf(this.#newUser(user));
+  inside(user: User = {}, name?: string): Target {
+    return this.addressOf(this.#newUser(user, name));
   }
 
   addressOf(user: string): Target {
@@ -204,7 +204,7 @@ export class Rig {
       const { callId, status, dialogs } = one.call;
       if (status !== 200) throw new Error(`the call ${callId} got ${status} instead of 200`);
       const isCallee = (dialog: Dialog): boolean => dialog.callId === callId && dialog.wasAnswered;
-      const to = this.#parties.find(({ agent }) => agent.received.some(isCallee))!;
+      const to = this.parties.find(({ agent }) => agent.received.some(isCallee))!;
       return {
         ...one,
         to,
@@ -242,14 +242,22 @@ export class Rig {
   async register(user: User = {}): Promise<Binding> {
     const phone = this.phone();
     const address = this.inside(user);
-    const request = this.send(phone, 'REGISTER', {
-      ...address,
-      uri: `sip:${domain}`,
-      to: address.uri,
-    });
-    await this.finish('a REGISTER', [request], 200);
-    const { copies } = this.journal.exchanges.findLast(({ sent }) => sent?.party === phone)!;
-    const { party: registrar, message } = copies.at(-1)!;
+    await this.finish('a REGISTER', [this.sendRegister(phone, address)], 200);
+    return this.bindingOf(phone, address);
+  }
+
+  sendRegister(phone: Party, address: Target): Pending {
+    return this.send(phone, 'REGISTER', { ...address, uri: `sip:${domain}`, to: address.uri });
+  }
+
+  /** Returns the binding that a phone's latest REGISTER has created. That request must have been accepted. */
+  bindingOf(phone: Party, address: Target): Binding {
+    const { copies, replies, final } = this.journal.exchanges.findLast(
+      ({ sent, method }) => sent?.party === phone && method === 'REGISTER',
+    )!;
+    const tag = final!.message.tag('to');
+    const registrar = replies.find(({ message }) => message.tag('to') === tag)!.party;
+    const { message } = copies.findLast(({ party }) => party === registrar)!;
     const headers = message.all('path').map((path) => `Route: ${path}`);
     const uri = uriOf(message.first('contact'));
     return { user: address.user, uri, to: address.uri, headers, phone, registrar };
@@ -287,10 +295,14 @@ export class Rig {
     await this.deployment.drain(server.name);
   }
 
+  /** Kills a peer and its instance. */
   killPeer(peer: string): void {
     this.journal.deadPeers.set(peer, this.deployment.nowMs);
-    for (const server of this.servers) if (server.peer === peer) this.#noteDeath(server);
-    this.deployment.killPeer(peer);
+    this.deployment.killPeer(peer, 'process');
+    for (const server of this.deployment.servers.filter((it) => it.peer === peer)) {
+      if (this.plan.instances === 'embedded') this.#noteDeath(server);
+      else this.killServer(server);
+    }
   }
 
   killServer(server: Party): void {
@@ -307,7 +319,7 @@ export class Rig {
     }
   }
 
-  get #parties(): Party[] {
+  get parties(): Party[] {
     return [...this.deployment.servers, ...this.deployment.gateways, ...this.#phones];
   }
 
@@ -320,13 +332,13 @@ export class Rig {
     for (const set of [deadServers, replaced, unhealthy]) set.add(server);
   }
 
-  #newUser(user: User): string {
-    const name = `user${this.#users.size + 1}`;
+  #newUser(user: User, name = `user${this.#users.size + 1}`): string {
     this.#users.set(name, user);
     return name;
   }
 
-  #attach(party: Party): void {
+  /** Records the traffic of a party, and makes it act as its users do. */
+  attach(party: Party): void {
     const { agent, role } = party;
     const { journal, deployment } = this;
     const userOf = (request: TextMessage): User | undefined =>

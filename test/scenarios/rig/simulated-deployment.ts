@@ -9,6 +9,7 @@ import { discardBody, HeaderBlock, parseRequestHead } from '../../../src/http/in
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { hostModule, type HostedModule } from '../../../src/testing/module-host.ts';
 import type { Hosted, SimulatedPeer } from '../../../src/testing/peer.ts';
+import type { Death } from '../../../src/testing/simulated-cluster.ts';
 import type { Hop } from '../../../src/testing/trace.ts';
 import { VirtualTime } from '../../../src/testing/virtual-time.ts';
 import { WebEntry } from '../../../src/testing/web-entry.ts';
@@ -42,17 +43,26 @@ export const simulatedPremises: Premises = {
   isTimeExact: true,
 };
 
+/** The time by which the simulator may delay the promises of a peer that stops or starts. */
+const promiseDelayMsMax = 25;
+
 /** Builds the site of a plan in the simulator. */
 export class SimulatedDeployment implements Deployment {
   readonly plan: Plan;
   /** The simulated site, for faults that only the simulator can inject. */
   readonly site: Site;
-  readonly peers: readonly string[];
-  readonly servers: readonly Party[];
+  readonly peers: string[];
+  readonly servers: Party[];
   readonly gateways: readonly Party[];
   readonly browserHost = '198.51.100.200';
   observer: Observer | undefined;
   readonly #time: VirtualTime;
+  /** Whether promises must settle while time passes. */
+  readonly #settlesPromises: boolean;
+  /** All processes so far, including those that a restart has replaced. */
+  readonly #processes: SimulatedPeer<unknown>[] = [];
+  readonly #weights = new Map<string, number>();
+  readonly #members: RoomClient[] = [];
   readonly #rooms = new RoomServers();
   readonly #modules = new Map<string, ModuleAgent>();
   readonly #legs: Legs = new Map();
@@ -60,7 +70,8 @@ export class SimulatedDeployment implements Deployment {
   readonly #moduleErrors: string[] = [];
   #visitCount = 0;
 
-  constructor(plan: Plan, seed: number) {
+  /** @param isConcurrent whether several callers will wait at the same time, and peers will stop or start */
+  constructor(plan: Plan, seed: number, isConcurrent = false) {
     const pools = hostPools(plan);
     const isRemote = plan.instances === 'remote';
     const rules = ruleFile(plan);
@@ -75,29 +86,23 @@ export class SimulatedDeployment implements Deployment {
       publicSpread: plan.sprayer === 'per-packet' ? 'random' : 'by-source',
       serverSpread: 'fixed',
       countsRequests: true,
-      config: (peer) => configOf(plan, peer),
+      config: (peer) => configOf(plan, peer, this.#weights),
       host: (peer) => this.#host(peer),
       ...(rules !== undefined && { rules: this.#observed(rulesOf(rules)) }),
     });
     const { cluster, servers } = this.site;
-    this.#time = new VirtualTime(cluster.clock);
+    // Only modules need their promises settled after each step, which is several times slower.
+    this.#time = new VirtualTime(cluster.clock, this.#modules.size > 0 ? 0 : promiseDelayMsMax);
+    this.#settlesPromises = isConcurrent || this.#modules.size > 0;
     this.peers = [...new Set([...cluster.peers.keys()].map(peerOf))];
-    this.servers = [...servers, ...this.#modules].map(([name, agent]) => ({
-      name,
-      agent,
-      role: 'server',
-      pool: pools[numberOf(name) - 1]!,
-      ...('proxy' in agent && { proxy: agent.proxy }),
-      ...(!isRemote && { peer: peerOf(name) }),
-    }));
+    this.servers = [...servers, ...this.#modules].map(([name, agent]) =>
+      this.#partyOf(name, agent),
+    );
     this.gateways = this.site
       .carrier(carrierDomain, plan.transport, ['gateway1', 'gateway2'], plan.gatewayHosts)
       .map((agent) => partyOf(agent, 'gateway'));
     cluster.trace.onHop = (hop) => this.#passToModule(hop);
-    for (const { core } of cluster.running) {
-      core.monitor.start({ version: 'simulated', notices: () => [] });
-      core.sip.trunks.startProbes(core.sip.options!);
-    }
+    for (const process of cluster.running) startMonitors(process);
   }
 
   get nowMs(): number {
@@ -110,8 +115,7 @@ export class SimulatedDeployment implements Deployment {
   }
 
   async until(fact: () => boolean, atMostMs: number): Promise<boolean> {
-    // Only modules need their promises settled after each step, which is several times slower.
-    if (this.#modules.size > 0) return this.#time.until(fact, atMostMs);
+    if (this.#settlesPromises) return this.#time.until(fact, atMostMs);
     return this.site.cluster.clock.runUntil(fact, atMostMs);
   }
 
@@ -131,7 +135,7 @@ export class SimulatedDeployment implements Deployment {
     const answered = (response: Page = broken): void => void (page = response);
     const visit = { request: parsed.head, body: Buffer.alloc(0), remote, answered };
     peer.run(() => new WebEntry(peer.core).enter(visit));
-    await this.until(() => page !== undefined, 60_000);
+    await this.until(() => page !== undefined || !peer.isRunning, 60_000);
     return page ?? broken;
   }
 
@@ -139,30 +143,86 @@ export class SimulatedDeployment implements Deployment {
     const client = new RoomClient(this.site.cluster, room, 'websocket', true);
     client.headers = [...headerLines(headers), ''].join('\r\n');
     client.connect();
+    this.#members.push(client);
     return client;
   }
 
-  /** The simulator does not spread runtime overrides, so each process gets the order. */
-  drain(instance: string): Promise<void> {
-    for (const peer of this.site.cluster.running)
-      peer.run(() => void peer.core.state.setInstance(instance, { status: 'draining' }));
+  async drain(instance: string): Promise<void> {
+    await this.#operated.core.state.setInstance(instance, { status: 'draining' });
+  }
+
+  async enable(instance: string): Promise<void> {
+    await this.#operated.core.state.setInstance(instance, { status: 'enabled' });
+  }
+
+  setRules(xml: string): Promise<void> {
+    this.site.cluster.replaceRules(this.#observed(rulesOf(xml)));
     return Promise.resolve();
   }
 
-  killPeer(peer: string): void {
-    this.site.kill(peer, 'process');
+  setWeight(instance: string, weight: number): Promise<void> {
+    this.#weights.set(instance, weight);
+    for (const peer of this.peers) this.site.cluster.reload(peer);
+    return Promise.resolve();
   }
 
-  killServer(instance: string): void {
+  killPeer(peer: string, death: Death): void {
+    this.site.killPeer(peer, death);
+    this.#reconnectMembers();
+  }
+
+  async terminatePeer(peer: string, patienceMs: number): Promise<void> {
+    await this.site.terminate(peer, patienceMs);
+    this.#reconnectMembers();
+  }
+
+  pausePeer(peer: string, durationMs: number): void {
+    this.site.pause(peer, durationMs);
+  }
+
+  async startPeer(peer: string): Promise<void> {
+    const { site } = this;
+    site.start(peer);
+    const processes = site.processesOf(peer).map((name) => site.cluster.peer(name));
+    processes.forEach(startMonitors);
+    const hasJoined = (): boolean => processes.every(({ core }) => core.life.hasJoined);
+    assert.ok(await this.until(hasJoined, 60_000), `${peer} did not become ready`);
+    site.checkHealth();
+  }
+
+  /** Starts a new peer. In sidecar mode, its server is the last of `servers` as soon as this method returns. */
+  addPeer(): Promise<void> {
+    const peer = `p${hostPools(this.plan).length + 1}`;
+    const ready = this.startPeer(peer);
+    const agent = this.site.servers.get(peer);
+    this.peers.push(peer);
+    if (agent !== undefined) this.servers.push(this.#partyOf(peer, agent));
+    return ready;
+  }
+
+  killServer(instance: string, death: Death = 'process'): void {
     const server = this.site.servers.get(instance)!;
-    server.isRunning = false;
-    this.site.wire.close('UDP', server.address);
+    server.crash();
+    if (death === 'process') this.site.wire.close('UDP', server.address);
     this.#deadServers.add(instance);
     this.#rooms.stopHttp(instance);
   }
 
-  async overview(): Promise<Overview> {
-    const { core } = this.site.cluster.running[0]!;
+  startServer(instance: string): Promise<void> {
+    this.site.servers.get(instance)!.start();
+    this.#deadServers.delete(instance);
+    this.#rooms.startHttp(instance);
+    return Promise.resolve();
+  }
+
+  pauseServer(instance: string, durationMs: number): void {
+    const server = this.site.servers.get(instance)!;
+    server.standStill();
+    this.site.cluster.clock.after(durationMs, () => server.goOn());
+  }
+
+  async overview(peer?: string): Promise<Overview> {
+    const { core } = peer === undefined ? this.#operated : this.site.cluster.peer(peer);
     const { clock, counters, links } = core.world;
     const source = overviewSource({ clock, counters, links, monitor: core.monitor });
     return this.#settled(source({ hasHistory: false }), 2_000).then((overview) => overview!);
@@ -177,11 +237,11 @@ export class SimulatedDeployment implements Deployment {
   }
 
   records(): Record<string, unknown>[] {
-    return [...this.site.cluster.peers.values()].flatMap(({ records }) => records);
+    return this.#processes.flatMap(({ records }) => records);
   }
 
   defects(): string[] {
-    const defects = [...this.site.cluster.peers.values()].flatMap(({ name, defects: all }) =>
+    const defects = this.#processes.flatMap(({ name, defects: all }) =>
       all.map((defect) => `${name}: ${inspect(defect)}`),
     );
     return [...defects, ...this.#moduleErrors];
@@ -217,7 +277,29 @@ export class SimulatedDeployment implements Deployment {
     return value;
   }
 
+  /** The process to which the operator's commands go. */
+  get #operated(): SimulatedPeer<unknown> {
+    const { running } = this.site.cluster;
+    return running.find(({ isStill, core }) => !isStill && core.life.hasJoined) ?? running[0]!;
+  }
+
+  #reconnectMembers(): void {
+    for (const member of this.#members) if (member.ingress?.isRunning === false) member.reconnect();
+  }
+
+  #partyOf(name: string, agent: StrictAgent | ModuleAgent): Party {
+    return {
+      name,
+      agent,
+      role: 'server',
+      pool: poolOf(this.plan, name),
+      ...('proxy' in agent && { proxy: agent.proxy }),
+      ...(this.plan.instances !== 'remote' && { peer: peerOf(name) }),
+    };
+  }
+
   #host(peer: SimulatedPeer<unknown>): Hosted<unknown> {
+    this.#processes.push(peer);
     if (this.plan.instances !== 'embedded') {
       const http = this.#webServers(peer);
       return { application: undefined, take: () => false, stop: () => undefined, http };
@@ -275,6 +357,11 @@ export class SimulatedDeployment implements Deployment {
   }
 }
 
+function startMonitors({ core }: SimulatedPeer<unknown>): void {
+  core.monitor.start({ version: 'simulated', notices: () => [] });
+  core.sip.trunks.startProbes(core.sip.options!);
+}
+
 function partyOf(agent: StrictAgent, role: Party['role']): Party {
   return { name: agent.name, role, agent, host: splitAddress(agent.address).address };
 }
@@ -284,13 +371,20 @@ function numberOf(name: string): number {
   return parseInt(name.slice(1), 10);
 }
 
-function configOf(plan: Plan, peer: string): ConfigKeys {
+/** Returns the pool of a host. A host that joins later belongs to the pool that the scenarios use. */
+function poolOf(plan: Plan, name: string): string {
+  return hostPools(plan)[numberOf(name) - 1] ?? plan.pool;
+}
+
+function configOf(plan: Plan, peer: string, weights: ReadonlyMap<string, number>): ConfigKeys {
   const pools = hostPools(plan);
-  const pool = pools[numberOf(peer) - 1];
+  const pool = poolOf(plan, peer);
   const host = `10.0.1.${numberOf(peer)}`;
   const list = pools.map((each, at) => {
     const address = `10.0.2.${at + 1}`;
-    return { name: `s${at + 1}`, sip: `${address}:5080`, http: `${address}:8080`, pool: each };
+    const name = `s${at + 1}`;
+    const weight = weights.get(name);
+    return { name, sip: `${address}:5080`, http: `${address}:8080`, pool: each, weight };
   });
   const instances = {
     sidecar: {
@@ -306,5 +400,6 @@ function configOf(plan: Plan, peer: string): ConfigKeys {
     { transport: 'tcp' },
     { transport: 'tcp', port: 5061, advertise: 'tls:10.0.0.100:5061' },
   ];
-  return { ...plan.config, ...instances, sip: { ...plan.config.sip, listeners } };
+  const own = { weight: weights.get(peer), gossip: { seeds: ['127.0.0.1:7000'] } };
+  return { ...plan.config, ...instances, ...own, sip: { ...plan.config.sip, listeners } };
 }

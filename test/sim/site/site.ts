@@ -48,6 +48,8 @@ const internalAddress = '10.0.1.100:5070';
 const takeoverMs = 1_000;
 /** The time until gossip declares a peer dead, and until the connections of a dead host are reset. */
 const noticedMs = 3_000;
+/** The time until gossip suspects a peer that does not respond. */
+const suspectedMs = 700;
 
 /** A simulated cluster with all transports, whose servers, phones and carriers are strict user agents. */
 export class Site {
@@ -60,6 +62,9 @@ export class Site {
   readonly #dns = new Map<string, readonly string[]>();
   /** The processes of each peer that the shared addresses lead to. The first peer holds the floating addresses. */
   #reached: PeerSockets[][] = [];
+  /** The `ip:port` of the server of each instance. */
+  readonly #addresses: Map<string, string>;
+  readonly #options: SiteOptions;
   #hostCount = 0;
 
   constructor(options: SiteOptions) {
@@ -73,6 +78,8 @@ export class Site {
           : [`s${index + 1}`, `10.0.2.${index + 1}:5080`],
       ),
     );
+    this.#addresses = addresses;
+    this.#options = options;
     let wire: Wire | undefined;
     // The servers must run before the cluster settles, because the peers probe them from the start.
     const startServers = (environment: Environment): Wire => {
@@ -89,8 +96,6 @@ export class Site {
       wire ??= startServers(peer.environment);
       const sockets = new PeerSockets(peer, { wire, servers: addresses, dns: this.#dns });
       this.sockets.set(peer.name, sockets);
-      if (peer.name === peerOf(peer.name)) this.#reached.push([]);
-      this.#reached.at(-1)!.push(sockets);
       return sockets;
     };
     this.cluster = new SimulatedCluster(
@@ -109,6 +114,7 @@ export class Site {
     );
     this.wire = wire!;
     this.wire.datagramCount = 0;
+    this.#reached = this.#peers.map((peer) => this.#socketsOf(peer));
     this.#shareAddresses(options);
   }
 
@@ -148,17 +154,82 @@ export class Site {
     this.wire.listen('UDP', `10.0.1.${peer.slice(1)}:5070`, () => this.#reached[0]![0]!.inner);
   }
 
+  /** Returns the names of the worker processes of a peer. */
+  processesOf(peer: string): string[] {
+    return [...this.sockets.keys()].filter((name) => peerOf(name) === peer);
+  }
+
+  /** Kills a peer and its sidecar server. */
   kill(peer: string, death: Death): void {
-    const { clock } = this.cluster;
-    for (const name of this.sockets.keys()) {
-      if (peerOf(name) === peer) this.cluster.kill(name, death, noticedMs);
-    }
+    this.killPeer(peer, death);
     const sidecar = this.servers.get(peer);
     if (sidecar !== undefined) sidecar.isRunning = false;
+  }
+
+  /** Kills the processes of a peer, and leaves its sidecar server running. */
+  killPeer(peer: string, death: Death): void {
+    const { clock } = this.cluster;
+    for (const name of this.processesOf(peer)) this.cluster.kill(name, death, noticedMs);
     clock.after(death === 'process' ? 1 : noticedMs, () => this.wire.resetConnections());
-    clock.after(takeoverMs, () => {
-      this.#reached = this.#reached.filter(([first]) => first!.outer.isRunning);
+    clock.after(takeoverMs, () => this.checkHealth());
+  }
+
+  /** See {@link SimulatedCluster.terminate}. */
+  async terminate(peer: string, patienceMs: number): Promise<void> {
+    const { cluster } = this;
+    cluster.clock.after(takeoverMs, () => this.checkHealth());
+    await Promise.all(this.processesOf(peer).map((name) => cluster.terminate(name, patienceMs)));
+    this.wire.resetConnections();
+    cluster.clock.after(takeoverMs, () => this.checkHealth());
+  }
+
+  pause(peer: string, durationMs: number): void {
+    const { cluster } = this;
+    for (const name of this.processesOf(peer)) {
+      const process = cluster.peer(name);
+      cluster.standStill(name, durationMs, noticedMs);
+      cluster.clock.after(suspectedMs, () => {
+        if (process.isStill && process.isRunning) cluster.suspect(name, durationMs - suspectedMs);
+      });
+    }
+    for (const delayMs of [takeoverMs, durationMs + takeoverMs])
+      cluster.clock.after(delayMs, () => this.checkHealth());
+  }
+
+  /** Starts a peer that has ended, or a new peer with its sidecar server. */
+  start(peer: string): void {
+    const { remoteServers, isEmbedded, serverTransport: transport } = this.#options;
+    if (remoteServers === 0 && isEmbedded !== true && !this.servers.has(peer)) {
+      const [address, proxy] = [5080, 5070].map((port) => `10.0.1.${peer.slice(1)}:${port}`) as [
+        string,
+        string,
+      ];
+      const common = { transport, wire: this.wire, clock: this.cluster.clock };
+      this.#addresses.set(peer, address);
+      this.servers.set(peer, new StrictAgent({ ...common, name: `${peer}-app`, address, proxy }));
+    }
+    this.cluster.join(peer);
+  }
+
+  /**
+   * Leads the shared addresses to the peers that respond and are not shutting down, as the health check of a sprayer
+   * does. Nothing changes if there is no such peer.
+   */
+  checkHealth(): void {
+    const former = this.#reached.map(([first]) => first!.outer.name);
+    const healthy = [...new Set([...former, ...this.#peers])].filter((name) => {
+      const { isRunning, isStill, core } = this.cluster.peer(name);
+      return isRunning && !isStill && core.life.hasJoined && core.life.leftMs === 0;
     });
+    if (healthy.length > 0) this.#reached = healthy.map((peer) => this.#socketsOf(peer));
+  }
+
+  get #peers(): string[] {
+    return [...new Set([...this.sockets.keys()].map(peerOf))];
+  }
+
+  #socketsOf(peer: string): PeerSockets[] {
+    return this.processesOf(peer).map((name) => this.sockets.get(name)!);
   }
 
   #shareAddresses({ publicSpread, serverSpread }: SiteOptions): void {

@@ -1,4 +1,5 @@
 import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import { SimulatedProcess } from '../../../src/testing/simulated-process.ts';
 import {
   StrictTransactions,
   timeoutMs,
@@ -63,7 +64,7 @@ export interface Dialog {
   /** `unacknowledged` means that the callee has sent its 200 and waits for the ACK. */
   state: 'ringing' | 'unacknowledged' | 'established' | 'ended';
   wasAnswered: boolean;
-  endedBy?: 'rejection' | 'cancel' | 'own-bye' | 'remote-bye' | 'missing-ack';
+  endedBy?: 'rejection' | 'cancel' | 'own-bye' | 'remote-bye' | 'missing-ack' | 'crash';
   /** The final status of this side's BYE. */
   byeStatus?: number;
   hangUp(): void;
@@ -92,14 +93,13 @@ export interface Call {
  * A user agent that forgives nothing that RFC 3261 lets it reject. It plays phones, carriers and servers, and records
  * which calls rang, were answered and were ended.
  */
-export class StrictAgent implements Endpoint {
+export class StrictAgent extends SimulatedProcess implements Endpoint {
   readonly name: string;
   readonly address: string;
   readonly proxy: string;
   readonly transactions: StrictTransactions;
   /** The calls that this user agent has received, except those that it ignored or rejected as merged. */
   readonly received: Dialog[] = [];
-  isRunning = true;
   behaviour: (callId: string, request: TextMessage) => Behaviour = () => ({});
   reply: (request: TextMessage) => Reply = () => ({});
   /** Sees every message as it arrives, and returns false to lose it. */
@@ -116,16 +116,37 @@ export class StrictAgent implements Endpoint {
   #serial = 0;
 
   constructor(options: StrictAgentOptions) {
-    const { name, address, transport, wire, clock } = options;
+    super();
+    const { name, address, wire, clock } = options;
     this.name = name;
     this.address = address;
     this.proxy = options.proxy;
     this.#options = options;
     this.transactions = new StrictTransactions(this, address, wire, clock);
+    this.start();
+  }
+
+  /** Opens the port, at the start or after a crash. */
+  start(): void {
+    const { transport, address, wire } = this.#options;
+    this.isRunning = true;
     if (transport !== 'WS') wire.listen(transport, address, () => this);
   }
 
+  /** Stops the user agent, and ends its dialogs and transactions without a message. */
+  crash(): void {
+    this.isRunning = false;
+    this.goOn();
+    this.transactions.crash();
+    for (const { dialog } of this.#dialogs.values()) end(dialog, 'crash');
+    this.#dialogs.clear();
+  }
+
   receive(bytes: Buffer, channel: Channel): void {
+    this.run(() => this.#receive(bytes, channel));
+  }
+
+  #receive(bytes: Buffer, channel: Channel): void {
     const message = new TextMessage(bytes);
     if (!this.admits(message, channel.transport)) return;
     if (message.status > 0) return this.transactions.receiveResponse(message);

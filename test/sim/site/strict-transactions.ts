@@ -12,6 +12,11 @@ export interface Timers {
   after(delayMs: number, action: () => void): unknown;
 }
 
+/** An endpoint that may be paused, and then runs its actions later. */
+interface Process extends Endpoint {
+  run(action: () => void): void;
+}
+
 /** A request before it gets its Via. */
 export interface Request {
   readonly method: string;
@@ -41,14 +46,15 @@ export class StrictTransactions {
   headers: readonly string[] = [];
   /** Called for every message that is sent, including retransmissions. */
   onSend: ((bytes: Buffer) => void) | undefined;
-  readonly #owner: Endpoint;
+  readonly #owner: Process;
   readonly #address: string;
   readonly #clock: Timers;
   readonly #clients = new Map<string, (response: TextMessage) => void>();
   readonly #servers = new Map<string, ServerTransaction>();
   #branchCount = 0;
+  #crashCount = 0;
 
-  constructor(owner: Endpoint, address: string, wire: Transports, clock: Timers) {
+  constructor(owner: Process, address: string, wire: Transports, clock: Timers) {
     this.#owner = owner;
     this.#address = address;
     this.#clock = clock;
@@ -57,9 +63,17 @@ export class StrictTransactions {
 
   /** Runs an action later, unless the user agent has died by then. */
   after(delayMs: number, action: () => void): void {
+    const crashCount = this.#crashCount;
     this.#clock.after(delayMs, () => {
-      if (this.#owner.isRunning) action();
+      if (crashCount === this.#crashCount) this.#owner.run(action);
     });
+  }
+
+  /** Forgets all transactions and timers. */
+  crash(): void {
+    this.#crashCount++;
+    this.#clients.clear();
+    this.#servers.clear();
   }
 
   newBranch(): string {

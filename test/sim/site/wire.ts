@@ -48,8 +48,8 @@ export class Wire {
   datagramCount = 0;
   /** The position of one datagram to lose, counted from 0, in addition to the random losses. */
   lostDatagram: number | undefined;
+  weather: Omit<Weather, 'duplicates'>;
   readonly #environment: Pick<Environment, 'clock' | 'trace' | 'random'>;
-  readonly #weather: Omit<Weather, 'duplicates'>;
   readonly #listeners = new Map<string, (source: string) => Endpoint>();
   readonly #connections: ConnectionEnd[] = [];
   #nextPort = 30_000;
@@ -59,7 +59,7 @@ export class Wire {
     weather: Omit<Weather, 'duplicates'>,
   ) {
     this.#environment = environment;
-    this.#weather = weather;
+    this.weather = weather;
   }
 
   /** @param choose returns the receiver of each datagram or new connection */
@@ -92,7 +92,7 @@ export class Wire {
   }
 
   #latencyMs(): number {
-    const { latencyMsMin, latencyMsMax } = this.#weather;
+    const { latencyMsMin, latencyMsMax } = this.weather;
     return latencyMsMin + this.#environment.random() * (latencyMsMax - latencyMsMin);
   }
 
@@ -110,7 +110,7 @@ export class Wire {
     const { clock, random } = this.#environment;
     const receiver = this.#listeners.get(`UDP ${to}`)?.(local);
     const hop = this.#trace(from, receiver?.name ?? to, 'UDP', bytes);
-    const isLost = this.datagramCount++ === this.lostDatagram || random() < this.#weather.loss;
+    const isLost = this.datagramCount++ === this.lostDatagram || random() < this.weather.loss;
     clock.after(this.#latencyMs(), () => {
       if (receiver === undefined) {
         hop.fate = 'refused';
