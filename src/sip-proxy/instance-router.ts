@@ -1,3 +1,4 @@
+import { pauseLimits } from '../base/limits.ts';
 import type { Rejection, SipMessage } from '../sip/index.ts';
 import { Decider } from './decide.ts';
 import { deliver, transactionOf, waitForInstance } from './deliver.ts';
@@ -9,6 +10,7 @@ import { RecentRequests, type RecentRequest } from './recent-requests.ts';
 import type { SipRequest, SipRoute } from './request.ts';
 import type { Outcome, SipResponse, Verdict } from './stage.ts';
 import type { DivertedInvites } from './transactions/diverted-invites.ts';
+import { StrayCancels } from './transactions/stray-cancels.ts';
 import { cancelAccepted } from './transactions/table.ts';
 import {
   rejectersOf,
@@ -37,17 +39,21 @@ export interface RouterTools extends InstanceTools {
  * 4. transactions/ keeps soft state if the request may have to fail over or to be retransmitted.
  */
 export class InstanceRouter {
+  readonly strayCancels: StrayCancels;
   readonly #tools: RouterTools;
   readonly #decider: Decider;
   readonly #held: HeldRequests;
   readonly #recent = new RecentRequests();
   /** Resumes the responses that an embedded module sends while an INVITE is being delivered; undefined at other times. */
   #earlyResponses: (() => void)[] | undefined;
+  /** The time until which a link that is down may be so only because this peer was paused. */
+  #relinkingUntilMs = -Infinity;
 
   constructor(tools: RouterTools) {
     const { options, waiting, directory, searcher, guard } = tools;
     this.#tools = tools;
     this.#decider = new Decider(options, waiting, directory, searcher);
+    this.strayCancels = new StrayCancels(options, searcher);
     const reject = (request: SipRequest, answer: Rejection): void =>
       guard(() => tools.reject(request, { kind: 'answer', answer }));
     this.#held = new HeldRequests(options, { route: this.#routeAgain, reject });
@@ -60,15 +66,21 @@ export class InstanceRouter {
   /**
    * Whether this peer has just resumed after its process was paused, so that the messages it reads now are old. Their
    * retransmissions may have reached other peers meanwhile, and a call that started now could ring after the caller has
-   * hung up.
+   * hung up. That includes peers that this one has lost sight of.
    */
   isResuming(): boolean {
-    return this.#tools.options.peer.isResuming() && !this.#tools.directory.isAlone;
+    const { options, directory } = this.#tools;
+    if (!options.peer.isResuming()) return false;
+    const { pastRings } = options.view();
+    return (
+      !directory.isAlone || pastRings.some(({ ring, peers = ring }) => peers.members.length > 1)
+    );
   }
 
   /** Delivers a request to an instance. A request that has to wait for a lookup starts here again afterwards. */
   route(request: SipRequest): void {
     if (this.#held.isBehind(request)) return this.#held.hold(request);
+    if (this.#awaitsLinks()) return this.#reject(request, waitForInstance);
     const decision = this.#decider.decide(request);
     if (decision.kind === 'pending') return decision.wait(this.#routeAgain);
     if (decision.kind !== 'route') return this.#reject(request, decision);
@@ -110,12 +122,26 @@ export class InstanceRouter {
     else guard(() => this.route(request));
   };
 
+  /**
+   * The other peers close their links to a paused peer. Until those are back, its requests would fail over, or follow
+   * tables that are out of date.
+   */
+  #awaitsLinks(): boolean {
+    const { now, peer, ports, view } = this.#tools.options;
+    if (peer.isResuming()) this.#relinkingUntilMs = now() + pauseLimits.resumingMsMax;
+    if (now() >= this.#relinkingUntilMs) return false;
+    return [...view().instances.keys()].some((instance) => ports.linkTo(instance) === 'down');
+  }
+
   #cancel(request: SipRequest, decision: SipRoute): void {
     const { options, otherPeers, guard } = this.#tools;
     const transaction = transactionOf(request, options.view().pools !== undefined);
     otherPeers.cancelSeen(request.message, transaction, (isCancelled) =>
       guard(() => {
-        if (!isCancelled) return this.#deliver(request, decision);
+        if (!isCancelled) {
+          this.strayCancels.delivering(request, decision);
+          return this.#deliver(request, decision);
+        }
         // The other peer may die before its own CANCEL has arrived.
         deliver({ ...request, isOwn: true }, decision, options, []);
         this.#reject(request, { kind: 'answer', answer: cancelAccepted });
@@ -133,7 +159,9 @@ export class InstanceRouter {
 
     const isInvite = message.method === 'INVITE';
     if (isInvite) divertedInvites.delivered(request, decision, acceptedBy);
-    directory.remember(request, decision, acceptedBy);
+    // A CANCEL that fails over does not move its INVITE.
+    if (message.method !== 'CANCEL' || decision.known === undefined)
+      directory.remember(request, decision, acceptedBy);
     if (isInvite) divertedInvites.reportConflicts(decision.transaction);
     trackDelivery(request, decision, acceptedBy, tools);
     if (decision.located.spilledFrom !== undefined) {

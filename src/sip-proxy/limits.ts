@@ -104,13 +104,13 @@ export const slowLinkLimits = {
   heldMax: 4_096,
   /** The total size of these requests. */
   heldBytesMax: 16_777_216,
-  /** The time after which a held request gets 503. It is shorter than the sender's own timeout of 32 s. */
+  /** The time after which a held request gets 503, and a CANCEL for an absent instance 481. It is shorter than the sender's own timeout of 32 s. */
   heldMsMax: 24_000,
   /** The interval at which held requests are routed again. */
   retryMs: 250,
   /** The time for which a request of an unknown transaction or call waits for a peer whose queries time out. */
   lookupWaitMs: 8_000,
-  /** The number of timed-out lookups, and of announced INVITEs, that a peer remembers in each of two generations. */
+  /** The number of timed-out lookups, of announced INVITEs, and of stray CANCELs that a peer remembers in each of two generations. */
   lookupsRemembered: 8_192,
   /** The time for which a peer can cancel a duplicate of an INVITE that it has diverted. */
   divertedMs: 32_000,

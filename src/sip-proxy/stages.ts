@@ -74,7 +74,12 @@ export function listStages(options: PipelineOptions, parts: StageParts): SipStag
     {
       name: 'duplicates',
       request: (request) => divertedInvites.request(request),
-      response: (response) => (divertedInvites.response(response.message) ? handled : response),
+      response: (response) => {
+        const { message } = response;
+        const isAbsorbed =
+          divertedInvites.response(message) || router.strayCancels.withholds(message);
+        return isAbsorbed ? handled : response;
+      },
     },
     {
       name: 'transactions',

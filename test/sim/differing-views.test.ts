@@ -192,7 +192,9 @@ describe('peers with any views that differ', () => {
         for (const call of requests.ringing) checkCall(requests, call, ['CANCEL']);
         for (const [name, links] of linksCrossed(requests.simulation)) {
           // An ACK comes again with each 200 that it answers.
-          assert.ok(links <= 2 || name.endsWith('ACK'), `${name}: ${links} links`);
+          // A CANCEL whose transaction no peer knows goes to every instance.
+          const linksMax = name.endsWith('CANCEL') ? 2 * run.peers : 2;
+          assert.ok(links <= linksMax || name.endsWith('ACK'), `${name}: ${links} links`);
         }
         for (const { defects } of requests.simulation.peers.values()) assert.deepEqual(defects, []);
       }),

@@ -158,11 +158,12 @@ export class Searcher {
    * @param address The source of the request. The searches without one count together as one further source.
    */
   search(peers: readonly string[], query: Query, done: SearchDone, address = ''): void {
-    if (peers.length === 0 || !this.#maySearch(peers.length, address)) done(undefined);
+    if (peers.length === 0 || !this.maySearch(peers.length, address)) done(undefined);
     else this.#options.ports.query(peers, query, done);
   }
 
-  #maySearch(queries: number, address: string): boolean {
+  /** Takes a number of queries from the rate limit of {@link search}, and returns whether they fit. */
+  maySearch(queries: number, address: string): boolean {
     const { now, counters } = this.#options;
     if (this.#rate.take(now(), address, queries)) return true;
     counters.count('sip_directory', 'too-many-searches');

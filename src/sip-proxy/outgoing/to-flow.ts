@@ -55,8 +55,24 @@ export function sendToFlow(
     const destination = token.target === undefined ? token.peer : hostPortOf(token.target);
     options.events.sent(request, destination, trunkOf(request, options));
     if (!isOutside) copyToContact(request, token, final, options);
-  } else if (isOutside || !mayReconnect(request.message, transport)) reject(request, flowGone);
-  else sendOut(request, options, { ...outgoing, reject: () => reject(request, flowGone) });
+  } else if (!isOutside && mayReconnect(request.message, transport)) {
+    sendOut(request, options, { ...outgoing, reject: () => reject(request, flowGone) });
+  } else if (mayWaitForFlow(request, token, options)) {
+    options.counters.count('sip_drops', 'instance-silent');
+  } else reject(request, flowGone);
+}
+
+/**
+ * Whether a request of a call is left to its sender's retransmissions, because the peer that holds the flow may only be
+ * slow or cut off. After a 430, the client would never learn that its call has ended.
+ */
+function mayWaitForFlow(
+  { message, arrival }: SipRequest,
+  { peer }: FlowToken,
+  { ports }: PipelineOptions,
+): boolean {
+  const isOfCall = message.toTag !== undefined || message.method === 'CANCEL';
+  return isOfCall && arrival.transport === 'UDP' && ports.isSilent(peer);
 }
 
 function writeForFlow(token: FlowToken, request: SipRequest, options: PipelineOptions): Buffer {
