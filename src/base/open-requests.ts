@@ -27,10 +27,7 @@ export class OpenRequests {
    * The statistics that will count the response to each slot's request, or undefined once that response has been
    * counted. The slot's transaction hash stays for a while, so that retransmissions are recognised.
    */
-  readonly #answers: (ResponseStats | undefined)[] = Array.from(
-    { length: openMax },
-    () => undefined,
-  );
+  readonly #answers = new Array<ResponseStats | undefined>(openMax).fill(undefined);
 
   /**
    * Records that a request is sent to an instance. A request that is already pending, because it is a retransmission or

@@ -109,6 +109,24 @@ export class Journal implements Observer {
     return (exchange.sent ?? this.sibling(exchange, 'INVITE')?.sent)?.party;
   }
 
+  /** Returns what the parties sent and received in a call, as readable lines. */
+  describeCall(callId: string): string {
+    const linesOf = (verb: string, packets: readonly Packet[]): [number, string][] =>
+      packets.map(({ party, message, atMs, isLost }) => [
+        atMs,
+        `${party.name} ${isLost ? 'lost' : verb} ${message.status || 'request'} ${message.first('cseq')}`,
+      ]);
+    return this.exchanges
+      .filter((exchange) => exchange.callId === callId)
+      .flatMap(({ sent, copies, replies, responses }) => [
+        ...linesOf('sent', sent === undefined ? replies : [sent, ...replies]),
+        ...linesOf('received', [...copies, ...responses]),
+      ])
+      .toSorted(([one], [other]) => one - other)
+      .map(([atMs, text]) => `${atMs.toFixed(1).padStart(9)} ${text}`)
+      .join('\n');
+  }
+
   webRequest(instance: string, target: string, header: WebRequest['header']): void {
     this.webRequests.push({ instance, target, header });
   }

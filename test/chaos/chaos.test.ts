@@ -1,0 +1,51 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { rowNamed } from '../scenarios/options.ts';
+import { describeSite, historyOf, type Fault, type History } from './history.ts';
+import { report, seedsOf, selectedHistory, shrink, simulate, simulatedChoices } from './play.ts';
+
+describe('the guarantees hold ten seconds after overlapping faults', () => {
+  for (const seed of seedsOf(12)) {
+    const history = selectedHistory(seed, simulatedChoices);
+    it(describeSite(history), async () => {
+      const outcome = await simulate(history);
+      const [first] = outcome.violations;
+      if (first) assert.fail(report(await shrink(outcome, first.kind), 'chaos.test.ts'));
+    });
+  }
+});
+
+describe('the chaos test', { skip: 'SAILRING_CHAOS_SEEDS' in process.env }, () => {
+  const period = { target: 0, other: 1, atMs: 4_000, forMs: 6_000 };
+  const faults: Fault[] = [
+    { ...period, index: 0, kind: 'rules' },
+    { ...period, index: 1, kind: 'bad-frames' },
+  ];
+  const row = rowNamed('instances=remote,key=rule');
+  const history: History = {
+    seed: 1,
+    row,
+    hostCount: 3,
+    shutdown: 'drain',
+    busyMs: 10_000,
+    faults,
+  };
+  const isRepair = (text: string): boolean => /"(?:totals|buckets)":/u.test(text);
+
+  it('fails if the repair of the tables is switched off, and finds the fault that matters', async () => {
+    assert.deepEqual((await simulate(history)).violations, []);
+    const failed = await simulate({ ...history, losesFrame: isRepair });
+    const kinds = failed.violations.map(({ kind }) => kind);
+    assert.ok(kinds.includes('tables-differ') && kinds.includes('count-too-high'), kinds.join());
+    const shrunk = await shrink(failed, 'tables-differ');
+    assert.match(report(shrunk, 'chaos.test.ts'), /SAILRING_CHAOS_FAULTS=1 npm test/u);
+  });
+
+  it('plans every kind of fault, and ends the last fault of a history with its workload', () => {
+    const histories = Array.from({ length: 100 }, (_, seed) => historyOf(seed, simulatedChoices));
+    const kinds = histories.flatMap((it) => it.faults.map(({ kind }) => kind));
+    assert.deepEqual(new Set(kinds), new Set(simulatedChoices.kinds));
+    for (const { faults: planned, busyMs } of histories)
+      assert.equal(Math.max(...planned.map(({ atMs, forMs }) => atMs + forMs)), busyMs);
+  });
+});

@@ -1,0 +1,345 @@
+import type { Overview } from '../../src/admin/overview/shape.ts';
+import { tableLimits } from '../../src/cluster/tables/limits.ts';
+import type { Evidence, Suspect, Violation } from './evidence.ts';
+import { serverEnds } from './faults.ts';
+import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
+import type { TrackedCall } from './workload.ts';
+
+/*
+ * The guarantees of docs/concepts/failures.md, checked against what the parties saw. The checks make no excuses; those
+ * are in `exceptions.ts`.
+ */
+
+type Violations = AsyncIterable<Violation>;
+
+/** The time within which all peers have learned of a drain, or of the end of a call. */
+const spreadMs = 2_000;
+/** The time within which a party gets a response, or gives up on it (RFC 3261 section 17.1). */
+const transactionMs = 33_000;
+const newCallersPerKey = 2;
+
+/** Runs all checks on a cluster that has been whole for ten seconds. It drains instances and ends all traffic. */
+export async function* check(evidence: Evidence): Violations {
+  const { rig, workload } = evidence;
+  yield* sameTables(evidence);
+  yield* rightCounts(evidence, []);
+  yield* splitConferences(evidence);
+  yield* newCallers(evidence);
+  yield* connections(evidence);
+  yield* webSessions(evidence);
+
+  // The ring may lead new callers to their conference by chance. During a drain, only the tables can.
+  const drained = busiest(evidence);
+  for (const instance of drained) await rig.deployment.drain(instance);
+  await rig.pass(spreadMs);
+  yield* newCallers(evidence);
+
+  await endCalls(evidence);
+  yield* rightCounts(evidence, drained);
+  yield* freeKeys(evidence, drained);
+  await endCalls(evidence);
+  yield* drainsEnd(evidence, drained);
+  yield* sameTables(evidence);
+  for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
+  for (const text of rig.deployment.defects()) yield { kind: 'defect', text };
+}
+
+// --- affinity
+
+function callsByKey(evidence: Evidence): Map<string, ServerCall[]> {
+  const keyed = serverCalls(evidence).filter(({ call }) => call.key !== undefined);
+  return Map.groupBy(keyed, ({ call }) => call.key!);
+}
+
+function instancesOf(calls: readonly ServerCall[], ...states: ServerCall['state'][]): string[] {
+  return [...new Set(calls.filter((it) => states.includes(it.state)).map((it) => it.instance))];
+}
+
+/** Returns the calls of a routing key whose start or end the peers have missed. */
+function misrecorded(evidence: Evidence, key: string, calls: readonly ServerCall[]): ServerCall[] {
+  const { insight, workload, rig } = evidence;
+  const instances = rig.deployment.servers.map(({ name }) => name);
+  const all = [
+    ...calls,
+    ...phantoms(
+      calls,
+      workload.calls.filter((it) => it.key === key),
+      instances,
+    ),
+  ];
+  const { running = [], over = [] } = Object.groupBy(all, ({ state }) => state);
+  return [...insight.selectCounted(running, false), ...insight.selectCounted(over, true)];
+}
+
+/** Returns the instances with the most running calls that have a routing key, which are half of the pool. */
+function busiest(evidence: Evidence): string[] {
+  const calls = [...callsByKey(evidence).values()].flat();
+  const countAt = (name: string): number =>
+    calls.filter(({ instance, state }) => instance === name && state === 'running').length;
+  const names = evidence.rig.servers.map(({ name }) => name);
+  return names.toSorted((a, b) => countAt(b) - countAt(a)).slice(0, Math.ceil(names.length / 2));
+}
+
+/** A conference is at one instance. The suspect is the latest call that began away from the running ones. */
+function* splitConferences(evidence: Evidence): Iterable<Violation> {
+  for (const [key, calls] of callsByKey(evidence)) {
+    const instances = instancesOf(calls, 'running');
+    if (instances.length < 2) continue;
+    const earlierThan = ({ fromMs }: ServerCall): ServerCall[] =>
+      calls.filter((it) => it.fromMs < fromMs && (it.state !== 'over' || it.toMs > fromMs));
+    const strays = calls.filter((call) => {
+      const earlier = earlierThan(call);
+      return earlier.length > 0 && earlier.every(({ instance }) => instance !== call.instance);
+    });
+    const stray = strays.toSorted((a, b) => a.fromMs - b.fromMs).at(-1)!;
+    const { call, fromMs: toMs } = stray;
+    yield {
+      kind: 'split-conference',
+      text: `${key} has calls at ${instances.join(' and ')}, since ${call.callId} reached ${stray.instance}`,
+      suspects: earlierThan(stray).map((it) => ({ ...it, fromMs: call.atMs, toMs })),
+      callId: call.callId,
+    };
+  }
+}
+
+/** Places calls, and returns the instance that answered each. */
+async function* probe(
+  { rig, workload }: Evidence,
+  keys: readonly string[],
+): AsyncGenerator<Violation, [TrackedCall, string][]> {
+  const calls = keys.map((key) => workload.call(key));
+  await rig.deployment.until(() => calls.every(({ call }) => call.status), transactionMs);
+  const answered: [TrackedCall, string][] = [];
+  for (const tracked of calls) {
+    const { callId, key, call } = tracked;
+    const leg = workload.legsOf(tracked).find(({ dialog }) => dialog.wasAnswered);
+    if (call.status === 200) answered.push([tracked, leg!.party.name]);
+    else yield { kind: 'new-call-fails', text: `${callId} to ${key} got ${call.status}`, callId };
+    workload.end(tracked);
+  }
+  return answered;
+}
+
+/** New callers reach the running calls of their routing key, or else the registrar of their user. */
+async function* newCallers(evidence: Evidence): Violations {
+  const { rig, workload, nemesis } = evidence;
+  if (!rig.plan.hasKeyRule) return;
+  const byKey = callsByKey(evidence);
+  const inUse = [...byKey.keys()].filter((key) => instancesOf(byKey.get(key)!, 'running').length);
+  const registered = workload.subscribers.filter(
+    ({ address, binding, isInDoubt, registeredAtMs }) =>
+      !isInDoubt &&
+      instancesOf(byKey.get(address.user) ?? [], 'running', 'unclear').length === 0 &&
+      nemesis
+        .during(serverEnds, registeredAtMs, Infinity)
+        .every(({ server }) => server !== binding.registrar),
+  );
+  const keys = [...inUse, ...registered.map(({ address }) => address.user)];
+  const answered = yield* probe(
+    evidence,
+    keys.flatMap((key) => Array<string>(newCallersPerKey).fill(key)),
+  );
+  for (const [key, callers] of Map.groupBy(answered, ([{ key }]) => key!)) {
+    const calls = byKey.get(key) ?? [];
+    const subscriber = registered.find(({ address }) => address.user === key);
+    const homes = subscriber
+      ? [subscriber.binding.registrar.name]
+      : instancesOf(calls, 'running', 'unclear');
+    const reached = [...new Set(callers.map(([, instance]) => instance))];
+    if (reached.length === 1 && homes.includes(reached[0]!)) continue;
+    const [{ callId }] = callers.find(([, instance]) => !homes.includes(instance)) ?? callers[0]!;
+    const text = `${key} is at ${homes.join(' and ')}, but new callers reached ${reached.join(' and ')}`;
+    const suspects: Suspect[] = misrecorded(evidence, key, calls);
+    if (subscriber === undefined)
+      yield { kind: 'caller-misses-conference', text, suspects, callId };
+    else {
+      const { registeredAtMs: fromMs } = subscriber;
+      suspects.push({ instance: homes[0]!, fromMs, toMs: fromMs, method: 'REGISTER' });
+      yield { kind: 'caller-misses-registrar', text, suspects, callId };
+    }
+  }
+}
+
+/** The old and new connections of a room are at one instance, which has the room's running calls if there are any. */
+async function* connections(evidence: Evidence): Violations {
+  const { rig, workload } = evidence;
+  const byKey = callsByKey(evidence);
+  for (const room of new Set(workload.members.map((member) => member.room))) workload.join(room);
+  await rig.deployment.until(() => workload.members.every(({ instance }) => instance), spreadMs);
+  for (const [room, members] of Map.groupBy(workload.members, (member) => member.room)) {
+    const calls = byKey.get(String(room)) ?? [];
+    const reached = [...new Set(members.map(({ instance }) => instance ?? 'no instance'))];
+    const homes = instancesOf(calls, 'running', 'unclear');
+    const isWithCalls = instancesOf(calls, 'running').length === 0 || homes.includes(reached[0]!);
+    if (reached.length === 1 && members[0]!.instance !== undefined && isWithCalls) continue;
+    yield {
+      kind: 'connection-misses-room',
+      text: `${room} has calls at [${homes.join()}] and connections at ${reached.join(' and ')}`,
+      suspects: misrecorded(evidence, String(room), calls),
+    };
+  }
+}
+
+/** A browser with a session cookie stays at its instance. */
+async function* webSessions({ workload }: Evidence): Violations {
+  for (const session of workload.sessions) {
+    if ((await workload.visit(session)) === undefined)
+      yield { kind: 'new-call-fails', text: 'a browser got no page' };
+    const [login, ...visits] = session.visits;
+    const { instance } = login!;
+    // A session that has failed over may stay away or return, so only its first move is judged.
+    const moved = visits.find((visit) => visit.instance !== instance);
+    if (moved === undefined) continue;
+    const text = `a session moved from ${instance} to ${moved.instance} at ${Math.round(moved.fromMs)} ms`;
+    yield { kind: 'session-moved', text, suspects: [{ ...moved, instance }] };
+  }
+}
+
+// --- tables and counts
+
+async function* sameTables({ rig, insight }: Evidence): Violations {
+  // An entry that is just expiring, or on its way, differs only until the next sweep.
+  const before = new Set(insight.tableDifferences());
+  if (before.size === 0) return;
+  await rig.pass(tableLimits.sweepMs + tableLimits.batchMs);
+  for (const text of insight.tableDifferences())
+    if (before.has(text)) yield { kind: 'tables-differ', text };
+}
+
+/** The overviews of the first and the last peer show each instance's real calls, and no state that a fault has left. */
+async function* rightCounts(evidence: Evidence, drained: readonly string[]): Violations {
+  const { deployment, journal } = evidence.rig;
+  for (const peer of [deployment.peers[0]!, deployment.peers.at(-1)!]) {
+    const before = serverCalls(evidence);
+    const { instances } = await deployment.overview(peer);
+    const after = serverCalls(evidence);
+    for (const server of deployment.servers) {
+      const { name } = server;
+      const { state = 'missing', calls: counted } = instances.find((it) => it.name === name) ?? {};
+      // Errors and delays of the last 20 s still show in the state.
+      const expected = drained.includes(name) ? ['draining'] : ['up', 'slow', 'failing'];
+      if (!expected.includes(state) && !journal.unhealthy.has(server))
+        yield { kind: 'wrong-state', text: `${peer} calls ${name} ${state}` };
+      const [earlier = [], later = []] = [before, after].map((all) =>
+        all.filter(({ instance }) => instance === name),
+      );
+      const running = later.filter((it) => it.state === 'running');
+      const least = Math.min(running.length, earlier.filter((it) => it.state === 'running').length);
+      const most = earlier.filter((it) => it.state !== 'over').length;
+      const count = counted ?? 0;
+      const real = least === most ? least : `${least} to ${most}`;
+      const text = `${peer} counts ${counted} calls at ${name}, which has ${real}`;
+      if (least <= count && count <= most) continue;
+      const isHigh = count > most;
+      const over = [
+        ...earlier.filter((it) => it.state === 'over'),
+        ...phantoms(earlier, evidence.workload.calls, [name]),
+      ];
+      const suspects = evidence.insight.selectCounted(isHigh ? over : running, isHigh);
+      const amount = isHigh ? count - most : least - count;
+      yield { kind: isHigh ? 'count-too-high' : 'count-too-low', text, suspects, amount };
+    }
+  }
+}
+
+/** Makes the callers end all calls, and then the callees end those that they still have. */
+async function endCalls(evidence: Evidence): Promise<void> {
+  const { rig, workload } = evidence;
+  const calls = workload.calls.filter((call) => !workload.isOrphan(call));
+  const isAwaiting = ({ call }: TrackedCall): boolean =>
+    call.status === undefined ||
+    [...call.dialogs.values()].some((it) => it.endedBy === 'own-bye' && it.byeStatus === undefined);
+  const waitWhile = async (isBusy: () => boolean): Promise<void> => {
+    const endMs = rig.deployment.nowMs + transactionMs;
+    while (isBusy() && rig.deployment.nowMs < endMs) await rig.pass(250);
+  };
+  workload.stop();
+  await waitWhile(() => calls.some(isAwaiting));
+  const legs = workload.calls.flatMap((call) => workload.legsOf(call));
+  for (const { dialog } of legs) if (dialog.state === 'established') dialog.hangUp();
+  await waitWhile(() => legs.some(({ dialog }) => dialog.state === 'unacknowledged'));
+  await rig.pass(spreadMs);
+}
+
+/** A routing key without calls leaves a draining instance. */
+async function* freeKeys(evidence: Evidence, drained: readonly string[]): Violations {
+  const byKey = callsByKey(evidence);
+  const registered = evidence.workload.subscribers.map(({ address }) => address.user);
+  const keys = [...byKey].flatMap(([key, calls]) => {
+    const isFree = !registered.includes(key) && calls.every(({ state }) => state === 'over');
+    return isFree && calls.some(({ instance }) => drained.includes(instance)) ? key : [];
+  });
+  for (const [{ key }, instance] of yield* probe(evidence, keys)) {
+    if (!drained.includes(instance)) continue;
+    const text = `${key} has no call, but stays at the draining ${instance}`;
+    const suspects = misrecorded(evidence, key!, byKey.get(key!)!);
+    yield { kind: 'key-stays-at-draining', text, suspects };
+  }
+}
+
+/** The condition of `sailring instance drain --wait` comes true. {@link rightCounts} has checked the number of calls. */
+async function* drainsEnd({ rig }: Evidence, drained: readonly string[]): Violations {
+  const { instances }: Overview = await rig.deployment.overview();
+  for (const { name, calls, connections: open } of instances) {
+    if (!drained.includes(name) || (calls !== null && open === 0)) continue;
+    yield { kind: 'drain-never-ends', text: `${name} has ${calls} calls and ${open} connections` };
+  }
+}
+
+// --- single calls
+
+function* oneAnswer({ rig, workload }: Evidence, tracked: TrackedCall): Iterable<Violation> {
+  const { callId, call, atMs: fromMs } = tracked;
+  const legs = workload.legsOf(tracked);
+  const places = legs.map(
+    ({ party, dialog }) => `${party.name} (${dialog.endedBy ?? dialog.state})`,
+  );
+  const text = `${callId} got ${call.status}, and reached ${places.join(' and ')}`;
+  const exchanges = rig.journal.exchanges.filter((it) => it.callId === callId);
+  if (call.dialogs.size > 1) {
+    const toMs = Math.max(...exchanges[0]!.copies.map(({ atMs }) => atMs));
+    const suspects = legs.map(({ party }) => ({
+      instance: party.name,
+      fromMs,
+      toMs,
+      call: tracked,
+    }));
+    yield { kind: 'answered-twice', text, suspects, callId };
+  }
+  // A server that has crashed cannot cancel its calls.
+  if (workload.isOrphan(tracked)) return;
+  for (const { party, dialog } of legs) {
+    if (dialog.state !== 'ringing') continue;
+    const request = exchanges.find(({ method }) => method === 'CANCEL') ?? exchanges[0]!;
+    const { sent = exchanges[0]!.sent!, final, method } = request;
+    const period = { fromMs: sent.atMs, toMs: final?.atMs ?? Infinity };
+    const suspects = [{ instance: party.name, ...period, call: tracked, method }];
+    yield { kind: 'left-ringing', text, suspects, callId };
+  }
+}
+
+/** A BYE reaches the server of its dialog, unless that server has lost the dialog. */
+function* byes({ rig, nemesis }: Evidence, call: TrackedCall): Iterable<Violation> {
+  const { callId, from } = call;
+  const exchanges = rig.journal.exchanges.filter((it) => it.callId === callId);
+  for (const { method, message, sent, copies, final } of exchanges) {
+    if (method !== 'BYE' || sent === undefined || sent.party.role === 'server') continue;
+    const answer = exchanges[0]!.replies.find((it) => it.message.tag('to') === message.tag('to'));
+    const server = answer?.party ?? from;
+    if (copies.some(({ party, isLost }) => party === server && !isLost)) continue;
+    const [fromMs, toMs] = [sent.atMs, final?.atMs ?? Infinity];
+    const crashes = nemesis.during(serverEnds, call.atMs, toMs);
+    if (crashes.some((it) => it.server === server)) continue;
+    // The two parties may have hung up at the same time.
+    if (
+      exchanges.some(
+        (it) =>
+          it.method === 'BYE' && it.sent?.party === server && it.sent.atMs <= (final ?? sent).atMs,
+      )
+    )
+      continue;
+    const text = `the BYE of ${callId} got ${final?.message.status} and did not reach ${server.name}`;
+    const suspects = [{ instance: server.name, fromMs, toMs, call, method }];
+    yield { kind: 'bye-missed', text, suspects, callId };
+  }
+}

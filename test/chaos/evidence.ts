@@ -1,0 +1,55 @@
+import type { Rig } from '../scenarios/rig/rig.ts';
+import type { Nemesis } from './faults.ts';
+import type { Insight } from './insight.ts';
+import type { TrackedCall, Workload } from './workload.ts';
+
+/** What the checks and the exceptions may read. */
+export interface Evidence {
+  readonly rig: Rig;
+  readonly workload: Workload;
+  readonly nemesis: Nemesis;
+  readonly insight: Insight;
+}
+
+export type ViolationKind =
+  | 'split-conference'
+  | 'caller-misses-conference'
+  | 'connection-misses-room'
+  | 'caller-misses-registrar'
+  | 'session-moved'
+  | 'new-call-fails'
+  | 'tables-differ'
+  | 'count-too-low'
+  | 'count-too-high'
+  | 'wrong-state'
+  | 'answered-twice'
+  | 'left-ringing'
+  | 'bye-missed'
+  | 'key-stays-at-draining'
+  | 'drain-never-ends'
+  | 'defect';
+
+/** A possible cause of a violation: something that happened at an instance in a period. */
+export interface Suspect {
+  readonly instance: string;
+  readonly fromMs: number;
+  /** Infinity for a request that got no final response. */
+  readonly toMs: number;
+  readonly call?: TrackedCall;
+  /** Whether the instance has never had the call. */
+  readonly isPhantom?: boolean;
+  /** Whether the call ended in a crash of its server. */
+  readonly hasCrashed?: boolean;
+  /** The request that went astray. */
+  readonly method?: string;
+}
+
+export interface Violation {
+  readonly kind: ViolationKind;
+  readonly text: string;
+  readonly suspects?: readonly Suspect[];
+  /** The number of suspects that exceptions must cover to excuse the violation. Default: 1. */
+  readonly amount?: number;
+  /** The call whose messages the report shows. By default it is that of a suspect that no exception covers. */
+  readonly callId?: string | undefined;
+}

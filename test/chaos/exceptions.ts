@@ -1,0 +1,183 @@
+import { transactionLimits } from '../../src/sip/limits.ts';
+import type { Evidence, Suspect, Violation, ViolationKind } from './evidence.ts';
+import { peerEnds, serverEnds, type FaultKind, type Outage } from './faults.ts';
+
+/*
+ * The exceptions to the guarantees in `checks.ts`. docs/concepts/failures.md must state each of them, so add one only for a
+ * loss that the design accepts, and tie it to the fault that causes the loss.
+ */
+
+interface Exception {
+  readonly name: string;
+  readonly kinds: readonly ViolationKind[];
+  covers(suspect: Suspect, evidence: Evidence): boolean;
+}
+
+/** The time after the end of a fault until gossip and probes have reported it to all peers. */
+const noticeMs = 2_000;
+/** The time that a peer needs to pass a call event on to the other peers. */
+const passOnMs = 100;
+
+/** The violations that follow if the peers have a wrong record of a call. */
+const ofWrongRecord: readonly ViolationKind[] = [
+  'count-too-low',
+  'count-too-high',
+  'split-conference',
+  'caller-misses-conference',
+  'connection-misses-room',
+  'caller-misses-registrar',
+  'key-stays-at-draining',
+];
+
+const exceptions: readonly Exception[] = [
+  {
+    // Requests fail over while their instance is declared down. Calls that begin elsewhere meanwhile stay there, a
+    // retransmitted INVITE may be answered there too, and a BYE gets 481.
+    name: 'declared-down',
+    kinds: ['split-conference', 'answered-twice', 'bye-missed'],
+    covers: (suspect, evidence) =>
+      faultsAt(suspect, evidence, ['server-pause', 'pause', 'partition']).length > 0 &&
+      evidence.insight.wasDeclaredDown(suspect.instance, suspect.fromMs, suspect.toMs),
+  },
+  {
+    // Only its own peer delivers HTTP requests to a sidecar server.
+    name: 'web-server-unreachable',
+    kinds: ['session-moved'],
+    covers: (suspect, evidence) =>
+      faultsAt(suspect, evidence, [...serverEnds, ...peerEnds, 'pause', 'partition']).length > 0,
+  },
+  {
+    // A peer forwarded a message of the call, and ended before it could pass the event on: at once, or while it was cut
+    // off from other peers.
+    name: 'event-lost-with-peer',
+    kinds: ofWrongRecord,
+    covers: ({ call, isPhantom }, { nemesis, insight }) =>
+      call !== undefined &&
+      isPhantom !== true &&
+      nemesis.during(peerEnds, call.atMs, Infinity).some(({ peers: [peer = ''], stoppedMs }) => {
+        const cuts = nemesis
+          .during(
+            ['partition', 'cut', 'one-way-cut', 'pause', 'bad-frames'],
+            stoppedMs - noticeMs,
+            stoppedMs,
+          )
+          .filter(
+            ({ kind, peers }) =>
+              kind === 'partition' || kind === 'bad-frames' || peers.includes(peer),
+          );
+        const sinceMs = Math.min(stoppedMs, ...cuts.map(({ fromMs }) => fromMs)) - passOnMs;
+        return insight.hasHandled(peer, call.callId, sinceMs, stoppedMs);
+      }),
+  },
+  {
+    // All peers that stored the tables of the instance were down at the same time.
+    name: 'all-copies-lost',
+    kinds: ofWrongRecord,
+    covers: ({ instance, fromMs }, { nemesis, insight }) =>
+      nemesis.during(peerEnds, fromMs, Infinity).some(({ stoppedMs }) => {
+        const down = nemesis.during(peerEnds, stoppedMs).flatMap(({ peers }) => peers);
+        return insight.keepersOf(instance).every((peer) => down.includes(peer));
+      }),
+  },
+  {
+    // The server crashed with the call, and was back before any peer had found its port closed.
+    name: 'restart-not-noticed',
+    kinds: ofWrongRecord,
+    covers: ({ instance, fromMs, hasCrashed }, { nemesis, insight }) =>
+      hasCrashed === true &&
+      nemesis
+        .during(serverEnds, fromMs, Infinity)
+        .filter((crash) => crash.server?.name === instance)
+        .some((crash) => !insight.wasRefused(instance, crash.fromMs, crash.toMs)),
+  },
+  {
+    // An INVITE to which a server has never responded counts there for 32 s, even if the call has gone elsewhere.
+    name: 'invite-without-response',
+    kinds: ofWrongRecord,
+    covers: ({ instance, call, isPhantom }, { rig, insight }) =>
+      isPhantom === true &&
+      rig.deployment.nowMs < call!.atMs + 2 * transactionLimits.timeoutMs &&
+      (insight.wasInvited(instance, call!.callId) ||
+        rig.journal.exchanges
+          .find(({ callId }) => callId === call!.callId)!
+          .receivers.some(({ name }) => name === instance)),
+  },
+  {
+    // The TCP, TLS or WebSocket connection of the call ended with its peer, and with it the requests in flight.
+    name: 'connection-lost',
+    kinds: ['bye-missed', 'left-ringing'],
+    covers: ({ call, method, fromMs, toMs }, { rig, nemesis, insight }) =>
+      rig.plan.transport !== 'UDP' &&
+      nemesis.during(peerEnds, call!.atMs, Infinity).some(({ peers: [peer = ''], ...end }) => {
+        // A client can send a later request on a new connection, but no peer can reach a client without one.
+        const isToClient = call!.from.role === 'server' && method !== 'BYE';
+        const sinceMs = isToClient ? call!.atMs : fromMs;
+        return (
+          (isToClient || toMs === Infinity) &&
+          insight.hasHandled(peer, call!.callId, sinceMs, Math.min(toMs, end.toMs + noticeMs))
+        );
+      }),
+  },
+  {
+    // The peer with a client's connection was out of reach of the peer that got the server's CANCEL.
+    name: 'connection-out-of-reach',
+    kinds: ['left-ringing'],
+    covers: ({ call, fromMs }, { rig, nemesis, insight }) =>
+      rig.plan.transport !== 'UDP' &&
+      call!.from.role === 'server' &&
+      nemesis
+        .during(['partition', 'cut', 'one-way-cut', 'pause'], fromMs - noticeMs, fromMs + noticeMs)
+        .some(({ peers }) =>
+          peers.some((peer) => insight.hasHandled(peer, call!.callId, 0, Infinity)),
+        ),
+  },
+  {
+    // A header of the INVITE selected the pool, and the peers that knew the transaction had ended or were cut off. No
+    // peer can tell the pool of the CANCEL, and it must not reach other tenants.
+    name: 'pool-of-cancel-unknown',
+    kinds: ['left-ringing'],
+    covers: ({ call, method, toMs }, { rig, nemesis, insight }) =>
+      rig.plan.otherPool !== undefined &&
+      method === 'CANCEL' &&
+      call!.from.role !== 'server' &&
+      nemesis
+        .during([...peerEnds, 'partition'], call!.atMs, toMs)
+        .some(
+          ({ kind, peers: [peer = ''] }) =>
+            kind === 'partition' || insight.hasHandled(peer, call!.callId, 0, toMs),
+        ),
+  },
+  {
+    // A gateway's responses to an outgoing call arrived on the other side of a partition, so the call failed over.
+    name: 'gateway-seemed-silent',
+    kinds: ['answered-twice'],
+    covers: ({ call, fromMs, toMs }, { nemesis }) =>
+      call!.from.role === 'server' && nemesis.during(['partition'], fromMs, toMs).length > 0,
+  },
+];
+
+/** Returns the faults that struck the server of an instance or its sidecar peer, or that divided the peers. */
+function faultsAt(
+  { instance, fromMs, toMs }: Suspect,
+  { nemesis, rig }: Evidence,
+  kinds: readonly FaultKind[],
+): Outage[] {
+  const isSidecar = rig.plan.instances === 'sidecar';
+  return nemesis
+    .during(kinds, fromMs - noticeMs, toMs)
+    .filter(({ kind, peers, server }) =>
+      kind === 'partition' ? isSidecar : server?.name === instance || peers.includes(instance),
+    );
+}
+
+/** Returns the names of the exceptions that excuse a violation, or else the violation with a call that shows it. */
+export function excuse(violation: Violation, evidence: Evidence): string[] | Violation {
+  const { kind, suspects = [], amount = 1 } = violation;
+  const possible = exceptions.filter(({ kinds }) => kinds.includes(kind));
+  const names = suspects.map(
+    (suspect) => possible.find((it) => it.covers(suspect, evidence))?.name,
+  );
+  const covered = names.filter((name) => name !== undefined);
+  if (covered.length >= amount) return covered;
+  return { callId: suspects[names.indexOf(undefined)]?.call?.callId, ...violation };
+}

@@ -1,0 +1,260 @@
+import assert from 'node:assert/strict';
+import type { Deployment, Party } from '../scenarios/rig/deployment.ts';
+import { ruleFile } from '../scenarios/rig/plan.ts';
+import type { Rig } from '../scenarios/rig/rig.ts';
+import { SimulatedDeployment } from '../scenarios/rig/simulated-deployment.ts';
+import { Dice, type Fault, type History } from './history.ts';
+
+/** A fault as it happened. */
+export interface Outage {
+  readonly fault: Fault;
+  readonly kind: FaultKind;
+  readonly peers: readonly string[];
+  readonly server: Party | undefined;
+  readonly fromMs: number;
+  /** The time at which the processes of a peer ended, which for SIGTERM is later than `fromMs`. */
+  stoppedMs: number;
+  /** Infinity while the fault lasts. A peer's fault lasts until the peer is ready again. */
+  toMs: number;
+}
+
+/** What a fault may strike. It uses the parts that its definition names. */
+interface Stage {
+  readonly rig: Rig;
+  readonly deployment: Deployment;
+  readonly peer: string;
+  readonly peers: readonly string[];
+  readonly server: Party;
+  readonly forMs: number;
+  readonly outage: Outage;
+}
+
+interface Definition {
+  /** `host` is a peer with its sidecar server, and `side` is one peer or, in a larger cluster, two. */
+  readonly strikes: 'peer' | 'host' | 'pair' | 'side' | 'server' | 'cluster';
+  /** Injects the fault, and resolves when it has ended. */
+  readonly inject: (stage: Stage) => Promise<void>;
+}
+
+const lostPacketShare = 0.1;
+const partitionNoticedMs = 3_000;
+/** The time until a supervisor starts a peer that has exited. */
+const supervisorMs = 300;
+
+async function killAndStart({ rig, deployment, peer, forMs }: Stage): Promise<void> {
+  deployment.killPeer(peer, 'process');
+  await rig.pass(forMs);
+  await deployment.startPeer(peer);
+}
+
+function simulated({ deployment }: Pick<Stage, 'deployment'>): SimulatedDeployment {
+  assert.ok(deployment instanceof SimulatedDeployment, 'only the simulator has this fault');
+  return deployment;
+}
+
+/** Cuts the link between two peers for all their worker processes. */
+async function cut(stage: Stage, isOneWay: boolean): Promise<void> {
+  const { site } = simulated(stage);
+  const { links } = site.cluster.peer(stage.peer).environment;
+  const [senders = [], receivers = []] = stage.peers.map((peer) => site.processesOf(peer));
+  const pairs = senders.flatMap((from) => receivers.map((to) => [from, to] as const));
+  for (const [from, to] of pairs) {
+    if (isOneWay) links.block(to, from);
+    else links.cut(from, to);
+  }
+  await stage.rig.pass(stage.forMs);
+  for (const pair of pairs) links.join(...pair);
+}
+
+const definitions = {
+  /** A sidecar server keeps running. */
+  kill: { strikes: 'peer', inject: killAndStart },
+  /** The peer is back before gossip has declared it dead. */
+  restart: { strikes: 'peer', inject: killAndStart },
+  'power-cut': {
+    strikes: 'host',
+    async inject({ rig, deployment, peer, server, forMs }) {
+      const isSidecar = server.peer === peer;
+      deployment.killPeer(peer, 'host');
+      if (isSidecar) deployment.killServer(server.name, 'host');
+      await rig.pass(forMs);
+      if (isSidecar) await deployment.startServer(server.name);
+      await deployment.startPeer(peer);
+    },
+  },
+  sigterm: {
+    strikes: 'peer',
+    async inject({ rig, deployment, peer, forMs, outage }) {
+      await deployment.terminatePeer(peer, forMs);
+      outage.stoppedMs = deployment.nowMs;
+      await rig.pass(supervisorMs);
+      await deployment.startPeer(peer);
+    },
+  },
+  pause: {
+    strikes: 'peer',
+    async inject({ rig, deployment, peer, forMs }) {
+      deployment.pausePeer(peer, forMs);
+      await rig.pass(forMs);
+    },
+  },
+  join: {
+    strikes: 'cluster',
+    async inject(stage) {
+      const { rig, deployment } = stage;
+      const known = deployment.servers.length;
+      const ready = simulated(stage).addPeer();
+      for (const server of deployment.servers.slice(known)) rig.attach(server);
+      await ready;
+    },
+  },
+  drain: {
+    strikes: 'server',
+    async inject({ rig, deployment, server, forMs }) {
+      await deployment.drain(server.name);
+      await rig.pass(forMs);
+      await deployment.enable(server.name);
+    },
+  },
+  'server-crash': {
+    strikes: 'server',
+    async inject({ rig, deployment, server, forMs }) {
+      deployment.killServer(server.name);
+      await rig.pass(forMs);
+      await deployment.startServer(server.name);
+    },
+  },
+  'server-pause': {
+    strikes: 'server',
+    async inject({ rig, deployment, server, forMs }) {
+      deployment.pauseServer(server.name, forMs);
+      await rig.pass(forMs);
+    },
+  },
+  'one-way-cut': { strikes: 'pair', inject: (stage) => cut(stage, true) },
+  cut: { strikes: 'pair', inject: (stage) => cut(stage, false) },
+  /** All peers still reach the servers and the clients. */
+  partition: {
+    strikes: 'side',
+    async inject(stage) {
+      const { site } = simulated(stage);
+      const side = stage.peers.flatMap((peer) => site.processesOf(peer));
+      site.cluster.divide(side, stage.forMs, partitionNoticedMs);
+      await stage.rig.pass(stage.forMs);
+    },
+  },
+  'packet-loss': {
+    strikes: 'cluster',
+    async inject(stage) {
+      const { wire } = simulated(stage).site;
+      wire.weather = { ...wire.weather, loss: lostPacketShare };
+      await stage.rig.pass(stage.forMs);
+      wire.weather = { ...wire.weather, loss: 0 };
+    },
+  },
+  /** The frames of the shared tables are lost, repeated and reordered; see {@link Nemesis.copiesOfFrame}. */
+  'bad-frames': { strikes: 'cluster', inject: ({ rig, forMs }) => rig.pass(forMs) },
+  /** The reloads change a weight, and with it the ring. */
+  reload: {
+    strikes: 'server',
+    async inject({ rig, deployment, server, forMs }) {
+      await deployment.setWeight(server.name, 3);
+      await rig.pass(forMs);
+      await deployment.setWeight(server.name, 1);
+    },
+  },
+  /** The new rule matches no request, so the routing keys stay the same. */
+  rules: {
+    strikes: 'cluster',
+    async inject({ deployment, forMs }) {
+      const { plan } = deployment;
+      const added = `<header name="X-Key-${forMs}" return="request.X-Key-${forMs}"><exist/></header>`;
+      const rules = { ...plan.rules, 'sip-rules': added + (plan.rules['sip-rules'] ?? '') };
+      await deployment.setRules(ruleFile({ ...plan, rules })!);
+    },
+  },
+} satisfies Record<string, Definition>;
+
+export type FaultKind = keyof typeof definitions;
+export const faultKinds = Object.keys(definitions) as FaultKind[];
+/** The faults in which the processes of a peer end. */
+export const peerEnds: readonly FaultKind[] = ['kill', 'restart', 'power-cut', 'sigterm'];
+/** The faults in which a server loses its state. */
+export const serverEnds: readonly FaultKind[] = ['server-crash', 'power-cut'];
+
+/** Injects the faults of a history, and records what it has done. */
+export class Nemesis {
+  readonly outages: Outage[] = [];
+  readonly #rig: Rig;
+  readonly #history: History;
+  readonly #dice: Dice;
+
+  constructor(rig: Rig, history: History) {
+    this.#rig = rig;
+    this.#history = history;
+    this.#dice = new Dice(history.seed, 'frames');
+  }
+
+  /** Resolves when all faults have ended. */
+  async run(): Promise<void> {
+    await Promise.all(this.#history.faults.map((fault) => this.#inject(fault)));
+  }
+
+  /** Returns the faults of these kinds that were active at some time of a period. */
+  during(
+    kinds: readonly FaultKind[],
+    fromMs = this.#rig.deployment.nowMs,
+    toMs = fromMs,
+  ): Outage[] {
+    return this.outages.filter(
+      (it) => kinds.includes(it.kind) && it.fromMs <= toMs && fromMs <= it.toMs,
+    );
+  }
+
+  /** Returns the delay in ms of each copy of a table frame that is to be delivered. */
+  copiesOfFrame(): readonly number[] {
+    if (this.during(['bad-frames']).length === 0) return [0];
+    const lateMs = this.#dice.between(1, 2_000);
+    return this.#dice.pick([[], [], [0], [lateMs], [0, lateMs]]);
+  }
+
+  async #inject(fault: Fault): Promise<void> {
+    const rig = this.#rig;
+    const { deployment } = rig;
+    const { kind, atMs, forMs, target, other } = fault;
+    const { strikes, inject }: Definition = definitions[kind];
+    await rig.pass(atMs);
+    const [peer, server] = [deployment.peers[target]!, rig.servers[target]!];
+    const isPair = strikes === 'pair' || (strikes === 'side' && this.#history.hostCount > 3);
+    const pair = isPair ? [peer, deployment.peers[other]!] : [peer];
+    const peers = strikes === 'server' || strikes === 'cluster' ? [] : pair;
+    const hasServer = strikes === 'server' || (strikes === 'host' && server.peer === peer);
+    const times = { fromMs: deployment.nowMs, stoppedMs: deployment.nowMs, toMs: Infinity };
+    const outage: Outage = { fault, kind, peers, server: hasServer ? server : undefined, ...times };
+    if (!this.#isPossible(outage)) return;
+    this.outages.push(outage);
+    await inject({ rig, deployment, peer, peers, server, forMs, outage });
+    outage.toMs = deployment.nowMs;
+  }
+
+  /** A fault is skipped if its target is not there, or if no peer would be left to serve. */
+  #isPossible({ kind, peers: [peer], server }: Outage): boolean {
+    const serverStops = [...serverEnds, 'server-pause'] as const;
+    const isServerStopped = this.during(serverStops).some((it) => it.server === server);
+    if (server !== undefined && serverStops.includes(kind) && isServerStopped) return false;
+    if (kind === 'join') return this.outages.every((it) => it.kind !== 'join');
+    if (kind !== 'pause' && !peerEnds.includes(kind)) return true;
+    // A paused peer can be killed, but it cannot act on another signal.
+    const isSignal = kind === 'pause' || kind === 'sigterm';
+    const stopped = this.during([...peerEnds, 'pause']);
+    if (stopped.some((it) => it.peers[0] === peer && (isSignal || it.kind !== 'pause')))
+      return false;
+    return new Set([peer, ...stopped.map((it) => it.peers[0])]).size < this.#history.hostCount;
+  }
+}
+
+export function describeOutage({ kind, peers, server, fromMs, toMs }: Outage): string {
+  const names = new Set([...peers, server?.name ?? '']);
+  const subject = [kind, ...names].join(' ').trim();
+  return `${subject} from ${Math.round(fromMs)} to ${Math.round(toMs)} ms`;
+}

@@ -1,0 +1,136 @@
+import { planOf, rowsWithout } from '../scenarios/options.ts';
+import { rigOf } from '../scenarios/play.ts';
+import type { Rig } from '../scenarios/rig/rig.ts';
+import { SimulatedDeployment, simulatedPremises } from '../scenarios/rig/simulated-deployment.ts';
+import { check } from './checks.ts';
+import type { Evidence, Violation, ViolationKind } from './evidence.ts';
+import { excuse } from './exceptions.ts';
+import { describeOutage, faultKinds, Nemesis, type Outage } from './faults.ts';
+import { describeSite, historyOf, type Choices, type History } from './history.ts';
+import { SimulatorInsight, type Insight } from './insight.ts';
+import { Workload } from './workload.ts';
+
+/*
+ * Tests the cluster under random, overlapping faults, in the manner of Jepsen.
+ *
+ * A seed selects a row of the scenario suite and up to six faults (history.ts, faults.ts), and a workload that does not
+ * depend on them (workload.ts). Ten seconds after the last fault, the guarantees are checked (checks.ts). A violation
+ * fails the test unless a named exception covers it (exceptions.ts). A failing history is shrunk to the faults that it
+ * needs.
+ */
+
+export interface Outcome {
+  readonly history: History;
+  readonly outages: readonly Outage[];
+  /** The violations that no exception covers. */
+  readonly violations: readonly Violation[];
+  /** The names of the exceptions that were needed. */
+  readonly excuses: ReadonlySet<string>;
+  /** Returns the messages of a call as readable lines. */
+  readonly trace: (callId: string) => string;
+}
+
+/** The time after the last fault at which the guarantees must hold. */
+const recoveryMs = 10_000;
+const violationsShownMax = 8;
+
+/** The sessions of an embedded module move between instances, which `test/sim/sessions.test.ts` checks. */
+const embedded = { instances: 'embedded' } as const;
+
+export const simulatedChoices: Choices = {
+  // Only rows with a rule have conferences, and worker processes double the cost of a history.
+  rows: [
+    ...rowsWithout([embedded, { key: 'none' }, { workers: '2' }], 3),
+    ...rowsWithout([embedded, { key: 'none' }, { workers: '1' }]),
+    ...rowsWithout([embedded, { key: 'rule' }]),
+  ],
+  // Above eight peers, only some peers store each table.
+  hostCounts: [...Array<number>(10).fill(3), ...Array<number>(5).fill(4), 5, 5, 5, 5, 10],
+  kinds: [...faultKinds, 'kill', 'pause', 'cut', 'partition', 'server-crash'],
+  busyMs: 20_000,
+};
+
+/** Returns the seeds that the environment selects. */
+export function seedsOf(countByDefault: number): number[] {
+  const { SAILRING_CHAOS_FIRST: first = 1, SAILRING_CHAOS_SEEDS: count = countByDefault } =
+    process.env;
+  return Array.from({ length: Number(count) }, (_, at) => Number(first) + at);
+}
+
+/** Returns the history of a seed, with only the faults that `SAILRING_CHAOS_FAULTS` lists if it is set. */
+export function selectedHistory(seed: number, choices: Choices): History {
+  const history = historyOf(seed, choices);
+  const kept = process.env['SAILRING_CHAOS_FAULTS']?.split(',');
+  const faults = history.faults.filter(({ index }) => kept?.includes(String(index)) ?? true);
+  return { ...history, faults };
+}
+
+export async function play(
+  history: History,
+  rig: Rig,
+  nemesis: Nemesis,
+  insight: Insight,
+): Promise<Outcome> {
+  const workload = new Workload(rig, history, nemesis);
+  await workload.prepare();
+  await Promise.all([workload.run(), nemesis.run(), rig.pass(history.busyMs)]);
+  // An operator whose command was lost with a peer, or conflicted with one from across a partition, repeats it.
+  await rig.pass(recoveryMs / 5);
+  for (const { server } of nemesis.during(['drain'], 0, Infinity))
+    await rig.deployment.enable(server!.name);
+  await rig.pass(recoveryMs - recoveryMs / 5);
+  const evidence: Evidence = { rig, workload, nemesis, insight };
+  const [violations, excuses] = [[] as Violation[], new Set<string>()];
+  for await (const violation of check(evidence)) {
+    const verdict = excuse(violation, evidence);
+    if (Array.isArray(verdict)) for (const name of verdict) excuses.add(name);
+    else violations.push(verdict);
+  }
+  const trace = (callId: string): string => rig.journal.describeCall(callId);
+  return { history, outages: nemesis.outages, violations, excuses, trace };
+}
+
+export async function simulate(history: History): Promise<Outcome> {
+  const { seed, row, hostCount, shutdown, losesFrame } = history;
+  const plan = planOf(row, { ...simulatedPremises, hostCount });
+  // Counts and drains must work without `instances.countCalls`.
+  delete plan.config['instances'];
+  // With the default quiet period, every shutdown would end with the second signal.
+  Object.assign(plan.config, { shutdown, drainQuietMs: 1_000 });
+  const deployment = new SimulatedDeployment(plan, seed, true);
+  const rig = rigOf(row, deployment);
+  const nemesis = new Nemesis(rig, history);
+  const { trace, links } = deployment.site.cluster.running[0]!.environment;
+  links.interceptTables = (_from, _to, text) => (losesFrame?.(text) ? [] : nemesis.copiesOfFrame());
+  await rig.pass(1_000);
+  const outcome = await play(history, rig, nemesis, new SimulatorInsight(deployment));
+  return { ...outcome, trace: (callId) => trace.ofCall(callId) };
+}
+
+/** Removes faults for as long as a violation of one kind remains. */
+export async function shrink(failed: Outcome, kind: ViolationKind): Promise<Outcome> {
+  const { history } = failed;
+  for (const fault of history.faults) {
+    const outcome = await simulate({
+      ...history,
+      faults: history.faults.filter((it) => it !== fault),
+    });
+    if (outcome.violations.some((it) => it.kind === kind)) return shrink(outcome, kind);
+  }
+  const violations = failed.violations.toSorted((a, b) => +(b.kind === kind) - +(a.kind === kind));
+  return { ...failed, violations };
+}
+
+/** Describes a failure, with the command that repeats it. */
+export function report({ history, outages, violations, trace }: Outcome, file: string): string {
+  const faults = history.faults.map(({ index }) => index).join() || 'none';
+  const variables = `SAILRING_CHAOS_FIRST=${history.seed} SAILRING_CHAOS_SEEDS=1 SAILRING_CHAOS_FAULTS=${faults}`;
+  const { callId } = violations[0] ?? {};
+  return [
+    describeSite(history),
+    ...outages.map((outage) => `  fault ${outage.fault.index}: ${describeOutage(outage)}`),
+    ...violations.slice(0, violationsShownMax).map(({ kind, text }) => `  ${kind}: ${text}`),
+    `Repeat this with: ${variables} npm test -- test/chaos/${file}`,
+    ...(callId === undefined ? [] : [trace(callId)]),
+  ].join('\n');
+}

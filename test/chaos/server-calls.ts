@@ -1,0 +1,78 @@
+import type { Party } from '../scenarios/rig/deployment.ts';
+import type { Exchange } from '../scenarios/rig/journal.ts';
+import type { Dialog } from '../sim/site/strict-agent.ts';
+import type { Evidence, Suspect } from './evidence.ts';
+import type { TrackedCall } from './workload.ts';
+
+/** A call as one server has it. */
+export interface ServerCall extends Suspect {
+  readonly call: TrackedCall;
+  /**
+   * A call is `running` if both of its parties have it. It is `unclear` while they disagree, or while a request that
+   * begins or ends it has no response. The peers may then count it or not.
+   */
+  readonly state: 'running' | 'unclear' | 'over';
+}
+
+/** Returns all calls that the servers have received or placed. Each has the period from its first to its last message. */
+export function serverCalls({ rig, workload }: Evidence): ServerCall[] {
+  const exchanges = Map.groupBy(rig.journal.exchanges, ({ callId }) => callId);
+  return workload.calls.flatMap((call) => {
+    const legs = workload.legsOf(call);
+    const { status, hasRung, hasSentCancel, dialogs } = call.call;
+    const own = [...dialogs.values()];
+    const isRinging = status === undefined && hasRung === true && !hasSentCancel;
+    const isShared = ({ state }: Dialog): boolean =>
+      (state === 'established' && own[0]?.state === 'established') ||
+      (state === 'ringing' && isRinging);
+    const at = (
+      server: Party,
+      isRunning: boolean,
+      isOver: boolean,
+      hasCrashed = false,
+    ): ServerCall => ({
+      ...periodAt(server, exchanges.get(call.callId)!),
+      call,
+      hasCrashed,
+      instance: server.name,
+      state: isRunning ? 'running' : isOver ? 'over' : 'unclear',
+    });
+    if (call.from.role !== 'server')
+      return legs.map(({ party, dialog }) =>
+        at(party, isShared(dialog), hasEnded(dialog), dialog.endedBy === 'crash'),
+      );
+    if (workload.isOrphan(call))
+      return at(call.from, false, true, status === undefined || own[0]?.endedBy === 'crash');
+    const isRunning = legs.some(({ dialog }) => isShared(dialog));
+    return at(call.from, isRunning, call.call.response !== undefined && own.every(hasEnded));
+  });
+}
+
+/** Returns the calls that servers have never had, although the peers may count them there. */
+export function phantoms(
+  known: readonly ServerCall[],
+  calls: readonly TrackedCall[],
+  instances: readonly string[],
+): ServerCall[] {
+  return calls.flatMap((call) =>
+    instances
+      .filter((instance) => !known.some((it) => it.call === call && it.instance === instance))
+      .map((instance) => {
+        const period = { fromMs: call.atMs, toMs: call.atMs };
+        return { ...period, call, instance, state: 'over', isPhantom: true } as const;
+      }),
+  );
+}
+
+/** A dialog whose BYE has no response may have ended without any peer's knowledge. */
+function hasEnded({ state, endedBy, byeStatus = 408 }: Dialog): boolean {
+  const hasSentBye = endedBy === 'own-bye' || endedBy === 'missing-ack';
+  return state === 'ended' && !(hasSentBye && byeStatus === 408);
+}
+
+function periodAt(server: Party, exchanges: readonly Exchange[]): Omit<Suspect, 'instance'> {
+  const timesMs = exchanges
+    .flatMap(({ sent, copies, replies, responses }) => [sent, ...copies, ...replies, ...responses])
+    .flatMap((packet) => (packet?.party === server ? packet.atMs : []));
+  return { fromMs: Math.min(...timesMs), toMs: Math.max(...timesMs) };
+}

@@ -1,0 +1,255 @@
+import type { Dialog } from '../sim/site/strict-agent.ts';
+import type { Member, Party } from '../scenarios/rig/deployment.ts';
+import type { Binding, Browser, PlacedCall, Rig, Target, User } from '../scenarios/rig/rig.ts';
+import { serverEnds, type Nemesis } from './faults.ts';
+import { Dice, type History } from './history.ts';
+
+/** The course of a call. */
+interface Plot {
+  /** The time until the callee answers. With Infinity, the call rings until it is cancelled. */
+  readonly ringMs: number;
+  /** The time from the INVITE until a party ends the call. With Infinity, it lasts until {@link Workload.stop}. */
+  readonly forMs: number;
+  /** The party that sends the re-INVITE, if any, and ends the call. */
+  readonly actor: 'caller' | 'callee';
+  readonly hasReInvite: boolean;
+}
+
+export interface TrackedCall extends PlacedCall {
+  readonly callId: string;
+  readonly atMs: number;
+  /** The routing key of an incoming call, if the site has a rule for it. */
+  readonly key: string | undefined;
+}
+
+/** A call at one of the parties that received its INVITE. */
+export interface Leg {
+  readonly party: Party;
+  readonly dialog: Dialog;
+}
+
+/** A phone that keeps registering. */
+export interface Subscriber {
+  readonly address: Target;
+  /** The result of the latest accepted REGISTER. */
+  binding: Binding;
+  /** The time at which that REGISTER was sent. */
+  registeredAtMs: number;
+  /** Whether a later REGISTER is still open or has failed, so that the phone cannot know its registrar. */
+  isInDoubt: boolean;
+}
+
+/** A browser that has logged in, with the instances that have served it in turn. */
+export interface WebSession {
+  readonly browser: Browser;
+  readonly visits: { readonly instance: string; readonly fromMs: number; readonly toMs: number }[];
+}
+
+/** The routing keys of rooms, by what happens in them besides short calls. */
+const rooms = {
+  /** These conferences begin before the first fault. */
+  early: [0, 1, 2],
+  /** These conferences begin at any time. */
+  late: [3, 4],
+  withMembers: [0, 1, 3, 5],
+  all: [0, 1, 2, 3, 4, 5, 6],
+};
+const callsPerSecond = 1.5;
+/** A short call ends this long after its INVITE at the latest, which is before the checks. */
+const shortCallMsMax = 7_000;
+const lasting: Plot = { ringMs: 50, forMs: Infinity, actor: 'caller', hasReInvite: false };
+
+/** Each INVITE says how long it is to ring, because calls with different plots go to the same user. */
+const callee: User = {
+  behaviour: (request) => {
+    const ringMs = Number(request.first('x-ring-ms'));
+    return ringMs < Infinity ? { ringMs } : {};
+  },
+};
+
+/** Plays the calls, registrations, rooms and web sessions of a seed. All choices are made before the first fault. */
+export class Workload {
+  readonly calls: TrackedCall[] = [];
+  readonly members: Member[] = [];
+  readonly subscribers: Subscriber[] = [];
+  readonly sessions: WebSession[] = [];
+  readonly #rig: Rig;
+  readonly #nemesis: Nemesis;
+  readonly #history: History;
+  readonly #dice: Dice;
+  readonly #callers: Party[];
+  readonly #rooms: Target[];
+  readonly #outgoing: [Party, Target][] = [];
+  readonly #actions: [atMs: number, act: () => unknown][] = [];
+  #turn = 0;
+
+  constructor(rig: Rig, history: History, nemesis: Nemesis) {
+    this.#rig = rig;
+    this.#nemesis = nemesis;
+    this.#history = history;
+    this.#dice = new Dice(history.seed, 'workload');
+    this.#callers = Array.from({ length: 7 }, () => rig.caller());
+    this.#rooms = rooms.all.map((room) => rig.inside(callee, String(room)));
+  }
+
+  /** Registers the phones, logs the browsers in, and plans everything else. */
+  async prepare(): Promise<void> {
+    const rig = this.#rig;
+    const dice = this.#dice;
+    const { busyMs } = this.#history;
+    const anyTime = (): number => dice.between(0, busyMs);
+    const plan = (atMs: number, act: () => unknown): void => void this.#actions.push([atMs, act]);
+    for (let count = 0; count < 3; count++) {
+      this.#outgoing.push(await rig.outside(callee));
+      const registeredAtMs = rig.deployment.nowMs;
+      const binding = await rig.register(callee);
+      const address = rig.addressOf(binding.user);
+      const subscriber = { address, binding, registeredAtMs, isInDoubt: false };
+      this.subscribers.push(subscriber);
+      for (let again = 0; again < count; again++) plan(anyTime(), () => this.#register(subscriber));
+      const session = { browser: rig.browser(), visits: [] };
+      this.sessions.push(session);
+      await this.visit(session, '/login');
+      for (let page = 0; page < 6; page++) plan(anyTime(), () => this.visit(session));
+    }
+    for (const room of rooms.early) plan(dice.between(0, 1_000), this.#roomCall(room, lasting));
+    for (const room of [...rooms.early, ...rooms.late, ...rooms.late])
+      plan(anyTime(), this.#roomCall(room, lasting));
+    for (const room of rooms.withMembers) {
+      for (const atMs of [dice.between(0, 1_000), anyTime()]) plan(atMs, () => this.join(room));
+    }
+    for (let count = 0; count < (callsPerSecond * busyMs) / 1_000; count++)
+      plan(anyTime(), this.#anyCall());
+  }
+
+  /** Resolves when the last action has begun. */
+  async run(): Promise<void> {
+    const { deployment } = this.#rig;
+    const startMs = deployment.nowMs;
+    for (const [atMs, act] of this.#actions.toSorted(([one], [other]) => one - other)) {
+      await this.#rig.pass(startMs + atMs - deployment.nowMs);
+      void act();
+    }
+  }
+
+  /** Calls a routing key. The call lasts until it is ended. */
+  call(key: string): TrackedCall {
+    const from = this.#callers[this.#turn++ % this.#callers.length]!;
+    return this.#dial(from, this.#rig.addressOf(key), lasting, true);
+  }
+
+  join(room: number): Member {
+    const member = this.#rig.joinRoom(room);
+    this.members.push(member);
+    return member;
+  }
+
+  async visit({ browser, visits }: WebSession, path = '/page'): Promise<string | undefined> {
+    const fromMs = this.#rig.deployment.nowMs;
+    const instance = await browser.visit(path);
+    if (instance !== undefined) visits.push({ instance, fromMs, toMs: this.#rig.deployment.nowMs });
+    return instance;
+  }
+
+  legsOf({ callId }: TrackedCall): Leg[] {
+    const legs: Leg[] = [];
+    for (const party of this.#rig.parties) {
+      for (const dialog of party.agent.received)
+        if (dialog.callId === callId) legs.push({ party, dialog });
+    }
+    return legs;
+  }
+
+  /** Whether the server that placed a call has crashed since. */
+  isOrphan({ from, atMs }: TrackedCall): boolean {
+    return this.#nemesis.during(serverEnds, atMs, Infinity).some(({ server }) => server === from);
+  }
+
+  /** Makes the caller cancel or hang up. */
+  end(tracked: TrackedCall): void {
+    if (this.isOrphan(tracked)) return;
+    tracked.call.cancel();
+    for (const dialog of tracked.call.dialogs.values()) dialog.hangUp();
+  }
+
+  /** Closes all connections, and makes all callers end their calls. */
+  stop(): void {
+    for (const member of this.members) member.leave();
+    for (const tracked of this.calls) this.end(tracked);
+  }
+
+  #roomCall(room: number, plot: Plot): () => Promise<void> {
+    const from = this.#dice.pick(this.#callers);
+    return () => this.#play(from, this.#rooms[room]!, plot, true);
+  }
+
+  #anyCall(): () => Promise<void> {
+    const dice = this.#dice;
+    const plot: Plot = {
+      ringMs: dice.chance(0.25) ? Infinity : dice.between(0, 2_500),
+      forMs: dice.chance(0.15) ? Infinity : dice.between(200, shortCallMsMax),
+      actor: dice.pick(['caller', 'callee'] as const),
+      hasReInvite: dice.chance(0.3),
+    };
+    const [from, subscriber] = [dice.pick(this.#callers), dice.pick(this.subscribers)];
+    const [outgoing, single] = [dice.pick(this.#outgoing), this.#rig.inside(callee)];
+    const toRoom = this.#roomCall(dice.pick(rooms.all), plot);
+    return dice.pick([
+      ...[toRoom, toRoom, toRoom, toRoom],
+      () => this.#play(from, single, plot, true),
+      () => this.#play(from, subscriber.address, plot, true),
+      () => this.#play(subscriber.binding.registrar, subscriber.binding, plot, false),
+      () => this.#play(...outgoing, plot, false),
+    ]);
+  }
+
+  #dial(from: Party, target: Target, { ringMs }: Plot, isIncoming: boolean): TrackedCall {
+    const { deployment, plan } = this.#rig;
+    const headers = [...(target.headers ?? []), `X-Ring-Ms: ${ringMs}`];
+    const placed = this.#rig.dial(from, { ...target, headers });
+    const key = isIncoming && plan.hasKeyRule ? target.user : undefined;
+    const tracked = { ...placed, callId: placed.call.callId, atMs: deployment.nowMs, key };
+    this.calls.push(tracked);
+    return tracked;
+  }
+
+  async #play(from: Party, target: Target, plot: Plot, isIncoming: boolean): Promise<void> {
+    if (this.#isStopped(from)) return;
+    const tracked = this.#dial(from, target, plot, isIncoming);
+    /** Waits, and returns the established dialog of the acting party, if it has one. */
+    const dialogAfter = async (delayMs: number): Promise<Dialog | undefined> => {
+      await this.#rig.pass(delayMs);
+      const own = [...tracked.call.dialogs.values()].map((dialog) => ({ party: from, dialog }));
+      const legs = plot.actor === 'caller' ? own : this.legsOf(tracked);
+      const { party = from, dialog } = legs.find((it) => it.dialog.state === 'established') ?? {};
+      while (this.#isStopped(party)) await this.#rig.pass(100);
+      return dialog?.state === 'established' ? dialog : undefined;
+    };
+    const halfMs = Math.min(plot.forMs, shortCallMsMax) / 2;
+    const midway = await dialogAfter(halfMs);
+    if (midway !== undefined && plot.hasReInvite) this.#rig.sendInDialog(midway, 'INVITE');
+    if (plot.forMs === Infinity) return;
+    const dialog = await dialogAfter(halfMs);
+    if (dialog === undefined) this.end(tracked);
+    else dialog.hangUp();
+  }
+
+  async #register(subscriber: Subscriber): Promise<void> {
+    const rig = this.#rig;
+    const { address, binding, isInDoubt } = subscriber;
+    if (isInDoubt) return;
+    const sentAtMs = rig.deployment.nowMs;
+    const request = rig.sendRegister(binding.phone, address);
+    subscriber.isInDoubt = true;
+    await rig.deployment.until(() => request.status !== undefined, shortCallMsMax);
+    if (request.status !== 200) return;
+    subscriber.binding = rig.bindingOf(binding.phone, address);
+    subscriber.registeredAtMs = sentAtMs;
+    subscriber.isInDoubt = false;
+  }
+
+  #isStopped(party: Party): boolean {
+    const stops = this.#nemesis.during([...serverEnds, 'server-pause']);
+    return stops.some(({ server, toMs }) => server === party && toMs === Infinity);
+  }
+}
