@@ -155,13 +155,14 @@ export class InstanceRouter {
     const { message, arrival } = request;
     const acceptedBy = deliver(request, decision, options, rejectersOf(request, tools.table));
     this.#reportMissedBye(request, acceptedBy);
-    if (typeof acceptedBy !== 'string') return this.#reject(request, acceptedBy);
+    // Only the instance of its INVITE can serve a CANCEL, so it waits for that instance, and does not move the INVITE.
+    const isBound = message.method === 'CANCEL' && decision.known !== undefined;
+    if (typeof acceptedBy !== 'string')
+      return this.#reject(request, isBound ? waitForInstance : acceptedBy);
 
     const isInvite = message.method === 'INVITE';
     if (isInvite) divertedInvites.delivered(request, decision, acceptedBy);
-    // A CANCEL that fails over does not move its INVITE.
-    if (message.method !== 'CANCEL' || decision.known === undefined)
-      directory.remember(request, decision, acceptedBy);
+    if (!isBound) directory.remember(request, decision, acceptedBy);
     if (isInvite) divertedInvites.reportConflicts(decision.transaction);
     trackDelivery(request, decision, acceptedBy, tools);
     if (decision.located.spilledFrom !== undefined) {

@@ -65,6 +65,18 @@ describe('a CANCEL ends its call', () => {
     });
   }
 
+  it('when its instance returns, although no other instance was left meanwhile', () => {
+    const site = siteWithLocalServers(2);
+    const { cluster } = site;
+    const calls = ring(site, 'TCP');
+    cluster.disable('p1');
+    cluster.divide(['p2'], 9_000, 3_000);
+    cluster.clock.run(4_000);
+    for (const call of calls) call.cancel();
+    cluster.clock.run(15_000);
+    assert.deepEqual(endsOf([site.servers.get('p2')!]), new Set(['cancel']));
+  });
+
   it("at a phone whose connection is at a peer that the server's peer briefly cannot reach", () => {
     const site = siteWith({});
     const { clock } = site.cluster;
