@@ -132,7 +132,7 @@ const exceptions: readonly Exception[] = [
         ),
   },
   {
-    // A header of the INVITE selected the pool, and the peers that knew the transaction had ended or were cut off. No
+    // A header of the INVITE selected the pool, and the peers that knew the transaction had ended or were out of reach. No
     // peer can tell the pool of the CANCEL, and it must not reach other tenants.
     name: 'pool-of-cancel-unknown',
     kinds: ['left-ringing'],
@@ -141,7 +141,7 @@ const exceptions: readonly Exception[] = [
       method === 'CANCEL' &&
       call!.from.role !== 'server' &&
       nemesis
-        .during([...peerEnds, 'partition'], call!.atMs, toMs)
+        .during([...peerEnds, 'pause', 'partition'], call!.atMs, toMs)
         .some(
           ({ kind, peers: [peer = ''] }) =>
             kind === 'partition' || insight.hasHandled(peer, call!.callId, 0, toMs),
