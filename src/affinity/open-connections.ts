@@ -144,8 +144,8 @@ export class OpenConnections {
     if (digest === '') return;
     if (failedOverFrom !== undefined) {
       room.failedOverFrom = failedOverFrom;
-      const mayReturn = !this.#failedOver.has(room) && this.#parts.mayServeHttp(failedOverFrom);
-      if (mayReturn) this.#failedOver.set(room, nowMs + connectionLimits.returnMs);
+      if (!this.#failedOver.has(room))
+        this.#failedOver.set(room, nowMs + connectionLimits.returnMs);
     }
     this.review(digest);
   }
@@ -159,7 +159,8 @@ export class OpenConnections {
   #expire(nowMs: number): void {
     const { counters } = this.#parts;
     for (const [room, atMs] of this.#failedOver) {
-      if (nowMs < atMs) continue;
+      // An instance serves HTTP again when its peer has returned.
+      if (nowMs < atMs || !this.#parts.mayServeHttp(room.failedOverFrom ?? '')) continue;
       this.#failedOver.delete(room);
       room.failedOverFrom = undefined;
       this.review(room.digest);

@@ -73,6 +73,10 @@ export class Dialogs {
     return this.#challenged?.has(this.#parts.clock.now(), name) === true;
   }
 
+  knows(callId: string): boolean {
+    return this.#get(callName(callId)) !== undefined;
+  }
+
   /** Returns up to `count` calls, the oldest first. */
   oldest(count: number): ListedCall[] {
     const { calls, clock } = this.#parts;

@@ -145,9 +145,11 @@ export class DirectUpstreams {
   }
 
   #update(members: readonly AnnouncedMember[]): void {
-    const { self, instance, isDisabled } = this.#options;
+    const { self, instance, isDisabled, hasEnded } = this.#options;
     const here = members.find(({ name }) => name === self)?.address;
-    const withWorkers = new Set(members.filter(isLivingWorker).map(instanceNameOf));
+    const withWorkers = new Set(
+      members.filter((it) => isLivingWorker(it) && !hasEnded(it.name)).map(instanceNameOf),
+    );
     const others = members.filter(
       (member) =>
         member.name !== self &&

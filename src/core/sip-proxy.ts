@@ -233,7 +233,9 @@ export class SipProxy implements ApplicationOutlet {
   /** Receives, from another peer, a rewritten response for the local application. */
   receiveForApplication(message: Buffer): void {
     const parsed = parseSipMessage(message);
-    if (parsed.ok && this.#respondLocally(message, parsed.message)) return;
+    // A peer that shares tables has recorded the response already.
+    const isOwn = !sharesTables(this.#node.view());
+    if (parsed.ok && this.#respondLocally(message, parsed.message, isOwn)) return;
     this.#world.counters.count('sip_drops', 'application-lost');
   }
 
@@ -365,12 +367,13 @@ export class SipProxy implements ApplicationOutlet {
       isExpected: (instance) => upstreams.isExpected(instance),
       relayResponse: (peer, message) =>
         links.sendSipResponse(peer, message) || this.detours.sendResponse(peer, message),
-      deliverResponse: (instance, message, response) => {
-        if (instance === view().instance) return this.#respondLocally(message, response);
+      deliverResponse: (instance, message, response, isFailedOver = false) => {
+        if (instance === view().instance)
+          return this.#respondLocally(message, response, !isFailedOver);
+        if (!isFailedOver) tracking.observe(instance, response, 'to');
         if (view().instances.get(instance)?.isServer !== true) {
           return peersOf(instance).some((peer) => links.sendToApplication(peer, message));
         }
-        tracking.observe(instance, response, 'to');
         return sipServers?.deliverResponse(instance, this.#sanitized(message, response)) === true;
       },
       answer: (flow, target, response) => {
@@ -433,30 +436,25 @@ export class SipProxy implements ApplicationOutlet {
     return isDelivered;
   }
 
-  #respondLocally(message: Buffer, response: SipMessage): boolean {
-    this.#node.dialogs.observe(response, 'to');
+  /** @param isOwn false if the response may have failed over from another instance, so that it must begin no call */
+  #respondLocally(message: Buffer, response: SipMessage, isOwn: boolean): boolean {
+    const { dialogs } = this.#node;
+    if (isOwn || dialogs.knows(response.callId)) dialogs.observe(response, 'to');
     return this.#world.application.deliverResponse(this.#sanitized(message, response));
   }
 
   /** Sends a response on the flow on which an application sent the request. */
   #respondOnFlow(flow: string, target: ResponseTarget, response: SipMessage): void {
     const { application, sipServers } = this.#world;
-    const instance = this.#sender(this.#serverAt(target));
+    // Another peer's server sends through this one if it has a floating address, or has adopted that server before.
+    const { applications } = this.#node.view();
+    const instance = this.#sender(applications.get(formatHostPort(target.address, target.port)));
     if (instance !== undefined) this.#observe(instance, response, 'to');
     const message = this.#sanitized(target.message, response);
     const final = message === target.message ? target : { ...target, message };
     // A peer with an embedded module may also be the outbound proxy of remote servers.
     if (flow === moduleFlow || sipServers === undefined) application.answer(flow, final);
     else sipServers.answer(flow, final);
-  }
-
-  /** Returns the instance of the server to which a response goes. Undefined stands for the local instance. */
-  #serverAt({ address, port }: ResponseTarget): string | undefined {
-    const { applications, instances } = this.#node.view();
-    const name = applications.get(formatHostPort(address, port));
-    if (name === undefined || instances.get(name)?.isServer === true) return name;
-    // Only a floating address makes the servers of other live peers send through this one.
-    return this.#node.floating === undefined ? undefined : name;
   }
 
   #observe(instance: string, message: SipMessage, direction: Direction): void {

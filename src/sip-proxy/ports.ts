@@ -66,8 +66,14 @@ export interface PipelinePorts extends Messenger {
    * Sends a rewritten response to the application of an instance. Returns false if nothing was sent.
    *
    * @param response the parsed response as it was received
+   * @param isFailedOver the request came from another instance, which is gone
    */
-  deliverResponse(instance: string, message: Buffer, response: SipMessage): boolean;
+  deliverResponse(
+    instance: string,
+    message: Buffer,
+    response: SipMessage,
+    isFailedOver?: boolean,
+  ): boolean;
   /**
    * Sends a response on one of this peer's flows, to the client or application whose request arrived on it.
    *

@@ -205,7 +205,8 @@ function giveToFailoverTarget(popped: Popped, stamp: Stamp, options: PipelineOpt
   return [located.instance ?? '', ...successorsOf(located, view)].some((name) => {
     const instance = view.instances.get(name);
     if (instance === undefined || name === stamp.beroute) return false;
-    if (!ports.deliverResponse(name, renamed(popped, instance), popped.response)) return false;
+    if (!ports.deliverResponse(name, renamed(popped, instance), popped.response, true))
+      return false;
     counters.count('sip_responses', 'failed-over');
     return true;
   });

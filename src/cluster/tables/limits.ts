@@ -20,6 +20,8 @@ export const tableLimits = {
   shardsPerFrame: 8,
   /** The interval at which entries expire, and at which a handover without an acknowledgement is repeated. */
   sweepMs: 1_000,
+  /** The time for which a peer keeps an acknowledged entry, in case the keeper dies before it has passed it on. */
+  acknowledgedMs: 10_000,
   /** The number of entries of one table that each sweep checks for expiry. */
   sweepEntries: 20_000,
   /** The time for which a tombstone is kept. It covers the retransmissions of a SIP transaction (RFC 3261 timer B). */

@@ -17,6 +17,8 @@ export interface Entry<Value = unknown> {
   changedAtMs: number;
   /** Counts the changes at this peer, so that an acknowledgement can be matched with the state that was sent. */
   changes: number;
+  /** In a shard that this peer does not keep, the time at which a keeper acknowledged the present state. */
+  acknowledgedAtMs: number | undefined;
   /** The entry's part of its bucket's digest; 0 if it has none yet. */
   hash: number;
   /** The index of the entry's bucket; -1 until it is needed. */

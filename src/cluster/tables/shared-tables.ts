@@ -117,7 +117,10 @@ export class SharedTables {
   /** Lists the instances for which this peer has entries that no keeper has acknowledged yet. */
   unacknowledgedInstances(): string[] {
     return [...this.#shards.values()]
-      .filter((it) => isInstanceShard(it.name) && it.keptSinceMs === undefined && !it.isEmpty)
+      .filter((it) => isInstanceShard(it.name) && it.keptSinceMs === undefined)
+      .filter((it) =>
+        [...it.entries()].some(({ acknowledgedAtMs }) => acknowledgedAtMs === undefined),
+      )
       .map(({ name }) => name);
   }
 
@@ -130,6 +133,7 @@ export class SharedTables {
     this.#placement = new Placement([self, ...others]);
     this.#placedAtMs = clock.now();
     this.#neighbours = this.#placement.neighboursOf(self.name);
+    this.#sync.doubt(() => true);
     for (const shard of [...this.#shards.values()]) {
       const isKept = this.keeps(shard.name);
       if (isKept === (shard.keptSinceMs !== undefined)) continue;
@@ -143,6 +147,7 @@ export class SharedTables {
 
   /** Must be called when a link has come up, because the other peer may have restarted or missed changes. */
   peerUp(peer: string): void {
+    this.#sync.doubt((shard) => this.keepersOf(shard).includes(peer));
     // If all peers compared at once, a new peer would receive the global shard from each of them.
     if (this.#neighbours.includes(peer)) this.#sync.compare(peer);
     else this.#linked.add(peer);
@@ -159,12 +164,12 @@ export class SharedTables {
     }
   }
 
-  /** Returns the live entries that this peer stores, as JSON by shard and entry name. */
+  /** Returns the live entries that this peer keeps or still has to hand over, as JSON by shard and entry name. */
   snapshot(): Map<string, Map<string, string>> {
     const liveOf = (shard: Shard): Map<string, string> =>
       new Map(
         [...shard.entries()]
-          .filter(({ isLive }) => isLive)
+          .filter(({ isLive, acknowledgedAtMs }) => isLive && acknowledgedAtMs === undefined)
           .map(({ table, key, value }) => [`${table} ${key}`, JSON.stringify(value)]),
       );
     const all = Array.from(this.#shards, ([name, shard]) => [name, liveOf(shard)] as const);

@@ -96,22 +96,36 @@ export class TableSync {
     if (outbox !== undefined) outbox.isTotalsDue = true;
   }
 
-  /** Sends the entries of shards that this peer does not keep to their keepers again, unless they are in transit. */
+  /**
+   * Sends the entries of shards that this peer does not keep to their keepers again, unless they are in transit or
+   * acknowledged, and removes those that were acknowledged long enough ago.
+   */
   handOver(): void {
-    const { shards, keepersOf, clock } = this.#parts;
+    const { shards, keepersOf, clock, remove } = this.#parts;
     const inTransit = new Set<Entry>();
     for (const [number, { atMs, entries }] of this.#offers) {
       if (clock.now() - atMs >= tableLimits.sweepMs / 2) this.#offers.delete(number);
       else for (const [entry] of entries) inTransit.add(entry);
     }
     this.#handovers++;
+    const safeBeforeMs = clock.now() - tableLimits.acknowledgedMs;
     for (const shard of shards.values()) {
       if (shard.keptSinceMs !== undefined) continue;
-      for (const peer of keepersOf(shard.name)) {
-        const backlog = this.#outboxOf(peer, 0)?.backlog;
-        if (backlog === undefined || backlog.size > 0) continue;
-        for (const entry of shard.entries()) if (!inTransit.has(entry)) backlog.add(entry);
+      const due: Entry[] = [];
+      for (const entry of shard.entries()) {
+        if (entry.acknowledgedAtMs === undefined) {
+          if (!inTransit.has(entry)) due.push(entry);
+        } else if (entry.acknowledgedAtMs <= safeBeforeMs) remove(entry);
       }
+      if (due.length > 0) for (const peer of keepersOf(shard.name)) this.#offer(peer, due);
+    }
+  }
+
+  /** Makes the next handover repeat the acknowledged entries of the selected shards, because a keeper may have died. */
+  doubt(isSelected: (shard: string) => boolean): void {
+    for (const shard of this.#parts.shards.values()) {
+      if (shard.keptSinceMs !== undefined || !isSelected(shard.name)) continue;
+      for (const entry of shard.entries()) entry.acknowledgedAtMs = undefined;
     }
   }
 
@@ -132,10 +146,17 @@ export class TableSync {
     this.#timer.stop();
   }
 
+  /** A long backlog is sent first, because it may already contain these entries. */
+  #offer(peer: string, entries: readonly Entry[]): void {
+    const backlog = this.#outboxOf(peer, 0)?.backlog;
+    if (backlog !== undefined && backlog.size < tableLimits.sweepEntries)
+      for (const entry of entries) backlog.add(entry);
+  }
+
   #acknowledged(number: number): void {
     for (const [entry, changes] of this.#offers.get(number)?.entries ?? []) {
       if (entry.changes === changes && entry.shard.keptSinceMs === undefined)
-        this.#parts.remove(entry);
+        entry.acknowledgedAtMs = this.#parts.clock.now();
     }
     this.#offers.delete(number);
   }

@@ -116,6 +116,7 @@ export class SharedTable<Value> {
     entry.value = value;
     entry.changedAtMs = Math.max(entry.changedAtMs, state.changedAtMs);
     entry.changes++;
+    entry.acknowledgedAtMs = undefined;
     shard.changed(entry);
     this.#report(entry, isLive ? value : undefined, before);
     this.#enforceLimit();
@@ -208,6 +209,7 @@ export class SharedTable<Value> {
       isLive: false,
       changedAtMs: -Infinity,
       changes: 0,
+      acknowledgedAtMs: undefined,
       hash: 0,
       bucket: -1,
     };

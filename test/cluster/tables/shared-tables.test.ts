@@ -80,6 +80,20 @@ describe('the shared tables', () => {
       assertContent(site, expected);
     });
 
+  it('keep an entry whose only keeper has died after acknowledging it', () => {
+    const site = peersNamed(12);
+    const writer = [...site.peers.values()].find(({ tables }) => !tables.keeps('s1'))!;
+    site.delaysOf = (text) => (text.includes('"offer"') || text.includes('"acks"') ? [1] : []);
+    writer.table.set('s1', 'k', 'v');
+    site.clock.run(500);
+    const informed = site.keepersOf('s1').filter(({ table }) => table.sizeOf('s1') > 0);
+    assert.deepEqual([informed.length, writer.tables.unacknowledgedInstances()], [1, []]);
+    site.kill(informed[0]!.name);
+    site.delaysOf = () => [1];
+    site.clock.run(3_000);
+    assertContent(site, new Map([['s1 k', 'v']]));
+  });
+
   it('do not let a peer that was away for long bring a deleted entry back', () => {
     const site = peersNamed(3);
     site.peer('p1').table.set('s1', 'k', 'v');
