@@ -202,7 +202,10 @@ function isFromRule(reason: Envelope['reason']): boolean {
 }
 
 /** Returns the digest of the routing key that a rule or plug-in gave an INVITE, or an empty string if it has none. */
-export function ruleKeyOf({ keyDigest, reason }: Envelope, callId: string): KeyDigest {
+export function ruleKeyOf(
+  { keyDigest, reason }: Pick<Envelope, 'keyDigest' | 'reason'>,
+  callId: string,
+): KeyDigest {
   if (reason === 'fallback' || isFreeChoice(reason)) return noDigest;
   if (reason === 'rule' || reason === 'plugin' || reason === 'claim') return keyDigest;
   // Stamps and directory entries do not record where their routing key came from, so it may be the fallback key.

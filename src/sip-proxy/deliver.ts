@@ -1,3 +1,5 @@
+import { sharesTables } from '../affinity/key-overrides.ts';
+import { ruleKeyOf } from '../affinity/keys-in-use.ts';
 import { assignmentKey, type Rejection, type SipMessage } from '../sip/index.ts';
 import { mayServe, workersOf, type ClusterView, type InstanceView } from '../cluster/view/index.ts';
 import { followsAnother } from './classify.ts';
@@ -58,14 +60,15 @@ export function deliver(
 function isWorthWaiting(
   { message }: SipRequest,
   { located }: SipRoute,
-  { ports }: PipelineOptions,
+  { ports, view }: PipelineOptions,
 ): boolean {
-  const { instance = '', isNew, reason } = located;
+  const { instance = '', isNew } = located;
   if (isNew) return false;
   if (ports.isSilent(instance) || ports.linkTo(instance) === 'congested') return true;
-  // An INVITE that may have been delivered does not wait for an adoption: a server treats a copy that arrives through
-  // another peer as a loop (RFC 3261 section 8.2.2.2).
-  const mayWait = message.toTag !== undefined || message.method === 'CANCEL' || reason === 'claim';
+  // A server may treat a copy of an INVITE that arrives through another peer as a loop (RFC 3261 section 8.2.2.2). Only
+  // a call with a routing key therefore waits for an adoption, because it would split its conference otherwise.
+  const isKeyed = sharesTables(view()) && ruleKeyOf(located, message.callId) !== '';
+  const mayWait = message.toTag !== undefined || message.method === 'CANCEL' || isKeyed;
   return mayWait && ports.isExpected(instance);
 }
 

@@ -325,9 +325,17 @@ export class SimulatedLinks {
   }
 
   #carryHop(hop: Hop, arrive: (end: LinkEnd) => void): boolean {
-    const isSent = this.#carry(hop.from, hop.to, arrive, () => {
+    const lost = (): void => {
       hop.fate = 'lost';
-    });
+    };
+    // The frames of the tables draw no random number, so that a seed gives the same calls however many there are.
+    const isSent = this.#carry(
+      hop.from,
+      hop.to,
+      arrive,
+      lost,
+      hop.word === 'tables' ? 0.5 : undefined,
+    );
     if (!isSent) hop.fate = 'refused';
     return isSent;
   }
@@ -336,7 +344,13 @@ export class SimulatedLinks {
    * Delivers a frame from one peer to another over the simulated link.
    * @param lost called if the frame was sent but does not arrive
    */
-  #carry(from: string, to: string, arrive: (end: LinkEnd) => void, lost: () => void): boolean {
+  #carry(
+    from: string,
+    to: string,
+    arrive: (end: LinkEnd) => void,
+    lost: () => void,
+    jitterMs?: number,
+  ): boolean {
     const { clock, random } = this.#options;
     const direction = `${from}>${to}`;
     const end = this.#ends.get(to);
@@ -347,7 +361,7 @@ export class SimulatedLinks {
     const sender = this.#ends.get(from);
     const delayMs = this.#delaysMs.get(direction) ?? 0;
     const atMs = Math.max(
-      clock.nowMs + delayMs + 0.1 + random(),
+      clock.nowMs + delayMs + 0.1 + (jitterMs ?? random()),
       this.#arrivals.get(direction) ?? 0,
     );
     this.#arrivals.set(direction, atMs);

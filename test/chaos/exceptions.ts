@@ -103,6 +103,29 @@ const exceptions: readonly Exception[] = [
           .receivers.some(({ name }) => name === instance)),
   },
   {
+    // An outgoing call was answered after its server had crashed. It counts until the callee gives up waiting for the ACK.
+    name: 'answer-to-crashed-server',
+    kinds: ['count-too-high'],
+    covers: ({ instance, call }, { rig, nemesis }) =>
+      call?.from.name === instance &&
+      call.call.status === undefined &&
+      rig.deployment.nowMs < call.atMs + 2 * transactionLimits.timeoutMs &&
+      nemesis.during(serverEnds, call.atMs, Infinity).some((it) => it.server?.name === instance),
+  },
+  {
+    // A peer that started during a partition knew nothing of the instance at which the call rang.
+    name: 'started-in-partition',
+    kinds: ['left-ringing'],
+    covers: ({ call, fromMs, toMs }, { nemesis, insight }) =>
+      nemesis
+        .during(['partition'], fromMs, toMs)
+        .some((partition) =>
+          nemesis
+            .during(peerEnds, partition.fromMs, toMs)
+            .some(({ peers: [peer = ''] }) => insight.hasHandled(peer, call!.callId, fromMs, toMs)),
+        ),
+  },
+  {
     // The TCP, TLS or WebSocket connection of the call ended with its peer, and with it the requests in flight.
     name: 'connection-lost',
     kinds: ['bye-missed', 'left-ringing'],

@@ -10,7 +10,7 @@ import type { ServerCall } from './server-calls.ts';
 export interface Insight {
   /** Whether any peer had declared an instance down at some time of a period. */
   wasDeclaredDown(instance: string, fromMs: number, toMs: number): boolean;
-  /** Whether a message of a peer met the closed port of a server at some time of a period. */
+  /** Whether a peer that had reached a server before found its port closed at some time of a period. */
   wasRefused(instance: string, fromMs: number, toMs: number): boolean;
   /** Whether a peer sent the INVITE of a call to a server, which need not have received it. */
   wasInvited(instance: string, callId: string): boolean;
@@ -42,6 +42,7 @@ export class SimulatorInsight implements Insight {
   readonly #deployment: SimulatedDeployment;
   /** The times at which each instance was down in the view of some process. */
   readonly #downAtMs = new Map<string, number[]>();
+  readonly #closedAt: (readonly [instance: string, atMs: number])[] = [];
   readonly #keepers: ReadonlyMap<string, readonly string[]>;
 
   constructor(deployment: SimulatedDeployment) {
@@ -59,10 +60,8 @@ export class SimulatorInsight implements Insight {
   }
 
   wasRefused(instance: string, fromMs: number, toMs: number): boolean {
-    const { servers, cluster } = this.#deployment.site;
-    const port = `${servers.get(instance)!.address} (UDP)`;
-    return cluster.trace.hops.some(
-      ({ to, fate, atMs }) => to === port && fate === 'refused' && fromMs <= atMs && atMs <= toMs,
+    return this.#closedAt.some(
+      ([name, atMs]) => name === instance && fromMs <= atMs && atMs <= toMs,
     );
   }
 
@@ -121,6 +120,8 @@ export class SimulatorInsight implements Insight {
     const { site, servers, nowMs } = this.#deployment;
     const serving = site.cluster.running.filter((it) => !it.isStill && it.core.life.hasJoined);
     for (const { name } of servers) {
+      if (serving.some(({ core }) => core.world.sipServers?.closedPortOf(name) === 'was-open'))
+        this.#closedAt.push([name, nowMs]);
       const isDown = serving.some(({ view }) => {
         const { status = 'disabled', health } = view.instances.get(name) ?? {};
         return status === 'disabled' || status === 'joining' || health === 'gone';

@@ -30,27 +30,6 @@ const knownFaults: readonly KnownFault[] = [
     applies: (row, scenario) => isSprayed(row) && scenario === 'hot-key',
     message: /with other routing keys were rejected|^the percentage of other calls/u,
   },
-  {
-    name: 'the outgoing calls of remote servers are not counted',
-    applies: ({ instances }, scenario) =>
-      instances === 'remote' && ['outgoing-call', 're-invite'].includes(scenario),
-    message: /^the overview counts \d+ calls at s\d/u,
-  },
-  {
-    name: 'a second worker process counts a call whose re-INVITE or retransmission it delivers, and misses its end',
-    applies: (row, scenario) =>
-      row.instances === 'sidecar' &&
-      row.workers === '2' &&
-      (scenario === 're-invite' || isSprayed(row)),
-    message:
-      /^the overview (still )?counts \d+ calls|still has holds|^a routing key stayed at the draining/u,
-  },
-  {
-    name: 'a worker process whose server is down does not learn of the BYEs that fail over',
-    applies: ({ instances, workers }, scenario) =>
-      instances === 'sidecar' && workers === '2' && scenario === 'server-dies',
-    message: /^the overview still counts \d+ calls/u,
-  },
 ];
 
 const seen = new Set<KnownFault>();

@@ -183,7 +183,7 @@ describe('the count of a remote server', () => {
 
   it('is known to be incomplete after all its keepers have failed together, until the server restarts', () => {
     const site = new Site('remote', 10);
-    site.run(5_000);
+    site.run(15_000);
     for (const name of site.simulation.running[0]!.core.tables.keepersOf('s1'))
       site.simulation.kill(name, 'process', 1_000);
     site.run(60_000);

@@ -182,7 +182,7 @@ describe('A request in a dialog without its route set', () => {
     const application = `${other.view.instances.get(other.name)!.applications[0]}`;
     const [address = '', port] = application.split(':');
     // Both ends have seen the INVITE.
-    other.dialogs.request(home.served[0]!.message, 0);
+    other.dialogs.observe(home.served[0]!.message, 'to');
     const source = { transport: 'UDP', address, port: Number(port), flow: 'u0' } as const;
     const { listener } = arrivalOf();
     const uri = 'sip:room@sip.example.net';
@@ -280,7 +280,7 @@ describe('A request that names another call', () => {
       const sentOn = bytes
         .toString()
         .replace('\r\n', '\r\nVia: SIP/2.0/UDP 10.0.0.9;branch=on\r\n');
-      proxy.dialogs.request(parsed(Buffer.from(sentOn)), proxy.nowMs);
+      proxy.dialogs.observe(parsed(Buffer.from(sentOn)), 'from');
       const extra = [`Replaces: ${callId};to-tag=1;from-tag=2`, `X-Room: own room of ${callId}`];
       const owner = peers[0]!.view.ring.owner(digestOf(`own room of ${callId}`));
       assert.equal(peers[1]!.route({ callId: `new-${callId}`, extra }), owner);
@@ -375,7 +375,7 @@ function respond(
     `CSeq: ${message.header('cseq') ?? ''}`,
     'Content-Length: 0',
   ]);
-  owner.dialogs.response(parsed(response), owner.nowMs);
+  owner.dialogs.observe(parsed(response), 'from');
   owner.pipeline.receiveResponse(response);
   return response;
 }

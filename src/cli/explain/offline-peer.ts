@@ -73,6 +73,7 @@ export async function createOfflinePeer(
     links: {
       setPeers: ignore,
       sendNote: ignore,
+      sendTables: () => false,
       isUp: () => true,
       isSilent: () => false,
       isCongested: () => false,
