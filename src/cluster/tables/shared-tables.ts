@@ -194,7 +194,7 @@ export class SharedTables {
   #store([table, shard, key, version, ageMs, value]: WireEntry): boolean {
     if (!this.keeps(shard) || this.#placement.names.length < 2) return false;
     const state = { version, value, changedAtMs: this.#parts.clock.now() - ageMs };
-    this.#tables.get(table)?.apply(this.#shardOf(shard), key, state);
+    this.#tables.get(table)?.receive(this.#shardOf(shard), key, state);
     return true;
   }
 

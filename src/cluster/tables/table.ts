@@ -102,6 +102,16 @@ export class SharedTable<Value> {
     this.#write(shardOf(shard), key, { version: 0, value, changedAtMs: now() }, isUrgent);
   }
 
+  /**
+   * Applies a state from another peer. An entry that has expired here is not taken back from a keeper whose sweep has
+   * not reached it yet, because the keepers of a large table would return it to each other for ever.
+   */
+  receive(shard: Shard, key: string, state: EntryState<Value>): void {
+    const lifeMs = state.value === null ? 0 : this.#definition.lifeMs(state.value);
+    const hasExpired = lifeMs > 0 && this.#host.now() - state.changedAtMs >= lifeMs;
+    if (!hasExpired || this.#find(shard, key) !== undefined) this.apply(shard, key, state);
+  }
+
   /** Applies a state that was written here or elsewhere. Returns the entry if it has changed. */
   apply(shard: Shard, key: string, state: EntryState<Value>): Entry | undefined {
     const known = this.#find(shard, key);

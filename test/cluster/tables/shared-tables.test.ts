@@ -121,6 +121,28 @@ describe('the shared tables', () => {
     assertContent(site, new Map());
   });
 
+  it('do not return an expired entry to a keeper whose sweep has reached it first', () => {
+    const site = new TablePeers();
+    const limit = { entriesMax: Infinity, onEvicted: () => undefined };
+    const start = (name: string) =>
+      site.start(name).tables.define<number>({ name: 'm', ...limit, lifeMs: (it) => it });
+    const tables = [start('p1')];
+    const lasting = 5 * tableLimits.sweepEntries;
+    for (let at = 0; at < lasting; at++) {
+      if (at % 10_000 === 0) tables[0]!.merge('s1', `short-${at}`, 10_000);
+      tables[0]!.merge('s1', `long-${at}`, site.lifeMs);
+    }
+    for (const name of ['p2', 'p3']) {
+      site.clock.run(2_300);
+      tables.push(start(name));
+    }
+    site.clock.run(20_000);
+    assert.deepEqual(
+      tables.map((table) => table.sizeOf('s1')),
+      [lasting, lasting, lasting],
+    );
+  });
+
   it('evict the oldest entry of the largest shard at all peers, and then stay quiet', () => {
     const site = new TablePeers();
     site.entriesMax = 4;
