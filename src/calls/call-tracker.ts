@@ -111,8 +111,9 @@ export class CallTracker {
 
   /** Ends a call of which nothing was seen after its server's port was closed. */
   #endIfLost(instance: string, name: string, call: Call): void {
-    const restartAgeMs = this.history.restartAgeMs(instance);
-    if (restartAgeMs < Infinity && this.#calls.ageMs(instance, name) > restartAgeMs)
+    const [, , , beganUnixMs, refreshedUnixMs] = call;
+    const ageMs = this.#calls.ageMs(instance, name);
+    if (this.history.precedesRestart(instance, ageMs, Math.max(beganUnixMs, refreshedUnixMs)))
       this.#calls.merge(instance, name, withLegs(advanced(call, 'over')), false);
   }
 }

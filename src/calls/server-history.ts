@@ -1,5 +1,6 @@
 import type { Counters } from '../base/counters.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../cluster/tables/index.ts';
+import { transactionLimits } from '../sip/limits.ts';
 import { dialogLimits } from './limits.ts';
 
 export interface ServerHistoryParts {
@@ -58,9 +59,15 @@ export class ServerHistory {
     if (this.#events.get(globalShard, instance) === undefined) this.#write(globalShard, instance);
   }
 
-  /** Returns the time since the port of an instance was last seen closed, or Infinity. */
-  restartAgeMs(instance: string): number {
-    return this.#events.ageMs(instance, restart);
+  /**
+   * Whether an event happened before the port of an instance was last seen closed. An age omits the time that its frame
+   * was in transit, and a Unix time is only as good as the peer's clock, so both must agree if the ages are close.
+   */
+  precedesRestart(instance: string, ageMs: number, atUnixMs: number): boolean {
+    const restartUnixMs = this.#events.get(instance, restart);
+    if (restartUnixMs === undefined) return false;
+    const leadMs = ageMs - this.#events.ageMs(instance, restart);
+    return leadMs > (atUnixMs > restartUnixMs ? transactionLimits.timeoutMs : 0);
   }
 
   /** Returns the time at which an instance last returned, or 0. Its earlier calls may have ended unseen. */

@@ -181,6 +181,30 @@ describe('the count of a remote server', () => {
     assert.deepEqual(site.countsOf('s1'), [before]);
   });
 
+  it('keeps the calls that began after a restart of which one keeper learns late', () => {
+    const site = new Site('remote', 3);
+    const { simulation } = site;
+    const callThrough = (peer: string) => {
+      const phone = simulation.phone({ proxy: simulation.peer(peer).address });
+      const calls = rooms.map(() => phone.call({ uri: 'sip:answer@example.com' }));
+      for (const call of calls) call.start();
+      return calls;
+    };
+    callThrough('p1');
+    site.run(1_000);
+    simulation.congest('p1', 'p3', 900);
+    simulation.servers.down.add('s1');
+    callThrough('p1');
+    site.run(100);
+    simulation.servers.down.delete('s1');
+    site.run(300);
+    const calls = callThrough('p2');
+    site.run(10_000);
+    const running = site.placesOf(calls).filter((place) => place === 's1').length;
+    assert.ok(running > 0);
+    assert.deepEqual(site.countsOf('s1'), [running]);
+  });
+
   it('is known to be incomplete after all its keepers have failed together, until the server restarts', () => {
     const site = new Site('remote', 10);
     site.run(15_000);
