@@ -122,14 +122,16 @@ export class LevelSwitch {
 
   /** An older peer has joined. Peers that have not seen it yet ignore the announcements, so those are repeated. */
   #fallen(): () => void {
-    const { affinity, tables, instance: own } = this.#parts;
+    const { affinity, tables, name, instance: own } = this.#parts;
     const announcers = this.announcers ?? new Announcers(this.#parts);
     const announce = this.#export(announcers);
     this.announcers = affinity.older = announcers;
     announcers.holds.setPeers(this.#peers);
     // A call's BYE may now pass an older peer, so only the calls of the local instance stay up to date.
+    // Worker processes now add up their counts and pass on only the BYEs of unknown calls, so one of them keeps those.
+    const kept = tables.keepersOf(own)[0] === name ? own : undefined;
     tables.forget(
-      (shard, table) => table !== formerKeysTable && (shard !== own || table !== 'calls'),
+      (shard, table) => table !== formerKeysTable && (shard !== kept || table !== 'calls'),
     );
     affinity.rebuild();
     announce();

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { leaseLimits } from '../../src/affinity/limits.ts';
 import { healthLimits } from '../../src/availability/limits.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
+import { announceLevel } from './announce-level.ts';
 import { keyOptions } from './keys.ts';
 import { Simulation } from './simulation.ts';
 import { RoomClient, RoomServers } from './web-rooms.ts';
@@ -312,6 +313,21 @@ describe('a change of the cluster protocol level', () => {
       assert.deepEqual(site.countsOf(drained), [0]);
       assert.ok(!site.visit().includes(drained));
     });
+
+  it('counts a call once among worker processes, and ends it wherever its BYE passes', () => {
+    const simulation = new Simulation({ seed: 1, peers: 2, workers: 2, sprayer: 'per-packet' });
+    const total = (): number =>
+      simulation.running.reduce((sum, { core }) => sum + core.dialogs.size, 0);
+    const phone = simulation.phone();
+    const calls = rooms.map(() => phone.call({ uri: 'sip:answer@example.com' }));
+    for (const call of calls) call.start();
+    simulation.clock.run(3_000);
+    announceLevel(simulation, 'p2', 4);
+    const before = total();
+    for (const call of calls) call.bye();
+    simulation.clock.run(3_000);
+    assert.deepEqual([before, total()], [calls.length, 0]);
+  });
 
   it('leaves the count of a remote server incomplete if older peers did not count', () => {
     const site = new Site('remote', 4);
