@@ -42,6 +42,11 @@ export type Call = readonly [
   refreshedUnixMs: number,
   /** 1 if the instance has forwarded the INVITE as a proxy, so that the call does not terminate there. */
   isProxied: 0 | 1,
+  /**
+   * The time of the initial INVITE that gave the call its routing key. The latest one wins, because a redirected call
+   * keeps its Call-ID (RFC 3261 section 8.1.3.4). It is 0 for a re-INVITE, which only supplies a missing routing key.
+   */
+  keyedUnixMs: number,
 ];
 
 const idLength = 14;
@@ -69,7 +74,7 @@ export function legOf(kind: LegKind, id: string, stage: Stage): string {
 
 /** Returns a state that contributes nothing but legs. */
 export function withLegs(legs: string): Call {
-  return [legs, noDigest, '', 0, 0, 0];
+  return [legs, noDigest, '', 0, 0, 0, 0];
 }
 
 export function isAnswered([legs]: Call): boolean {
@@ -108,13 +113,15 @@ export function lifeMsOf([legs]: Call): number {
 }
 
 export function mergeCalls(known: Call, other: Call): Call {
+  const isKnownKeyLater = known[6] === other[6] ? known[1] > other[1] : known[6] > other[6];
   const merged: Call = [
     mergeLegs(known[0], other[0]),
-    known[1] > other[1] ? known[1] : other[1],
+    isKnownKeyLater ? known[1] : other[1],
     known[2] > other[2] ? known[2] : other[2],
     Math.min(known[3] || other[3], other[3] || known[3]),
     Math.max(known[4], other[4]),
     known[5] || other[5],
+    Math.max(known[6], other[6]),
   ];
   return merged.every((member, at) => member === known[at]) ? known : merged;
 }

@@ -136,7 +136,7 @@ export class Dialogs {
 
   /** Adds a call that an older peer has reported. Its rejection or any BYE ends it. */
   presume(name: string, invite: string, digest: KeyDigest): void {
-    this.#merge(name, [legOf('i', invite, stages.presumed), digest, '', 0, 0, 0], false);
+    this.#merge(name, [legOf('i', invite, stages.presumed), digest, '', 0, 0, 0, 0], false);
   }
 
   /** Adds an answered call that this instance has taken over from another. */
@@ -157,10 +157,12 @@ export class Dialogs {
     const known = this.#get(name);
     const leg = legOf(kind, inviteOf(message), stages.trying);
     const isEarly = known !== undefined && !isAnswered(known);
-    const isProxied = kind === 'o' && isEarly && stageOf(known, leg) === undefined;
+    const isFurther = isEarly && stageOf(known, leg) === undefined;
+    const isProxied = kind === 'o' && isFurther;
     const digest = envelope === undefined ? noDigest : own(ruleKeyOf(envelope, callId));
+    const isInitial = message.toTag === undefined && (known === undefined || isFurther);
     // The first response follows within moments, and then shares the frame.
-    this.#merge(name, this.#newCall(leg, callId, digest, isProxied), false);
+    this.#merge(name, this.#newCall(leg, callId, { digest, isProxied, isInitial }), false);
   }
 
   #response(message: SipMessage, kind: 'i' | 'o'): void {
@@ -188,7 +190,7 @@ export class Dialogs {
     const nowMs = clock.now();
     if (rung.has(nowMs, leg, this.#instance)) return;
     rung.add(nowMs, leg, this.#instance);
-    this.#merge(name, [leg, noDigest, '', 0, Math.round(clock.unixMs()), 0], false);
+    this.#merge(name, [leg, noDigest, '', 0, Math.round(clock.unixMs()), 0, 0], false);
   }
 
   #answered(name: string, message: SipMessage): void {
@@ -201,7 +203,7 @@ export class Dialogs {
     const leg = mustWait ? legOf('d', dialog, stages.answered) : confirmed;
     const [, , callId, beganUnixMs] = known ?? this.#newCall(leg, message.callId);
     const refreshedUnixMs = mustWait ? 0 : Math.round(this.#parts.clock.unixMs());
-    this.#merge(name, [leg, noDigest, callId, beganUnixMs, refreshedUnixMs, 0], !mustWait);
+    this.#merge(name, [leg, noDigest, callId, beganUnixMs, refreshedUnixMs, 0, 0], !mustWait);
   }
 
   #acknowledged({ callId }: SipMessage): void {
@@ -220,9 +222,15 @@ export class Dialogs {
       this.#merge(name, withLegs(leg), false);
   }
 
-  #newCall(leg: string, callId: string, digest = noDigest, isProxied = false): Call {
+  #newCall(
+    leg: string,
+    callId: string,
+    { digest = noDigest, isProxied = false, isInitial = false } = {},
+  ): Call {
     const text = own(callId.slice(0, dialogLimits.callIdCharactersMax));
-    return [leg, digest, text, Math.round(this.#parts.clock.unixMs()), 0, isProxied ? 1 : 0];
+    const nowUnixMs = Math.round(this.#parts.clock.unixMs());
+    const keyedUnixMs = isInitial && digest !== '' ? nowUnixMs : 0;
+    return [leg, digest, text, nowUnixMs, 0, isProxied ? 1 : 0, keyedUnixMs];
   }
 
   #get(name: string): Call | undefined {

@@ -12,11 +12,12 @@ const leg = fc.oneof(
 );
 const fact = fc.tuple(
   leg.map((parts) => legOf(...parts)),
-  fc.constantFrom('', 'digest'),
+  fc.constantFrom('', 'digest', 'other'),
   fc.constantFrom('', 'call-id'),
   fc.nat(3),
   fc.nat(3),
   fc.constantFrom(0, 1),
+  fc.nat(2),
 ) as fc.Arbitrary<Call>;
 
 describe('the state of a call', () => {

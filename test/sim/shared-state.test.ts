@@ -163,6 +163,30 @@ for (const peers of [3, 10])
     });
   });
 
+describe('a call that is redirected to a conference', () => {
+  it('keeps the routing key of the conference at a draining server', () => {
+    const site = new Site('remote', 5);
+    const redirected = Array.from({ length: 60 }, (_, at) => 100 + at);
+    const phone = site.simulation.phone();
+    const dial = (user: string, prefix: string) => {
+      const calls = redirected.map((room) => {
+        const headers = [`Room-Id: ${prefix}${room}`];
+        return phone.call({ uri: `sip:${user}@example.com`, headers, callId: `call-${room}` });
+      });
+      for (const call of calls) call.start();
+      site.run(1_000);
+      return calls;
+    };
+    dial('busy', 'lobby-');
+    const places = site.placesOf(dial('answer', ''));
+    const atServer = redirected.filter((_, at) => places[at] === 's1');
+    site.drain('s1');
+    const joining = site.call(atServer);
+    site.run(1_000);
+    assert.deepEqual(new Set(site.placesOf(joining)), new Set(['s1']));
+  });
+});
+
 describe('the count of a remote server', () => {
   it('includes the calls that it places, and drops an INVITE that it ignores', () => {
     const site = new Site('remote', 5);
