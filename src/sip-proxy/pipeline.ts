@@ -123,10 +123,22 @@ export class Pipeline {
       const { message } = parsed;
       const isStale = isFromOutside && shedding?.dropsStale(message, 'datagrams') === true;
       if (isStale) return this.#drop('stale');
-      if (instance !== undefined) events.sentBy(instance, message);
-      if (message.isRequest) this.#stages.requests.run(this.#createRequest(message, arrival));
+      const request = message.isRequest ? this.#createRequest(message, arrival) : undefined;
+      const origin = request === undefined ? instance : this.#originOf(request, instance);
+      if (origin !== undefined) events.sentBy(origin, message);
+      if (request !== undefined) this.#stages.requests.run(request);
       else this.#stages.responses.run({ message, arrival, sender: instance });
     });
+  }
+
+  /**
+   * Returns the instance whose calls a request belongs to. The sockets do not identify a remote server that has opened
+   * its own connection, or that sends to a SIP listener, so the request's `sender` then counts.
+   */
+  #originOf({ sender = '', arrival }: SipRequest, instance?: string): string | undefined {
+    const { instance: own, instances } = this.#options.view();
+    const isKnown = instance !== undefined && (instance !== own || arrival.transport === 'UDP');
+    return !isKnown && instances.get(sender)?.isServer === true ? sender : instance;
   }
 
   /**

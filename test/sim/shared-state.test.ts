@@ -206,6 +206,25 @@ describe('the count of a remote server', () => {
     assert.deepEqual(site.countsOf('s1'), [before]);
   });
 
+  it('drops a call whose BYE the server sends on a connection of its own', () => {
+    const site = new Site('remote', 3);
+    const { callId, fromTag, toTag } = site.calls[site.homes.indexOf('s1')]!.responses.at(-1)!;
+    const bye = [
+      'BYE sip:phone@198.51.100.1:5062 SIP/2.0',
+      'Via: SIP/2.0/TCP 10.0.2.1:5080;branch=z9hG4bKbye',
+      `From: <sip:answer@example.com>;tag=${toTag!}`,
+      `To: <sip:phone@example.com>;tag=${fromTag!}`,
+      `Call-ID: ${callId}`,
+      'CSeq: 1 BYE',
+      'Content-Length: 0\r\n\r\n',
+    ].join('\r\n');
+    const { serverSockets, internal: listener } = site.simulation.peer('p1');
+    const source = { transport: 'TCP', address: '10.0.2.1', port: 40_000, flow: 'a1-1' } as const;
+    serverSockets.receiveRequest(Buffer.from(bye), { ...source, listener }, undefined);
+    site.run(1_000);
+    assert.deepEqual(site.countsOf('s1'), [site.callsAt('s1') - 1]);
+  });
+
   it('keeps the calls that began after a restart of which one keeper learns late', () => {
     const site = new Site('remote', 3);
     const { simulation } = site;
