@@ -5,7 +5,7 @@ import type { SipMessage } from '../sip/index.ts';
 import { isFreeChoice, type Envelope } from '../routing/envelope.ts';
 import { own } from '../base/bounded-cache.ts';
 import { ServedResponse } from '../http-proxy/served.ts';
-import { digestOf } from '../routing/routing-key.ts';
+import { digestOf, possibleFallbackKeys } from '../routing/routing-key.ts';
 import { digestWithTag, tagOfDigest } from '../ring/index.ts';
 
 /** The use of one routing key at one instance. */
@@ -204,12 +204,12 @@ function isFromRule(reason: Envelope['reason']): boolean {
 /** Returns the digest of the routing key that a rule or plug-in gave an INVITE, or an empty string if it has none. */
 export function ruleKeyOf(
   { keyDigest, reason }: Pick<Envelope, 'keyDigest' | 'reason'>,
-  callId: string,
+  request: SipMessage,
 ): KeyDigest {
   if (reason === 'fallback' || isFreeChoice(reason)) return noDigest;
   if (reason === 'rule' || reason === 'plugin' || reason === 'claim') return keyDigest;
   // Stamps and directory entries do not record where their routing key came from, so it may be the fallback key.
-  return keyDigest === digestWithTag(digestOf(callId), tagOfDigest(keyDigest))
-    ? noDigest
-    : keyDigest;
+  const isSource = (key: string): boolean =>
+    keyDigest === digestWithTag(digestOf(key), tagOfDigest(keyDigest));
+  return possibleFallbackKeys(request).some(isSource) ? noDigest : keyDigest;
 }

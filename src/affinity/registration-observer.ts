@@ -30,7 +30,7 @@ export class RegistrationObserver {
     const { view, isEnabled } = this.#parts;
     const { instance } = envelope;
     if (!isEnabled() || view().instances.get(instance)?.applications[0] === undefined) return;
-    const keyDigest = ruleKeyOf(envelope, request.callId);
+    const keyDigest = ruleKeyOf(envelope, request);
     if (keyDigest === '') return;
     this.#sent ??= new BoundedCache(registrationLimits.pendingMax);
     this.#sent.set(nameOf(request), { instance: own(instance), keyDigest: own(keyDigest) });

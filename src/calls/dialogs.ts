@@ -159,7 +159,7 @@ export class Dialogs {
     const isEarly = known !== undefined && !isAnswered(known);
     const isFurther = isEarly && stageOf(known, leg) === undefined;
     const isProxied = kind === 'o' && isFurther;
-    const digest = envelope === undefined ? noDigest : own(ruleKeyOf(envelope, callId));
+    const digest = envelope === undefined ? noDigest : own(ruleKeyOf(envelope, message));
     const isInitial = message.toTag === undefined && (known === undefined || isFurther);
     // The first response follows within moments, and then shares the frame.
     this.#merge(name, this.#newCall(leg, callId, { digest, isProxied, isInitial }), false);

@@ -49,7 +49,7 @@ export class RemoteCalls {
   sentTo(instance: string, request: SipMessage, envelope: Envelope): void {
     const isInitial = request.method === 'INVITE' && request.toTag === undefined;
     if ((!isInitial && request.method !== 'BYE') || !this.#parts.isEnabled()) return;
-    const digest = ruleKeyOf(envelope, request.callId);
+    const digest = ruleKeyOf(envelope, request);
     if (digest === '') {
       if (!isInitial) return;
       this.#keyless ??= new RecentNames(leaseLimits.keysMax, transactionLimits.timeoutMs);

@@ -45,7 +45,18 @@ export function fallbackKey(
   level: number,
   about: string = callId,
 ): string {
-  return kind === 'call-id' && level >= featureLevels.callIdKey ? about : `${fromTag}\n${callId}`;
+  return kind === 'call-id' && level >= featureLevels.callIdKey
+    ? about
+    : taggedKey(fromTag, callId);
+}
+
+/** Returns the fallback keys that the call of a request may have. A request of the callee has the tags swapped. */
+export function possibleFallbackKeys({ callId, fromTag = '', toTag = '' }: SipMessage): string[] {
+  return [callId, taggedKey(fromTag, callId), taggedKey(toTag, callId)];
+}
+
+function taggedKey(tag: string, callId: string): string {
+  return `${tag}\n${callId}`;
 }
 
 /**

@@ -67,7 +67,7 @@ function isWorthWaiting(
   if (ports.isSilent(instance) || ports.linkTo(instance) === 'congested') return true;
   // A server may treat a copy of an INVITE that arrives through another peer as a loop (RFC 3261 section 8.2.2.2). Only
   // a call with a routing key therefore waits for an adoption, because it would split its conference otherwise.
-  const isKeyed = sharesTables(view()) && ruleKeyOf(located, message.callId) !== '';
+  const isKeyed = sharesTables(view()) && ruleKeyOf(located, message) !== '';
   const mayWait = message.toTag !== undefined || message.method === 'CANCEL' || isKeyed;
   return mayWait && ports.isExpected(instance);
 }

@@ -187,6 +187,20 @@ describe('a call that is redirected to a conference', () => {
   });
 });
 
+describe('a call without a routing key from a rule', () => {
+  it('is not published after a re-INVITE, even if its From tag was hashed', () => {
+    const sip = { fallbackKey: 'from-tag-and-call-id', algorithm: 'round-robin' };
+    const { simulation } = new Site('remote', 3, { sip });
+    const phone = simulation.phone();
+    const calls = rooms.map(() => phone.call({ uri: 'sip:answer@example.com' }));
+    for (const call of calls) call.start();
+    simulation.clock.run(1_000);
+    for (const call of calls) call.reinvite();
+    simulation.clock.run(1_000);
+    assert.equal(simulation.peer('p1').core.affinity.keyOverrides.size, 0);
+  });
+});
+
 describe('the count of a remote server', () => {
   it('includes the calls that it places, and drops an INVITE that it ignores', () => {
     const site = new Site('remote', 5);
