@@ -161,7 +161,13 @@ export class Decider {
         instance: doubted,
         keyDigest: chosen.keyDigest,
       });
-    const wanted = doubted !== undefined && isInUse ? joining(chosen, doubted, view()) : chosen;
+    if (doubted === undefined || !isInUse) return this.#admit(chosen, request, transaction);
+    if (wouldBeStranded(request, doubted, view())) return waitForInstance;
+    return this.#admit(joining(chosen, doubted, view()), request, transaction);
+  }
+
+  /** Routes a request to an instance whose overload window has room for it. */
+  #admit(wanted: Located, request: SipRequest, transaction: string): SipDecision {
     const { windows } = this.#options;
     const located = windows === undefined ? wanted : windows.place(request, wanted);
     if (located === undefined) return this.#turnAway(wanted, request, transaction);
@@ -525,6 +531,18 @@ function beginsWithKey({ reason, isNew: begins }: Located): boolean {
 function joining(chosen: Located, instance: string, view: ClusterView): Located {
   const isNew = view.unavailable.get(instance)?.extent === 'http';
   return { ...chosen, instance, reason: 'claim', isNew, disputedUntilMs: Infinity };
+}
+
+/**
+ * Whether a request must wait at this peer for a silent server. With a connection on both sides nobody retransmits it
+ * (RFC 3261 section 17.1), so it would not fail over once the server is declared down.
+ */
+function wouldBeStranded({ arrival }: SipRequest, instance: string, view: ClusterView): boolean {
+  const { cause, extent } = view.unavailable.get(instance) ?? {};
+  const isSilent = cause === 'reported' && extent === 'suspicion';
+  return (
+    isSilent && ![arrival.transport, view.instances.get(instance)?.sipTransport].includes('UDP')
+  );
 }
 
 function routeTo(

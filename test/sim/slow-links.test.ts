@@ -179,3 +179,25 @@ describe('an INVITE that waits in a slow link while its retransmission enters el
     }
   }
 });
+
+for (const remoteServers of [0, 3])
+  describe(`a TCP call to a conference at a silent ${remoteServers ? 'remote' : 'sidecar'} TCP server`, () => {
+    for (const doesReturn of [true, false])
+      it(`is answered if the server ${doesReturn ? 'returns' : 'is declared down'}`, () => {
+        const rules = { kind: 'rule', sipKey: () => 'room', httpKey: () => null } as const;
+        const options = { serverTransport: 'TCP', publicSpread: 'floating', rules } as const;
+        const scene = new Scene(1, { ringMs: 100 }, { ...options, remoteServers });
+        const phone = scene.site.client('phone', 'TCP');
+        phone.call('sip:room@example.com');
+        scene.run(1_000);
+        const home = [...scene.site.servers.values()].find(({ received }) => received.length > 0)!;
+        home.admits = () => false;
+        phone.call('sip:room@example.com');
+        scene.run(7_000);
+        const call = phone.call('sip:room@example.com');
+        scene.run(1_000);
+        home.admits = () => doesReturn;
+        scene.run(15_000);
+        assert.deepEqual([call.status, home.received.length], [200, doesReturn ? 2 : 1]);
+      });
+  });
