@@ -29,6 +29,7 @@ export interface CallTrackerParts {
   readonly keysOf: (instance: string) => KeysInUse;
   /** Called when {@link ServerHistory.returnedUnixMs} has changed for an instance. */
   readonly onReturn: () => void;
+  readonly onClosedReport: (instance: string) => void;
 }
 
 export class CallTracker {
@@ -41,7 +42,7 @@ export class CallTracker {
   readonly #dialogs = new Map<string, Dialogs>();
 
   constructor(parts: CallTrackerParts) {
-    const { instance, coverage, tables, clock, counters, onReturn } = parts;
+    const { instance, coverage, tables, clock, counters, onReturn, onClosedReport } = parts;
     this.#parts = parts;
     this.#calls = tables.define<Call>({
       name: 'calls',
@@ -52,7 +53,7 @@ export class CallTracker {
       onChange: (change) => this.#changed(change),
     });
     this.history = new ServerHistory({
-      ...{ tables, clock, counters, onReturn },
+      ...{ tables, clock, counters, onReturn, onClosedReport },
       onRestart: (server) => {
         for (const [name, call] of this.#calls.entriesOf(server))
           this.#endIfLost(server, name, call);

@@ -9,12 +9,16 @@ export interface ServerHistoryParts {
   readonly counters: Counters;
   readonly onRestart: (instance: string) => void;
   readonly onReturn: () => void;
+  /** Called when a peer has reported that it finds the port of an instance closed. */
+  readonly onClosedReport: (instance: string) => void;
 }
 
 /** The keys of the entries in an instance's shard. Each value is the Unix time in ms at which it was written. */
 const restart = 'restart';
 const returned = 'returned';
 const whole = 'whole';
+/** This key is followed by the name of a host. */
+const closedFor = 'closed for ';
 
 /**
  * Records the events that decide how far the tracked calls of an instance can be trusted. Any peer may notice them,
@@ -28,7 +32,7 @@ export class ServerHistory {
   readonly #events: SharedTable<number>;
 
   constructor(parts: ServerHistoryParts) {
-    const { tables, counters, onRestart, onReturn } = parts;
+    const { tables, counters, onRestart, onReturn, onClosedReport } = parts;
     this.#parts = parts;
     this.#events = tables.define<number>({
       name: 'history',
@@ -39,8 +43,25 @@ export class ServerHistory {
         if (value === undefined || shard === globalShard) return;
         if (key === restart) onRestart(shard);
         else if (key === returned) onReturn();
+        else if (key.startsWith(closedFor)) onClosedReport(shard);
       },
     });
+  }
+
+  /** Reports that one host finds the port of an instance closed, which may be the work of a firewall. */
+  reportClosed(instance: string, host: string): void {
+    this.#write(instance, closedFor + host);
+  }
+
+  /** Whether another host has just reported the port of an instance closed, and no restart has been recorded since. */
+  isClosedForOther(instance: string, host: string): boolean {
+    const ageMsMax = Math.min(dialogLimits.closedReportMs, this.#events.ageMs(instance, restart));
+    return [...this.#events.entriesOf(instance)].some(
+      ([key]) =>
+        key.startsWith(closedFor) &&
+        key !== closedFor + host &&
+        this.#events.ageMs(instance, key) < ageMsMax,
+    );
   }
 
   /** Records that the port of an instance's SIP server is closed. It has no calls now, so their count is complete. */

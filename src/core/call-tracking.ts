@@ -4,7 +4,7 @@ import { callName, dialogOf } from '../calls/call-names.ts';
 import type { CallTracker } from '../calls/call-tracker.ts';
 import type { Direction } from '../calls/dialogs.ts';
 import { callCountLimits } from '../calls/limits.ts';
-import type { SharedTables } from '../cluster/tables/index.ts';
+import { hostOf, type SharedTables } from '../cluster/tables/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { LevelSwitch } from '../legacy/level-switch.ts';
 import type { Envelope } from '../routing/envelope.ts';
@@ -71,17 +71,33 @@ export class CallTracking {
       tracker.of(instance).ended(callName(bye.callId), dialogOf(bye));
   }
 
-  /** Must be called when the health checks have a new result for an instance. */
+  /**
+   * Must be called when the health checks have a new result for an instance. A closed port shows that a server has lost
+   * its calls. A firewall can look the same to one host, so a second one must confirm it if there is any.
+   */
   healthChanged(instance: string): void {
-    const { instance: own, world, tracker, view } = this.#node;
+    const { instance: own, world, tables, tracker, view } = this.#node;
     const wasClosed = this.#closed.delete(instance);
     const closedPort = world.sipServers?.closedPortOf(instance);
-    // A firewall looks the same to a peer that has never reached the server.
-    if (closedPort === undefined || (closedPort === 'never-open' && instance !== own)) return;
+    if (closedPort === undefined) return;
     this.#closed.add(instance);
     // An error that has waited while this process was paused says nothing about the calls that began meanwhile.
     if (wasClosed || world.sip.stalls.isResuming()) return;
-    if (instance === own || sharesTables(view())) tracker.history.portClosed(instance);
+    if (instance === own) return tracker.history.portClosed(instance);
+    if (!sharesTables(view())) return;
+    const host = hostOf(view().self);
+    const isAlone = tables.keepersOf(instance).every((keeper) => hostOf(keeper) === host);
+    if (tracker.history.isClosedForOther(instance, host)) tracker.history.portClosed(instance);
+    else if (closedPort === 'was-open' && isAlone) tracker.history.portClosed(instance);
+    else if (closedPort === 'was-open') tracker.history.reportClosed(instance, host);
+  }
+
+  /** Confirms another host's report of a closed port, or tests that port, because an idle peer would not notice. */
+  confirmClosed(instance: string): void {
+    const { world, tracker, view } = this.#node;
+    if (!tracker.history.isClosedForOther(instance, hostOf(view().self))) return;
+    if (this.#closed.has(instance)) tracker.history.portClosed(instance);
+    else world.sipServers?.testPort(instance);
   }
 
   /**

@@ -226,6 +226,7 @@ export class ClusterNode {
       coverage: hasWorkers ? 'some' : 'all',
       keysOf: (name) => affinity.keysOf(name),
       onReturn: () => affinity.shared.rescan(),
+      onClosedReport: (name) => this.tracking.confirmClosed(name),
     }));
     const dialogs = (this.dialogs = tracker.own);
     const { membership } = this;

@@ -145,23 +145,28 @@ export class DirectUpstreams {
   }
 
   #update(members: readonly AnnouncedMember[]): void {
-    const { self, instance, isDisabled, hasEnded } = this.#options;
+    const { self, instance, isDisabled, isLinked, hasEnded } = this.#options;
     const here = members.find(({ name }) => name === self)?.address;
-    const withWorkers = new Set(
-      members.filter((it) => isLivingWorker(it) && !hasEnded(it.name)).map(instanceNameOf),
-    );
-    const others = members.filter(
+    const workers = Map.groupBy(members.filter(isLivingWorker), instanceNameOf);
+    const servers = members.filter(
       (member) =>
         member.name !== self &&
         member.name !== instance &&
-        !withWorkers.has(member.name) &&
         isReached(member, here) &&
         !isDisabled(member.name),
     );
-    this.#reachable = new Set(others.filter((member) => !hasGone(member)).map(({ name }) => name));
+    const living = servers.filter((member) => !hasGone(member) || workers.has(member.name));
+    this.#reachable = new Set(living.map(({ name }) => name));
     for (const name of this.#awaited.keys()) {
-      if (!this.#reachable.has(name) || this.#options.isLinked(name)) this.#awaited.delete(name);
+      const processes = [name, ...(workers.get(name) ?? []).map((worker) => worker.name)];
+      if (!this.#reachable.has(name) || processes.some(isLinked)) this.#awaited.delete(name);
     }
+    // A server is left to its further worker processes until these have ended too, or requests have waited for them in vain.
+    const others = servers.filter(
+      ({ name }) =>
+        this.#awaited.get(name)?.isCutOff === true ||
+        (workers.get(name) ?? []).every((worker) => hasEnded(worker.name)),
+    );
     this.#adopted = others.filter((member) => this.#isAdopted(member));
     const probed = others.filter((member) => this.#adopted.includes(member) || mayGo(member));
     const isSame = namesOf(probed) === namesOf(this.#probed);

@@ -126,6 +126,10 @@ export class MonitoredSipServers implements SipServers {
     return this.#monitors.get(instance)?.unavailability;
   }
 
+  testPort(instance: string): void {
+    this.#monitors.get(instance)?.sender.keepAlive();
+  }
+
   closedPortOf(instance: string): SipMonitor['closedPort'] {
     return this.#monitors.get(instance)?.closedPort;
   }

@@ -139,6 +139,8 @@ export interface SipServers {
   check(instance: string): Unavailability | undefined;
   /** Undefined unless the server's port is closed. It then says whether the server has ever responded to this peer. */
   closedPortOf(instance: string): 'was-open' | 'never-open' | undefined;
+  /** Sends a keep-alive to a server now, which fails if its port is closed. */
+  testPort(instance: string): void;
   /** Whether the responses of a UDP server are known to reach this peer if our Via has this sent-by address. */
   acceptsSentBy(instance: string, sentBy: string): boolean;
   deliver(instance: string, message: Buffer): boolean;

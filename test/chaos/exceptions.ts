@@ -54,20 +54,23 @@ const exceptions: readonly Exception[] = [
     covers: ({ call, isPhantom }, { nemesis, insight }) =>
       call !== undefined &&
       isPhantom !== true &&
-      nemesis.during(peerEnds, call.atMs, Infinity).some(({ peers: [peer = ''], stoppedMs }) => {
-        const cuts = nemesis
-          .during(
-            ['partition', 'cut', 'one-way-cut', 'pause', 'bad-frames'],
-            stoppedMs - noticeMs,
-            stoppedMs,
-          )
-          .filter(
-            ({ kind, peers }) =>
-              kind === 'partition' || kind === 'bad-frames' || peers.includes(peer),
-          );
-        const sinceMs = Math.min(stoppedMs, ...cuts.map(({ fromMs }) => fromMs)) - passOnMs;
-        return insight.hasHandled(peer, call.callId, sinceMs, stoppedMs);
-      }),
+      nemesis
+        .during(peerEnds, call.atMs, Infinity)
+        .some(({ peers: [peer = ''], fromMs, stoppedMs }) => {
+          // After SIGTERM, the worker processes of a peer end one by one.
+          const cuts = nemesis
+            .during(
+              ['partition', 'cut', 'one-way-cut', 'pause', 'bad-frames'],
+              fromMs - noticeMs,
+              stoppedMs,
+            )
+            .filter(
+              ({ kind, peers }) =>
+                kind === 'partition' || kind === 'bad-frames' || peers.includes(peer),
+            );
+          const sinceMs = Math.min(stoppedMs, ...cuts.map(({ fromMs }) => fromMs)) - passOnMs;
+          return insight.hasHandled(peer, call.callId, sinceMs, stoppedMs);
+        }),
   },
   {
     // All peers that stored the tables of the instance were down at the same time.
@@ -80,7 +83,7 @@ const exceptions: readonly Exception[] = [
       }),
   },
   {
-    // The server crashed with the call, and was back before any peer had found its port closed.
+    // The server crashed with the call, and was back before its own peer, or two others, had found its port closed.
     name: 'restart-not-noticed',
     kinds: ofWrongRecord,
     covers: ({ instance, fromMs, hasCrashed }, { nemesis, insight }) =>
@@ -124,6 +127,17 @@ const exceptions: readonly Exception[] = [
             .during(peerEnds, partition.fromMs, toMs)
             .some(({ peers: [peer = ''] }) => insight.hasHandled(peer, call!.callId, fromMs, toMs)),
         ),
+  },
+  {
+    // A peer that started while a server was paused could not test the shared Via address. The server took its copy of
+    // the INVITE for a loop.
+    name: 'started-beside-paused-server',
+    kinds: ['left-ringing'],
+    covers: ({ call }, { nemesis }) =>
+      call!.call.status === 482 &&
+      nemesis
+        .during(['server-pause'], call!.atMs, call!.atMs + transactionLimits.timeoutMs)
+        .some(({ fromMs, toMs }) => nemesis.during([...peerEnds, 'join'], fromMs, toMs).length > 0),
   },
   {
     // The TCP, TLS or WebSocket connection of the call ended with its peer, and with it the requests in flight.
@@ -171,11 +185,12 @@ const exceptions: readonly Exception[] = [
         ),
   },
   {
-    // A gateway's responses to an outgoing call arrived on the other side of a partition, so the call failed over.
+    // A gateway's responses to an outgoing call arrived at a peer without a link to the sending one, so the call failed over.
     name: 'gateway-seemed-silent',
     kinds: ['answered-twice'],
     covers: ({ call, fromMs, toMs }, { nemesis }) =>
-      call!.from.role === 'server' && nemesis.during(['partition'], fromMs, toMs).length > 0,
+      call!.from.role === 'server' &&
+      nemesis.during(['partition', 'cut', 'one-way-cut'], fromMs, toMs).length > 0,
   },
 ];
 

@@ -28,9 +28,15 @@ function simulate(
 }
 
 /** Places calls one after another, and checks that each is established before the next one begins. */
-function place(simulation: Simulation, count: number, pauseMs = 100): OutgoingCall[] {
+function place(
+  simulation: Simulation,
+  count: number,
+  pauseMs = 100,
+  entry?: string,
+): OutgoingCall[] {
   return Array.from({ length: count }, () => {
-    const call = simulation.phone().call({ uri: 'sip:answer@example.com' });
+    const phone = simulation.phone(entry ? { proxy: simulation.peer(entry).address } : {});
+    const call = phone.call({ uri: 'sip:answer@example.com' });
     call.start();
     assert.ok(
       simulation.clock.runUntil(() => call.state === 'established', 10_000),
@@ -276,7 +282,7 @@ describe('a request that its server does not accept', () => {
     it(`is returned to its ingress peer and rerouted (${failure})`, () => {
       simulate({ peers: 4 }, (simulation) => {
         simulation.servers[failure].add('p2');
-        const calls = place(simulation, 30, 1_000);
+        const calls = place(simulation, 30, 1_000, 'p1');
         assert.equal(callsByInstance(simulation, calls)['p2'], undefined);
         assert.ok(total(simulation, 'sip_failovers', 'given-back') > 0);
         assert.equal(simulation.peer('p2').core.dialogs.size, 0);

@@ -263,6 +263,14 @@ describe('the count of a remote server', () => {
     assert.deepEqual(site.countsOf('s1'), [running]);
   });
 
+  it('stays if only one peer is refused, as by a firewall', () => {
+    const site = new Site('remote', 3);
+    site.simulation.peer('p1').serverSockets.refused(Buffer.from('\r\n\r\n'), 's1');
+    assert.equal(site.simulation.peer('p1').core.world.sipServers?.closedPortOf('s1'), 'was-open');
+    site.run(10_000);
+    assert.deepEqual(site.countsOf('s1'), [site.callsAt('s1')]);
+  });
+
   it('is known to be incomplete after all its keepers have failed together, until the server restarts', () => {
     const site = new Site('remote', 10);
     site.run(15_000);

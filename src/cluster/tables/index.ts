@@ -1,3 +1,3 @@
-export { globalShard, hashedShardOf, hashedShards, type TablePeer } from './placement.ts';
+export { globalShard, hashedShardOf, hashedShards, hostOf, type TablePeer } from './placement.ts';
 export { SharedTables } from './shared-tables.ts';
 export type { SharedTable, TableChange } from './table.ts';

@@ -96,7 +96,7 @@ export class Placement {
 }
 
 /** Worker processes are named like `peer-1.2`. */
-function hostOf(name: string): string {
+export function hostOf(name: string): string {
   return name.replace(/\.\d+$/, '');
 }
 
