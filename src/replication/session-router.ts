@@ -238,6 +238,7 @@ export class SessionRouter {
    * would instead end only the client's half of the call.
    */
   #mayBeOutOfReach(request: SipMessage, keyDigest: KeyDigest): boolean {
+    if (request.toTag === undefined) return false;
     const { cluster, links } = this.#options;
     const isReached = ({ name, state }: AnnouncedMember): boolean =>
       name === cluster.view.self || state === 'left' || (state !== 'dead' && links().isUp(name));
@@ -266,9 +267,10 @@ export class SessionRouter {
     return receiver;
   }
 
-  /** Whether an HTTP request may belong to a session that this peer has lost in a restart. */
+  /** Whether an HTTP request may belong to a session that this peer has lost in a restart, or has given up. */
   mayHaveLost(envelope: Envelope): boolean {
-    if (this.values !== undefined || this.#time.now() >= this.#restoredAtMs) return false;
+    if (this.values !== undefined) return false;
+    if (this.#time.now() >= this.#restoredAtMs && !this.#isDisabled) return false;
     const key = lastingKey(envelope);
     if (key === '' || this.store.whereIs(key) !== undefined) return false;
     const { self, ring } = this.#options.cluster.view;
@@ -308,6 +310,12 @@ export class SessionRouter {
     return (instances.get(instance)?.status ?? 'joining') === 'joining';
   }
 
+  /** A disabled instance gives up its sessions and replicas while peers with an older view still send it requests. */
+  get #isDisabled(): boolean {
+    const { instances, instance } = this.#options.cluster.view;
+    return instances.get(instance)?.status === 'disabled';
+  }
+
   /**
    * Returns the session's primary to forward a request to, or undefined to serve the request locally. A request that
    * has already been forwarded twice is not forwarded again, and the local replica is promoted instead.
@@ -335,9 +343,10 @@ export class SessionRouter {
     } else if (this.store.holderOf(keyDigest) !== undefined) this.store.open(keyDigest);
   }
 
-  /** Whether an in-dialog request belongs to no local session or call, while another peer may have its session. */
+  /** Whether a request belongs to no local session or call, while another peer may have its session. */
   #mayBeElsewhere({ keyDigest, hop, reason }: Envelope, { toTag, callId }: SipMessage): boolean {
-    if (toTag === undefined || keyDigest === '' || hop === 2) return false;
+    if (keyDigest === '' || hop === 2) return false;
+    if (toTag === undefined) return this.#isDisabled && this.store.whereIs(keyDigest) === undefined;
     const { cluster, dialogs } = this.#options;
     // A stamp proves that the dialog existed, so a stamped request justifies a query even while the ring is stable. The
     // link to a failed instance breaks before gossip declares the instance dead and changes the ring.
