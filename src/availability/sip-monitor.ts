@@ -167,6 +167,8 @@ export class SipMonitor {
   responded(message: Buffer, transport: string): boolean {
     if (transport !== this.transport) return false;
     this.#hasResponded = true;
+    // The port is open again, even if the server needs further responses to count as up.
+    this.#reason = '';
     const status = statusOf(message);
     if (this.#probedUntilMs > 0 && this.#probe.isAnswer(message)) {
       const sentBy = [...this.#sentBys.keys()].find((each) => this.#probe.isAnswer(message, each));

@@ -11,7 +11,7 @@ export const dialogLimits = {
   ringingMax: 65_536,
   /** The maximum number of entries about restarts and outages, of which each instance has three, and one for each host. */
   historyMax: 65_536,
-  /** The time within which a second host must confirm that a server's port is closed. */
+  /** The time for which a report of a closed port makes the keepers test that port. */
   closedReportMs: 5_000,
   /** The interval at which the owner of a shard renews the entries that show that the shard is complete. */
   historyRenewalMs: 3_600_000,

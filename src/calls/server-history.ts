@@ -30,6 +30,8 @@ const closedFor = 'closed for ';
 export class ServerHistory {
   readonly #parts: ServerHistoryParts;
   readonly #events: SharedTable<number>;
+  /** For each instance, the key of the entry that was written during its latest known restart. */
+  readonly #restartKeys = new Map<string, string>();
 
   constructor(parts: ServerHistoryParts) {
     const { tables, counters, onRestart, onReturn, onClosedReport } = parts;
@@ -39,35 +41,33 @@ export class ServerHistory {
       entriesMax: dialogLimits.historyMax,
       onEvicted: () => counters.count('shared_tables', 'history-full'),
       lifeMs: () => dialogLimits.confirmedMs + dialogLimits.historyRenewalMs,
-      onChange({ shard, key, value }) {
-        if (value === undefined || shard === globalShard) return;
-        if (key === restart) onRestart(shard);
-        else if (key === returned) onReturn();
-        else if (key.startsWith(closedFor)) onClosedReport(shard);
+      onChange: ({ shard, key, value }) => {
+        if (shard === globalShard || key === whole) return;
+        if (key !== returned) this.#findRestart(shard);
+        if (value === undefined) return;
+        if (key === returned) return onReturn();
+        if (this.#restartKeys.has(shard)) onRestart(shard);
+        if (key !== restart) onClosedReport(shard);
       },
     });
   }
 
-  /** Reports that one host finds the port of an instance closed, which may be the work of a firewall. */
+  /** Reports that a host finds the port of an instance closed. A firewall can look the same, so it takes two hosts. */
   reportClosed(instance: string, host: string): void {
     this.#write(instance, closedFor + host);
   }
 
-  /** Whether another host has just reported the port of an instance closed, and no restart has been recorded since. */
+  /** Whether another host has just reported the port of an instance closed. */
   isClosedForOther(instance: string, host: string): boolean {
-    const ageMsMax = Math.min(dialogLimits.closedReportMs, this.#events.ageMs(instance, restart));
-    return [...this.#events.entriesOf(instance)].some(
-      ([key]) =>
-        key.startsWith(closedFor) &&
-        key !== closedFor + host &&
-        this.#events.ageMs(instance, key) < ageMsMax,
+    return this.#reportsOf(instance).some(
+      (key) =>
+        key !== closedFor + host && this.#events.ageMs(instance, key) < dialogLimits.closedReportMs,
     );
   }
 
-  /** Records that the port of an instance's SIP server is closed. It has no calls now, so their count is complete. */
+  /** Records that the port of an instance's SIP server is closed, if no second host is needed to confirm it. */
   portClosed(instance: string): void {
     this.#write(instance, restart);
-    this.#write(instance, whole);
   }
 
   /** Records that an instance serves again after it was declared down. */
@@ -85,9 +85,10 @@ export class ServerHistory {
    * was in transit, and a Unix time is only as good as the peer's clock, so both must agree if the ages are close.
    */
   precedesRestart(instance: string, ageMs: number, atUnixMs: number): boolean {
-    const restartUnixMs = this.#events.get(instance, restart);
-    if (restartUnixMs === undefined) return false;
-    const leadMs = ageMs - this.#events.ageMs(instance, restart);
+    const key = this.#restartKeys.get(instance);
+    if (key === undefined) return false;
+    const restartUnixMs = this.#events.get(instance, key)!;
+    const leadMs = ageMs - this.#events.ageMs(instance, key);
     return leadMs > (atUnixMs > restartUnixMs ? transactionLimits.timeoutMs : 0);
   }
 
@@ -96,11 +97,12 @@ export class ServerHistory {
     return this.#events.get(instance, returned) ?? 0;
   }
 
-  /** Whether the shard that this peer keeps has all calls that have passed the cluster. */
+  /** Whether the shard that this peer keeps has all calls that have passed the cluster. A restart leaves none to miss. */
   isComplete(instance: string): boolean {
     if (!this.#parts.tables.isCaughtUp(instance)) return false;
     const wasTracked = this.#events.get(globalShard, instance) !== undefined;
-    return !wasTracked || this.#events.get(instance, whole) !== undefined;
+    const isWhole = this.#events.get(instance, whole) !== undefined;
+    return !wasTracked || isWhole || this.#restartKeys.has(instance);
   }
 
   /** Must be called periodically by the owner of an instance's shard. */
@@ -109,6 +111,22 @@ export class ServerHistory {
     if (!this.isComplete(instance)) return;
     this.#write(instance, whole);
     this.#write(globalShard, instance);
+  }
+
+  /** The latest report has no confirmation yet, but it confirms the one before it, however late the two meet. */
+  #findRestart(instance: string): void {
+    const ageMsOf = (key: string): number => this.#events.ageMs(instance, key);
+    const [, confirmed = restart] = this.#reportsOf(instance).sort(
+      (one, other) => ageMsOf(one) - ageMsOf(other),
+    );
+    const key = ageMsOf(confirmed) < ageMsOf(restart) ? confirmed : restart;
+    if (ageMsOf(key) === Infinity) this.#restartKeys.delete(instance);
+    else this.#restartKeys.set(instance, key);
+  }
+
+  #reportsOf(instance: string): string[] {
+    const keys = Array.from(this.#events.entriesOf(instance), ([key]) => key);
+    return keys.filter((key) => key.startsWith(closedFor));
   }
 
   #write(shard: string, key: string): void {

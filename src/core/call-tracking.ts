@@ -31,7 +31,7 @@ export class CallTracking {
   readonly #timer: Timer;
   /** The instances that were down in the previous view. */
   readonly #down = new Set<string>();
-  /** The instances whose SIP port this peer has found closed. */
+  /** The instances whose SIP port is closed, if this peer has recorded that. */
   readonly #closed = new Set<string>();
 
   constructor(node: Node) {
@@ -77,27 +77,29 @@ export class CallTracking {
    */
   healthChanged(instance: string): void {
     const { instance: own, world, tables, tracker, view } = this.#node;
-    const wasClosed = this.#closed.delete(instance);
     const closedPort = world.sipServers?.closedPortOf(instance);
-    if (closedPort === undefined) return;
-    this.#closed.add(instance);
+    if (closedPort === undefined) return void this.#closed.delete(instance);
+    if (this.#closed.has(instance)) return;
     // An error that has waited while this process was paused says nothing about the calls that began meanwhile.
-    if (wasClosed || world.sip.stalls.isResuming()) return;
-    if (instance === own) return tracker.history.portClosed(instance);
-    if (!sharesTables(view())) return;
+    if (world.sip.stalls.isResuming()) return;
     const host = hostOf(view().self);
+    // A peer that has never reached the server may be behind a firewall for good, so it only confirms a report.
+    const isEvidence =
+      closedPort === 'was-open' || tracker.history.isClosedForOther(instance, host);
+    if (instance !== own && !(isEvidence && sharesTables(view()))) return;
+    this.#closed.add(instance);
     const isAlone = tables.keepersOf(instance).every((keeper) => hostOf(keeper) === host);
-    if (tracker.history.isClosedForOther(instance, host)) tracker.history.portClosed(instance);
-    else if (closedPort === 'was-open' && isAlone) tracker.history.portClosed(instance);
-    else if (closedPort === 'was-open') tracker.history.reportClosed(instance, host);
+    if (instance === own || isAlone) tracker.history.portClosed(instance);
+    else tracker.history.reportClosed(instance, host);
   }
 
   /** Confirms another host's report of a closed port, or tests that port, because an idle peer would not notice. */
   confirmClosed(instance: string): void {
     const { world, tracker, view } = this.#node;
     if (!tracker.history.isClosedForOther(instance, hostOf(view().self))) return;
-    if (this.#closed.has(instance)) tracker.history.portClosed(instance);
-    else world.sipServers?.testPort(instance);
+    if (world.sipServers?.closedPortOf(instance) === undefined)
+      world.sipServers?.testPort(instance);
+    else this.healthChanged(instance);
   }
 
   /**

@@ -10,7 +10,7 @@ import type { ServerCall } from './server-calls.ts';
 export interface Insight {
   /** Whether any peer had declared an instance down at some time of a period. */
   wasDeclaredDown(instance: string, fromMs: number, toMs: number): boolean;
-  /** Whether a server's own peer, or two others, found its port closed at some time of a period. */
+  /** Whether a server's own peer, or two others of which one had reached it before, found its port closed at some time of a period. */
   wasRefused(instance: string, fromMs: number, toMs: number): boolean;
   /** Whether a peer sent the INVITE of a call to a server, which need not have received it. */
   wasInvited(instance: string, callId: string): boolean;
@@ -122,7 +122,10 @@ export class SimulatorInsight implements Insight {
     for (const { name } of servers) {
       const refused = serving.filter(({ core }) => core.world.sipServers?.closedPortOf(name));
       const hosts = new Set(refused.map((process) => peerOf(process.name)));
-      if (hosts.has(name) || hosts.size > 1) this.#closedAt.push([name, nowMs]);
+      const wasOpen = refused.some(
+        ({ core }) => core.world.sipServers?.closedPortOf(name) === 'was-open',
+      );
+      if (hosts.has(name) || (hosts.size > 1 && wasOpen)) this.#closedAt.push([name, nowMs]);
       const isDown = serving.some(({ view }) => {
         const { status = 'disabled', health } = view.instances.get(name) ?? {};
         return status === 'disabled' || status === 'joining' || health === 'gone';

@@ -39,7 +39,13 @@ export function serverCalls({ rig, workload }: Evidence): ServerCall[] {
     });
     if (call.from.role !== 'server')
       return legs.map(({ party, dialog }) =>
-        at(party, isShared(dialog), hasEnded(dialog), dialog.endedBy === 'crash'),
+        // A crash also ends the retransmissions of a final response that was lost.
+        at(
+          party,
+          isShared(dialog),
+          hasEnded(dialog),
+          dialog.endedBy === 'crash' || !call.call.response,
+        ),
       );
     if (workload.isOrphan(call))
       return at(call.from, false, true, status === undefined || own[0]?.endedBy === 'crash');

@@ -271,6 +271,19 @@ describe('the count of a remote server', () => {
     assert.deepEqual(site.countsOf('s1'), [site.callsAt('s1')]);
   });
 
+  it('drops to 0 if two peers were refused while they could not reach each other', () => {
+    const site = new Site('remote', 2);
+    site.simulation.cut('p1', 'p2');
+    site.simulation.servers.down.add('s1');
+    site.run(healthLimits.keepAliveMs + 1_000);
+    site.simulation.servers.down.delete('s1');
+    site.run(20_000);
+    assert.ok(site.countsOf('s1')[0]! > 0);
+    site.simulation.peer('p1').environment.links.join('p1', 'p2');
+    site.run(10_000);
+    assert.deepEqual(site.countsOf('s1'), [0]);
+  });
+
   it('is known to be incomplete after all its keepers have failed together, until the server restarts', () => {
     const site = new Site('remote', 10);
     site.run(15_000);

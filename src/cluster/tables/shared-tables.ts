@@ -57,6 +57,7 @@ export class SharedTables {
       {
         ...{ self: self.name, clock, counters, links, shards },
         keepersOf: (shard) => this.keepersOf(shard),
+        isCaughtUp: (shard) => this.isCaughtUp(shard),
         store: (entry) => this.#store(entry),
         remove: (entry) => this.#tables.get(entry.table)?.remove(entry),
       },

@@ -20,6 +20,12 @@ export type WireEntry = readonly [
  */
 type Round = 1 | 2 | 3;
 
+/**
+ * A new keeper sends this for its empty buckets. No digest equals it, so the keeper also receives their tombstones. Without
+ * them, a rolling restart would lose the tombstones for which an absent keeper still has the entries.
+ */
+const unknown = 2 ** 31;
+
 /** The JSON content of a `Tables` frame; see `link.proto`. */
 interface Frame {
   readonly from: string;
@@ -29,7 +35,7 @@ interface Frame {
   readonly acks?: readonly number[];
   /** The digest of each shard that both peers keep, unless it is 0. */
   readonly totals?: readonly (readonly [shard: string, total: number])[];
-  /** The digest of each bucket. It is null for a bucket that is already known to be equal. */
+  /** The digest of each bucket. It is null for a bucket that is already known to be equal; see also {@link unknown}. */
   readonly buckets?: readonly (readonly [string, Round, readonly (number | null)[]])[];
 }
 
@@ -61,6 +67,7 @@ export interface TableSyncParts {
   };
   readonly shards: ReadonlyMap<string, Shard>;
   readonly keepersOf: (shard: string) => readonly string[];
+  readonly isCaughtUp: (shard: string) => boolean;
   /** Stores a received entry. Returns false if this peer does not keep its shard. */
   readonly store: (entry: WireEntry) => boolean;
   /** Removes an entry that a keeper has acknowledged. */
@@ -287,7 +294,9 @@ export class TableSync {
       rounds.delete(name);
       const own = this.#parts.shards.get(name)?.digests ?? noDigests;
       const isOpen = (at: number): boolean => next.buckets?.has(at) ?? true;
-      return [name, next.round, Array.from(own, (it, at) => (isOpen(at) ? it : null))] as const;
+      const empty = this.#parts.isCaughtUp(name) ? 0 : unknown;
+      const digests = Array.from(own, (it, at) => (isOpen(at) ? it || empty : null));
+      return [name, next.round, digests] as const;
     });
     outbox.isTotalsDue = false;
     const totals = isTotalsDue

@@ -106,6 +106,22 @@ describe('the shared tables', () => {
     assertContent(site, new Map());
   });
 
+  it('do not bring a deleted entry back if all other keepers restart while one is away', () => {
+    const site = peersNamed(3);
+    for (const key of ['deleted', 'kept']) site.peer('p1').table.set('s1', key, 'v');
+    site.clock.run(100);
+    site.cutOff.add('p3');
+    site.peer('p1').table.delete('s1', 'deleted');
+    for (const name of ['p1', 'p2']) {
+      site.clock.run(5_000);
+      site.start(name);
+    }
+    site.clock.run(5_000);
+    site.cutOff.clear();
+    site.clock.run(10_000);
+    assertContent(site, new Map([['s1 kept', 'v']]));
+  });
+
   it('expire an entry at the same time at peers whose clocks differ by hours', () => {
     const site = new TablePeers();
     site.lifeMs = 60_000;
