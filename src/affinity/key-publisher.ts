@@ -51,8 +51,10 @@ export class KeyPublisher {
     const isSure = mayChange && tables.isCaughtUp(instance);
     // A stray connection is sent back to an unavailable instance only if all peers know that its room is there.
     const isWanted = isException || !acceptsNewSessions(view(), instance);
-    for (const kind of ['calls', 'connections'] as const)
-      this.#reviewActivity({ instance, digest, kind }, isWanted, isSure);
+    this.#reviewActivity({ instance, digest, kind: 'calls' }, isWanted, isSure);
+    // The clients that a drain has sent away reconnect at once, so even a new owner must not lead them back.
+    const isDraining = mayChange && view().instances.get(instance)?.status === 'draining';
+    this.#reviewActivity({ instance, digest, kind: 'connections' }, isWanted, isSure || isDraining);
     this.#reviewRegistration(instance, digest, isException, isSure);
   }
 
