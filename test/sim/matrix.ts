@@ -223,8 +223,12 @@ class CellRun {
       act: () => call.cancel(),
       check: (seen, { instance, isOwner }) =>
         atInstance(seen, instance) ??
-        statusIs(call, 'CANCEL', isOwner ? 200 : 481) ??
-        (isOwner ? statusIs(call, 'INVITE', 487) : undefined),
+        (isOwner
+          ? (statusIs(call, 'CANCEL', 200) ?? statusIs(call, 'INVITE', 487))
+          : // Each peer withholds the 481 for a while in case the owner returns, so the CANCEL may time out.
+            call.statuses('CANCEL').length === 0
+            ? undefined
+            : statusIs(call, 'CANCEL', 481)),
     };
   }
 
