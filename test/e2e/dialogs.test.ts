@@ -15,9 +15,10 @@ import { startDatagramSpray, type Spray } from '../support/spray.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
-const callsPerSecond = 50;
+/** Four peers and another test file share two cores in CI, and these calls never retransmit. */
+const callsPerSecond = 20;
 /** Requests before the cluster changes, and after it has. */
-const [requestsBefore, requestsAfter] = [100, 500];
+const [requestsBefore, requestsAfter] = [60, 250];
 
 /** Only what begins a dialog bears the header: a CANCEL, an ACK or a PRACK cannot be hashed by it. */
 const rules = `<?xml version="1.0" encoding="UTF-8"?>

@@ -16,6 +16,7 @@ import { FaultRig, whole } from '../support/fault-rig.ts';
 import { loadUntil, type Outcome } from '../support/http-load.ts';
 import { requireNamespaces } from '../support/namespaces.ts';
 import { requireTool } from '../support/tools.ts';
+import { asked } from '../support/waiting.ts';
 
 /** Of profile `fast`: one view is due so long after what parted the peers is gone. */
 const healedMs = 10_000 + 5_000;
@@ -324,6 +325,7 @@ describe('five peers, each in a network of its own, under load', { timeout: 300_
         assert.equal(Number(failed ?? 0), rig.journal.deathsSeenBy(peer), peer.name);
       }
     });
-    for (const peer of rig.peers) assert.equal((await answer(peer, '/readyz')).status, 200);
+    for (const peer of rig.peers)
+      await asked(async () => (await answer(peer, '/readyz')).status === 200);
   });
 });

@@ -42,10 +42,10 @@ export async function openVisitors(spray: HttpSpray, count: number): Promise<Vis
     instance: '',
     visits: 0,
   }));
-  const firsts = await Promise.all(
-    visitors.map((visitor) => visit({ spray, target: '/session' }, visitor)),
-  );
-  for (const { fault } of firsts) if (fault !== undefined) throw new Error(fault);
+  for (const visitor of visitors) {
+    const { fault } = await visit({ spray, target: '/session' }, visitor);
+    if (fault !== undefined) throw new Error(fault);
+  }
   return visitors;
 }
 
