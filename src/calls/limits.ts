@@ -9,10 +9,8 @@ export const dialogLimits = {
   /** The time after a provisional response in which further ones are not recorded, and for how many INVITEs. */
   ringingRefreshMs: 10_000,
   ringingMax: 65_536,
-  /** The maximum number of entries about restarts and outages, of which each instance has three, and one for each host. */
+  /** The maximum number of entries about restarts and outages, of which each instance has four, and one for each host. */
   historyMax: 65_536,
-  /** The time for which a report of a closed port makes the keepers test that port. */
-  closedReportMs: 5_000,
   /** The interval at which the owner of a shard renews the entries that show that the shard is complete. */
   historyRenewalMs: 3_600_000,
   /** The maximum number of recently challenged calls that are remembered for one transaction timeout. */

@@ -17,6 +17,7 @@ export interface ServerHistoryParts {
 const restart = 'restart';
 const returned = 'returned';
 const whole = 'whole';
+const confirmed = 'confirmed';
 /** This key is followed by the name of a host. */
 const closedFor = 'closed for ';
 
@@ -47,7 +48,7 @@ export class ServerHistory {
         if (value === undefined) return;
         if (key === returned) return onReturn();
         if (this.#restartKeys.has(shard)) onRestart(shard);
-        if (key !== restart) onClosedReport(shard);
+        if (key.startsWith(closedFor)) onClosedReport(shard);
       },
     });
   }
@@ -57,11 +58,16 @@ export class ServerHistory {
     this.#write(instance, closedFor + host);
   }
 
-  /** Whether another host has just reported the port of an instance closed. */
+  /** Confirms the reports so far, without being a report that a further host could confirm. */
+  confirmClosed(instance: string): void {
+    this.#write(instance, confirmed);
+  }
+
+  /** Whether another host has reported the port of an instance closed since its latest known restart. */
   isClosedForOther(instance: string, host: string): boolean {
+    const ageMsMax = this.#events.ageMs(instance, this.#restartKeys.get(instance) ?? restart);
     return this.#reportsOf(instance).some(
-      (key) =>
-        key !== closedFor + host && this.#events.ageMs(instance, key) < dialogLimits.closedReportMs,
+      (key) => key !== closedFor + host && this.#events.ageMs(instance, key) < ageMsMax,
     );
   }
 
@@ -113,13 +119,13 @@ export class ServerHistory {
     this.#write(globalShard, instance);
   }
 
-  /** The latest report has no confirmation yet, but it confirms the one before it, however late the two meet. */
+  /** A report counts once a later one or a confirmation follows it, however late the two entries meet. */
   #findRestart(instance: string): void {
     const ageMsOf = (key: string): number => this.#events.ageMs(instance, key);
-    const [, confirmed = restart] = this.#reportsOf(instance).sort(
-      (one, other) => ageMsOf(one) - ageMsOf(other),
-    );
-    const key = ageMsOf(confirmed) < ageMsOf(restart) ? confirmed : restart;
+    const reports = this.#reportsOf(instance).sort((one, other) => ageMsOf(one) - ageMsOf(other));
+    const isLatestConfirmed = ageMsOf(confirmed) <= ageMsOf(reports[0] ?? restart);
+    const report = reports[isLatestConfirmed ? 0 : 1] ?? restart;
+    const key = ageMsOf(report) < ageMsOf(restart) ? report : restart;
     if (ageMsOf(key) === Infinity) this.#restartKeys.delete(instance);
     else this.#restartKeys.set(instance, key);
   }

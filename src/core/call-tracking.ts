@@ -89,7 +89,9 @@ export class CallTracking {
     if (instance !== own && !(isEvidence && sharesTables(view()))) return;
     this.#closed.add(instance);
     const isAlone = tables.keepersOf(instance).every((keeper) => hostOf(keeper) === host);
-    if (instance === own || isAlone) tracker.history.portClosed(instance);
+    if (instance === own) tracker.history.portClosed(instance);
+    else if (closedPort === 'never-open') tracker.history.confirmClosed(instance);
+    else if (isAlone) tracker.history.portClosed(instance);
     else tracker.history.reportClosed(instance, host);
   }
 

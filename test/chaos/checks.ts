@@ -96,7 +96,8 @@ function* splitConferences(evidence: Evidence): Iterable<Violation> {
     yield {
       kind: 'split-conference',
       text: `${key} has calls at ${instances.join(' and ')}, since ${call.callId} reached ${stray.instance}`,
-      suspects: earlierThan(stray).map((it) => ({ ...it, fromMs: call.atMs, toMs })),
+      // The INVITE may have waited at its own server, while that was declared down and the other calls began.
+      suspects: [...earlierThan(stray), stray].map((it) => ({ ...it, fromMs: call.atMs, toMs })),
       callId: call.callId,
     };
   }

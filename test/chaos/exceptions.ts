@@ -18,6 +18,8 @@ const noticeMs = 2_000;
 /** The time that a peer needs to pass a call event on to the other peers. */
 const passOnMs = 100;
 
+const linkFaults: readonly FaultKind[] = ['partition', 'cut', 'one-way-cut', 'bad-frames'];
+
 /** The violations that follow if the peers have a wrong record of a call. */
 const ofWrongRecord: readonly ViolationKind[] = [
   'count-too-low',
@@ -47,6 +49,14 @@ const exceptions: readonly Exception[] = [
       faultsAt(suspect, evidence, [...serverEnds, ...peerEnds, 'pause', 'partition']).length > 0,
   },
   {
+    // The connections of a room failed over like a session, and a caller on their side of the partition joined them.
+    name: 'room-failed-over',
+    kinds: ['split-conference'],
+    covers: (suspect, evidence) =>
+      faultsAt(suspect, evidence, ['partition']).length > 0 &&
+      evidence.workload.members.some(({ room }) => String(room) === suspect.call?.key),
+  },
+  {
     // A peer forwarded a message of the call, and ended before it could pass the event on: at once, or while it was cut
     // off from other peers.
     name: 'event-lost-with-peer',
@@ -59,11 +69,7 @@ const exceptions: readonly Exception[] = [
         .some(({ peers: [peer = ''], fromMs, stoppedMs }) => {
           // After SIGTERM, the worker processes of a peer end one by one.
           const cuts = nemesis
-            .during(
-              ['partition', 'cut', 'one-way-cut', 'pause', 'bad-frames'],
-              fromMs - noticeMs,
-              stoppedMs,
-            )
+            .during([...linkFaults, 'pause'], fromMs - noticeMs, stoppedMs)
             .filter(
               ({ kind, peers }) =>
                 kind === 'partition' || kind === 'bad-frames' || peers.includes(peer),
@@ -83,7 +89,8 @@ const exceptions: readonly Exception[] = [
       }),
   },
   {
-    // The server crashed with the call, and was back before its own peer, or two others, had found its port closed.
+    // The server crashed with the call, and was back before its own peer, or two others, had found its port closed. A
+    // report is also lost if its peer ends while it cannot reach the others.
     name: 'restart-not-noticed',
     kinds: ofWrongRecord,
     covers: ({ instance, fromMs, hasCrashed }, { nemesis, insight }) =>
@@ -91,7 +98,13 @@ const exceptions: readonly Exception[] = [
       nemesis
         .during(serverEnds, fromMs, Infinity)
         .filter((crash) => crash.server?.name === instance)
-        .some((crash) => !insight.wasRefused(instance, crash.fromMs, crash.toMs)),
+        .some(
+          (crash) =>
+            !insight.wasRefused(instance, crash.fromMs, crash.toMs) ||
+            [peerEnds, linkFaults].every(
+              (kinds) => nemesis.during(kinds, crash.fromMs, crash.toMs).length > 0,
+            ),
+        ),
   },
   {
     // An INVITE to which a server has never responded counts there for 32 s, even if the call has gone elsewhere.
@@ -130,11 +143,11 @@ const exceptions: readonly Exception[] = [
   },
   {
     // A peer that started while a server was paused could not test the shared Via address. The server took its copy of
-    // the INVITE for a loop.
+    // the INVITE for a loop, or could not match its CANCEL.
     name: 'started-beside-paused-server',
     kinds: ['left-ringing'],
-    covers: ({ call }, { nemesis }) =>
-      call!.call.status === 482 &&
+    covers: ({ call, method }, { nemesis }) =>
+      (call!.call.status === 482 || method === 'CANCEL') &&
       nemesis
         .during(['server-pause'], call!.atMs, call!.atMs + transactionLimits.timeoutMs)
         .some(({ fromMs, toMs }) => nemesis.during([...peerEnds, 'join'], fromMs, toMs).length > 0),
