@@ -42,6 +42,24 @@ const exceptions: readonly Exception[] = [
       evidence.insight.wasDeclaredDown(suspect.instance, suspect.fromMs, suspect.toMs),
   },
   {
+    // An INVITE failed over from a paused server, which read its first copy later. No peer cancels that copy if the server
+    // was declared down, or if the peer that sent it has ended.
+    name: 'first-copy-not-cancelled',
+    kinds: ['answered-twice', 'left-ringing'],
+    covers: ({ instance, call }, { nemesis, insight, workload }) =>
+      workload.legsOf(call!).length > 1 &&
+      nemesis
+        .during(['server-pause'], call!.atMs)
+        .filter(({ server }) => server?.name === instance)
+        .some(
+          ({ toMs }) =>
+            insight.wasDeclaredDown(instance, call!.atMs, toMs) ||
+            nemesis
+              .during(peerEnds, call!.atMs, toMs)
+              .some(({ peers: [peer = ''] }) => insight.hasHandled(peer, call!.callId, 0, toMs)),
+        ),
+  },
+  {
     // Only its own peer delivers HTTP requests to a sidecar server.
     name: 'web-server-unreachable',
     kinds: ['session-moved'],
