@@ -165,7 +165,7 @@ export class DirectUpstreams {
     const others = servers.filter(
       ({ name }) =>
         this.#awaited.get(name)?.isCutOff === true ||
-        (workers.get(name) ?? []).every((worker) => hasEnded(worker.name)),
+        (workers.get(name) ?? []).every((worker) => hasGone(worker) || hasEnded(worker.name)),
     );
     this.#adopted = others.filter((member) => this.#isAdopted(member));
     const probed = others.filter((member) => this.#adopted.includes(member) || mayGo(member));

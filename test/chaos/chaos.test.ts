@@ -4,8 +4,11 @@ import { rowNamed } from '../scenarios/options.ts';
 import { describeSite, historyOf, type Fault, type History } from './history.ts';
 import { report, seedsOf, selectedHistory, shrink, simulate, simulatedChoices } from './play.ts';
 
+/** These histories are rare: keepers restart while one is paused, reports of a closed port meet late, workers stop slowly. */
+const rareSeeds = 'SAILRING_CHAOS_SEEDS' in process.env ? [] : [177, 293, 799, 1005, 1953];
+
 describe('the guarantees hold ten seconds after overlapping faults', () => {
-  for (const seed of seedsOf(12)) {
+  for (const seed of [...seedsOf(12), ...rareSeeds]) {
     const history = selectedHistory(seed, simulatedChoices);
     it(describeSite(history), async () => {
       const outcome = await simulate(history);

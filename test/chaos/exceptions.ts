@@ -19,6 +19,16 @@ const noticeMs = 2_000;
 const passOnMs = 100;
 
 const linkFaults: readonly FaultKind[] = ['partition', 'cut', 'one-way-cut', 'bad-frames'];
+/** The faults that change the ring, or make an instance unavailable. */
+const keyMoves: readonly FaultKind[] = [
+  ...peerEnds,
+  ...serverEnds,
+  'pause',
+  'server-pause',
+  'join',
+  'drain',
+  'reload',
+];
 
 /** The violations that follow if the peers have a wrong record of a call. */
 const ofWrongRecord: readonly ViolationKind[] = [
@@ -67,12 +77,16 @@ const exceptions: readonly Exception[] = [
       faultsAt(suspect, evidence, [...serverEnds, ...peerEnds, 'pause', 'partition']).length > 0,
   },
   {
-    // The connections of a room failed over like a session, and a caller on their side of the partition joined them.
-    name: 'room-failed-over',
+    // A peer could not know that a routing key was in use away from the ring's choice. That takes a second fault, which
+    // moves routing keys, or connections that have failed over.
+    name: 'moved-key-unknown',
     kinds: ['split-conference'],
-    covers: (suspect, evidence) =>
-      faultsAt(suspect, evidence, ['partition']).length > 0 &&
-      evidence.workload.members.some(({ room }) => String(room) === suspect.call?.key),
+    covers: ({ call, fromMs, toMs }, { rig, nemesis, workload }) =>
+      nemesis.during(['partition', 'bad-frames'], fromMs - noticeMs, toMs).length > 0 &&
+      (nemesis.during(keyMoves, 0, toMs).length > 0 ||
+        (rig.plan.instances === 'sidecar' &&
+          nemesis.during(['partition'], 0, toMs).length > 0 &&
+          workload.members.some(({ room }) => String(room) === call?.key))),
   },
   {
     // A peer forwarded a message of the call, and ended before it could pass the event on: at once, or while it was cut
@@ -218,10 +232,11 @@ const exceptions: readonly Exception[] = [
   {
     // A gateway's responses to an outgoing call arrived at a peer without a link to the sending one, so the call failed over.
     name: 'gateway-seemed-silent',
-    kinds: ['answered-twice'],
-    covers: ({ call, fromMs, toMs }, { nemesis }) =>
+    kinds: ['answered-twice', 'left-ringing'],
+    covers: ({ call, toMs }, { nemesis, workload }) =>
       call!.from.role === 'server' &&
-      nemesis.during(['partition', 'cut', 'one-way-cut'], fromMs, toMs).length > 0,
+      workload.legsOf(call!).length > 1 &&
+      nemesis.during(['partition', 'cut', 'one-way-cut'], call!.atMs, toMs).length > 0,
   },
 ];
 

@@ -23,7 +23,7 @@ export function serverCalls({ rig, workload }: Evidence): ServerCall[] {
     const own = [...dialogs.values()];
     const isRinging = status === undefined && hasRung === true && !hasSentCancel;
     const isShared = ({ state }: Dialog): boolean =>
-      (state === 'established' && own[0]?.state === 'established') ||
+      (state === 'established' && own.length > 0 && own.every((it) => it.state === state)) ||
       (state === 'ringing' && isRinging);
     const at = (
       server: Party,

@@ -29,7 +29,10 @@ export function asInstances(members: readonly AnnouncedMember[]): readonly Annou
   const peers = members.map(asPeer);
   const living = members.filter(isLivingWorker);
   if (living.some(({ announced }) => announced.level < featureLevels.workers)) return peers;
+  // A server that this peer delivers to directly stays in use while the last workers of its peer are still stopping.
+  const adopted = new Set(members.flatMap(({ name, isServer }) => (isServer === true ? name : [])));
   const shared = [...Map.groupBy(living, instanceNameOf)]
+    .filter(([name]) => !adopted.has(name))
     .filter(([, workers]) => workers.some(({ announced }) => announced.isFurtherWorker === true))
     .map(([name, workers]) => sharedInstance(name, workers, members));
   const names = new Set(shared.map(({ name }) => name));
