@@ -315,10 +315,13 @@ function namesOf(members: readonly AnnouncedMember[]): string {
   return members.map(({ name }) => name).join(' ');
 }
 
-/** Whether this peer can reach a member's SIP server. A loopback address is reachable only on the same host. */
+/**
+ * Whether this peer can reach a member's SIP server. A loopback address is reachable only on the same host, which is
+ * evident if the member gossips on this peer's address, or on that loopback address itself.
+ */
 function isReached({ announced, address }: AnnouncedMember, here: string | undefined): boolean {
   const host = parseHostPort(announced?.applications[0] ?? '')?.host;
-  return host !== undefined && (!isLoopback(host) || address === here);
+  return host !== undefined && (!isLoopback(host) || address === here || address === host);
 }
 
 function sipServerOf({ name, announced }: AnnouncedMember): readonly SipServer[] {
