@@ -39,11 +39,12 @@ const nodeFlags = [
   '--single-threaded',
   '--random-seed=1',
   '--hash-seed=1',
-  // Many small scavenges fall into a measurement, so one more or fewer hardly matters. No full collection does.
+  // Many small scavenges fall into a measurement, so one more or fewer hardly matters. Full collections are rare.
   '--min-semi-space-size=2',
   '--max-semi-space-size=2',
   '--initial-old-space-size=1024',
   '--no-memory-reducer',
+  '--no-incremental-marking',
   // Hot functions reach the top compiler tier after a short warm-up.
   '--invocation-count-for-maglev=100',
   '--invocation-count-for-turbofan=500',
@@ -56,6 +57,8 @@ const callgrindFlags = [
   '--instr-atstart=no',
   // One late optimization costs as much as hundreds of messages, so counting pauses inside the optimizing compilers.
   '--toggle-collect=v8::internal::Compiler::CompileOptimized*',
+  // The same holds for a full collection, which external memory can trigger.
+  '--toggle-collect=v8::internal::Heap::MarkCompact()',
   '--collect-atstart=yes',
 ];
 
