@@ -9,8 +9,10 @@ export const dialogLimits = {
   /** The time after a provisional response in which further ones are not recorded, and for how many INVITEs. */
   ringingRefreshMs: 10_000,
   ringingMax: 65_536,
-  /** The maximum number of entries about restarts and outages, of which each instance has four, and one for each host. */
+  /** The maximum number of entries about restarts and outages, of which each instance has three, and two for each host. */
   historyMax: 65_536,
+  /** The longest time between two hosts' reports of a closed port that together prove a restart. */
+  closedReportsApartMs: 5_000,
   /** The interval at which the owner of a shard renews the entries that show that the shard is complete. */
   historyRenewalMs: 3_600_000,
   /** The maximum number of recently challenged calls that are remembered for one transaction timeout. */

@@ -17,9 +17,18 @@ export interface ServerHistoryParts {
 const restart = 'restart';
 const returned = 'returned';
 const whole = 'whole';
-const confirmed = 'confirmed';
-/** This key is followed by the name of a host. */
-const closedFor = 'closed for ';
+/** A report of a closed port has one of these keys, followed by the name of its host. */
+const reportKeys = { 'was-open': 'closed for ', 'never-open': 'never open for ' } as const;
+
+/** Whether a host that finds a server's port closed has ever had a response from there. */
+export type ClosedPort = keyof typeof reportKeys;
+
+interface Report {
+  readonly key: string;
+  readonly kind: ClosedPort;
+  readonly host: string;
+  readonly ageMs: number;
+}
 
 /**
  * Records the events that decide how far the tracked calls of an instance can be trusted. Any peer may notice them,
@@ -48,27 +57,25 @@ export class ServerHistory {
         if (value === undefined) return;
         if (key === returned) return onReturn();
         if (this.#restartKeys.has(shard)) onRestart(shard);
-        if (key.startsWith(closedFor)) onClosedReport(shard);
+        if (key !== restart) onClosedReport(shard);
       },
     });
   }
 
-  /** Reports that a host finds the port of an instance closed. A firewall can look the same, so it takes two hosts. */
-  reportClosed(instance: string, host: string): void {
-    this.#write(instance, closedFor + host);
+  /** Reports that a host finds the port of an instance closed now. A firewall can look the same, so it takes two hosts. */
+  reportClosed(instance: string, host: string, kind: ClosedPort): void {
+    this.#write(instance, reportKeys[kind] + host);
   }
 
-  /** Confirms the reports so far, without being a report that a further host could confirm. */
-  confirmClosed(instance: string): void {
-    this.#write(instance, confirmed);
-  }
-
-  /** Whether another host has reported the port of an instance closed since its latest known restart. */
-  isClosedForOther(instance: string, host: string): boolean {
-    const ageMsMax = this.#events.ageMs(instance, this.#restartKeys.get(instance) ?? restart);
-    return this.#reportsOf(instance).some(
-      (key) => key !== closedFor + host && this.#events.ageMs(instance, key) < ageMsMax,
+  /** Returns the kinds of the other hosts' reports that are newer than this host's and than the latest known restart. */
+  openReports(instance: string, host: string): ClosedPort[] {
+    const restartAgeMs = this.#events.ageMs(instance, this.#restartKeys.get(instance) ?? restart);
+    const reports = this.#reportsOf(instance);
+    const ageMsMax = Math.min(
+      restartAgeMs,
+      reports.find((it) => it.host === host)?.ageMs ?? Infinity,
     );
+    return reports.filter(({ ageMs }) => ageMs < ageMsMax).map(({ kind }) => kind);
   }
 
   /** Records that the port of an instance's SIP server is closed, if no second host is needed to confirm it. */
@@ -113,26 +120,39 @@ export class ServerHistory {
 
   /** Must be called periodically by the owner of an instance's shard. */
   renew(instance: string): void {
-    if (this.#events.ageMs(globalShard, instance) < dialogLimits.historyRenewalMs) return;
-    if (!this.isComplete(instance)) return;
+    const isFresh = this.#events.ageMs(globalShard, instance) < dialogLimits.historyRenewalMs;
+    // A later report may replace one of those that prove a restart.
+    const isUnmarked = this.#restartKeys.has(instance) && !this.#events.get(instance, whole);
+    if ((isFresh && !isUnmarked) || !this.isComplete(instance)) return;
     this.#write(instance, whole);
     this.#write(globalShard, instance);
   }
 
-  /** A report counts once a later one or a confirmation follows it, however late the two entries meet. */
+  /** Two hosts must have found the port closed at about the same time. It does not matter how late their reports meet. */
   #findRestart(instance: string): void {
-    const ageMsOf = (key: string): number => this.#events.ageMs(instance, key);
-    const reports = this.#reportsOf(instance).sort((one, other) => ageMsOf(one) - ageMsOf(other));
-    const isLatestConfirmed = ageMsOf(confirmed) <= ageMsOf(reports[0] ?? restart);
-    const report = reports[isLatestConfirmed ? 0 : 1] ?? restart;
-    const key = ageMsOf(report) < ageMsOf(restart) ? report : restart;
-    if (ageMsOf(key) === Infinity) this.#restartKeys.delete(instance);
-    else this.#restartKeys.set(instance, key);
+    const reports = this.#reportsOf(instance);
+    const isConfirmed = ({ host, ageMs }: Report): boolean =>
+      reports.some(
+        (it) => it.host !== host && Math.abs(it.ageMs - ageMs) <= dialogLimits.closedReportsApartMs,
+      );
+    const report = reports.find((it) => it.kind === 'was-open' && isConfirmed(it));
+    const restartAgeMs = this.#events.ageMs(instance, restart);
+    if (report !== undefined && report.ageMs < restartAgeMs)
+      this.#restartKeys.set(instance, report.key);
+    else if (restartAgeMs < Infinity) this.#restartKeys.set(instance, restart);
+    else this.#restartKeys.delete(instance);
   }
 
-  #reportsOf(instance: string): string[] {
-    const keys = Array.from(this.#events.entriesOf(instance), ([key]) => key);
-    return keys.filter((key) => key.startsWith(closedFor));
+  /** Returns the reports of a closed port, the latest first. */
+  #reportsOf(instance: string): Report[] {
+    const reports: Report[] = [];
+    for (const [key] of this.#events.entriesOf(instance)) {
+      const kind = key.startsWith(reportKeys['was-open']) ? 'was-open' : 'never-open';
+      if (!key.startsWith(reportKeys[kind])) continue;
+      const host = key.slice(reportKeys[kind].length);
+      reports.push({ key, kind, host, ageMs: this.#events.ageMs(instance, key) });
+    }
+    return reports.sort((one, other) => one.ageMs - other.ageMs);
   }
 
   #write(shard: string, key: string): void {

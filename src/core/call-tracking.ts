@@ -4,6 +4,7 @@ import { callName, dialogOf } from '../calls/call-names.ts';
 import type { CallTracker } from '../calls/call-tracker.ts';
 import type { Direction } from '../calls/dialogs.ts';
 import { callCountLimits } from '../calls/limits.ts';
+import type { ClosedPort } from '../calls/server-history.ts';
 import { hostOf, type SharedTables } from '../cluster/tables/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { LevelSwitch } from '../legacy/level-switch.ts';
@@ -76,32 +77,34 @@ export class CallTracking {
    * its calls. A firewall can look the same to one host, so a second one must confirm it if there is any.
    */
   healthChanged(instance: string): void {
-    const { instance: own, world, tables, tracker, view } = this.#node;
-    const closedPort = world.sipServers?.closedPortOf(instance);
-    if (closedPort === undefined) return void this.#closed.delete(instance);
-    if (this.#closed.has(instance)) return;
-    // An error that has waited while this process was paused says nothing about the calls that began meanwhile.
-    if (world.sip.stalls.isResuming()) return;
-    const host = hostOf(view().self);
-    // A peer that has never reached the server may be behind a firewall for good, so it only confirms a report.
-    const isEvidence =
-      closedPort === 'was-open' || tracker.history.isClosedForOther(instance, host);
-    if (instance !== own && !(isEvidence && sharesTables(view()))) return;
-    this.#closed.add(instance);
-    const isAlone = tables.keepersOf(instance).every((keeper) => hostOf(keeper) === host);
-    if (instance === own) tracker.history.portClosed(instance);
-    else if (closedPort === 'never-open') tracker.history.confirmClosed(instance);
-    else if (isAlone) tracker.history.portClosed(instance);
-    else tracker.history.reportClosed(instance, host);
+    const closedPort = this.#node.world.sipServers?.closedPortOf(instance);
+    if (closedPort === undefined) this.#closed.delete(instance);
+    else if (!this.#closed.has(instance)) this.#recordClosed(instance, closedPort);
   }
 
   /** Confirms another host's report of a closed port, or tests that port, because an idle peer would not notice. */
   confirmClosed(instance: string): void {
     const { world, tracker, view } = this.#node;
-    if (!tracker.history.isClosedForOther(instance, hostOf(view().self))) return;
-    if (world.sipServers?.closedPortOf(instance) === undefined)
-      world.sipServers?.testPort(instance);
-    else this.healthChanged(instance);
+    if (tracker.history.openReports(instance, hostOf(view().self)).length === 0) return;
+    const closedPort = world.sipServers?.closedPortOf(instance);
+    if (closedPort === undefined) world.sipServers?.testPort(instance);
+    else this.#recordClosed(instance, closedPort);
+  }
+
+  #recordClosed(instance: string, closedPort: ClosedPort): void {
+    const { instance: own, world, tables, tracker, view } = this.#node;
+    // An error that has waited while this process was paused says nothing about the calls that began meanwhile.
+    if (world.sip.stalls.isResuming()) return;
+    const host = hostOf(view().self);
+    // A peer that has never reached the server may be behind a firewall for good, so it only confirms a report.
+    const isEvidence =
+      closedPort === 'was-open' || tracker.history.openReports(instance, host).includes('was-open');
+    if (instance !== own && !(isEvidence && sharesTables(view()))) return;
+    this.#closed.add(instance);
+    const isAlone = tables.keepersOf(instance).every((keeper) => hostOf(keeper) === host);
+    if (instance === own || (isAlone && closedPort === 'was-open'))
+      tracker.history.portClosed(instance);
+    else tracker.history.reportClosed(instance, host, closedPort);
   }
 
   /**

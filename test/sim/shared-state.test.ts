@@ -271,6 +271,32 @@ describe('the count of a remote server', () => {
     assert.deepEqual(site.countsOf('s1'), [site.callsAt('s1')]);
   });
 
+  it('stays if a firewall rejects one peer after another, or a peer that restarts', () => {
+    const site = new Site('remote', 3);
+    const { rejectedPeers } = site.simulation.servers;
+    for (const peer of ['p1', 'p2']) {
+      rejectedPeers.clear();
+      site.run(60_000);
+      rejectedPeers.add(peer);
+      site.run(healthLimits.keepAliveMs + 1_000);
+    }
+    site.simulation.leave('p2');
+    site.run(2_000);
+    site.simulation.join('p2');
+    site.run(20_000);
+    assert.deepEqual(site.countsOf('s1'), [site.callsAt('s1')]);
+  });
+
+  it('drops to 0 after a crash that only a peer behind a firewall can confirm', () => {
+    const site = new Site('remote', 2);
+    site.simulation.servers.rejectedPeers.add('p2');
+    site.run(60_000);
+    assert.ok(site.countsOf('s1')[0]! > 0);
+    site.simulation.servers.down.add('s1');
+    site.run(healthLimits.keepAliveMs + 1_000);
+    assert.deepEqual(site.countsOf('s1'), [0]);
+  });
+
   it('drops to 0 if two peers were refused while they could not reach each other', () => {
     const site = new Site('remote', 2);
     site.simulation.cut('p1', 'p2');

@@ -18,6 +18,8 @@ export class SipServers {
   readonly unreachable = new Set<string>();
   /** The instances whose server receives nothing and causes no error, as behind a firewall that drops packets. */
   readonly silent = new Set<string>();
+  /** The peers to which the port of every server looks closed, as behind a firewall that rejects packets. */
+  readonly rejectedPeers = new Set<string>();
   /** The instances whose server responds with 503 to probes and to initial requests. */
   readonly rejecting = new Set<string>();
   /** Whether a sidecar server outlives its peer, and other peers can reach it and so adopt it. */
@@ -48,7 +50,7 @@ export class SipServers {
     return {
       application,
       take: (message, hop, instance) => {
-        if (this.down.has(instance)) return false;
+        if (this.down.has(instance) || this.rejectedPeers.has(peer.name)) return false;
         if (hop.message?.isRequest === true) this.#sources.set(hop.message.topVia?.branch, peer);
         clock.after(latencyMs, () => {
           if (!peer.isRunning) hop.fate = 'lost';
@@ -73,7 +75,8 @@ export class SipServers {
     };
   }
 
-  #reaches({ core }: Peer, instance: string): boolean {
+  #reaches({ core, name: peer }: Peer, instance: string): boolean {
+    if (this.rejectedPeers.has(peer)) return false;
     const isRemote = core.config.instances.list.some(({ name }) => name === instance);
     return this.areAdoptable || isRemote || core.instance === instance;
   }

@@ -169,15 +169,15 @@ export class TableSync {
   }
 
   #compareTotals(peer: string, totals: ReadonlyMap<string, number>): void {
-    const { shards, keepersOf, self } = this.#parts;
+    const { shards, keepersOf, self, isCaughtUp } = this.#parts;
     for (const name of new Set([
       ...totals.keys(),
       ...this.#sharedWith(peer).map((it) => it.name),
     ])) {
       const own = shards.get(name)?.total ?? 0;
       if (own === (totals.get(name) ?? 0) || !keepersOf(name).includes(self)) continue;
-      // A peer that has nothing of a shard has just become its keeper, and needs no rounds to find out what is missing.
-      const round = own === 0 || !totals.has(name) ? 2 : 1;
+      // A new keeper needs no rounds to find out what is missing. A peer that has nothing of a shard is one.
+      const round = own === 0 || !totals.has(name) || !isCaughtUp(name) ? 2 : 1;
       this.#outboxOf(peer, 0)?.rounds.set(name, { round });
     }
   }

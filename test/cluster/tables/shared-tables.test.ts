@@ -114,7 +114,9 @@ describe('the shared tables', () => {
     site.peer('p1').table.delete('s1', 'deleted');
     for (const name of ['p1', 'p2']) {
       site.clock.run(5_000);
-      site.start(name);
+      // This change reaches the new keeper before the comparison does.
+      const { table } = site.start(name);
+      table.set('s1', 'kept', 'v');
     }
     site.clock.run(5_000);
     site.cutOff.clear();
