@@ -70,6 +70,15 @@ const exceptions: readonly Exception[] = [
         ),
   },
   {
+    // An INVITE waited at a paused peer, so no peer tracked it. The connections of its room failed over meanwhile, and a
+    // later caller followed them.
+    name: 'invite-at-paused-peer',
+    kinds: ['split-conference'],
+    covers: ({ instance, call }, { nemesis, workload }) =>
+      nemesis.during(['pause'], call!.atMs).some(({ peers }) => peers.includes(instance)) &&
+      workload.members.some(({ room }) => String(room) === call!.key),
+  },
+  {
     // Only its own peer delivers HTTP requests to a sidecar server.
     name: 'web-server-unreachable',
     kinds: ['session-moved'],
