@@ -176,7 +176,7 @@ export class TableSync {
     ])) {
       const own = shards.get(name)?.total ?? 0;
       if (own === (totals.get(name) ?? 0) || !keepersOf(name).includes(self)) continue;
-      // A new keeper needs no rounds to find out what is missing. A peer that has nothing of a shard is one.
+      // A new keeper, or a peer without any entry of the shard, skips round 1, because its differences are not in transit.
       const round = own === 0 || !totals.has(name) || !isCaughtUp(name) ? 2 : 1;
       this.#outboxOf(peer, 0)?.rounds.set(name, { round });
     }
