@@ -9,13 +9,19 @@ export const healthLimits = {
    * 3261 timers B and F).
    */
   silentGoneMs: 8_000,
+  /** The time in ms for which a probe must be unanswered before a SIP server counts as silent: T1 of RFC 3261. */
+  confirmationMs: 500,
   /**
-   * A SIP server gets no new sessions after more than this many consecutive responses with a status in
-   * `health.statuses`.
+   * A SIP server gets no new sessions after it has rejected more than this many different callees in a row with a status
+   * in `health.statuses`.
    */
-  statusesInRowMax: 5,
+  statusesInRowMax: 9,
+  /** The series must also be less probable than this, given the share of calls that the server has lately rejected. */
+  seriesProbabilityMax: 1e-6,
+  /** The number of callees that one series remembers. Further ones all count as different. */
+  calleesRemembered: 64,
   /** These responses must also span this time in ms. An overloaded server accepts some sessions within it. */
-  rejectingMsMin: 2_000,
+  rejectingMsMin: 5_000,
   /** The longest pause in ms before a server that passes OPTIONS probes but rejects calls gets another call. */
   statusPauseMsMax: 30_000,
   /** The time in ms for which a response to a probe is accepted (RFC 3261 timer F). */

@@ -30,12 +30,12 @@ export type HealthWatcher = (health: Health, cause: HealthCause | undefined) => 
  * Tracks the health of one SIP server from its traffic and from OPTIONS probes. An `avoided` server gets no new
  * sessions, and the sessions of a `gone` server fail over.
  *
- * A transport error makes the server `gone` at once. Silence makes it `avoided`, and `gone` if the silence lasts. Any
- * message from the server clears a transport error or silence.
+ * A transport error makes the server `gone` at once. Silence that a probe confirms makes it `avoided`, and `gone` if
+ * the silence lasts. Any message from the server clears a transport error or silence.
  *
  * A status in `health.statuses` makes the server `avoided` if it is the response to a probe, or if the server has
- * stopped accepting sessions altogether. That lasts until a probe succeeds. A server that rejects only some sessions is
- * overloaded: it stays up, and its window (window.ts) shrinks.
+ * stopped accepting sessions altogether. That lasts until a probe succeeds. A server that rejects only some callees,
+ * or passes on their failures, stays up.
  *
  * Only {@link tick} reads the time, so that a message costs no clock call. Times are monotonic, in ms.
  */
@@ -51,15 +51,20 @@ export class ServerHealth {
   #silentSinceMs = 0;
   #avoidedSinceMs = 0;
   #probedAtMs = -Infinity;
+  /** The time of the first probe since the last message from the server. */
+  #confirmingSinceMs = Infinity;
   #isRefusing = false;
   #hasRefusedProbe = false;
   /** Whether the server has responded with a status in `health.statuses` and has not been probed since. */
   #needsProbe = false;
   /**
-   * The number of consecutive responses with a status in `health.statuses`. A successful probe does not reset it, so
+   * The number of callees that the server has rejected in a row with a status in `health.statuses`. A successful probe does not reset it, so
    * one more such response is then enough to stop new sessions again.
    */
   #statuses = 0;
+  readonly #callees = new Set<string>();
+  /** Decaying counts of the calls since the first rejection, without the current series and those that were a failure. */
+  readonly #lately = { rejected: 0, accepted: 0 };
   /**
    * The time for which successful probes are ignored after a series of responses with a status in `health.statuses`. It
    * doubles until a request succeeds.
@@ -103,8 +108,7 @@ export class ServerHealth {
 
   /** Records any message from the server. */
   heard(): void {
-    this.#unanswered = 0;
-    this.#silentSinceMs = 0;
+    this.#endSilence();
     if (this.#health !== 'up' && this.#cause !== 'status') this.#become('up', undefined);
   }
 
@@ -125,26 +129,41 @@ export class ServerHealth {
 
   /** Whether {@link answered} needs to be called for this status. For most responses it does not. */
   needsStatus(status: number): boolean {
-    return this.#statuses > 0 || this.#rules.statuses.includes(status);
+    return (
+      this.#statuses > 0 || this.#lately.rejected > 0.1 || this.#rules.statuses.includes(status)
+    );
   }
 
   /**
    * Records a final response to an initial request. In-dialog requests do not count, because a server that rejects new
    * calls still serves them.
+   *
+   * @param callee the URI in To, or undefined if the response says that the failure is the callee's
    */
-  answered(status: number): void {
+  answered(status: number, callee: string | undefined): void {
     if (!this.#rules.statuses.includes(status)) {
       // A server may authenticate a request before it rejects it, so a challenge proves nothing.
       if (status === 401 || status === 407) return;
+      const ended = this.#statusPauseMs === 0 && this.#health === 'up' ? this.#statuses : 0;
+      const lately = this.#lately;
+      lately.rejected = lately.rejected * 0.95 + ended;
+      lately.accepted = lately.accepted * 0.95 + 1;
       this.#statuses = 0;
+      this.#callees.clear();
       this.#statusPauseMs = 0;
       this.#needsProbe = false;
       return;
     }
     this.#needsProbe = true;
-    if (this.#statuses++ === 0) this.#firstStatusAtMs = this.#nowMs;
+    if (callee === undefined) return;
+    if (this.#statuses === 0) this.#firstStatusAtMs = this.#nowMs;
+    if (!this.#callees.has(callee)) this.#statuses++;
+    if (this.#callees.size < healthLimits.calleesRemembered) this.#callees.add(callee);
     if (this.#nowMs - this.#firstStatusAtMs < healthLimits.rejectingMsMin) return;
     if (this.#statuses <= healthLimits.statusesInRowMax || this.#health !== 'up') return;
+    const { rejected, accepted } = this.#lately;
+    const probability = (rejected / Math.max(1, rejected + accepted)) ** this.#statuses;
+    if (probability > healthLimits.seriesProbabilityMax) return;
     const pauseMs = Math.max(this.#rules.probeMs, this.#statusPauseMs * 2);
     this.#statusPauseMs = Math.min(pauseMs, healthLimits.statusPauseMsMax);
     this.#statusUntilMs = this.#nowMs + this.#statusPauseMs;
@@ -155,8 +174,7 @@ export class ServerHealth {
   probeAnswered(status: number): void {
     this.#needsProbe = false;
     if (this.#rules.statuses.includes(status)) {
-      this.#unanswered = 0;
-      this.#silentSinceMs = 0;
+      this.#endSilence();
       this.#become('avoided', 'status');
       return;
     }
@@ -173,19 +191,41 @@ export class ServerHealth {
     if (this.#unanswered > 0 && this.#silentSinceMs === 0) this.#silentSinceMs = nowMs;
     const silentMs = this.#silentSinceMs === 0 ? 0 : nowMs - this.#silentSinceMs;
     this.#judgeSilence(silentMs);
-    const { probeMs, probeUp } = this.#rules;
-    const isProbeWanted = this.#needsProbe || this.#health !== 'up' || silentMs >= probeMs;
-    if (!(isProbeWanted || probeUp) || nowMs - this.#probedAtMs < probeMs) return false;
+    if (!this.#isProbeDue(silentMs)) return false;
     this.#probedAtMs = nowMs;
+    this.#confirmingSinceMs = Math.min(this.#confirmingSinceMs, nowMs);
     if (!this.#hasRefusedProbe) this.#isRefusing = false;
     this.#hasRefusedProbe = false;
     return true;
   }
 
+  #isProbeDue(silentMs: number): boolean {
+    const { probeMs, probeUp, silentMs: leastMs } = this.#rules;
+    const sinceMs = this.#nowMs - this.#probedAtMs;
+    if (this.#health !== 'up') return sinceMs >= probeMs;
+    // A healthy server may send nothing until the callee rings, so only an unanswered probe proves that it hangs.
+    const isSuspect = this.#hasManyUnanswered && silentMs >= leastMs - healthLimits.confirmationMs;
+    if (isSuspect && silentMs > 0 && this.#confirmingSinceMs === Infinity) return true;
+    // At low traffic, the probes have to supply most of the unanswered requests.
+    if (silentMs >= probeMs) return sinceMs >= probeMs / 2;
+    return (this.#needsProbe || probeUp) && sinceMs >= probeMs;
+  }
+
+  get #hasManyUnanswered(): boolean {
+    const { silentRequests } = this.#rules;
+    return silentRequests > 0 && this.#unanswered >= silentRequests;
+  }
+
+  #endSilence(): void {
+    this.#unanswered = 0;
+    this.#silentSinceMs = 0;
+    this.#confirmingSinceMs = Infinity;
+  }
+
   #judgeSilence(silentMs: number): void {
-    const { silentRequests, silentMs: leastMs } = this.#rules;
-    const isSilent = silentRequests > 0 && this.#unanswered >= silentRequests;
-    if (!isSilent || silentMs < leastMs || this.#health === 'gone') return;
+    const isConfirmed = this.#nowMs - this.#confirmingSinceMs >= healthLimits.confirmationMs;
+    if (!this.#hasManyUnanswered || !isConfirmed) return;
+    if (silentMs < this.#rules.silentMs || this.#health === 'gone') return;
     if (this.#cause !== 'silent') {
       this.#avoidedSinceMs = this.#nowMs;
       this.#become('avoided', 'silent');

@@ -2,6 +2,7 @@ import type { Counters } from '../base/counters.ts';
 import type { Health, Unavailability } from '../base/health.ts';
 import type { Log } from '../base/log.ts';
 import { viaTransports, type Server } from '../base/server.ts';
+import { calleeIn, isCalleeFailure } from '../sip/index.ts';
 import { healthLimits } from './limits.ts';
 import { ServerHealth, type HealthCause, type HealthRules } from './server-health.ts';
 import { SipProbe, type SipProbeOptions } from './sip-probe.ts';
@@ -178,8 +179,10 @@ export class SipMonitor {
     }
     this.#health.heard();
     const affectsHealth = status >= 200 && this.#health.needsStatus(status);
-    if (affectsHealth && !continuing.test(message.toString('latin1')))
-      this.#health.answered(status);
+    if (!affectsHealth) return false;
+    const text = message.toString('latin1');
+    if (!continuing.test(text))
+      this.#health.answered(status, isCalleeFailure(text) ? undefined : calleeIn(text));
     return false;
   }
 

@@ -4,7 +4,7 @@ export type Precedence = 'background' | 'normal' | 'favoured' | 'urgent';
 /** How full a window is. Each step shuts out one more precedence. */
 export const fullness = { roomy: 0, halfFull: 1, full: 2, overfull: 3, closed: 4 } as const;
 
-/** The verdict of a window (availability/window.ts) on new sessions. It is small, so that other peers can be sent it and apply it. */
+/** The verdict of a window (overload/sip-window.ts) on new sessions. It is small, so that other peers can be sent it and apply it. */
 export interface Gate {
   /** The number of requests that may wait; Infinity while the instance is not overloaded. */
   readonly size: number;
@@ -14,6 +14,8 @@ export interface Gate {
   readonly hotKeys: readonly string[];
   /** Whether the instance has lately rejected every session, as one does that is shutting down. */
   readonly isRejectingAll: boolean;
+  /** Whether the excess may still be a burst, so that a session without room waits for it and is not rejected. */
+  readonly isBurst: boolean;
 }
 
 export const openGate: Gate = {
@@ -21,16 +23,26 @@ export const openGate: Gate = {
   fullness: fullness.roomy,
   hotKeys: [],
   isRejectingAll: false,
+  isBurst: false,
 };
 
 /**
- * Whether a new session may be sent. If hot routing keys fill the window, all other sessions are favoured.
+ * Returns the precedence of a session at a gate. If hot routing keys fill the window, all other sessions are favoured.
  * @param key the abbreviated routing key, or '' if no rule gave one
  */
+export function precedenceAt({ hotKeys }: Gate, precedence: Precedence, key: string): Precedence {
+  const isBystander = hotKeys.length > 0 && !hotKeys.includes(key);
+  return precedence === 'normal' && isBystander ? 'favoured' : precedence;
+}
+
+const shutOutAt: Readonly<Record<Precedence, number>> = {
+  background: fullness.halfFull,
+  normal: fullness.full,
+  favoured: fullness.overfull,
+  urgent: fullness.closed,
+};
+
+/** Whether a new session may be sent. */
 export function admits(gate: Gate, precedence: Precedence, key = ''): boolean {
-  if (precedence === 'background') return gate.fullness < fullness.halfFull;
-  if (precedence === 'urgent') return gate.fullness < fullness.closed;
-  const isBystander = gate.hotKeys.length > 0 && !gate.hotKeys.includes(key);
-  const isFavoured = precedence === 'favoured' || isBystander;
-  return gate.fullness < (isFavoured ? fullness.overfull : fullness.full);
+  return gate.fullness < shutOutAt[precedenceAt(gate, precedence, key)];
 }

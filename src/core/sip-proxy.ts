@@ -105,6 +105,7 @@ export class SipProxy implements ApplicationOutlet {
       clock,
       notify: (peer, message) => node.messenger.notify(peer, message),
       isCongested: () => sockets.load.isCongested,
+      isEnabled: () => config.sip.overload.windows,
       statuses: (instance) =>
         poolHealth(config, node.view().instances.get(instance)?.pool).statuses,
       isAuthentic: (response) => readReturnPath(response, node.stamper) !== undefined,

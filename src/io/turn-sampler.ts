@@ -18,7 +18,7 @@ export function sampleTurns(backlog: Pick<Backlog, 'turnEnded' | 'stop'>): () =>
   };
   const end = (beganMs: number, mark: number): void => {
     const hasUnread = datagramReads.hasUnreadSince(mark);
-    backlog.turnEnded(beganMs, hasUnread);
+    backlog.turnEnded(beganMs, hasUnread, performance.nodeTiming.idleTime);
     const leftMs = Math.floor(beganMs + ownLoadLimits.sampleIntervalMs - now());
     if (hasUnread || leftMs <= 0) begin();
     else timer = setTimeout(begin, leftMs).unref();

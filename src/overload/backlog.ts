@@ -10,6 +10,8 @@ export interface OwnLoad {
   readonly isOverloaded: boolean;
   /** Whether the process is in a period of sustained overload, even if it has caught up for the moment. */
   readonly isCongested: boolean;
+  /** An upper bound for the time that the datagram which is read now has waited. */
+  readonly waitMs: number;
   /** Whether a UDP request that is read from this queue now may have waited until its client retransmitted it. */
   isStale(queue: InputQueue): boolean;
 }
@@ -21,8 +23,9 @@ export interface OwnLoad {
  * is an upper bound for the wait of the message that is read now. This is wall-clock time, so a CPU quota counts like
  * a slow core. A process that is always busy but empties its queues in short turns is not overloaded.
  *
- * One long wait proves nothing, because a garbage collection or a reload causes one too. The process is congested only
- * if long waits recur for `onsetMs`. It then rejects new sessions whenever the wait exceeds the target, and accepts
+ * One long wait proves nothing, because a garbage collection or a reload causes one too. Neither does a wait of an idle
+ * process on a busy host, which catches up whenever it runs. The process is congested only if long waits recur for
+ * `onsetMs` while it has work to do. It then rejects new sessions whenever the wait exceeds the target, and accepts
  * them as soon as it has caught up. The accepted rate therefore follows the capacity.
  */
 export class Backlog implements OwnLoad {
@@ -31,6 +34,8 @@ export class Backlog implements OwnLoad {
   readonly #staleMs: number;
   /** For each queue, the time before which all input has been read. It is `Infinity` while no turns are reported. */
   readonly #readUpToMs = { datagrams: Infinity, streams: Infinity };
+  /** The idle time of the event loop when the datagrams were last read to their end. */
+  #readIdleMs = 0;
   /** The current series of late turns. */
   readonly #late = { firstMs: -Infinity, lastMs: -Infinity, turns: 0 };
   #congestedUntilMs = -Infinity;
@@ -50,7 +55,11 @@ export class Backlog implements OwnLoad {
   }
 
   get isOverloaded(): boolean {
-    return this.isCongested && this.#now() - this.#readUpToMs.datagrams > this.#targetMs;
+    return this.isCongested && this.waitMs > this.#targetMs;
+  }
+
+  get waitMs(): number {
+    return Math.max(0, this.#now() - this.#readUpToMs.datagrams);
   }
 
   isStale(queue: InputQueue): boolean {
@@ -72,15 +81,18 @@ export class Backlog implements OwnLoad {
    * Records the end of an event loop turn. A sample of the turns is sufficient while the queues are empty.
    *
    * @param hasUnreadDatagrams whether the turn left datagrams in a socket; a turn always empties the streams
+   * @param idleMs the total time for which the event loop has waited for input so far
    */
-  turnEnded(beganMs: number, hasUnreadDatagrams: boolean): void {
+  turnEnded(beganMs: number, hasUnreadDatagrams: boolean, idleMs: number): void {
     const nowMs = this.#now();
     const readUpToMs = this.#readUpToMs;
     this.#detectStall(nowMs);
-    if (nowMs - readUpToMs.datagrams > this.#targetMs) this.#wasLate(nowMs);
+    const busyMs = nowMs - readUpToMs.datagrams - (idleMs - this.#readIdleMs);
+    if (busyMs > this.#targetMs) this.#wasLate(nowMs);
     readUpToMs.streams = beganMs;
     if (hasUnreadDatagrams && readUpToMs.datagrams !== Infinity) return;
     readUpToMs.datagrams = beganMs;
+    this.#readIdleMs = idleMs;
     if (nowMs - beganMs < pauseLimits.stallMs) this.#resumedMs = -Infinity;
   }
 

@@ -16,6 +16,12 @@ export const windowLimits = {
   holdMs: 3_000,
   /** It is a sign of overload if more than this many sessions are turned away for each one that is admitted. */
   turnedAwayRatioMin: 0.25,
+  /** A tight window also stays tight while it is half full and its instance is busy for this share of the time. */
+  saturatedShare: 0.85,
+  /** The overload is lasting, and sessions are rejected, once they have arrived in excess for this long. */
+  excessMsMin: 5_000,
+  /** An excess that pauses for this long was a burst. The limit must also have worked for this long before it rejects. */
+  excessGapMs: 1_500,
   /** A request without any response leaves the window after this time plus the target delay. */
   lostMs: 4_000,
   /**
@@ -26,8 +32,10 @@ export const windowLimits = {
   absorbedAgeMsMax: 2_000,
   /** The number of requests that one window tracks. Beyond it the oldest one is forgotten. A power of two. */
   requestsMax: 4_096,
-  /** The pause after a rejection by an instance that rejects every session. It must be shorter than `holdMs`. */
-  pauseMsMax: 2_000,
+  /** An instance rejects every session if it has rejected this many in a row, and accepted none for `holdMs`. */
+  rejectionsInRowMin: 4,
+  /** Calls avoid such an instance for this long after each rejection. It must be shorter than `holdMs`. */
+  pauseMs: 2_000,
   /** The least number of places beyond a full window for favoured requests and the bystanders of a hot routing key. */
   favouredPlaces: 8,
   /** A routing key is hot if it had `hotKeyRepeats` of the last `recentKeys` sessions. A gate can name 8 keys. */
@@ -40,7 +48,7 @@ export const windowLimits = {
   gateLifeMs: 1_000,
   /** The places beyond twice a full window for emergency calls. They are bounded, because any caller can claim them. */
   urgentPlaces: 32,
-  /** The share of new sessions that an instance must reject before its window shrinks. */
+  /** The share of new sessions that an instance must reject after queueing them before its window shrinks. */
   rejectedShareMax: 0.25,
   /** The usual delay of an instance is revised after this time, once there are `periodSamples` responses. */
   periodMs: 10_000,
@@ -51,6 +59,23 @@ export const windowLimits = {
   sipRequestsMax: 16_384,
   /** The Retry-After of a rejected REGISTER is spread between 1 s and this value. */
   retryAfterSecondsMax: 15,
+} as const;
+
+/** The limits of the queue in which new sessions wait at their ingress peer for room in a window. */
+export const admissionQueueLimits = {
+  /** A session gets 503 after this time. It falls between two retransmissions of an INVITE (RFC 3261 timer A). */
+  waitMsMax: 10_000,
+  /** The number of sessions that may wait, and their total size. Further ones get 503. */
+  requestsMax: 4_096,
+  bytesMax: 16_777_216,
+  /** The interval at which waiting sessions are offered again, and the most that are offered at a time. */
+  retryMs: 40,
+  retriesMax: 128,
+  /**
+   * The share of a window that one peer may fill at a time. The gate of a shared window does not reflect a release
+   * until the coordinator has responded.
+   */
+  releasedShare: 0.25,
 } as const;
 
 /** The parameters with which a peer judges its own load. */

@@ -45,6 +45,8 @@ export class SharedWindow {
   #reportedLateAtMs = -Infinity;
   #reportedTurnedAwayAtMs = -Infinity;
   #unreportedTurnedAway = 0;
+  /** The sessions that have lately got room after waiting. */
+  readonly #released = { count: 0, atMs: 0 };
 
   constructor(sharing: Sharing) {
     this.#sharing = sharing;
@@ -69,8 +71,18 @@ export class SharedWindow {
     return this.isShared(nowMs) && !this.#isOwnGate;
   }
 
-  /** Counts a session that found no room. The coordinator gets these counts in batches, because they can be a flood. */
+  /** Counts a session that has got room after waiting. */
+  released(nowMs: number): void {
+    this.#ageReleased(nowMs).count++;
+  }
+
+  /**
+   * Counts a session that found no room, unless it only takes the place of one that was released. The window therefore
+   * sees how the admission queue grows. The coordinator gets these counts in batches, because they can be a flood.
+   */
   turnedAway(nowMs: number): void {
+    const released = this.#ageReleased(nowMs);
+    if (released.count >= 0.5) return void released.count--;
     if (!this.mustReport(nowMs)) return this.window.turnedAway(1, nowMs);
     this.#unreportedTurnedAway++;
     if (nowMs - this.#reportedTurnedAwayAtMs < gateRefreshMs) return;
@@ -118,6 +130,13 @@ export class SharedWindow {
     this.window.limitedElsewhere(gate.size < Infinity);
   }
 
+  #ageReleased(nowMs: number): { count: number } {
+    const released = this.#released;
+    released.count *= Math.exp((released.atMs - nowMs) / windowLimits.holdMs);
+    released.atMs = nowMs;
+    return released;
+  }
+
   #tick(): void {
     const nowMs = this.#sharing.clock.now();
     if (!this.#sharing.isCoordinator()) this.#coordinatesUntilMs = -Infinity;
@@ -143,5 +162,6 @@ export class SharedWindow {
 }
 
 function isAlike(one: Gate, other: Gate): boolean {
-  return one.fullness === other.fullness && one.hotKeys.join() === other.hotKeys.join();
+  if (one.fullness !== other.fullness || one.isBurst !== other.isBurst) return false;
+  return one.hotKeys.join() === other.hotKeys.join();
 }

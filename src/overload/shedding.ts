@@ -1,4 +1,5 @@
 import type { InputQueue, OwnLoad } from './backlog.ts';
+import { ownLoadLimits } from './limits.ts';
 import { fnv1aText } from '../base/fnv1a.ts';
 import { SharedRateLimiter } from '../base/rate-limiter.ts';
 import { TokenBucket } from '../base/token-bucket.ts';
@@ -49,6 +50,12 @@ export class Shedding {
     // The hash spreads the phones' next attempts, and gives each retransmission the same response.
     const spread = (hash >>> 0) % (2 * retryAfterSeconds + 1);
     return { ...overloaded, headers: [['Retry-After', String(retryAfterSeconds + spread)]] };
+  }
+
+  /** Returns the earliest time at which a UDP client may retransmit the request that is being read now. */
+  freshUntilMs(): number {
+    const { load, now } = this.#options;
+    return now() - load.waitMs + ownLoadLimits.staleMs;
   }
 
   #admitsEmergency(address: string, nowMs: number): boolean {

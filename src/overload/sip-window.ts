@@ -9,8 +9,12 @@ import { UsualDelay } from './usual-delay.ts';
  * all earlier ones, because queues are first in, first out. A lost datagram therefore occupies no place for long.
  *
  * While responses are timely, the window is open and admits everything. When they are late it becomes tight: as many
- * requests may wait as the instance clears within the target delay (Little's law). An instance that rejects queued
- * sessions gets a shorter target delay, and one that rejects most sessions gets a pause after each rejection.
+ * requests may wait as the instance clears within the target delay (Little's law). Delay alone rejects nothing: sessions
+ * without room wait at their peer (admission-queue.ts), until they have arrived in excess for so long that the instance
+ * will not catch up.
+ *
+ * A 503 usually concerns one callee, and changes nothing. Only an instance that rejects sessions after queueing them
+ * gets a shorter target delay, and one that rejects every session gets a pause after each rejection.
  *
  * Every request is entered with `sent`, but only new sessions must pass the `gate`. All times are monotonic, in ms.
  */
@@ -38,16 +42,26 @@ export class Window {
   #busyMs = 0;
   #admitted = 0;
   #turnedAway = 0;
+  #served = 0;
   #decayedAtMs = 0;
   #clearedAtMs = -Infinity;
   #lastDelayMs = 0;
   #lateAtMs = -Infinity;
   #lateInRow = 0;
   #tightUntilMs = -Infinity;
+  #tightSinceMs = -Infinity;
+  /** The period in which sessions have arrived in excess. `limitedMs` is its first timely response to a session. */
+  readonly #excess = { firstMs: -Infinity, lastMs: -Infinity, limitedMs: Infinity };
+  #lastingUntilMs = -Infinity;
+  /** The send time of the request that was cleared last. */
+  #clearedSentAtMs = -Infinity;
+  /** The latest request that entered a tight window with at most one request ahead of it. */
+  #unqueuedTicket = -1;
   #isLimitedElsewhere = false;
   /** The queueing delay that a tight window aims at. */
   #queueMs: number = queueMs;
   #rejectedShare = 0;
+  #rejectionsInRow = 0;
   #acceptedAtMs = -Infinity;
   #pausedUntilMs = -Infinity;
   readonly #recentKeys: string[] = [];
@@ -74,11 +88,14 @@ export class Window {
     const size = Math.max(2, Math.round(this.#clearedIn(targetMs - queueMs + this.#queueMs)));
     const isPaused = nowMs < this.#pausedUntilMs;
     const filled = fullnessOf(this.waiting(nowMs), size);
+    // The admission queues keep the instance busy until they are empty. An open window would release them all at once.
+    if (filled >= fullness.halfFull && this.#isSaturated(nowMs)) this.#hold(nowMs);
     return {
       size,
       fullness: isPaused ? Math.max(filled, fullness.full) : filled,
       hotKeys: isPaused ? none : (this.#hotKeys ??= hotAmong(this.#recentKeys)),
-      isRejectingAll: this.#isRejecting && nowMs - this.#acceptedAtMs > holdMs,
+      isRejectingAll: isPaused,
+      isBurst: nowMs >= this.#lastingUntilMs,
     };
   }
 
@@ -97,6 +114,7 @@ export class Window {
   sent(nowMs: number): number {
     if (this.#next - this.#oldest === this.#sentAtMs.length) this.#makeRoom();
     this.#sentAtMs[this.#next % this.#sentAtMs.length] = nowMs;
+    if (nowMs < this.#tightUntilMs && this.#isDrained) this.#unqueuedTicket = this.#next;
     return this.#next++;
   }
 
@@ -112,8 +130,13 @@ export class Window {
   turnedAway(count: number, nowMs: number): void {
     this.#decay(nowMs);
     this.#turnedAway += count;
-    const isNeeded = this.#turnedAway > 1 + this.#admitted * windowLimits.turnedAwayRatioMin;
-    if (isNeeded && nowMs < this.#tightUntilMs) this.#hold(nowMs);
+    if (nowMs >= this.#tightUntilMs) return;
+    // While the instance works off its own queue, it serves more sessions than are admitted.
+    const passed = Math.min(this.#admitted, this.#served);
+    const surplus = this.#turnedAway - (this.#served - passed);
+    if (surplus <= 1 + passed * windowLimits.turnedAwayRatioMin) return;
+    this.#hold(nowMs);
+    this.#exceeded(nowMs);
   }
 
   /** Records the first response to a request, of any status. */
@@ -122,9 +145,12 @@ export class Window {
     const { usual } = this;
     const isLimited = nowMs < this.#tightUntilMs || this.#isLimitedElsewhere;
     const isLate = usual.isExceededBy(delayMs, kind.isPrompt);
-    if (kind.isInitial) usual.sample(delayMs, nowMs, isLimited);
-    if (ticket >= this.#oldest) this.#clear(ticket, nowMs);
-    else if (!kind.isPrompt) return usual.overtaken(delayMs - this.#lastDelayMs);
+    if (kind.isInitial) {
+      usual.sample(delayMs, nowMs, isLimited);
+      if (isLimited) this.#judgeLimit(ticket, delayMs, nowMs, kind);
+    }
+    if (ticket >= this.#oldest) this.#clear(ticket, sentAtMs, nowMs);
+    else if (!kind.isPrompt) return this.#worked(delayMs - this.#lastDelayMs);
     else if (delayMs < windowLimits.lostMs) return;
     this.#lastDelayMs = delayMs;
     if (isLate) this.#lateAtMs = nowMs;
@@ -134,27 +160,30 @@ export class Window {
   /** Records that the instance has accepted a new session. An authentication challenge is no acceptance. */
   accepted(nowMs: number): void {
     this.#acceptedAtMs = nowMs;
+    this.#rejectionsInRow = 0;
+    this.#pausedUntilMs = -Infinity;
     this.#rejectedShare *= 7 / 8;
   }
 
   /**
    * Records that the instance has rejected a new session as unavailable, for example with 503.
-   * @param delayMs the time until the first response to that session
+   * @param queuedMs the time that this session provably spent in the instance's queue
    */
-  rejected(delayMs: number, nowMs: number): void {
+  rejected(queuedMs: number, nowMs: number): void {
+    const isInRow = ++this.#rejectionsInRow >= windowLimits.rejectionsInRowMin;
+    if (isInRow && nowMs - this.#acceptedAtMs > holdMs) {
+      this.#hold(nowMs);
+      this.#pausedUntilMs = nowMs + windowLimits.pauseMs;
+    }
+    if (queuedMs <= 2 * queueMsMin) return;
     this.#decay(nowMs);
     this.#cleared = Math.max(0, this.#cleared - 1);
+    this.#served = Math.max(0, this.#served - 1);
     this.#rejectedShare += (1 - this.#rejectedShare) / 8;
-    if (this.#isRejecting) this.#hold(nowMs);
-    const queuedMs = delayMs - this.usual.leastMs;
-    if (queuedMs > 2 * queueMsMin) {
-      // The instance tolerates less queueing than this. Emergency calls need the queue to stay well below its limit.
-      const tolerableMs = Math.max(queueMsMin, queuedMs / 2.5);
-      if (nowMs < this.#tightUntilMs) this.#queueMs = Math.min(this.#queueMs, tolerableMs);
-    } else if (this.#rejectedShare > 0.5) {
-      // The steep curve spares a server that rejects only some destinations.
-      this.#pausedUntilMs = nowMs + windowLimits.pauseMsMax * this.#rejectedShare ** 6;
-    }
+    if (this.#rejectedShare >= windowLimits.rejectedShareMax) this.#hold(nowMs);
+    // The instance tolerates less queueing than this. Emergency calls need the queue to stay well below its limit.
+    const tolerableMs = Math.max(queueMsMin, queuedMs / 2.5);
+    if (nowMs < this.#tightUntilMs) this.#queueMs = Math.min(this.#queueMs, tolerableMs);
   }
 
   /** Records whether another peer's window limits the instance, and therefore keeps a standing queue there. */
@@ -168,8 +197,49 @@ export class Window {
     this.#cleared *= Math.max(1, (peerCount * this.#busyMs) / 1_000);
   }
 
-  get #isRejecting(): boolean {
-    return this.#rejectedShare >= windowLimits.rejectedShareMax;
+  #isSaturated(nowMs: number): boolean {
+    return (
+      this.#busyMs > windowLimits.saturatedShare * 1_000 && nowMs - this.#clearedAtMs < queueMs
+    );
+  }
+
+  /** Whether at most one request waits. A coordinator also needs proof that the requests it never saw are gone. */
+  get #isDrained(): boolean {
+    return this.#next - this.#oldest <= 1 && this.#clearedSentAtMs >= this.#tightSinceMs - queueMs;
+  }
+
+  /** Records an excess of sessions. It is lasting overload if it goes on although the limit has removed the delay. */
+  #exceeded(nowMs: number): void {
+    const { excessMsMin, excessGapMs } = windowLimits;
+    const excess = this.#excess;
+    const isLasting = nowMs < this.#lastingUntilMs;
+    if (!isLasting && nowMs - excess.lastMs > excessGapMs) {
+      excess.firstMs = nowMs;
+      excess.limitedMs = Infinity;
+    }
+    excess.lastMs = nowMs;
+    const isLong = nowMs - excess.firstMs >= excessMsMin && nowMs - excess.limitedMs >= excessGapMs;
+    if (isLong) this.#lastingUntilMs = nowMs + holdMs;
+  }
+
+  /** Checks by a session's first response whether the limit removes the delay. */
+  #judgeLimit(ticket: number, delayMs: number, nowMs: number, kind: ResponseKind): void {
+    this.#decay(nowMs);
+    this.#served++;
+    if (delayMs <= this.usual.targetMs + burstMs) {
+      this.#excess.limitedMs = Math.min(this.#excess.limitedMs, nowMs);
+    } else if (ticket === this.#unqueuedTicket && !kind.isPrompt) {
+      // The one request ahead can have taken half of the time.
+      this.#worked(delayMs / 2);
+    }
+  }
+
+  /** Records a delay that was no queueing. If that explains why the instance seemed late, the window opens. */
+  #worked(delayMs: number): void {
+    const beforeMs = this.usual.targetMs;
+    this.usual.overtaken(delayMs);
+    if (this.usual.targetMs <= beforeMs + burstMs) return;
+    this.#tightUntilMs = this.#lastingUntilMs = this.#excess.lastMs = -Infinity;
   }
 
   /** Two very late responses that needed no work prove a queue, however few requests of this peer are waiting. */
@@ -197,15 +267,17 @@ export class Window {
     return (this.#cleared * durationMs) / Math.max(1, this.#busyMs);
   }
 
-  #clear(ticket: number, nowMs: number): void {
+  #clear(ticket: number, sentAtMs: number, nowMs: number): void {
     this.#decay(nowMs);
     this.#busyMs += Math.min(this.#oldestAgeMs(nowMs), nowMs - this.#clearedAtMs);
     this.#cleared += ticket + 1 - this.#oldest;
     this.#clearedAtMs = nowMs;
+    this.#clearedSentAtMs = sentAtMs;
     this.#oldest = ticket + 1;
   }
 
   #hold(nowMs: number): void {
+    if (nowMs >= this.#tightUntilMs) this.#tightSinceMs = nowMs;
     this.#tightUntilMs = nowMs + holdMs;
   }
 
@@ -222,6 +294,7 @@ export class Window {
     this.#busyMs *= factor;
     this.#admitted *= factor;
     this.#turnedAway *= factor;
+    this.#served *= factor;
     const regainedMs = (queueMs * elapsedMs) / windowLimits.queueRecoveryMs;
     this.#queueMs = Math.min(queueMs, this.#queueMs + regainedMs);
     this.#decayedAtMs = nowMs;

@@ -1,5 +1,6 @@
-import { admits, openGate, type Gate, type Precedence } from '../cluster/gate.ts';
+import { admits, openGate, precedenceAt, type Gate, type Precedence } from '../cluster/gate.ts';
 import { windowLimits } from './limits.ts';
+import { competingKeyOf, keyOf, maySpill, precedenceOf } from './precedence.ts';
 import { SharedWindow } from './shared-window.ts';
 import type { Clock } from '../base/clock.ts';
 import { fnv1aText } from '../base/fnv1a.ts';
@@ -7,22 +8,19 @@ import type { WindowSize } from '../base/counters.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { WindowGate, WindowReport } from '../cluster/messages/index.ts';
 import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
-import { isFreeChoice } from '../routing/envelope.ts';
 import type { Located } from '../routing/locate.ts';
 import { digestOf } from '../routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../routing/selection.ts';
-import { hasCredentials, type Rejection, type SipMessage } from '../sip/index.ts';
+import { isCalleeFailure, type Rejection, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
-import { hashOfDigest } from '../ring/index.ts';
-import { isEmergencyCall } from '../sip-proxy/emergency-call.ts';
 import type { SipRequest } from '../sip-proxy/request.ts';
 
 /*
- * Applies the overload window of each instance (availability/window.ts) to SIP. A new call that finds its instance's
+ * Applies the overload window of each instance (sip-window.ts) to SIP. A new call that finds its instance's
  * window full spills over to the next instance with room, unless a rule gave its routing key. Any other initial request
- * that finds no room gets 503. In-dialog requests and known transactions are never held back. While an instance is
- * late, all peers share one window for it (availability/shared-window.ts).
+ * that finds no room waits, or gets 503 if the overload is lasting. In-dialog requests and known transactions are never
+ * held back. While an instance is late, all peers share one window for it (shared-window.ts).
  */
 
 /** A request that has been sent to an instance. The objects are reused, so that a request allocates nothing. */
@@ -39,6 +37,8 @@ interface Sent {
   isReported: boolean;
   /** The time until the first response; negative before it. */
   delayMs: number;
+  /** The part of that time that was provably spent in a queue. */
+  queuedMs: number;
   /** Whether it has had a response other than 100 Trying. */
   isSettled: boolean;
   /** Announces the instance of a call that has spilled over, which is needed only if that instance challenges it. */
@@ -54,6 +54,8 @@ export interface InstanceWindowOptions {
   readonly notify: (peer: string, message: WindowGate | WindowReport) => void;
   /** Whether this peer reads its messages late, so that it would misjudge the reports of other peers. */
   readonly isCongested: () => boolean;
+  /** The value of `sip.overload.windows`. */
+  readonly isEnabled: () => boolean;
   /** Returns the statuses with which an instance's server says that it accepts no new sessions. */
   readonly statuses: (instance: string) => readonly number[];
   /** Whether a response has a Via that this cluster signed. */
@@ -67,14 +69,10 @@ export interface InstanceWindowOptions {
 /** The part of the windows that the pipeline uses. */
 export type PipelineWindows = Pick<
   InstanceWindows,
-  'place' | 'hasRoom' | 'turnedAway' | 'sent' | 'onChallenge' | 'responded'
+  'place' | 'mayWait' | 'sizeOf' | 'hasRoom' | 'turnedAway' | 'sent' | 'onChallenge' | 'responded'
 >;
 
 const slotMask = windowLimits.sipRequestsMax - 1;
-/** Routing keys are abbreviated, so that a gate with all hot keys fits in one notification. */
-const keyCharacters = 4;
-/** Background requests compete with calls like one routing key. */
-const backgroundKey = '_'.repeat(keyCharacters);
 
 /** The windows that this peer keeps for the SIP requests that enter the cluster here. */
 export class InstanceWindows {
@@ -91,7 +89,7 @@ export class InstanceWindows {
     for (const shared of this.#windows.values()) shared.stop();
   }
 
-  /** Returns where a request goes in view of the windows, or undefined if it must be rejected. It enters nothing. */
+  /** Returns where a request goes in view of the windows, or undefined if there is no room. It enters nothing. */
   place(request: SipRequest, located: Located): Located | undefined {
     const { instance, isNew, keyDigest } = located;
     if (!isNew || instance === undefined) return located;
@@ -99,7 +97,10 @@ export class InstanceWindows {
     if (gate.size === Infinity) return located;
     const precedence = precedenceOf(request);
     const isFree = maySpill(request, located);
-    if (admits(gate, isFree ? 'normal' : precedence, keyOf(located))) return located;
+    const key = keyOf(located);
+    const hasRoom = (at: Gate, wanted: Precedence): boolean =>
+      admits(at, afterWaiting(request, precedenceAt(at, wanted, key)), key);
+    if (hasRoom(gate, isFree ? 'normal' : precedence)) return located;
     // The health check must see these rejections, because it moves routing keys at all peers alike.
     if (!isFree) return gate.isRejectingAll ? located : undefined;
 
@@ -107,16 +108,32 @@ export class InstanceWindows {
     const others = selectInstances(consistentHash, view, keyDigest, windowLimits.candidatesMax);
     const candidates = [instance, ...others.filter((name) => acceptsNewSessions(view, name))];
     const chosen =
-      candidates.find((name) => admits(this.#gateOf(name), 'normal')) ??
-      candidates.find((name) => admits(this.#gateOf(name), precedence));
-    if (chosen === undefined) return undefined;
+      candidates.find((name) => hasRoom(this.#gateOf(name), 'normal')) ??
+      candidates.find((name) => hasRoom(this.#gateOf(name), precedence));
+    // If the other instances reject everything too, the cause lies with the callees, and this callee may be reachable.
+    if (chosen === undefined) return gate.isRejectingAll ? located : undefined;
     if (chosen === instance) return located;
     return { ...located, instance: chosen, spilledFrom: instance, disputedUntilMs: Infinity };
   }
 
+  /** Whether a request without room should wait: the excess may be a burst, or other requests are its cause. */
+  mayWait(request: SipRequest, located: Located): boolean {
+    const gate = this.#gateOf(located.instance ?? '');
+    if (gate.isBurst || gate.size === Infinity) return true;
+    const precedence = precedenceOf(request);
+    const isBystander = precedenceAt(gate, precedence, keyOf(located)) !== precedence;
+    return isBystander || precedence === 'urgent';
+  }
+
+  /** Returns the size of an instance's window; Infinity while it is open. */
+  sizeOf(instance: string): number {
+    return this.#gateOf(instance).size;
+  }
+
   /** Whether an instance has room for a call that another one has rejected. */
   hasRoom(instance: string, request: SipRequest): boolean {
-    return admits(this.#gateOf(instance), precedenceOf(request));
+    const gate = this.#gateOf(instance);
+    return gate.isRejectingAll || admits(gate, precedenceOf(request));
   }
 
   /** Records that a request found the window of its first instance full. */
@@ -129,7 +146,7 @@ export class InstanceWindows {
    * @returns whether it is a retransmission whose original is still queued at a late instance
    */
   sent(
-    request: Pick<SipRequest, 'message' | 'attempt'>,
+    request: Pick<SipRequest, 'message' | 'attempt' | 'heldSinceMs'>,
     instance: string,
     located: Located,
   ): boolean {
@@ -142,6 +159,7 @@ export class InstanceWindows {
     if (sent === undefined) return this.#isQueued(this.#find(id)!);
     sent.attempt = attempt;
     const { shared, atMs } = sent;
+    if (isInitial && request.heldSinceMs !== undefined) shared.released(atMs);
     if (!shared.isShared(atMs) && !shared.window.isLate(atMs)) return false;
     const key = isInitial ? competingKeyOf(message, located) : undefined;
     if (shared.mustReport(atMs)) {
@@ -163,8 +181,10 @@ export class InstanceWindows {
     if (sent === undefined || sent.isSettled || !this.#isCredible(response, sent)) return;
     const { status, cseqMethod } = response;
     const { id, shared, onChallenge } = sent;
-    const outcome = sent.isInitial ? this.#outcomeOf(sent, status) : 'pending';
-    const isPrompt = status === 100 || isAnsweredAtOnce(cseqMethod);
+    const outcome = sent.isInitial ? this.#outcomeOf(sent, response) : 'pending';
+    // With Retry-After, a server reports its own overload (RFC 3261 section 21.5.4), and has done no work on the call.
+    const isShed = outcome === 'rejected' && response.header('retry-after') !== undefined;
+    const isPrompt = status === 100 || isShed || isAnsweredAtOnce(cseqMethod);
     const nowMs = this.#options.clock.now();
     if (shared.mustReport(nowMs)) {
       this.#report(sent.instance, { type: 'responded', id, isPrompt, outcome });
@@ -209,6 +229,7 @@ export class InstanceWindows {
   }
 
   #gateOf(instance: string): Gate {
+    if (!this.#options.isEnabled()) return openGate;
     return this.#windows.get(instance)?.gate(this.#options.clock.now()) ?? openGate;
   }
 
@@ -230,17 +251,18 @@ export class InstanceWindows {
     slot.attempt = '';
     slot.isReported = false;
     slot.delayMs = -1;
+    slot.queuedMs = 0;
     slot.isSettled = false;
     slot.onChallenge = undefined;
     return slot;
   }
 
-  #isQueued({ shared, ticket, atMs }: Sent): boolean {
+  #isQueued({ instance, shared, ticket, atMs }: Sent): boolean {
     const nowMs = this.#options.clock.now();
     const ageMs = nowMs - atMs;
     if (ageMs < windowLimits.absorbedAgeMsMin || ageMs > windowLimits.absorbedAgeMsMax)
       return false;
-    return shared.window.isWaiting(ticket) && shared.gate(nowMs).size < Infinity;
+    return shared.window.isWaiting(ticket) && this.sizeOf(instance) < Infinity;
   }
 
   #isCredible(response: SipMessage, sent: Sent): boolean {
@@ -252,13 +274,13 @@ export class InstanceWindows {
     if (sent.attempt !== '' && response.topVia?.parameters.includes(sent.attempt) !== true)
       return false;
     // A caller could otherwise close a window by forging rejections of its own requests.
-    return (
-      this.#outcomeOf(sent, response.status) !== 'rejected' || this.#options.isAuthentic(response)
-    );
+    return this.#outcomeOf(sent, response) !== 'rejected' || this.#options.isAuthentic(response);
   }
 
-  #outcomeOf({ instance }: Sent, status: number): Outcome {
-    if (status >= 300 && this.#options.statuses(instance).includes(status)) return 'rejected';
+  #outcomeOf({ instance }: Sent, response: SipMessage): Outcome {
+    const { status } = response;
+    const isListed = status >= 300 && this.#options.statuses(instance).includes(status);
+    if (isListed && !isCalleeFailure(response.text)) return 'rejected';
     return status === 100 || isChallenge(status) ? 'pending' : 'accepted';
   }
 
@@ -271,10 +293,12 @@ export class InstanceWindows {
     const { window } = shared;
     if (sent.delayMs < 0) {
       sent.delayMs = nowMs - sent.atMs;
+      const isQueued = isPrompt && window.isWaiting(sent.ticket);
+      if (isQueued) sent.queuedMs = sent.delayMs - window.usual.leastMs;
       window.responded(sent.ticket, sent.atMs, nowMs, { isInitial, isPrompt });
     }
     if (outcome === 'accepted') window.accepted(nowMs);
-    if (outcome === 'rejected') window.rejected(sent.delayMs, nowMs);
+    if (outcome === 'rejected') window.rejected(sent.queuedMs, nowMs);
     // A peer that sends the instance few sessions cannot tell an occasional rejection from many.
     shared.changed(nowMs, outcome === 'rejected' && !window.hasAccepted(nowMs));
   }
@@ -288,7 +312,7 @@ export class InstanceWindows {
     const view = this.#options.view();
     const coordinator = coordinatorOf(instance, view);
     const report = { kind: 'window-report', instance, event } as const;
-    if (coordinator === undefined) return;
+    if (coordinator === undefined || !this.#options.isEnabled()) return;
     if (coordinator !== view.self) this.#options.notify(coordinator, report);
     else if (event.type === 'late') this.receive(report);
   }
@@ -308,7 +332,8 @@ export class InstanceWindows {
       peerCount: () => peersOf(view()).length,
       reportLate: (usualMs) => this.#report(instance, { type: 'late', usualMs }),
       reportTurnedAway: (count) => this.#report(instance, { type: 'turned-away', count }),
-      broadcast: (gate) => {
+      broadcast: (own) => {
+        const gate = view().level < featureLevels.admissionQueue ? { ...own, isBurst: false } : own;
         const others = peersOf(view()).filter((peer) => peer !== view().self);
         for (const peer of others) notify(peer, { kind: 'window-gate', instance, gate });
       },
@@ -337,29 +362,9 @@ export function windowFull({ method, callId, cseqNumber }: SipMessage): Rejectio
   return { ...rejection, headers: [['Retry-After', String(seconds)]] };
 }
 
-/** A server has already spent work on a request that it forwards or that answers its challenge. */
-function precedenceOf({ message, sender }: SipRequest): Precedence {
-  if (isEmergencyCall(message)) return 'urgent';
-  if (sender !== undefined) return 'favoured';
-  if (message.method === 'INVITE') return hasCredentials(message) ? 'favoured' : 'normal';
-  return hasCredentials(message) ? 'normal' : 'background';
-}
-
-/** Credentials are valid only at the instance that sent the challenge (RFC 3261 section 22.2). */
-function maySpill({ message }: SipRequest, located: Located): boolean {
-  return message.method === 'INVITE' && keyOf(located) === '' && !hasCredentials(message);
-}
-
-/** Returns the abbreviated routing key if it binds the request to its instance, and '' otherwise. */
-function keyOf({ reason, keyDigest }: Located): string {
-  return reason === 'fallback' || isFreeChoice(reason)
-    ? ''
-    : hashOfDigest(keyDigest).slice(0, keyCharacters);
-}
-
-/** Returns the key under which a new session counts in the search for hot keys. */
-function competingKeyOf(request: SipMessage, located: Located): string {
-  return request.method === 'INVITE' ? keyOf(located) : backgroundKey;
+/** A session that has waited gives way to new ones, whose callers are more likely to be still there (adaptive LIFO). */
+function afterWaiting({ heldSinceMs }: SipRequest, precedence: Precedence): Precedence {
+  return heldSinceMs !== undefined && precedence === 'normal' ? 'background' : precedence;
 }
 
 function isChallenge(status: number): boolean {

@@ -1,7 +1,13 @@
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { SourceQuota } from '../base/source-quota.ts';
 import { pipelineLimits } from './limits.ts';
-import { assignmentKey, hasCredentials, type Assignment, type SipMessage } from '../sip/index.ts';
+import {
+  assignmentKey,
+  hasCredentials,
+  type Assignment,
+  type Rejection,
+  type SipMessage,
+} from '../sip/index.ts';
 import { mayServe, type ClusterView } from '../cluster/view/index.ts';
 import { addressedInstance, namedCall } from './addressed.ts';
 import { answerOptions } from './local-response.ts';
@@ -24,6 +30,8 @@ import {
   type Located,
 } from '../routing/locate.ts';
 import { isGossipSpreading } from './directory/entry-holders.ts';
+import { mayHaveCopies } from './directory/rejections.ts';
+import type { AdmissionQueue } from '../overload/admission-queue.ts';
 import { windowFull } from '../overload/sip-windows.ts';
 import type { PipelineOptions } from './ports.ts';
 import {
@@ -64,6 +72,17 @@ import { keyInPool, mayFollowCall, noPool, poolRejection } from './request-pool.
 /** The next step for a request: deliver it, end it at this peer, or wait for a lookup. */
 export type SipDecision = SipRoute | Verdict | Pending;
 
+/** The parts of a peer that {@link Decider} needs. */
+export interface DeciderTools {
+  readonly waiting: WaitingRequests;
+  readonly directory: Directory;
+  readonly searcher: Searcher;
+  readonly queue: AdmissionQueue;
+}
+
+/** The decision for a request that the admission queue will route again. */
+const queued: Pending = { kind: 'pending', wait: () => undefined };
+
 /**
  * Makes the routing decisions of one peer. It holds the round-robin positions and counts the requests that wait for
  * ENUM.
@@ -73,18 +92,15 @@ export class Decider {
   readonly #waiting: WaitingRequests;
   readonly #directory: Directory;
   readonly #searcher: Searcher;
+  readonly #queue: AdmissionQueue;
   /** The round-robin position of each pool, by the pool's tag. */
   readonly #roundRobins = new Map<string, RoundRobin>();
   readonly #leastCalls: LeastCalls;
   readonly #awaitingNumbers = new SourceQuota(pipelineLimits.pendingRequestsMax);
 
-  constructor(
-    options: PipelineOptions,
-    waiting: WaitingRequests,
-    directory: Directory,
-    searcher: Searcher,
-  ) {
+  constructor(options: PipelineOptions, { waiting, directory, searcher, queue }: DeciderTools) {
     this.#options = options;
+    this.#queue = queue;
     this.#waiting = waiting;
     this.#directory = directory;
     this.#searcher = searcher;
@@ -93,6 +109,7 @@ export class Decider {
 
   decide(request: SipRequest): SipDecision {
     const { lookedUp, recognised } = request;
+    if (lookedUp?.verdict !== undefined) return lookedUp.verdict;
     const queried =
       lookedUp?.queried && this.#routeByQuery(request, lookedUp.transaction, lookedUp.queried);
     if (queried !== undefined) return queried;
@@ -116,15 +133,22 @@ export class Decider {
    */
   #assign(request: SipRequest, transaction: string): SipDecision {
     const known = this.#directory.recall(transaction);
-    const rejection =
-      known === undefined && isNew(request)
-        ? this.#options.shedding?.rejectionOf(request.message, request.arrival)
-        : undefined;
-    if (rejection !== undefined) return { kind: 'answer', answer: rejection };
+    const shed = known === undefined ? this.#shed(request, transaction) : undefined;
+    if (shed !== undefined) return shed;
     const located =
       this.#addressed(request, known) ?? (known && locateKnown(known, this.#options.view()));
     if (located !== undefined) return routeTo(located, request, transaction, known);
     return this.#begin(request, transaction);
+  }
+
+  /** Rejects a new request if another copy of it has been rejected, or if this peer is overloaded. */
+  #shed(request: SipRequest, transaction: string): SipDecision | undefined {
+    const { message, arrival } = request;
+    const { shedding } = this.#options;
+    const answer = this.#directory.rejectionOf(message, transaction);
+    if (answer !== undefined) return { kind: 'answer', answer };
+    const rejection = isNew(request) ? shedding?.rejectionOf(message, arrival) : undefined;
+    return rejection && this.#reject(request, transaction, rejection, shedding?.freshUntilMs());
   }
 
   /** Routes a request whose transaction this peer does not know, after querying other peers if they might know it. */
@@ -177,18 +201,49 @@ export class Decider {
   }
 
   /**
-   * Rejects a request for which no instance has room. An INVITE over UDP may be the retransmission of one that another
-   * peer has admitted and that is about to ring, so the directory is queried first.
+   * Queues or rejects a request for which no instance has room. An INVITE over UDP may be the retransmission of one
+   * that another peer has admitted, so the directory is queried first.
    */
   #turnAway(located: Located, request: SipRequest, transaction: string): SipDecision {
-    const { message, arrival, lookedUp } = request;
-    const mayBeCopy = message.method === 'INVITE' && arrival.transport === 'UDP';
+    const { message, lookedUp, heldSinceMs } = request;
+    const mayWait = this.#queue.accepts(request, located);
     const hasQueried = lookedUp?.queried !== undefined || lookedUp?.isCallUnknown === true;
-    if (mayBeCopy && !hasQueried && !this.#directory.isAlone) {
+    if (mayWait && !hasQueried && mayHaveCopies(request) && !this.#directory.isAlone) {
       return this.#ask(request, transaction, undefined);
     }
-    this.#options.windows?.turnedAway(located);
-    return { kind: 'answer', answer: windowFull(message) };
+    if (heldSinceMs === undefined) this.#options.windows?.turnedAway(located);
+    if (mayWait && this.#queue.add(request, located)) return queued;
+    return this.#reject(request, transaction, windowFull(message));
+  }
+
+  /**
+   * Rejects a request for overload. An INVITE is dropped instead if another peer may have delivered a copy of it.
+   * @param untilMs the time from which the caller may have sent a further copy, which the directory does not know yet
+   */
+  #reject(
+    request: SipRequest,
+    transaction: string,
+    answer: Rejection,
+    untilMs = Infinity,
+  ): SipDecision {
+    if (!mayHaveCopies(request) || this.#directory.isAlone) return { kind: 'answer', answer };
+    return {
+      kind: 'pending',
+      wait: (decideAgain) =>
+        this.#directory.proposeRejection(request, transaction, answer, (known, isCertain) => {
+          const lookedUp = {
+            transaction,
+            numbersAwaited: 0,
+            queried: { known, proposal: undefined },
+          };
+          if (known !== undefined) return decideAgain({ ...request, lookedUp });
+          const verdict: Verdict =
+            isCertain && this.#options.now() < untilMs
+              ? { kind: 'answer', answer }
+              : { kind: 'drop', reason: 'stale' };
+          decideAgain({ ...request, lookedUp: { ...lookedUp, verdict } });
+        }),
+    };
   }
 
   /**
@@ -298,9 +353,11 @@ export class Decider {
    * Whether the chosen instance can be used without querying the transaction directory. That is the case if every peer
    * would choose this instance, or if the directory has already been queried.
    */
-  #isCertain({ message, lookedUp }: SipRequest, located: Located): boolean {
+  #isCertain({ message, lookedUp, heldSinceMs }: SipRequest, located: Located): boolean {
     const { reason, disputedUntilMs, instance = '' } = located;
     if (followsAnother(message)) return true;
+    // While the request was waiting, another peer may have rejected or delivered a retransmission of it.
+    if (heldSinceMs !== undefined && !this.#directory.isAlone) return false;
     // Even if no instance has the call, the call may have just ended. The transaction directory then still knows where
     // its last requests went.
     if (isFreeChoice(reason) || lookedUp?.isCallUnknown === true) return false;
@@ -334,7 +391,9 @@ export class Decider {
     request: SipRequest,
     transaction: string,
     { known, proposal }: QueryResult,
-  ): SipRoute | undefined {
+  ): SipDecision | undefined {
+    const answer = this.#directory.rejectionOf(request.message, transaction);
+    if (known === undefined && answer !== undefined) return { kind: 'answer', answer };
     const located = known === undefined ? proposal : locateKnown(known, this.#options.view());
     return located && routeTo(located, request, transaction, known);
   }

@@ -4,7 +4,7 @@ import type { Rejection, SipMessage } from '../sip/index.ts';
 import { slowLinkLimits } from './limits.ts';
 import type { PipelineOptions } from './ports.ts';
 import { chargedAddress, type SipRequest } from './request.ts';
-import { messageOf } from './transactions/transaction.ts';
+import { detached } from './transactions/transaction.ts';
 
 /** The response has no Retry-After, which would make a trunk avoid the whole cluster (RFC 3261 section 21.5.4). */
 const notReached: Rejection = {
@@ -87,9 +87,4 @@ function queueOf({ arrival, message }: SipRequest): string {
 /** Returns a value that is equal for the copies of one request of a call. */
 function identityOf({ method, cseqNumber, topVia }: SipMessage): string {
   return `${method} ${cseqNumber} ${topVia?.branch ?? ''}`;
-}
-
-/** Copies a request, because a slice of a stream's buffer would keep that whole buffer alive. */
-function detached(request: SipRequest): SipRequest {
-  return { ...request, message: messageOf(Buffer.from(request.message.bytes)) };
 }

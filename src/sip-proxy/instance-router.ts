@@ -1,4 +1,5 @@
 import { pauseLimits } from '../base/limits.ts';
+import { AdmissionQueue } from '../overload/admission-queue.ts';
 import type { Rejection, SipMessage } from '../sip/index.ts';
 import { Decider } from './decide.ts';
 import { deliver, transactionOf, waitForInstance } from './deliver.ts';
@@ -43,6 +44,7 @@ export class InstanceRouter {
   readonly #tools: RouterTools;
   readonly #decider: Decider;
   readonly #held: HeldRequests;
+  readonly #queue: AdmissionQueue;
   readonly #recent = new RecentRequests();
   /** Resumes the responses that an embedded module sends while an INVITE is being delivered; undefined at other times. */
   #earlyResponses: (() => void)[] | undefined;
@@ -52,15 +54,17 @@ export class InstanceRouter {
   constructor(tools: RouterTools) {
     const { options, waiting, directory, searcher, guard } = tools;
     this.#tools = tools;
-    this.#decider = new Decider(options, waiting, directory, searcher);
     this.strayCancels = new StrayCancels(options, searcher);
     const reject = (request: SipRequest, answer: Rejection): void =>
       guard(() => tools.reject(request, { kind: 'answer', answer }));
     this.#held = new HeldRequests(options, { route: this.#routeAgain, reject });
+    this.#queue = new AdmissionQueue(options, { route: this.#routeAgain, reject });
+    this.#decider = new Decider(options, { waiting, directory, searcher, queue: this.#queue });
   }
 
   stop(): void {
     this.#held.stop();
+    this.#queue.stop();
   }
 
   /**
@@ -79,6 +83,7 @@ export class InstanceRouter {
 
   /** Delivers a request to an instance. A request that has to wait for a lookup starts here again afterwards. */
   route(request: SipRequest): void {
+    if (this.#queue.absorbs(request)) return;
     if (this.#held.isBehind(request)) return this.#held.hold(request);
     if (this.#awaitsLinks()) return this.#reject(request, waitForInstance);
     const decision = this.#decider.decide(request);

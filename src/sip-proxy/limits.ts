@@ -41,6 +41,8 @@ export const forwardingLimits = {
    * send 100 Trying in the first 3.5 s (RFC 4320 section 4.1).
    */
   longSilenceMs: 8_000,
+  /** The interval at which a call without a response checks whether its server has failed its health check. */
+  silenceCheckMs: 250,
   /** A target that was silent or unreachable is tried last for this long. */
   avoidedMs: 30_000,
   /** The number of such targets that a peer remembers. The cache has two generations of this size. */
@@ -52,6 +54,23 @@ export const forwardingLimits = {
   callsRemembered: 16_384,
   /** The number of unwanted dialogs of one abandoned attempt that the peer ends with a BYE. */
   forksMax: 8,
+} as const;
+
+/** Limits of the retries of calls that an instance has rejected. One retry costs one token. */
+export const retryLimits = {
+  tokensMax: 10,
+  /** The tokens that a retry earns if it succeeds. Retries therefore go on while one in five helps. */
+  tokensPerSuccess: 5,
+  /** The tokens that any other accepted call earns. */
+  tokensPerCall: 0.1,
+  /** The time in which one token returns by itself. */
+  tokenMs: 2_000,
+  /** An instance counts as working for this long after it has accepted a call. */
+  workingMs: 10_000,
+  /** The time for which calls to a callee are not retried after two working instances have rejected one. */
+  calleeMs: 30_000,
+  /** The number of such callees, and of instances, that a peer remembers in each of two generations. */
+  remembered: 4_096,
 } as const;
 
 /** Limits of the last stage of a shutdown, in which a peer waits for the calls that ring through it. */

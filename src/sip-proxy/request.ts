@@ -3,6 +3,7 @@ import type { Arrival, SipNames } from './arrival.ts';
 import type { Located } from '../routing/locate.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import { recognise, type Recognised } from './recognise.ts';
+import type { Verdict } from './stage.ts';
 import type { Trunk } from './trunks/trunks.ts';
 
 /**
@@ -35,7 +36,7 @@ export interface SipRequest extends RequestContext {
    * not waited for any.
    */
   readonly lookedUp?: LookupResults | undefined;
-  /** The time at which the request was first held for an unreachable instance; undefined if it never was. */
+  /** The time at which the request was first held for an unreachable or busy instance; undefined if it never was. */
   readonly heldSinceMs?: number | undefined;
   /** The replacement for a Route header that names an instance which is out of service. */
   readonly readdress?: Readdress;
@@ -86,6 +87,8 @@ export interface LookupResults {
   readonly holder?: string | undefined;
   /** Whether the routing key is in use at its silent instance; undefined until that has been looked up. */
   readonly isInUse?: boolean;
+  /** The end of a request that this peer wanted to reject, unless `queried` names the instance that has it. */
+  readonly verdict?: Verdict;
 }
 
 /** The result of querying other peers about a transaction. */

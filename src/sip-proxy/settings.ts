@@ -15,8 +15,7 @@ export interface PipelineConfig {
     readonly useIpLoadBalancerAddressInViaHeaders: boolean;
     /** Whether Path is added even if the client does not list `path` in Supported. */
     readonly pathUnasked: boolean;
-    /** The responses of a server to a new call after which the next instance is tried. */
-    readonly failover: { readonly statuses: readonly number[] };
+    readonly failover: FailoverSettings;
     /** Requests whose User-Agent starts with one of `droppedUserAgents` are dropped. Case is ignored. */
     readonly protection: { readonly droppedUserAgents: readonly string[] };
     /** The header in which servers receive the source address of a request from outside. */
@@ -28,4 +27,14 @@ export interface PipelineConfig {
     /** The treatment of a stamp that this cluster did not sign. */
     readonly onInvalid: 'ignore' | 'reject';
   };
+}
+
+/** The conditions under which a new call is offered to the next instance. */
+export interface FailoverSettings {
+  /** The responses of a server after which the next instance is tried. */
+  readonly statuses: readonly number[];
+  /** Whether these retries stop while they do not help. */
+  readonly budget: boolean;
+  /** The time without a response after which a call leaves a server that fails its health check; 0 for never. */
+  readonly silenceMs: number;
 }

@@ -115,6 +115,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     get isCongested(): boolean {
       return this.isOverloaded;
     },
+    waitMs: 0,
     isStale: (): boolean => false,
   };
   readonly #listener: ListenerNames;

@@ -37,6 +37,7 @@ class Peers {
           this.clock.after(1, () => this.windows.get(peer)!.receive(message));
         },
         isCongested: () => this.isCoordinatorCongested,
+        isEnabled: () => true,
         statuses: () => [503],
         isAuthentic: () => true,
         isForThisPeer: () => true,

@@ -9,6 +9,7 @@ export function fullWindows(view: ClusterView, instances: readonly string[]): In
     clock: { now: () => 0, schedule: () => () => undefined },
     notify: () => undefined,
     isCongested: () => false,
+    isEnabled: () => true,
     statuses: () => [503],
     isAuthentic: () => true,
     isForThisPeer: () => true,

@@ -33,6 +33,10 @@ export const sipCounters: CounterTexts = {
     credentials-wrong nonce-stale transaction-evicted cancel-unknown ack-absorbed unanswerable ${badMessages}`,
   hep_packets: `HEP copies of SIP messages that were sent to the capture server or dropped.
     sent slow too-large unreachable`,
+  sip_admission_queue: `New sessions that waited at this peer for room at an overloaded instance, or found that queue full.
+    waited full`,
+  sip_retries_withheld: `Rejected calls that were not offered to another instance: other servers reject the callee too, or the retry budget is used up.
+    callee budget`,
   sip_certificates: `Reloads of changed TLS files of SIP listeners, by result.
     reloaded broken`,
   sip_connections_lost: `SIP client connections that were closed or rejected.
@@ -51,7 +55,7 @@ export const sipCounters: CounterTexts = {
     stale stale-relayed stood-still too-many-asks unanswerable unknown-destination unknown-flow user-agent waiting-for-enum ${badMessages}
     ${badStreams} ${rejectedAcks}`,
   sip_failovers: `SIP requests that failed over to another instance, by cause or original routing reason.
-    given-back untaken rejected window-full ${decisions}`,
+    given-back untaken rejected silent window-full ${decisions}`,
   sip_handshake_failures: `Connections to SIP listeners that failed in the PROXY protocol, TLS or WebSocket handshake.
     ${handshakes} upgrade-malformed upgrade-missing upgrade-reset upgrade-subprotocol upgrade-timeout`,
   sip_outgoing: `Outbound SIP requests from applications, by how their destination was reached.

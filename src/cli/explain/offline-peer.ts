@@ -81,7 +81,7 @@ export async function createOfflinePeer(
     },
     sip: {
       isApplication: () => true,
-      load: { isOverloaded: false, isCongested: false, isStale: () => false },
+      load: { isOverloaded: false, isCongested: false, waitMs: 0, isStale: () => false },
       stalls: { isResuming: () => false },
     },
     sipServers: {

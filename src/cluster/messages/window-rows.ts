@@ -6,22 +6,25 @@ import { fields, type Row, type TextFields } from './table.ts';
 
 const outcomeLetters = { pending: 'p', accepted: 'a', rejected: 'r' } as const;
 const outcomes = Object.keys(outcomeLetters) as readonly (keyof typeof outcomeLetters)[];
-const gatePattern = /^([0-4])([01])([0-9a-z]{1,7})$/;
+const gatePattern = /^([0-4])([0-3])([0-9a-z]{1,7})$/;
 const reportPattern = /^([ltispar])([0-9a-z]{1,7})-([0-9a-z]{1,7})$/;
 
 export const windowGate: Row<WindowGate> = {
   prefix: 'q',
   level: featureLevels.sharedWindows,
-  encode: ({ instance, gate: { fullness, isRejectingAll, size, hotKeys } }) =>
-    fields(`${fullness}${Number(isRejectingAll)}${finite(size)}`, instance, hotKeys.join('')),
+  encode: ({ instance, gate: { fullness, isRejectingAll, isBurst, size, hotKeys } }) => {
+    const flags = (isRejectingAll ? 1 : 0) | (isBurst ? 2 : 0);
+    return fields(`${fullness}${flags}${finite(size)}`, instance, hotKeys.join(''));
+  },
   decode(text, { instance, keyDigest }: TextFields) {
-    const [, fullness, isRejectingAll, size] = gatePattern.exec(text) ?? [];
+    const [, fullness, flags, size] = gatePattern.exec(text) ?? [];
     if (size === undefined) return undefined;
     const gate = {
       size: parseInt(size, 36) || Infinity,
       fullness: Number(fullness),
       hotKeys: [...(keyDigest.match(/.{4}/g) ?? [])],
-      isRejectingAll: isRejectingAll === '1',
+      isRejectingAll: (Number(flags) & 1) !== 0,
+      isBurst: (Number(flags) & 2) !== 0,
     };
     return { kind: 'window-gate', instance, gate };
   },

@@ -181,6 +181,13 @@ const protection = z
   }));
 
 const overload = z.strictObject({
+  windows: z
+    .boolean()
+    .default(true)
+    .describe(
+      'Limits the new sessions at a server that responds late. They wait at the peer, and get 503 if the overload lasts. `false` forwards everything.',
+    )
+    .meta({ reloadable: true }),
   eventLoopDelayMs: milliseconds(0, 10_000)
     .default(500) // The default overload threshold is T1, the SIP retransmission delay (RFC 3261 section 17.1.1.1).
     .describe(
@@ -259,6 +266,19 @@ export const sip = z.strictObject({
         .default([503])
         .describe(
           'If a server rejects a new call with one of these statuses, the next instance gets the call, unless a rule gave the routing key. An empty list turns this off.',
+        )
+        .meta({ reloadable: true }),
+      budget: z
+        .boolean()
+        .default(true)
+        .describe(
+          'Stops these retries while they do not help, for example when all servers pass on the 503 of one carrier. `false` always tries up to three instances.',
+        )
+        .meta({ reloadable: true }),
+      silenceMs: milliseconds(0, 32_000)
+        .default(2_500)
+        .describe(
+          'A new call goes to the next instance if its server has not responded for this long and fails its health check too, unless a rule gave the routing key. 0 turns this off.',
         )
         .meta({ reloadable: true }),
     })

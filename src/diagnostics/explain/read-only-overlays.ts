@@ -60,6 +60,8 @@ export function readOnlyWindows(
   const ignored = (): void => undefined;
   return {
     place: (request, located) => windows.place(request, located),
+    mayWait: (request, located) => windows.mayWait(request, located),
+    sizeOf: (instance) => windows.sizeOf(instance),
     hasRoom: (instance, request) => windows.hasRoom(instance, request),
     turnedAway: ({ spilledFrom, instance }) => full(spilledFrom ?? instance),
     sent: () => false,

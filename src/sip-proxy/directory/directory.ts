@@ -5,6 +5,7 @@ import {
   hasCredentials,
   viaParameter,
   type Assignment,
+  type Rejection,
   type SipMessage,
 } from '../../sip/index.ts';
 import { followsAnother } from '../classify.ts';
@@ -15,9 +16,11 @@ import { callName } from '../../calls/call-names.ts';
 import { forwardingLimits } from '../limits.ts';
 import { isKeyDigest } from '../../ring/index.ts';
 import { fallbackKey } from '../../routing/routing-key.ts';
-import { holdersOf, entryHolders, peersOf } from './entry-holders.ts';
+import { holdersOf, entryHolders, isGossipSpreading, peersOf } from './entry-holders.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRoute, SipRequest } from '../request.ts';
+import { isRejectionEntry, mayHaveCopies, rejectionIn, rejectionName } from './rejections.ts';
+import { featureLevels } from '../../cluster/features.ts';
 import type { Searcher } from './search.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
 import type { WaitingRequests } from './waiting-requests.ts';
@@ -74,7 +77,52 @@ export class Directory {
 
   /** Returns the local entry of a transaction. */
   recall(transaction: string): Assignment | undefined {
-    return this.#options.memory.get(transaction, this.#options.now());
+    const entry = this.#options.memory.get(transaction, this.#options.now());
+    return isRejectionEntry(entry) ? undefined : entry;
+  }
+
+  /** Returns the rejection that a copy of an INVITE has had, as far as this peer knows. */
+  rejectionOf(message: SipMessage, transaction: string): Rejection | undefined {
+    const entry = this.#options.memory.get(transaction, this.#options.now());
+    return isRejectionEntry(entry) ? rejectionIn(entry, message) : undefined;
+  }
+
+  /**
+   * Makes sure that no peer has delivered a copy of an INVITE that this peer wants to reject; see `rejections.ts`.
+   * @param decided receives the instance that has a copy, and whether all queried peers have responded
+   */
+  proposeRejection(
+    request: SipRequest,
+    transaction: string,
+    rejection: Rejection,
+    decided: (known: Assignment | undefined, isCertain: boolean) => void,
+  ): void {
+    const { message } = request;
+    const { memory, now } = this.#options;
+    const view = this.#options.view();
+    if (this.#waiting.isFull()) return decided(undefined, false);
+    if (view.level < featureLevels.admissionQueue) {
+      const lookup = { transaction, proposed: undefined };
+      return this.query(request, lookup, (known) =>
+        decided(known, this.#searcher.unanswered.peersOf(transaction).length === 0),
+      );
+    }
+    const keyDigest = this.#digestsOf(message)[0]!;
+    const proposed = { instance: rejectionName(message, rejection), keyDigest };
+    // The first holder gets every entry. Only soon after a ring change may another one know more.
+    const first = (view.peers ?? view.ring).successors(keyDigest, 1);
+    const holders = isGossipSpreading(view, now()) ? holdersOf([keyDigest], view, now()) : first;
+    const others = [...holders].filter((peer) => peer !== view.self);
+    let isCertain = true;
+    const settle = this.#waiting.hold(message, transaction, (found) => {
+      const known = this.recall(transaction) ?? (isRejectionEntry(found) ? undefined : found);
+      if (known === undefined && isCertain) memory.set(transaction, proposed, now());
+      decided(known, isCertain);
+    });
+    this.#queryHolders({ transaction, proposed }, first[0], new Set(others), (found, slow) => {
+      isCertain = slow.length === 0;
+      settle(found);
+    });
   }
 
   /**
@@ -94,7 +142,9 @@ export class Directory {
     const view = this.#options.view();
     const assignment = { instance, keyDigest: own(located.keyDigest) };
     memory.set(transaction, assignment, now());
-    if (known?.instance === instance || isOnlyChoice(view)) return;
+    if (known?.instance === instance) return;
+    // Without a choice of instances, other peers need only the entry of an INVITE, so that they do not reject a copy.
+    if (isOnlyChoice(view) && (this.isAlone || !mayHaveCopies(request))) return;
     const digests = this.#digestsOf(request.message);
     // Another peer may still reach the instance that this peer could not, or may consider the skipped instance
     // available.
@@ -154,7 +204,11 @@ export class Directory {
         ? peersOf(view).filter((peer) => peer !== view.self && !holders.has(peer))
         : [];
     if (holders.size + others.length === 0) return decided(undefined);
-    const settle = this.#waiting.hold(message, transaction, decided);
+    const settle = this.#waiting.hold(message, transaction, (found) => {
+      if (!isRejectionEntry(found)) return decided(found);
+      memory.set(transaction, found, now());
+      decided(undefined);
+    });
     this.#queryHolders(lookup, first, holders, (found, slow) => {
       if (found !== undefined) return settle(found);
       this.#searcher.search(

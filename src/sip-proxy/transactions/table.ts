@@ -128,7 +128,8 @@ export class TransactionTable {
   lastAttemptAt(message: SipMessage): number | undefined {
     const transaction = this.#byName.get(nameOf(message));
     if (transaction === undefined) return undefined;
-    const hasNext = transaction.failOverAt < Infinity || transaction.isTakingOver;
+    const { failOverAt, isTakingOver, running } = transaction;
+    const hasNext = (failOverAt < Infinity && running.destination.isPinned) || isTakingOver;
     return hasNext
       ? this.#options.now()
       : Math.min(transaction.endAt - timeoutMs, this.#options.now());
@@ -145,6 +146,7 @@ export class TransactionTable {
     const isNeeded =
       destination.isReliable === (arrival.transport === 'UDP') ||
       destination.failoverStatuses.length > 0 ||
+      (destination.isUnresponsive !== undefined && destination.silenceMs < Infinity) ||
       (destination.isPinned && message.method === 'INVITE');
     if (!isNeeded && this.#byName.size === 0) return;
     const name = nameOf(message);
@@ -382,15 +384,18 @@ export class TransactionTable {
   }
 
   /** Handles the responses that need nothing of the table, which are nearly all responses to incoming calls. */
-  #passesThrough(transaction: Transaction, { status, cseqMethod }: SipMessage): boolean {
+  #passesThrough(transaction: Transaction, response: SipMessage): boolean {
+    const { status, cseqMethod } = response;
     const { running } = transaction;
     if (cseqMethod === 'CANCEL' && transaction.isInvite) {
       return !transaction.attempts.some(({ isCancelled }) => isCancelled);
     }
     if (transaction.isHopByHop || running.destination.failoverStatuses.includes(status))
       return false;
+    running.destination.responded?.(response);
+    running.hasResponded = transaction.isProceeding = true;
+    transaction.failOverAt = Infinity;
     if (status > 100) this.#delete(transaction);
-    else running.hasResponded = transaction.isProceeding = true;
     return true;
   }
 
@@ -425,7 +430,7 @@ export class TransactionTable {
     const isRepeated = transaction.status !== 0;
     // A 2xx is forwarded in any state, because only the sender can acknowledge it (RFC 3261 section 16.7 step 5).
     const isSuperfluous = isRepeated && (!isInvite || isFailure || status < 200);
-    const isFailedOver = !isRepeated && this.#failsOverOn(transaction, status);
+    const isFailedOver = !isRepeated && this.#failsOverOn(transaction, response);
     if (isInvite && (isFailure || running.client !== undefined)) {
       this.#own.response(transaction, running, response);
     }
@@ -435,10 +440,11 @@ export class TransactionTable {
     return false;
   }
 
-  #failsOverOn(transaction: Transaction, status: number): boolean {
+  #failsOverOn(transaction: Transaction, response: SipMessage): boolean {
+    const { status } = response;
     const { destination } = transaction.running;
     if (transaction.isCancelled || !destination.failoverStatuses.includes(status)) return false;
-    return destination.failOver(transaction.request(this.#options), 'status');
+    return destination.failOver(transaction.request(this.#options), 'status', response);
   }
 
   #proceed(transaction: Transaction): void {
@@ -454,7 +460,8 @@ export class TransactionTable {
   #finish(transaction: Transaction, response: SipMessage): void {
     const { isInvite, isSenderReliable, running } = transaction;
     const isAccepted = isInvite && response.status < 300;
-    const hasOthers = transaction.attempts.length > 1 || running.destination.silenceMs < Infinity;
+    const { isPinned, silenceMs } = running.destination;
+    const hasOthers = transaction.attempts.length > 1 || (isPinned && silenceMs < Infinity);
     // The destination does not repeat this response if it uses a connection, if the peer has sent the ACK, or if the peer
     // keeps the transaction and so absorbs the retransmissions (RFC 3261 section 17.2.2).
     const mustRepeat =
@@ -505,16 +512,12 @@ export class TransactionTable {
     // The sender has its own timeout, so the peer sends no 408 (RFC 4320 section 4.1).
     if (nowMs >= transaction.endAt) return this.#delete(transaction);
     if (nowMs >= transaction.probeAt) return this.#probeAbandoned(transaction, nowMs);
-    const isSilent = nowMs >= transaction.failOverAt;
-    if (isSilent) transaction.failOverAt = Infinity;
-    else {
-      const isCapped = !transaction.isInvite || transaction.status !== 0;
-      transaction.intervalMs = Math.min(2 * transaction.intervalMs, isCapped ? t2Ms : Infinity);
-      transaction.retransmitAt = nowMs + transaction.intervalMs;
-    }
+    if (nowMs >= transaction.failOverAt) return this.#checkSilence(transaction, nowMs);
+    const isCapped = !transaction.isInvite || transaction.status !== 0;
+    transaction.intervalMs = Math.min(2 * transaction.intervalMs, isCapped ? t2Ms : Infinity);
+    transaction.retransmitAt = nowMs + transaction.intervalMs;
     this.#schedule(transaction);
-    if (isSilent) this.#leaveSilent(transaction);
-    else if (transaction.status !== 0) this.#repeatFinal(transaction);
+    if (transaction.status !== 0) this.#repeatFinal(transaction);
     else this.#retransmit(transaction);
   }
 
@@ -538,6 +541,13 @@ export class TransactionTable {
     this.#options.counters.count('sip_transactions', 'request-retransmitted');
     const request = transaction.request(this.#options);
     if (!sendIfPinned(transaction, request)) this.#host.route(request);
+  }
+
+  #checkSilence(transaction: Transaction, nowMs: number): void {
+    const isConfirmed = transaction.running.destination.isUnresponsive?.() ?? true;
+    transaction.failOverAt = isConfirmed ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
+    this.#schedule(transaction);
+    if (isConfirmed) this.#leaveSilent(transaction);
   }
 
   /** The silence may only mean that the responses go to another peer, which got an earlier copy of the request. */
@@ -609,7 +619,8 @@ function attemptOf({ attempts }: Transaction, via: Via): Attempt | undefined {
 function isRevived(transaction: Transaction, attempt: Attempt, { status }: SipMessage): boolean {
   const { running } = transaction;
   if (transaction.status !== 0 || running.hasResponded || attempt.hasResponded) return false;
-  return !transaction.isCancelled && status < 500;
+  // Other peers have been told the new instance of a call, so only a pinned destination can be revived.
+  return attempt.destination.isPinned && !transaction.isCancelled && status < 500;
 }
 
 function sendIfPinned({ running: { destination } }: Transaction, request: SipRequest): boolean {

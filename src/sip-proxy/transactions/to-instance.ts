@@ -1,17 +1,22 @@
 import { featureLevels } from '../../cluster/features.ts';
+import { acceptsNewSessions } from '../../cluster/view/index.ts';
 import { isFreeChoice } from '../../routing/envelope.ts';
 import { fallbackKey } from '../../routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../../routing/selection.ts';
+import { calleeIn, type SipMessage } from '../../sip/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { peersOf } from '../directory/entry-holders.ts';
 import { deliverTo } from '../deliver.ts';
 import type { Directory } from '../directory/directory.ts';
+import { isEmergencyCall } from '../emergency-call.ts';
 import { pipelineLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
+import type { FailoverSettings } from '../settings.ts';
 import type { OtherPeers } from './other-peers.ts';
+import type { RetryBudget } from './retry-budget.ts';
 import { attemptParameter, type TransactionTable } from './table.ts';
-import type { Destination } from './transaction.ts';
+import type { Destination, FailoverCause } from './transaction.ts';
 import { digestWithTag, tagOfDigest } from '../../ring/index.ts';
 
 /** The parts of a peer that a failover between instances needs. */
@@ -20,11 +25,13 @@ export interface InstanceTools {
   readonly table: TransactionTable;
   readonly directory: Directory;
   readonly otherPeers: OtherPeers;
+  readonly retries: RetryBudget;
 }
 
 const none: readonly never[] = [];
+const noFailover: FailoverSettings = { statuses: none, budget: false, silenceMs: 0 };
 
-/** Returns the instances that have rejected an INVITE in its earlier attempts. */
+/** Returns the instances that have rejected or ignored an INVITE in its earlier attempts. */
 export function rejectersOf(request: SipRequest, table: TransactionTable): readonly string[] {
   const isRetry = request.attempt !== '' && request.message.method === 'INVITE';
   const running = isRetry ? table.destinationOf(request) : undefined;
@@ -39,13 +46,11 @@ export function trackDelivery(
   tools: InstanceTools,
 ): void {
   const { table, options } = tools;
-  const statuses = mayFailOver(request, route, options)
-    ? options.config.sip.failover.statuses
-    : none;
+  const failover = mayFailOver(request, route, options) ? options.config.sip.failover : noFailover;
   const isReliable = isReliableTo(instance, request, options);
   const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
-  if (isSameKind && statuses.length === 0) return;
-  const attempt = { instance, isReliable, statuses, rejectedBy: rejectersOf(request, table) };
+  if (isSameKind && failover.statuses.length === 0 && failover.silenceMs === 0) return;
+  const attempt = { instance, isReliable, failover, rejectedBy: rejectersOf(request, table) };
   table.track(request, new InstanceDestination(attempt, route, tools));
 }
 
@@ -61,7 +66,7 @@ export function trackSpillOver(
 ): void {
   const { windows, counters, view } = options;
   counters.count('sip_failovers', 'window-full');
-  windows?.turnedAway(located);
+  if (request.heldSinceMs === undefined) windows?.turnedAway(located);
   const announce = (): void =>
     otherPeers.moved(request.message, transaction, { instance, keyDigest: located.keyDigest });
   if (peersOf(view()).length > transactionLimits.broadcastPeersMax) announce();
@@ -94,8 +99,8 @@ function isReliableTo(name: string, { arrival }: SipRequest, { view }: PipelineO
 interface InstanceAttempt {
   readonly instance: string;
   readonly isReliable: boolean;
-  readonly statuses: readonly number[];
-  /** The instances that have rejected the call in earlier attempts. */
+  readonly failover: FailoverSettings;
+  /** The instances that have rejected or ignored the call in earlier attempts. */
   readonly rejectedBy: readonly string[];
 }
 
@@ -107,18 +112,22 @@ class InstanceDestination implements Destination {
   readonly id: string;
   readonly isReliable: boolean;
   readonly isPinned = false;
-  readonly silenceMs = Infinity;
+  readonly silenceMs: number;
   readonly failoverStatuses: readonly number[];
   readonly rejectedBy: readonly string[];
   readonly #instance: string;
+  readonly #failover: FailoverSettings;
+  #isSettled = false;
   readonly #route: SipRoute;
   readonly #tools: InstanceTools;
 
   constructor(attempt: InstanceAttempt, route: SipRoute, tools: InstanceTools) {
-    const { instance, isReliable, statuses, rejectedBy } = attempt;
+    const { instance, isReliable, failover, rejectedBy } = attempt;
     this.id = rejectedBy.length === 0 ? '' : `;${attemptParameter}=${rejectedBy.length}`;
     this.isReliable = isReliable;
-    this.failoverStatuses = statuses;
+    this.silenceMs = failover.silenceMs || Infinity;
+    this.failoverStatuses = failover.statuses;
+    this.#failover = failover;
     this.rejectedBy = rejectedBy;
     this.#instance = instance;
     this.#route = route;
@@ -130,22 +139,43 @@ class InstanceDestination implements Destination {
     this.#deliver(request, { ...this.#route, transaction: '' });
   }
 
-  failOver(request: SipRequest): boolean {
+  responded(response: SipMessage): void {
+    const { status } = response;
+    if (this.#isSettled || !this.#failover.budget || status === 100) return;
+    this.#isSettled = true;
+    if (this.failoverStatuses.includes(status)) return;
+    const { retries, options } = this.#tools;
+    retries.accepted(this.#instance, response, this.id !== '', options.now());
+  }
+
+  /** Some healthy servers send no 100 Trying, so only the health check can tell that a server hangs. */
+  isUnresponsive(): boolean {
+    const view = this.#tools.options.view();
+    const { cause, extent } = view.unavailable.get(this.#instance) ?? {};
+    if (cause !== 'reported' || extent !== 'suspicion') return false;
+    return this.#candidates([...this.rejectedBy, this.#instance], 'silence').length > 0;
+  }
+
+  failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
     const { options, table, directory, otherPeers } = this.#tools;
     const rejectedBy = [...this.rejectedBy, this.#instance];
     if (rejectedBy.length >= pipelineLimits.candidatesMax) return false;
-    for (const instance of this.#candidates(rejectedBy)) {
-      if (options.windows?.hasRoom(instance, request) === false) continue;
+    const candidates = this.#candidates(rejectedBy, cause).filter(
+      (name) => cause === 'silence' || options.windows?.hasRoom(name, request) !== false,
+    );
+    if (candidates.length === 0) return false;
+    if (rejection !== undefined && !this.#mayRetry(request, rejection, rejectedBy)) return false;
+    for (const instance of candidates) {
       const route = { ...this.#route, located: { ...this.#route.located, instance } };
       const isReliable = isReliableTo(instance, request, options);
-      const attempt = { instance, isReliable, statuses: this.failoverStatuses, rejectedBy };
+      const attempt = { instance, isReliable, failover: this.#failover, rejectedBy };
       const next = new InstanceDestination(attempt, route, this.#tools);
       // An embedded module may respond during the delivery, so the attempt must be known before.
       table.track(request, next);
       directory.remember(request, route, instance);
       const assignment = { instance, keyDigest: route.located.keyDigest };
       if (!next.#deliver(request, route)) continue;
-      options.counters.count('sip_failovers', 'rejected');
+      options.counters.count('sip_failovers', cause === 'silence' ? 'silent' : 'rejected');
       options.callCounts.assigned(instance);
       otherPeers.moved(request.message, route.transaction, assignment);
       return true;
@@ -153,14 +183,34 @@ class InstanceDestination implements Destination {
     return false;
   }
 
+  #mayRetry(
+    { message }: SipRequest,
+    rejection: SipMessage,
+    rejectedBy: readonly string[],
+  ): boolean {
+    if (!this.#failover.budget || isEmergencyCall(message)) return true;
+    const { retries, options } = this.#tools;
+    const isServerBusy = rejection.header('retry-after') !== undefined;
+    const reason = retries.take(
+      { callee: calleeIn(message.text), rejectedBy, isServerBusy },
+      options.now(),
+    );
+    if (reason !== undefined) options.counters.count('sip_retries_withheld', reason);
+    return reason === undefined;
+  }
+
   /** Another peer with a copy of the INVITE may have moved the call already, so the directory's instance comes first. */
-  #candidates(rejectedBy: readonly string[]): readonly string[] {
+  #candidates(rejectedBy: readonly string[], cause: FailoverCause): readonly string[] {
     const { options, directory } = this.#tools;
     const { located, transaction } = this.#route;
     const count = rejectedBy.length + pipelineLimits.candidatesMax;
     const ranked = selectInstances(consistentHash, options.view(), located.keyDigest, count);
     const known = directory.recall(transaction)?.instance ?? this.#instance;
-    return [...new Set([known, ...ranked])].filter((name) => !rejectedBy.includes(name));
+    const untried = [...new Set([known, ...ranked])].filter((name) => !rejectedBy.includes(name));
+    // A server that hangs may still recover, so a call leaves it only for a healthy one.
+    return untried.filter(
+      (name) => cause !== 'silence' || acceptsNewSessions(options.view(), name),
+    );
   }
 
   #deliver(request: SipRequest, route: SipRoute): boolean {

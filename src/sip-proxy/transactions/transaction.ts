@@ -28,9 +28,12 @@ export interface Destination {
   send(request: SipRequest): void;
   /**
    * Forwards the request to the next destination, and has the table track that attempt.
+   * @param rejection the response that is the cause, if there is one
    * @returns false if no destination is left
    */
-  failOver(request: SipRequest, cause: FailoverCause): boolean;
+  failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean;
+  /** Whether a probe has confirmed the silence, for a destination that may be silent although it is healthy. */
+  isUnresponsive?(): boolean;
   /** Observes a response of the destination. */
   responded?(response: SipMessage): void;
 }
@@ -155,6 +158,11 @@ export function attemptAt(destination: Destination): Attempt {
 
 export function textOf({ text, bytes }: SipMessage): string {
   return text.length === bytes.length ? text : bytes.toString('latin1');
+}
+
+/** Copies a request that is kept, because a slice of a receive buffer would keep that whole buffer alive. */
+export function detached(request: SipRequest): SipRequest {
+  return { ...request, message: messageOf(Buffer.from(request.message.bytes)) };
 }
 
 /** Parses bytes that have been parsed before, or that the peer built itself. */

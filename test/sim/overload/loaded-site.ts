@@ -1,4 +1,5 @@
 import type { Rules } from '../../../src/dcr/index.ts';
+import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { Site, type Spread } from '../site/site.ts';
 import type { Behaviour, Call, StrictAgent } from '../site/strict-agent.ts';
 import type { TextMessage } from '../site/text-message.ts';
@@ -12,6 +13,11 @@ export interface Layout {
   readonly callsPerSecond: number;
   /** By default, all datagrams of a phone enter at one peer, as behind a load balancer that hashes flows. */
   readonly spread?: Spread;
+  /** The transport of the phones and the servers. Default: UDP. */
+  readonly transport?: 'UDP' | 'TCP';
+  /** The number of phones. By default there are as many as peers. */
+  readonly phones?: number;
+  readonly config?: ConfigKeys;
 }
 
 export interface ServerModel {
@@ -59,14 +65,15 @@ export class LoadedSite {
       seed: Number(process.env['SAILRING_SEED'] ?? 1) + run,
       peers: layout.peers,
       remoteServers: layout.remoteServers,
-      serverTransport: 'UDP',
+      serverTransport: layout.transport ?? 'UDP',
       publicSpread: layout.spread ?? 'by-source',
       serverSpread: 'fixed',
       ...(rules && { rules }),
+      ...(layout.config && { config: layout.config }),
     });
     this.capacity = this.site.servers.size * layout.callsPerSecond;
-    this.#phones = Array.from({ length: layout.peers }, (_, at) =>
-      this.site.client(`phone${at}`, 'UDP'),
+    this.#phones = Array.from({ length: layout.phones ?? layout.peers }, (_, at) =>
+      this.site.client(`phone${at}`, layout.transport ?? 'UDP'),
     );
     this.setServers({});
   }
@@ -134,16 +141,33 @@ export class LoadedSite {
     }
   }
 
+  /** Returns the sum of a counter over all peers. */
+  count(name: string, reason: string): number {
+    return this.site.cluster.running.reduce(
+      (sum, { counters }) => sum + counters.get(name, reason),
+      0,
+    );
+  }
+
   /** Lets all calls end, and returns what must never happen under any load. */
-  finish(): { lostByes: number; ringingTwice: number; defects: unknown[] } {
+  finish(): {
+    lostByes: number;
+    ringingTwice: number;
+    rejectedButRang: number;
+    defects: unknown[];
+  } {
     this.run(40_000);
     const dialogs = this.attempts.flatMap(({ call }) => [...call.dialogs.values()]);
     const rang = [...this.site.servers.values()].flatMap(({ received }) =>
       received.filter(({ endedBy }) => endedBy !== 'rejection').map(({ callId }) => callId),
     );
+    const rangOnce = new Set(rang);
     return {
       lostByes: dialogs.filter(({ byeStatus }) => byeStatus !== 200).length,
-      ringingTwice: rang.length - new Set(rang).size,
+      ringingTwice: rang.length - rangOnce.size,
+      rejectedButRang: this.attempts.filter(
+        ({ call }) => call.status === 503 && rangOnce.has(call.callId),
+      ).length,
       defects: this.site.cluster.running.flatMap(({ defects }) => defects),
     };
   }

@@ -42,7 +42,12 @@ type Figure = readonly [
 
 /** Ends a run, checks what must hold under any load, and returns its figures. */
 function finish(site: LoadedSite, figures: () => readonly Figure[]): readonly Figure[] {
-  assert.deepEqual(site.finish(), { lostByes: 0, ringingTwice: 0, defects: [] });
+  assert.deepEqual(site.finish(), {
+    lostByes: 0,
+    ringingTwice: 0,
+    rejectedButRang: 0,
+    defects: [],
+  });
   return figures();
 }
 
@@ -70,7 +75,7 @@ function afterChallenge(behaviour: Behaviour): NonNullable<ServerModel['behaviou
       : { rejection: 401, omitsTrying: true };
 }
 
-function rulesByCallee(): Rules {
+export function rulesByCallee(): Rules {
   const text = `<user-centric-rules><sip-rules>
     <header name="To" return="request.to.uri.user"><exist/></header>
   </sip-rules></user-centric-rules>`;
@@ -105,6 +110,23 @@ export function overloadScenarios(layout: Layout, runCount = 1): void {
     check(t, site, () => [['failed', percent(calls, (one) => !isCompleted(one)), 'at most', 0]]);
   });
 
+  for (const [load, durationMs] of [
+    [3, 1_000],
+    [50, 100],
+    [7, 1_000],
+    [3, 3_000],
+  ] as const) {
+    it(`rejects nothing in a burst of ${load} times the capacity for ${durationMs} ms`, (t) => {
+      const site = new LoadedSite(layout);
+      const calls = site.offerCalls(0.2, 15_000);
+      site.run(2_000);
+      const burst = site.offerCalls(load, durationMs);
+      check(t, site, () => [
+        ['failed', percent([...calls, ...burst], ({ call }) => call.status !== 200), 'at most', 0],
+      ]);
+    });
+  }
+
   itInMedian(
     'completes calls at 3 and 10 times the capacity, emergency calls first, and recovers',
     (run) => {
@@ -120,7 +142,10 @@ export function overloadScenarios(layout: Layout, runCount = 1): void {
       const isPrompt = ({ call, setupMs }: Attempt): boolean =>
         call.status === 503 && setupMs < 1_000 && call.response?.first('retry-after') === '';
       return finish(site, () => {
-        const unserved = [...three.ordinary, ...ten.ordinary].filter((one) => !isCompleted(one));
+        // In its first seconds, an overload may still be a burst, so calls wait.
+        const unserved = [...steady(three.ordinary, 7_000), ...ten.ordinary].filter(
+          (one) => !isCompleted(one),
+        );
         const emergencies = [...three.emergencies, ...ten.emergencies];
         return [
           [

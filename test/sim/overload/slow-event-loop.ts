@@ -22,6 +22,7 @@ export class SlowEventLoop {
   readonly #datagrams: (() => void)[] = [];
   readonly #others: (() => void)[] = [];
   #isInAction = false;
+  #idleMs = 0;
 
   /** @param listener the peer's public UDP socket */
   constructor(peer: SimulatedPeer<unknown>, listener: Endpoint) {
@@ -33,6 +34,7 @@ export class SlowEventLoop {
     Object.defineProperties(peer.load, {
       isOverloaded: { get: () => backlog.isOverloaded },
       isCongested: { get: () => backlog.isCongested },
+      waitMs: { get: () => backlog.waitMs },
       isStale: { value: backlog.isStale.bind(backlog) },
     });
     peer.run = (action) => {
@@ -55,7 +57,8 @@ export class SlowEventLoop {
     const next = (): void => {
       const action = actions.shift();
       if (action === undefined) {
-        this.#backlog.turnEnded(beganMs, hasUnreadDatagrams);
+        this.#backlog.turnEnded(beganMs, hasUnreadDatagrams, this.#idleMs);
+        this.#idleMs += restMs;
         this.#clock.after(restMs, () => this.#turn());
         return;
       }

@@ -17,8 +17,10 @@ export interface Behaviour {
   readonly omitsTrying?: boolean;
   /** The time until the first response other than 100. */
   readonly delayMs?: number;
-  /** The status with which the call is rejected. A 503 has a Retry-After. */
+  /** The status with which the call is rejected. */
   readonly rejection?: number;
+  /** The header lines of the rejection. By default, a 503 has a Retry-After. */
+  readonly rejectionHeaders?: readonly string[];
   /** The time from the 180 to the 200. */
   readonly ringMs?: number;
 }
@@ -360,7 +362,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     transactions.after(behaviour.delayMs ?? 0, () => this.#ring(invite, behaviour));
   }
 
-  #ring(invite: ServerTransaction, { rejection, ringMs }: Behaviour): void {
+  #ring(invite: ServerTransaction, behaviour: Behaviour): void {
+    const { rejection, rejectionHeaders, ringMs } = behaviour;
     const { transactions } = this;
     const { dialog, tag } = this.#invites.get(invite)!;
     if (dialog.state !== 'ringing') return;
@@ -370,7 +373,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
         invite,
         rejection,
         tag,
-        rejection === 503 ? ['Retry-After: 60'] : [],
+        rejectionHeaders ?? (rejection === 503 ? ['Retry-After: 60'] : []),
       );
     }
     const routes = invite.request.all('record-route').map((route) => `Record-Route: ${route}`);

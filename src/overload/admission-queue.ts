@@ -1,0 +1,126 @@
+import { SourceQuota, type Reservation } from '../base/source-quota.ts';
+import { Timer } from '../base/timer.ts';
+import type { Located } from '../routing/locate.ts';
+import type { Rejection } from '../sip/index.ts';
+import type { PipelineOptions } from '../sip-proxy/ports.ts';
+import { chargedAddress, type SipRequest } from '../sip-proxy/request.ts';
+import { usableVia } from '../sip-proxy/flows/client-address.ts';
+import { branchOf } from '../sip-proxy/rewrite/branch.ts';
+import { cancelAccepted } from '../sip-proxy/transactions/table.ts';
+import { detached } from '../sip-proxy/transactions/transaction.ts';
+import { admissionQueueLimits } from './limits.ts';
+import type { PipelineWindows } from './sip-windows.ts';
+
+/** The steps of the pipeline that waiting requests continue with. Neither may throw. */
+export interface AdmissionHost {
+  route(request: SipRequest): void;
+  reject(request: SipRequest, rejection: Rejection): void;
+}
+
+interface Waiting {
+  readonly request: SipRequest;
+  /** The request's first choice. */
+  readonly located: Located;
+  /** The size of its window when the request found it full. */
+  readonly size: number;
+  readonly room: Reservation;
+}
+
+const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause: 'cancel' };
+const { waitMsMax, retryMs, retriesMax, releasedShare } = admissionQueueLimits;
+
+/**
+ * Absorbs a burst of new sessions. They wait here and not at the instance, so that BYEs, emergency calls and the calls
+ * of other routing keys still find a short queue there. The peer sends no 100 Trying, so a UDP caller keeps
+ * retransmitting, and its call survives the loss of this peer.
+ */
+export class AdmissionQueue {
+  readonly #options: PipelineOptions;
+  readonly #host: AdmissionHost;
+  readonly #timer: Timer;
+  /** The waiting requests by the branch of our Via, in the order in which they are offered next. */
+  readonly #waiting = new Map<string, Waiting>();
+  readonly #quota = new SourceQuota(
+    admissionQueueLimits.requestsMax,
+    admissionQueueLimits.bytesMax,
+  );
+
+  constructor(options: PipelineOptions, host: AdmissionHost) {
+    this.#options = options;
+    this.#host = host;
+    this.#timer = new Timer(options, () => {
+      if (options.windows !== undefined) this.#retry(options.windows);
+    });
+  }
+
+  stop(): void {
+    this.#timer.stop();
+  }
+
+  /** Whether a request that has found no room may wait, or wait on. */
+  accepts(request: SipRequest, located: Located): boolean {
+    const { windows, now } = this.#options;
+    const isLate = now() - (request.heldSinceMs ?? Infinity) >= waitMsMax;
+    return !isLate && windows?.mayWait(request, located) === true;
+  }
+
+  /** Adds a request. Returns false if the queue has no room for its source. */
+  add(request: SipRequest, located: Located): boolean {
+    const { windows, now, counters } = this.#options;
+    const name = nameOf(request);
+    if (this.#waiting.has(name)) return true;
+    const room = this.#quota.reserve(chargedAddress(request), request.message.bytes.length);
+    if (request.heldSinceMs === undefined || room === undefined)
+      counters.count('sip_admission_queue', room === undefined ? 'full' : 'waited');
+    if (room === undefined) return false;
+    const { heldSinceMs = now() } = request;
+    const size = windows?.sizeOf(located.instance ?? '') ?? Infinity;
+    const copy = { ...detached(request), heldSinceMs, lookedUp: undefined };
+    this.#waiting.set(name, { request: copy, located, size, room });
+    this.#timer.noLaterThan(now() + retryMs);
+    return true;
+  }
+
+  /** Handles a retransmission or the CANCEL of a waiting request. Returns false for any other request. */
+  absorbs(request: SipRequest): boolean {
+    if (this.#waiting.size === 0) return false;
+    const name = nameOf(request);
+    const waiting = this.#waiting.get(name);
+    if (waiting?.request.arrival.address !== request.arrival.address) return false;
+    if (request.message.method !== 'CANCEL') {
+      this.#options.counters.count('sip_drops', 'still-queued');
+      return true;
+    }
+    this.#waiting.delete(name);
+    this.#quota.release(waiting.room);
+    this.#host.reject(request, cancelAccepted);
+    this.#host.reject(waiting.request, terminated);
+    return true;
+  }
+
+  /** Routes those requests again that now have room or must be rejected. The others go to the end of the queue. */
+  #retry(windows: PipelineWindows): void {
+    const released = new Map<string, number>();
+    let left = Math.min(retriesMax, this.#waiting.size);
+    for (const [name, waiting] of this.#waiting) {
+      if (left-- === 0) break;
+      const { request, located, size, room } = waiting;
+      this.#waiting.delete(name);
+      const instance = windows.place(request, located)?.instance ?? '';
+      const count = released.get(instance) ?? 0;
+      const hasRoom = instance !== '' && count < size * releasedShare;
+      if (!hasRoom && this.accepts(request, located)) {
+        this.#waiting.set(name, waiting);
+        continue;
+      }
+      released.set(instance, count + 1);
+      this.#quota.release(room);
+      this.#host.route(request);
+    }
+    if (this.#waiting.size > 0) this.#timer.noLaterThan(this.#options.now() + retryMs);
+  }
+}
+
+function nameOf({ message }: SipRequest): string {
+  return branchOf(message, usableVia(message));
+}

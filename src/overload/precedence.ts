@@ -1,0 +1,39 @@
+import type { Precedence } from '../cluster/gate.ts';
+import { hashOfDigest } from '../ring/index.ts';
+import { isFreeChoice } from '../routing/envelope.ts';
+import type { Located } from '../routing/locate.ts';
+import { hasCredentials, type SipMessage } from '../sip/index.ts';
+import { isEmergencyCall } from '../sip-proxy/emergency-call.ts';
+import type { SipRequest } from '../sip-proxy/request.ts';
+
+/* Classifies the new sessions that compete for the places in an overload window. */
+
+/** Routing keys are abbreviated, so that a gate with all hot keys fits in one notification. */
+const keyCharacters = 4;
+/** Background requests compete with calls like one routing key. */
+const backgroundKey = '_'.repeat(keyCharacters);
+
+/** A server has already spent work on a request that it forwards or that answers its challenge. */
+export function precedenceOf({ message, sender }: SipRequest): Precedence {
+  if (isEmergencyCall(message)) return 'urgent';
+  if (sender !== undefined) return 'favoured';
+  if (message.method === 'INVITE') return hasCredentials(message) ? 'favoured' : 'normal';
+  return hasCredentials(message) ? 'normal' : 'background';
+}
+
+/** Credentials are valid only at the instance that sent the challenge (RFC 3261 section 22.2). */
+export function maySpill({ message }: SipRequest, located: Located): boolean {
+  return message.method === 'INVITE' && keyOf(located) === '' && !hasCredentials(message);
+}
+
+/** Returns the abbreviated routing key if it binds the request to its instance, and '' otherwise. */
+export function keyOf({ reason, keyDigest }: Located): string {
+  return reason === 'fallback' || isFreeChoice(reason)
+    ? ''
+    : hashOfDigest(keyDigest).slice(0, keyCharacters);
+}
+
+/** Returns the key under which a new session counts in the search for hot keys. */
+export function competingKeyOf(request: SipMessage, located: Located): string {
+  return request.method === 'INVITE' ? keyOf(located) : backgroundKey;
+}

@@ -1,0 +1,205 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Behaviour } from '../site/strict-agent.ts';
+import { LoadedSite, type Attempt, type Layout } from './loaded-site.ts';
+import { rulesByCallee } from './scenarios.ts';
+
+const remote: Layout = { peers: 3, remoteServers: 2, callsPerSecond: 50 };
+const sidecars: Layout = { peers: 3, remoteServers: 0, callsPerSecond: 50 };
+const unharmed = { lostByes: 0, ringingTwice: 0, rejectedButRang: 0, defects: [] };
+
+const failures = (attempts: readonly Attempt[]) =>
+  attempts.filter(({ call }) => call.status !== 200).length;
+
+const attemptsAtServers = ({ site }: LoadedSite, { call }: Attempt) =>
+  [...site.servers.values()].flatMap(({ received }) =>
+    received.filter((it) => it.callId === call.callId),
+  ).length;
+
+function assertAllServed(site: LoadedSite): void {
+  assert.deepEqual(site.finish(), unharmed);
+  assert.ok(site.attempts.length > 20);
+  assert.equal(failures(site.attempts), 0);
+}
+
+describe('servers that can serve every call', () => {
+  for (const [name, layout] of Object.entries({
+    'one peer': { ...remote, peers: 1 },
+    'one source': { ...remote, phones: 1 },
+    'a peer for each datagram': { ...remote, spread: 'random' },
+    TCP: { ...remote, transport: 'TCP' },
+  } as const)) {
+    for (const isKeyed of [false, true]) {
+      it(`get a burst of six seconds of work, with ${name}${isKeyed ? ' and routing keys' : ''}`, () => {
+        const site = new LoadedSite(layout, isKeyed ? rulesByCallee() : undefined);
+        site.offerCalls(0.1, 12_000);
+        site.run(2_000);
+        site.offerCalls(4, 1_500);
+        assertAllServed(site);
+        assert.ok(site.count('sip_admission_queue', 'waited') > 100);
+      });
+    }
+  }
+
+  it('get a burst of registrations', () => {
+    const site = new LoadedSite(remote);
+    site.offerCalls(0.1, 8_000);
+    site.run(2_000);
+    site.offerRegistrations(3, 1_500);
+    assertAllServed(site);
+    assert.deepEqual(new Set(site.registrations.map(({ status }) => status)), new Set([200]));
+  });
+
+  it('get all calls at 85 % load, although random arrivals queue', () => {
+    const site = new LoadedSite({ ...remote, callsPerSecond: 10 }, rulesByCallee());
+    site.offerCalls(0.85, 90_000);
+    site.run(90_000);
+    assertAllServed(site);
+  });
+
+  for (const delayMs of [1_300, 3_000]) {
+    it(`get all calls when their lookups slow to ${delayMs} ms before any response`, () => {
+      const site = new LoadedSite(remote, rulesByCallee());
+      // No call is answered within the test's first minute, so no BYE shows that the servers have no queue.
+      site.setServers({ behaviour: () => ({ omitsTrying: true, ringMs: 30_000 }) });
+      site.offerCalls(0.1, 25_000);
+      site.run(5_000);
+      site.setServers({ behaviour: () => ({ omitsTrying: true, delayMs, ringMs: 30_000 }) });
+      site.run(25_000);
+      assertAllServed(site);
+      assert.equal(site.count('sip_upstream', 'silent'), 0);
+    });
+  }
+
+  it('get every call at once with `sip.overload.windows: false`', () => {
+    const site = new LoadedSite({ ...remote, config: { sip: { overload: { windows: false } } } });
+    site.offerCalls(0.1, 2_000);
+    site.run(2_000);
+    site.offerCalls(3, 8_000);
+    site.run(9_000);
+    assert.equal(
+      site.count('sip_admission_queue', 'waited') + site.count('sip_refusals', 'window-full'),
+      0,
+    );
+  });
+});
+
+describe('servers that pass on the 503 of a congested carrier', () => {
+  const congested = (rejectionHeaders: string[], omitsTrying = false) => ({
+    behaviour: (request): Behaviour =>
+      request.first('to').includes('sip:+')
+        ? { rejection: 503, rejectionHeaders, omitsTrying, delayMs: 300 }
+        : { ringMs: 0 },
+  });
+
+  for (const [name, model] of Object.entries({
+    'with a cause': congested(['Reason: Q.850;cause=34']),
+    'with no header': congested([]),
+    'with Retry-After': congested(['Retry-After: 30']),
+    'without 100 Trying': congested([], true),
+  })) {
+    for (const layout of [{ ...remote, remoteServers: 3 }, sidecars]) {
+      it(`keep all other calls, and dial few again: ${name}, ${layout.remoteServers} remote servers`, () => {
+        const site = new LoadedSite(layout);
+        site.setServers(model);
+        const inside = site.offerCalls(0.03, 60_000);
+        const outside = Array.from({ length: 100 }, (_, at) =>
+          site.offerCalls(0.0005, 60_000, `sip:+1555${at}@example.com`),
+        );
+        site.run(60_000);
+        assert.deepEqual(site.finish(), unharmed);
+        assert.equal(failures(inside), 0);
+        assert.deepEqual(
+          [site.count('sip_upstream', 'status'), site.count('sip_admission_queue', 'waited')],
+          [0, 0],
+        );
+        const dialled = outside.flat().map((attempt) => attemptsAtServers(site, attempt));
+        const perCall = dialled.reduce((sum, count) => sum + count) / dialled.length;
+        assert.ok(perCall < 1.4, `${perCall} attempts for each call`);
+        assert.ok(site.count('sip_retries_withheld', 'budget') > 0);
+      });
+    }
+  }
+
+  it('stay in service if nobody calls anything but one such number, which is then dialled once', () => {
+    const site = new LoadedSite({ ...remote, remoteServers: 3, peers: 1 });
+    site.setServers(congested([]));
+    site.offerCalls(0.2, 1_000);
+    site.run(1_000);
+    const calls = site.offerCalls(0.02, 8_000, 'sip:+15550100@example.com');
+    site.run(10_000);
+    const dialled = calls.map((attempt) => attemptsAtServers(site, attempt));
+    assert.deepEqual([dialled[0], ...new Set(dialled.slice(4))], [2, 1]);
+    assert.equal(site.count('sip_upstream', 'status'), 0);
+  });
+
+  it('are all tried with `sip.failover.budget: false`', () => {
+    const site = new LoadedSite({ ...sidecars, config: { sip: { failover: { budget: false } } } });
+    site.setServers(congested(['Reason: Q.850;cause=34']));
+    const calls = site.offerCalls(0.05, 10_000, 'sip:+15550100@example.com');
+    site.run(12_000);
+    assert.deepEqual(
+      new Set(calls.map((attempt) => attemptsAtServers(site, attempt))),
+      new Set([3]),
+    );
+  });
+});
+
+describe('a server that is at its limit of calls', () => {
+  for (const rejectionHeaders of [[], ['Retry-After: 30'], ['Reason: Q.850;cause=34']]) {
+    it(`loses none of the calls that it rejects with 503 and [${rejectionHeaders.join()}]`, () => {
+      const site = new LoadedSite(remote);
+      const isFull = () => Math.floor(site.nowMs / 700) % 4 > 0;
+      site.setServers(
+        {
+          behaviour: () =>
+            isFull() ? { rejection: 503, rejectionHeaders, delayMs: 200 } : { ringMs: 0 },
+        },
+        1,
+      );
+      site.offerCalls(0.4, 10_000, 'sip:hotline@example.com');
+      assertAllServed(site);
+      assert.ok(site.count('sip_failovers', 'rejected') > 50);
+    });
+  }
+});
+
+describe('a server that freezes at low traffic', () => {
+  function freezeDuringCalls(layout: Layout, rules?: ReturnType<typeof rulesByCallee>) {
+    const site = new LoadedSite(layout, rules);
+    const [frozen] = site.site.servers.values();
+    site.run(2_000);
+    frozen!.standStill();
+    site.site.cluster.clock.after(20_000, () => frozen!.goOn(false));
+    const calls = site.offerCalls(1 / site.capacity, 15_000);
+    site.run(20_000);
+    const { ringingTwice, ...others } = site.finish();
+    assert.deepEqual({ ...others, ringingTwice: 0 }, unharmed);
+    const left = [...site.site.servers.values()].flatMap(({ received }) =>
+      received.filter(({ state }) => state !== 'ended'),
+    );
+    assert.deepEqual([left, failures(calls)], [[], 0]);
+    return { site, ringingTwice, slowestMs: Math.max(...calls.map(({ setupMs }) => setupMs)) };
+  }
+
+  for (const layout of [remote, sidecars]) {
+    for (const more of [{}, { transport: 'TCP' }, { spread: 'random' }] as const) {
+      it(`loses a new call to the next server: ${layout.remoteServers} remote servers, ${JSON.stringify(more)}`, () => {
+        const { site, slowestMs } = freezeDuringCalls({ ...layout, ...more });
+        assert.ok(site.count('sip_failovers', 'silent') > 0);
+        assert.ok(slowestMs <= 3_600, `a caller waited for ${slowestMs} ms`);
+      });
+    }
+  }
+
+  it('keeps a call with a routing key, and all calls with `sip.failover.silenceMs: 0`', () => {
+    const off = { ...remote, config: { sip: { failover: { silenceMs: 0 } } } };
+    for (const { site, slowestMs } of [
+      freezeDuringCalls(remote, rulesByCallee()),
+      freezeDuringCalls(off),
+    ]) {
+      assert.ok(slowestMs > 8_000);
+      assert.equal(site.count('sip_failovers', 'silent'), 0);
+    }
+  });
+});
