@@ -1,0 +1,200 @@
+/** The workloads. Each has its own pool of servers on each side, and checks that its situation really arose. */
+import assert from 'node:assert/strict';
+import type { TestContext } from 'node:test';
+import { seededRandom } from '../../../src/testing/seeded-random.ts';
+import type { Pool } from './balancers.ts';
+import type { Arrival, Load, Outcome } from './clients.ts';
+import { startCarrier, startSipServer, startWebServer } from './servers.ts';
+
+export interface Site {
+  readonly servers: readonly string[];
+  /** One entry for each time that a server has dialled the carrier. */
+  readonly dials?: ReadonlySet<string>;
+}
+
+export interface Run extends Site {
+  readonly outcomes: readonly Outcome[];
+}
+
+export interface Workload extends Omit<Pool, 'servers'>, Load {
+  readonly title: string;
+  readonly start: (t: TestContext) => Promise<Site>;
+  readonly check: (t: TestContext, sailring: Run, reference: Run) => void;
+}
+
+/** An overload lasts from `fromMs` to `toMs`, and its goodput is counted from `settledMs`. */
+const overload = { fromMs: 6_000, settledMs: 21_000, toMs: 41_000, capacityPerSecond: 20 };
+
+/** Under overload, Sailring may fall short of a reference that has been given the servers' capacity by this share. */
+const goodputTolerance = 0.1;
+
+/** A budget that retries a fifth of all calls, like Envoy's, dials the carrier 1.4 times for each outside call. */
+const dialsPerCallMax = 1.5;
+
+/** Returns Poisson arrivals, which are the same in each run. */
+function arrivals(
+  perSecond: number,
+  fromMs: number,
+  toMs: number,
+  describe: (atMs: number, random: () => number) => Omit<Arrival, 'atMs'> = () => ({ target: '1' }),
+): Arrival[] {
+  const random = seededRandom(perSecond);
+  const gapMs = (): number => (-Math.log(1 - random()) * 1_000) / perSecond;
+  const all: Arrival[] = [];
+  for (let atMs = fromMs + gapMs(); atMs < toMs; atMs += gapMs())
+    all.push({ atMs, ...describe(atMs, random) });
+  return all;
+}
+
+async function pool(size: number, start: (index: number) => Promise<string>): Promise<Site> {
+  return { servers: await Promise.all(Array.from({ length: size }, (_, index) => start(index))) };
+}
+
+const completed = ({ outcomes }: Run): Outcome[] => outcomes.filter(({ status }) => status === 200);
+const waitingMax = ({ outcomes }: Run): number => Math.max(...outcomes.map((o) => o.waiting));
+
+/** Checks a healthy workload, of which the reference must complete all `possible` requests. */
+function assertAllCompleted(sailring: Run, reference: Run, possible = reference.outcomes): void {
+  const [actual, expected] = [completed(sailring).length, completed(reference).length];
+  assert.equal(expected, possible.length, 'the reference failed with healthy servers');
+  assert.ok(actual >= expected, `Sailring completed ${actual}, and the reference ${expected}`);
+}
+
+function assertGoodput(t: TestContext, sailring: Run, reference: Run): void {
+  const { settledMs, toMs, capacityPerSecond } = overload;
+  const isCounted = ({ endedMs }: Outcome): boolean => endedMs >= settledMs && endedMs < toMs;
+  const goodput = (run: Run): number => completed(run).filter(isCounted).length;
+  const [actual, expected] = [goodput(sailring), goodput(reference)];
+  const capacity = (capacityPerSecond * (toMs - settledMs)) / 1_000;
+  const figures = `Sailring completed ${actual}, and the reference ${expected}, of a capacity of ${capacity}`;
+  t.diagnostic(`after settling: ${figures}`);
+  assert.ok(reference.outcomes.filter(isCounted).length > 2 * capacity, 'there was no overload');
+  assert.ok(expected > 0.8 * capacity, `the reference is badly tuned: ${figures}`);
+  assert.ok(actual < 1.1 * capacity, `the servers are faster than intended: ${figures}`);
+  assert.ok(actual >= (1 - goodputTolerance) * expected, figures);
+}
+
+/** Returns a script for a SIP server that sends 100 Trying and then needs this time for each call. */
+const work = (ms: number): string => `sl_send_reply("100", "Trying"); usleep(${1_000 * ms});`;
+
+const users = 40;
+const accountPage = (_: number, random: () => number): Omit<Arrival, 'atMs'> => ({
+  target: '/account?ms=200',
+  user: Math.floor(random() * users),
+});
+
+export const workloads: readonly Workload[] = [
+  {
+    name: 'batch',
+    title: 'a batch job with patient clients sends twice the capacity for 10 s',
+    protocol: 'http',
+    start: (t) => pool(2, () => startWebServer(t, '--workers 2')),
+    arrivals: arrivals(40, 0, 10_000, () => ({ target: '/convert?ms=200' })),
+    patienceMs: 30_000,
+    check: (_, sailring, reference) => {
+      assert.ok(waitingMax(reference) > 100, 'no queue built up');
+      assertAllCompleted(sailring, reference);
+    },
+  },
+  {
+    name: 'dependency',
+    title: 'a dependency slows from 0.1 s to 3 s while nothing queues',
+    protocol: 'http',
+    start: (t) => pool(2, () => startWebServer(t, '--threads 200')),
+    arrivals: arrivals(40, 0, 26_000, (atMs) => {
+      const slowness = atMs > 20_000 ? 0 : Math.min(1, Math.max(0, atMs - 4_000) / 10_000);
+      return { target: `/pay?ms=${Math.round(100 + 2_900 * slowness)}` };
+    }),
+    patienceMs: 15_000,
+    check: (_, sailring, reference) => {
+      assert.ok(waitingMax(reference) > 100, 'the dependency did not slow down');
+      assert.ok(waitingMax(reference) < 400, 'requests waited for a thread');
+      assertAllCompleted(sailring, reference);
+    },
+  },
+  {
+    name: 'users',
+    title: 'logged-in users send 2.5 times the capacity and give up after 5 s',
+    protocol: 'http',
+    start: (t) => pool(2, () => startWebServer(t, '--workers 2')),
+    tuning: `cookie server insert indirect dynamic
+      dynamic-cookie-key comparison
+      default-server maxconn 2
+      timeout queue 1s`,
+    arrivals: [
+      ...Array.from({ length: users }, (_, user) => ({ atMs: 25 * user, target: '/login', user })),
+      ...arrivals(8, 3_000, overload.fromMs, accountPage),
+      ...arrivals(50, overload.fromMs, overload.toMs, accountPage),
+    ],
+    patienceMs: 5_000,
+    check: assertGoodput,
+  },
+  {
+    name: 'dialler',
+    title: 'a dialler sends a burst that the servers clear in about 4 s',
+    protocol: 'sip',
+    start: (t) => pool(2, () => startSipServer(t, work(50))),
+    arrivals: [...arrivals(2, 0, 20_000), ...arrivals(150, 5_000, 6_000)],
+    patienceMs: 20_000,
+    check: (_, sailring, reference) => {
+      assert.ok(waitingMax(reference) > 80, 'no queue built up');
+      assertAllCompleted(sailring, reference);
+    },
+  },
+  {
+    name: 'carrier',
+    title: "half of the calls meet a carrier's 503, which the servers pass on",
+    protocol: 'sip',
+    start: async (t) => {
+      const { port, dials } = await startCarrier(t);
+      const script = `if ($rU == "outside") { t_relay_to_udp("127.0.0.1", "${port}"); exit; }`;
+      return { ...(await pool(3, () => startSipServer(t, script))), dials };
+    },
+    arrivals: arrivals(8, 0, 30_000, (_, random) => ({
+      target: random() < 0.5 ? 'outside' : 'inside',
+    })),
+    patienceMs: 10_000,
+    check: (t, sailring, reference) => {
+      const { inside, outside } = Object.groupBy(reference.outcomes, ({ target }) => target);
+      const [actual, expected] = [sailring.dials!.size, reference.dials!.size];
+      const figures = `Sailring dialled the carrier ${actual} times, and the reference ${expected} times`;
+      t.diagnostic(figures);
+      assert.equal(expected, outside!.length, 'the reference did not dial once for each call');
+      assert.ok(outside!.every(({ status }) => status === 503));
+      assertAllCompleted(sailring, reference, inside);
+      assert.ok(actual <= dialsPerCallMax * expected, figures);
+    },
+  },
+  {
+    name: 'frozen',
+    title: 'a server freezes at low traffic, and callers give up after 4 s',
+    protocol: 'sip',
+    start: (t) => {
+      const freeze = '$var(calls) = $var(calls) + 1; if ($var(calls) == 3) sleep(600);';
+      return pool(2, (index) => startSipServer(t, index === 0 ? freeze : ''));
+    },
+    tuning: 't_set_fr(0, 2000); t_on_failure("NEXT_SERVER");',
+    arrivals: arrivals(0.5, 0, 36_000),
+    patienceMs: 4_000,
+    check: (_, sailring, reference) => {
+      for (const { outcomes, servers } of [sailring, reference]) {
+        const answered = outcomes.filter(({ server }) => server === servers[0]);
+        assert.equal(answered.length, 2, 'the server did not freeze at its third call');
+      }
+      assertAllCompleted(sailring, reference);
+    },
+  },
+  {
+    name: 'flood',
+    title: 'calls arrive at three times the capacity, and callers give up after 5 s',
+    protocol: 'sip',
+    start: (t) => pool(2, () => startSipServer(t, work(100))),
+    tuning: `if (!pl_check("flood", "TAILDROP", "${overload.capacityPerSecond}")) {
+      sl_send_reply("503", "Service Unavailable");
+      exit;
+    }`,
+    arrivals: [...arrivals(8, 0, overload.fromMs), ...arrivals(60, overload.fromMs, overload.toMs)],
+    patienceMs: 5_000,
+    check: assertGoodput,
+  },
+];
