@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { stopAfter } from '../../support/cluster.ts';
-import { freeSipPorts, freeTcpPort, freeUdpPort } from '../../support/free-port.ts';
+import { freeTcpPort, freeUdpPort } from '../../support/free-port.ts';
 import { runKamailio } from '../../support/kamailio.ts';
-import { startPeerProcess, startSprayer, type PeerProcess } from '../../support/peers.ts';
+import { startPeerProcess, type PeerProcess } from '../../support/peers.ts';
 import { findTool } from '../../support/tools.ts';
 import { asked } from '../../support/waiting.ts';
 import { kamailioHead } from './servers.ts';
@@ -21,21 +21,20 @@ export interface Pool {
   readonly tuning?: string;
 }
 
-/** The addresses to which clients send. */
-export type Balancer = Readonly<Record<Pool['protocol'], string>>;
+/** The addresses of one side. Clients use them in round robin, as they would the records of a DNS name. */
+export type Balancer = Readonly<Record<Pool['protocol'], readonly string[]>>;
 
-/** Starts two peers behind a sprayer. Only their addresses, servers and pool rules are configured. */
+/** Starts two peers. Only their addresses, servers and pool rules are configured. */
 export async function startSailring(t: TestContext, pools: readonly Pool[]): Promise<Balancer> {
   const anyPort = { address: '127.0.0.1', port: 0 };
   const list = pools.flatMap(({ name, protocol, servers }) =>
     servers.map((server, index) => ({ name: `${name}-${index}`, pool: name, [protocol]: server })),
   );
   const peers: PeerProcess[] = [];
-  for (const port of await freeSipPorts(2)) {
-    const listeners = ['udp', 'tcp'].map((transport) => ({ transport, ...anyPort, port }));
-    const peer = await startPeerProcess(t, `peer-${peers.length + 1}`, {
+  for (const name of ['peer-1', 'peer-2']) {
+    const peer = await startPeerProcess(t, name, {
       gossip: { listen: anyPort, seeds: peers.map(({ gossip }) => gossip) },
-      sip: { listeners, internal: anyPort, overload: {} },
+      sip: { listeners: [{ transport: 'udp', ...anyPort }], internal: anyPort, overload: {} },
       rules: { file: join(import.meta.dirname, 'pools.xml') },
       instances: { list },
     });
@@ -47,8 +46,7 @@ export async function startSailring(t: TestContext, pools: readonly Pool[]): Pro
       return /^sailring_link_up.* 1$/m.test(metrics) && (await fetch(`http://${admin}/readyz`)).ok;
     });
   }
-  const sprayer = await startSprayer(t, peers);
-  return { sip: sprayer.sip.udp, http: sprayer.http };
+  return { sip: peers.map(({ sip }) => sip.udp), http: peers.map(({ http }) => http) };
 }
 
 /** Starts Kamailio's dispatcher for the SIP pools and HAProxy for the HTTP pools. Both use round robin. */
@@ -57,8 +55,8 @@ export async function startReference(t: TestContext, pools: readonly Pool[]): Pr
   t.after(() => rm(folder, { recursive: true, force: true }));
   const { sip = [], http = [] } = Object.groupBy(pools, ({ protocol }) => protocol);
   return {
-    sip: await startDispatcher(t, sip, join(folder, 'dispatcher.list')),
-    http: await startHaproxy(t, http, join(folder, 'haproxy.cfg')),
+    sip: [await startDispatcher(t, sip, join(folder, 'dispatcher.list'))],
+    http: [await startHaproxy(t, http, join(folder, 'haproxy.cfg'))],
   };
 }
 
@@ -76,6 +74,7 @@ async function startDispatcher(t: TestContext, pools: Pool[], file: string): Pro
 modparam("dispatcher", "list_file", "${file}")
 modparam("dispatcher", "flags", 2)
 modparam("pipelimit", "timer_interval", 1)
+modparam("pipelimit", "load_fetch", 0)
 request_route {
   if (is_method("CANCEL")) { if (t_check_trans()) t_relay(); exit; }
   t_check_trans();

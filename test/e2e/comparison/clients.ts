@@ -32,22 +32,26 @@ export interface Outcome extends Arrival {
 }
 
 type Response = Pick<Outcome, 'status' | 'server'>;
-type Client = (arrival: Arrival, index: number, giveUp: AbortSignal) => Promise<Response>;
+type Client = (
+  arrival: Arrival & { id: number; address: string },
+  giveUp: AbortSignal,
+) => Promise<Response>;
 
 export async function play(
   t: TestContext,
   balancer: Balancer,
   { name, protocol, arrivals, patienceMs }: Pool & Load,
 ): Promise<Outcome[]> {
-  const send =
-    protocol === 'sip' ? await sipClient(t, balancer.sip, name) : httpClient(balancer.http, name);
+  const send = protocol === 'sip' ? await sipClient(t, name) : httpClient(name);
+  const addresses = balancer[protocol];
   const startMs = performance.now();
   let open = 0;
   return Promise.all(
-    arrivals.map(async (arrival, index) => {
+    arrivals.map(async (arrival, id) => {
       await pause(arrival.atMs);
       const waiting = open++;
-      const response = await send(arrival, index, AbortSignal.timeout(patienceMs));
+      const address = addresses[id % addresses.length]!;
+      const response = await send({ ...arrival, id, address }, AbortSignal.timeout(patienceMs));
       open--;
       return { ...arrival, ...response, waiting, endedMs: performance.now() - startMs };
     }),
@@ -55,9 +59,9 @@ export async function play(
 }
 
 /** Sends each request as a POST on a connection of its own, which it closes when it gives up. */
-function httpClient(address: string, host: string): Client {
+function httpClient(host: string): Client {
   const cookies = new Map<number, string>();
-  return ({ target, user = -1 }, _, signal) =>
+  return ({ address, target, user = -1 }, signal) =>
     new Promise((resolve) => {
       const cookie = cookies.get(user);
       const headers = cookie === undefined ? { host } : { host, cookie };
@@ -73,7 +77,7 @@ function httpClient(address: string, host: string): Client {
 }
 
 /** Calls over UDP, and hangs up as soon as a call is answered. */
-async function sipClient(t: TestContext, address: string, domain: string): Promise<Client> {
+async function sipClient(t: TestContext, domain: string): Promise<Client> {
   const socket = createSocket('udp4').bind(0, '127.0.0.1');
   await once(socket, 'listening');
   t.after(() => socket.close());
@@ -84,9 +88,9 @@ async function sipClient(t: TestContext, address: string, domain: string): Promi
   });
   const local = `127.0.0.1:${socket.address().port}`;
 
-  return ({ target }, index, giveUp) =>
+  return ({ id, address, target }, giveUp) =>
     new Promise((resolve) => {
-      const callId = `${domain}-${index}`;
+      const callId = `${domain}-${id}`;
       const send = (method: string, branch: string, options: RequestOptions = {}): void => {
         const via = [`SIP/2.0/UDP ${local};branch=z9hG4bK${callId}-${branch};rport`];
         const message = request({

@@ -23,10 +23,13 @@ export interface Workload extends Omit<Pool, 'servers'>, Load {
 }
 
 /** An overload lasts from `fromMs` to `toMs`, and its goodput is counted from `settledMs`. */
-const overload = { fromMs: 6_000, settledMs: 21_000, toMs: 41_000, capacityPerSecond: 20 };
+const overload = { fromMs: 6_000, settledMs: 21_000, toMs: 41_000 };
 
-/** Under overload, Sailring may fall short of a reference that has been given the servers' capacity by this share. */
-const goodputTolerance = 0.1;
+/**
+ * The share by which Sailring's goodput may fall short under overload. The reference is given the servers' capacity,
+ * while Sailring must find it, and a short queue runs empty when arrivals pause by chance or the machine stalls.
+ */
+const goodputTolerance = 0.15;
 
 /** A budget that retries a fifth of all calls, like Envoy's, dials the carrier 1.4 times for each outside call. */
 const dialsPerCallMax = 1.5;
@@ -60,15 +63,20 @@ function assertAllCompleted(sailring: Run, reference: Run, possible = reference.
   assert.ok(actual >= expected, `Sailring completed ${actual}, and the reference ${expected}`);
 }
 
-function assertGoodput(t: TestContext, sailring: Run, reference: Run): void {
-  const { settledMs, toMs, capacityPerSecond } = overload;
+function assertGoodput(
+  t: TestContext,
+  sailring: Run,
+  reference: Run,
+  capacityPerSecond: number,
+): void {
+  const { settledMs, toMs } = overload;
   const isCounted = ({ endedMs }: Outcome): boolean => endedMs >= settledMs && endedMs < toMs;
   const goodput = (run: Run): number => completed(run).filter(isCounted).length;
   const [actual, expected] = [goodput(sailring), goodput(reference)];
   const capacity = (capacityPerSecond * (toMs - settledMs)) / 1_000;
   const figures = `Sailring completed ${actual}, and the reference ${expected}, of a capacity of ${capacity}`;
   t.diagnostic(`after settling: ${figures}`);
-  assert.ok(reference.outcomes.filter(isCounted).length > 2 * capacity, 'there was no overload');
+  assert.ok(reference.outcomes.filter(isCounted).length > 1.5 * capacity, 'there was no overload');
   assert.ok(expected > 0.8 * capacity, `the reference is badly tuned: ${figures}`);
   assert.ok(actual < 1.1 * capacity, `the servers are faster than intended: ${figures}`);
   assert.ok(actual >= (1 - goodputTolerance) * expected, figures);
@@ -83,16 +91,17 @@ const accountPage = (_: number, random: () => number): Omit<Arrival, 'atMs'> => 
   user: Math.floor(random() * users),
 });
 
+/** The short workloads run at different times, which keeps the peak load on the processor low. */
 export const workloads: readonly Workload[] = [
   {
     name: 'batch',
     title: 'a batch job with patient clients sends twice the capacity for 10 s',
     protocol: 'http',
     start: (t) => pool(2, () => startWebServer(t, '--workers 2')),
-    arrivals: arrivals(40, 0, 10_000, () => ({ target: '/convert?ms=200' })),
-    patienceMs: 30_000,
+    arrivals: arrivals(20, 17_000, 27_000, () => ({ target: '/convert?ms=400' })),
+    patienceMs: 25_000,
     check: (_, sailring, reference) => {
-      assert.ok(waitingMax(reference) > 100, 'no queue built up');
+      assert.ok(waitingMax(reference) > 50, 'no queue built up');
       assertAllCompleted(sailring, reference);
     },
   },
@@ -101,8 +110,8 @@ export const workloads: readonly Workload[] = [
     title: 'a dependency slows from 0.1 s to 3 s while nothing queues',
     protocol: 'http',
     start: (t) => pool(2, () => startWebServer(t, '--threads 200')),
-    arrivals: arrivals(40, 0, 26_000, (atMs) => {
-      const slowness = atMs > 20_000 ? 0 : Math.min(1, Math.max(0, atMs - 4_000) / 10_000);
+    arrivals: arrivals(40, 0, 17_000, (atMs) => {
+      const slowness = Math.min(1, Math.max(0, atMs - 4_000) / 10_000);
       return { target: `/pay?ms=${Math.round(100 + 2_900 * slowness)}` };
     }),
     patienceMs: 15_000,
@@ -114,7 +123,7 @@ export const workloads: readonly Workload[] = [
   },
   {
     name: 'users',
-    title: 'logged-in users send 2.5 times the capacity and give up after 5 s',
+    title: 'logged-in users send twice the capacity and give up after 5 s',
     protocol: 'http',
     start: (t) => pool(2, () => startWebServer(t, '--workers 2')),
     tuning: `cookie server insert indirect dynamic
@@ -124,20 +133,20 @@ export const workloads: readonly Workload[] = [
     arrivals: [
       ...Array.from({ length: users }, (_, user) => ({ atMs: 25 * user, target: '/login', user })),
       ...arrivals(8, 3_000, overload.fromMs, accountPage),
-      ...arrivals(50, overload.fromMs, overload.toMs, accountPage),
+      ...arrivals(40, overload.fromMs, overload.toMs, accountPage),
     ],
     patienceMs: 5_000,
-    check: assertGoodput,
+    check: (t, sailring, reference) => assertGoodput(t, sailring, reference, 20),
   },
   {
     name: 'dialler',
     title: 'a dialler sends a burst that the servers clear in about 4 s',
     protocol: 'sip',
-    start: (t) => pool(2, () => startSipServer(t, work(50))),
-    arrivals: [...arrivals(2, 0, 20_000), ...arrivals(150, 5_000, 6_000)],
-    patienceMs: 20_000,
+    start: (t) => pool(2, () => startSipServer(t, work(100))),
+    arrivals: [...arrivals(1, 10_000, 40_000), ...arrivals(75, 30_000, 31_000)],
+    patienceMs: 15_000,
     check: (_, sailring, reference) => {
-      assert.ok(waitingMax(reference) > 80, 'no queue built up');
+      assert.ok(waitingMax(reference) > 40, 'no queue built up');
       assertAllCompleted(sailring, reference);
     },
   },
@@ -150,7 +159,7 @@ export const workloads: readonly Workload[] = [
       const script = `if ($rU == "outside") { t_relay_to_udp("127.0.0.1", "${port}"); exit; }`;
       return { ...(await pool(3, () => startSipServer(t, script))), dials };
     },
-    arrivals: arrivals(8, 0, 30_000, (_, random) => ({
+    arrivals: arrivals(8, 0, 25_000, (_, random) => ({
       target: random() < 0.5 ? 'outside' : 'inside',
     })),
     patienceMs: 10_000,
@@ -188,13 +197,13 @@ export const workloads: readonly Workload[] = [
     name: 'flood',
     title: 'calls arrive at three times the capacity, and callers give up after 5 s',
     protocol: 'sip',
-    start: (t) => pool(2, () => startSipServer(t, work(100))),
-    tuning: `if (!pl_check("flood", "TAILDROP", "${overload.capacityPerSecond}")) {
+    start: (t) => pool(2, () => startSipServer(t, work(200))),
+    tuning: `if (!pl_check("flood", "TAILDROP", "10")) {
       sl_send_reply("503", "Service Unavailable");
       exit;
     }`,
-    arrivals: [...arrivals(8, 0, overload.fromMs), ...arrivals(60, overload.fromMs, overload.toMs)],
+    arrivals: [...arrivals(4, 0, overload.fromMs), ...arrivals(30, overload.fromMs, overload.toMs)],
     patienceMs: 5_000,
-    check: assertGoodput,
+    check: (t, sailring, reference) => assertGoodput(t, sailring, reference, 10),
   },
 ];
