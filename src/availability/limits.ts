@@ -15,13 +15,15 @@ export const healthLimits = {
    * A SIP server gets no new sessions after it has rejected more than this many different callees in a row with a status
    * in `health.statuses`.
    */
-  statusesInRowMax: 9,
+  statusesInRowMax: 5,
+  /** A server rejects a call by itself within this time in ms. A later rejection has come from the callee. */
+  ownRejectionMsMax: 100,
   /** The series must also be less probable than this, given the share of calls that the server has lately rejected. */
   seriesProbabilityMax: 1e-6,
   /** The number of callees that one series remembers. Further ones all count as different. */
   calleesRemembered: 64,
   /** These responses must also span this time in ms. An overloaded server accepts some sessions within it. */
-  rejectingMsMin: 5_000,
+  rejectingMsMin: 2_000,
   /** The longest pause in ms before a server that passes OPTIONS probes but rejects calls gets another call. */
   statusPauseMsMax: 30_000,
   /** The time in ms for which a response to a probe is accepted (RFC 3261 timer F). */

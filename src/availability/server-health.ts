@@ -138,10 +138,10 @@ export class ServerHealth {
    * Records a final response to an initial request. In-dialog requests do not count, because a server that rejects new
    * calls still serves them.
    *
-   * @param callee the URI in To, or undefined if the response says that the failure is the callee's
+   * @param callee the URI in To, or undefined if the server has tried the callee, and so is working
    */
   answered(status: number, callee: string | undefined): void {
-    if (!this.#rules.statuses.includes(status)) {
+    if (callee === undefined || !this.#rules.statuses.includes(status)) {
       // A server may authenticate a request before it rejects it, so a challenge proves nothing.
       if (status === 401 || status === 407) return;
       const ended = this.#statusPauseMs === 0 && this.#health === 'up' ? this.#statuses : 0;
@@ -155,7 +155,6 @@ export class ServerHealth {
       return;
     }
     this.#needsProbe = true;
-    if (callee === undefined) return;
     if (this.#statuses === 0) this.#firstStatusAtMs = this.#nowMs;
     if (!this.#callees.has(callee)) this.#statuses++;
     if (this.#callees.size < healthLimits.calleesRemembered) this.#callees.add(callee);

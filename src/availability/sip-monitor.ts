@@ -82,6 +82,7 @@ export class SipMonitor {
   /** For each sent-by address that was tested, whether the response to a probe with that address has arrived. */
   readonly #sentBys = new Map<string, boolean>();
   #keptAliveMs: number;
+  #requestedAtMs = -Infinity;
   #reason = '';
   #hasResponded = false;
 
@@ -140,7 +141,10 @@ export class SipMonitor {
 
   /** Sends a fully rewritten request. Returns false if it was not sent. */
   deliver(message: Buffer): boolean {
-    if (!isAck(message)) this.#health.asked();
+    if (!isAck(message)) {
+      this.#health.asked();
+      this.#requestedAtMs = this.#options.now();
+    }
     return this.sender.deliver(message);
   }
 
@@ -181,8 +185,10 @@ export class SipMonitor {
     const affectsHealth = status >= 200 && this.#health.needsStatus(status);
     if (!affectsHealth) return false;
     const text = message.toString('latin1');
-    if (!continuing.test(text))
-      this.#health.answered(status, isCalleeFailure(text) ? undefined : calleeIn(text));
+    if (continuing.test(text)) return false;
+    // The request to which this responds is at least as old as the latest one.
+    const isSlow = this.#options.now() - this.#requestedAtMs > healthLimits.ownRejectionMsMax;
+    this.#health.answered(status, isSlow || isCalleeFailure(text) ? undefined : calleeIn(text));
     return false;
   }
 

@@ -16,6 +16,7 @@ import type {
 } from '../diagnostics/overview/report.ts';
 import { SplitKeys, type Split } from '../diagnostics/overview/split-keys.ts';
 import { StateLog, type Subject } from '../diagnostics/overview/state-log.ts';
+import { RejectionLog } from '../diagnostics/overview/rejection-log.ts';
 import { TrafficLog } from '../diagnostics/overview/traffic-log.ts';
 import { TrafficStates } from '../diagnostics/overview/traffic-states.ts';
 import type { TrunkMonitor, TrunkStatus } from '../sip-proxy/trunks/trunk-monitor.ts';
@@ -42,6 +43,7 @@ export class Monitor {
   readonly #node: ClusterNode;
   readonly #trunks: Pick<TrunkMonitor, 'status'>;
   readonly #traffic: TrafficLog;
+  readonly #rejections: RejectionLog;
   readonly #states = new StateLog();
   readonly #trafficStates = new TrafficStates();
   readonly #splitKeys = new SplitKeys();
@@ -59,6 +61,8 @@ export class Monitor {
     this.#trunks = trunks;
     this.#startedMs = clock.now();
     this.#traffic = new TrafficLog(clock.now());
+    this.#rejections = new RejectionLog(node.world.counters);
+    this.#rejections.sample(clock.now());
     this.#sample = Math.floor(clock.unixMs() / sampleMs);
     this.#trunkCounts = [{ atMs: clock.now(), trunks: [] }];
     this.#timer = new Timer(clock, () => this.#tick());
@@ -105,6 +109,7 @@ export class Monitor {
       ...this.#callDetails(),
       unavailable: this.#unavailable(),
       throttled: this.#throttled(),
+      rejections: this.#rejections.report(),
       ...this.#links(),
       trunks: this.#trunkReports(nowMs),
       notices: this.#facts.notices(),
@@ -147,6 +152,7 @@ export class Monitor {
     this.#sample = sample;
     this.#traffic.read(counters.requests.all(nowMs));
     this.#traffic.endSample(step, calls, nowMs);
+    this.#rejections.sample(nowMs);
     this.#judgeTraffic(nowMs, unixMs);
     this.#splitKeys.scan(affinity.keyOverrides.holds, view(), nowMs);
     const recent = this.#trunkCounts.filter(({ atMs }) => nowMs - atMs < windowMs);

@@ -150,7 +150,7 @@ export class Window {
       if (isLimited) this.#judgeLimit(ticket, delayMs, nowMs, kind);
     }
     if (ticket >= this.#oldest) this.#clear(ticket, sentAtMs, nowMs);
-    else if (!kind.isPrompt) return this.#worked(delayMs - this.#lastDelayMs);
+    else if (!kind.isPrompt) return this.#worked(delayMs - this.#lastDelayMs, nowMs);
     else if (delayMs < windowLimits.lostMs) return;
     this.#lastDelayMs = delayMs;
     if (isLate) this.#lateAtMs = nowMs;
@@ -230,16 +230,16 @@ export class Window {
       this.#excess.limitedMs = Math.min(this.#excess.limitedMs, nowMs);
     } else if (ticket === this.#unqueuedTicket && !kind.isPrompt) {
       // The one request ahead can have taken half of the time.
-      this.#worked(delayMs / 2);
+      this.#worked(delayMs / 2, nowMs);
     }
   }
 
   /** Records a delay that was no queueing. If that explains why the instance seemed late, the window opens. */
-  #worked(delayMs: number): void {
+  #worked(delayMs: number, nowMs: number): void {
     const beforeMs = this.usual.targetMs;
     this.usual.overtaken(delayMs);
-    if (this.usual.targetMs <= beforeMs + burstMs) return;
-    this.#tightUntilMs = this.#lastingUntilMs = this.#excess.lastMs = -Infinity;
+    if (this.usual.targetMs <= beforeMs + burstMs || nowMs < this.#lastingUntilMs) return;
+    this.#tightUntilMs = this.#excess.lastMs = -Infinity;
   }
 
   /** Two very late responses that needed no work prove a queue, however few requests of this peer are waiting. */

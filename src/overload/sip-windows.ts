@@ -35,6 +35,11 @@ interface Sent {
   attempt: string;
   /** Whether another peer sent the request, and will report its responses. */
   isReported: boolean;
+  /**
+   * Whether this peer has reported the request to the coordinator. Otherwise the coordinator may know only a later copy
+   * from another peer, and would take the response for a fast one.
+   */
+  isAtCoordinator: boolean;
   /** The time until the first response; negative before it. */
   delayMs: number;
   /** The part of that time that was provably spent in a queue. */
@@ -119,7 +124,7 @@ export class InstanceWindows {
   /** Whether a request without room should wait: the excess may be a burst, or other requests are its cause. */
   mayWait(request: SipRequest, located: Located): boolean {
     const gate = this.#gateOf(located.instance ?? '');
-    if (gate.isBurst || gate.size === Infinity) return true;
+    if (gate.isBurst === true || gate.size === Infinity) return true;
     const precedence = precedenceOf(request);
     const isBystander = precedenceAt(gate, precedence, keyOf(located)) !== precedence;
     return isBystander || precedence === 'urgent';
@@ -163,6 +168,7 @@ export class InstanceWindows {
     if (!shared.isShared(atMs) && !shared.window.isLate(atMs)) return false;
     const key = isInitial ? competingKeyOf(message, located) : undefined;
     if (shared.mustReport(atMs)) {
+      sent.isAtCoordinator = true;
       this.#report(instance, { type: 'sent', id, key });
     } else if (key !== undefined) shared.window.admitted(key, atMs);
     shared.changed(atMs);
@@ -186,7 +192,7 @@ export class InstanceWindows {
     const isShed = outcome === 'rejected' && response.header('retry-after') !== undefined;
     const isPrompt = status === 100 || isShed || isAnsweredAtOnce(cseqMethod);
     const nowMs = this.#options.clock.now();
-    if (shared.mustReport(nowMs)) {
+    if (sent.isAtCoordinator && shared.mustReport(nowMs)) {
       this.#report(sent.instance, { type: 'responded', id, isPrompt, outcome });
     }
     if (cseqMethod === 'INVITE') this.#timeInvite(sent, nowMs);
@@ -249,7 +255,7 @@ export class InstanceWindows {
     slot.atMs = atMs;
     slot.isInitial = isInitial;
     slot.attempt = '';
-    slot.isReported = false;
+    slot.isReported = slot.isAtCoordinator = false;
     slot.delayMs = -1;
     slot.queuedMs = 0;
     slot.isSettled = false;

@@ -6,6 +6,7 @@ import { ServerHealth, type HealthRules } from '../../src/availability/server-he
 
 /** A server that answers nothing by itself, on virtual time. */
 class Watched {
+  static #calls = 0;
   readonly health: ServerHealth;
   readonly changes: string[] = [];
   probes = 0;
@@ -38,7 +39,8 @@ class Watched {
   answer(...statuses: number[]): void {
     for (const status of statuses) {
       this.health.heard();
-      if (this.health.needsStatus(status)) this.health.answered(status);
+      if (this.health.needsStatus(status))
+        this.health.answered(status, `callee-${Watched.#calls++}`);
     }
   }
 
@@ -166,11 +168,31 @@ describe('The health of a SIP server that takes nothing new', () => {
 
   it('is avoided only after it has accepted nothing for a while, whatever it challenges', () => {
     const server = new Watched();
-    server.answer(...row, ...row, 486, ...row, ...row);
+    server.answer(503, 486, ...row, ...row, ...row, ...row);
     server.pass(healthLimits.rejectingMsMin, () => server.health.heard());
     assert.deepEqual(server.changes, []);
     server.answer(401, 407, 503);
     assert.deepEqual(server.changes, ['avoided status']);
+  });
+
+  it('stays up if it rejects only one callee, or passes on the failures of its callees', () => {
+    for (const callee of ['sip:300@example.com', undefined]) {
+      const server = new Watched();
+      server.pass(60_000, () => {
+        server.health.heard();
+        server.health.answered(503, callee);
+      });
+      assert.deepEqual(server.changes, []);
+    }
+  });
+
+  it('stays up during a series that is usual for it', () => {
+    const server = new Watched();
+    for (let round = 0; round < 5; round++) server.answer(...row, 200);
+    server.answer(...row);
+    server.pass(healthLimits.rejectingMsMin, () => server.health.heard());
+    server.answer(...row);
+    assert.deepEqual(server.changes, []);
   });
 
   it('is tried ever more seldom while it fits OPTIONS alone', () => {

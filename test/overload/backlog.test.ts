@@ -7,6 +7,7 @@ import { pauseLimits } from '../../src/base/limits.ts';
 /** An event loop on virtual time. */
 class Loop {
   nowMs = 0;
+  idleMs = 0;
   wasOverloaded = false;
   readonly backlog: Backlog;
 
@@ -20,7 +21,7 @@ class Loop {
       const beganMs = this.nowMs;
       this.nowMs += eachMs;
       this.wasOverloaded ||= this.backlog.isOverloaded;
-      this.backlog.turnEnded(beganMs, hasUnread);
+      this.backlog.turnEnded(beganMs, hasUnread, this.idleMs);
     }
   }
 }
@@ -41,6 +42,17 @@ describe('the backlog of a process', () => {
       }
       assert.equal(loop.wasOverloaded, false, `pauses of ${pauseMs} ms`);
     }
+  });
+
+  it('is no overload if a busy host keeps pausing an idle process, which then catches up', () => {
+    const loop = new Loop();
+    for (let round = 0; round < 100; round++) {
+      loop.nowMs += 600;
+      loop.idleMs += 600;
+      loop.turns(1, 2, true);
+      loop.turns(1, 1);
+    }
+    assert.deepEqual([loop.wasOverloaded, loop.backlog.isCongested], [false, false]);
   });
 
   it('is overload when datagrams stay unread, until the loop has caught up', () => {

@@ -14,21 +14,29 @@ function peerWith(load: OwnLoad, isAlone = false): PipelinePeer {
     retryAfterSeconds: 5,
     load,
     isAlone: () => isAlone,
-    now: () => 0,
+    now: () => 1_000,
   });
   return new PipelinePeer('a', view, { shedding });
 }
 
-const calm = { isOverloaded: false, isCongested: false };
-const overloadedPeer = (): PipelinePeer =>
-  peerWith({ isOverloaded: true, isCongested: true, isStale: () => false });
+const calm = { isOverloaded: false, isCongested: false, waitMs: 0 };
+const overloadedPeer = (waitMs = 300): PipelinePeer =>
+  peerWith({ isOverloaded: true, isCongested: true, waitMs, isStale: () => false });
 
 describe('an overloaded peer', () => {
   it('rejects a call without Retry-After', () => {
     const peer = overloadedPeer();
     peer.hear({});
+    peer.letAnswersArrive();
     const { message } = peer.answered[0]!;
     assert.deepEqual([message.status, message.header('retry-after')], [503, undefined]);
+  });
+
+  it('drops a call instead if its caller may have retransmitted it to another peer by now', () => {
+    const peer = overloadedPeer(600);
+    peer.hear({});
+    peer.letAnswersArrive();
+    assert.deepEqual([peer.answered.length, peer.counters.get('sip_drops', 'stale')], [0, 1]);
   });
 
   it('spreads the Retry-After of REGISTERs', () => {
@@ -44,6 +52,7 @@ describe('an overloaded peer', () => {
     const peer = overloadedPeer();
     const passed = admissionLimits.emergencyBurst + admissionLimits.spareEmergenciesPerSecond;
     for (let at = 0; at <= passed; at++) peer.hear({ uri: sos, callId: `c${at}` });
+    peer.letAnswersArrive();
     assert.deepEqual([peer.delivered.length, peer.answered.length], [passed, 1]);
     peer.hear({ uri: sos, callId: 'other' }, arrivalOf({ address: '203.0.113.9' }));
     assert.equal(peer.delivered.length, passed + 1);
@@ -74,6 +83,7 @@ describe('a request that has waited for longer than T1', () => {
     peer.hear({ callId: 'old' });
     isStale = false;
     for (const callId of ['old', 'fresh']) peer.hear({ callId });
+    peer.letAnswersArrive();
     assert.deepEqual(
       peer.answered.map(({ message }) => [message.callId, message.status]),
       [['old', 503]],

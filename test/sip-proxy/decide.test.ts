@@ -408,7 +408,11 @@ describe('Refusal of what is new', () => {
 
   function refusing(): { peer: PipelinePeer; turn: (isOn: boolean) => void } {
     let refusal: Rejection | undefined;
-    const shedding = { rejectionOf: () => refusal, dropsStale: () => false };
+    const shedding = {
+      rejectionOf: () => refusal,
+      dropsStale: () => false,
+      freshUntilMs: () => Infinity,
+    };
     const peer = new PipelinePeer('a', clusterView('a', three), { shedding });
     return { peer, turn: (isOn) => (refusal = isOn ? busy : undefined) };
   }
@@ -416,14 +420,15 @@ describe('Refusal of what is new', () => {
   it('meets what begins, also when it names an instance', () => {
     const { peer, turn } = refusing();
     turn(true);
-    for (const uri of ['sip:alice@example.com', applicationOfB]) peer.hear({ uri });
+    for (const uri of ['sip:alice@example.com', applicationOfB]) peer.hear({ uri, callId: uri });
     peer.hear({ method: 'REGISTER' });
+    peer.letAnswersArrive();
     assert.deepEqual(
       peer.answered.map(({ message }) => [message.status, message.header('retry-after')]),
       [1, 2, 3].map(() => [503, '7']),
     );
     assert.equal(peer.counters.get('sip_refusals', 'overload'), 3);
-    assert.equal(peer.memory.size, 0);
+    assert.equal(peer.delivered.length, 0);
   });
 
   it('never meets what goes on: retransmissions, CANCEL, ACK, dialogs with and without stamp', () => {

@@ -128,6 +128,7 @@ describe('A shared overload window', () => {
     const gates = [
       openGate,
       { size: 40, fullness: fullness.closed, hotKeys, isRejectingAll: true },
+      { size: 2, fullness: fullness.full, hotKeys, isRejectingAll: false, isBurst: true },
     ];
     const events: WindowReport['event'][] = [
       ...[0, 30, Infinity].map((usualMs) => ({ type: 'late', usualMs }) as const),

@@ -6,6 +6,7 @@ import { judgeInstances } from './instances.ts';
 import { failureOf } from '../../diagnostics/overview/judge-traffic.ts';
 import { judgePeers, type JudgedPeer } from './peers.ts';
 import { callsOf, isServing, judgePools } from './pools.ts';
+import { rejectionProblems } from './rejections.ts';
 import { Load, type Reports } from './reports.ts';
 import type { InstanceOverview, Overview, Problem } from './shape.ts';
 import { judgeTrunks } from './trunks.ts';
@@ -23,6 +24,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...peers.flatMap(({ problems }) => problems),
     ...requestProblems(total, reports.of('none'), instances),
     ...judged.flatMap(({ problems }) => problems),
+    ...rejectionProblems(peers),
     ...splitProblems(known.splits()),
     ...pools.problems,
     ...trunks.problems,

@@ -13,7 +13,7 @@ export const windowGate: Row<WindowGate> = {
   prefix: 'q',
   level: featureLevels.sharedWindows,
   encode: ({ instance, gate: { fullness, isRejectingAll, isBurst, size, hotKeys } }) => {
-    const flags = (isRejectingAll ? 1 : 0) | (isBurst ? 2 : 0);
+    const flags = (isRejectingAll ? 1 : 0) | (isBurst === true ? 2 : 0);
     return fields(`${fullness}${flags}${finite(size)}`, instance, hotKeys.join(''));
   },
   decode(text, { instance, keyDigest }: TextFields) {
@@ -24,7 +24,7 @@ export const windowGate: Row<WindowGate> = {
       fullness: Number(fullness),
       hotKeys: [...(keyDigest.match(/.{4}/g) ?? [])],
       isRejectingAll: (Number(flags) & 1) !== 0,
-      isBurst: (Number(flags) & 2) !== 0,
+      ...((Number(flags) & 2) !== 0 && { isBurst: true }),
     };
     return { kind: 'window-gate', instance, gate };
   },

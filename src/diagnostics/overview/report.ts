@@ -5,6 +5,7 @@ import { PeerRequest } from '../../cluster/messages/index.ts';
 import type { AnnouncedMember, ClusterView } from '../../cluster/view/index.ts';
 import type { GatewayHealth } from '../../sip-proxy/trunks/trunks.ts';
 import { overviewLimits } from './limits.ts';
+import type { Rejections } from './rejection-log.ts';
 import type { Split } from './split-keys.ts';
 import type { RequestKind, TallyRow } from './tally.ts';
 
@@ -96,6 +97,8 @@ export interface PeerReport {
   readonly unavailable: readonly (readonly [instance: string, Unavailability])[];
   /** The instances for which overload control is holding requests back. */
   readonly throttled: readonly string[];
+  /** The requests that this process has lately rejected for overload. Peers of 0.3.0 omit it. */
+  readonly rejections?: Rejections;
   readonly linksUp: readonly string[];
   readonly linksDown: readonly BrokenLink[];
   /** The peers that this process can reach, but that have been unable to open a link to it. */

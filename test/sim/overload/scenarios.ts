@@ -172,7 +172,7 @@ export function overloadScenarios(layout: Layout, runCount = 1): void {
     check(t, site, () => [['affected', percent(steady(calls, 5_000), isAffected), 'at most', 2]]);
   });
 
-  it('lets no call ring at two servers while a peer has a fifth of the CPU that it needs', (t) => {
+  it('lets no call ring twice, or after a 503, while a peer has a fifth of the CPU that it needs', (t) => {
     const site = new LoadedSite({ ...layout, spread: 'random' });
     const loop = new SlowEventLoop(
       site.site.cluster.peer('p2'),
@@ -181,11 +181,22 @@ export function overloadScenarios(layout: Layout, runCount = 1): void {
     site.offerCalls(0.5, 4_000);
     site.run(4_000);
     loop.actionMs = (5 * 4_000) / loop.actionCount;
+    // The servers send nothing for a while, so the callers retransmit calls that another peer has delivered.
+    site.setServers({ behaviour: () => ({ omitsTrying: true, delayMs: 700, ringMs: 0 }) });
     // The sprayer picks a peer for each datagram, so most retransmissions overtake their original.
     const calls = site.offerCalls(0.5, stepMs);
     site.run(stepMs);
     loop.actionMs = 0;
     check(t, site, () => [['completed', percent(calls, isCompleted), 'at least', 50]]);
+  });
+
+  it('rejects no call that rings, if the sprayer picks a peer for each datagram', (t) => {
+    const site = new LoadedSite({ ...layout, spread: 'random' });
+    site.setServers({ behaviour: () => ({ omitsTrying: true, ringMs: 0 }) });
+    site.offerCalls(0.5, 2_000);
+    site.run(2_000);
+    const calls = site.offerCalls(3, stepMs);
+    check(t, site, () => [['goodput', goodput(site, calls), 'at least', 75]]);
   });
 
   itInMedian('keeps a hot routing key from hurting other callers', (run) => {

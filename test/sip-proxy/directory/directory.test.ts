@@ -85,10 +85,10 @@ describe('Notes of a transaction', () => {
     ['disabled', false],
     ['draining', true],
   ] as const) {
-    it(`are ${isTold ? '' : 'not '}needed beside a ${status} instance, when all calls go to one`, () => {
+    it(`are ${isTold ? '' : 'not '}needed beside a ${status} instance, when all requests go to one`, () => {
       const peers = createRing(['a', 'b'].map((name) => ({ name, weight: 1 })));
       const peer = new PipelinePeer('a', clusterView('a', { a: 'ready', b: status }, { peers }));
-      assert.equal(peer.route({ callId: 'call-1' }), 'a');
+      assert.equal(peer.route({ callId: 'call-1', method: 'REGISTER' }), 'a');
       assert.equal(peer.notes.length > 0, isTold);
     });
   }
