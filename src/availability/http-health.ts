@@ -1,3 +1,4 @@
+import { parseStatusRanges, type StatusRanges } from '../base/status-ranges.ts';
 import type { Admission, Ejection, EjectionCause } from './ejection.ts';
 import { healthLimits } from './limits.ts';
 
@@ -16,7 +17,13 @@ export interface HttpHealthRules {
   readonly probeMs: number;
   readonly probeUp: boolean;
   readonly path?: string;
+  readonly host?: string;
+  readonly port?: number;
   readonly statuses: readonly number[];
+  readonly expectedStatuses?: StatusRanges;
+  readonly timeoutMs: number;
+  readonly rise: number;
+  readonly fall?: number;
 }
 
 /** The outcome of a request or probe. An `unjudged` one reveals nothing about the server. */
@@ -24,13 +31,9 @@ export type Verdict = 'answered' | 'unjudged' | EjectionCause;
 
 /** The active and passive health check of one HTTP server. It drives the server's {@link Ejection}. */
 export class HttpHealth {
-  readonly #rules: HttpHealthRules;
+  /** A reload replaces the rules and keeps the state. */
+  rules: HttpHealthRules;
   readonly #ejection: Ejection;
-  /**
-   * SIP shares `probeUp`, so it applies to HTTP only together with `path`. Otherwise a configuration that was written
-   * for SIP would judge its HTTP servers by a page that nobody chose.
-   */
-  readonly #isActive: boolean;
   /** The clients whose requests have failed since the last good response. */
   readonly #failedClients = new Set<string>();
   /** The start of the current series of failed requests; undefined if the last request succeeded. */
@@ -38,31 +41,57 @@ export class HttpHealth {
   /** The cause of the latest failed request, unless a probe has checked the server since. */
   #unconfirmed: EjectionCause | undefined;
   #probedAtMs = -Infinity;
-  /** The number of consecutive failed probes. A server that has never passed one gets no tolerance. */
-  #failedProbes = healthLimits.httpProbeFailures - 1;
+  /** The number of probes that have failed since the server last passed its check. */
+  #failedProbes = 0;
+  /** The number of consecutive probes that timed out while the server responded to nothing else either. */
+  #hungProbes = 0;
+  /** The number of consecutive probes that have passed during the current ejection. */
+  #passedProbes = 0;
+  #hasEverPassed = false;
   #servedAtMs = -Infinity;
   #returnedByProbeAtMs = -Infinity;
   /** Whether a probe ended the last ejection and the server then failed its clients again, without serving any. */
   #isProbeMisleading = false;
 
   constructor(rules: HttpHealthRules, ejection: Ejection) {
-    this.#rules = rules;
+    this.rules = rules;
     this.#ejection = ejection;
-    this.#isActive = rules.probeUp && rules.path !== undefined;
+  }
+
+  /**
+   * SIP shares `probeUp`, so it applies to HTTP only together with a key that describes an HTTP probe. Otherwise a
+   * configuration that was written for SIP would judge its HTTP servers by a page that nobody chose.
+   */
+  get #isActive(): boolean {
+    const { probeUp, path, host, port, expectedStatuses } = this.rules;
+    return probeUp && (path ?? host ?? port ?? expectedStatuses) !== undefined;
+  }
+
+  /** Whether the operator has described the probe, but left open which statuses it may get. */
+  get lacksExpectedStatuses(): boolean {
+    const { path, host, port, expectedStatuses } = this.rules;
+    return (path ?? host ?? port) !== undefined && expectedStatuses === undefined;
   }
 
   /**
    * Judges the status of a response. SIP shares `statuses`, and its 404 or 480 says nothing about an HTTP server, so a
-   * status below 500 counts only in the response to a probe of a configured `path`.
+   * status below 500 counts only in the response to a probe of a configured `path`. For a probe, `expectedStatuses`
+   * replaces `statuses`.
    */
   verdictOf(status: number, isProbe: boolean): Verdict {
-    const counts = status >= 500 || (isProbe && this.#rules.path !== undefined);
-    return counts && this.#rules.statuses.includes(status) ? 'status' : 'answered';
+    const { path, statuses, expectedStatuses } = this.rules;
+    if (isProbe && expectedStatuses !== undefined) {
+      const ranges = parseStatusRanges(expectedStatuses);
+      return ranges.some(([from, to]) => status >= from && status <= to) ? 'answered' : 'status';
+    }
+    const counts = status >= 500 || (isProbe && path !== undefined);
+    return counts && statuses.includes(status) ? 'status' : 'answered';
   }
 
   /** Records a good response to a client's request. */
   served(admission: Admission, nowMs: number): void {
     this.#servedAtMs = nowMs;
+    this.#hungProbes = 0;
     if (this.#failingSinceMs !== undefined) this.#endSeries();
     // A server that fails its active check may still serve pages, for example while it shuts down.
     if (admission !== 'normal' && this.#isActive && this.#failedProbes > 0)
@@ -77,6 +106,7 @@ export class HttpHealth {
   failed(admission: Admission, cause: EjectionCause, nowMs: number, client?: string): void {
     const ejection = this.#ejection;
     if (ejection.isEjected) return ejection.failed(admission, nowMs, cause);
+    this.#passedProbes = 0;
     this.#failingSinceMs ??= nowMs;
     this.#unconfirmed = cause;
     const clients = this.#failedClients;
@@ -98,19 +128,33 @@ export class HttpHealth {
     const ejection = this.#ejection;
     if (verdict === 'unjudged') return ejection.unjudged(admission);
     if (verdict === 'answered') return this.#passed(admission, nowMs);
+    const hasHung = verdict === 'silent' && this.#servedAtMs < this.#probedAtMs;
+    this.#hungProbes = hasHung ? this.#hungProbes + 1 : 0;
     this.#failedProbes++;
+    this.#passedProbes = 0;
     this.#isProbeMisleading = false;
     if (ejection.isEjected) return ejection.failed(admission, nowMs, verdict);
-    const hasHung = verdict === 'silent' && this.#servedAtMs < this.#probedAtMs;
-    const isDown = hasHung || this.#failedProbes >= healthLimits.httpProbeFailures;
-    if (this.#isSuspect(nowMs) || (this.#isActive && isDown)) ejection.eject(verdict, nowMs);
+    if (this.#isSuspect(nowMs) || this.#failsActiveCheck(verdict)) ejection.eject(verdict, nowMs);
+  }
+
+  #failsActiveCheck(cause: EjectionCause): boolean {
+    if (!this.#isActive) return false;
+    // A server that is still starting gets no tolerance. A timeout may instead mean that this peer has just started.
+    if (!this.#hasEverPassed && cause !== 'silent') return true;
+    const { fall } = this.rules;
+    if (fall === undefined && this.#hungProbes >= healthLimits.httpHungProbes) return true;
+    return this.#failedProbes >= (fall ?? healthLimits.httpProbeFailures);
   }
 
   #passed(admission: Admission, nowMs: number): void {
-    this.#failedProbes = 0;
-    this.#unconfirmed = undefined;
     // A probe that began before the ejection does not end it.
-    if (!this.#ejection.isEjected || admission === 'normal') return;
+    const isTrial = this.#ejection.isEjected && admission !== 'normal';
+    this.#hasEverPassed = true;
+    this.#hungProbes = 0;
+    this.#unconfirmed = undefined;
+    if (isTrial && ++this.#passedProbes < this.rules.rise) return;
+    this.#failedProbes = 0;
+    if (!isTrial) return;
     this.#endSeries();
     this.#returnedByProbeAtMs = nowMs;
     this.#ejection.answered(admission, nowMs);
@@ -120,10 +164,11 @@ export class HttpHealth {
     const ejection = this.#ejection;
     const sinceMs = nowMs - this.#probedAtMs;
     if (!ejection.isEjected)
-      return sinceMs >= this.#rules.probeMs && (this.#isActive || this.#isSuspect(nowMs));
+      return sinceMs >= this.rules.probeMs && (this.#isActive || this.#isSuspect(nowMs));
     // Client requests serve as the trials instead. An ejected server may get none, so a probe follows eventually.
-    if (this.#isProbeMisleading) return nowMs - ejection.sinceMs >= healthLimits.statusPauseMsMax;
-    return sinceMs >= this.#rules.probeMs || ejection.isTrialDue(nowMs);
+    if (this.#isProbeMisleading && nowMs - ejection.sinceMs < healthLimits.statusPauseMsMax)
+      return false;
+    return sinceMs >= this.rules.probeMs || ejection.isTrialDue(nowMs);
   }
 
   #isSuspect(nowMs: number): boolean {

@@ -20,12 +20,17 @@ export const healthLimits = {
   statusPauseMsMax: 30_000,
   /** The time in ms for which a response to a probe is accepted (RFC 3261 timer F). */
   probeAnswerMs: 32_000,
-  /** The timeout in ms of a probe to an HTTP server. */
+  /** The default of `health.timeoutMs`. */
   httpProbeMs: 5_000,
-  /** The number of consecutive failed active checks that ejects an HTTP server. */
+  /** The default of `health.fall`. */
   httpProbeFailures: 3,
+  /**
+   * Unless `health.fall` is set, this many probe timeouts in a row eject an HTTP server that has responded to nothing
+   * meanwhile. A single timeout also happens at a healthy server whose workers are all busy.
+   */
+  httpHungProbes: 2,
   /** An HTTP server that fails this many different clients, and serves none, is ejected even if it passes probes. */
   httpFailedClients: 5,
-  /** The largest number of entries in `health.statuses`. */
+  /** The largest number of entries in `health.statuses` or `health.expectedStatuses`. */
   statusesMax: 32,
 } as const;

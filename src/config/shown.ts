@@ -1,6 +1,7 @@
 import { formatHostPort } from './address.ts';
 import type { ApplicationConfig, Config, SipListenerConfig } from './config.ts';
 import { defaultProbePath } from './sections/health.ts';
+import { healthLimits } from '../availability/limits.ts';
 import type { Server } from '../base/server.ts';
 import { httpLimits } from '../http/limits.ts';
 
@@ -44,7 +45,11 @@ export function shownConfig({
     ...(application.kind === 'none' ? {} : { application: shownApplication(application) }),
     instances: { ...instances, list: instances.list.map(shownServer) },
     ...rest,
-    health: { ...rest.health, path: rest.health.path ?? defaultProbePath },
+    health: {
+      ...rest.health,
+      path: rest.health.path ?? defaultProbePath,
+      fall: rest.health.fall ?? healthLimits.httpProbeFailures,
+    },
   };
   return withoutSecrets(shown, secretKeys) as object;
 }

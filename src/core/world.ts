@@ -161,6 +161,8 @@ export interface HttpPool {
   readonly exchanges?: number;
   /** Undefined for a pool without health checks. */
   readonly healthState?: HealthState;
+  /** A sentence for the operator if the health check is probably misconfigured. */
+  readonly warning?: string | undefined;
   serve(request: RequestHead, envelope: Envelope, response: ResponseReceiver): RequestReceiver;
   clientGone(client: string): void;
 }

@@ -122,13 +122,15 @@ function areAllServersDown({ view, world: { sipServers, httpServers } }: Core): 
   return ring.members.length > 0 && ring.members.every(({ name }) => isDown(name));
 }
 
-/** Returns the warnings about this peer's own rules, certificates and discovery. */
+/** Returns the warnings about this peer's own rules, health checks, certificates and discovery. */
 function peerWarnings({ core, rules, certificates, gossipIo }: AdministeredPeer): string[] {
   const { pools = [] } = poolsStatus(core.view());
   // A listed pool without instances has its own warning, so the rules that name it get none.
   const listed = new Set([...servedPools(core.view()), ...pools.map(({ name }) => name)]);
+  const instances = [core.instance, ...core.servers.servers.map(({ name }) => name)];
   return [
     ...missingPoolWarnings(rules.document, listed).map((line) => line.replace(': warning: ', ': ')),
+    ...instances.flatMap((name) => core.world.httpServers.poolOf(name)?.warning ?? []),
     ...certificates.warnings(),
     ...gossipIo.warnings,
   ];

@@ -96,9 +96,14 @@ export class HttpIo implements HttpServers {
       wanted.set(name, { config, health: poolHealth(peer, pool) });
     }
     for (const [name, { settings, pool }] of this.#servers) {
-      if (isDeepStrictEqual(settings, wanted.get(name))) continue;
-      this.#servers.delete(name);
-      void pool.stop();
+      const next = wanted.get(name);
+      if (next === undefined || !isDeepStrictEqual(settings.config, next.config)) {
+        this.#servers.delete(name);
+        void pool.stop();
+      } else if (!isDeepStrictEqual(settings.health, next.health)) {
+        this.#servers.set(name, { settings: next, pool });
+        pool.setHealth(next.health);
+      }
     }
     for (const [name, settings] of wanted) {
       if (this.#servers.has(name)) continue;
@@ -176,11 +181,14 @@ export class HttpIo implements HttpServers {
     });
   }
 
-  /** @param instance the instance whose health the pool monitors; undefined for the fallback server */
+  /**
+   * @param instance undefined for the fallback server
+   * @param health undefined for a pool that does not monitor the instance's health
+   */
   #createPool(
     config: UpstreamHttpConfig,
     instance?: string,
-    health = this.#core.config.health,
+    health?: HealthConfig,
   ): UpstreamHttpPool {
     const { world, membership, config: peer } = this.#core;
     const log = new LimitedLog(world.log, world.clock.now);
@@ -202,7 +210,7 @@ export class HttpIo implements HttpServers {
           ? membership.otherWorkers.length
           : livingPeers(membership.members()).length - 1,
     };
-    if (instance === undefined) return createUpstreamHttp(options);
+    if (instance === undefined || health === undefined) return createUpstreamHttp(options);
     const healthChanged = (): void => membership.healthChanged(instance);
     const hasAlternative = (): boolean => {
       const { view } = membership;
@@ -212,6 +220,9 @@ export class HttpIo implements HttpServers {
       );
     };
     const { contextRoots } = peer.http;
-    return createUpstreamHttp({ ...options, health, healthChanged, hasAlternative, contextRoots });
+    const createPoolAt = (port: number): UpstreamHttpPool =>
+      this.#createPool({ ...config, port }, instance);
+    const checks = { health, healthChanged, hasAlternative, createPoolAt };
+    return createUpstreamHttp({ ...options, ...checks, contextRoots });
   }
 }

@@ -113,6 +113,8 @@ describe('a configuration with little in it', () => {
         silentMs: 750,
         statuses: [503],
         probeUp: false,
+        timeoutMs: 5_000,
+        rise: 1,
       },
       trace: true,
       processes: 1,

@@ -1,9 +1,36 @@
 import { z } from 'zod';
 import { healthLimits } from '../../availability/limits.ts';
-import { absolutePath, milliseconds, type Parsed } from '../values.ts';
+import { parseStatusRanges, type StatusRanges } from '../../base/status-ranges.ts';
+import { absolutePath, hostOrHostPort, milliseconds, port, type Parsed } from '../values.ts';
 
 /** The path that probes request unless the file sets `health.path`. */
 export const defaultProbePath = '/';
+
+const statusRange = z.union([z.int(), z.string()]);
+
+const statusRanges = z
+  .union([z.int(), z.string(), z.array(statusRange).max(healthLimits.statusesMax)])
+  .superRefine((ranges, context) => {
+    const isList = Array.isArray(ranges);
+    if (isList && ranges.length === 0)
+      context.addIssue('is empty, so every probe would fail; add a status, or remove the key');
+    for (const [at, input] of (isList ? ranges : [ranges]).entries()) {
+      const message = statusRangeError(input);
+      if (message !== undefined)
+        context.addIssue({ code: 'custom', message, input, path: isList ? [at] : [] });
+    }
+  });
+
+function statusRangeError(ranges: StatusRanges): string | undefined {
+  for (const [from, to] of parseStatusRanges(ranges)) {
+    if (Number.isNaN(from))
+      return 'is neither an HTTP status nor a range; write for example 200, 200-399 or 2xx';
+    if (from > to) return `is a range that ends before it begins; write ${to}-${from}`;
+    if (from < 200 || to > 599)
+      return 'is not the status of a final HTTP response; use statuses from 200 to 599';
+  }
+  return undefined;
+}
 
 export const health = z.strictObject({
   probeMs: milliseconds(250, 3_600_000)
@@ -33,15 +60,50 @@ export const health = z.strictObject({
     .boolean()
     .default(false)
     .describe(
-      'Active health checks: also probes servers that are up. SIP servers get OPTIONS. HTTP servers are probed only if `path` is set too.',
+      'Active health checks: also probes servers that are up. SIP servers get OPTIONS. HTTP servers are probed only if `path`, `host`, `port` or `expectedStatuses` is set too.',
     ),
   // Parsing does not fill in this default, because only a path that the file sets allows active checks.
   path: absolutePath
     .exactOptional()
     .describe(
-      'Path that a probe requests from an HTTP server. Any status outside `statuses` passes. Unless the file sets this key, only a server that is suspect or down is probed.',
+      'Path that a probe requests from an HTTP server. Set it together with `probeUp` for active checks.',
     )
     .meta({ default: defaultProbePath }),
+  host: hostOrHostPort
+    .exactOptional()
+    .describe(
+      'Host header of an HTTP probe. Defaults to the address that is probed. It changes neither that address nor the TLS server name.',
+    ),
+  port: port
+    .min(1)
+    .exactOptional()
+    .describe(
+      "Port that gets the HTTP probes, with the server's protocol and TLS settings. Defaults to the server's port.",
+    ),
+  expectedStatuses: statusRanges
+    .exactOptional()
+    .describe(
+      'Statuses with which an HTTP probe passes: `200`, `200-399`, `2xx`, or a list of these. By default, any status outside `statuses` passes.',
+    ),
+  timeoutMs: milliseconds(250, 3_600_000)
+    .default(healthLimits.httpProbeMs)
+    .describe('Time within which the response to an HTTP probe must begin.'),
+  rise: z
+    .int()
+    .min(1)
+    .max(1_000)
+    .default(1)
+    .describe('Number of consecutive passed probes after which an ejected HTTP server returns.'),
+  // Parsing does not fill in this default, because a value that the file sets applies to a hung server too.
+  fall: z
+    .int()
+    .min(1)
+    .max(1_000)
+    .exactOptional()
+    .describe(
+      `Number of consecutive failed active checks that ejects an HTTP server. Unless the file sets this key, ${healthLimits.httpHungProbes} timeouts are enough if the server responds to nothing else either.`,
+    )
+    .meta({ default: healthLimits.httpProbeFailures }),
 });
 
 export type HealthConfig = Parsed<typeof health>;

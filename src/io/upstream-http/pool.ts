@@ -5,7 +5,6 @@ import type { Counters } from '../../base/counters.ts';
 import type { Health, HealthState } from '../../base/health.ts';
 import { LimitWarning } from '../../base/limit-warning.ts';
 import type { HealthConfig, UpstreamHttpConfig } from '../../config/config.ts';
-import { defaultProbePath } from '../../config/sections/health.ts';
 import { httpLimits, httpTimeouts } from '../../http/limits.ts';
 import {
   discardBody,
@@ -51,6 +50,8 @@ export interface UpstreamHttpOptions {
    * whether it has recovered.
    */
   readonly health?: HealthConfig;
+  /** Creates a pool without health checks for another port of the server, which `health.port` needs. */
+  readonly createPoolAt?: (port: number) => UpstreamHttpPool;
   /** Returns whether another instance is available. The last one gets its requests whatever statuses it returns. */
   readonly hasAlternative?: () => boolean;
   /** The context roots, whose `timeouts` take precedence over those of the server. */
@@ -107,6 +108,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   readonly #check: HttpHealth | undefined;
   readonly #timeoutsOf: TimeoutsOf<UpstreamHttpConfig['timeouts']> | undefined;
   readonly #probe: UpstreamHttpProbe | undefined;
+  /** The connections to `health.port`, if that is not the server's own port. */
+  #probePool: UpstreamHttpPool | undefined;
   readonly #sweeper: NodeJS.Timeout;
   readonly #judge: Judge = (admission, outcome, status, exchange) => {
     const check = this.#check;
@@ -152,6 +155,19 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     const { cause, sinceMs } = this.#ejection;
     const sinceUnixMs = Math.round(Date.now() - (performance.now() - sinceMs));
     return { health: this.health, cause: cause && `http-${cause}`, sinceUnixMs };
+  }
+
+  /** A sentence for the operator if the health check is probably misconfigured. */
+  get warning(): string | undefined {
+    return this.#probe?.warning;
+  }
+
+  /** Applies reloaded health settings. The connections and an ejection stay. */
+  setHealth(health: HealthConfig): void {
+    if (this.#check !== undefined) this.#check.rules = health;
+    this.#probe?.cancel();
+    void this.#probePool?.stop();
+    this.#probePool = undefined;
   }
 
   /** The number of open connections: busy, idle and tunnelling. */
@@ -207,10 +223,12 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   async stop(): Promise<void> {
     this.isStopped = true;
     clearInterval(this.#sweeper);
+    this.#probe?.cancel();
     for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
       next.giveUp('refused');
     }
     await Promise.all(this.#all().map((connection) => connection.close()));
+    await this.#probePool?.stop();
   }
 
   // The following methods are called by the pool's connections.
@@ -383,15 +401,19 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   }
 
   #createProbe(): UpstreamHttpProbe | undefined {
-    const { config, health } = this.options;
+    const { config, instance, log, createPoolAt } = this.options;
     if (this.#check === undefined) return undefined;
     return new UpstreamHttpProbe({
       config,
-      path: health?.path ?? defaultProbePath,
+      instance,
+      log,
       health: this.#check,
       ejection: this.#ejection,
       count: (reason) => this.count(reason),
-      dispatch: (exchange) => this.#dispatchProbe(exchange),
+      dispatch: (exchange, port) => {
+        if (port !== config.port) this.#probePool ??= createPoolAt?.(port);
+        (this.#probePool ?? this).#dispatchProbe(exchange);
+      },
     });
   }
 

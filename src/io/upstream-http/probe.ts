@@ -1,6 +1,10 @@
+import { isIPv6 } from 'node:net';
+import { LimitWarning } from '../../base/limit-warning.ts';
+import type { Log } from '../../base/log.ts';
 import { formatHostPort } from '../../config/address.ts';
 import type { UpstreamHttpConfig } from '../../config/config.ts';
-import { healthLimits } from '../../availability/limits.ts';
+import { defaultProbePath } from '../../config/sections/health.ts';
+import { httpTimeouts } from '../../http/limits.ts';
 import { HeaderBlock, type RequestHead, type ResponseReceiver } from '../../http/index.ts';
 import { emptyEnvelope } from '../../routing/envelope.ts';
 import type { Admission, Ejection } from '../../availability/ejection.ts';
@@ -8,14 +12,18 @@ import type { HttpHealth, Verdict } from '../../availability/http-health.ts';
 import { UpstreamExchange, verdictOfReset } from './exchange.ts';
 
 export interface UpstreamHttpProbeOptions {
-  readonly config: Pick<UpstreamHttpConfig, 'host' | 'port' | 'protocol'>;
-  readonly path: string;
+  readonly config: Pick<UpstreamHttpConfig, 'host' | 'port' | 'protocol' | 'timeouts'>;
+  readonly instance?: string | undefined;
+  readonly log: Log<'warn'>;
   readonly health: HttpHealth;
   readonly ejection: Ejection;
   readonly count: (reason: string) => void;
-  /** Sends an exchange to the server. */
-  readonly dispatch: (exchange: UpstreamExchange) => void;
+  /** Sends an exchange to a port of the server. */
+  readonly dispatch: (exchange: UpstreamExchange, port: number) => void;
 }
+
+const errorPassesMessage =
+  'Upstream HTTP server responds to its health check with an error, which passes because health.expectedStatuses is not set';
 
 interface Running {
   readonly exchange: UpstreamExchange;
@@ -29,27 +37,28 @@ interface Running {
  */
 export class UpstreamHttpProbe {
   readonly #options: UpstreamHttpProbeOptions;
-  readonly #request: RequestHead;
+  readonly #limitWarning: LimitWarning;
+  #warning: string | undefined;
   #running: Running | undefined;
   /** The latest probe, whose response body may still be arriving. */
   #latest: UpstreamExchange | undefined;
   #nowMs = 0;
 
   constructor(options: UpstreamHttpProbeOptions) {
-    const { host, port, protocol } = options.config;
-    const headers = HeaderBlock.of([
-      ['Host', formatHostPort(host, port)],
-      ['User-Agent', 'sailring-health-check'],
-      ['Accept', '*/*'],
-    ]);
     this.#options = options;
-    this.#request = {
-      method: 'GET',
-      target: options.path,
-      // A probe may use a connection beyond `connectionsMax`, which client requests must not take over afterwards.
-      headers: protocol === 'http2' ? headers : headers.followedBy('Connection: close\r\n'),
-      framing: { kind: 'none' },
-    };
+    this.#limitWarning = new LimitWarning(options.log, () => this.#nowMs);
+  }
+
+  /** A sentence for the operator while the latest response to a probe is an error that has passed. */
+  get warning(): string | undefined {
+    return this.#warning;
+  }
+
+  /** Discards the running probe and the warning, because they belong to settings that a reload has replaced. */
+  cancel(): void {
+    if (this.#running !== undefined) this.#ends(this.#running, 'unjudged');
+    this.#latest?.reset('cancelled');
+    this.#warning = undefined;
   }
 
   /**
@@ -67,10 +76,11 @@ export class UpstreamHttpProbe {
     }
     // If the next test of the server's recovery becomes due while a probe is running, that probe counts as the test.
     if (running.admission === 'last') running.admission = this.#admission();
-    if (nowMs - running.sinceMs < healthLimits.httpProbeMs) return;
+    const { timeoutMs } = this.#options.health.rules;
+    if (nowMs - running.sinceMs < timeoutMs) return;
+    const stallMs = Math.max(timeoutMs / 2, 2 * httpTimeouts.sweepIntervalMs);
     // The server is not to blame if the probe is still queued, or if this process was stalled and could not read.
-    const isExcused =
-      running.exchange.waiting !== undefined || pausedMs >= healthLimits.httpProbeMs / 2;
+    const isExcused = running.exchange.waiting !== undefined || pausedMs >= stallMs;
     this.#ends(running, isExcused ? 'unjudged' : 'silent');
     running.exchange.reset('timeout');
   }
@@ -79,13 +89,37 @@ export class UpstreamHttpProbe {
     return this.#options.ejection.admit(this.#nowMs, true) ?? 'last';
   }
 
+  #request(port: number): RequestHead {
+    const { config, health } = this.#options;
+    const { path = defaultProbePath, host = formatHostPort(config.host, port) } = health.rules;
+    const headers = HeaderBlock.of([
+      ['Host', isIPv6(host) ? `[${host}]` : host],
+      ['User-Agent', 'sailring-health-check'],
+      ['Accept', '*/*'],
+    ]);
+    return {
+      method: 'GET',
+      target: path,
+      // A probe may use a connection beyond `connectionsMax`, which client requests must not take over afterwards.
+      headers: config.protocol === 'http2' ? headers : headers.followedBy('Connection: close\r\n'),
+      framing: { kind: 'none' },
+    };
+  }
+
   #sendProbe(): void {
-    const { health, count, dispatch } = this.#options;
+    const { config, health, count, dispatch } = this.#options;
+    const { port = config.port, timeoutMs } = health.rules;
+    const request = this.#request(port);
     // A response that never ends would otherwise hold one more connection for each probe.
     this.#latest?.reset('cancelled');
     const response: ResponseReceiver = {
       head: ({ status }) => {
-        if (status >= 200) this.#ends(running, health.verdictOf(status, true));
+        if (status < 200) return;
+        const verdict = health.verdictOf(status, true);
+        this.#warning = undefined;
+        if (status >= 400 && verdict === 'answered' && health.lacksExpectedStatuses)
+          this.#warnOfError(status, request.target, port);
+        this.#ends(running, verdict);
       },
       data: () => undefined,
       end: () => undefined,
@@ -99,13 +133,27 @@ export class UpstreamHttpProbe {
     const admission = this.#admission();
     // A probe is judged by its final status, so the exchange's own verdict is ignored.
     const judge = (): void => undefined;
-    const exchange = new UpstreamExchange(this.#request, emptyEnvelope, response, admission, judge);
+    const exchange = new UpstreamExchange(request, emptyEnvelope, response, admission, judge);
+    // The server's own response timeout may be shorter than that of the probe, which `sweep` enforces.
+    exchange.timeouts = { ...config.timeouts, responseMs: 2 * timeoutMs };
     const running: Running = { exchange, sinceMs: this.#nowMs, admission };
     this.#running = running;
     this.#latest = exchange;
     count('probe');
-    dispatch(exchange);
+    dispatch(exchange, port);
     exchange.end([]);
+  }
+
+  /** An error usually shows that the probe misses the health endpoint, so that it would not detect a failure there. */
+  #warnOfError(status: number, path: string, port: number): void {
+    const { instance, config } = this.#options;
+    const { host } = config;
+    const remedy =
+      status >= 500
+        ? 'set health.expectedStatuses, for example to 200-399, so that this status ejects the server'
+        : 'set health.host to a name that the server accepts, or correct health.path or health.port, and list the healthy statuses in health.expectedStatuses';
+    this.#limitWarning.warn({ instance, host, port, path, status, remedy }, errorPassesMessage);
+    this.#warning = `the health check of ${instance ?? host} gets status ${status} from ${formatHostPort(host, port)}${path}, which counts as passed; ${remedy}`;
   }
 
   #ends(running: Running, verdict: Verdict): void {

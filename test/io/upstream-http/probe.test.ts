@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { healthDefaults } from '../../config/defaults.ts';
+import { upstreamConfig } from '../http/http-rig.ts';
+import { httpTimeouts } from '../../../src/http/limits.ts';
 import { healthLimits } from '../../../src/availability/limits.ts';
 import { Ejection, type EjectionCause } from '../../../src/availability/ejection.ts';
 import { HttpHealth, type HttpHealthRules } from '../../../src/availability/http-health.ts';
@@ -8,7 +10,7 @@ import type { UpstreamExchange } from '../../../src/io/upstream-http/exchange.ts
 import { UpstreamHttpProbe } from '../../../src/io/upstream-http/probe.ts';
 
 const config = { failures: 5, baseMs: 10_000, maxMs: 60_000 };
-const { probeMs } = healthDefaults;
+const { probeMs, timeoutMs } = healthDefaults;
 const active = { path: '/healthz', probeUp: true };
 
 /** A pool without connections, on virtual time. */
@@ -18,6 +20,8 @@ class Pool {
   readonly probe: UpstreamHttpProbe;
   readonly probes: UpstreamExchange[] = [];
   readonly changes: string[] = [];
+  readonly ports: number[] = [];
+  readonly warnings: object[] = [];
   /** The server's reaction to a probe. */
   reaction: number | 'broken' | 'hangs' = 200;
   nowMs = 0;
@@ -30,12 +34,16 @@ class Pool {
     });
     this.health = new HttpHealth({ ...healthDefaults, ...rules }, this.ejection);
     this.probe = new UpstreamHttpProbe({
-      config: { host: '::1', port: 8_080, protocol: 'http1' },
-      path: rules.path ?? '/',
+      config: { ...upstreamConfig(8_080), host: '::1' },
+      instance: 'a',
+      log: { warn: (details) => this.warnings.push(details) },
       health: this.health,
       ejection: this.ejection,
       count: () => undefined,
-      dispatch: (exchange) => this.probes.push(exchange),
+      dispatch: (exchange, port) => {
+        this.probes.push(exchange);
+        this.ports.push(port);
+      },
     });
   }
 
@@ -91,17 +99,106 @@ describe('The active check of an HTTP server', () => {
     assert.equal(pool.ejection.cause, 'status');
   });
 
-  for (const isServing of [false, true]) {
-    it(`${isServing ? 'tolerates' : 'ejects for'} a timeout while pages ${isServing ? 'work' : 'hang'}`, () => {
-      const pool = new Pool(active);
-      pool.pass(probeMs);
+  for (const [situation, rules, hasPassed, isServing, probes] of [
+    ['pages hang', {}, true, false, 2],
+    ['pages hang since the start of the peer', {}, false, false, 2],
+    ['pages work', {}, true, true, 3],
+    ['fall is 3', { fall: 3 }, true, false, 3],
+    ['fall is 1', { fall: 1 }, true, true, 1],
+    ['the timeout is the shortest', { timeoutMs: 250, fall: 4 }, true, false, 4],
+  ] as const) {
+    it(`ejects after ${probes} timeouts if ${situation}`, () => {
+      const pool = new Pool({ ...active, ...rules });
+      if (hasPassed) pool.pass(probeMs);
       pool.reaction = 'hangs';
-      pool.pass(probeMs);
-      if (isServing) pool.health.served('normal', pool.nowMs);
-      pool.pass(healthLimits.httpProbeMs);
-      assert.equal(pool.ejection.cause, isServing ? undefined : 'silent');
+      while (!pool.ejection.isEjected && pool.nowMs < 60_000) {
+        pool.pass(250);
+        if (isServing) pool.health.served('normal', pool.nowMs);
+      }
+      assert.equal(pool.ejection.cause, 'silent');
+      assert.equal(pool.probes.length, probes + Number(hasPassed));
+      assert.ok(pool.nowMs >= probes * pool.health.rules.timeoutMs);
     });
   }
+
+  it('keeps a server that is busy for one probe again and again', () => {
+    const pool = new Pool(active);
+    for (let round = 0; round < 10; round++) {
+      pool.reaction = 'hangs';
+      pool.pass(probeMs);
+      pool.reaction = 200;
+      pool.pass(timeoutMs + probeMs);
+    }
+    assert.deepEqual(pool.changes, []);
+  });
+
+  it('follows fall and rise, which both count consecutive probes', () => {
+    const pool = new Pool({ ...active, fall: 2, rise: 3 });
+    const states = [200, 503, 200, 503, 503, 200, 200, 503, 200, 200, 200, 503, 503, 200].map(
+      (status) => {
+        pool.reaction = status;
+        pool.pass(probeMs);
+        pool.health.served(pool.ejection.isEjected ? 'last' : 'normal', pool.nowMs);
+        return pool.ejection.isEjected ? '-' : '+';
+      },
+    );
+    assert.equal(states.join(''), '++++------++--');
+  });
+
+  for (const [rules, host, port] of [
+    [{ host: 'shop.example.com' }, 'shop.example.com', 8_080],
+    [{ host: 'fd00::1' }, '[fd00::1]', 8_080],
+    [{ port: 9_000 }, '[::1]:9000', 9_000],
+  ] as const) {
+    it(`probes port ${port} with the Host ${host}, even without a path`, () => {
+      const pool = new Pool({ probeUp: true, ...rules });
+      pool.pass(probeMs);
+      assert.deepEqual([pool.probes[0]?.request.headers.get('host'), pool.ports], [host, [port]]);
+    });
+  }
+
+  it('judges probes by expectedStatuses, and requests by statuses', () => {
+    const { health } = new Pool({ expectedStatuses: ['2xx', '301-302, 401', 503] });
+    const statuses = [200, 299, 300, 301, 302, 303, 400, 401, 500, 503];
+    assert.deepEqual(
+      statuses.filter((status) => health.verdictOf(status, true) === 'answered'),
+      [200, 299, 301, 302, 401, 503],
+    );
+    assert.deepEqual(
+      statuses.filter((status) => health.verdictOf(status, false) === 'status'),
+      [503],
+    );
+  });
+
+  for (const [status, key] of [
+    [400, 'health.host'],
+    [404, 'health.port'],
+    [500, 'health.expectedStatuses'],
+  ] as const) {
+    it(`lets ${status} pass, but warns and names ${key}`, () => {
+      const pool = new Pool(active);
+      pool.reaction = status;
+      pool.pass(2 * httpTimeouts.limitWarningMs);
+      assert.deepEqual([pool.changes, pool.warnings.length], [[], 2]);
+      assert.match(
+        pool.probe.warning!,
+        new RegExp(`of a gets status ${status} .*/healthz.*${key}`),
+      );
+      pool.reaction = 200;
+      pool.pass(probeMs);
+      assert.equal(pool.probe.warning, undefined);
+    });
+  }
+
+  it('does not warn about an expected status, or about a page that nobody chose', () => {
+    for (const rules of [{ ...active, expectedStatuses: 404 }, {}]) {
+      const pool = new Pool(rules);
+      pool.reaction = 404;
+      pool.fail('broken');
+      pool.pass(probeMs);
+      assert.deepEqual([pool.probes.length, pool.warnings, pool.probe.warning], [1, [], undefined]);
+    }
+  });
 
   it('ignores settings that were written for SIP', () => {
     const pool = new Pool({ probeUp: true, statuses: [404, 480, 503] });
