@@ -36,7 +36,7 @@ import { SharedKeys, type SharedKeysParts } from './shared-keys.ts';
  * 3. Every peer routes by what is published, in the precedence that `KeyOverrides.find` states. If the ring's choice is
  *    silent, it queries that instance's keepers for whether the routing key is in use there.
  * 4. If a routing key is active at two instances, each ingress peer closes its connections to the loser. It also closes
- *    the connections to a draining instance, room by room (open-connections.ts).
+ *    the connections to a draining instance, room by room, and those to a server that is down (open-connections.ts).
  *
  * In the source, a "hold" is the fact that calls or connections are active. `test/chaos/` checks the invariant.
  */

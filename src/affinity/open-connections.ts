@@ -19,8 +19,11 @@ export interface Connection {
   readonly isPolled?: true;
   /** The instance that was tried first and did not accept the connection, if any. */
   readonly failedOverFrom: string | undefined;
-  /** Ends the connection at the next message boundary, in a way that makes its client reconnect. */
-  close(): void;
+  /**
+   * Ends the connection at the next message boundary, in a way that makes its client reconnect.
+   * @param isServerDown the connection must end without waiting for anything from the server
+   */
+  close(isServerDown?: boolean): void;
   /** Breaks a connection that has not ended in time after {@link close}. */
   cut(): void;
 }
@@ -114,10 +117,21 @@ export class OpenConnections {
   belongsAt(instance: string, digest: KeyDigest): boolean {
     const view = this.#parts.view();
     if ((view.instances.get(instance)?.status ?? 'disabled') === 'disabled') return false;
+    if (this.isFailingOver(instance)) return false;
     const home = this.#parts.keyOverrides.heldAt(digest, view) ?? instance;
     // The connections at an unavailable instance yield to those at an available one.
     return (
       home === instance || (!acceptsNewSessions(view, home) && acceptsNewSessions(view, instance))
+    );
+  }
+
+  /** Returns whether an instance's HTTP server is down, and its requests go to another server that is not. */
+  isFailingOver(instance: string): boolean {
+    const view = this.#parts.view();
+    const { isHttpDown, pool = defaultPool } = view.instances.get(instance) ?? {};
+    if (isHttpDown !== true) return false;
+    return (viewOfPool(view, pool)?.ring.members ?? []).some(
+      ({ name }) => this.#parts.mayServeHttp(name) && view.instances.get(name)?.isHttpDown !== true,
     );
   }
 
@@ -180,6 +194,9 @@ export class OpenConnections {
     const nowMs = this.#parts.clock.now();
     this.#expire(nowMs);
     for (const [instance, known] of this.#instances) {
+      // The requests have all moved at once, so a room that waited for its turn would be split meanwhile.
+      if (this.isFailingOver(instance))
+        for (const [id, room] of known.rooms) this.#close(room, id, 'ejected');
       const cause = this.#exitCauseOf(instance);
       if (cause !== known.exit?.cause) known.exit = cause && { cause, sinceMs: nowMs };
       this.#closeDueRooms(known, nowMs);
@@ -237,13 +254,13 @@ export class OpenConnections {
   }
 
   /** Releases the hold first, so that the other peers know of the release before the clients reconnect. */
-  #close(room: Room, id: KeyDigest | Connection, reason: ExitCause | 'moved'): void {
+  #close(room: Room, id: KeyDigest | Connection, reason: ExitCause | 'moved' | 'ejected'): void {
     const { clock, counters } = this.#parts;
     this.#remove(room, id);
     for (const connection of room.connections) {
       this.#closing.set(connection, clock.now() + connectionLimits.closeMs);
       if (connection.isPolled !== true) counters.count('http_reconnects', reason);
-      connection.close();
+      connection.close(reason === 'ejected');
     }
   }
 

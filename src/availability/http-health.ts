@@ -67,6 +67,15 @@ export class HttpHealth {
     return probeUp && (path ?? host ?? port ?? expectedStatuses) !== undefined;
   }
 
+  /**
+   * Whether all requests fail over, and a probe or a second ejection has confirmed the failure. A server that is ejected
+   * for a status is not down, because it keeps the routing keys that are in use there.
+   */
+  get isDown(): boolean {
+    const { isEjected, cause } = this.#ejection;
+    return isEjected && cause !== 'status' && (this.#failedProbes > 0 || this.#isProbeMisleading);
+  }
+
   /** Whether the operator has described the probe, but left open which statuses it may get. */
   get lacksExpectedStatuses(): boolean {
     const { path, host, port, expectedStatuses } = this.rules;
@@ -92,10 +101,10 @@ export class HttpHealth {
   served(admission: Admission, nowMs: number): void {
     this.#servedAtMs = nowMs;
     this.#hungProbes = 0;
+    if (this.#failedProbes > 0 && !this.#isActive) this.#failedProbes = 0;
     if (this.#failingSinceMs !== undefined) this.#endSeries();
     // A server that fails its active check may still serve pages, for example while it shuts down.
-    if (admission !== 'normal' && this.#isActive && this.#failedProbes > 0)
-      this.#ejection.unjudged(admission);
+    if (admission !== 'normal' && this.#failedProbes > 0) this.#ejection.unjudged(admission);
     else this.#ejection.answered(admission, nowMs);
   }
 

@@ -55,6 +55,7 @@ export function checkGossipTags(config: Config): {
     ...traitsOf({
       jvmRoute: http.jvmRoute,
       health: 'gone',
+      isHttpDown: true,
       priority: serverLimits.priorityMax,
       pool,
       group,

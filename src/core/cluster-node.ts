@@ -95,6 +95,9 @@ export class ClusterNode {
     const common = { config, instance, clock, counters, log, view, links, messenger };
     const hasJoined = (): boolean => this.life.hasJoined;
     const healthChanged = (name: string): void => this.healthChanged(name);
+    // With a single attempt no request fails over, so the connections must stay too.
+    const isHttpDown = (name: string): true | undefined =>
+      (config.http.retries.attemptsMax > 1 && world.httpServers.poolOf(name)?.isDown) || undefined;
     const hasRules = (): boolean => world.rules.keys.hasRules;
     const hasWorkers = config.others !== undefined && config.application.kind === 'upstream';
     this.config = config;
@@ -133,6 +136,7 @@ export class ClusterNode {
       isDrained: (name) => this.state.instance(name)?.status === 'draining',
       healthOf: (name) => this.availability.localHealth(name),
       extentOf: (name) => this.availability.localExtent(name),
+      isHttpDown,
     });
     this.servers = new RemoteServers({
       ...common,
@@ -167,6 +171,7 @@ export class ClusterNode {
       upstreams: this.upstreams,
       health: () => this.availability.localHealth(instance),
       extent: () => this.availability.localExtent(instance),
+      isHttpDown: () => isHttpDown(instance),
       isOverloaded: () => this.overload.readiness.isAnnounced,
       isHandingOver: () => this.life.isHandingOver,
       floatingSince: () => this.floating?.heldSince,

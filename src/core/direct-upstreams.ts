@@ -38,6 +38,7 @@ export interface DirectUpstreamsOptions {
   /** Returns the health of a remote server, combined from all availability sources. */
   readonly healthOf: (instance: string) => Health;
   readonly extentOf?: (instance: string) => Extent | undefined;
+  readonly isHttpDown?: (instance: string) => true | undefined;
 }
 
 /**
@@ -238,9 +239,10 @@ export class DirectUpstreams {
   #asMember(server: Server): AnnouncedMember {
     const { name, status = 'ready', weight } = server;
     const { host = '', port = 0, transport = 'udp' } = server.sip ?? {};
-    const { healthOf, extentOf } = this.#options;
+    const { healthOf, extentOf, isHttpDown } = this.#options;
     const announced: Announcement = {
       ...traitsOf({ ...server, health: healthOf(name), extent: extentOf?.(name) }),
+      ...traitsOf({ isHttpDown: isHttpDown?.(name) }),
       ...this.#standIn,
       status,
       weight,

@@ -65,6 +65,7 @@ export interface MembershipOptions {
   /** Returns the health of the local instance. */
   readonly health: () => Health;
   readonly extent: () => Extent | undefined;
+  readonly isHttpDown: () => true | undefined;
   /** Whether this process announces that it is overloaded. */
   readonly isOverloaded: () => boolean;
   /** Whether this peer is stopping and leaves its SIP server to the other peers. */
@@ -374,7 +375,7 @@ export class Membership {
     const share = this.#rampUp.share(this.#now());
     return announcementTags({
       ...traitsOf({ jvmRoute: http.jvmRoute, health: health(), pool, priority, group, heir }),
-      ...traitsOf({ extent: this.#options.extent() }),
+      ...traitsOf({ extent: this.#options.extent(), isHttpDown: this.#options.isHttpDown() }),
       ...this.#poolFacts(),
       ...this.#handover,
       ...world.advertised(),

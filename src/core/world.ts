@@ -161,6 +161,8 @@ export interface HttpPool {
   readonly exchanges?: number;
   /** Undefined for a pool without health checks. */
   readonly healthState?: HealthState;
+  /** Whether the server has failed so that none of its sessions can stay. */
+  readonly isDown?: boolean;
   /** A sentence for the operator if the health check is probably misconfigured. */
   readonly warning?: string | undefined;
   serve(request: RequestHead, envelope: Envelope, response: ResponseReceiver): RequestReceiver;

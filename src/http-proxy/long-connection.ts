@@ -121,22 +121,24 @@ export class LongConnection implements Connection {
     this.#connections.ended(this);
   }
 
-  close(): void {
+  close(isServerDown = false): void {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
-    if (this.#boundaries?.isBetween !== false) this.#finish();
+    if (this.#boundaries?.isBetween !== false) this.#finish(isServerDown);
+    else if (isServerDown) this.cut();
   }
 
   cut(): void {
     this.#client.cut();
   }
 
-  #finish(): void {
+  #finish(isServerDown = false): void {
     const frames = this.#boundaries;
     this.#state = 'closed';
     if (frames instanceof WebSocketFrames) {
       // The client's Close frame in reply reaches the server, which then ends the connection (RFC 6455 section 7.1.1).
       if (!frames.hasClosed) this.#client.write(closeFrame);
+      if (isServerDown) this.#client.end([]);
     } else if (this.#kind === 'tunnel' || !this.#client.hasResponse()) this.#client.cut();
     else this.#client.end(this.#kind === 'grpc' ? grpcUnavailable : []);
   }

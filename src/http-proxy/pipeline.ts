@@ -9,6 +9,7 @@ import { featureLevels } from '../cluster/features.ts';
 import type { Poll, PolledRooms } from './polled-rooms.ts';
 import {
   asksForConnection,
+  isGrpc,
   type ConnectionClient,
   type ConnectionKind,
   LongConnection,
@@ -281,6 +282,27 @@ export class HttpPipeline {
     if (connections === undefined) return undefined;
     const { chooser } = this.#routers.of(route.pool);
     return new LongConnection(kind, chooser.placeOf(route, instance), client, connections);
+  }
+
+  /**
+   * Returns whether a request must stop waiting for a response, because its server has gone down since it was routed.
+   * That applies to handshakes, and to whatever may be a long poll. Any other request may still complete.
+   */
+  isStranded(
+    request: ReceivedRequest,
+    route: HttpRoute,
+    instance: string,
+    isPoll: boolean,
+  ): boolean {
+    if (this.#parts.connections?.isFailingOver(instance) !== true) return false;
+    if (route.view.instances.get(instance)?.isHttpDown === true) return false;
+    if (isPoll) return true;
+    // A gRPC call counts as a connection once it has lasted, and is then closed as one.
+    if (asksForConnection(request)) return !isGrpc(request);
+    const { digest, isSessionBound } = this.#routers
+      .of(route.pool)
+      .chooser.placeOf(route, instance);
+    return request.method === 'GET' && digest !== '' && !isSessionBound;
   }
 
   /** Records a request that was sent to `instance` if it is a poll of a room. The caller must end it. */

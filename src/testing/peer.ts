@@ -5,7 +5,7 @@ import { copyKey, differentKeys, isReloadable, type Config } from '../config/ind
 import type { Application } from '../core/application.ts';
 import { Core } from '../core/core.ts';
 import { MonitoredSipServers, sipServerOptionsOf } from '../core/sip-servers.ts';
-import { stubs, type World } from '../core/world.ts';
+import { stubs, type HttpPool, type World } from '../core/world.ts';
 import type { Rules } from '../dcr/index.ts';
 import type { Member } from '../gossip/index.ts';
 import type { SipServer } from '../io/upstream-sip/server.ts';
@@ -117,6 +117,8 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     },
     isStale: (): boolean => false,
   };
+  /** The results of HTTP health checks by instance. A test sets one and calls `core.healthChanged`. */
+  readonly httpHealth = new Map<string, Pick<HttpPool, 'health' | 'isDown'>>();
   readonly #listener: ListenerNames;
   readonly #hosted: Hosted<Handle>;
   readonly #rules: World['rules'] & { keys: KeyDeriver };
@@ -348,8 +350,9 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
       httpServers: {
         ...stubs.httpServers,
         poolOf: (it) => {
-          const serve = isServer(it) ? this.#hosted.http : undefined;
-          return serve && { health: 'up', serve, clientGone: () => undefined };
+          const checked = this.httpHealth.get(it);
+          const serve = isServer(it) || checked !== undefined ? this.#hosted.http : undefined;
+          return serve && { health: 'up', ...checked, serve, clientGone: () => undefined };
         },
       },
       application: {

@@ -1,3 +1,4 @@
+import { Timer } from '../base/timer.ts';
 import type { Core } from '../core/core.ts';
 import { httpTimeouts } from '../http/limits.ts';
 import type { HeaderBlock, HeaderList, ReceivedRequest, ResponseHead } from '../http/index.ts';
@@ -30,15 +31,21 @@ export interface Visit {
 export class WebEntry {
   readonly #context: ExchangeContext;
   readonly #open = new Set<OpenVisit>();
+  readonly #sweeper: Timer;
 
   constructor(core: Core) {
     this.#context = contextOf(core);
+    this.#sweeper = new Timer(core.world.clock, () => {
+      for (const open of this.#open) open.sweep();
+      if (this.#open.size > 0) this.#sweepLater();
+    });
   }
 
   /** Starts a request, and returns a function that closes the client's connection. */
   enter(visit: Visit): () => void {
     const open: OpenVisit = new OpenVisit(visit, this.#context, () => this.#open.delete(open));
     this.#open.add(open);
+    this.#sweepLater();
     open.begin();
     return () => open.disconnect();
   }
@@ -46,6 +53,10 @@ export class WebEntry {
   /** Breaks all client connections. */
   close(): void {
     for (const open of this.#open) open.broken();
+  }
+
+  #sweepLater(): void {
+    this.#sweeper.noLaterThan(this.#context.nowMs + httpTimeouts.sweepIntervalMs);
   }
 }
 
@@ -91,6 +102,10 @@ class OpenVisit implements ExchangeHost, ClientWriter {
 
   begin(): void {
     this.#exchange.start();
+  }
+
+  sweep(): void {
+    this.#exchange.sweep();
   }
 
   disconnect(): void {

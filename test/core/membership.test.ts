@@ -108,6 +108,7 @@ async function start(
   };
   const side: Membership = new Membership({
     extent: () => undefined,
+    isHttpDown: () => undefined,
     isOverloaded: () => false,
     config,
     world,

@@ -84,6 +84,18 @@ describe('a long-lived connection', () => {
     assert.equal(received(), 'data: a\r\n\r\n<end >');
   });
 
+  it('does not wait for a server that is down', () => {
+    for (const [sent, ending] of [
+      ['\x81\x02hi', '\x88\x02\x03\xf4<end >'],
+      ['\x81\x02h', '<cut>'],
+    ] as const) {
+      const { connection, received } = opened('websocket');
+      connection.data(bytesOf(sent));
+      connection.close(true);
+      assert.equal(received(), `${sent}${ending}`);
+    }
+  });
+
   it('gets no second Close frame', () => {
     const { connection, received } = opened('websocket');
     connection.data(bytesOf('\x88\x00'));

@@ -103,6 +103,21 @@ for (const kind of ['sid', 'header'] as const) {
     });
 
     for (const isRemote of [false, true]) {
+      it(`moves together when its hung ${isRemote ? 'remote' : 'sidecar'} server is ejected`, () => {
+        const site = siteOf(kind, isRemote);
+        const server = isRemote ? 's1' : 'p1';
+        const room = site.roomAt(server);
+        const members = [1, 2].map(() => new Member(site, kind, room));
+        site.run(3_000);
+        site.freeze(server);
+        site.run(10_000);
+        site.eject(server, true);
+        site.run(2_000);
+        const [arrival, ...others] = arrivals(site, room);
+        assert.notEqual(arrival, server);
+        assert.deepEqual([...members.map((it) => it.instance), ...others], [arrival, arrival]);
+      });
+
       it(`stays together when its ${isRemote ? 'remote' : 'sidecar'} server restarts`, () => {
         const site = siteOf(kind, isRemote);
         const server = isRemote ? 's1' : 'p1';

@@ -42,6 +42,7 @@ export class WebSite {
   /** The connection on which requests arrive. */
   remote = httpClient;
   readonly #stopped = new Set<string>();
+  readonly #frozen = new Set<string>();
   readonly #issuers = new Map<string, string>();
   readonly #polls = new Map<() => void, string>();
   #issued = 0;
@@ -122,6 +123,23 @@ export class WebSite {
     this.#stopped.delete(instance);
   }
 
+  /** Makes a server respond to nothing, while its connections stay open. */
+  freeze(instance: string): void {
+    this.#frozen.add(instance);
+  }
+
+  /** Lets the peers that deliver to a server eject it. They turn requests away from one that is down. */
+  eject(instance: string, isDown: boolean): void {
+    if (isDown) this.#stopped.add(instance);
+    for (const peer of this.cluster.running) {
+      const { core } = peer;
+      if (core.instance !== instance && core.view().instances.get(instance)?.isServer !== true)
+        continue;
+      peer.httpHealth.set(instance, { health: 'avoided', isDown });
+      peer.run(() => core.healthChanged(instance));
+    }
+  }
+
   #host(peer: SimulatedPeer<WebEntry>): Hosted<WebEntry> {
     const application = new WebEntry(peer.core);
     const http: Hosted<WebEntry>['http'] = (request, envelope, response) => {
@@ -161,6 +179,7 @@ export class WebSite {
   ): void {
     const respond = (delayMs: number, status: number, lines = ''): void =>
       after(delayMs, () => {
+        if (this.#frozen.has(instance)) return;
         const fields = HeaderBlock.empty.followedBy(`X-Instance: ${instance}\r\n${lines}`);
         response.head({ status, reason: '', headers: fields, framing: { kind: 'chunked' } });
         response.end([]);
@@ -169,7 +188,7 @@ export class WebSite {
     const id = searchParams.get('sid') ?? headers.get('x-id');
     if (this.#stopped.has(instance)) return after(1, () => response.reset('refused'));
     if (id !== undefined && this.#issuers.get(id) !== instance) return respond(1, 400);
-    if (pathname === '/open') return;
+    if (pathname === '/open' || this.#frozen.has(instance)) return;
     if (pathname === '/forbidden') return respond(1, 403);
     if (pathname === '/poll') {
       this.#polls.set(() => after(0, () => response.reset('broken')), instance);

@@ -37,6 +37,8 @@ export interface Announcement {
   /** The health of the instance's application; omitted while it is `up`. */
   readonly health?: Exclude<Health, 'up'>;
   readonly extent?: Extent;
+  /** Set while all requests for the instance's HTTP server fail over, so that its connections must move too. */
+  readonly isHttpDown?: true;
   /** The instance's pool; omitted for the default pool. */
   readonly pool?: string;
   /** Set if the peer's rules select pools. It changes only what older peers read; see {@link statusForOlderPeers}. */
@@ -93,9 +95,10 @@ export function announcementTags(announcement: Announcement): Record<string, str
 
 /** Returns the gossip tags of the conditions that come and go while a peer runs. */
 function conditionTags(announcement: Announcement): Record<string, string> {
-  const { isOverloaded, floatingSince, extent } = announcement;
+  const { isOverloaded, floatingSince, extent, isHttpDown } = announcement;
   return {
     ...(extent === undefined ? {} : { de: extentTags[extent] }),
+    ...(isHttpDown === true ? { hd: '1' } : {}),
     ...(isOverloaded === true ? { ol: '1' } : {}),
     ...(floatingSince === undefined ? {} : { fl: floatingSince.toString(36) }),
   };
@@ -167,6 +170,7 @@ const optionalTags = new Map([
   ['hr', 'heir'],
   ['ho', 'handover'],
   ['fl', 'floating addresses'],
+  ['hd', 'failure of the HTTP server'],
   ['de', 'extent of a failure'],
 ]);
 
@@ -221,6 +225,7 @@ export function readAnnouncement(tags: Readonly<Record<string, string>>): Announ
     sipTransport: announcedTransport(sip[1]!, tags['tls']),
     ...announcedServer(tags),
     ...announcedHealth(tags['dn'], tags['de']),
+    ...announcedHttpFailure(tags['hd']),
     ...announcedFailover(tags),
     ...announcedOverload(tags['ol']),
     ...announcedFloating(tags['fl']),
@@ -298,6 +303,10 @@ function announcedHealth(
   return { health: 'avoided', ...(extent && { extent }) };
 }
 
+function announcedHttpFailure(tag: string | undefined): Pick<Announcement, 'isHttpDown'> {
+  return tag === undefined ? {} : { isHttpDown: true };
+}
+
 function announcedFailover(
   tags: Readonly<Record<string, string>>,
 ): Pick<Announcement, 'pool' | 'priority' | 'group' | 'heir'> {
@@ -323,7 +332,7 @@ function announcedDigest(
 /** The optional properties of an instance that affect routing, besides its weight. */
 export type Traits = Pick<
   Announcement,
-  'jvmRoute' | 'health' | 'extent' | 'pool' | 'priority' | 'group' | 'heir'
+  'jvmRoute' | 'health' | 'extent' | 'isHttpDown' | 'pool' | 'priority' | 'group' | 'heir'
 >;
 
 /**
@@ -332,9 +341,9 @@ export type Traits = Pick<
 export function traitsOf(traits: {
   readonly [Name in keyof Traits]?: Traits[Name] | 'up' | undefined;
 }): Traits {
-  const { jvmRoute, health, extent, priority, group, heir } = traits;
+  const { jvmRoute, health, extent, isHttpDown, priority, group, heir } = traits;
   const isUsual = (value: unknown): boolean => value === undefined || value === 'up' || value === 1;
-  const all = Object.entries({ jvmRoute, health, extent, priority, group, heir });
+  const all = Object.entries({ jvmRoute, health, extent, isHttpDown, priority, group, heir });
   const { pool = defaultPool } = traits;
   const unusual = Object.fromEntries(all.filter(([, value]) => !isUsual(value)));
   return pool === defaultPool ? unusual : { ...unusual, pool };

@@ -63,6 +63,8 @@ export interface InstanceView {
   readonly jvmRoute?: string;
   /** The health of the instance's application; omitted while it is `up`. */
   readonly health?: Exclude<Health, 'up'>;
+  /** Set while all requests for the instance's HTTP server fail over. */
+  readonly isHttpDown?: true;
   /** Set for a remote server, which has no peer, so that this peer delivers to it directly. */
   readonly isServer?: true;
   /** The peer that delivers to the instance. The default is the peer with the instance's name. */
@@ -370,6 +372,7 @@ function instanceOf(
     applications,
     ...(jvmRoute === undefined ? {} : { jvmRoute }),
     ...(health === undefined ? {} : { health }),
+    ...(announced.isHttpDown && { isHttpDown: true }),
     ...(isServer === undefined ? {} : { isServer }),
     ...(sentBy === undefined ? {} : { sentBy }),
   };

@@ -118,8 +118,9 @@ function sharedInstance(
   const primary = first?.announced ?? lead.announced;
   const { level, epoch, weight, link, sipTransport } = lead.announced;
   const health = healthy.length > 0 ? 'up' : mildest(serving);
+  const isHttpDown = alike.every(({ announced }) => announced.isHttpDown) || undefined;
   const announced: Announcement = {
-    ...traitsOf({ ...noTraits, ...primary, health }),
+    ...traitsOf({ ...noTraits, ...primary, health, isHttpDown }),
     level,
     epoch,
     status: lead.announced.status,

@@ -6,10 +6,11 @@ import { absolutePath, hostOrHostPort, milliseconds, port, type Parsed } from '.
 /** The path that probes request unless the file sets `health.path`. */
 export const defaultProbePath = '/';
 
-const statusRange = z.union([z.int(), z.string()]);
+// `statusRangeError` enforces these bounds, for numbers and for text alike.
+const status = z.int().meta({ minimum: 200, maximum: 599 });
 
 const statusRanges = z
-  .union([z.int(), z.string(), z.array(statusRange).max(healthLimits.statusesMax)])
+  .union([status, z.string(), z.array(z.union([status, z.string()])).max(healthLimits.statusesMax)])
   .superRefine((ranges, context) => {
     const isList = Array.isArray(ranges);
     if (isList && ranges.length === 0)

@@ -113,11 +113,25 @@ export class ClientExchange implements ResponseReceiver {
     this.#follow(context.pipeline.decide(this.#request, remote, this.#hasQueriedIssuer));
   }
 
-  /** Fails the exchange with 504 once the overall request timeout has passed. Called periodically. */
+  /** Enforces the overall request timeout, and ends the wait for a server that is down. Called periodically. */
   sweep(): void {
+    if (this.#isStranded()) {
+      this.#serving?.reset('cancelled');
+      this.reset('broken');
+    }
     if (this.#isOver || this.#host.context.nowMs < this.#deadlineMs) return;
     this.#host.context.counters.count('http_timeouts', 'request');
     this.fail(504, 'timeout');
+  }
+
+  #isStranded(): boolean {
+    const attempts = this.#isFallback ? undefined : this.#attempts;
+    const isPoll = this.#poll !== undefined;
+    if (this.#isOver || attempts === undefined || this.#serving === undefined) return false;
+    // A server may send the headers of a poll long before its body.
+    if (this.#connection !== undefined || (this.#hasAnswer && !isPoll)) return false;
+    const { pipeline } = this.#host.context;
+    return pipeline.isStranded(this.#request, attempts.route, attempts.instance, isPoll);
   }
 
   #follow(decision: HttpDecision): void {

@@ -56,7 +56,7 @@ export interface UpstreamHttpOptions {
   readonly hasAlternative?: () => boolean;
   /** The context roots, whose `timeouts` take precedence over those of the server. */
   readonly contextRoots?: readonly ContextRoot[];
-  /** Called when {@link UpstreamHttpPool.health} changes. */
+  /** Called when {@link UpstreamHttpPool.health} or {@link UpstreamHttpPool.isDown} changes. */
   readonly healthChanged?: () => void;
   /** The file descriptor budget, which the whole peer shares. Default: the file descriptor limit is not checked. */
   readonly descriptors?: DescriptorBudget | undefined;
@@ -125,6 +125,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   };
   #nowMs = performance.now();
   #isReachable = true;
+  #wasDown = false;
   readonly #limitWarning: LimitWarning;
 
   constructor(options: UpstreamHttpOptions) {
@@ -155,6 +156,11 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     const { cause, sinceMs } = this.#ejection;
     const sinceUnixMs = Math.round(Date.now() - (performance.now() - sinceMs));
     return { health: this.health, cause: cause && `http-${cause}`, sinceUnixMs };
+  }
+
+  /** See {@link HttpHealth.isDown}. */
+  get isDown(): boolean {
+    return this.#check?.isDown === true;
   }
 
   /** A sentence for the operator if the health check is probably misconfigured. */
@@ -424,6 +430,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   protected sweep(): void {
     this.#nowMs = performance.now();
     this.#probe?.sweep(this.#nowMs);
+    if (this.isDown !== this.#wasDown) this.options.healthChanged?.();
+    this.#wasDown = this.isDown;
     this.sweepQueue();
     for (const connection of this.#all()) connection.sweep();
     // Connections outside this pool may have freed file descriptors.

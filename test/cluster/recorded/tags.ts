@@ -82,6 +82,10 @@ export const announcements: readonly (readonly [Announcement, tags: Record<strin
     { ...plainTags, ver: '5', dn: '1', de: 'h' },
   ],
   [
+    { ...plain, level: 5, health: 'avoided', extent: 'http', isHttpDown: true },
+    { ...plainTags, ver: '5', dn: '1', de: 'h', hd: '1' },
+  ],
+  [
     { ...plain, status: 'disabled' },
     { ...plainTags, state: 'disabled' },
   ],

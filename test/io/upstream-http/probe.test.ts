@@ -229,6 +229,18 @@ describe('The passive check of an HTTP server', () => {
     });
   }
 
+  it('declares a server down only if its requests move and a probe has confirmed that', () => {
+    const pool = new Pool();
+    pool.fail('refused');
+    assert.deepEqual([pool.ejection.isEjected, pool.health.isDown], [true, false]);
+    const states = (['broken', 503, 'broken', 200] as const).map((reaction) => {
+      pool.reaction = reaction;
+      pool.pass(probeMs);
+      return pool.health.isDown;
+    });
+    assert.deepEqual(states, [true, false, true, false]);
+  });
+
   it('leaves a server that rejects only some requests to overload control', () => {
     const pool = new Pool();
     pool.reaction = 503;
@@ -258,6 +270,7 @@ describe('The passive check of an HTTP server', () => {
     pool.fail('broken', String);
     pool.pass(config.baseMs);
     assert.deepEqual(pool.changes, ['ejected 10000', 'returned', 'ejected 10000']);
+    assert.ok(pool.health.isDown);
     assert.equal(pool.ejection.admit(pool.nowMs, false), 'trial');
     pool.pass(healthLimits.statusPauseMsMax);
     assert.equal(pool.changes.at(-1), 'returned');
