@@ -55,7 +55,6 @@ export function checkGossipTags(config: Config): {
     ...traitsOf({
       jvmRoute: http.jvmRoute,
       health: 'gone',
-      isHttpDown: true,
       priority: serverLimits.priorityMax,
       pool,
       group,

@@ -97,7 +97,9 @@ export class ClusterNode {
     const healthChanged = (name: string): void => this.healthChanged(name);
     // With a single attempt no request fails over, so the connections must stay too.
     const isHttpDown = (name: string): true | undefined =>
-      (config.http.retries.attemptsMax > 1 && world.httpServers.poolOf(name)?.isDown) || undefined;
+      config.http.retries.attemptsMax > 1 && world.httpServers.poolOf(name)?.isDown === true
+        ? true
+        : undefined;
     const hasRules = (): boolean => world.rules.keys.hasRules;
     const hasWorkers = config.others !== undefined && config.application.kind === 'upstream';
     this.config = config;

@@ -35,9 +35,9 @@ export type UpstreamTlsConfig = Parsed<typeof upstreamTls>;
 
 /** A group of settings in which every key, at any depth, may be omitted. */
 export type Layer<Settings> = {
-  readonly [Key in keyof Settings]?: NonNullable<Settings[Key]> extends readonly unknown[]
-    ? Settings[Key]
-    : Layer<Settings[Key]>;
+  readonly [Key in keyof Settings]?: [Extract<Settings[Key], readonly unknown[]>] extends [never]
+    ? Layer<Settings[Key]>
+    : Settings[Key];
 };
 
 /** Returns a schema with the same keys but without defaults, so that an omitted key keeps the value of a lower layer. */
