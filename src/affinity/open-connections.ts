@@ -109,7 +109,8 @@ export class OpenConnections {
       this.#parts.roomChanged(room.instance, digest, room.sinceMs);
       const { keyOverrides, view } = this.#parts;
       const home = keyOverrides.heldAt(digest, view(), room.failedOverFrom) ?? room.instance;
-      if (home !== room.instance) this.#close(room, digest, 'moved');
+      // A hold can outlast the failure of its server, from which the clients would only fail over again.
+      if (home !== room.instance && !this.isFailingOver(home)) this.#close(room, digest, 'moved');
     }
   }
 

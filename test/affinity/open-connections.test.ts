@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { featureLevels } from '../../src/cluster/features.ts';
 import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { OpenConnections } from '../../src/affinity/open-connections.ts';
 import { Counters } from '../../src/base/counters.ts';
@@ -62,5 +63,31 @@ describe('A drain in a named pool', () => {
   it("keeps the rooms of the pool's last HTTP server", () => {
     assert.deepEqual(drain(viewWith('a')), []);
     assert.deepEqual(drain(viewWith('a', 'b'), false), []);
+  });
+});
+
+describe('A connection that has failed over', () => {
+  it('returns to the hold of another peer only when that server is no longer down', () => {
+    const up = { ...clusterView('a', { a: 'ready', b: 'ready' }), level: featureLevels.holds };
+    const down = { ...up.instances.get('a')!, isHttpDown: true } as const;
+    let view: ClusterView = { ...up, instances: new Map([...up.instances, ['a', down]]) };
+    const [clock, keyOverrides, digest] = [new Clock(), new KeyOverrides(), digestOf('room')];
+    const ignore = (): void => undefined;
+    const connections = new OpenConnections({
+      ...{ clock, keyOverrides, counters: new Counters(), view: () => view },
+      ...{ isShuttingDown: () => false, mayServeHttp: () => true },
+      ...{ roomChanged: ignore, roomEmptied: ignore, roomMoving: ignore },
+      config: { drainQuietMs: 0, drainTimeoutMs: 0 },
+    });
+    const hold = { reporter: 'other', instance: 'a', basis: 'connections', sinceMs: 0 } as const;
+    keyOverrides.holds.put(digest, hold, 0);
+    let closes = 0;
+    const place = { instance: 'b', digest, isSessionBound: false, failedOverFrom: 'a' };
+    connections.opened({ ...place, close: () => void (closes += 1), cut: ignore });
+    clock.run(60_000);
+    assert.equal(closes, 0);
+    view = up;
+    connections.review(digest);
+    assert.equal(closes, 1);
   });
 });
