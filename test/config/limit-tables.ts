@@ -6,7 +6,7 @@ import {
   leaseLimits,
   registrationLimits,
 } from '../../src/affinity/limits.ts';
-import { windowLimits } from '../../src/overload/limits.ts';
+import { admissionQueueLimits, windowLimits } from '../../src/overload/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
@@ -31,6 +31,7 @@ import {
   admissionLimits,
   forwardingLimits,
   pipelineLimits,
+  retryLimits,
   slowLinkLimits,
 } from '../../src/sip-proxy/limits.ts';
 import {
@@ -88,8 +89,11 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Emergency calls at an overloaded peer', `${admissionLimits.emergenciesPerSecond} per second, plus ${admissionLimits.spareEmergenciesPerSecond} shared`, 'Further emergency calls get 503 like other calls.', 'sip_refusals{overload}'],
   ],
   calls: [
-    ['Queueing delay at an overloaded instance', time(windowLimits.queueMs), 'New calls go to another instance or get 503.', 'sip_failovers{window-full} sip_refusals{window-full}'],
-    ['Emergency calls waiting at an overloaded instance', `twice the window, plus ${windowLimits.urgentPlaces}`, 'Further emergency calls get 503.', 'sip_refusals{window-full}'],
+    ['Queueing delay at an overloaded instance', time(windowLimits.queueMs), 'New calls go to another instance, or wait at the peer.', 'sip.overload.windows sip_failovers{window-full} sip_admission_queue{waited}'],
+    ['Excess of new sessions that counts as a burst', time(windowLimits.excessMsMin), 'New sessions without room get 503 at once.', 'sip_refusals{window-full}'],
+    ['New sessions that wait for an overloaded instance', `${count(admissionQueueLimits.requestsMax)} or ${bytes(admissionQueueLimits.bytesMax)}, shared, for ${time(admissionQueueLimits.waitMsMax)}`, 'The request gets 503.', 'sip_admission_queue{full} sip_refusals{window-full}'],
+    ['Retries of rejected calls that do not help', `${retryLimits.tokensMax}, then one for ${1 / retryLimits.tokensPerCall} accepted calls and one every ${time(retryLimits.tokenMs)}`, 'The caller gets the rejection.', 'sip.failover.budget sip_retries_withheld{budget}'],
+    ['Emergency calls waiting at an overloaded instance', `twice the window, plus ${windowLimits.urgentPlaces}`, 'Further emergency calls wait at the peer.', 'sip_admission_queue{waited}'],
     ['Forwarded transactions with state, in one process', `${count(forwardingLimits.transactionsMax)} or ${bytes(forwardingLimits.bytesMax)}, shared`, 'Further requests are forwarded without failover or retransmission.', 'sip_transactions{table-full}'],
     ['Requests from connections held for a slow or stalled peer', `${count(slowLinkLimits.heldMax)} or ${bytes(slowLinkLimits.heldBytesMax)}, shared, for ${time(slowLinkLimits.heldMsMax)}`, 'The request gets 503.', 'sip_refusals{instance-silent}'],
     ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, `A duplicate of the oldest INVITE is not cancelled. A source that occupies ${bytes(slowLinkLimits.divertedSourceBytes)} loses its own INVITEs first.`, 'sip_slow_links{diverted-forgotten}'],

@@ -14,11 +14,7 @@ const agents = fileURLToPath(new URL('../support/floating-agents-main.ts', impor
 const hosts = [11, 12, 13];
 const publicAddress = '192.0.2.10';
 
-/** Overload protection is off, because a busy test machine would make the peers reject calls. */
-const peerYaml = shippedFile('deploy/keepalived/peer.yaml').replace(
-  '\nsip:\n',
-  '\nsip:\n  overload: { eventLoopDelayMs: 0 }\n',
-);
+const peerYaml = shippedFile('deploy/keepalived/peer.yaml');
 
 interface Result {
   readonly number: number;

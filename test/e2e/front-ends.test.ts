@@ -44,8 +44,6 @@ function peerConfig(host: number): string {
     admin: { listen: { address }, token },
     drainQuietMs: 500,
     sip: {
-      // A busy test machine must not cause a 503.
-      overload: { eventLoopDelayMs: 0 },
       publicAddress: 'sip.example.com:5060',
       listeners: ['udp', 'tcp'].map((transport) => ({ transport, address })),
     },

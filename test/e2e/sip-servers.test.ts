@@ -41,9 +41,8 @@ async function startHost(site: NamespaceSite, host: number): Promise<SiteProcess
   ]);
   await site.until('Kamailio listens', () => isListening(5064));
   site.startKeepalived(host);
-  // The test shortens the drain, and a busy test machine must not cause a 503.
-  const overrides =
-    'drainQuietMs: 500\ndrainTimeoutMs: 5000\nsip:\n  overload: { eventLoopDelayMs: 0 }';
+  // The test shortens the drain.
+  const overrides = 'drainQuietMs: 500\ndrainTimeoutMs: 5000\nsip:';
   return site.startPeer(host, read('peer.yaml').replace(/^sip:$/m, overrides));
 }
 

@@ -58,10 +58,10 @@ export async function startAsteriskSite(t: TestContext): Promise<AsteriskSite> {
     await site.run(host, 'cp', [tls.certificate, 'cert.pem']);
     await site.run(host, 'cp', [tls.key, 'key.pem']);
     site.write(host, 'rules.xml', shippedFile('examples/asterisk/rules.xml'));
-    const config = forHost(shippedFile('examples/asterisk/peer.yaml'), host)
-      .replace('/var/lib/sailring', join(site.folderOf(host), 'data'))
-      // On a busy test machine, overload protection would reject calls.
-      .replace('\nsip:\n', '$&  overload: { eventLoopDelayMs: 0 }\n');
+    const config = forHost(shippedFile('examples/asterisk/peer.yaml'), host).replace(
+      '/var/lib/sailring',
+      join(site.folderOf(host), 'data'),
+    );
     site.startPeer(host, config);
     site.startKeepalived(host);
   }

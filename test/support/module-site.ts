@@ -241,8 +241,6 @@ export class ModuleSite implements PhoneSite {
           ...['udp', 'tcp'].map((transport) => ({ transport, ...sip })),
           { transport: 'ws', address, port: 0 },
         ],
-        // On a busy test machine, overload protection would reject calls.
-        overload: { eventLoopDelayMs: 0 },
         ...config.sip,
       },
       application: { kind: 'embedded', module: file, ...config.application },

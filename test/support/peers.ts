@@ -61,9 +61,7 @@ export async function startPeerProcess(
     log: { level: 'warn' },
     ...config,
   };
-  // A busy test machine would make the peer judge itself overloaded and reject calls.
-  const sip = { overload: { eventLoopDelayMs: 0 }, ...complete.sip };
-  await writeFile(file, stringify({ ...complete, sip }));
+  await writeFile(file, stringify(complete));
   const child = spawn(process.execPath, [program, 'start', '-c', file, '--json'], {
     stdio: ['ignore', 'pipe', logged === undefined ? 'inherit' : 'pipe'],
   });

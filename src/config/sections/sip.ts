@@ -191,7 +191,7 @@ const overload = z.strictObject({
   eventLoopDelayMs: milliseconds(0, 10_000)
     .default(500) // The default overload threshold is T1, the SIP retransmission delay (RFC 3261 section 17.1.1.1).
     .describe(
-      'Longest wait of a message for this peer. New sessions get 503 while waits keep exceeding 60 % of it. 0 disables this protection.',
+      'Longest wait of a message for this peer. New sessions get 503 while the peer is too busy to keep waits below 60 % of it. 0 disables this protection.',
     ),
   retryAfterSeconds: z
     .int()

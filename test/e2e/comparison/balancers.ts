@@ -34,7 +34,7 @@ export async function startSailring(t: TestContext, pools: readonly Pool[]): Pro
   for (const name of ['peer-1', 'peer-2']) {
     const peer = await startPeerProcess(t, name, {
       gossip: { listen: anyPort, seeds: peers.map(({ gossip }) => gossip) },
-      sip: { listeners: [{ transport: 'udp', ...anyPort }], internal: anyPort, overload: {} },
+      sip: { listeners: [{ transport: 'udp', ...anyPort }], internal: anyPort },
       rules: { file: join(import.meta.dirname, 'pools.xml') },
       instances: { list },
     });

@@ -25,15 +25,9 @@ const lastStage = shipped('Dockerfile')
 const instruction = (name: string): string =>
   new RegExp(`^${name} (.+)$`, 'mu').exec(lastStage)![1]!;
 
-/**
- * Adapts a peer's configuration to a busy test machine. Overload protection would rightly reject calls there, and a
- * drain could wait for minutes for an INVITE that was retransmitted to another peer.
- */
+/** On a busy test machine, a drain could wait for minutes for an INVITE that was retransmitted to another peer. */
 export function forBusyMachine(config: string): string {
-  return `drainTimeoutMs: 20s\n${config}`.replace(
-    /^sip:$/mu,
-    'sip:\n  overload: { eventLoopDelayMs: 0 }',
-  );
+  return `drainTimeoutMs: 20s\n${config}`;
 }
 
 export interface ContainerSpec {

@@ -373,12 +373,10 @@ export class RealDeployment implements Deployment {
       writeFileSync(join(this.#folder, name), text);
       return join(this.#folder, name);
     };
-    // A busy test machine would make the peers judge themselves overloaded.
-    const overload = { eventLoopDelayMs: 0 };
     const settings = {
       drainTimeoutMs: 0,
       ...config,
-      sip: { ...config.sip, ...sip, overload },
+      sip: { ...config.sip, ...sip },
       processes: workers,
     };
     const rules = ruleFile(this.plan);
