@@ -83,6 +83,7 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
   #isAdvancing = false;
   #isTunnel = false;
   #hasClientEnded = false;
+  #receivedAtMs = 0;
   #nextProbeMs = 0;
 
   constructor(socket: Socket, remote: HttpRemote, context: ListenerContext) {
@@ -104,6 +105,7 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
   /** Processes bytes from the client. The buffer is reused after this call, so any retained bytes must be copied. */
   receive(bytes: Buffer): void {
     if (this.#isLingering) return this.progressed(true);
+    this.#receivedAtMs = this.context.nowMs;
     if (this.#waiting.bytes > 0) this.#waiting.add(bytes);
     else this.#advance(bytes);
     this.#adjustFlow();
@@ -116,7 +118,12 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
    */
   ended(): void {
     this.#hasClientEnded = true;
-    this.#nextProbeMs = this.context.nowMs + this.context.timeouts.halfClosedMs;
+    const { nowMs, timeouts } = this.context;
+    // A client that closes long after its request has probably given up, and the server must not go on working for it.
+    // The first probe then causes a reset, which the second one detects at the next sweep.
+    const hasWaited = nowMs - this.#receivedAtMs >= timeouts.halfClosedMs / 2;
+    if (hasWaited && this.#exchange?.hasResponse === false) this.#writer?.sendAhead();
+    this.#nextProbeMs = hasWaited ? nowMs : nowMs + timeouts.halfClosedMs;
     if (this.#isLingering) this.#socket.destroySoon();
     else this.#takeEnd();
   }

@@ -71,6 +71,16 @@ describe('a client that ends its direction', () => {
     assert.match(await client.end(), /ab$/);
   });
 
+  it('is probed at once if it has waited for its response before', async (t) => {
+    const instance = new Instance();
+    // Without sweeps, only the client's end can cause a probe.
+    const listener = { timeouts: { sweepIntervalMs: 3_600_000, halfClosedMs: 0 } };
+    const rig = await startRig(t, { instances: { p1: instance.serve }, listener });
+    const client = new RawClient(t, rig.port);
+    await ended(rig, client, instance, get('/'));
+    await client.until(/^H$/);
+  });
+
   it('gets a late answer as any other', async (t) => {
     const instance = new Instance();
     const rig = await startRig(t, { instances: { p1: instance.serve }, listener: eager });
