@@ -86,7 +86,10 @@ export class HttpProxy {
       algorithm: () => node.state.policy.httpAlgorithm,
       poolAlgorithm: (pool) => poolSettings(node.config, pool)?.http?.algorithm,
       isOverloaded: () => world.sip.load.isOverloaded,
-      windows: new HttpWindows(clock.now, view),
+      windows: new HttpWindows(clock.now, view, {
+        isSteering: http.overload.enabled,
+        limitOf: (instance) => world.httpServers.poolOf(instance)?.limit,
+      }),
       traceBuffer: trace
         ? new HttpTraceBuffer(
             clock.unixMs,

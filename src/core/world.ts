@@ -13,6 +13,7 @@ import type { TraceIdSource } from '../http-proxy/traceparent.ts';
 import type { Links } from '../io/link/link.ts';
 import type { SipServer } from '../io/upstream-sip/server.ts';
 import type { SessionTime } from '../replication/session-router.ts';
+import type { HttpLimit } from '../overload/http-windows.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { TransactionMemory } from '../sip/index.ts';
@@ -161,6 +162,8 @@ export interface HttpPool {
   readonly exchanges?: number;
   /** Undefined for a pool without health checks. */
   readonly healthState?: HealthState;
+  /** Undefined for a pool that does not limit an overloaded server. */
+  readonly limit?: HttpLimit | undefined;
   serve(request: RequestHead, envelope: Envelope, response: ResponseReceiver): RequestReceiver;
   clientGone(client: string): void;
 }

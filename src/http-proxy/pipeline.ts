@@ -25,14 +25,14 @@ import type { HeldStamps } from './stamp-cookies.ts';
 import { ExchangeObserver, type ObserverParts } from './exchange/observer.ts';
 import type { TraceIdSource } from './traceparent.ts';
 import type { HttpRoute } from './route.ts';
-import type { HttpOverloaded, HttpSpill, HttpWindows } from '../overload/http-windows.ts';
+import type { HttpWindows } from '../overload/http-windows.ts';
 
 /*
  * Routes HTTP requests at their ingress peer. This code decides, and `exchange/` carries out each decision.
  *
  * 1. `decide` selects the pool and narrows the cluster view to it, so that no later step can leave the pool. It
  *    verifies the stamp cookies, lists the candidate instances (choice.ts) and builds the forwarded headers.
- *    A new session avoids a slow or overloaded instance, or is rejected (windows.ts).
+ *    A new session avoids a slow or overloaded instance (overload/http-windows.ts).
  * 2. The exchange tries the candidates in order, each with an `envelope`, as far as retry.ts allows. A request with
  *    affinity does not pass over an instance whose peer lives but has no link (link-waits.ts).
  * 3. `responseCookies` stamps the response, so that the client's next request returns to the same instance.
@@ -78,7 +78,6 @@ export interface HttpElsewhere {
 
 export type HttpDecision =
   | HttpRoute
-  | HttpOverloaded
   /** The routing key depends on an ENUM lookup. Decide again when the lookup of `number` has finished. */
   | PendingKey
   /**
@@ -202,9 +201,7 @@ export class HttpPipeline {
     if (this.#sheds(choice))
       return { kind: 'unavailable', retryAfterSeconds: this.retryAfterSeconds };
     const isMovable = this.#routers.of(pool).chooser.isMovable(basis, request);
-    const diverted = this.#admit(choice, view, isMovable);
-    if (diverted?.kind === 'overloaded') return diverted;
-    const first = diverted?.instance;
+    const first = isMovable ? this.#spill(choice, view) : undefined;
     counters.count('http_routed', basis);
     return {
       kind: 'route',
@@ -303,22 +300,12 @@ export class HttpPipeline {
     return true;
   }
 
-  /** Applies overload control. Returns undefined if the request goes to the chosen instance. */
-  #admit(
-    choice: HttpChoice,
-    view: ClusterView,
-    isMovable: boolean,
-  ): HttpSpill | HttpOverloaded | undefined {
-    const { windows, counters } = this.#parts;
-    const instance = choice.candidates[0]!;
-    if (!startsSession(choice) || windows.isIdle(instance)) return undefined;
-    const diverted = isMovable
-      ? windows.admitMovable(instance, view)
-      : windows.admitKeyed(instance);
-    if (diverted?.kind === 'overloaded')
-      counters.count('http_overload_rejections', isMovable ? 'all-full' : 'owner-full');
-    else if (diverted !== undefined) counters.count('http_spills', diverted.kind);
-    return diverted;
+  /** Returns the instance that takes a new session instead of the chosen one, if that one is slow or overloaded. */
+  #spill(choice: HttpChoice, view: ClusterView): string | undefined {
+    if (!startsSession(choice)) return undefined;
+    const spill = this.#parts.windows.spill(choice.candidates[0]!, view);
+    if (spill !== undefined) this.#parts.counters.count('http_spills', spill.kind);
+    return spill?.instance;
   }
 
   #toHttps(request: ReceivedRequest, remote: HttpRemote, port: number): HttpDecision {

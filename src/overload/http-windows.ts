@@ -1,23 +1,29 @@
 import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
 import type { Ring } from '../ring/index.ts';
-import { httpWindowLimits as limits } from './limits.ts';
+import { httpSteeringLimits as limits } from './http-limits.ts';
 import { HttpWindow } from './http-window.ts';
 
-/** A decision to reject a new session with 503, because its instance is overloaded and no other one can take it. */
-export interface HttpOverloaded {
-  readonly kind: 'overloaded';
-  readonly instance: string;
-  readonly waiting: number;
+/** The concurrency limit of a server to which this peer connects. */
+export interface HttpLimit {
+  /** `Infinity` unless the server is overloaded. */
   readonly size: number;
+  /** The number of requests that wait at this peer for the limit. */
+  readonly waiting: number;
 }
 
-/** A decision to start a new session at another instance than the chosen one, which is slow or has a full window. */
+export interface HttpSteering {
+  /** Whether new sessions avoid slow and overloaded instances. */
+  readonly isSteering: boolean;
+  readonly limitOf: (instance: string) => HttpLimit | undefined;
+}
+
+/** A decision to start a new session at another instance than the chosen one, which is slow or at its limit. */
 export interface HttpSpill {
   readonly kind: 'slow' | 'full';
   readonly instance: string;
 }
 
-/** The gauges of one instance's window. `size` is `Infinity` unless the window is tight. */
+/** The gauges of one instance's window. `size` is `Infinity` unless the instance has a concurrency limit. */
 export interface HttpWindowStatus {
   readonly instance: string;
   readonly waiting: number;
@@ -26,18 +32,23 @@ export interface HttpWindowStatus {
 
 /**
  * Keeps a window for each instance, and decides from them where a new HTTP session may start. Spilling over costs
- * nothing if it is a mistake, so it begins as soon as an instance is clearly slower than another. A rejection needs a
- * full window.
+ * nothing if it is a mistake, so it begins as soon as an instance is clearly slower than another.
  */
 export class HttpWindows {
   readonly now: () => number;
   readonly #view: () => ClusterView;
+  readonly #steering: HttpSteering;
   readonly #windows = new Map<string, HttpWindow>();
 
   /** @param now returns monotonic time in ms */
-  constructor(now: () => number, view: () => ClusterView) {
+  constructor(
+    now: () => number,
+    view: () => ClusterView,
+    steering: HttpSteering = { isSteering: true, limitOf: () => undefined },
+  ) {
     this.now = now;
     this.#view = view;
+    this.#steering = steering;
   }
 
   /** Returns the window of an instance. Creating one also deletes those of instances that have left. */
@@ -53,54 +64,39 @@ export class HttpWindows {
   }
 
   status(): HttpWindowStatus[] {
-    const nowMs = this.now();
     return [...this.#view().instances.keys()].map((instance) => {
-      const window = this.of(instance);
-      return { instance, waiting: window.waiting, size: window.size(nowMs) };
+      const limit = this.#steering.limitOf(instance);
+      const waiting = Math.max(this.of(instance).waiting, limit?.waiting ?? 0);
+      return { instance, waiting, size: limit?.size ?? Infinity };
     });
   }
 
-  /** Returns whether so few requests wait at an instance that it is neither slow nor full. This needs no clock. */
-  isIdle(instance: string): boolean {
-    return (this.#windows.get(instance)?.waiting ?? 0) < limits.spareRequests;
-  }
-
-  /**
-   * Checks a new session that only one instance may serve. It may fill the window twice over, because the sessions that
-   * could go elsewhere would otherwise take all the room.
-   */
-  admitKeyed(instance: string): HttpOverloaded | undefined {
-    const window = this.of(instance);
-    if (!window.isTight) return undefined;
-    const nowMs = this.now();
-    return window.isFull(nowMs, 2) ? this.#overloaded(instance, nowMs) : undefined;
-  }
-
   /** Checks a new session that any instance may serve. Returns undefined if it stays with the chosen instance. */
-  admitMovable(instance: string, view: ClusterView): HttpSpill | HttpOverloaded | undefined {
-    const nowMs = this.now();
-    const window = this.of(instance);
+  spill(instance: string, view: ClusterView): HttpSpill | undefined {
+    if (!this.#steering.isSteering) return undefined;
     const rings = view.priorities ?? [view.ring];
-    if (window.isFull(nowMs)) {
+    if (this.#isFull(instance)) {
       for (const ring of rings) {
-        const other = this.#leastLoaded(ring, view, (it) => !it.isFull(nowMs));
+        const other = this.#leastLoaded(ring, view, () => true);
         if (other !== undefined) return { kind: 'full', instance: other };
       }
-      return this.#overloaded(instance, nowMs);
+      return undefined;
     }
-    const fasterMs = (window.lagMs(nowMs) - limits.targetDelayMs) / 2;
+    const window = this.#windows.get(instance);
+    if (window === undefined || window.waiting < limits.waitingMin) return undefined;
+    const nowMs = this.now();
+    const fasterMs = (window.lagMs(nowMs) - limits.toleranceMs) / 2;
     if (fasterMs <= 0 || nowMs - window.sentAtMs >= limits.probeMs) return undefined;
     // Slowness alone does not bring a standby instance into use, so only the same priority is searched.
     const ring = rings.find(({ members }) => members.some(({ name }) => name === instance));
     const isFaster = (it: HttpWindow): boolean =>
-      it.waiting < window.waiting && it.lagMs(nowMs) < fasterMs && !it.isFull(nowMs);
+      it.waiting < window.waiting && it.lagMs(nowMs) < fasterMs;
     const other = ring && this.#leastLoaded(ring, view, isFaster);
     return other === undefined ? undefined : { kind: 'slow', instance: other };
   }
 
-  #overloaded(instance: string, nowMs: number): HttpOverloaded {
-    const window = this.of(instance);
-    return { kind: 'overloaded', instance, waiting: window.waiting, size: window.size(nowMs) };
+  #isFull(instance: string): boolean {
+    return (this.#steering.limitOf(instance)?.waiting ?? 0) > 0;
   }
 
   /** Returns the suitable instance with the fewest waiting requests. Of equals, the least recently used one wins. */
@@ -113,7 +109,7 @@ export class HttpWindows {
     for (const { name } of ring.members) {
       if (view.instances.get(name)?.status !== 'ready' || !acceptsNewSessions(view, name)) continue;
       const window = this.of(name);
-      if (window.isFailing || !isSuitable(window)) continue;
+      if (window.isFailing || !isSuitable(window) || this.#isFull(name)) continue;
       if (best === undefined || isLessLoaded(window, best.window)) best = { name, window };
     }
     return best?.name;

@@ -87,35 +87,3 @@ export const ownLoadLimits = {
   /** Congestion counts as a relapse if it begins within this time after the last announcement ended. */
   relapseMs: 60_000,
 } as const;
-
-/** The thresholds of overload control. `queue-growth.ts`, `http-window.ts` and `http-windows.ts` explain how they are used. */
-export const httpWindowLimits = {
-  /** The queueing delay that is normal, and that a tight window aims for. */
-  targetDelayMs: windowLimits.queueMs,
-  /** The least duration of one measurement of an instance's delay. */
-  intervalMs: 500,
-  /** The least number of responses in one measurement. */
-  samplesMin: 3,
-  /** The number of measurements in which both the delay and the backlog must have risen. */
-  risesMin: 4,
-  /** The least increase of the delay that counts as a rise. */
-  riseMsMin: 40,
-  /** The number of consecutive measurements without a rise, after which the delay counts as stable. */
-  pausesMax: 4,
-  /** The least total increase of the delay that counts as overload. */
-  growthMsMin: 1_000,
-  /** The least total increase of the backlog, in requests, that counts as overload. */
-  growthRequestsMin: 12,
-  /** The least share of the requests that must have been added to the backlog while it grew. */
-  excessShareMin: 0.1,
-  /** The number of requests that a tight window allows in addition to those that its throughput justifies. */
-  spareRequests: 2,
-  /** A tight window is lifted if the throughput falls below this share while the delay stays the same. */
-  throughputShareMin: 0.6,
-  /** The least number of responses that are expected between two reviews of a tight window. */
-  reviewResponsesMin: 16,
-  /** The time for which a window stays tight after it was last full. */
-  tightMs: 5_000,
-  /** A slow instance gets its next new session after at most this time, so that its recovery is noticed. */
-  probeMs: 2_000,
-} as const;

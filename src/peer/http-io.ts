@@ -212,6 +212,13 @@ export class HttpIo implements HttpServers {
       );
     };
     const { contextRoots } = peer.http;
-    return createUpstreamHttp({ ...options, health, healthChanged, hasAlternative, contextRoots });
+    return createUpstreamHttp({
+      ...options,
+      health,
+      healthChanged,
+      hasAlternative,
+      contextRoots,
+      limitsOverload: peer.http.overload.enabled,
+    });
   }
 }

@@ -91,6 +91,7 @@ http:
   connections: { max: 10, perSourceMax: 5, streamsMax: 7 }
   timeouts: { headMs: 1000, bodyMs: 1001, idleMs: 1002, responseMs: 1003, writeMs: 1004, tunnelIdleMs: 0, requestMs: 1005 }
   retries: { attemptsMax: 1, budgetPercent: 0 }
+  overload: { enabled: false }
 application:
   kind: upstream
   http:
@@ -162,6 +163,7 @@ application:
         requestMs: 1_005,
       },
       retries: { attemptsMax: 1, budgetPercent: 0 },
+      overload: { enabled: false },
     });
     assert.deepEqual(application, {
       kind: 'upstream',

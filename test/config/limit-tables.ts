@@ -19,7 +19,7 @@ import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
 import { gossipLimits } from '../../src/gossip/limits.ts';
 import { httpLimits } from '../../src/http/limits.ts';
 import { linkWaitLimits, pollLimits, poolCookieLimits } from '../../src/http-proxy/limits.ts';
-import { httpWindowLimits } from '../../src/overload/limits.ts';
+import { concurrencyLimits, wastedWorkLimits } from '../../src/overload/http-limits.ts';
 import { acceptLimits } from '../../src/io/accept/limits.ts';
 import { hepLimits } from '../../src/io/hep/limits.ts';
 import { http2Limits } from '../../src/io/http/limits.ts';
@@ -130,7 +130,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
   ],
   'http-backends': [
     ['Pools with stamp cookies in one browser, besides the default pool', count(poolCookieLimits.poolsMax), 'The oldest stamps are deleted.', 'http_overlooked{pool-stamps}'],
-    ['Growth of the response time while a queue builds up', time(httpWindowLimits.growthMsMin), 'New sessions go to another instance, or get 503.', 'http_spills{full} http_overload_rejections{all-full}'],
+    ['Requests in a row whose clients leave a late server', count(wastedWorkLimits.lossesMin), 'The concurrency is limited, and further requests wait.', 'http.overload.enabled http_upstream{overload-limited} http_spills{full}'],
+    ['Wait for that limit', time(backend.timeouts.responseMs * concurrencyLimits.waitShare), 'The request gets 504. The wait is half of `timeouts.responseMs`, or a longer `timeouts.queueMs`. Beyond `connectionsMax` plus `queueMax`, the oldest request gets 503.', 'http_overload_rejections{all-full} http_overload_rejections{owner-full}'],
     ['Connections to an upstream server', count(httpLimits.upstreamConnectionsMax), 'Further requests wait in a queue.', 'application.http.connectionsMax'],
     ['Requests in that queue', count(backend.queueMax), 'The request gets 503.', 'application.http.queueMax http_upstream{queue-full}'],
     ['Time in that queue', time(backend.timeouts.queueMs), 'The request gets 504.', 'application.http.timeouts.queueMs http_upstream{queue-timeout}'],

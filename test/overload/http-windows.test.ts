@@ -1,17 +1,18 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { HttpWindows } from '../../src/overload/http-windows.ts';
+import { type HttpSteering, HttpWindows } from '../../src/overload/http-windows.ts';
 import { httpRequest, journeyOf, routed } from '../support/http-journeys.ts';
 import { HttpTraceBuffer } from '../../src/diagnostics/trace/index.ts';
 import { fields } from '../../src/diagnostics/trace/hop-codes.ts';
 import { clusterView } from '../support/pipeline-parts.ts';
 
 /** Creates a peer at which two requests have waited for instance `a`, whose turn is next, for the given time. */
-function waitingFor(waitedMs: number): ReturnType<typeof journeyOf> {
+function waitingFor(waitedMs: number, steering?: HttpSteering): ReturnType<typeof journeyOf> {
   const view = clusterView('a', { a: 'ready', b: 'ready' });
   const windows = new HttpWindows(
     () => waitedMs,
     () => view,
+    steering,
   );
   windows.of('a').enter(0);
   windows.of('a').enter(0);
@@ -35,11 +36,37 @@ describe('a new HTTP session whose instance is slow', () => {
     assert.equal(routed(pipeline, '/').candidates[0], 'a');
   });
 
+  it('stays if overload control is off', () => {
+    const { pipeline } = waitingFor(500, { isSteering: false, limitOf: () => undefined });
+    assert.equal(routed(pipeline, '/').candidates[0], 'a');
+  });
+
   it('stays if the delay is short', () => {
     assert.equal(routed(waitingFor(200).pipeline, '/').candidates[0], 'a');
   });
 
   it('stays as a probe if the instance has had no request for a while', () => {
     assert.equal(routed(waitingFor(2_000).pipeline, '/').candidates[0], 'a');
+  });
+});
+
+describe('a new HTTP session whose instance is at its concurrency limit', () => {
+  const limiting = (...names: string[]): HttpSteering => ({
+    isSteering: true,
+    limitOf: (name) => (names.includes(name) ? { size: 4, waiting: 7 } : undefined),
+  });
+
+  it('spills over to an instance with room', () => {
+    const { pipeline, counters } = waitingFor(0, limiting('a'));
+    assert.deepEqual(routed(pipeline, '/').candidates, ['b', 'a']);
+    assert.equal(counters.get('http_spills', 'full'), 1);
+    assert.deepEqual(pipeline.windows.status(), [
+      { instance: 'a', waiting: 7, size: 4 },
+      { instance: 'b', waiting: 0, size: Infinity },
+    ]);
+  });
+
+  it('waits for its instance if no other one has room', () => {
+    assert.equal(routed(waitingFor(0, limiting('a', 'b')).pipeline, '/').candidates[0], 'a');
   });
 });

@@ -1,201 +1,265 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Core } from '../../src/core/core.ts';
-import { HeaderBlock } from '../../src/http/index.ts';
-import { RetryBudget } from '../../src/http-proxy/retry.ts';
-import { HttpWindows } from '../../src/overload/http-windows.ts';
-import type { ServeHttp } from '../../src/http-proxy/exchange/ports.ts';
-import { Clock } from '../../src/testing/clock.ts';
-import { seededRandom } from '../../src/testing/seeded-random.ts';
-import { WebEntry } from '../../src/testing/web-entry.ts';
-import { httpClient, httpRequest, journeyOf, roomRules } from '../support/http-journeys.ts';
-import { clusterView } from '../support/pipeline-parts.ts';
+import {
+  type Clients,
+  type Random,
+  type Run,
+  runSite,
+  served,
+  type Server,
+  type Site,
+  workers,
+} from './http-site.ts';
 
-/** Returns the response time of a request that reaches a server at this time. */
-type Server = (atMs: number, random: () => number) => number;
+const exponential =
+  (meanMs: number): Server =>
+  (_, random) =>
+    -Math.log(1 - random()) * meanMs;
 
-/** A server that handles one request at a time, with random service times. */
-function limitedTo(perSecond: number): Server {
-  let freeAtMs = 0;
-  return (atMs, random) => {
-    freeAtMs = Math.max(freeAtMs, atMs) + ((0.5 + random()) * 1_000) / perSecond;
-    return freeAtMs - atMs;
+/** Returns `during` between two seconds, and `usual` at other times. */
+const between =
+  (from: number, to: number, during: number, usual: number) =>
+  (atMs: number): number =>
+    atMs >= from * 1_000 && atMs < to * 1_000 ? during : usual;
+
+const stalling = (from: number, to: number, serviceMs: number) => (atMs: number) =>
+  serviceMs + between(from, to, to * 1_000 - atMs, 0)(atMs);
+
+function clients(
+  perSecond: number | Clients['perSecond'],
+  patienceMs: number | ((random: Random) => number),
+  more: Partial<Clients> = {},
+): Clients {
+  return {
+    perSecond: typeof perSecond === 'number' ? () => perSecond : perSecond,
+    patienceMs: typeof patienceMs === 'number' ? () => patienceMs : patienceMs,
+    ...more,
   };
 }
 
-interface Load {
-  readonly peers?: number;
-  readonly seconds?: number;
-  readonly server: (instance: string) => Server;
-  readonly perSecond: (atMs: number) => number;
-  readonly target?: (random: () => number) => string;
-}
-
-interface Result {
-  readonly atMs: number;
-  readonly target: string;
-  status?: number;
-  tookMs?: number;
-  instance?: string | undefined;
-}
-
-/** Sends Poisson traffic through the exchanges and pipelines of several peers to three instances. */
-function run({ peers = 3, seconds = 30, server, perSecond, target }: Load): Result[] {
-  const clock = new Clock();
-  const random = seededRandom(1);
-  const startMs = clock.now();
-  const now = (): number => clock.now() - startMs;
-  const view = clusterView('a', { a: 'ready', b: 'ready', c: 'ready' });
-  const servers = new Map(['a', 'b', 'c'].map((name) => [name, server(name)]));
-  const ignore = (): void => undefined;
-  const serve: ServeHttp = (instance, _head, _envelope, response) => {
-    const headers = HeaderBlock.of([['Server', instance]]);
-    const end = (): void => {
-      clock.after(servers.get(instance)!(now(), random), () => {
-        response.head({ status: 200, reason: 'OK', headers, framing: { kind: 'none' } });
-        response.end([]);
-      });
-    };
-    return { end, data: ignore, reset: ignore, pause: ignore, resume: ignore };
-  };
-  const routing = { affinityKeys: ['room'] };
-  const entries = Array.from({ length: peers }, () => {
-    const windows = new HttpWindows(now, () => view);
-    const { pipeline, counters } = journeyOf({ view, windows, routing, rules: roomRules });
-    const forListeners = { pipeline, serve, retries: new RetryBudget(0) };
-    return new WebEntry({
-      http: { forListeners },
-      world: { counters, clock: { now, unixMs: now } },
-    } as unknown as Core);
-  });
-  const results: Result[] = [];
-  const arrive = (): void => {
-    const result: Result = { atMs: now(), target: target?.(random) ?? '/' };
-    results.push(result);
-    entries[Math.floor(random() * peers)]!.enter({
-      request: httpRequest(result.target),
-      body: Buffer.alloc(0),
-      remote: httpClient,
-      answered: (page) => {
-        result.status = page?.status ?? 0;
-        result.tookMs = now() - result.atMs;
-        result.instance = page?.headers.find(([name]) => name === 'Server')?.[1];
-      },
-    });
-    if (now() < seconds * 1_000)
-      clock.after((-Math.log(1 - random()) * 1_000) / perSecond(now()), arrive);
-  };
-  arrive();
-  clock.run(seconds * 1_000 + 300_000);
-  return results;
-}
-
-const isRejected = ({ status }: Result): boolean => status === 503;
-const isTimely = ({ status, tookMs = Infinity }: Result, limitMs = 1_000): boolean =>
-  status === 200 && tookMs < limitMs;
-const after = (results: Result[], seconds: number): Result[] =>
-  results.filter(({ atMs }) => atMs >= seconds * 1_000);
-
-describe('healthy HTTP sites get no 503', () => {
-  const steady = (): number => 60;
-  const sites: Record<string, Load> = {
-    '80 % load': { server: () => limitedTo(50), perSecond: () => 120 },
-    'pages of 2 s under rising traffic': {
-      server: () => () => 2_000,
-      perSecond: (atMs) => 10 + atMs / 100,
-    },
-    'a mix of 5 ms and 10 s': {
-      server: () => (_, random) => (random() < 0.05 ? 5 : 10_000),
-      perSecond: steady,
-    },
-    'a change from 5 ms to 3 s': {
-      server: () => (atMs) => (atMs < 9_000 ? 5 : 3_000),
-      perSecond: steady,
-    },
-    'a change to long polls': {
-      server: () => (atMs, random) => (atMs < 5_000 ? 5 : random() * 30_000),
-      perSecond: steady,
-    },
-    'widely spread response times': {
-      server: () => (_, random) => 100 * 200 ** random(),
-      perSecond: steady,
-    },
-    'a burst on a cold start': {
-      server: () => limitedTo(50),
-      perSecond: (atMs) => (atMs < 500 ? 3_000 : 75),
-    },
-    'a stall of 5 s': {
-      server: () => (atMs) => (atMs > 5_000 && atMs < 10_000 ? 10_005 - atMs : 5),
-      perSecond: steady,
-    },
-  };
-  for (const [name, load] of Object.entries(sites)) {
-    for (const peers of [1, 50]) {
-      it(`${name}, ${peers} peers`, () => {
-        assert.equal(run({ ...load, peers, seconds: 20 }).filter(isRejected).length, 0);
-      });
+/** Checks a site with several seeds and numbers of peers, and passes the same run without overload control too. */
+function check(site: Site, verify: (run: Run, plain: Run) => void, peerCounts = [1, 3]): void {
+  for (const seed of [1, 2, 3]) {
+    const plain = runSite(site, 0, seed);
+    for (const peers of peerCounts) {
+      try {
+        verify(runSite(site, peers, seed), plain);
+      } catch (cause) {
+        throw new Error(`seed ${seed} with ${peers} peers`, { cause });
+      }
     }
   }
+}
 
-  it('lifts the limit if rejections do not shorten the delay', () => {
-    const slowing: Server = (atMs) => Math.min(2_000, Math.max(5, (atMs - 3_000) / 2));
-    const results = run({ peers: 1, server: () => slowing, perSecond: steady });
-    assert.ok(results.some(isRejected));
-    assert.equal(after(results, 20).filter(isRejected).length, 0);
+function assertAtLeast(actual: number, least: number): void {
+  assert.ok(actual >= least, `${actual} is less than ${least}`);
+}
+
+const rejected = ({ requests }: Run): number =>
+  requests.filter(({ end }) => end === 'queue-full' || end === 'queue-timeout').length;
+
+const pollsOrPages: Server = (_, random, path) => (path === '/poll' ? 50_000 * random() : 20);
+
+describe('an HTTP server without wasted work gets no limit', () => {
+  const sites: Record<string, Omit<Site, 'seconds'>> = {
+    'a batch job at twice the capacity': {
+      server: () => workers(4, () => 200),
+      clients: [clients(between(0, 15, 40, 0), 60_000)],
+    },
+    'a dependency that slows to 3 s': {
+      server: () => (atMs) => Math.min(3_000, 100 + atMs * 0.29),
+      clients: [clients(40, 30_000)],
+    },
+    'a stall that the clients sit out': {
+      server: () => workers(4, stalling(10, 16, 200)),
+      clients: [clients(15, 30_000)],
+    },
+    'long polls that their clients abandon': {
+      server: () => pollsOrPages,
+      clients: [clients(40, 5_000, { path: '/poll' }), clients(2, 5_000)],
+    },
+    'long polls without any response, after all clients have logged in': {
+      server: () => (_, __, path) => (path === '/poll' ? Infinity : 20),
+      clients: [clients(40, 5_000, { path: '/poll' }), clients(between(0, 1, 100, 0), 5_000)],
+    },
+    'type-ahead requests': {
+      server: () => between(0, 5, 20, 450),
+      clients: [clients(40, 400)],
+    },
+    'users who navigate away from slow pages': {
+      server: () => (_, random) => 2_000 + 1_000 * random(),
+      clients: [clients(30, 1_500), clients(10, 30_000)],
+    },
+    'one client that aborts its requests while a dependency is slow': {
+      server: () => between(0, 5, 50, 3_000),
+      clients: [clients(100, 1_000, { address: 'one' }), clients(10, 30_000)],
+    },
+  };
+  for (const [name, site] of Object.entries(sites)) {
+    it(name, () => check({ ...site, seconds: 40 }, (run) => assert.deepEqual(run.changes, [])));
+  }
+});
+
+describe('a limit does not harm an HTTP server that has no lasting queue', () => {
+  for (const count of [1, 2]) {
+    it(`a model server with ${count} workers at 65 % of its capacity`, () => {
+      const serviceMs: Server = (_, random) => (random() < 0.1 ? 12_000 : 2_000);
+      const site = {
+        server: () => workers(count, serviceMs),
+        clients: [clients((0.65 * count) / 3, 30_000)],
+        seconds: 900,
+      };
+      check(site, (run, plain) => {
+        assert.equal(rejected(run), 0);
+        assertAtLeast(served(run), 0.99 * served(plain));
+      });
+    });
+  }
+
+  it('ends as soon as most clients turn out to wait for a slow dependency', () => {
+    const site = {
+      server: () => between(0, 10, 100, 3_000),
+      clients: [clients(5, 2_000), clients(15, 5_000)],
+      seconds: 40,
+    };
+    check(site, (run, plain) => assertAtLeast(served(run), 0.98 * served(plain)));
+  });
+
+  it('is lifted if most clients leave and it does not shorten the delay', () => {
+    const site = {
+      server: () => between(0, 10, 100, 3_000),
+      clients: [clients(14, 2_000), clients(6, 60_000)],
+      seconds: 60,
+    };
+    check(site, (run, plain) => {
+      assert.equal(run.changes.at(-1)?.change, 'useless');
+      assert.equal(rejected(run), 0);
+      assertAtLeast(served(run), 0.95 * served(plain));
+    });
+  });
+
+  it('opens when a dependency recovers', () => {
+    const site = {
+      server: () => between(10, 25, 6_000, 100),
+      clients: [clients(20, 5_000)],
+      seconds: 45,
+    };
+    check(site, (run, plain) => assertAtLeast(served(run), served(plain)));
+  });
+
+  it('opens if a dependency is a little slower than its target after an overload', () => {
+    const server = (): Server => {
+      const queue = workers(4, () => 200);
+      return (atMs, random, path) => (atMs < 40_000 ? queue(atMs, random, path) : 1_300);
+    };
+    const site = { server, clients: [clients(between(0, 10, 7, 40), 5_000)], seconds: 150 };
+    check(site, (run, plain) => assertAtLeast(served(run, 120), 0.95 * served(plain, 120)));
+  });
+
+  it('does not hold a page behind long polls that have fallen silent', () => {
+    const site = {
+      server: (): Server => (atMs, _, path) => (path === '/poll' && atMs > 3_000 ? Infinity : 20),
+      clients: [clients(40, 2_000, { path: '/poll' }), clients(between(3, 15, 0, 9), 1_000)],
+      seconds: 30,
+    };
+    check(site, ({ changes, requests }) => {
+      assert.equal(changes.at(-1)?.change, 'useless');
+      assert.ok(requests.every(({ path, end }) => path === '/poll' || end === 'served'));
+    });
+  });
+
+  it('is lifted if the server stays silent', () => {
+    const site = { server: () => between(0, 3, 20, Infinity), clients: [clients(9, 2_000)] };
+    check({ ...site, seconds: 80 }, (run) => assert.equal(run.changes.at(-1)?.change, 'useless'));
   });
 });
 
-describe('HTTP overload', () => {
-  for (const [peers, settledSeconds, limitMs] of [
-    [3, 15, 1_000],
-    [50, 30, 3_000],
-  ] as const) {
-    it(`keeps the throughput and a short queue at 3 times the capacity, ${peers} peers`, () => {
-      const seconds = settledSeconds + 10;
-      const perSecond = (atMs: number): number => (atMs < seconds * 1_000 ? 900 : 150);
-      const all = run({ peers, seconds: seconds + 10, server: () => limitedTo(100), perSecond });
-      const settled = after(all, settledSeconds).filter(({ atMs }) => atMs < seconds * 1_000);
-      const timely = settled.filter((it) => isTimely(it, limitMs)).length;
-      assert.ok(
-        timely >= 0.9 * 3_000,
-        `${timely} timely of ${settled.filter((it) => !isRejected(it)).length} served`,
-      );
-      assert.equal(after(all, seconds + 5).filter(isRejected).length, 0);
-    });
-
-    it(`gives a slow instance fewer new sessions, ${peers} peers`, () => {
-      const server = (name: string): Server => limitedTo(name === 'b' ? 40 : 200);
-      const results = run({ peers, server, perSecond: () => 300 });
-      const settled = after(results, 15);
-      const late = settled.filter((it) => !isTimely(it, limitMs)).length;
-      assert.equal(results.filter(isRejected).length, 0);
-      assert.ok(late <= settled.length * 0.02, `${late} of ${settled.length} were late`);
-    });
+describe('an overloaded HTTP server keeps its goodput', () => {
+  const server = (): Server => workers(4, exponential(200));
+  const rising = (perSecond: number): Clients['perSecond'] => between(0, 10, 7, perSecond);
+  const sites: Record<string, Omit<Site, 'seconds'> & { readonly perSecond?: number }> = {
+    'at 1.2 times its capacity': { server, clients: [clients(24, 3_000)] },
+    'at twice its capacity': { server, clients: [clients(rising(40), 5_000)] },
+    'at ten times its capacity': { server, clients: [clients(rising(200), 2_000)] },
+    'with clients behind one NAT': {
+      server,
+      clients: [clients(rising(40), 5_000, { address: 'one' })],
+    },
+    'with clients of different patience': {
+      server,
+      clients: [clients(rising(30), 3_000), clients(10, 20_000)],
+    },
+    'beside long polls': {
+      server: () => {
+        const pages = server();
+        return (atMs, random, path) => (path === '/poll' ? Infinity : pages(atMs, random, path));
+      },
+      clients: [clients(rising(40), 5_000), clients(20, 25_000, { path: '/poll' })],
+    },
+    'after it has become ten times slower': {
+      server: () => workers(4, between(0, 10, 50, 500)),
+      clients: [clients(50, 5_000)],
+      perSecond: 8,
+    },
+    'after a stall during the overload': {
+      server: () => workers(4, stalling(45, 53, 200)),
+      clients: [clients(rising(40), 5_000)],
+    },
+  };
+  for (const [name, { perSecond = 20, ...site }] of Object.entries(sites)) {
+    it(name, () =>
+      check({ ...site, seconds: 100 }, (run, plain) => {
+        assert.ok(served(plain, 60, 90) < 0.3 * 30 * perSecond);
+        assertAtLeast(served(run, 60, 90), 0.85 * 30 * perSecond);
+      }),
+    );
   }
 
-  it('rejects no request of an existing session, and moves neither sessions nor routing keys', () => {
-    const targets = ['/;jsessionid=0123456789abcdef', '/?room=1', ...Array<string>(18).fill('/')];
-    const target = (random: () => number): string => targets[Math.floor(random() * 20)]!;
-    const results = run({ seconds: 20, server: () => limitedTo(50), perSecond: () => 300, target });
-    const [session = [], keyed = [], fresh = []] = targets
-      .slice(0, 3)
-      .map((one) => results.filter((it) => it.target === one));
-    assert.ok(fresh.some(isRejected));
-    assert.ok(!session.some(isRejected));
-    assert.ok(!after(keyed, 12).some(isRejected));
-    for (const bound of [session, keyed]) {
-      assert.equal(new Set(bound.flatMap(({ instance }) => instance ?? [])).size, 1);
-    }
+  it('behind 50 peers', () => {
+    const site = {
+      server: () => workers(100, exponential(500)),
+      clients: [clients(between(0, 10, 100, 500), 3_000)],
+      seconds: 45,
+    };
+    check(site, (run) => assertAtLeast(served(run, 30, 40), 0.85 * 2_000), [50]);
   });
 
-  it('rejects a hot routing key instead of moving it', () => {
-    const results = run({
-      seconds: 15,
-      server: () => limitedTo(50),
-      perSecond: () => 150,
-      target: () => '/?room=1',
+  it('after a stall of 6 s at 95 % of its capacity', () => {
+    const site = {
+      server: () => workers(4, stalling(10, 16, 200)),
+      clients: [clients(19, 3_000)],
+      seconds: 40,
+    };
+    check(site, (run, plain) => {
+      const offered = run.requests.filter(({ atMs }) => atMs >= 20_000).length;
+      assert.ok(served(plain, 20) < 0.5 * offered);
+      assertAtLeast(served(run, 20), 0.9 * offered);
     });
-    assert.ok(results.some(isRejected));
-    assert.equal(new Set(results.flatMap(({ instance }) => instance ?? [])).size, 1);
+  });
+
+  it('if requests time out at the peer, and rejects those that wait too long', () => {
+    const site = { server, clients: [clients(rising(40), 90_000)], seconds: 340 };
+    const verify = (run: Run): void => {
+      assertAtLeast(served(run, 280, 310), 0.9 * 600);
+      assert.ok(run.requests.some(({ end }) => end === 'queue-timeout'));
+    };
+    check(site, verify, [1]);
+  });
+
+  it('and rejects the oldest request when the queue is full', () => {
+    const site = { server, clients: [clients(rising(400), 4_000)], seconds: 20 };
+    const { requests } = runSite(site, 1, 1);
+    const full = requests.filter(({ end }) => end === 'queue-full');
+    assert.ok(full.length > 0);
+    assert.ok(full.every(({ atMs, endedAtMs = 0 }) => endedAtMs - atMs > 2_000));
+  });
+
+  it('and loses its limit when the overload ends', () => {
+    const site = { server, clients: [clients(between(10, 50, 40, 7), 5_000)], seconds: 80 };
+    check(site, ({ changes, requests }) => {
+      assert.equal(changes.at(-1)?.change, 'calm');
+      const later = requests.filter(({ atMs }) => atMs >= 70_000);
+      assert.ok(later.every(({ atMs, sentAtMs, end }) => sentAtMs === atMs && end === 'served'));
+    });
   });
 });

@@ -36,7 +36,7 @@ export const httpCounters: CounterTexts = {
   http_handshake_failures: `Connections to HTTP listeners that failed in the PROXY protocol or TLS handshake.
     proxy-source proxy-header proxy-timeout tls-reset tls-timeout tls-not-spoken tls-version tls-cipher tls-protocol
     tls-client-certificate tls-refused-by-client tls-other`,
-  http_overload_rejections: `New HTTP sessions that got 503 because the windows of all instances, or of the routing key's instance, were full.
+  http_overload_rejections: `HTTP requests that got 503 or 504 in the queue of an overloaded server, because it was full or they had waited too long. Those with a session or routing key count as owner-full.
     all-full owner-full`,
   http_overlooked: `Session ids, session lookups, response bodies, forwarded addresses, rooms of long-polling clients and stamps of pools that were dropped because of a limit.
     forwarded-address issuer polled-room pool-stamps response-body session-id`,
@@ -52,7 +52,7 @@ export const httpCounters: CounterTexts = {
     exhausted`,
   http_routed: `HTTP requests routed to an instance, by routing reason.
     jvm-route issuer affinity-key rule plugin claim stamp stamp-key session-id fallback login round-robin least-connections`,
-  http_spills: `New HTTP sessions that went to another instance because the chosen one was slow or its window was full.
+  http_spills: `New HTTP sessions that went to another instance because the chosen one was slow or at its concurrency limit.
     slow full`,
   http_timeouts: `HTTP connections and requests that timed out, by phase.
     idle head body response write tunnel linger request`,
@@ -66,7 +66,7 @@ export const httpCounters: CounterTexts = {
     outgoing incoming files`,
   http_upstream: `Connection, error and health check events of upstream HTTP servers.
     connect unreachable not-http2 stale unasked goaway session-error refused-stream reset-stream unwritable
-    soft-limit-reached soft-limit-raised soft-limit-held
+    soft-limit-reached soft-limit-raised soft-limit-held overload-limited overload-ended overload-lifted
     connections-full queue-full queue-timeout tunnels-full turned-away wrong-pool timeout-connect timeout-response timeout-body timeout-tunnel
     timeout-idle timeout-login timeout-rest timeout-ping truncated HTTP_UPGRADE_UNASKED ${badHeads} probe ejected
     probe-failed trial returned`,

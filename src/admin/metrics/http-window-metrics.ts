@@ -7,13 +7,13 @@ export function httpWindowMetrics(windows: readonly HttpWindowStatus[]): string 
     metricText(
       'gauge',
       'http_window_waiting',
-      'HTTP requests from this peer that wait at an instance and that no later request has overtaken.',
+      'HTTP requests from this peer that wait at an instance and that no later request has overtaken, or those that wait for its concurrency limit if they are more.',
       windows.map(({ instance, waiting }) => ({ labels: { served_by: instance }, value: waiting })),
     ),
     metricText(
       'gauge',
       'http_window_size',
-      'HTTP requests from this peer that may wait at an overloaded instance. 0 means that no limit applies.',
+      'The concurrency limit of an overloaded HTTP server to which this peer connects. 0 means that no limit applies.',
       windows.map(({ instance, size }) => ({
         labels: { served_by: instance },
         value: size === Infinity ? 0 : size,

@@ -186,6 +186,15 @@ const retries = z.strictObject({
     ),
 });
 
+const overload = z.strictObject({
+  enabled: z
+    .boolean()
+    .default(true)
+    .describe(
+      'Limits the concurrency at a server whose clients leave before the response, and steers new sessions away from a slow instance. Set the same value on all peers.',
+    ),
+});
+
 export const http = z.strictObject({
   listeners: z
     .array(listener)
@@ -270,6 +279,7 @@ export const http = z.strictObject({
   connections: connections.prefault({}).describe('Limits on client connections.'),
   timeouts: timeouts.prefault({}).describe('Timeouts on the client side.'),
   retries: retries.prefault({}).describe('Retries on other instances.'),
+  overload: overload.prefault({}).describe('Protection of overloaded HTTP servers.'),
 });
 
 export type HttpListenerConfig = Parsed<typeof listener> & ListenAddress;

@@ -150,11 +150,6 @@ function outcomeOf(
       const last = fallback(decision);
       return last === undefined ? badGateway : outcomeOf(last, by, verdictOf, fallback);
     }
-    case 'overloaded': {
-      const { instance, waiting, size } = decision;
-      const reason = `Service Unavailable, because ${instance} is overloaded (${waiting} requests wait, and its window is ${size})`;
-      return { kind: 'answer', status: 503, reason };
-    }
     case 'redirect':
       return { kind: 'answer', status: decision.status, reason: `to ${decision.location}` };
     case 'elsewhere':

@@ -145,9 +145,6 @@ export class ClientExchange implements ResponseReceiver {
       case 'unavailable':
         this.fail(503);
         return;
-      case 'overloaded':
-        this.#rejectQuietly(503, 'overload');
-        return;
       case 'redirect':
         this.#respond(redirectResponse(decision));
         return;

@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks';
 import { httpLimits } from '../../http/limits.ts';
 import { upstreamHttp2Limits } from './limits.ts';
 import type {
@@ -12,6 +13,7 @@ import type { Envelope } from '../../routing/envelope.ts';
 import type { Admission } from '../../availability/ejection.ts';
 import type { Verdict } from '../../availability/http-health.ts';
 import type { UpstreamHttpTimeoutsConfig } from '../../config/config.ts';
+import { kindOf, type SentRequest } from '../../overload/wasted-work.ts';
 import type { Waiting, QueueEntry } from './queue.ts';
 
 /** The HTTP/1.1 connection or HTTP/2 stream that carries a request to the server and the response back. */
@@ -48,14 +50,19 @@ const idempotentMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'PUT', 'D
  * One request to the upstream server and its response. The request body is buffered until a connection is available and
  * streamed afterwards.
  */
-export class UpstreamExchange implements RequestReceiver, Waiting {
+export class UpstreamExchange implements RequestReceiver, SentRequest, Waiting {
   readonly request: RequestHead;
   readonly envelope: Envelope;
   readonly response: ResponseReceiver;
   waiting: QueueEntry | undefined;
   /** The timeouts of the request's context root; undefined if those of the server apply. */
   timeouts: UpstreamHttpTimeoutsConfig | undefined;
+  readonly kind: number;
+  /** The time at which the request passed the overload queue or, if that was later, at which its body ended. */
+  sentAtMs = 0;
   isOver = false;
+  /** Whether the requester has reset the exchange. */
+  isCancelled = false;
   #hasEnded = false;
   /** Whether the server has switched protocols, so that both directions are raw byte streams. */
   #isTunnel = false;
@@ -84,6 +91,7 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
     this.request = request;
     this.envelope = envelope;
     this.response = response;
+    this.kind = kindOf(request.method, request.target);
     this.#admission = admission;
     this.#judge = judge;
   }
@@ -96,6 +104,12 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
   /** Whether the request headers have been written to a connection. */
   get wasSent(): boolean {
     return this.#tries > 0;
+  }
+
+  /** The address of the client, as far as the proxies have recorded it. */
+  get client(): string | undefined {
+    // A client can forge the start of the list, but a proxy has written its last two entries or the only one.
+    return this.request.headers.get('x-forwarded-for')?.split(',').slice(-2).join();
   }
 
   get asksForTunnel(): boolean {
@@ -211,6 +225,7 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
   end(trailers: HeaderList): void {
     if (this.isOver) return;
     this.#hasEnded = true;
+    if (this.request.framing.kind !== 'none') this.sentAtMs = performance.now();
     this.#trailers = trailers;
     const carrier = this.#carrier;
     if (this.#hasAnswered) this.#finish();
@@ -219,12 +234,12 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
 
   reset(code: ResetCode): void {
     if (this.isOver) return;
-    this.isOver = true;
+    this.isOver = this.isCancelled = true;
     const carrier = this.#carrier;
     // The requester may time out before the upstream connection does. That still counts as a failure of the server.
     const isServerLate = code === 'timeout' && carrier !== undefined && this.isRequestComplete;
-    if (!this.#isJudged) this.#report(isServerLate ? 'silent' : 'unjudged');
     this.waiting?.leave();
+    if (!this.#isJudged) this.#report(isServerLate ? 'silent' : 'unjudged');
     this.#forget();
     carrier?.abandon();
   }
@@ -247,6 +262,7 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
   #end(verdict: Verdict, code: ResetCode): void {
     if (this.isOver) return;
     this.isOver = true;
+    this.waiting?.leave();
     if (!this.#isJudged) this.#report(verdict);
     this.#forget();
     this.response.reset(code);

@@ -38,10 +38,7 @@ export const upstreamHttp2Limits = {
 export const softLimits = {
   /** The number of connections that every server is assumed to accept. */
   initial: 256,
-  /**
-   * The time in which the queue must shrink to `shrunkShareMax` of its peak, or the limit rises. It is shorter than the
-   * 2 s after which overload control takes a growing queue for an overloaded server.
-   */
+  /** The time in which the queue must shrink to `shrunkShareMax` of its peak, or the limit rises. */
   patienceMs: 1_500,
   shrunkShareMax: 0.75,
   /** The number of waiting requests above which the limit rises at once. */

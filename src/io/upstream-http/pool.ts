@@ -13,13 +13,17 @@ import {
   type RequestReceiver,
   type ResponseReceiver,
 } from '../../http/index.ts';
-import { type Envelope, lastingKey } from '../../routing/envelope.ts';
+import { concurrencyLimits } from '../../overload/http-limits.ts';
+import type { HttpLimit } from '../../overload/http-windows.ts';
+import { type Envelope, isFreeChoice, lastingKey } from '../../routing/envelope.ts';
 import type { DescriptorBudget } from '../descriptor-budget.ts';
 import { Ejection, reportEjection } from '../../availability/ejection.ts';
-import { HttpHealth } from '../../availability/http-health.ts';
+import { HttpHealth, type Verdict } from '../../availability/http-health.ts';
 import type { ContextRoot } from '../../http-proxy/context-root.ts';
+import { asksForConnection } from '../../http-proxy/long-connection.ts';
 import { timeoutsByRoot, type TimeoutsOf } from '../../http-proxy/root-timeouts.ts';
 import { type Judge, UpstreamExchange } from './exchange.ts';
+import { type Outcome, OverloadQueue } from './overload-queue.ts';
 import { UpstreamHttpProbe } from './probe.ts';
 import { UpstreamQueue } from './queue.ts';
 
@@ -28,7 +32,8 @@ import { UpstreamQueue } from './queue.ts';
  *
  * A request uses an open connection with free capacity, or a new connection up to `connectionsMax`. Otherwise it waits
  * in a FIFO queue that is bounded in length and time. One periodic sweep enforces all timeouts, so a request costs no
- * timer. An HTTP/1.1 pool without a configured `connectionsMax` also has a soft limit: see `soft-limit.ts`.
+ * timer. An HTTP/1.1 pool without a configured `connectionsMax` also has a soft limit: see `soft-limit.ts`. While the
+ * server is overloaded, requests wait before they reach the connections: see `overload-queue.ts`.
  *
  * Each admitted request reports its outcome exactly once to the passive health check, which ejects a failing server.
  * While the server is ejected, requests are reset with `refused` without being sent, so that the ingress peer can
@@ -55,6 +60,8 @@ export interface UpstreamHttpOptions {
   readonly hasAlternative?: () => boolean;
   /** The context roots, whose `timeouts` take precedence over those of the server. */
   readonly contextRoots?: readonly ContextRoot[];
+  /** Whether the concurrency is limited while the server is overloaded. Default false. */
+  readonly limitsOverload?: boolean;
   /** Called when {@link UpstreamHttpPool.health} changes. */
   readonly healthChanged?: () => void;
   /** The file descriptor budget, which the whole peer shares. Default: the file descriptor limit is not checked. */
@@ -71,6 +78,8 @@ const limitMessages = {
     'The queue of an upstream HTTP server has reached queueMax, so requests are rejected; raise connectionsMax or add servers',
   'soft-limit-held':
     'Upstream HTTP server accepts no further connections, so requests wait in a queue; raise its connection limit, or set connectionsMax below it',
+  'overload-limited':
+    'Upstream HTTP server is overloaded and its clients leave before the response, so requests wait in a queue; add servers, or see http.overload.enabled',
   'tunnels-full':
     'Upstream HTTP server has reached the limit of WebSocket connections, so upgrades are rejected; add servers or worker processes',
 } as const;
@@ -103,6 +112,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   protected aliveAtMs = -Infinity;
   readonly #connectionsMax: number;
   readonly #queue: UpstreamQueue<UpstreamExchange>;
+  readonly #overload: OverloadQueue<UpstreamExchange> | undefined;
   readonly #ejection: Ejection;
   readonly #check: HttpHealth | undefined;
   readonly #timeoutsOf: TimeoutsOf<UpstreamHttpConfig['timeouts']> | undefined;
@@ -119,6 +129,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     } else if (verdict === 'unjudged') this.#ejection.unjudged(admission);
     else if (check === undefined) this.#ejection.failed(admission, nowMs, verdict);
     else check.failed(admission, verdict, nowMs, witnessOf(exchange));
+    this.#overload?.ended(exchange, outcomeOf(exchange, outcome, status), performance.now());
   };
   #nowMs = performance.now();
   #isReachable = true;
@@ -129,6 +140,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     this.#connectionsMax = options.config.connectionsMax ?? httpLimits.upstreamConnectionsMax;
     this.#limitWarning = new LimitWarning(options.log, () => this.#nowMs);
     this.#queue = new UpstreamQueue(options.config.queueMax);
+    this.#overload = options.limitsOverload === true ? this.#createOverloadQueue() : undefined;
     this.#ejection = new Ejection(options.config.ejection, reportEjection(options), this.#nowMs);
     this.#check = options.health && new HttpHealth(options.health, this.#ejection);
     this.#timeoutsOf = timeoutsByRoot(options.contextRoots ?? [], options.config.timeouts);
@@ -164,9 +176,15 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     return this.#queue.length;
   }
 
+  /** The concurrency limit that overload has caused, and the requests that wait for it. */
+  get limit(): HttpLimit | undefined {
+    return this.#overload;
+  }
+
   /** The number of active exchanges and tunnels, plus the waiting requests. */
   get exchanges(): number {
-    return this.#all().reduce((sum, { exchanges }) => sum + exchanges, this.#queue.length);
+    const waiting = this.#queue.length + (this.#overload?.waiting ?? 0);
+    return this.#all().reduce((sum, { exchanges }) => sum + exchanges, waiting);
   }
 
   /** The number of request body bytes that wait to be sent to the server. */
@@ -182,9 +200,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
    * - `broken` for any other failure
    */
   serve(request: RequestHead, envelope: Envelope, response: ResponseReceiver): RequestReceiver {
-    const mustStay =
-      envelope.isLastAttempt === true ||
-      (this.#ejection.cause === 'status' && this.#staysDespiteStatus(request, envelope));
+    const mustStay = this.#mustStay(request, envelope);
     const admission = this.isStopped ? undefined : this.#ejection.admit(this.#nowMs, mustStay);
     if (admission === undefined) {
       this.count('turned-away');
@@ -193,7 +209,11 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     }
     const exchange = new UpstreamExchange(request, envelope, response, admission, this.#judge);
     if (this.#timeoutsOf !== undefined) exchange.timeouts = this.#timeoutsOf(request.target);
-    this.dispatch(exchange);
+    const overload = this.#overload;
+    const nowMs = (exchange.sentAtMs = performance.now());
+    if (overload === undefined || overload.size === Infinity || isLongLived(request))
+      this.dispatch(exchange);
+    else overload.admit(exchange, nowMs);
     return exchange;
   }
 
@@ -207,6 +227,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   async stop(): Promise<void> {
     this.isStopped = true;
     clearInterval(this.#sweeper);
+    for (const held of this.#overload?.all() ?? []) held.giveUp('refused');
     for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
       next.giveUp('refused');
     }
@@ -362,6 +383,13 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     }
   }
 
+  #mustStay(request: RequestHead, envelope: Envelope): boolean {
+    return (
+      envelope.isLastAttempt === true ||
+      (this.#ejection.cause === 'status' && this.#staysDespiteStatus(request, envelope))
+    );
+  }
+
   /**
    * Returns whether a request goes to this server although a status has ejected it. The server is still running, so the
    * calls and connections of a routing key are still there, and a failover of single requests would split them.
@@ -380,6 +408,44 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     this.isProbing = false;
     if (connection === undefined) this.dispatch(exchange);
     else connection.begin(exchange);
+  }
+
+  #createOverloadQueue(): OverloadQueue<UpstreamExchange> {
+    const { config, counters } = this.options;
+    const { queueMs, responseMs } = config.timeouts;
+    return new OverloadQueue<UpstreamExchange>({
+      // Without the limit, this many requests could be at the server or wait for a connection.
+      queueMax: config.queueMax + this.#connectionsMax,
+      waitMsMax: Math.max(queueMs, responseMs * concurrencyLimits.waitShare),
+      send: (exchange) => {
+        exchange.sentAtMs = performance.now();
+        if (this.isStopped) exchange.giveUp('refused');
+        else this.dispatch(exchange);
+      },
+      reject: (exchange, reason) => {
+        const { reason: routedBy } = exchange.envelope;
+        const isFree = routedBy === 'fallback' || isFreeChoice(routedBy);
+        counters.count('http_overload_rejections', isFree ? 'all-full' : 'owner-full');
+        this.count(reason);
+        try {
+          exchange.giveUp(reason === 'queue-full' ? 'limit' : 'timeout');
+        } catch (error) {
+          this.defect(error);
+        }
+      },
+      changed: (change) => {
+        if (change === 'began') this.limitReached('overload-limited', this.#overload!.size);
+        else this.count(change === 'calm' ? 'overload-ended' : 'overload-lifted');
+      },
+    });
+  }
+
+  /** Lets the requests that wait for an overloaded server fail over once it is ejected, as new requests do. */
+  #failOverHeld(): void {
+    if (this.#overload === undefined || !this.#ejection.isEjected) return;
+    for (const held of this.#overload.all()) {
+      if (!this.#mustStay(held.request, held.envelope)) held.giveUp('refused');
+    }
   }
 
   #createProbe(): UpstreamHttpProbe | undefined {
@@ -403,6 +469,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     this.#nowMs = performance.now();
     this.#probe?.sweep(this.#nowMs);
     this.sweepQueue();
+    this.#failOverHeld();
+    this.#overload?.sweep(this.#nowMs);
     for (const connection of this.#all()) connection.sweep();
     // Connections outside this pool may have freed file descriptors.
     this.fill();
@@ -413,9 +481,21 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
  * Returns the address of the client of a failed request. An upgrade request is no evidence, because after a deployment
  * every stale browser tab may ask for a WebSocket path that the server drops.
  */
-function witnessOf({ request, asksForTunnel }: UpstreamExchange): string | undefined {
-  if (asksForTunnel) return undefined;
-  // A client can forge the start of the list, but a proxy has written its last two entries or the only one.
-  const addresses = request.headers.get('x-forwarded-for')?.split(',');
-  return addresses?.slice(-2).join();
+function witnessOf(exchange: UpstreamExchange): string | undefined {
+  return exchange.asksForTunnel ? undefined : exchange.client;
+}
+
+/** Returns whether the client decides how long a request lasts: a WebSocket, an event stream or a large upload. */
+function isLongLived(request: RequestHead): boolean {
+  const { framing, method } = request;
+  if (framing.kind === 'length' && framing.bytes > httpLimits.replayBytesMax) return true;
+  // Most gRPC calls are short, and only their response time tells them from streams.
+  return method !== 'POST' && asksForConnection(request);
+}
+
+/** Returns what the end of a request, or the start of its response, shows about the load of the server. */
+function outcomeOf(exchange: UpstreamExchange, verdict: Verdict, status: number): Outcome {
+  if (!exchange.wasSent || !exchange.isRequestComplete || exchange.asksForTunnel) return 'failed';
+  if (status > 0) return status < 500 ? 'served' : 'failed';
+  return exchange.isCancelled || verdict === 'silent' ? 'abandoned' : 'failed';
 }

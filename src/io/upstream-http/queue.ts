@@ -45,6 +45,16 @@ export class UpstreamQueue<T extends Waiting> {
     return this.#length;
   }
 
+  /** The time at which the newest item was queued. */
+  get newestSinceMs(): number {
+    return this.#last?.sinceMs ?? -Infinity;
+  }
+
+  /** Yields the items, oldest first. */
+  *items(): Generator<T> {
+    for (let entry = this.#first; entry !== undefined; entry = entry.behind) yield entry.item;
+  }
+
   /**
    * Appends an item. Returns false if the queue is full.
    * @param extraPlaces the number of items that may wait in addition to the capacity
@@ -80,6 +90,14 @@ export class UpstreamQueue<T extends Waiting> {
   /** Removes and returns the oldest item if it was queued at or before `thanMs`. */
   shiftOlder(thanMs: number): T | undefined {
     return this.#first === undefined || this.#first.sinceMs > thanMs ? undefined : this.shift();
+  }
+
+  /** Moves the items that were queued at or before `thanMs` to another queue, in which they keep their times. */
+  moveOlder(thanMs: number, to: UpstreamQueue<T>): void {
+    for (let first; (first = this.#first) !== undefined && first.sinceMs <= thanMs;) {
+      this.remove(first);
+      to.push(first.item, first.sinceMs);
+    }
   }
 
   /** Unlinks an entry, unless it has already left the queue. */

@@ -1,0 +1,127 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Core } from '../../src/core/core.ts';
+import { HeaderBlock } from '../../src/http/index.ts';
+import { RetryBudget } from '../../src/http-proxy/retry.ts';
+import { HttpWindows } from '../../src/overload/http-windows.ts';
+import type { ServeHttp } from '../../src/http-proxy/exchange/ports.ts';
+import { Clock } from '../../src/testing/clock.ts';
+import { seededRandom } from '../../src/testing/seeded-random.ts';
+import { WebEntry } from '../../src/testing/web-entry.ts';
+import { httpClient, httpRequest, journeyOf, roomRules } from '../support/http-journeys.ts';
+import { clusterView } from '../support/pipeline-parts.ts';
+
+/** Returns the response time of a request that reaches a server at this time. */
+type Server = (atMs: number, random: () => number) => number;
+
+/** A server that handles one request at a time, with random service times. */
+function limitedTo(perSecond: number): Server {
+  let freeAtMs = 0;
+  return (atMs, random) => {
+    freeAtMs = Math.max(freeAtMs, atMs) + ((0.5 + random()) * 1_000) / perSecond;
+    return freeAtMs - atMs;
+  };
+}
+
+interface Load {
+  readonly peers?: number;
+  readonly seconds?: number;
+  readonly server: (instance: string) => Server;
+  readonly perSecond: (atMs: number) => number;
+  readonly target?: (random: () => number) => string;
+}
+
+interface Result {
+  readonly atMs: number;
+  readonly target: string;
+  status?: number;
+  tookMs?: number;
+  instance?: string | undefined;
+}
+
+/** Sends Poisson traffic through the exchanges and pipelines of several peers to three instances. */
+function run({ peers = 3, seconds = 30, server, perSecond, target }: Load): Result[] {
+  const clock = new Clock();
+  const random = seededRandom(1);
+  const startMs = clock.now();
+  const now = (): number => clock.now() - startMs;
+  const view = clusterView('a', { a: 'ready', b: 'ready', c: 'ready' });
+  const servers = new Map(['a', 'b', 'c'].map((name) => [name, server(name)]));
+  const ignore = (): void => undefined;
+  const serve: ServeHttp = (instance, _head, _envelope, response) => {
+    const headers = HeaderBlock.of([['Server', instance]]);
+    const end = (): void => {
+      clock.after(servers.get(instance)!(now(), random), () => {
+        response.head({ status: 200, reason: 'OK', headers, framing: { kind: 'none' } });
+        response.end([]);
+      });
+    };
+    return { end, data: ignore, reset: ignore, pause: ignore, resume: ignore };
+  };
+  const routing = { affinityKeys: ['room'] };
+  const entries = Array.from({ length: peers }, () => {
+    const windows = new HttpWindows(now, () => view);
+    const { pipeline, counters } = journeyOf({ view, windows, routing, rules: roomRules });
+    const forListeners = { pipeline, serve, retries: new RetryBudget(0) };
+    return new WebEntry({
+      http: { forListeners },
+      world: { counters, clock: { now, unixMs: now } },
+    } as unknown as Core);
+  });
+  const results: Result[] = [];
+  const arrive = (): void => {
+    const result: Result = { atMs: now(), target: target?.(random) ?? '/' };
+    results.push(result);
+    entries[Math.floor(random() * peers)]!.enter({
+      request: httpRequest(result.target),
+      body: Buffer.alloc(0),
+      remote: httpClient,
+      answered: (page) => {
+        result.status = page?.status ?? 0;
+        result.tookMs = now() - result.atMs;
+        result.instance = page?.headers.find(([name]) => name === 'Server')?.[1];
+      },
+    });
+    if (now() < seconds * 1_000)
+      clock.after((-Math.log(1 - random()) * 1_000) / perSecond(now()), arrive);
+  };
+  arrive();
+  clock.run(seconds * 1_000 + 300_000);
+  return results;
+}
+
+const isRejected = ({ status }: Result): boolean => status === 503;
+const isTimely = ({ status, tookMs = Infinity }: Result, limitMs = 1_000): boolean =>
+  status === 200 && tookMs < limitMs;
+const after = (results: Result[], seconds: number): Result[] =>
+  results.filter(({ atMs }) => atMs >= seconds * 1_000);
+
+describe('HTTP steering', () => {
+  for (const [peers, limitMs] of [
+    [3, 1_000],
+    [50, 3_000],
+  ] as const) {
+    it(`gives a slow instance fewer new sessions, ${peers} peers`, () => {
+      const server = (name: string): Server => limitedTo(name === 'b' ? 40 : 200);
+      const results = run({ peers, server, perSecond: () => 300 });
+      const settled = after(results, 15);
+      const late = settled.filter((it) => !isTimely(it, limitMs)).length;
+      assert.equal(results.filter(isRejected).length, 0);
+      assert.ok(late <= settled.length * 0.02, `${late} of ${settled.length} were late`);
+    });
+  }
+
+  it('moves neither sessions nor routing keys', () => {
+    const targets = ['/;jsessionid=0123456789abcdef', '/?room=1', ...Array<string>(18).fill('/')];
+    const target = (random: () => number): string => targets[Math.floor(random() * 20)]!;
+    const server = (name: string): Server => limitedTo(name === 'b' ? 200 : 20);
+    const results = run({ seconds: 10, server, perSecond: () => 200, target });
+    const [session = [], keyed = []] = targets
+      .slice(0, 2)
+      .map((one) => results.filter((it) => it.target === one));
+    assert.ok(!results.some(isRejected));
+    for (const bound of [session, keyed]) {
+      assert.equal(new Set(bound.flatMap(({ instance }) => instance ?? [])).size, 1);
+    }
+  });
+});
