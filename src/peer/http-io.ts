@@ -223,6 +223,7 @@ export class HttpIo implements HttpServers {
     const createPoolAt = (port: number): UpstreamHttpPool =>
       this.#createPool({ ...config, port }, instance);
     const checks = { health, healthChanged, hasAlternative, createPoolAt };
-    return createUpstreamHttp({ ...options, ...checks, contextRoots });
+    const limitsOverload = peer.http.overload.enabled;
+    return createUpstreamHttp({ ...options, ...checks, contextRoots, limitsOverload });
   }
 }
