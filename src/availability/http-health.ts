@@ -184,7 +184,7 @@ export class HttpHealth {
     return this.#unconfirmed !== undefined && this.#ejection.isFailing && this.#hasLasted(nowMs);
   }
 
-  /** A short series of statuses indicates overload, which the instance's window handles without an ejection. */
+  /** A short series of statuses indicates a moment of overload, which an ejection would only pass on to other servers. */
   #hasLasted(nowMs: number): boolean {
     const lastedMs = nowMs - (this.#failingSinceMs ?? nowMs);
     return this.#unconfirmed !== 'status' || lastedMs >= healthLimits.rejectingMsMin;

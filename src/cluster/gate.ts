@@ -15,7 +15,7 @@ export interface Gate {
   /** Whether the instance has lately rejected every session, as one does that is shutting down. */
   readonly isRejectingAll: boolean;
   /** Whether the excess may still be a burst, so that a session without room waits for it and is not rejected. */
-  readonly isBurst?: boolean;
+  readonly isBurst?: true;
 }
 
 export const openGate: Gate = {

@@ -125,7 +125,7 @@ export class Core extends ClusterNode {
         shedding: {
           rejectionOf: (request, arrival) => options.shedding?.rejectionOf(request, arrival),
           dropsStale: () => false,
-          freshUntilMs: () => Infinity,
+          confirmationDueMs: () => Infinity,
         },
       },
       http: {

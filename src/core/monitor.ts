@@ -166,13 +166,15 @@ export class Monitor {
     this.#trafficStates.update(this.#traffic.report(nowMs), this.#throttled(), poolOf, unixMs);
   }
 
-  /** A SIP window has a size only while its server is late. It is full only for moments, which a report would miss. */
+  /** A window has a size only while its server is late or overloaded. It is full only for moments, which a report would miss. */
   #throttled(): string[] {
-    return [...this.#node.world.counters.windows].flatMap(([protocol, read]) =>
-      read()
-        .filter(({ size, waiting }) => (protocol === 'sip' ? size < Infinity : waiting >= size))
-        .map(({ instance }) => instance),
-    );
+    const { world, view } = this.#node;
+    const sip = [...world.counters.windows.values()].flatMap((read) => read());
+    const http = [...view().instances.keys()].map((instance) => ({
+      instance,
+      size: world.httpServers.poolOf(instance)?.limit?.size ?? Infinity,
+    }));
+    return [...sip, ...http].filter(({ size }) => size < Infinity).map(({ instance }) => instance);
   }
 
   #watchStates(): void {

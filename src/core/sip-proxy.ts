@@ -105,6 +105,7 @@ export class SipProxy implements ApplicationOutlet {
       clock,
       notify: (peer, message) => node.messenger.notify(peer, message),
       isCongested: () => sockets.load.isCongested,
+      ownLagMs: () => sockets.load.waitMs,
       isEnabled: () => config.sip.overload.windows,
       statuses: (instance) =>
         poolHealth(config, node.view().instances.get(instance)?.pool).statuses,
@@ -119,6 +120,7 @@ export class SipProxy implements ApplicationOutlet {
       retryAfterSeconds: sip.overload.retryAfterSeconds,
       load: sockets.load,
       isAlone: () => this.pipeline?.directory.isAlone !== false,
+      isMajorityOverloaded: () => node.overload.readiness.isMajorityOverloaded,
       now: clock.now,
     });
     this.options = {

@@ -87,8 +87,10 @@ export class Backlog implements OwnLoad {
     const nowMs = this.#now();
     const readUpToMs = this.#readUpToMs;
     this.#detectStall(nowMs);
-    const busyMs = nowMs - readUpToMs.datagrams - (idleMs - this.#readIdleMs);
-    if (busyMs > this.#targetMs) this.#wasLate(nowMs);
+    const waitMs = nowMs - readUpToMs.datagrams;
+    const busyMs = waitMs - (idleMs - this.#readIdleMs);
+    if (waitMs > this.#targetMs && busyMs > waitMs * ownLoadLimits.busyShareMin)
+      this.#wasLate(nowMs);
     readUpToMs.streams = beganMs;
     if (hasUnreadDatagrams && readUpToMs.datagrams !== Infinity) return;
     readUpToMs.datagrams = beganMs;

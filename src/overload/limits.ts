@@ -87,6 +87,8 @@ export const ownLoadLimits = {
    * the time in which rejections must empty the queue.
    */
   targetShare: 0.6,
+  /** A turn is late only if the process has had work for this share of the wait. */
+  busyShareMin: 0.5,
   /** A UDP client retransmits its request after T1 (RFC 3261 section 17.1.1.1). */
   staleMs: 500,
   /**

@@ -21,11 +21,11 @@ export class OverloadReadiness {
   /** Whether this process announces overload in its gossip tags. */
   isAnnounced = false;
   isUnready = false;
+  isMajorityOverloaded = false;
   readonly #peer: string;
   #holdMs: number = ownLoadLimits.holdMsMin;
   #heldUntilMs = -Infinity;
   #isPeerOverloaded = false;
-  #isMajorityOverloaded = false;
   /** The earliest time at which the peer may fail its readiness check. */
   #readyUntilMs = -Infinity;
 
@@ -40,7 +40,7 @@ export class OverloadReadiness {
       workers.length > 0 && 2 * workers.filter((it) => it.isOverloaded).length >= workers.length;
     const wasOverloaded = this.#isPeerOverloaded;
     this.#isPeerOverloaded = isOverloaded(peers.get(this.#peer));
-    this.#isMajorityOverloaded = 2 * [...peers.values()].filter(isOverloaded).length > peers.size;
+    this.isMajorityOverloaded = 2 * [...peers.values()].filter(isOverloaded).length > peers.size;
     if (!wasOverloaded && this.#isPeerOverloaded) this.#stayReady(nowMs + ownLoadLimits.gossipMs);
   }
 
@@ -51,7 +51,7 @@ export class OverloadReadiness {
       const isRelapse = nowMs - this.#heldUntilMs < relapseMs;
       this.#holdMs = isRelapse ? Math.min(2 * this.#holdMs, holdMsMax) : holdMsMin;
     }
-    if (this.#isMajorityOverloaded) {
+    if (this.isMajorityOverloaded) {
       // The announcements expire one by one after a cluster-wide overload. The last peer must not become unready then.
       this.#holdMs = holdMsMin;
       this.#heldUntilMs = Math.min(this.#heldUntilMs, nowMs + holdMsMin);

@@ -24,6 +24,7 @@ export interface Sharing {
   /** Whether this peer is the coordinator, and is fit to do that job. */
   readonly isCoordinator: () => boolean;
   readonly peerCount: () => number;
+  readonly ownLagMs?: (() => number) | undefined;
   /** Reports to the coordinator, which may be this peer, that the instance is late. */
   readonly reportLate: (usualMs: number) => void;
   readonly reportTurnedAway: (count: number) => void;
@@ -34,7 +35,7 @@ const { gateIntervalMs, gateRefreshMs, gateLifeMs } = windowLimits;
 
 /** One instance's window at one peer, with that peer's part in sharing it. */
 export class SharedWindow {
-  readonly window = new Window();
+  readonly window: Window;
   readonly #sharing: Sharing;
   readonly #timer: Timer;
   #gate = openGate;
@@ -49,6 +50,7 @@ export class SharedWindow {
   readonly #released = { count: 0, atMs: 0 };
 
   constructor(sharing: Sharing) {
+    this.window = new Window(sharing.ownLagMs);
     this.#sharing = sharing;
     this.#timer = new Timer(sharing.clock, () => this.#tick());
   }

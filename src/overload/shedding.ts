@@ -13,6 +13,7 @@ export interface SheddingOptions {
   readonly load: OwnLoad;
   /** Whether this peer is the only one, so that no retransmission can enter the cluster elsewhere. */
   readonly isAlone: () => boolean;
+  readonly isMajorityOverloaded: () => boolean;
   readonly now: () => number;
 }
 
@@ -29,7 +30,7 @@ export class Shedding {
   readonly #options: SheddingOptions;
   readonly #emergencies: TokenBucket;
   readonly #spareEmergencies = new SharedRateLimiter(admissionLimits.spareEmergenciesPerSecond);
-  /** A direct-mapped table of the hashes of the requests that were dropped during congestion. */
+  /** A direct-mapped table of the hashes of the requests that were dropped as stale. */
   #dropped: Int32Array | undefined;
 
   constructor(options: SheddingOptions) {
@@ -52,10 +53,15 @@ export class Shedding {
     return { ...overloaded, headers: [['Retry-After', String(retryAfterSeconds + spread)]] };
   }
 
-  /** Returns the earliest time at which a UDP client may retransmit the request that is being read now. */
-  freshUntilMs(): number {
-    const { load, now } = this.#options;
-    return now() - load.waitMs + ownLoadLimits.staleMs;
+  /**
+   * Returns the time until which the directory must confirm the rejection of the INVITE that is being read now. From then
+   * on, its client may retransmit it to another peer.
+   *
+   * @returns undefined if most peers are overloaded. They would not respond in time, and the queries would add to their load.
+   */
+  confirmationDueMs(): number | undefined {
+    const { load, now, isMajorityOverloaded } = this.#options;
+    return isMajorityOverloaded() ? undefined : now() - load.waitMs + ownLoadLimits.staleMs;
   }
 
   #admitsEmergency(address: string, nowMs: number): boolean {
@@ -70,7 +76,7 @@ export class Shedding {
     const { load, isAlone } = this.#options;
     if (!message.isRequest || !load.isStale(queue) || !isExpendable(message)) return false;
     // After a single pause, a lone peer gains nothing by waiting for the retransmission.
-    if (!load.isCongested) return !isAlone();
+    if (!load.isCongested && isAlone()) return false;
     const hash = hashOf(message);
     (this.#dropped ??= new Int32Array(slotMask + 1))[hash & slotMask] = hash;
     return true;

@@ -33,6 +33,7 @@ const none: readonly string[] = [];
 /** The unanswered requests at one instance. */
 export class Window {
   readonly usual = new UsualDelay();
+  readonly #ownLagMs: () => number;
   /** A ring buffer of send times, indexed by ticket. It grows on demand. */
   #sentAtMs = new Float64Array(16);
   #oldest = 0;
@@ -55,7 +56,7 @@ export class Window {
   #lastingUntilMs = -Infinity;
   /** The send time of the request that was cleared last. */
   #clearedSentAtMs = -Infinity;
-  /** The latest request that entered a tight window with at most one request ahead of it. */
+  /** A request that entered a tight window with at most one request ahead of it, and so tests the limit. */
   #unqueuedTicket = -1;
   #isLimitedElsewhere = false;
   /** The queueing delay that a tight window aims at. */
@@ -66,6 +67,11 @@ export class Window {
   #pausedUntilMs = -Infinity;
   readonly #recentKeys: string[] = [];
   #hotKeys: readonly string[] | undefined = none;
+
+  /** @param ownLagMs returns for how long a response may have waited for this process to read it */
+  constructor(ownLagMs: () => number = () => 0) {
+    this.#ownLagMs = ownLagMs;
+  }
 
   /** The number of requests without a response. */
   waiting(nowMs: number): number {
@@ -95,7 +101,7 @@ export class Window {
       fullness: isPaused ? Math.max(filled, fullness.full) : filled,
       hotKeys: isPaused ? none : (this.#hotKeys ??= hotAmong(this.#recentKeys)),
       isRejectingAll: isPaused,
-      isBurst: nowMs >= this.#lastingUntilMs,
+      ...(nowMs >= this.#lastingUntilMs && { isBurst: true }),
     };
   }
 
@@ -114,7 +120,8 @@ export class Window {
   sent(nowMs: number): number {
     if (this.#next - this.#oldest === this.#sentAtMs.length) this.#makeRoom();
     this.#sentAtMs[this.#next % this.#sentAtMs.length] = nowMs;
-    if (nowMs < this.#tightUntilMs && this.#isDrained) this.#unqueuedTicket = this.#next;
+    const isTest = nowMs < this.#tightUntilMs && !this.isWaiting(this.#unqueuedTicket);
+    if (isTest && this.#isDrained) this.#unqueuedTicket = this.#next;
     return this.#next++;
   }
 
@@ -141,7 +148,7 @@ export class Window {
 
   /** Records the first response to a request, of any status. */
   responded(ticket: number, sentAtMs: number, nowMs: number, kind: ResponseKind): void {
-    const delayMs = nowMs - sentAtMs;
+    const delayMs = this.#atInstanceMs(nowMs - sentAtMs);
     const { usual } = this;
     const isLimited = nowMs < this.#tightUntilMs || this.#isLimitedElsewhere;
     const isLate = usual.isExceededBy(delayMs, kind.isPrompt);
@@ -226,19 +233,19 @@ export class Window {
   #judgeLimit(ticket: number, delayMs: number, nowMs: number, kind: ResponseKind): void {
     this.#decay(nowMs);
     this.#served++;
-    if (delayMs <= this.usual.targetMs + burstMs) {
+    const { targetMs } = this.usual;
+    if (delayMs <= targetMs + burstMs)
       this.#excess.limitedMs = Math.min(this.#excess.limitedMs, nowMs);
-    } else if (ticket === this.#unqueuedTicket && !kind.isPrompt) {
-      // The one request ahead can have taken half of the time.
+    // The one request ahead can have taken half of the time.
+    if (ticket === this.#unqueuedTicket && !kind.isPrompt && delayMs > targetMs)
       this.#worked(delayMs / 2, nowMs);
-    }
   }
 
   /** Records a delay that was no queueing. If that explains why the instance seemed late, the window opens. */
   #worked(delayMs: number, nowMs: number): void {
     const beforeMs = this.usual.targetMs;
     this.usual.overtaken(delayMs);
-    if (this.usual.targetMs <= beforeMs + burstMs || nowMs < this.#lastingUntilMs) return;
+    if (this.usual.targetMs <= beforeMs + queueMs || nowMs < this.#lastingUntilMs) return;
     this.#tightUntilMs = this.#excess.lastMs = -Infinity;
   }
 
@@ -283,7 +290,12 @@ export class Window {
 
   #oldestAgeMs(nowMs: number): number {
     if (this.#oldest === this.#next) return 0;
-    return nowMs - this.#sentAtMs[this.#oldest % this.#sentAtMs.length]!;
+    return this.#atInstanceMs(nowMs - this.#sentAtMs[this.#oldest % this.#sentAtMs.length]!);
+  }
+
+  /** Returns the part of a delay for which the instance is certainly to blame, and not a pause of this process. */
+  #atInstanceMs(delayMs: number): number {
+    return delayMs <= queueMs ? delayMs : Math.max(queueMs, delayMs - this.#ownLagMs());
   }
 
   #decay(nowMs: number): void {

@@ -59,6 +59,8 @@ export interface InstanceWindowOptions {
   readonly notify: (peer: string, message: WindowGate | WindowReport) => void;
   /** Whether this peer reads its messages late, so that it would misjudge the reports of other peers. */
   readonly isCongested: () => boolean;
+  /** Returns for how long the message that is read now may have waited for this peer. */
+  readonly ownLagMs?: () => number;
   /** The value of `sip.overload.windows`. */
   readonly isEnabled: () => boolean;
   /** Returns the statuses with which an instance's server says that it accepts no new sessions. */
@@ -123,9 +125,11 @@ export class InstanceWindows {
 
   /** Whether a request without room should wait: the excess may be a burst, or other requests are its cause. */
   mayWait(request: SipRequest, located: Located): boolean {
+    const precedence = precedenceOf(request);
+    // An overloaded peer rejects new sessions anyway, and would only add to its load by keeping them.
+    if (this.#options.isCongested()) return precedence === 'urgent';
     const gate = this.#gateOf(located.instance ?? '');
     if (gate.isBurst === true || gate.size === Infinity) return true;
-    const precedence = precedenceOf(request);
     const isBystander = precedenceAt(gate, precedence, keyOf(located)) !== precedence;
     return isBystander || precedence === 'urgent';
   }
@@ -335,11 +339,13 @@ export class InstanceWindows {
     const shared = new SharedWindow({
       clock,
       isCoordinator: () => coordinatorOf(instance, view()) === view().self && !isCongested(),
+      ownLagMs: this.#options.ownLagMs,
       peerCount: () => peersOf(view()).length,
       reportLate: (usualMs) => this.#report(instance, { type: 'late', usualMs }),
       reportTurnedAway: (count) => this.#report(instance, { type: 'turned-away', count }),
-      broadcast: (own) => {
-        const gate = view().level < featureLevels.admissionQueue ? { ...own, isBurst: false } : own;
+      broadcast: ({ isBurst, ...older }) => {
+        const isKnown = isBurst === true && view().level >= featureLevels.admissionQueue;
+        const gate = isKnown ? { ...older, isBurst } : older;
         const others = peersOf(view()).filter((peer) => peer !== view().self);
         for (const peer of others) notify(peer, { kind: 'window-gate', instance, gate });
       },

@@ -109,7 +109,8 @@ export class Decider {
 
   decide(request: SipRequest): SipDecision {
     const { lookedUp, recognised } = request;
-    if (lookedUp?.verdict !== undefined) return lookedUp.verdict;
+    if (lookedUp?.rejection === 'stale') return { kind: 'drop', reason: 'stale' };
+    if (lookedUp?.rejection !== undefined) return { kind: 'answer', answer: lookedUp.rejection };
     const queried =
       lookedUp?.queried && this.#routeByQuery(request, lookedUp.transaction, lookedUp.queried);
     if (queried !== undefined) return queried;
@@ -148,7 +149,10 @@ export class Decider {
     const answer = this.#directory.rejectionOf(message, transaction);
     if (answer !== undefined) return { kind: 'answer', answer };
     const rejection = isNew(request) ? shedding?.rejectionOf(message, arrival) : undefined;
-    return rejection && this.#reject(request, transaction, rejection, shedding?.freshUntilMs());
+    if (rejection === undefined) return undefined;
+    const dueMs = shedding?.confirmationDueMs();
+    if (dueMs === undefined) return { kind: 'answer', answer: rejection };
+    return this.#reject(request, transaction, rejection, dueMs);
   }
 
   /** Routes a request whose transaction this peer does not know, after querying other peers if they might know it. */
@@ -237,11 +241,8 @@ export class Decider {
             queried: { known, proposal: undefined },
           };
           if (known !== undefined) return decideAgain({ ...request, lookedUp });
-          const verdict: Verdict =
-            isCertain && this.#options.now() < untilMs
-              ? { kind: 'answer', answer }
-              : { kind: 'drop', reason: 'stale' };
-          decideAgain({ ...request, lookedUp: { ...lookedUp, verdict } });
+          const rejection = isCertain && this.#options.now() < untilMs ? answer : 'stale';
+          decideAgain({ ...request, lookedUp: { ...lookedUp, rejection } });
         }),
     };
   }

@@ -1,9 +1,8 @@
-import type { Assignment, Edits, SipMessage } from '../sip/index.ts';
+import type { Assignment, Edits, Rejection, SipMessage } from '../sip/index.ts';
 import type { Arrival, SipNames } from './arrival.ts';
 import type { Located } from '../routing/locate.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import { recognise, type Recognised } from './recognise.ts';
-import type { Verdict } from './stage.ts';
 import type { Trunk } from './trunks/trunks.ts';
 
 /**
@@ -87,8 +86,8 @@ export interface LookupResults {
   readonly holder?: string | undefined;
   /** Whether the routing key is in use at its silent instance; undefined until that has been looked up. */
   readonly isInUse?: boolean;
-  /** The end of a request that this peer wanted to reject, unless `queried` names the instance that has it. */
-  readonly verdict?: Verdict;
+  /** Set once the directory has been asked to confirm a rejection. `stale` means that it has not done so in time. */
+  readonly rejection?: Rejection | 'stale';
 }
 
 /** The result of querying other peers about a transaction. */

@@ -9,11 +9,12 @@ import { PipelinePeer } from '../support/pipeline-peer.ts';
 const view = clusterView('a', { a: 'ready', b: 'ready' });
 const sos = 'urn:service:sos.fire';
 
-function peerWith(load: OwnLoad, isAlone = false): PipelinePeer {
+function peerWith(load: OwnLoad, isAlone = false, isMajority = false): PipelinePeer {
   const shedding = new Shedding({
     retryAfterSeconds: 5,
     load,
     isAlone: () => isAlone,
+    isMajorityOverloaded: () => isMajority,
     now: () => 1_000,
   });
   return new PipelinePeer('a', view, { shedding });
@@ -37,6 +38,13 @@ describe('an overloaded peer', () => {
     peer.hear({});
     peer.letAnswersArrive();
     assert.deepEqual([peer.answered.length, peer.counters.get('sip_drops', 'stale')], [0, 1]);
+  });
+
+  it('rejects a call without a query if most peers are overloaded', () => {
+    const load = { isOverloaded: true, isCongested: true, waitMs: 600, isStale: () => false };
+    const peer = peerWith(load, false, true);
+    peer.hear({});
+    assert.equal(peer.answered[0]?.message.status, 503);
   });
 
   it('spreads the Retry-After of REGISTERs', () => {

@@ -49,8 +49,8 @@ function offer({ perSecond, workMs = 0, ringMs, rejectsAboveMs = Infinity }: Loa
 }
 
 /** Returns a window whose instance responded once and has left several requests unanswered at 1,000 ms. */
-function stalled(): Window {
-  const window = new Window();
+function stalled(ownLagMs = 0): Window {
+  const window = new Window(() => ownLagMs);
   window.responded(window.sent(0), 0, 100, { isInitial: true, isPrompt: true });
   for (let count = 0; count < windowLimits.evidenceMin; count++) window.sent(100);
   return window;
@@ -80,6 +80,13 @@ describe('Window', () => {
       }
     });
   }
+
+  it('does not blame the instance for responses that its own peer has not read yet', () => {
+    assert.deepEqual(
+      [0, 800].map((ownLagMs) => stalled(ownLagMs).isLate(1_000)),
+      [true, false],
+    );
+  });
 
   it('admits a bounded number of urgent requests to a full window', () => {
     const window = stalled();

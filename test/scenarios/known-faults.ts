@@ -25,11 +25,6 @@ const knownFaults: readonly KnownFault[] = [
     message:
       /for INVITE 5xx at none|line of INVITE .* has (status 503|attempts 0|instance undefined)/u,
   },
-  {
-    name: 'overload control collapses behind a per-packet sprayer',
-    applies: (row, scenario) => isSprayed(row) && scenario === 'hot-key',
-    message: /with other routing keys were rejected|^the percentage of other calls/u,
-  },
 ];
 
 const seen = new Set<KnownFault>();

@@ -65,7 +65,7 @@ function run({ peers = 3, seconds = 30, server, perSecond, target }: Load): Resu
     const forListeners = { pipeline, serve, retries: new RetryBudget(0) };
     return new WebEntry({
       http: { forListeners },
-      world: { counters, clock: { now, unixMs: now } },
+      world: { counters, clock: { now, unixMs: now, schedule: () => () => undefined } },
     } as unknown as Core);
   });
   const results: Result[] = [];

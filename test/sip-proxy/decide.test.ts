@@ -411,7 +411,7 @@ describe('Refusal of what is new', () => {
     const shedding = {
       rejectionOf: () => refusal,
       dropsStale: () => false,
-      freshUntilMs: () => Infinity,
+      confirmationDueMs: () => Infinity,
     };
     const peer = new PipelinePeer('a', clusterView('a', three), { shedding });
     return { peer, turn: (isOn) => (refusal = isOn ? busy : undefined) };

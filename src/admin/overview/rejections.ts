@@ -7,6 +7,7 @@ import { namesText } from './words.ts';
 
 const morePeers =
   'Add CPU time, worker processes or peers. "sip.overload.eventLoopDelayMs: 0" turns this protection off.';
+const moreWebServers = 'Add servers. "http.overload.enabled: false" turns this protection off.';
 
 const texts: Readonly<
   Record<Protection, readonly [subject: string, result: string, advice: string]>
@@ -21,6 +22,16 @@ const texts: Readonly<
     'rejected call',
     'got no second attempt, because the other servers have been rejecting such calls too',
     'Check the carrier or service behind the servers. "sip.failover.budget: false" retries every call.',
+  ],
+  'http-queue': [
+    'HTTP request',
+    'got 503 or 504 after waiting for an overloaded server',
+    moreWebServers,
+  ],
+  'http-session-queue': [
+    'HTTP request',
+    "got 503 or 504 after waiting for a session's own overloaded server",
+    moreWebServers,
   ],
   'http-peer': ['HTTP request', 'got 503, because the peer itself was overloaded', morePeers],
 };

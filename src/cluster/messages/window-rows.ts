@@ -24,7 +24,7 @@ export const windowGate: Row<WindowGate> = {
       fullness: Number(fullness),
       hotKeys: [...(keyDigest.match(/.{4}/g) ?? [])],
       isRejectingAll: (Number(flags) & 1) !== 0,
-      ...((Number(flags) & 2) !== 0 && { isBurst: true }),
+      ...((Number(flags) & 2) !== 0 && { isBurst: true as const }),
     };
     return { kind: 'window-gate', instance, gate };
   },

@@ -6,6 +6,8 @@ const protectionCounters = {
   'sip-window': ['sip_refusals', 'window-full'],
   'sip-peer': ['sip_refusals', 'overload'],
   'sip-retries': ['sip_retries_withheld', 'budget'],
+  'http-queue': ['http_overload_rejections', 'all-full'],
+  'http-session-queue': ['http_overload_rejections', 'owner-full'],
   'http-peer': ['peer_overload', 'http-rejected'],
 } as const;
 

@@ -73,7 +73,7 @@ export class ResolvConfFile implements SystemDns {
   readonly #now: () => number;
   readonly #path: string;
   #known: ResolvConf = { servers: getServers(), search: [], ndots: 1 };
-  #freshUntilMs = -Infinity;
+  #confirmationDueMs = -Infinity;
 
   /** @param now returns monotonic time in ms */
   constructor(now: () => number = systemClock.now, path = '/etc/resolv.conf') {
@@ -83,8 +83,8 @@ export class ResolvConfFile implements SystemDns {
 
   get current(): ResolvConf {
     const nowMs = this.#now();
-    if (nowMs < this.#freshUntilMs) return this.#known;
-    this.#freshUntilMs = nowMs + resolvConfLimits.refreshMs;
+    if (nowMs < this.#confirmationDueMs) return this.#known;
+    this.#confirmationDueMs = nowMs + resolvConfLimits.refreshMs;
     const read = this.#read();
     // Keep the previous configuration if the file is missing or empty, as it can be while it is rewritten.
     if (read !== undefined && read.servers.length > 0) this.#known = read;

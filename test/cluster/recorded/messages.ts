@@ -189,6 +189,14 @@ export const notifications: readonly (readonly [Notification, hex: string])[] = 
     '0a0d520b0a047134313112030a0162',
   ],
   [
+    {
+      kind: 'window-gate',
+      instance,
+      gate: { size: 1, fullness: 4, hotKeys: [], isRejectingAll: false, isBurst: true },
+    },
+    '0a0d520b0a047134323112030a0162',
+  ],
+  [
     { kind: 'window-report', instance, event: { type: 'late', usualMs: 0 } },
     '0a0e520c0a05716c302d3112030a0162',
   ],

@@ -71,6 +71,27 @@ describe('servers that can serve every call', () => {
     });
   }
 
+  it('appear in the overview only when the overload lasts and calls are rejected', () => {
+    const site = new LoadedSite({ ...remote, callsPerSecond: 10 });
+    const rejections = () =>
+      site.site.cluster.running.reduce(
+        (sum, { core }) =>
+          sum +
+          (core.monitor.report({ hasHistory: false, hasEvents: false }).rejections?.[
+            'sip-window'
+          ] ?? 0),
+        0,
+      );
+    site.offerCalls(3, 10_000);
+    site.run(4_000);
+    assert.equal(rejections(), 0);
+    site.run(20_000);
+    assert.ok(rejections() > 100);
+    assert.equal(rejections(), site.count('sip_refusals', 'window-full'));
+    site.run(120_000);
+    assert.equal(rejections(), 0);
+  });
+
   it('get every call at once with `sip.overload.windows: false`', () => {
     const site = new LoadedSite({ ...remote, config: { sip: { overload: { windows: false } } } });
     site.offerCalls(0.1, 2_000);
