@@ -56,15 +56,16 @@ export const forwardingLimits = {
   forksMax: 8,
 } as const;
 
-/** Limits of the retries of calls that an instance has rejected. One retry costs one token. */
+/** Limits of the retries of calls that an instance has rejected. A retry that is rejected too costs one token. */
 export const retryLimits = {
-  tokensMax: 10,
-  /** The tokens that a retry earns if it succeeds. Retries therefore go on while one in five helps. */
+  /** The tokens that time and ordinary calls provide: one in each `tokenMs`, and `tokensPerCall` for an accepted call. */
+  spareTokens: 3,
+  tokenMs: 5_000,
+  tokensPerCall: 0.05,
+  /** The tokens that a retry earns if it succeeds. Retries therefore go on while one in six helps. */
   tokensPerSuccess: 5,
-  /** The tokens that any other accepted call earns. */
-  tokensPerCall: 0.1,
-  /** The time in which one token returns by itself. */
-  tokenMs: 2_000,
+  /** The most tokens that successful retries can save up. */
+  tokensMax: 30,
   /** An instance counts as working for this long after it has accepted a call. */
   workingMs: 10_000,
   /** The time for which calls to a callee are not retried after two working instances have rejected one. */

@@ -106,6 +106,17 @@ describe('the cluster overview', () => {
     assert.match(textOf(overview), /^p2 +DOWN 1\d s /mu);
   });
 
+  it('names the protection that has rejected requests, and its switch', async () => {
+    const simulation = start();
+    for (const name of ['p1', 'p3']) simulation.peer(name).load.isOverloaded = true;
+    traffic(simulation, 10);
+    for (const name of ['p1', 'p3']) simulation.peer(name).load.isOverloaded = false;
+    const { problems } = await look(simulation, 'p2');
+    const found = problems.find(({ text }) => text.includes('the peer itself was overloaded'));
+    assert.match(found!.text, /^in the last 2 min, \d+ SIP requests at p1 and p3 got 503/u);
+    assert.match(found!.advice!, /sip\.overload\.eventLoopDelayMs: 0/u);
+  });
+
   it('names a server that is slow', async () => {
     const simulation = start();
     const agent = simulation.servers.agentOf('p3');

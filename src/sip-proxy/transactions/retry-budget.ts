@@ -2,7 +2,7 @@ import { BoundedCache } from '../../base/bounded-cache.ts';
 import { calleeIn, type SipMessage } from '../../sip/index.ts';
 import { retryLimits } from '../limits.ts';
 
-const { tokensMax, tokensPerCall, tokensPerSuccess, calleeMs } = retryLimits;
+const { spareTokens, tokensMax, tokensPerCall, tokensPerSuccess, calleeMs } = retryLimits;
 
 /** The reason for which a rejected call is not offered to another instance. */
 export type WithheldRetry = 'callee' | 'budget';
@@ -18,12 +18,12 @@ export interface RejectedCall {
 
 /**
  * Decides whether a rejected call is worth another attempt. A 503 may mean that this server is full, or that a carrier
- * behind all servers is. One response does not show which, so the budget follows the results: each retry costs a token,
- * and a retry that succeeds earns several. Retries that help are therefore unlimited, and futile ones soon stop.
+ * behind all servers is. One response does not show which, so the budget follows the results: a retry that fails
+ * costs a token, and one that succeeds earns several. Retries that help are therefore unlimited, and futile ones soon stop.
  */
 export class RetryBudget {
-  #tokens: number = tokensMax;
-  #takenAtMs = -Infinity;
+  #tokens: number = spareTokens;
+  #refilledAtMs = -Infinity;
   /** The time at which each instance last accepted a call. */
   readonly #acceptedAtMs = new BoundedCache<number>(retryLimits.remembered);
   /** The callees that two working servers have rejected, and the time until which that counts. */
@@ -32,7 +32,8 @@ export class RetryBudget {
 
   /** Records that an instance has accepted a call, which includes any final response of the callee. */
   accepted(instance: string, response: SipMessage, isRetry: boolean, nowMs: number): void {
-    this.#tokens = Math.min(tokensMax, this.#tokens + (isRetry ? tokensPerSuccess : tokensPerCall));
+    if (isRetry) this.#earn(tokensPerSuccess, tokensMax);
+    else this.#earn(tokensPerCall, spareTokens);
     this.#acceptedAtMs.set(instance, nowMs);
     if (nowMs >= this.#lastCalleeUntilMs) return;
     const callee = calleeIn(response.text);
@@ -40,8 +41,13 @@ export class RetryBudget {
       this.#calleesUntilMs.set(callee, -Infinity);
   }
 
-  /** Takes a token for a retry, or returns why the caller gets the rejection. */
-  take(
+  /** Records that a retry was rejected too. Retries that ran at the same time can leave a small debt. */
+  failed(): void {
+    this.#tokens = Math.max(-spareTokens, this.#tokens - 1);
+  }
+
+  /** Returns why the caller gets a rejection, or undefined if the call may be retried. */
+  check(
     { callee, rejectedBy, isServerBusy }: RejectedCall,
     nowMs: number,
   ): WithheldRetry | undefined {
@@ -54,14 +60,12 @@ export class RetryBudget {
         return 'callee';
       }
     }
-    // Tokens also return with time, because a peer whose every call is rejected first would otherwise earn none.
-    this.#tokens = Math.min(
-      tokensMax,
-      this.#tokens + (nowMs - this.#takenAtMs) / retryLimits.tokenMs,
-    );
-    this.#takenAtMs = nowMs;
-    if (this.#tokens < 1) return 'budget';
-    this.#tokens--;
-    return undefined;
+    this.#earn((nowMs - this.#refilledAtMs) / retryLimits.tokenMs, spareTokens);
+    this.#refilledAtMs = nowMs;
+    return this.#tokens < 1 ? 'budget' : undefined;
+  }
+
+  #earn(tokens: number, upTo: number): void {
+    this.#tokens = Math.max(this.#tokens, Math.min(upTo, this.#tokens + tokens));
   }
 }

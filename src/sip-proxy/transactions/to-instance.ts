@@ -143,9 +143,11 @@ class InstanceDestination implements Destination {
     const { status } = response;
     if (this.#isSettled || !this.#failover.budget || status === 100) return;
     this.#isSettled = true;
-    if (this.failoverStatuses.includes(status)) return;
     const { retries, options } = this.#tools;
-    retries.accepted(this.#instance, response, this.id !== '', options.now());
+    const isRetry = this.id !== '';
+    if (!this.failoverStatuses.includes(status))
+      retries.accepted(this.#instance, response, isRetry, options.now());
+    else if (isRetry) retries.failed();
   }
 
   /** Some healthy servers send no 100 Trying, so only the health check can tell that a server hangs. */
@@ -191,7 +193,7 @@ class InstanceDestination implements Destination {
     if (!this.#failover.budget || isEmergencyCall(message)) return true;
     const { retries, options } = this.#tools;
     const isServerBusy = rejection.header('retry-after') !== undefined;
-    const reason = retries.take(
+    const reason = retries.check(
       { callee: calleeIn(message.text), rejectedBy, isServerBusy },
       options.now(),
     );

@@ -185,6 +185,14 @@ describe('a server that is at its limit of calls', () => {
   }
 });
 
+it('retries every call of a server that suddenly rejects all, although the other one is slow to ring', () => {
+  const site = new LoadedSite({ ...remote, peers: 1 });
+  site.setServers({ behaviour: () => ({ delayMs: 2_000, ringMs: 0 }) });
+  site.setServers({ behaviour: () => ({ rejection: 503, rejectionHeaders: [], delayMs: 200 }) }, 1);
+  site.offerCalls(0.4, 4_000);
+  assertAllServed(site);
+});
+
 describe('a server that freezes at low traffic', () => {
   function freezeDuringCalls(layout: Layout, rules?: ReturnType<typeof rulesByCallee>) {
     const site = new LoadedSite(layout, rules);
