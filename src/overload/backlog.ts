@@ -12,7 +12,7 @@ export interface OwnLoad {
   readonly isCongested: boolean;
   /** An upper bound for the time that the datagram which is read now has waited. */
   readonly waitMs: number;
-  /** Whether a UDP request that is read from this queue now may have waited until its client retransmitted it. */
+  /** Whether this process is behind, and a UDP request from this queue may have waited until its client retransmitted it. */
   isStale(queue: InputQueue): boolean;
 }
 
@@ -63,8 +63,11 @@ export class Backlog implements OwnLoad {
   }
 
   isStale(queue: InputQueue): boolean {
+    const nowMs = this.#now();
+    // After the pause of an idle process, the retransmission might only meet the next pause.
+    if (nowMs - this.#late.lastMs > ownLoadLimits.congestedMs) return false;
     const factor = this.isCongested ? ownLoadLimits.congestedStaleFactor : 1;
-    return this.#now() - this.#readUpToMs[queue] > factor * this.#staleMs;
+    return nowMs - this.#readUpToMs[queue] > factor * this.#staleMs;
   }
 
   /**

@@ -49,6 +49,7 @@ describe('the backlog of a process', () => {
     for (let round = 0; round < 100; round++) {
       loop.nowMs += 600;
       loop.idleMs += 600;
+      assert.equal(loop.backlog.isStale('datagrams'), false);
       loop.turns(1, 2, true);
       loop.turns(1, 1);
     }

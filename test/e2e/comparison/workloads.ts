@@ -22,8 +22,11 @@ export interface Workload extends Omit<Pool, 'servers'>, Load {
   readonly check: (t: TestContext, sailring: Run, reference: Run) => void;
 }
 
-/** An overload lasts from `fromMs` to `toMs`, and its goodput is counted from `settledMs`. */
-const overload = { fromMs: 6_000, settledMs: 21_000, toMs: 41_000 };
+/**
+ * An overload lasts from `fromMs` to `toMs`, and its goodput is counted from `settledMs`. The first HTTP client gives up
+ * after 10 s, and the servers then need another 10 s for the requests that they already have.
+ */
+const overload = { fromMs: 6_000, settledMs: 30_000, toMs: 46_000 };
 
 /**
  * The share by which Sailring's goodput may fall short under overload. The reference is given the servers' capacity,
