@@ -57,11 +57,14 @@ export class AdmissionQueue {
     this.#timer.stop();
   }
 
+  /** Whether a request has waited for so long that its caller has probably given up. */
+  hasExpired({ queuedSinceMs }: SipRequest): boolean {
+    return queuedSinceMs !== undefined && this.#options.now() - queuedSinceMs >= waitMsMax;
+  }
+
   /** Whether a request that has found no room may wait, or wait on. */
   accepts(request: SipRequest, located: Located): boolean {
-    const { windows, now } = this.#options;
-    const isLate = now() - (request.heldSinceMs ?? Infinity) >= waitMsMax;
-    return !isLate && windows?.mayWait(request, located) === true;
+    return !this.hasExpired(request) && this.#options.windows?.mayWait(request, located) === true;
   }
 
   /** Adds a request. Returns false if the queue has no room for its source. */
@@ -70,12 +73,12 @@ export class AdmissionQueue {
     const name = nameOf(request);
     if (this.#waiting.has(name)) return true;
     const room = this.#quota.reserve(chargedAddress(request), request.message.bytes.length);
-    if (request.heldSinceMs === undefined || room === undefined)
+    if (request.queuedSinceMs === undefined || room === undefined)
       counters.count('sip_admission_queue', room === undefined ? 'full' : 'waited');
     if (room === undefined) return false;
-    const { heldSinceMs = now() } = request;
+    const { queuedSinceMs = now() } = request;
     const size = windows?.sizeOf(located.instance ?? '') ?? Infinity;
-    const copy = { ...detached(request), heldSinceMs, lookedUp: undefined };
+    const copy = { ...detached(request), queuedSinceMs, lookedUp: undefined };
     this.#waiting.set(name, { request: copy, located, size, room });
     this.#timer.noLaterThan(now() + retryMs);
     return true;
@@ -100,16 +103,17 @@ export class AdmissionQueue {
 
   /** Routes those requests again that now have room or must be rejected. The others go to the end of the queue. */
   #retry(windows: PipelineWindows): void {
-    const released = new Map<string, number>();
+    const released = new Map<string | undefined, number>();
     let left = Math.min(retriesMax, this.#waiting.size);
     for (const [name, waiting] of this.#waiting) {
       if (left-- === 0) break;
       const { request, located, size, room } = waiting;
       this.#waiting.delete(name);
-      const instance = windows.place(request, located)?.instance ?? '';
+      const instance = this.hasExpired(request)
+        ? undefined
+        : windows.place(request, located)?.instance;
       const count = released.get(instance) ?? 0;
-      const hasRoom = instance !== '' && count < size * releasedShare;
-      if (!hasRoom && this.accepts(request, located)) {
+      if (instance === undefined ? this.accepts(request, located) : count >= size * releasedShare) {
         this.#waiting.set(name, waiting);
         continue;
       }

@@ -155,7 +155,7 @@ export class InstanceWindows {
    * @returns whether it is a retransmission whose original is still queued at a late instance
    */
   sent(
-    request: Pick<SipRequest, 'message' | 'attempt' | 'heldSinceMs'>,
+    request: Pick<SipRequest, 'message' | 'attempt' | 'queuedSinceMs'>,
     instance: string,
     located: Located,
   ): boolean {
@@ -168,7 +168,7 @@ export class InstanceWindows {
     if (sent === undefined) return this.#isQueued(this.#find(id)!);
     sent.attempt = attempt;
     const { shared, atMs } = sent;
-    if (isInitial && request.heldSinceMs !== undefined) shared.released(atMs);
+    if (isInitial && request.queuedSinceMs !== undefined) shared.released(atMs);
     if (!shared.isShared(atMs) && !shared.window.isLate(atMs)) return false;
     const key = isInitial ? competingKeyOf(message, located) : undefined;
     if (shared.mustReport(atMs)) {
@@ -375,8 +375,8 @@ export function windowFull({ method, callId, cseqNumber }: SipMessage): Rejectio
 }
 
 /** A session that has waited gives way to new ones, whose callers are more likely to be still there (adaptive LIFO). */
-function afterWaiting({ heldSinceMs }: SipRequest, precedence: Precedence): Precedence {
-  return heldSinceMs !== undefined && precedence === 'normal' ? 'background' : precedence;
+function afterWaiting({ queuedSinceMs }: SipRequest, precedence: Precedence): Precedence {
+  return queuedSinceMs !== undefined && precedence === 'normal' ? 'background' : precedence;
 }
 
 function isChallenge(status: number): boolean {

@@ -197,6 +197,7 @@ export class Decider {
   /** Routes a request to an instance whose overload window has room for it. */
   #admit(wanted: Located, request: SipRequest, transaction: string): SipDecision {
     const { windows } = this.#options;
+    if (this.#queue.hasExpired(request)) return this.#turnAway(wanted, request, transaction);
     const located = windows === undefined ? wanted : windows.place(request, wanted);
     if (located === undefined) return this.#turnAway(wanted, request, transaction);
     return located.instance === undefined || this.#isCertain(request, located)
@@ -209,13 +210,13 @@ export class Decider {
    * that another peer has admitted, so the directory is queried first.
    */
   #turnAway(located: Located, request: SipRequest, transaction: string): SipDecision {
-    const { message, lookedUp, heldSinceMs } = request;
+    const { message, lookedUp, queuedSinceMs } = request;
     const mayWait = this.#queue.accepts(request, located);
     const hasQueried = lookedUp?.queried !== undefined || lookedUp?.isCallUnknown === true;
     if (mayWait && !hasQueried && mayHaveCopies(request) && !this.#directory.isAlone) {
       return this.#ask(request, transaction, undefined);
     }
-    if (heldSinceMs === undefined) this.#options.windows?.turnedAway(located);
+    if (queuedSinceMs === undefined) this.#options.windows?.turnedAway(located);
     if (mayWait && this.#queue.add(request, located)) return queued;
     return this.#reject(request, transaction, windowFull(message));
   }
@@ -354,11 +355,11 @@ export class Decider {
    * Whether the chosen instance can be used without querying the transaction directory. That is the case if every peer
    * would choose this instance, or if the directory has already been queried.
    */
-  #isCertain({ message, lookedUp, heldSinceMs }: SipRequest, located: Located): boolean {
+  #isCertain({ message, lookedUp, queuedSinceMs }: SipRequest, located: Located): boolean {
     const { reason, disputedUntilMs, instance = '' } = located;
     if (followsAnother(message)) return true;
     // While the request was waiting, another peer may have rejected or delivered a retransmission of it.
-    if (heldSinceMs !== undefined && !this.#directory.isAlone) return false;
+    if (queuedSinceMs !== undefined && !this.#directory.isAlone) return false;
     // Even if no instance has the call, the call may have just ended. The transaction directory then still knows where
     // its last requests went.
     if (isFreeChoice(reason) || lookedUp?.isCallUnknown === true) return false;

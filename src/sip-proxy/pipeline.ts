@@ -207,6 +207,7 @@ export class Pipeline {
       attempt: '',
       lookedUp: undefined,
       heldSinceMs: undefined,
+      queuedSinceMs: undefined,
     };
   }
 

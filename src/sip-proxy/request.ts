@@ -35,8 +35,10 @@ export interface SipRequest extends RequestContext {
    * not waited for any.
    */
   readonly lookedUp?: LookupResults | undefined;
-  /** The time at which the request was first held for an unreachable or busy instance; undefined if it never was. */
+  /** The time at which the request was first held for an unreachable instance; undefined if it never was. */
   readonly heldSinceMs?: number | undefined;
+  /** The time at which the request first entered the admission queue; undefined if it never did. */
+  readonly queuedSinceMs?: number | undefined;
   /** The replacement for a Route header that names an instance which is out of service. */
   readonly readdress?: Readdress;
 }

@@ -66,7 +66,7 @@ export function trackSpillOver(
 ): void {
   const { windows, counters, view } = options;
   counters.count('sip_failovers', 'window-full');
-  if (request.heldSinceMs === undefined) windows?.turnedAway(located);
+  if (request.queuedSinceMs === undefined) windows?.turnedAway(located);
   const announce = (): void =>
     otherPeers.moved(request.message, transaction, { instance, keyDigest: located.keyDigest });
   if (peersOf(view()).length > transactionLimits.broadcastPeersMax) announce();

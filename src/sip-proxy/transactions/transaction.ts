@@ -58,6 +58,7 @@ const ofOneCopy = {
   recognised: undefined,
   lookedUp: undefined,
   heldSinceMs: undefined,
+  queuedSinceMs: undefined,
 };
 
 /** The state of one forwarded request. Times are in ms on the pipeline's clock. */
