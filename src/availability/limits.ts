@@ -18,6 +18,8 @@ export const healthLimits = {
   statusesInRowMax: 5,
   /** A server rejects a call by itself within this time in ms. A later rejection has come from the callee. */
   ownRejectionMsMax: 100,
+  /** The weight of such a rejection in a series. A server whose database has failed rejects every call in this way too. */
+  passedOnWeight: 0.25,
   /** The series must also be less probable than this, given the share of calls that the server has lately rejected. */
   seriesProbabilityMax: 1e-6,
   /** The number of callees that one series remembers. Further ones all count as different. */

@@ -34,8 +34,8 @@ export type HealthWatcher = (health: Health, cause: HealthCause | undefined) => 
  * the silence lasts. Any message from the server clears a transport error or silence.
  *
  * A status in `health.statuses` makes the server `avoided` if it is the response to a probe, or if the server has
- * stopped accepting sessions altogether. That lasts until a probe succeeds. A server that rejects only some callees,
- * or passes on their failures, stays up.
+ * stopped accepting sessions altogether. That lasts until a probe succeeds. A server that rejects only some callees
+ * stays up.
  *
  * Only {@link tick} reads the time, so that a message costs no clock call. Times are monotonic, in ms.
  */
@@ -138,10 +138,11 @@ export class ServerHealth {
    * Records a final response to an initial request. In-dialog requests do not count, because a server that rejects new
    * calls still serves them.
    *
-   * @param callee the URI in To, or undefined if the server has tried the callee, and so is working
+   * @param callee the URI in To
+   * @param isPassedOn whether the server seems to have tried the callee
    */
-  answered(status: number, callee: string | undefined): void {
-    if (callee === undefined || !this.#rules.statuses.includes(status)) {
+  answered(status: number, callee: string, isPassedOn = false): void {
+    if (!this.#rules.statuses.includes(status)) {
       // A server may authenticate a request before it rejects it, so a challenge proves nothing.
       if (status === 401 || status === 407) return;
       const ended = this.#statusPauseMs === 0 && this.#health === 'up' ? this.#statuses : 0;
@@ -156,7 +157,7 @@ export class ServerHealth {
     }
     this.#needsProbe = true;
     if (this.#statuses === 0) this.#firstStatusAtMs = this.#nowMs;
-    if (!this.#callees.has(callee)) this.#statuses++;
+    if (!this.#callees.has(callee)) this.#statuses += isPassedOn ? healthLimits.passedOnWeight : 1;
     if (this.#callees.size < healthLimits.calleesRemembered) this.#callees.add(callee);
     if (this.#nowMs - this.#firstStatusAtMs < healthLimits.rejectingMsMin) return;
     if (this.#statuses <= healthLimits.statusesInRowMax || this.#health !== 'up') return;

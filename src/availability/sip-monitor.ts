@@ -60,6 +60,8 @@ const healthMessages = {
  */
 const continuing = /^CSeq[ \t]*:[ \t]*\d+[ \t]+(?:BYE|CANCEL|PRACK|UPDATE|INFO)[ \t]*$/im;
 
+const registering = /^CSeq[ \t]*:[ \t]*\d+[ \t]+REGISTER[ \t]*$/im;
+
 /** The code of the error for an ICMP Port Unreachable or a reset connection attempt. */
 const closedPort = 'ECONNREFUSED';
 
@@ -188,7 +190,8 @@ export class SipMonitor {
     if (continuing.test(text)) return false;
     // The request to which this responds is at least as old as the latest one.
     const isSlow = this.#options.now() - this.#requestedAtMs > healthLimits.ownRejectionMsMax;
-    this.#health.answered(status, isSlow || isCalleeFailure(text) ? undefined : calleeIn(text));
+    const isPassedOn = (isSlow || isCalleeFailure(text)) && !registering.test(text);
+    this.#health.answered(status, calleeIn(text), isPassedOn);
     return false;
   }
 

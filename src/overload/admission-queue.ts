@@ -84,18 +84,21 @@ export class AdmissionQueue {
     return true;
   }
 
-  /** Handles a retransmission or the CANCEL of a waiting request. Returns false for any other request. */
+  /** Handles a request of a waiting transaction. Returns false if that request is still to be routed. */
   absorbs(request: SipRequest): boolean {
     if (this.#waiting.size === 0) return false;
+    const { message, arrival } = request;
     const name = nameOf(request);
     const waiting = this.#waiting.get(name);
-    if (waiting?.request.arrival.address !== request.arrival.address) return false;
-    if (request.message.method !== 'CANCEL') {
+    if (waiting?.request.arrival.address !== arrival.address) return false;
+    if (message.method === waiting.request.message.method) {
       this.#options.counters.count('sip_drops', 'still-queued');
       return true;
     }
     this.#waiting.delete(name);
     this.#quota.release(waiting.room);
+    // A CANCEL or ACK follows a response (RFC 3261 section 9.1), so another peer has probably delivered a retransmission.
+    if (message.method !== 'CANCEL' || arrival.transport === 'UDP') return false;
     this.#host.reject(request, cancelAccepted);
     this.#host.reject(waiting.request, terminated);
     return true;

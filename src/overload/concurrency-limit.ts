@@ -98,6 +98,8 @@ export class ConcurrencyLimit {
       if (!isServed) return;
       this.#round = newRound(nowMs);
       this.#delayMs = nowMs - sentAtMs;
+      // After a pause, a server with ample capacity must not have to earn its throughput back round by round.
+      if (this.#delayMs <= this.#lateMs && !this.#hasGrown) this.#grow(1);
       return;
     }
     // A client that leaves early may have waited at the peer, so it shows nothing about the server.

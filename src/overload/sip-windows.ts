@@ -125,6 +125,7 @@ export class InstanceWindows {
 
   /** Whether a request without room should wait: the excess may be a burst, or other requests are its cause. */
   mayWait(request: SipRequest, located: Located): boolean {
+    if (this.#options.view().level < featureLevels.admissionQueue) return false;
     const precedence = precedenceOf(request);
     // An overloaded peer rejects new sessions anyway, and would only add to its load by keeping them.
     if (this.#options.isCongested()) return precedence === 'urgent';

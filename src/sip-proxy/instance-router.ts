@@ -89,6 +89,8 @@ export class InstanceRouter {
     const decision = this.#decider.decide(request);
     if (decision.kind === 'pending') return decision.wait(this.#routeAgain);
     if (decision.kind !== 'route') return this.#reject(request, decision);
+    if (isOvertaken(request, decision))
+      return this.#reject(request, { kind: 'drop', reason: 'stale' });
     if (request.message.method === 'CANCEL') return this.#cancel(request, decision);
     if (request.message.method !== 'INVITE') return this.#deliver(request, decision);
 
@@ -190,4 +192,12 @@ export class InstanceRouter {
     if (mustHold) this.#held.hold(request);
     else this.#tools.reject(request, verdict);
   }
+}
+
+/**
+ * Whether another peer has delivered a retransmission while a request was in the admission queue. The server may have
+ * forgotten that transaction by now (RFC 3261 timer I), and would take the old copy for a new call.
+ */
+function isOvertaken({ queuedSinceMs, arrival }: SipRequest, { known }: SipRoute): boolean {
+  return queuedSinceMs !== undefined && known !== undefined && arrival.transport === 'UDP';
 }

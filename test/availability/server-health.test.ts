@@ -175,15 +175,23 @@ describe('The health of a SIP server that takes nothing new', () => {
     assert.deepEqual(server.changes, ['avoided status']);
   });
 
-  it('stays up if it rejects only one callee, or passes on the failures of its callees', () => {
-    for (const callee of ['sip:300@example.com', undefined]) {
-      const server = new Watched();
-      server.pass(60_000, () => {
-        server.health.heard();
-        server.health.answered(503, callee);
-      });
-      assert.deepEqual(server.changes, []);
+  it('stays up if it rejects only one callee', () => {
+    const server = new Watched();
+    server.pass(60_000, () => {
+      server.health.heard();
+      server.health.answered(503, 'sip:300@example.com');
+    });
+    assert.deepEqual(server.changes, []);
+  });
+
+  it('needs a longer series if it seems to pass on the failures of its callees', () => {
+    const server = new Watched();
+    let count = 0;
+    while (server.changes.length === 0 && count < 100) {
+      server.health.answered(503, `sip:${count++}@example.com`, true);
+      server.pass(healthLimits.tickMs, () => server.health.heard());
     }
+    assert.equal(count, healthLimits.statusesInRowMax / healthLimits.passedOnWeight + 1);
   });
 
   it('stays up during a series that is usual for it', () => {

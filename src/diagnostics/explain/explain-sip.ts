@@ -135,7 +135,8 @@ async function run(
   pipeline.receive(message.bytes, arrival);
   await ports.settle();
   const [cause = 'unfinished'] = counters.entries().get('sip_drops')?.keys() ?? [];
-  const outcome = ports.outcome ?? { kind: 'drop', cause };
+  const isQueued = counters.get('sip_admission_queue', 'waited') > 0;
+  const outcome = ports.outcome ?? { kind: 'drop', cause: isQueued ? 'queued' : cause };
   const traced = { outcome, digest: ports.digest, keys, queried: ports.queried };
   return { ...traced, outcome: widenRoundRobin(traced, options.view()), overloaded };
 }

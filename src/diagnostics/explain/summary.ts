@@ -49,6 +49,7 @@ export function fateOf(outcome: Outcome): string {
     case 'answer':
       return `is answered by the peer itself: ${`${outcome.status} ${outcome.reason}`.trim()}`;
     case 'drop':
+      if (outcome.cause === 'queued') return 'waits at the peer for room';
       return `is dropped: ${dropReasons[outcome.cause] ?? `sip_drops counts it under "${outcome.cause}"`}`;
   }
 }

@@ -24,21 +24,21 @@ export interface RejectedCall {
 export class RetryBudget {
   #tokens: number = spareTokens;
   #refilledAtMs = -Infinity;
-  /** The time at which each instance last accepted a call. */
-  readonly #acceptedAtMs = new BoundedCache<number>(retryLimits.remembered);
+  /** The last call that each instance has accepted. Its To header is parsed only after a rejection. */
+  readonly #accepted = new BoundedCache<{ atMs: number; text: string }>(retryLimits.remembered);
+  /** The time at which a call to each callee was last accepted. It is recorded only while calls are being rejected. */
+  readonly #reachedAtMs = new BoundedCache<number>(retryLimits.remembered);
   /** The callees that two working servers have rejected, and the time until which that counts. */
   readonly #calleesUntilMs = new BoundedCache<number>(retryLimits.remembered);
-  #lastCalleeUntilMs = -Infinity;
+  #rejectedAtMs = -Infinity;
 
   /** Records that an instance has accepted a call, which includes any final response of the callee. */
   accepted(instance: string, response: SipMessage, isRetry: boolean, nowMs: number): void {
     if (isRetry) this.#earn(tokensPerSuccess, tokensMax);
     else this.#earn(tokensPerCall, spareTokens);
-    this.#acceptedAtMs.set(instance, nowMs);
-    if (nowMs >= this.#lastCalleeUntilMs) return;
-    const callee = calleeIn(response.text);
-    if (this.#calleesUntilMs.peek(callee) !== undefined)
-      this.#calleesUntilMs.set(callee, -Infinity);
+    this.#accepted.set(instance, { atMs: nowMs, text: response.text });
+    if (nowMs - this.#rejectedAtMs < calleeMs)
+      this.#reachedAtMs.set(calleeIn(response.text), nowMs);
   }
 
   /** Records that a retry was rejected too. Retries that ran at the same time can leave a small debt. */
@@ -47,22 +47,25 @@ export class RetryBudget {
   }
 
   /** Returns why the caller gets a rejection, or undefined if the call may be retried. */
-  check(
-    { callee, rejectedBy, isServerBusy }: RejectedCall,
-    nowMs: number,
-  ): WithheldRetry | undefined {
-    const isWorking = (instance: string): boolean =>
-      nowMs - (this.#acceptedAtMs.peek(instance) ?? -Infinity) < retryLimits.workingMs;
-    if (!isServerBusy && isWorking(rejectedBy.at(-1)!)) {
-      if (nowMs < (this.#calleesUntilMs.peek(callee) ?? -Infinity)) return 'callee';
-      if (rejectedBy.filter(isWorking).length > 1) {
-        this.#calleesUntilMs.set(callee, (this.#lastCalleeUntilMs = nowMs + calleeMs));
-        return 'callee';
-      }
-    }
+  check(call: RejectedCall, nowMs: number): WithheldRetry | undefined {
+    this.#rejectedAtMs = nowMs;
+    if (!call.isServerBusy && this.#blamesCallee(call, nowMs)) return 'callee';
     this.#earn((nowMs - this.#refilledAtMs) / retryLimits.tokenMs, spareTokens);
     this.#refilledAtMs = nowMs;
     return this.#tokens < 1 ? 'budget' : undefined;
+  }
+
+  #blamesCallee({ callee, rejectedBy }: RejectedCall, nowMs: number): boolean {
+    const isRecent = (atMs = -Infinity): boolean => nowMs - atMs < retryLimits.workingMs;
+    const working = rejectedBy.filter((instance) => isRecent(this.#accepted.peek(instance)?.atMs));
+    const hasReached = (instance: string): boolean =>
+      calleeIn(this.#accepted.peek(instance)!.text) === callee;
+    if (isRecent(this.#reachedAtMs.peek(callee)) || working.some(hasReached)) return false;
+    if (working.length > 1) this.#calleesUntilMs.set(callee, nowMs + calleeMs);
+    return (
+      working.includes(rejectedBy.at(-1)!) &&
+      nowMs < (this.#calleesUntilMs.peek(callee) ?? -Infinity)
+    );
   }
 
   #earn(tokens: number, upTo: number): void {

@@ -41,6 +41,31 @@ describe('servers that can serve every call', () => {
     }
   }
 
+  it('get the CANCEL of a call that also waits at another peer, and no late copy of its INVITE', () => {
+    const site = new LoadedSite({ ...remote, spread: 'random' });
+    site.setServers({ behaviour: () => ({}) });
+    const [cancelled, late] = [new Set<string>(), [] as string[]];
+    for (const server of site.site.servers.values()) {
+      server.admits = (message) => {
+        const callId = message.first('call-id');
+        if (message.method === 'ACK') cancelled.add(callId);
+        if (message.method === 'INVITE' && cancelled.has(callId)) late.push(callId);
+        return true;
+      };
+    }
+    site.offerCalls(0.1, 2_000);
+    site.run(2_000);
+    site.offerCalls(4, 1_500);
+    site.run(1_500);
+    for (const { call } of site.attempts) call.cancel();
+    site.finish();
+    const ringing = [...site.site.servers.values()].flatMap(({ received }) =>
+      received.filter(({ state }) => state === 'ringing'),
+    );
+    assert.ok(site.count('sip_admission_queue', 'waited') > 100);
+    assert.deepEqual([ringing.length, late.length], [0, 0]);
+  });
+
   it('get a burst of registrations', () => {
     const site = new LoadedSite(remote);
     site.offerCalls(0.1, 8_000);
@@ -183,6 +208,17 @@ describe('a server that is at its limit of calls', () => {
       assert.ok(site.count('sip_failovers', 'rejected') > 50);
     });
   }
+});
+
+it('tries the third server for a hotline while two are at their limit', () => {
+  const site = new LoadedSite({ ...remote, remoteServers: 3 });
+  const isFull = () => Math.floor(site.nowMs / 1_000) % 2 === 1;
+  site.setServers(
+    { behaviour: () => (isFull() ? { rejection: 503, rejectionHeaders: [] } : { ringMs: 0 }) },
+    2,
+  );
+  site.offerCalls(0.2, 10_000, 'sip:hotline@example.com');
+  assertAllServed(site);
 });
 
 it('retries every call of a server that suddenly rejects all, although the other one is slow to ring', () => {
