@@ -1,4 +1,4 @@
-import { concurrencyLimits as limits } from './http-limits.ts';
+import { concurrencyLimits as limits, wastedWorkLimits } from './http-limits.ts';
 import type { Overload } from './wasted-work.ts';
 
 /** The requests that were sent since the limit got its present size. */
@@ -30,6 +30,7 @@ export class ConcurrencyLimit {
   readonly #silenceMs: number;
   readonly #beganAtMs: number;
   readonly #lateMs: number;
+  readonly #unqueuedMs: number;
   readonly #uselessMs: number;
   #size: number;
   #targetMs: number;
@@ -51,6 +52,7 @@ export class ConcurrencyLimit {
     this.patienceMs = this.#delayMs = patienceMs;
     this.#size = this.#smallest = Math.max(1, servedPerMs * patienceMs * limits.smallestShare);
     this.#lateMs = lateMs;
+    this.#unqueuedMs = lateMs - wastedWorkLimits.toleranceMs;
     this.#uselessMs = Math.max(lateMs, patienceMs * limits.uselessShare);
     this.#targetMs = Math.min(this.#uselessMs, lateMs + patienceMs * limits.queueShare);
     this.#round = newRound(nowMs);
@@ -92,14 +94,17 @@ export class ConcurrencyLimit {
   ended(sentAtMs: number, isServed: boolean, nowMs: number): void {
     const round = this.#round;
     if (sentAtMs < this.#beganAtMs) return this.#earlierEnded(isServed);
+    // A timely response shows that the server has no queue. After a pause, it must not have to earn its throughput back
+    // round by round, so the limit resumes at that throughput and doubles in each response time, as in TCP's slow start.
+    if (isServed && round.wasFull && nowMs - sentAtMs <= this.#unqueuedMs) this.#size++;
     if (sentAtMs < round.sinceMs) return;
     if (this.#isDraining) {
       this.#isDraining = !isServed;
       if (!isServed) return;
       this.#round = newRound(nowMs);
       this.#delayMs = nowMs - sentAtMs;
-      // After a pause, a server with ample capacity must not have to earn its throughput back round by round.
-      if (this.#delayMs <= this.#lateMs && !this.#hasGrown) this.#grow(1);
+      if (this.#delayMs <= this.#unqueuedMs)
+        this.#size = Math.max(this.#size, this.#servedPerMs * this.#lateMs);
       return;
     }
     // A client that leaves early may have waited at the peer, so it shows nothing about the server.

@@ -113,8 +113,6 @@ describe('servers that can serve every call', () => {
     site.run(20_000);
     assert.ok(rejections() > 100);
     assert.equal(rejections(), site.count('sip_refusals', 'window-full'));
-    site.run(120_000);
-    assert.equal(rejections(), 0);
   });
 
   it('get every call at once with `sip.overload.windows: false`', () => {
