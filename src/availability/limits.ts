@@ -22,6 +22,8 @@ export const healthLimits = {
   passedOnWeight: 0.25,
   /** The series must also be less probable than this, given the share of calls that the server has lately rejected. */
   seriesProbabilityMax: 1e-6,
+  /** The factor by which each accepted call reduces the weight of the earlier calls in that share. */
+  seriesDecay: 0.95,
   /** The number of callees that one series remembers. Further ones all count as different. */
   calleesRemembered: 64,
   /** These responses must also span this time in ms. An overloaded server accepts some sessions within it. */

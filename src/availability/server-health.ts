@@ -144,26 +144,14 @@ export class ServerHealth {
   answered(status: number, callee: string, isPassedOn = false): void {
     if (!this.#rules.statuses.includes(status)) {
       // A server may authenticate a request before it rejects it, so a challenge proves nothing.
-      if (status === 401 || status === 407) return;
-      const ended = this.#statusPauseMs === 0 && this.#health === 'up' ? this.#statuses : 0;
-      const lately = this.#lately;
-      lately.rejected = lately.rejected * 0.95 + ended;
-      lately.accepted = lately.accepted * 0.95 + 1;
-      this.#statuses = 0;
-      this.#callees.clear();
-      this.#statusPauseMs = 0;
-      this.#needsProbe = false;
+      if (status !== 401 && status !== 407) this.#endSeries();
       return;
     }
     this.#needsProbe = true;
     if (this.#statuses === 0) this.#firstStatusAtMs = this.#nowMs;
     if (!this.#callees.has(callee)) this.#statuses += isPassedOn ? healthLimits.passedOnWeight : 1;
     if (this.#callees.size < healthLimits.calleesRemembered) this.#callees.add(callee);
-    if (this.#nowMs - this.#firstStatusAtMs < healthLimits.rejectingMsMin) return;
-    if (this.#statuses <= healthLimits.statusesInRowMax || this.#health !== 'up') return;
-    const { rejected, accepted } = this.#lately;
-    const probability = (rejected / Math.max(1, rejected + accepted)) ** this.#statuses;
-    if (probability > healthLimits.seriesProbabilityMax) return;
+    if (this.#health !== 'up' || !this.#isSeriesUnusual()) return;
     const pauseMs = Math.max(this.#rules.probeMs, this.#statusPauseMs * 2);
     this.#statusPauseMs = Math.min(pauseMs, healthLimits.statusPauseMsMax);
     this.#statusUntilMs = this.#nowMs + this.#statusPauseMs;
@@ -197,6 +185,25 @@ export class ServerHealth {
     if (!this.#hasRefusedProbe) this.#isRefusing = false;
     this.#hasRefusedProbe = false;
     return true;
+  }
+
+  #endSeries(): void {
+    const ended = this.#statusPauseMs === 0 && this.#health === 'up' ? this.#statuses : 0;
+    const lately = this.#lately;
+    lately.rejected = lately.rejected * healthLimits.seriesDecay + ended;
+    lately.accepted = lately.accepted * healthLimits.seriesDecay + 1;
+    this.#statuses = 0;
+    this.#callees.clear();
+    this.#statusPauseMs = 0;
+    this.#needsProbe = false;
+  }
+
+  #isSeriesUnusual(): boolean {
+    if (this.#nowMs - this.#firstStatusAtMs < healthLimits.rejectingMsMin) return false;
+    if (this.#statuses <= healthLimits.statusesInRowMax) return false;
+    const { rejected, accepted } = this.#lately;
+    const probability = (rejected / Math.max(1, rejected + accepted)) ** this.#statuses;
+    return probability <= healthLimits.seriesProbabilityMax;
   }
 
   #isProbeDue(silentMs: number): boolean {

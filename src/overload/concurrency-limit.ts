@@ -94,19 +94,25 @@ export class ConcurrencyLimit {
   ended(sentAtMs: number, isServed: boolean, nowMs: number): void {
     const round = this.#round;
     if (sentAtMs < this.#beganAtMs) return this.#earlierEnded(isServed);
-    // A timely response shows that the server has no queue. After a pause, it must not have to earn its throughput back
-    // round by round, so the limit resumes at that throughput and doubles in each response time, as in TCP's slow start.
+    // A timely response shows that the server has no queue, so the limit doubles in each response time, as in TCP's slow
+    // start.
     if (isServed && round.wasFull && nowMs - sentAtMs <= this.#unqueuedMs) this.#size++;
     if (sentAtMs < round.sinceMs) return;
-    if (this.#isDraining) {
-      this.#isDraining = !isServed;
-      if (!isServed) return;
-      this.#round = newRound(nowMs);
-      this.#delayMs = nowMs - sentAtMs;
-      if (this.#delayMs <= this.#unqueuedMs)
-        this.#size = Math.max(this.#size, this.#servedPerMs * this.#lateMs);
-      return;
-    }
+    if (!this.#isDraining) this.#count(round, sentAtMs, isServed, nowMs);
+    else if (isServed) this.#drained(nowMs - sentAtMs, nowMs);
+  }
+
+  #drained(delayMs: number, nowMs: number): void {
+    this.#isDraining = false;
+    this.#round = newRound(nowMs);
+    this.#delayMs = delayMs;
+    // After a pause, a server need not earn its throughput back. A small size would be too coarse for that estimate.
+    const formerSize = this.#servedPerMs * this.#lateMs;
+    if (delayMs <= this.#unqueuedMs && formerSize > limits.roundRequestsMin)
+      this.#size = Math.max(this.#size, formerSize);
+  }
+
+  #count(round: Round, sentAtMs: number, isServed: boolean, nowMs: number): void {
     // A client that leaves early may have waited at the peer, so it shows nothing about the server.
     if (!isServed && nowMs - sentAtMs <= this.#targetMs) return;
     if (isServed) {

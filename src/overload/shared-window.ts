@@ -84,7 +84,10 @@ export class SharedWindow {
    */
   turnedAway(nowMs: number): void {
     const released = this.#ageReleased(nowMs);
-    if (released.count >= 0.5) return void released.count--;
+    if (released.count >= 0.5) {
+      released.count--;
+      return;
+    }
     if (!this.mustReport(nowMs)) return this.window.turnedAway(1, nowMs);
     this.#unreportedTurnedAway++;
     if (nowMs - this.#reportedTurnedAwayAtMs < gateRefreshMs) return;

@@ -193,9 +193,7 @@ export class InstanceWindows {
     const { status, cseqMethod } = response;
     const { id, shared, onChallenge } = sent;
     const outcome = sent.isInitial ? this.#outcomeOf(sent, response) : 'pending';
-    // With Retry-After, a server reports its own overload (RFC 3261 section 21.5.4), and has done no work on the call.
-    const isShed = outcome === 'rejected' && response.header('retry-after') !== undefined;
-    const isPrompt = status === 100 || isShed || isAnsweredAtOnce(cseqMethod);
+    const isPrompt = needsNoWork(response, outcome);
     const nowMs = this.#options.clock.now();
     if (sent.isAtCoordinator && shared.mustReport(nowMs)) {
       this.#report(sent.instance, { type: 'responded', id, isPrompt, outcome });
@@ -384,9 +382,13 @@ function isChallenge(status: number): boolean {
   return status === 401 || status === 407;
 }
 
-/** Other methods may wait for a user or a distant device before their first response. */
-function isAnsweredAtOnce(method: string): boolean {
-  return method === 'BYE' || method === 'CANCEL' || method === 'REGISTER';
+/** Whether a server sends a response without lengthy work. Other responses may wait for a user or a distant device. */
+function needsNoWork(response: SipMessage, outcome: Outcome): boolean {
+  const { status, cseqMethod: method } = response;
+  if (status === 100 || method === 'BYE' || method === 'CANCEL' || method === 'REGISTER')
+    return true;
+  // With Retry-After, a server reports its own overload (RFC 3261 section 21.5.4).
+  return outcome === 'rejected' && response.header('retry-after') !== undefined;
 }
 
 /** Returns a hash that a request shares with its retransmissions and responses, whichever Via is on top. */

@@ -36,8 +36,8 @@ import { windowFull } from '../overload/sip-windows.ts';
 import type { PipelineOptions } from './ports.ts';
 import {
   chargedAddress,
+  type LookupResults,
   type Pending,
-  type QueryResult,
   type SipRequest,
   type SipRoute,
 } from './request.ts';
@@ -109,10 +109,7 @@ export class Decider {
 
   decide(request: SipRequest): SipDecision {
     const { lookedUp, recognised } = request;
-    if (lookedUp?.rejection === 'stale') return { kind: 'drop', reason: 'stale' };
-    if (lookedUp?.rejection !== undefined) return { kind: 'answer', answer: lookedUp.rejection };
-    const queried =
-      lookedUp?.queried && this.#routeByQuery(request, lookedUp.transaction, lookedUp.queried);
+    const queried = lookedUp && this.#routeByQuery(request, lookedUp);
     if (queried !== undefined) return queried;
 
     // A stamp is checked first, because routing by it needs neither the rules nor the table of known transactions.
@@ -391,9 +388,12 @@ export class Decider {
   /** Routes a request by the result of querying other peers. Returns undefined if that result names no destination. */
   #routeByQuery(
     request: SipRequest,
-    transaction: string,
-    { known, proposal }: QueryResult,
+    { transaction, queried, rejection }: LookupResults,
   ): SipDecision | undefined {
+    if (rejection === 'stale') return { kind: 'drop', reason: 'stale' };
+    if (rejection !== undefined) return { kind: 'answer', answer: rejection };
+    if (queried === undefined) return undefined;
+    const { known, proposal } = queried;
     const answer = this.#directory.rejectionOf(request.message, transaction);
     if (known === undefined && answer !== undefined) return { kind: 'answer', answer };
     const located = known === undefined ? proposal : locateKnown(known, this.#options.view());

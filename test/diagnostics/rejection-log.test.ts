@@ -10,7 +10,7 @@ it('reports a rejection for the period of the overview, and then forgets it', ()
   const log = new RejectionLog(counters);
   log.sample(0);
   counters.count('http_overload_rejections', 'owner-full', 3);
-  for (let atMs = sampleMs; atMs <= longWindowMs; atMs += sampleMs) log.sample(atMs);
+  for (let atMs: number = sampleMs; atMs <= longWindowMs; atMs += sampleMs) log.sample(atMs);
   assert.deepEqual(log.report(), { 'http-session-queue': 3 });
   log.sample(longWindowMs + sampleMs);
   assert.deepEqual(log.report(), {});

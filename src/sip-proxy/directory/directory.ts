@@ -142,9 +142,7 @@ export class Directory {
     const view = this.#options.view();
     const assignment = { instance, keyDigest: own(located.keyDigest) };
     memory.set(transaction, assignment, now());
-    if (known?.instance === instance) return;
-    // Without a choice of instances, other peers need only the entry of an INVITE, so that they do not reject a copy.
-    if (isOnlyChoice(view) && (this.isAlone || !mayHaveCopies(request))) return;
+    if (known?.instance === instance || !this.#needsEntry(request, view)) return;
     const digests = this.#digestsOf(request.message);
     // Another peer may still reach the instance that this peer could not, or may consider the skipped instance
     // available.
@@ -159,6 +157,11 @@ export class Directory {
       if (holder === names.self || learnsFromRequest(holder)) continue;
       ports.notify(holder, entry, isShared);
     }
+  }
+
+  /** Without a choice of instances, other peers need only the entry of an INVITE, so that they do not reject a copy. */
+  #needsEntry(request: SipRequest, view: ClusterView): boolean {
+    return !isOnlyChoice(view) || (!this.isAlone && mayHaveCopies(request));
   }
 
   /**

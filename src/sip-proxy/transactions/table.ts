@@ -129,7 +129,7 @@ export class TransactionTable {
     const transaction = this.#byName.get(nameOf(message));
     if (transaction === undefined) return undefined;
     const { failOverAt, isTakingOver, running } = transaction;
-    const hasNext = (failOverAt < Infinity && running.destination.isPinned) || isTakingOver;
+    const hasNext = (failOverAt < Infinity && hasNextTarget(running.destination)) || isTakingOver;
     return hasNext
       ? this.#options.now()
       : Math.min(transaction.endAt - timeoutMs, this.#options.now());
@@ -460,8 +460,7 @@ export class TransactionTable {
   #finish(transaction: Transaction, response: SipMessage): void {
     const { isInvite, isSenderReliable, running } = transaction;
     const isAccepted = isInvite && response.status < 300;
-    const { isPinned, silenceMs } = running.destination;
-    const hasOthers = transaction.attempts.length > 1 || (isPinned && silenceMs < Infinity);
+    const hasOthers = transaction.attempts.length > 1 || hasNextTarget(running.destination);
     // The destination does not repeat this response if it uses a connection, if the peer has sent the ACK, or if the peer
     // keeps the transaction and so absorbs the retransmissions (RFC 3261 section 17.2.2).
     const mustRepeat =
@@ -621,6 +620,11 @@ function isRevived(transaction: Transaction, attempt: Attempt, { status }: SipMe
   if (transaction.status !== 0 || running.hasResponded || attempt.hasResponded) return false;
   // Other peers have been told the new instance of a call, so only a pinned destination can be revived.
   return attempt.destination.isPinned && !transaction.isCancelled && status < 500;
+}
+
+/** Whether a destination is a target outside the cluster that is given up for the next one if it stays silent. */
+function hasNextTarget({ isPinned, silenceMs }: Destination): boolean {
+  return isPinned && silenceMs < Infinity;
 }
 
 function sendIfPinned({ running: { destination } }: Transaction, request: SipRequest): boolean {

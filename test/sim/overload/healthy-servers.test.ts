@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Behaviour } from '../site/strict-agent.ts';
+import type { TextMessage } from '../site/text-message.ts';
 import { LoadedSite, type Attempt, type Layout } from './loaded-site.ts';
 import { rulesByCallee } from './scenarios.ts';
 
@@ -130,7 +131,7 @@ describe('servers that can serve every call', () => {
 
 describe('servers that pass on the 503 of a congested carrier', () => {
   const congested = (rejectionHeaders: string[], omitsTrying = false) => ({
-    behaviour: (request): Behaviour =>
+    behaviour: (request: TextMessage): Behaviour =>
       request.first('to').includes('sip:+')
         ? { rejection: 503, rejectionHeaders, omitsTrying, delayMs: 300 }
         : { ringMs: 0 },
