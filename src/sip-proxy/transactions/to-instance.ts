@@ -163,7 +163,7 @@ class InstanceDestination implements Destination {
     const rejectedBy = [...this.rejectedBy, this.#instance];
     if (rejectedBy.length >= pipelineLimits.candidatesMax) return false;
     const candidates = this.#candidates(rejectedBy, cause).filter(
-      (name) => cause === 'silence' || options.windows?.hasRoom(name, request) !== false,
+      (name) => options.windows?.hasRoom(name, request) !== false,
     );
     if (candidates.length === 0) return false;
     if (rejection !== undefined && !this.#mayRetry(request, rejection, rejectedBy)) return false;
@@ -209,10 +209,11 @@ class InstanceDestination implements Destination {
     const ranked = selectInstances(consistentHash, options.view(), located.keyDigest, count);
     const known = directory.recall(transaction)?.instance ?? this.#instance;
     const untried = [...new Set([known, ...ranked])].filter((name) => !rejectedBy.includes(name));
-    // A server that hangs may still recover, so a call leaves it only for a healthy one.
-    return untried.filter(
-      (name) => cause !== 'silence' || acceptsNewSessions(options.view(), name),
-    );
+    if (cause !== 'silence') return untried;
+    // A server with a long queue seems to hang too, so a second copy of the call goes only to one that responds in time.
+    const isTimely = (name: string): boolean =>
+      (options.windows?.sizeOf(name) ?? Infinity) === Infinity;
+    return untried.filter((name) => acceptsNewSessions(options.view(), name) && isTimely(name));
   }
 
   #deliver(request: SipRequest, route: SipRoute): boolean {

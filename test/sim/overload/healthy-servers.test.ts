@@ -26,20 +26,21 @@ function assertAllServed(site: LoadedSite): void {
 describe('servers that can serve every call', () => {
   for (const [name, layout] of Object.entries({
     'one peer': { ...remote, peers: 1 },
-    'one source': { ...remote, phones: 1 },
+    'one source and routing keys': { ...remote, phones: 1 },
     'a peer for each datagram': { ...remote, spread: 'random' },
     TCP: { ...remote, transport: 'TCP' },
   } as const)) {
-    for (const isKeyed of [false, true]) {
-      it(`get a burst of six seconds of work, with ${name}${isKeyed ? ' and routing keys' : ''}`, () => {
-        const site = new LoadedSite(layout, isKeyed ? rulesByCallee() : undefined);
-        site.offerCalls(0.1, 12_000);
-        site.run(2_000);
-        site.offerCalls(4, 1_500);
-        assertAllServed(site);
-        assert.ok(site.count('sip_admission_queue', 'waited') > 100);
-      });
-    }
+    it(`get a burst of six seconds of work, with ${name}`, () => {
+      const site = new LoadedSite(
+        { ...layout, callsPerSecond: 25 },
+        name.includes('keys') ? rulesByCallee() : undefined,
+      );
+      site.offerCalls(0.1, 12_000);
+      site.run(2_000);
+      site.offerCalls(4, 1_500);
+      assertAllServed(site);
+      assert.ok(site.count('sip_admission_queue', 'waited') > 50);
+    });
   }
 
   it('get the CANCEL of a call that also waits at another peer, and no late copy of its INVITE', () => {

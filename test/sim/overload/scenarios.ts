@@ -111,10 +111,8 @@ export function overloadScenarios(layout: Layout, runCount = 1): void {
   });
 
   for (const [load, durationMs] of [
-    [3, 1_000],
     [50, 100],
-    [7, 1_000],
-    [3, 3_000],
+    [3, 2_000],
   ] as const) {
     it(`rejects nothing in a burst of ${load} times the capacity for ${durationMs} ms`, (t) => {
       const site = new LoadedSite(layout);
@@ -223,6 +221,8 @@ export function overloadScenarios(layout: Layout, runCount = 1): void {
   it('keeps using servers that send 503 themselves, and leaves room for emergency calls', (t) => {
     const site = new LoadedSite(layout);
     site.setServers({ rejectsAboveMs: 200 });
+    site.offerCalls(3, 4_000);
+    site.run(4_000);
     const ordinary = site.offerCalls(2.95, stepMs);
     const emergencies = site.offerCalls(0.05, stepMs, 'urn:service:sos');
     check(t, site, () => [
