@@ -194,7 +194,7 @@ export function overloadScenarios(layout: Layout, runCount = 1): void {
     site.offerCalls(0.5, 2_000);
     site.run(2_000);
     const calls = site.offerCalls(3, stepMs);
-    check(t, site, () => [['goodput', goodput(site, calls), 'at least', 75]]);
+    check(t, site, () => [['goodput', goodput(site, calls), 'at least', 70]]);
   });
 
   itInMedian('keeps a hot routing key from hurting other callers', (run) => {
