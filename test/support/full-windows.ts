@@ -3,7 +3,11 @@ import type { ClusterView } from '../../src/cluster/view/index.ts';
 import { InstanceWindows } from '../../src/overload/sip-windows.ts';
 
 /** Returns windows to which a coordinator has just announced that the given instances are full. Time stands still. */
-export function fullWindows(view: ClusterView, instances: readonly string[]): InstanceWindows {
+export function fullWindows(
+  view: ClusterView,
+  instances: readonly string[],
+  isBurst = false,
+): InstanceWindows {
   const windows = new InstanceWindows({
     view: () => view,
     clock: { now: () => 0, schedule: () => () => undefined },
@@ -14,7 +18,7 @@ export function fullWindows(view: ClusterView, instances: readonly string[]): In
     isAuthentic: () => true,
     isForThisPeer: () => true,
   });
-  const gate = { ...openGate, size: 5, fullness: fullness.full };
+  const gate = { ...openGate, size: 5, fullness: fullness.full, ...(isBurst && { isBurst }) };
   for (const instance of instances) windows.receive({ kind: 'window-gate', instance, gate });
   return windows;
 }
