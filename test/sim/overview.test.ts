@@ -113,7 +113,7 @@ describe('the cluster overview', () => {
     for (const name of ['p1', 'p3']) simulation.peer(name).load.isOverloaded = false;
     const { problems } = await look(simulation, 'p2');
     const found = problems.find(({ text }) => text.includes('the peer itself was overloaded'));
-    assert.match(found!.text, /^in the last 2 min, \d+ SIP requests at p1 and p3 got 503/u);
+    assert.match(found!.text, /^in the last 2 min, \d+ SIP requests at p1, p3 got 503/u);
     assert.match(found!.advice!, /sip\.overload\.eventLoopDelayMs: 0/u);
   });
 
