@@ -105,6 +105,7 @@ export class SipProxy implements ApplicationOutlet {
       clock,
       notify: (peer, message) => node.messenger.notify(peer, message),
       isCongested: () => sockets.load.isCongested,
+      hasOverloadedPeer: (instance) => node.overload.readiness.isAvoided(instance),
       ownLagMs: () => sockets.load.waitMs,
       isEnabled: () => config.sip.overload.windows,
       statuses: (instance) =>

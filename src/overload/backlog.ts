@@ -64,6 +64,7 @@ export class Backlog implements OwnLoad {
 
   isStale(queue: InputQueue): boolean {
     const nowMs = this.#now();
+    this.#detectLongTurn(nowMs);
     // After the pause of an idle process, the retransmission might only meet the next pause.
     if (nowMs - this.#late.lastMs > ownLoadLimits.congestedMs) return false;
     const factor = this.isCongested ? ownLoadLimits.congestedStaleFactor : 1;
@@ -105,6 +106,13 @@ export class Backlog implements OwnLoad {
   stop(): void {
     this.#readUpToMs.datagrams = this.#readUpToMs.streams = Infinity;
     this.#resumedMs = -Infinity;
+  }
+
+  /** Counts the parts of a turn that follows a late one. A turn empties the streams, so it can last for many seconds. */
+  #detectLongTurn(nowMs: number): void {
+    const { lastMs } = this.#late;
+    const hasNotRested = this.#readUpToMs.datagrams < lastMs && this.waitMs > this.#targetMs;
+    if (hasNotRested && nowMs - lastMs >= ownLoadLimits.sampleIntervalMs) this.#wasLate(nowMs);
   }
 
   #detectStall(nowMs: number): void {

@@ -96,8 +96,11 @@ export const ownLoadLimits = {
    * Dropping a request that is still fresh would only add its retransmissions to the load.
    */
   congestedStaleFactor: 2,
-  /** Congestion begins when late turns have recurred for this long. */
-  onsetMs: 700,
+  /**
+   * Congestion begins when late turns have recurred for this long. A shorter shortage of CPU loses no call, because a
+   * dropped INVITE is retransmitted after 0.5, 1.5 and 3.5 s (RFC 3261 timer A).
+   */
+  onsetMs: 2_000,
   /** Congestion also needs this many late turns. One pause makes two turns late, and a reload may pause twice. */
   onsetTurns: 5,
   /** A series of late turns ends when the process has kept up for this long. */

@@ -25,7 +25,7 @@ export class OverloadReadiness {
   readonly #peer: string;
   #holdMs: number = ownLoadLimits.holdMsMin;
   #heldUntilMs = -Infinity;
-  #isPeerOverloaded = false;
+  #overloadedPeers: ReadonlySet<string> = new Set();
   /** The earliest time at which the peer may fail its readiness check. */
   #readyUntilMs = -Infinity;
 
@@ -36,12 +36,19 @@ export class OverloadReadiness {
   /** Receives the reports of all processes, including this one. */
   reportsChanged(reports: readonly LoadReport[], nowMs: number): void {
     const peers = Map.groupBy(reports, ({ peer }) => peer);
-    const isOverloaded = (workers: readonly LoadReport[] = []): boolean =>
-      workers.length > 0 && 2 * workers.filter((it) => it.isOverloaded).length >= workers.length;
-    const wasOverloaded = this.#isPeerOverloaded;
-    this.#isPeerOverloaded = isOverloaded(peers.get(this.#peer));
-    this.isMajorityOverloaded = 2 * [...peers.values()].filter(isOverloaded).length > peers.size;
-    if (!wasOverloaded && this.#isPeerOverloaded) this.#stayReady(nowMs + ownLoadLimits.gossipMs);
+    const overloaded = [...peers].filter(
+      ([, workers]) => 2 * workers.filter((it) => it.isOverloaded).length >= workers.length,
+    );
+    const wasOverloaded = this.#overloadedPeers.has(this.#peer);
+    this.#overloadedPeers = new Set(overloaded.map(([peer]) => peer));
+    this.isMajorityOverloaded = 2 * overloaded.length > peers.size;
+    if (!wasOverloaded && this.#overloadedPeers.has(this.#peer))
+      this.#stayReady(nowMs + ownLoadLimits.gossipMs);
+  }
+
+  /** Whether a peer should get no work that another one can do. */
+  isAvoided(peer: string): boolean {
+    return !this.isMajorityOverloaded && this.#overloadedPeers.has(peer);
   }
 
   /** Updates {@link isAnnounced} and {@link isUnready}. */
@@ -59,7 +66,7 @@ export class OverloadReadiness {
     }
     if (isCongested) this.#heldUntilMs = nowMs + this.#holdMs;
     this.isAnnounced = nowMs < this.#heldUntilMs;
-    this.isUnready = this.#isPeerOverloaded && nowMs >= this.#readyUntilMs;
+    this.isUnready = this.#overloadedPeers.has(this.#peer) && nowMs >= this.#readyUntilMs;
   }
 
   #stayReady(untilMs: number): void {

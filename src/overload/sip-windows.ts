@@ -1,25 +1,24 @@
-import { admits, openGate, precedenceAt, type Gate, type Precedence } from '../cluster/gate.ts';
+import { admits, openGate, precedenceAt, type Gate } from '../cluster/gate.ts';
 import { windowLimits } from './limits.ts';
-import { competingKeyOf, keyOf, maySpill, precedenceOf } from './precedence.ts';
+import { competingKeyOf, keyOf, precedenceOf } from './precedence.ts';
 import { SharedWindow } from './shared-window.ts';
+import { place, type InstanceLoads } from './sip-placement.ts';
 import type { Clock } from '../base/clock.ts';
 import { fnv1aText } from '../base/fnv1a.ts';
 import type { WindowSize } from '../base/counters.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { WindowGate, WindowReport } from '../cluster/messages/index.ts';
-import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
+import type { ClusterView } from '../cluster/view/index.ts';
 import type { Located } from '../routing/locate.ts';
 import { digestOf } from '../routing/routing-key.ts';
-import { consistentHash, selectInstances } from '../routing/selection.ts';
 import { isCalleeFailure, type Rejection, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import type { SipRequest } from '../sip-proxy/request.ts';
 
 /*
- * Applies the overload window of each instance (sip-window.ts) to SIP. A new call that finds its instance's
- * window full spills over to the next instance with room, unless a rule gave its routing key. Any other initial request
- * that finds no room waits, or gets 503 if the overload is lasting. In-dialog requests and known transactions are never
+ * Keeps the overload window of each instance (sip-window.ts) for SIP. An initial request that finds no room
+ * (sip-placement.ts) waits, or gets 503 if the overload is lasting. In-dialog requests and known transactions are never
  * held back. While an instance is late, all peers share one window for it (shared-window.ts).
  */
 
@@ -59,6 +58,7 @@ export interface InstanceWindowOptions {
   readonly notify: (peer: string, message: WindowGate | WindowReport) => void;
   /** Whether this peer reads its messages late, so that it would misjudge the reports of other peers. */
   readonly isCongested: () => boolean;
+  readonly hasOverloadedPeer?: InstanceLoads['hasOverloadedPeer'];
   /** Returns for how long the message that is read now may have waited for this peer. */
   readonly ownLagMs?: () => number;
   /** The value of `sip.overload.windows`. */
@@ -84,12 +84,19 @@ const slotMask = windowLimits.sipRequestsMax - 1;
 /** The windows that this peer keeps for the SIP requests that enter the cluster here. */
 export class InstanceWindows {
   readonly #options: InstanceWindowOptions;
+  readonly #loads: InstanceLoads;
   readonly #windows = new Map<string, SharedWindow>();
   /** A direct-mapped table. A request that loses its slot is cleared by the response to a later request. */
   #sent: (Sent | undefined)[] | undefined;
 
   constructor(options: InstanceWindowOptions) {
     this.#options = options;
+    const { view, hasOverloadedPeer, isEnabled } = options;
+    this.#loads = {
+      view,
+      gateOf: (instance) => this.#gateOf(instance),
+      hasOverloadedPeer: (instance) => hasOverloadedPeer?.(instance) === true && isEnabled(),
+    };
   }
 
   stop(): void {
@@ -98,29 +105,7 @@ export class InstanceWindows {
 
   /** Returns where a request goes in view of the windows, or undefined if there is no room. It enters nothing. */
   place(request: SipRequest, located: Located): Located | undefined {
-    const { instance, isNew, keyDigest } = located;
-    if (!isNew || instance === undefined) return located;
-    const gate = this.#gateOf(instance);
-    if (gate.size === Infinity) return located;
-    const precedence = precedenceOf(request);
-    const isFree = maySpill(request, located);
-    const key = keyOf(located);
-    const hasRoom = (at: Gate, wanted: Precedence): boolean =>
-      admits(at, afterWaiting(request, precedenceAt(at, wanted, key)), key);
-    if (hasRoom(gate, isFree ? 'normal' : precedence)) return located;
-    // The health check must see these rejections, because it moves routing keys at all peers alike.
-    if (!isFree) return gate.isRejectingAll ? located : undefined;
-
-    const view = this.#options.view();
-    const others = selectInstances(consistentHash, view, keyDigest, windowLimits.candidatesMax);
-    const candidates = [instance, ...others.filter((name) => acceptsNewSessions(view, name))];
-    const chosen =
-      candidates.find((name) => hasRoom(this.#gateOf(name), 'normal')) ??
-      candidates.find((name) => hasRoom(this.#gateOf(name), precedence));
-    // If the other instances reject everything too, the cause lies with the callees, and this callee may be reachable.
-    if (chosen === undefined) return gate.isRejectingAll ? located : undefined;
-    if (chosen === instance) return located;
-    return { ...located, instance: chosen, spilledFrom: instance, disputedUntilMs: Infinity };
+    return place(request, located, this.#loads);
   }
 
   /** Whether a request without room should wait: the excess may be a burst, or other requests are its cause. */
@@ -148,6 +133,8 @@ export class InstanceWindows {
 
   /** Records that a request found the window of its first instance full. */
   turnedAway({ spilledFrom, instance = '' }: Located): void {
+    // Calls that only avoid an overloaded peer would keep its window tight for the calls that cannot.
+    if (spilledFrom !== undefined && this.#loads.hasOverloadedPeer(spilledFrom)) return;
     this.#windows.get(spilledFrom ?? instance)?.turnedAway(this.#options.clock.now());
   }
 
@@ -371,11 +358,6 @@ export function windowFull({ method, callId, cseqNumber }: SipMessage): Rejectio
   const hash = fnv1aText(callId, cseqNumber) >>> 8;
   const seconds = 1 + (hash % windowLimits.retryAfterSecondsMax);
   return { ...rejection, headers: [['Retry-After', String(seconds)]] };
-}
-
-/** A session that has waited gives way to new ones, whose callers are more likely to be still there (adaptive LIFO). */
-function afterWaiting({ queuedSinceMs }: SipRequest, precedence: Precedence): Precedence {
-  return queuedSinceMs !== undefined && precedence === 'normal' ? 'background' : precedence;
 }
 
 function isChallenge(status: number): boolean {

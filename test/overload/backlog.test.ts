@@ -58,7 +58,9 @@ describe('the backlog of a process', () => {
 
   it('is overload when datagrams stay unread, until the loop has caught up', () => {
     const loop = new Loop();
-    loop.turns(110, 10, true);
+    loop.turns(ownLoadLimits.onsetMs / 10, 10, true);
+    assert.equal(loop.wasOverloaded, false);
+    loop.turns(40, 10, true);
     assert.equal(loop.backlog.isOverloaded, true);
     assert.deepEqual(
       [loop.backlog.isStale('datagrams'), loop.backlog.isStale('streams')],
@@ -74,13 +76,23 @@ describe('the backlog of a process', () => {
 
   it('is overload when every turn is long, as under a CPU quota', () => {
     const loop = new Loop();
-    loop.turns(6, 400);
+    loop.turns(9, 400);
     assert.equal(loop.wasOverloaded, true);
+  });
+
+  it('is overload when a late turn is followed by one that reads messages without end', () => {
+    const loop = new Loop();
+    loop.turns(1, 600);
+    for (let message = 0; message < 300; message++) {
+      loop.nowMs += 10;
+      assert.equal(loop.backlog.isStale('streams'), true);
+    }
+    assert.equal(loop.backlog.isOverloaded, true);
   });
 
   it('is overload when only dropping stale requests empties the queue', () => {
     const loop = new Loop();
-    for (let round = 0; round < 3; round++) {
+    for (let round = 0; round < 6; round++) {
       loop.turns(5, 100, true);
       loop.turns(1, 50);
     }

@@ -265,7 +265,7 @@ export const sip = z.strictObject({
         .array(z.number().int().min(400).max(599))
         .default([503])
         .describe(
-          'If a server rejects a new call with one of these statuses, the next instance gets the call, unless a rule gave the routing key. An empty list turns this off.',
+          'If a server rejects a new call with one of these statuses, the next instance gets the call, unless a rule gave the routing key. An empty list turns this off, and `silenceMs` too.',
         )
         .meta({ reloadable: true }),
       budget: z

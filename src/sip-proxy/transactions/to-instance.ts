@@ -46,10 +46,12 @@ export function trackDelivery(
   tools: InstanceTools,
 ): void {
   const { table, options } = tools;
-  const failover = mayFailOver(request, route, options) ? options.config.sip.failover : noFailover;
+  const { failover: configured } = options.config.sip;
+  const isOn = configured.statuses.length > 0 && mayFailOver(request, route, options);
+  const failover = isOn ? configured : noFailover;
   const isReliable = isReliableTo(instance, request, options);
   const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
-  if (isSameKind && failover.statuses.length === 0 && failover.silenceMs === 0) return;
+  if (isSameKind && !isOn) return;
   const attempt = { instance, isReliable, failover, rejectedBy: rejectersOf(request, table) };
   table.track(request, new InstanceDestination(attempt, route, tools));
 }

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ownLoadLimits } from '../../../src/overload/limits.ts';
 import type { Behaviour } from '../site/strict-agent.ts';
 import type { TextMessage } from '../site/text-message.ts';
 import { LoadedSite, type Attempt, type Layout } from './loaded-site.ts';
 import { rulesByCallee } from './scenarios.ts';
+import { SlowEventLoop } from './slow-event-loop.ts';
 
 const remote: Layout = { peers: 3, remoteServers: 2, callsPerSecond: 50 };
 const sidecars: Layout = { peers: 3, remoteServers: 0, callsPerSecond: 50 };
@@ -257,14 +259,61 @@ describe('a server that freezes at low traffic', () => {
     }
   }
 
-  it('keeps a call with a routing key, and all calls with `sip.failover.silenceMs: 0`', () => {
-    const off = { ...remote, config: { sip: { failover: { silenceMs: 0 } } } };
+  it('keeps a call with a routing key, and all calls if failover is turned off', () => {
+    const off = (failover: object): Layout => ({ ...remote, config: { sip: { failover } } });
     for (const { site, slowestMs } of [
       freezeDuringCalls(remote, rulesByCallee()),
-      freezeDuringCalls(off),
+      freezeDuringCalls(off({ silenceMs: 0 })),
+      freezeDuringCalls(off({ statuses: [] })),
     ]) {
       assert.ok(slowestMs > 8_000);
       assert.equal(site.count('sip_failovers', 'silent'), 0);
     }
+  });
+});
+
+describe('a peer that lacks CPU', () => {
+  it('rejects no call if it has half of what it needs for 1.5 s', () => {
+    const site = new LoadedSite(sidecars);
+    const loop = new SlowEventLoop(
+      site.site.cluster.peer('p2'),
+      site.site.sockets.get('p2')!.outer,
+    );
+    site.offerCalls(0.5, 10_000);
+    site.run(4_000);
+    loop.actionMs = (2 * 4_000) / loop.actionCount;
+    site.run(1_500);
+    loop.actionMs = 0;
+    assertAllServed(site);
+    assert.equal(site.count('peer_overload', 'began'), 0);
+  });
+
+  /** Returns the calls that p2's server gets while some peers announce overload, and after their hold time. */
+  function callsAtSidecar(site: LoadedSite, overloaded: readonly string[]): number[] {
+    for (const isOverloaded of [true, false]) {
+      for (const name of overloaded) site.site.cluster.peer(name).load.isOverloaded = isOverloaded;
+      site.run(1_000);
+    }
+    const { received } = site.site.servers.get('p2')!;
+    const counts = [0, 1].map(() => {
+      const before = received.length;
+      site.offerCalls(0.2, 2_000);
+      site.run(ownLoadLimits.holdMsMin);
+      return received.length - before;
+    });
+    assertAllServed(site);
+    return counts;
+  }
+
+  it('gets no calls for its sidecar server while it announces overload', () => {
+    const [meanwhile, later] = callsAtSidecar(new LoadedSite(sidecars), ['p2']);
+    assert.deepEqual([meanwhile, later! > 0], [0, true]);
+  });
+
+  it('still gets calls with a routing key, and all calls if most peers are overloaded or windows are off', () => {
+    const off = { ...sidecars, config: { sip: { overload: { windows: false } } } };
+    assert.ok(callsAtSidecar(new LoadedSite(sidecars, rulesByCallee()), ['p2'])[0]! > 0);
+    assert.ok(callsAtSidecar(new LoadedSite(sidecars), ['p1', 'p2'])[0]! > 0);
+    assert.ok(callsAtSidecar(new LoadedSite(off), ['p2'])[0]! > 0);
   });
 });
