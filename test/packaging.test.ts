@@ -187,10 +187,11 @@ describe('the one command of continuous integration', () => {
   it('runs the tests and the static checks, and skips no test for want of a program', () => {
     const order = [
       'npm ci',
-      '\nnpm run check\n',
+      `npm run check' >"$check_log"`,
       'export SAILRING_REQUIRE_TOOLS=1',
       '\nnpm test\n',
       ' npm run test:full\n',
+      'exit "$check_status"',
       '\ndocker-compose config -q\n',
     ].map((step) => text.lastIndexOf(step));
     assert.ok(order.every((at) => at > 0));
