@@ -42,6 +42,8 @@ const sipOnly: readonly Partial<Row>[] = [
   ...(['rejected', 'lost'] as const).map((attempt) => ({ attempt })),
   { caller: 'trunk' },
 ];
+/** To save time, a costly scenario lets TCP stand for TLS, and `only-named` for both kinds of named pool. */
+const similar: readonly Partial<Row>[] = [{ transport: 'tls' }, { pool: 'named' }];
 
 const callsOf = (placed: readonly PlacedCall[]): PlacedCall['call'][] =>
   placed.map(({ call }) => call);
@@ -73,19 +75,24 @@ scenario('cancel', (rig) => cancel(rig, rig.dialIn(several, neverAnswers)));
 
 scenario('outgoing-cancel', async (rig) => cancel(rig, await rig.dialOut(several, neverAnswers)));
 
-scenario('challenge', async (rig) => {
-  // Each server accepts only its own nonces.
-  const behaviour: User['behaviour'] = (request, { agent }) =>
+/** Each server accepts only its own nonces. */
+const challenges: User = {
+  behaviour: (request, { agent }) =>
     request.first('authorization').includes(`nonce=${agent.name}-`)
       ? { ringMs: 50 }
-      : { rejection: 401 };
-  const challenged = rig.dialIn(several, { behaviour });
+      : { rejection: 401 },
+};
+
+async function authenticate(rig: Rig, challenged: readonly PlacedCall[]): Promise<Conversation[]> {
   await rig.finish('a call without credentials', callsOf(challenged), 401);
-  const repeated = challenged.map(({ from, target, call }) =>
-    rig.dial(from, target, call.response),
+  return rig.establish(
+    challenged.map(({ from, target, call }) => rig.dial(from, target, call.response)),
   );
-  await rig.hangUp(await rig.establish(repeated));
-});
+}
+
+scenario('challenge', async (rig) =>
+  rig.hangUp(await authenticate(rig, rig.dialIn(several, challenges))),
+);
 
 scenario('re-invite', async (rig) => {
   const conversations = await rig.establish([
@@ -203,6 +210,31 @@ scenario('peer-dies', (rig) =>
   failOver(rig, ({ peer }) => rig.killPeer(peer ?? rig.deployment.peers[0]!)),
 );
 
+scenario('frozen-server', async (rig) => {
+  const frozenMs = 8_000;
+  const frozen = rig.servers[0]!;
+  rig.freeze(frozen, frozenMs);
+  // The frozen server later answers these calls before a CANCEL can reach it.
+  const answered = rig.dialIn(several, { behaviour: () => ({ ringMs: 0 }) });
+  const cancelled = rig.dialIn(several / 2, neverAnswers);
+  const challenged = rig.dialIn(several / 2, challenges);
+  const calls = callsOf([...answered, ...cancelled, ...challenged]);
+  const hasLeft = ({ callId }: PlacedCall['call']): boolean =>
+    rig.servers.some(
+      (it) => it !== frozen && it.agent.received.some((one) => one.callId === callId),
+    );
+  await rig.until('the calls have left the frozen server', () => calls.every(hasLeft), 4_500);
+  const conversations = [
+    ...(await rig.establish(answered)),
+    ...(await authenticate(rig, challenged)),
+  ];
+  await cancel(rig, cancelled);
+  await rig.pass(frozenMs);
+  rig.expect(frozen.agent.received.length > 0, `the frozen ${frozen.name} got no call`);
+  await rig.expectCallCounts(conversations);
+  await rig.hangUp(conversations);
+}).without(...similar, { key: 'rule' }, { instances: 'embedded' }, { attempt: 'rejected' });
+
 scenario('drain', async (rig) => {
   const isEmbedded = rig.plan.instances === 'embedded';
   const earlier = await rig.establish(rig.dialIn(several));
@@ -245,9 +277,8 @@ scenario('drain', async (rig) => {
   );
 });
 
-// A module has no queue that could overload. To save time, TCP stands for all transports with connections.
-scenario('hot-key', async (rig) => {
-  // Each server completes 10 calls a second. The hot routing key offers 30, and all other keys together 10.
+/** Makes each server complete 10 calls a second. */
+function limitServers(rig: Rig): void {
   const work: Readonly<Record<string, number>> = { INVITE: 0.6, BYE: 0.3 };
   const seen = new Set<string>();
   const weigh = (request: TextMessage): number => {
@@ -256,6 +287,37 @@ scenario('hot-key', async (rig) => {
     return isRetransmission ? 0.1 : (work[request.method] ?? 0.1);
   };
   for (const { agent } of rig.servers) agent.capacity = { serviceMs: 100, queuedMax: 100, weigh };
+}
+
+// A server that loses datagrams is usually late, so its window tolerates this burst.
+scenario('burst', async (rig) => {
+  limitServers(rig);
+  const callers = Array.from({ length: several }, () => rig.caller());
+  const placed: PlacedCall[] = [];
+  // The servers need almost 3 s for the calls of 1.5 s.
+  for (let count = 0; count < 120; count++) {
+    placed.push(rig.dial(callers[count % several]!, rig.inside()));
+    await rig.pass(12);
+  }
+  const conversations = await rig.establish(placed);
+  const hasWaited = rig.journal.exchanges.some(
+    ({ sent, copies }) => sent !== undefined && copies[0]!.atMs - sent.atMs > 400,
+  );
+  rig.expect(hasWaited, 'no call waited at a peer');
+  await rig.expectCallCounts(conversations);
+  await rig.hangUp(conversations);
+}).without(
+  ...similar,
+  { transport: 'ws' },
+  { instances: 'embedded' },
+  { attempt: 'lost' },
+  { attempt: 'rejected' },
+);
+
+// A module has no queue that could overload. To save time, TCP stands for all transports with connections.
+scenario('hot-key', async (rig) => {
+  // The hot routing key offers 30 calls a second, and all other keys together 10.
+  limitServers(rig);
   const callers = Array.from({ length: several }, () => rig.caller());
   const hot = rig.inside();
   const [hotCalls, otherCalls]: [PlacedCall[], PlacedCall[]] = [[], []];

@@ -119,7 +119,7 @@ function* compare(name: string, found: readonly Line[], expected: Line): Iterabl
 function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
   const from = exchange.sent!.party;
   const { receivers, final } = exchange;
-  const to = receivers.at(-1);
+  const to = journal.lastReceiverOf(exchange);
   const isIncoming = from.role !== 'server';
   const isOutgoing = to !== undefined && to.role !== 'server';
   const instance = isOutgoing ? from.name : to?.name;

@@ -38,7 +38,9 @@ function* oneFinalResponse({ journal }: Evidence): Iterable<string> {
         isLost || status < 200 ? [] : status,
       ),
     );
-    const replies = exchange.receivers.map((party) => exchange.replyOf(party)?.status);
+    const replies = exchange.receivers
+      .filter((party) => !journal.hasLeft(exchange, party))
+      .map((party) => exchange.replyOf(party)?.status);
     const isCancelled = journal.sibling(exchange, 'INVITE')?.final?.message.status === 487;
     const expected =
       method === 'CANCEL' && isCancelled ? 200 : replies.find((it) => it && it !== 503);
@@ -48,13 +50,14 @@ function* oneFinalResponse({ journal }: Evidence): Iterable<string> {
   }
 }
 
-/** A request starts one server transaction, and a further one only after a 503 (RFC 3261 section 17.2.3). */
+/** A request starts one server transaction, and a further one only after a 503 or silence (RFC 3261 section 17.2.3). */
 function* deliveredOnce({ journal }: Evidence): Iterable<string> {
   for (const exchange of journal.exchanges) {
     if (exchange.method === 'ACK' || exchange.method === 'CANCEL') continue;
     const transactions = new Map(
       exchange.copies
         .filter(({ party, isLost }) => !isLost && exchange.replyOf(party)?.status !== 503)
+        .filter(({ party }) => !journal.hasLeft(exchange, party))
         .map(({ party, message: { via } }) => [
           `${party.name} ${via.sentBy} ${via.branch}`,
           party.name,

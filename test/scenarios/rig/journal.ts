@@ -13,7 +13,7 @@ export interface Packet {
 
 /** One request from end to end, with all its retransmissions and attempts. */
 export class Exchange {
-  /** The first copy that a party sent. It is undefined for a probe, CANCEL or ACK that only a peer has sent. */
+  /** The first copy that a party sent. It is undefined for a probe, CANCEL, ACK or BYE that only a peer has sent. */
   sent: Packet | undefined;
   /** The copies that the peers delivered. */
   readonly copies: Packet[] = [];
@@ -82,6 +82,8 @@ export class Journal implements Observer {
   readonly replaced = new Set<Party>();
   /** The servers that were made to fail or were overloaded. */
   readonly unhealthy = new Set<Party>();
+  /** The servers that were frozen for a while. */
+  readonly frozen = new Set<Party>();
   readonly #exchanges = new Map<string, Exchange>();
 
   get exchanges(): Exchange[] {
@@ -106,7 +108,22 @@ export class Journal implements Observer {
 
   /** Returns the party on whose behalf a request was sent, or undefined for a probe. */
   originOf(exchange: Exchange): Party | undefined {
-    return (exchange.sent ?? this.sibling(exchange, 'INVITE')?.sent)?.party;
+    const { sent, method, callId } = exchange;
+    const isInvite = (it: Exchange): boolean => it.method === 'INVITE' && it.callId === callId;
+    const invite =
+      method === 'BYE' ? this.exchanges.find(isInvite) : this.sibling(exchange, 'INVITE');
+    return (sent ?? invite?.sent)?.party;
+  }
+
+  /** Whether a request has left a frozen server, whose late response must then not reach the sender. */
+  hasLeft({ receivers }: Exchange, party: Party): boolean {
+    return this.frozen.has(party) && receivers.at(-1) !== party;
+  }
+
+  /** Returns the party that served a request. A CANCEL may later also reach a frozen server that its INVITE has left. */
+  lastReceiverOf(exchange: Exchange): Party | undefined {
+    const invite = exchange.method === 'CANCEL' ? this.sibling(exchange, 'INVITE') : undefined;
+    return exchange.receivers.findLast((it) => invite === undefined || !this.hasLeft(invite, it));
   }
 
   /** Returns what the parties sent and received in a call, as readable lines. */
@@ -148,5 +165,7 @@ export class Journal implements Observer {
 
 function keyOf(header: (name: string) => string, method: string): string {
   const [, fromTag] = header('from').split(';tag=');
-  return `${header('call-id')} ${fromTag} ${parseInt(header('cseq'), 10)} ${method}`;
+  // A peer ends the unwanted dialog of a late 200 with a BYE that has the same CSeq as the caller's.
+  const toTag = method === 'BYE' ? header('to').split(';tag=')[1] : '';
+  return `${header('call-id')} ${fromTag} ${toTag} ${parseInt(header('cseq'), 10)} ${method}`;
 }

@@ -310,6 +310,15 @@ export class Rig {
     this.deployment.killServer(server.name);
   }
 
+  /** Makes a server serve nothing for a while, and then its backlog. The journal still records when requests arrive. */
+  freeze(server: Party, durationMs: number): void {
+    const untilMs = this.deployment.nowMs + durationMs;
+    const weigh = (_: TextMessage, waitMs: number): number =>
+      Math.max(0, untilMs - this.deployment.nowMs - waitMs);
+    server.agent.capacity = { serviceMs: 1, queuedMax: Infinity, weigh };
+    for (const set of [this.journal.frozen, this.journal.unhealthy]) set.add(server);
+  }
+
   /** Ends the calls and connections that a scenario has left open. */
   tidyUp(): void {
     for (const member of this.#members.splice(0)) member.leave();
