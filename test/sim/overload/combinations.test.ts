@@ -1,0 +1,140 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Request } from '../site/strict-transactions.ts';
+import { rulesOf } from '../tenants.ts';
+import { LoadedSite, type Attempt, type Layout } from './loaded-site.ts';
+
+/* The admission queue, the retry budget and the frozen-server failover, where they meet a second fault. */
+
+const remote: Layout = { peers: 3, remoteServers: 2, callsPerSecond: 25 };
+
+function assertAnswered(calls: readonly Attempt[]): void {
+  assert.deepEqual(new Set(calls.map(({ call }) => call.status)), new Set([200]));
+}
+
+/** Returns a site that has run for long enough to know the usual delay of its servers. */
+function warm(layout: Layout): LoadedSite {
+  const site = new LoadedSite(layout);
+  site.offerCalls(0.1, 2_000);
+  site.run(2_000);
+  return site;
+}
+
+function freeze({ site }: LoadedSite, name: string, durationMs: number): void {
+  const server = site.servers.get(name)!;
+  server.standStill();
+  site.cluster.clock.after(durationMs, () => server.goOn());
+}
+
+describe('a burst', () => {
+  it('is absorbed although one server reaches its limit of calls', () => {
+    const site = warm({ ...remote, remoteServers: 3, callsPerSecond: 10 });
+    const fullAtMs = site.nowMs + 500;
+    const behaviour = () => (site.nowMs > fullAtMs ? { rejection: 503 } : { ringMs: 0 });
+    site.setServers({ behaviour }, 1);
+    const calls = site.offerCalls(2, 2_000);
+    site.run(12_000);
+    assertAnswered(calls);
+  });
+
+  it('leaves no call ringing whose UDP caller has cancelled it before any response', () => {
+    const site = warm({ ...remote, peers: 1, callsPerSecond: 10 });
+    site.offerCalls(4, 1_500);
+    site.run(1_400);
+    const phone = site.site.client('caller', 'UDP');
+    const request = phone.transactions.request.bind(phone.transactions);
+    let sendCancel = (): void => undefined;
+    phone.transactions.request = (invite: Request, branch, responded) => {
+      sendCancel = () => request({ ...invite, method: 'CANCEL' }, branch, () => undefined);
+      request(invite, branch, responded);
+    };
+    const call = phone.call('sip:callee@example.com');
+    site.run(100);
+    sendCancel();
+    site.run(12_000);
+    assert.ok(site.count('sip_admission_queue', 'waited') > 0);
+    assert.ok((call.status ?? 0) >= 300, `the INVITE got ${call.status}`);
+  });
+});
+
+describe('a call leaves a frozen server', () => {
+  it('to which it was diverted from another one', () => {
+    const site = new LoadedSite({ ...remote, remoteServers: 0 });
+    site.run(2_000);
+    freeze(site, 'p1', 100_000);
+    site.offerCalls(0.1, 1_000);
+    site.run(4_000);
+    freeze(site, 'p2', 6_000);
+    const calls = site.offerCalls(0.3, 1_000);
+    site.run(10_000);
+    assertAnswered(calls);
+  });
+
+  it('that is then killed, although nobody retransmits over TCP', () => {
+    const site = warm({ ...remote, transport: 'TCP' });
+    const server = site.site.servers.get('s1')!;
+    server.standStill();
+    const calls = site.offerCalls(0.4, 500);
+    site.run(1_000);
+    server.crash();
+    site.site.wire.close('TCP', server.address);
+    site.site.wire.resetConnections();
+    site.run(3_000);
+    assertAnswered(calls);
+  });
+
+  it('whose late rejection ends at any peer that has sent it a copy', () => {
+    for (let run = 0; run < 4; run++) {
+      const site = new LoadedSite({ ...remote, spread: 'random' }, undefined, run);
+      site.setServers({ behaviour: () => ({ ringMs: 8_000 }) });
+      site.setServers({ behaviour: () => ({ rejection: 486 }) }, 1);
+      site.run(2_000);
+      freeze(site, 's1', 7_000);
+      const calls = site.offerCalls(0.2, 1_000);
+      site.run(14_000);
+      assertAnswered(calls);
+    }
+  });
+
+  it('and every peer leads its transfer to the new server', () => {
+    const site = new LoadedSite({ ...remote, spread: 'random' });
+    site.run(2_000);
+    freeze(site, 's1', 6_000);
+    const phone = site.site.client('caller', 'UDP');
+    const calls = Array.from({ length: 16 }, () => phone.call('sip:callee@example.com'));
+    site.run(10_000);
+    const replacing = calls.map(({ callId, response }) => {
+      const replaces = `${callId};to-tag=${response!.tag('to')};from-tag=${response!.tag('from')}`;
+      return phone.call('sip:other@example.com', undefined, { headers: [`Replaces: ${replaces}`] });
+    });
+    site.run(2_000);
+    const servers = replacing.map(({ response }) => response?.tag('to')?.split('-')[0]);
+    assert.deepEqual(new Set(servers), new Set(['s2']));
+  });
+});
+
+it('the congested carrier of one pool does not stop the retries of another', () => {
+  const list = ['a', 'a', 'b', 'b'].map((pool, at) => ({
+    name: `s${at + 1}`,
+    sip: `10.0.2.${at + 1}:5080`,
+    pool,
+  }));
+  const rules = rulesOf(`<user-centric-rules><sip-pools>
+    <request-uri return="constant.a"><match>@a[.]example</match></request-uri>
+    <request-uri return="constant.b"><match>@b[.]example</match></request-uri>
+  </sip-pools></user-centric-rules>`);
+  const layout = { ...remote, peers: 1, remoteServers: 4, config: { instances: { list } } };
+  const site = new LoadedSite(layout, rules);
+  const isFull = (server: string) => server === 's3-app' && site.nowMs % 2_000 < 500;
+  site.setServers({
+    behaviour: (request, server) => {
+      if (request.first('to').includes('sip:+')) return { rejection: 503, delayMs: 300 };
+      return isFull(server) ? { rejection: 503 } : { ringMs: 0 };
+    },
+  });
+  site.offerCalls(0.03, 15_000, 'sip:inside@a.example');
+  site.offerCalls(0.1, 15_000, 'sip:+15550100@a.example');
+  const calls = site.offerCalls(0.03, 15_000, 'sip:hotline@b.example');
+  site.run(16_000);
+  assertAnswered(calls);
+});
