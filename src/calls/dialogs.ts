@@ -3,7 +3,7 @@ import { own } from '../base/bounded-cache.ts';
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import type { SharedTable } from '../cluster/tables/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
-import type { DialogState, SipMessage } from '../sip/index.ts';
+import { isChallenge, type DialogState, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { callName, dialogOf, inviteOf } from './call-names.ts';
 import { advanced, isAnswered, legOf, stageOf, stages, withLegs, type Call } from './call-state.ts';
@@ -167,10 +167,9 @@ export class Dialogs {
 
   #response(message: SipMessage, kind: 'i' | 'o'): void {
     const { status, cseqMethod, callId } = message;
-    const isChallenge = status === 401 || status === 407;
-    if (!isChallenge && cseqMethod !== 'INVITE') return;
+    if (!isChallenge(status) && cseqMethod !== 'INVITE') return;
     const name = callName(callId);
-    if (isChallenge) this.#challenge(name);
+    if (isChallenge(status)) this.#challenge(name);
     if (cseqMethod !== 'INVITE') return;
     if (status < 200) this.#rang(name, legOf(kind, inviteOf(message), stages.ringing));
     else if (status < 300) this.#answered(name, message);

@@ -97,8 +97,12 @@ export class AdmissionQueue {
     }
     this.#waiting.delete(name);
     this.#quota.release(waiting.room);
-    // A CANCEL or ACK follows a response (RFC 3261 section 9.1), so another peer has probably delivered a retransmission.
-    if (message.method !== 'CANCEL' || arrival.transport === 'UDP') return false;
+    if (message.method !== 'CANCEL' || arrival.transport === 'UDP') {
+      // A CANCEL or ACK follows a response (RFC 3261 section 9.1), so another peer has probably delivered a retransmission.
+      // If none has, the INVITE expires, and the directory then rejects its retransmissions too.
+      this.#host.route({ ...waiting.request, queuedSinceMs: -Infinity });
+      return false;
+    }
     this.#host.reject(request, cancelAccepted);
     this.#host.reject(waiting.request, terminated);
     return true;

@@ -11,7 +11,7 @@ import type { WindowGate, WindowReport } from '../cluster/messages/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { Located } from '../routing/locate.ts';
 import { digestOf } from '../routing/routing-key.ts';
-import { isCalleeFailure, type Rejection, type SipMessage } from '../sip/index.ts';
+import { isCalleeFailure, isChallenge, type Rejection, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import type { SipRequest } from '../sip-proxy/request.ts';
@@ -125,10 +125,10 @@ export class InstanceWindows {
     return this.#gateOf(instance).size;
   }
 
-  /** Whether an instance has room for a call that another one has rejected. */
+  /** Whether an instance has room for a call that another one has rejected. A burst is no reason to lose that call. */
   hasRoom(instance: string, request: SipRequest): boolean {
     const gate = this.#gateOf(instance);
-    return gate.isRejectingAll || admits(gate, precedenceOf(request));
+    return gate.isRejectingAll || gate.isBurst === true || admits(gate, precedenceOf(request));
   }
 
   /** Records that a request found the window of its first instance full. */
@@ -358,10 +358,6 @@ export function windowFull({ method, callId, cseqNumber }: SipMessage): Rejectio
   const hash = fnv1aText(callId, cseqNumber) >>> 8;
   const seconds = 1 + (hash % windowLimits.retryAfterSecondsMax);
   return { ...rejection, headers: [['Retry-After', String(seconds)]] };
-}
-
-function isChallenge(status: number): boolean {
-  return status === 401 || status === 407;
 }
 
 /** Whether a server sends a response without lengthy work. Other responses may wait for a user or a distant device. */

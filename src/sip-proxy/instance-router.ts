@@ -89,8 +89,10 @@ export class InstanceRouter {
     const decision = this.#decider.decide(request);
     if (decision.kind === 'pending') return decision.wait(this.#routeAgain);
     if (decision.kind !== 'route') return this.#reject(request, decision);
-    if (isOvertaken(request, decision))
+    if (isOvertaken(request, decision)) {
+      this.#tools.table.ringing.rejected(request.message);
       return this.#reject(request, { kind: 'drop', reason: 'stale' });
+    }
     if (request.message.method === 'CANCEL') return this.#cancel(request, decision);
     if (request.message.method !== 'INVITE') return this.#deliver(request, decision);
 

@@ -19,7 +19,7 @@ import { StageChain, type SipResponse, type Verdict } from './stage.ts';
 import { forwardingStage, listStages, type StageParts } from './stages.ts';
 import { DivertedInvites } from './transactions/diverted-invites.ts';
 import { OtherPeers } from './transactions/other-peers.ts';
-import { RetryBudget } from './transactions/retry-budget.ts';
+import { RetryBudgets } from './transactions/retry-budget.ts';
 import { TransactionTable } from './transactions/table.ts';
 
 /*
@@ -76,7 +76,7 @@ export class Pipeline {
       transactions: table,
       movedFlows: new MovedFlows(options.stamper),
       registeredFlows: new RegisteredFlows(options),
-      router: new InstanceRouter({ ...tools, divertedInvites, retries: new RetryBudget() }),
+      router: new InstanceRouter({ ...tools, divertedInvites, retries: new RetryBudgets() }),
       outgoing: {
         reject: (request, answer) => guard(() => reject(request, { kind: 'answer', answer })),
         table,

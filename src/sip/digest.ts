@@ -221,6 +221,11 @@ function escaped(text: string): string {
   return text.replace(/["\\]/g, '\\$&');
 }
 
+/** Whether a status demands credentials (RFC 3261 sections 22.2 and 22.3). */
+export function isChallenge(status: number): boolean {
+  return status === 401 || status === 407;
+}
+
 /** Whether a request answers a challenge of a server or a proxy (RFC 3261 section 22). */
 export function hasCredentials(request: SipMessage): boolean {
   return (request.header('authorization') ?? request.header('proxy-authorization')) !== undefined;

@@ -22,6 +22,7 @@ export {
   answerChallenges,
   digestChallenge,
   hasCredentials,
+  isChallenge,
   readCredentials,
   type PresentedCredentials,
   type Credentials,

@@ -141,6 +141,11 @@ export class Searcher {
     this.#atServers.set(callName(callId), server);
   }
 
+  /** Corrects the server of a call that has failed over at another peer. */
+  callMoved(name: string, instance: string): void {
+    if (this.#atServers.get(name) !== undefined) this.#atServers.set(name, instance);
+  }
+
   /**
    * Returns the instance that has a call, among the instances to which this peer delivers directly.
    *

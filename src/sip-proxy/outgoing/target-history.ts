@@ -1,5 +1,5 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
-import { hasCredentials, type SipMessage } from '../../sip/index.ts';
+import { hasCredentials, isChallenge, type SipMessage } from '../../sip/index.ts';
 import { forwardingLimits } from '../limits.ts';
 import type { SipTarget } from '../sip-target.ts';
 
@@ -34,8 +34,7 @@ export class TargetHistory {
   responded(target: SipTarget, { status, callId }: SipMessage): void {
     const key = keyOf(target);
     if (this.#avoidedUntilMs.peek(key) !== undefined) this.#avoidedUntilMs.set(key, 0);
-    const isChallenge = status === 401 || status === 407;
-    if (isChallenge || (status > 100 && status < 300)) this.#ofCalls.set(callId, key);
+    if (isChallenge(status) || (status > 100 && status < 300)) this.#ofCalls.set(callId, key);
   }
 }
 

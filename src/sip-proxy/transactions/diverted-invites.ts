@@ -107,6 +107,11 @@ export class DivertedInvites {
     this.#announceAt(instance, route.transaction, request.message, untilMs);
   }
 
+  /** Forgets a diverted INVITE that the transaction table moves to another instance. */
+  moved({ message }: SipRequest, instance: string): void {
+    if (this.#ours.size > 0) this.#forgetIfMoved(nameOf(message), instance);
+  }
+
   /** Handles another peer's announcement. */
   announced(message: InviteDiverted): void {
     this.#store(message);

@@ -87,6 +87,7 @@ export class OtherPeers {
         const { transaction, call, assignment } = query;
         if (this.#directory.store(transaction, assignment)) {
           this.#directory.callMoved(call, assignment);
+          this.#searcher.callMoved(call, assignment.instance);
         }
         if (this.#invites.peek(transaction) === 'cancelled') return true;
         this.#invites.set(transaction, 'moved');

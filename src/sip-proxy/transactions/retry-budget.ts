@@ -1,4 +1,6 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { tagOfDigest } from '../../ring/index.ts';
 import { calleeIn, type SipMessage } from '../../sip/index.ts';
 import { retryLimits } from '../limits.ts';
 
@@ -70,5 +72,19 @@ export class RetryBudget {
 
   #earn(tokens: number, upTo: number): void {
     this.#tokens = Math.max(this.#tokens, Math.min(upTo, this.#tokens + tokens));
+  }
+}
+
+/** Keeps a budget for each pool, so that the congested carrier of one tenant does not stop the retries of another. */
+export class RetryBudgets {
+  readonly #byPool = new BoundedCache<RetryBudget>(retryLimits.remembered);
+
+  of(keyDigest: KeyDigest): RetryBudget {
+    const tag = tagOfDigest(keyDigest);
+    const known = this.#byPool.get(tag);
+    if (known !== undefined) return known;
+    const budget = new RetryBudget();
+    this.#byPool.set(tag, budget);
+    return budget;
   }
 }

@@ -281,7 +281,7 @@ export class TransactionTable {
     const { running, attempts, isTakingOver } = transaction;
     const isAhead = running.hasResponded || attempts.length > 1;
     if (isAhead || (isTakingOver && this.#options.names.self < otherPeer)) return true;
-    this.#delete(transaction);
+    this.#yield(transaction);
     return false;
   }
 
@@ -314,6 +314,7 @@ export class TransactionTable {
     if (transaction.status !== 0) return;
     const { running } = transaction;
     if (running.destination.id === destination.id) {
+      if (transaction.hasYielded) return;
       const isSameKind = running.destination.isReliable === destination.isReliable;
       running.destination = destination;
       if (isSameKind || running.hasResponded) return;
@@ -322,6 +323,7 @@ export class TransactionTable {
         transaction.abandonedAt = this.#options.now();
         transaction.probeAt = transaction.abandonedAt + t2Ms;
       }
+      transaction.hasYielded = false;
       transaction.running = attemptAt(destination);
       transaction.attempts.push(transaction.running);
     }
@@ -346,6 +348,8 @@ export class TransactionTable {
     const { method } = request.message;
     if (method === 'ACK') return this.#ack(transaction, request);
     if (method === 'CANCEL') return this.#cancelRequest(transaction, request);
+    // The other peer retransmits to the new instance. A response to a copy from here would pass for that of the old one.
+    if (wasMovedByOtherPeer(transaction)) return true;
     if (transaction.status === 0) return sendIfPinned(transaction, request);
     if (transaction.rejection === undefined) this.#repeatFinal(transaction);
     else this.#host.answer(request, transaction.rejection);
@@ -390,8 +394,8 @@ export class TransactionTable {
     if (cseqMethod === 'CANCEL' && transaction.isInvite) {
       return !transaction.attempts.some(({ isCancelled }) => isCancelled);
     }
-    if (transaction.isHopByHop || running.destination.failoverStatuses.includes(status))
-      return false;
+    if (transaction.isHopByHop || wasMovedByOtherPeer(transaction)) return false;
+    if (running.destination.failoverStatuses.includes(status)) return false;
     running.destination.responded?.(response);
     running.hasResponded = transaction.isProceeding = true;
     transaction.failOverAt = Infinity;
@@ -407,7 +411,7 @@ export class TransactionTable {
     attempt.destination.responded?.(response);
     if (isRevived(transaction, attempt, response)) transaction.running = attempt;
     const isHandled =
-      attempt === transaction.running
+      attempt === transaction.running && !wasMovedByOtherPeer(transaction)
         ? this.#ofRunning(transaction, response)
         : this.#ofAbandoned(transaction, attempt, response);
     attempt.hasResponded = true;
@@ -557,10 +561,19 @@ export class TransactionTable {
       transaction.isTakingOver = false;
       const isGone = this.#byName.get(transaction.name) !== transaction;
       const isUnchanged = transaction.running === running && transaction.status === 0;
-      if (isGone || !isUnchanged || running.hasResponded || transaction.isCancelled) return;
+      if (isGone || !isUnchanged || running.hasResponded) return;
+      if (transaction.isCancelled || transaction.hasYielded) return;
       if (isOurs) running.destination.failOver(transaction.request(this.#options), 'silence');
-      else this.#delete(transaction);
+      else this.#yield(transaction);
     });
+  }
+
+  /** Leaves the failover to another peer. An instance responds to the peer that sent the first copy, which may be this one. */
+  #yield(transaction: Transaction): void {
+    if (transaction.running.destination.hasMoved === undefined) return this.#delete(transaction);
+    transaction.hasYielded = true;
+    transaction.failOverAt = Infinity;
+    this.#schedule(transaction);
   }
 
   #schedule(transaction: Transaction): void {
@@ -601,6 +614,11 @@ function withoutAttempt(branch: string): string {
 function mayBeCopy({ isSenderReliable, isProceeding, status, running }: Transaction): boolean {
   const hasAlternatives = running.destination.id !== '';
   return hasAlternatives && !isSenderReliable && !isProceeding && status === 0;
+}
+
+/** Whether another peer has taken a call to the next instance, so that this peer only has to end its own attempt. */
+function wasMovedByOtherPeer({ hasYielded, running }: Transaction): boolean {
+  return hasYielded && running.destination.hasMoved?.() === true;
 }
 
 function attemptOf({ attempts }: Transaction, via: Via): Attempt | undefined {

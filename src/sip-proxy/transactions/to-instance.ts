@@ -3,7 +3,7 @@ import { acceptsNewSessions } from '../../cluster/view/index.ts';
 import { isFreeChoice } from '../../routing/envelope.ts';
 import { fallbackKey } from '../../routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../../routing/selection.ts';
-import { calleeIn, type SipMessage } from '../../sip/index.ts';
+import { calleeIn, isChallenge, type SipMessage } from '../../sip/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { peersOf } from '../directory/entry-holders.ts';
 import { deliverTo } from '../deliver.ts';
@@ -13,8 +13,9 @@ import { pipelineLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
 import type { FailoverSettings } from '../settings.ts';
+import type { DivertedInvites } from './diverted-invites.ts';
 import type { OtherPeers } from './other-peers.ts';
-import type { RetryBudget } from './retry-budget.ts';
+import type { RetryBudgets } from './retry-budget.ts';
 import { attemptParameter, type TransactionTable } from './table.ts';
 import type { Destination, FailoverCause } from './transaction.ts';
 import { digestWithTag, tagOfDigest } from '../../ring/index.ts';
@@ -25,7 +26,8 @@ export interface InstanceTools {
   readonly table: TransactionTable;
   readonly directory: Directory;
   readonly otherPeers: OtherPeers;
-  readonly retries: RetryBudget;
+  readonly divertedInvites: Pick<DivertedInvites, 'moved'>;
+  readonly retries: RetryBudgets;
 }
 
 const none: readonly never[] = [];
@@ -33,9 +35,17 @@ const noFailover: FailoverSettings = { statuses: none, budget: false, silenceMs:
 
 /** Returns the instances that have rejected or ignored an INVITE in its earlier attempts. */
 export function rejectersOf(request: SipRequest, table: TransactionTable): readonly string[] {
-  const isRetry = request.attempt !== '' && request.message.method === 'INVITE';
-  const running = isRetry ? table.destinationOf(request) : undefined;
-  return running instanceof InstanceDestination ? running.rejectedBy : none;
+  return laterAttemptOf(request, table)?.rejectedBy ?? none;
+}
+
+/** Returns the running attempt of an INVITE, unless that is its first one. */
+function laterAttemptOf(
+  request: SipRequest,
+  table: TransactionTable,
+): InstanceDestination | undefined {
+  const isLater = request.attempt !== '' && request.message.method === 'INVITE';
+  const running = isLater ? table.destinationOf(request) : undefined;
+  return running instanceof InstanceDestination ? running : undefined;
 }
 
 /** Records that a request has been delivered to an instance, if it may need retransmission or failover. */
@@ -45,14 +55,23 @@ export function trackDelivery(
   instance: string,
   tools: InstanceTools,
 ): void {
-  const { table, options } = tools;
+  const { table, options, directory } = tools;
   const { failover: configured } = options.config.sip;
   const isOn = configured.statuses.length > 0 && mayFailOver(request, route, options);
   const failover = isOn ? configured : noFailover;
   const isReliable = isReliableTo(instance, request, options);
   const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
   if (isSameKind && !isOn) return;
-  const attempt = { instance, isReliable, failover, rejectedBy: rejectersOf(request, table) };
+  const running = laterAttemptOf(request, table);
+  // The answer to a challenge continues the retry that met this challenge.
+  const isRetry = running?.isRetry ?? directory.challengerOf(request.message) !== undefined;
+  const attempt = {
+    instance,
+    isReliable,
+    failover,
+    isRetry,
+    rejectedBy: running?.rejectedBy ?? none,
+  };
   table.track(request, new InstanceDestination(attempt, route, tools));
 }
 
@@ -104,6 +123,8 @@ interface InstanceAttempt {
   readonly failover: FailoverSettings;
   /** The instances that have rejected or ignored the call in earlier attempts. */
   readonly rejectedBy: readonly string[];
+  /** Whether the attempt follows a rejection, so that its result counts for the retry budget. */
+  readonly isRetry: boolean;
 }
 
 /**
@@ -117,6 +138,7 @@ class InstanceDestination implements Destination {
   readonly silenceMs: number;
   readonly failoverStatuses: readonly number[];
   readonly rejectedBy: readonly string[];
+  readonly isRetry: boolean;
   readonly #instance: string;
   readonly #failover: FailoverSettings;
   #isSettled = false;
@@ -131,6 +153,7 @@ class InstanceDestination implements Destination {
     this.failoverStatuses = failover.statuses;
     this.#failover = failover;
     this.rejectedBy = rejectedBy;
+    this.isRetry = attempt.isRetry;
     this.#instance = instance;
     this.#route = route;
     this.#tools = tools;
@@ -146,22 +169,28 @@ class InstanceDestination implements Destination {
     if (this.#isSettled || !this.#failover.budget || status === 100) return;
     this.#isSettled = true;
     const { retries, options } = this.#tools;
-    const isRetry = this.id !== '';
-    if (!this.failoverStatuses.includes(status))
-      retries.accepted(this.#instance, response, isRetry, options.now());
-    else if (isRetry) retries.failed();
+    const budget = retries.of(this.#route.located.keyDigest);
+    // A challenged retry has not helped yet. The INVITE with credentials earns more than this costs, if it succeeds.
+    if (!this.failoverStatuses.includes(status) && !isChallenge(status))
+      budget.accepted(this.#instance, response, this.isRetry, options.now());
+    else if (this.isRetry) budget.failed();
   }
 
   /** Some healthy servers send no 100 Trying, so only the health check can tell that a server hangs. */
   isUnresponsive(): boolean {
     const view = this.#tools.options.view();
-    const { cause, extent } = view.unavailable.get(this.#instance) ?? {};
-    if (cause !== 'reported' || extent !== 'suspicion') return false;
+    const { cause, extent, health } = view.unavailable.get(this.#instance) ?? {};
+    if (cause !== 'reported' || (extent !== 'suspicion' && health !== 'gone')) return false;
     return this.#candidates([...this.rejectedBy, this.#instance], 'silence').length > 0;
   }
 
+  hasMoved(): boolean {
+    const known = this.#tools.directory.recall(this.#route.transaction);
+    return known !== undefined && known.instance !== this.#instance;
+  }
+
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
-    const { options, table, directory, otherPeers } = this.#tools;
+    const { options, table, directory, otherPeers, divertedInvites } = this.#tools;
     const rejectedBy = [...this.rejectedBy, this.#instance];
     if (rejectedBy.length >= pipelineLimits.candidatesMax) return false;
     const candidates = this.#candidates(rejectedBy, cause).filter(
@@ -172,10 +201,12 @@ class InstanceDestination implements Destination {
     for (const instance of candidates) {
       const route = { ...this.#route, located: { ...this.#route.located, instance } };
       const isReliable = isReliableTo(instance, request, options);
-      const attempt = { instance, isReliable, failover: this.#failover, rejectedBy };
+      const isRetry = cause === 'status';
+      const attempt = { instance, isReliable, failover: this.#failover, rejectedBy, isRetry };
       const next = new InstanceDestination(attempt, route, this.#tools);
       // An embedded module may respond during the delivery, so the attempt must be known before.
       table.track(request, next);
+      divertedInvites.moved(request, instance);
       directory.remember(request, route, instance);
       const assignment = { instance, keyDigest: route.located.keyDigest };
       if (!next.#deliver(request, route)) continue;
@@ -195,10 +226,9 @@ class InstanceDestination implements Destination {
     if (!this.#failover.budget || isEmergencyCall(message)) return true;
     const { retries, options } = this.#tools;
     const isServerBusy = rejection.header('retry-after') !== undefined;
-    const reason = retries.check(
-      { callee: calleeIn(message.text), rejectedBy, isServerBusy },
-      options.now(),
-    );
+    const reason = retries
+      .of(this.#route.located.keyDigest)
+      .check({ callee: calleeIn(message.text), rejectedBy, isServerBusy }, options.now());
     if (reason !== undefined) options.counters.count('sip_retries_withheld', reason);
     return reason === undefined;
   }

@@ -34,6 +34,8 @@ export interface Destination {
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean;
   /** Whether a probe has confirmed the silence, for a destination that may be silent although it is healthy. */
   isUnresponsive?(): boolean;
+  /** Whether another peer has moved the request to another instance. */
+  hasMoved?(): boolean;
   /** Observes a response of the destination. */
   responded?(response: SipMessage): void;
 }
@@ -90,6 +92,8 @@ export class Transaction implements Timed {
   isCancelled = false;
   /** Whether the peer is waiting for other peers to confirm that none of them forwards the same request. */
   isTakingOver = false;
+  /** Whether this peer has left the failover to another one, and only ends its own attempt. */
+  hasYielded = false;
   intervalMs = 0;
   retransmitAt = Infinity;
   failOverAt = Infinity;

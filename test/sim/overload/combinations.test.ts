@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Request } from '../site/strict-transactions.ts';
 import { rulesOf } from '../tenants.ts';
-import { LoadedSite, type Attempt, type Layout } from './loaded-site.ts';
+import { LoadedSite, type Attempt, type Layout, type ServerModel } from './loaded-site.ts';
 
 /* The admission queue, the retry budget and the frozen-server failover, where they meet a second fault. */
 
@@ -110,6 +110,39 @@ describe('a call leaves a frozen server', () => {
     site.run(2_000);
     const servers = replacing.map(({ response }) => response?.tag('to')?.split('-')[0]);
     assert.deepEqual(new Set(servers), new Set(['s2']));
+  });
+});
+
+describe('the retry budget of servers that challenge each call', () => {
+  function challenging(behaviour: NonNullable<ServerModel['behaviour']>): LoadedSite {
+    const site = new LoadedSite({ ...remote, peers: 1, remoteServers: 3 });
+    site.setServers({
+      behaviour: (request, server) =>
+        request.first('authorization').includes(`nonce=${server}-`)
+          ? behaviour(request, server)
+          : { rejection: 401 },
+    });
+    return site;
+  }
+
+  it('runs out if they pass on the 503 of a carrier', () => {
+    const site = challenging((request) =>
+      request.first('to').includes('sip:+') ? { rejection: 503, delayMs: 300 } : { ringMs: 0 },
+    );
+    site.offerCalls(0.05, 20_000);
+    const calls = site.offerCalls(0.05, 20_000, 'sip:+15550100@example.com');
+    site.run(22_000);
+    assert.ok(site.count('sip_failovers', 'rejected') < calls.length / 2);
+  });
+
+  it('lasts while the calls that one server rejects succeed at the next', () => {
+    const isFull = (server: string) => server === 's1-app' && site.nowMs % 2_000 < 1_000;
+    const site = challenging((_, server) => (isFull(server) ? { rejection: 503 } : { ringMs: 0 }));
+    site.challengesMax = 2;
+    const calls = site.offerCalls(0.2, 20_000);
+    site.run(22_000);
+    assert.ok(site.count('sip_failovers', 'rejected') > 20);
+    assertAnswered(calls);
   });
 });
 

@@ -56,6 +56,8 @@ export class LoadedSite {
   readonly registrations: Registration[] = [];
   /** The calls that all servers together can complete in a second. */
   readonly capacity: number;
+  /** The number of challenges that a caller answers in one call. */
+  challengesMax = 1;
   readonly #layout: Layout;
   readonly #phones: StrictAgent[];
 
@@ -175,7 +177,7 @@ export class LoadedSite {
   #follow(attempt: Attempt, phone: StrictAgent, callee: string): void {
     const { call } = attempt;
     call.onFinal = () => {
-      if (call.status === 401 && call.response?.cseq === 1) {
+      if (call.status === 401 && call.response!.cseq <= this.challengesMax) {
         attempt.call = phone.call(callee, call.response);
         return this.#follow(attempt, phone, callee);
       }
