@@ -17,6 +17,8 @@ export const wastedWorkLimits = {
   /** A response is late after this multiple of the usual response time of its kind, plus `toleranceMs`. */
   lateFactor: 1.5,
   toleranceMs: 250,
+  /** Late responses show a queue if they have grown to this multiple of the first one, plus `toleranceMs`. */
+  rampFactor: 1.25,
   /** The number of kinds of request that have their own usual response time. A power of two. */
   kinds: 128,
   /** The number of path segments that make up the kind of a request. */
@@ -42,7 +44,7 @@ export const concurrencyLimits = {
   queueShare: 1 / 8,
   /** The smallest limit holds the requests that the server used to complete in this time. */
   smallestShare: 1 / 16,
-  /** The limit is useless if even its smallest size cannot bring the response time below this. */
+  /** The limit opens if even its smallest size cannot bring the response time below this. */
   uselessShare: 0.6,
   /** The number of consecutive rounds in which the smallest size must miss its target if the limit has worked before. */
   missedRoundsMin: 3,
@@ -54,14 +56,22 @@ export const concurrencyLimits = {
   targetRaiseFactor: 1.5,
   /** The multiple of the smallest limit that tests a server which still responds to patient clients. */
   testFactor: 3,
-  /** The limit ends at once if the responses to earlier requests outnumber their losses by this many. */
-  earlierServedMin: 3,
+  /** A limit opens to the requests that the server used to complete in this time. */
+  openShare: 1.25,
+  /** While most clients are served, that time is at most this multiple of a late response time. */
+  openFactor: 4,
+  /** Each response adds this many places to an open limit that is reached. */
+  openGrowth: 2,
+  /** An open limit has found a queue if the response time rises to this multiple of its lowest value. */
+  riseFactor: 1.4,
   /** The least number of requests by which one size of the limit is judged. */
   roundRequestsMin: 4,
   /** The number of kinds of request that may pass the limit to test a silent server, including the lost kinds. */
   trialKindsMax: 8,
   /** The limit ends when no request has waited for this long, or for twice the patience. */
   calmMs: 10_000,
+  /** An open limit also lasts for this many response times, in which a queue can still show. */
+  openDelays: 6,
   /** The same time while responses are still late. */
   lateCalmMs: 60_000,
   /** The limit is useless if the server has not responded for this long, or for this multiple of the patience. */

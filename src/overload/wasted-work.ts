@@ -15,8 +15,11 @@ export interface Overload {
   readonly patienceMs: number;
   /** The response time from which those requests were late. */
   readonly lateMs: number;
+  /** The throughput up to the latest response. */
   readonly servedPerMs: number;
   readonly lostKinds: readonly number[];
+  /** Whether the responses became ever later, as behind a growing queue. A pause makes them late all at once. */
+  readonly hasQueue: boolean;
 }
 
 interface Loss {
@@ -73,6 +76,9 @@ export class WastedWork {
   /** The times at which the newest request with a response, and the newest with a timely one, were sent. */
   #servedSentAtMs = -Infinity;
   #timelySentAtMs = -Infinity;
+  /** The response times of the first and the latest late response since the last timely one, or 0. */
+  #firstLateMs = 0;
+  #lastLateMs = 0;
   /** The number of responses, which decays with the time constant `throughputMs`. */
   #served = 0;
   #sampledAtMs = -Infinity;
@@ -96,6 +102,8 @@ export class WastedWork {
     const isTimely = nowMs - sentAtMs <= this.#lateMs(kind);
     this.#learn(kind, nowMs - sentAtMs);
     this.#servedSentAtMs = Math.max(this.#servedSentAtMs, sentAtMs);
+    this.#lastLateMs = isTimely ? 0 : nowMs - sentAtMs;
+    if (isTimely || this.#firstLateMs === 0) this.#firstLateMs = this.#lastLateMs;
     if (isTimely) {
       this.#timelySentAtMs = Math.max(this.#timelySentAtMs, sentAtMs);
       this.#kindTimelySentAtMs[kind] = Math.max(this.#kindTimelySentAtMs[kind]!, sentAtMs);
@@ -144,8 +152,9 @@ export class WastedWork {
     return {
       patienceMs: ageMs,
       lateMs: this.#lateMs(kind),
-      servedPerMs: this.#servedPerMs(nowMs),
+      servedPerMs: this.#served / limits.throughputMs,
       lostKinds: losses.map((loss) => loss.kind),
+      hasQueue: this.#lastLateMs > this.#firstLateMs * limits.rampFactor + limits.toleranceMs,
     };
   }
 
@@ -163,12 +172,6 @@ export class WastedWork {
     return Number.isNaN(usualMs) ? Infinity : usualMs * limits.lateFactor + limits.toleranceMs;
   }
 
-  /** Returns the recent throughput, without abandoned requests. */
-  #servedPerMs(nowMs: number): number {
-    const decay = Math.exp((this.#sampledAtMs - nowMs) / limits.throughputMs);
-    return (this.#served * decay) / limits.throughputMs;
-  }
-
   #learn(kind: number, delayMs: number): void {
     const beforeMs = this.#meanMs[kind]!;
     const meanMs = Number.isNaN(beforeMs)
@@ -182,7 +185,7 @@ export class WastedWork {
     if (this.#sampledAtMs > -Infinity && client !== this.#sampledClient)
       this.#severalClientsAtMs = nowMs;
     this.#sampledClient = client;
-    this.#served = this.#servedPerMs(nowMs) * limits.throughputMs;
+    this.#served *= Math.exp((this.#sampledAtMs - nowMs) / limits.throughputMs);
     this.#sampledAtMs = nowMs;
   }
 }

@@ -174,6 +174,52 @@ describe('a limit does not harm an HTTP server that has no lasting queue', () =>
   });
 });
 
+describe('an HTTP server without a queue serves nearly as many requests as behind a plain load balancer', () => {
+  const mixed = [clients(35, 2_000), clients(15, 5_000)];
+  const slowing = (slowMs: (random: Random) => number) => (): Server => (atMs, random) =>
+    atMs < 10_000 ? 50 : slowMs(random);
+  /** Each site has the number of requests that it may lose. A peer notices the end of a pause one response time late. */
+  const sites: Record<string, Omit<Site, 'seconds'> & { readonly lossMax: number }> = {
+    'after a pause at a quarter of its capacity': {
+      server: () => workers(400, stalling(10, 16, 1_000)),
+      clients: [clients(100, 3_000)],
+      lossMax: 50,
+    },
+    'after a pause that a wave of requests follows': {
+      server: () => workers(400, stalling(10, 16, 500)),
+      clients: [clients(between(16, 21, 300, 5), 3_000)],
+      lossMax: 20,
+    },
+    'after two pauses': {
+      server: () => workers(200, (atMs) => stalling(8, 13, 0)(atMs) + stalling(17, 22, 300)(atMs)),
+      clients: [clients(60, 2_000)],
+      lossMax: 30,
+    },
+    'while a dependency is too slow for most clients': {
+      server: slowing(() => 3_000),
+      clients: mixed,
+      lossMax: 10,
+    },
+    'while the delay of such a dependency varies': {
+      server: slowing((random) => 2_400 + 1_200 * random()),
+      clients: mixed,
+      lossMax: 30,
+    },
+    'while a dependency is too slow for nearly all clients': {
+      server: slowing(() => 3_000),
+      clients: [clients(45, 2_000), clients(5, 5_000)],
+      lossMax: 10,
+    },
+  };
+  for (const [name, { lossMax, ...site }] of Object.entries(sites)) {
+    it(name, () =>
+      check({ ...site, seconds: 28 }, (run, plain) =>
+        assertAtLeast(served(run), served(plain) - lossMax),
+      ),
+    );
+  }
+});
+
 describe('an overloaded HTTP server keeps its goodput', () => {
   const server = (): Server => workers(4, exponential(200));
   const rising = (perSecond: number): Clients['perSecond'] => between(0, 10, 7, perSecond);
@@ -201,6 +247,14 @@ describe('an overloaded HTTP server keeps its goodput', () => {
       clients: [clients(50, 5_000)],
       perSecond: 8,
     },
+    'after a stall at the start of the overload': {
+      server: () => workers(4, stalling(10, 16, 200)),
+      clients: [clients(rising(40), 3_000)],
+    },
+    'after such a stall, which some clients sit out': {
+      server: () => workers(4, stalling(10, 16, 200)),
+      clients: [clients(rising(40), (random) => 1_000 + 7_000 * random())],
+    },
     'after a stall during the overload': {
       server: () => workers(4, stalling(45, 53, 200)),
       clients: [clients(rising(40), 5_000)],
@@ -214,6 +268,15 @@ describe('an overloaded HTTP server keeps its goodput', () => {
       }),
     );
   }
+
+  it('and its limit, although three peers compete for it and the clients are impatient', () => {
+    const site = { server, clients: [clients(rising(40), 1_500)], seconds: 100 };
+    for (let seed = 1; seed <= 14; seed++) {
+      const run = runSite(site, 3, seed);
+      assert.ok(!run.changes.some(({ change }) => change === 'useless'), `seed ${seed}`);
+      assertAtLeast(served(run, 30, 100), 0.7 * 70 * 20);
+    }
+  });
 
   it('behind 50 peers', () => {
     const site = {
