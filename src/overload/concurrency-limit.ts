@@ -189,7 +189,10 @@ export class ConcurrencyLimit {
     // a higher target keeps a queue at the server that forces the other peers to raise theirs.
     const reachableMs = Math.max(this.#firstTargetMs, limits.targetRaiseFactor * delayMs);
     this.#targetMs = Math.min(isOutOfReach ? uselessMs : this.#targetMs, reachableMs);
-    const ratio = this.#targetMs / delayMs;
+    this.#scale(this.#targetMs / delayMs, wasFull, hasRisen);
+  }
+
+  #scale(ratio: number, wasFull: boolean, hasRisen: boolean): void {
     if (ratio < 1) this.#size = Math.max(1, this.#size * Math.min(Math.max(ratio, 0.5), 0.9));
     else if (wasFull) this.#grow(ratio > limits.roomRatio && !hasRisen ? 2 : Math.min(ratio, 2));
   }
