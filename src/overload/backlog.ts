@@ -12,7 +12,10 @@ export interface OwnLoad {
   readonly isCongested: boolean;
   /** An upper bound for the time that the datagram which is read now has waited. */
   readonly waitMs: number;
-  /** Whether this process is behind, and a UDP request from this queue may have waited until its client retransmitted it. */
+  /**
+   * Whether this process is behind, and a UDP request from this queue may have waited until its client retransmitted it.
+   * Each call counts as one request.
+   */
   isStale(queue: InputQueue): boolean;
 }
 
@@ -37,7 +40,7 @@ export class Backlog implements OwnLoad {
   /** The idle time of the event loop when the datagrams were last read to their end. */
   #readIdleMs = 0;
   /** The current series of late turns. */
-  readonly #late = { firstMs: -Infinity, lastMs: -Infinity, turns: 0 };
+  readonly #late = { firstMs: -Infinity, lastMs: -Infinity, turns: 0, staleRequests: 0 };
   #congestedUntilMs = -Infinity;
   /** The end of the last stall, or `-Infinity` once the input that was queued meanwhile has been read. */
   #resumedMs = -Infinity;
@@ -68,7 +71,9 @@ export class Backlog implements OwnLoad {
     // After the pause of an idle process, the retransmission might only meet the next pause.
     if (nowMs - this.#late.lastMs > ownLoadLimits.congestedMs) return false;
     const factor = this.isCongested ? ownLoadLimits.congestedStaleFactor : 1;
-    return nowMs - this.#readUpToMs[queue] > factor * this.#staleMs;
+    const isStale = nowMs - this.#readUpToMs[queue] > factor * this.#staleMs;
+    if (isStale) this.#late.staleRequests++;
+    return isStale;
   }
 
   /**
@@ -121,14 +126,16 @@ export class Backlog implements OwnLoad {
   }
 
   #wasLate(nowMs: number): void {
-    const { onsetMs, onsetTurns, calmMs, congestedMs } = ownLoadLimits;
+    const { onsetTurns, floodRequests, calmMs, congestedMs } = ownLoadLimits;
     const late = this.#late;
     if (this.#readUpToMs.datagrams - late.lastMs > calmMs) {
       late.firstMs = nowMs;
-      late.turns = 0;
+      late.turns = late.staleRequests = 0;
     }
     late.lastMs = nowMs;
     late.turns++;
+    const onsetMs =
+      late.staleRequests < floodRequests ? ownLoadLimits.onsetMs : ownLoadLimits.floodOnsetMs;
     const isSustained = late.turns >= onsetTurns && nowMs - late.firstMs >= onsetMs;
     if (isSustained || this.isCongested) this.#congestedUntilMs = nowMs + congestedMs;
   }

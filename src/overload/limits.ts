@@ -101,6 +101,9 @@ export const ownLoadLimits = {
    * dropped INVITE is retransmitted after 0.5, 1.5 and 3.5 s (RFC 3261 timer A).
    */
   onsetMs: 2_000,
+  /** It begins sooner once this many requests have become stale, because their retransmissions add to the load. */
+  floodRequests: 150,
+  floodOnsetMs: 700,
   /** Congestion also needs this many late turns. One pause makes two turns late, and a reload may pause twice. */
   onsetTurns: 5,
   /** A series of late turns ends when the process has kept up for this long. */

@@ -28,6 +28,7 @@ export class OverloadReadiness {
   #overloadedPeers: ReadonlySet<string> = new Set();
   /** The earliest time at which the peer may fail its readiness check. */
   #readyUntilMs = -Infinity;
+  #mayAvoid = true;
 
   constructor(peer: string) {
     this.#peer = peer;
@@ -48,7 +49,7 @@ export class OverloadReadiness {
 
   /** Whether a peer should get no work that another one can do. */
   isAvoided(peer: string): boolean {
-    return !this.isMajorityOverloaded && this.#overloadedPeers.has(peer);
+    return this.#mayAvoid && this.#overloadedPeers.has(peer);
   }
 
   /** Updates {@link isAnnounced} and {@link isUnready}. */
@@ -66,7 +67,8 @@ export class OverloadReadiness {
     }
     if (isCongested) this.#heldUntilMs = nowMs + this.#holdMs;
     this.isAnnounced = nowMs < this.#heldUntilMs;
-    this.isUnready = this.#overloadedPeers.has(this.#peer) && nowMs >= this.#readyUntilMs;
+    this.#mayAvoid = nowMs >= this.#readyUntilMs;
+    this.isUnready = this.isAvoided(this.#peer);
   }
 
   #stayReady(untilMs: number): void {

@@ -80,14 +80,20 @@ describe('the backlog of a process', () => {
     assert.equal(loop.wasOverloaded, true);
   });
 
-  it('is overload when a late turn is followed by one that reads messages without end', () => {
-    const loop = new Loop();
-    loop.turns(1, 600);
-    for (let message = 0; message < 300; message++) {
-      loop.nowMs += 10;
-      assert.equal(loop.backlog.isStale('streams'), true);
+  it('is overload when a late turn is followed by one that reads requests without end, and sooner in a flood', () => {
+    for (const [gapMs, onsetMs] of [
+      [100, ownLoadLimits.onsetMs],
+      [2, ownLoadLimits.floodOnsetMs],
+    ] as const) {
+      const loop = new Loop();
+      loop.turns(1, 600);
+      const startMs = loop.nowMs;
+      while (!loop.backlog.isOverloaded && loop.nowMs < 10_000) {
+        loop.nowMs += gapMs;
+        assert.equal(loop.backlog.isStale('streams'), true);
+      }
+      assert.equal(loop.nowMs - startMs, onsetMs);
     }
-    assert.equal(loop.backlog.isOverloaded, true);
   });
 
   it('is overload when only dropping stale requests empties the queue', () => {

@@ -42,6 +42,18 @@ describe('readiness under overload', () => {
     assert.deepEqual(seen, [[], [], []]);
   });
 
+  it('makes no peer avoid the last one that announces an overload of most peers', () => {
+    const readiness = new OverloadReadiness('a');
+    const isAvoidedAt = (nowMs: number, overloaded: string): boolean => {
+      const reports = three.map((peer) => ({ peer, isOverloaded: overloaded.includes(peer) }));
+      readiness.reportsChanged(reports, nowMs);
+      readiness.update(false, nowMs);
+      return readiness.isAvoided('c');
+    };
+    const seen = [isAvoidedAt(0, 'c'), isAvoidedAt(1_000, 'bc'), isAvoidedAt(2_000, 'c')];
+    assert.deepEqual([...seen, isAvoidedAt(20_000, 'c')], [true, false, false, true]);
+  });
+
   it('stays for a lone peer', () => {
     assert.deepEqual(
       changes(['a'], 60, (_, second) => second < 20),
