@@ -41,6 +41,8 @@ export class Backlog implements OwnLoad {
   #readIdleMs = 0;
   /** The current series of late turns. */
   readonly #late = { firstMs: -Infinity, lastMs: -Infinity, turns: 0, staleRequests: 0 };
+  /** The current series of requests that this process has read without a pause. */
+  readonly #reading = { firstMs: -Infinity, lastMs: -Infinity };
   #congestedUntilMs = -Infinity;
   /** The end of the last stall, or `-Infinity` once the input that was queued meanwhile has been read. */
   #resumedMs = -Infinity;
@@ -113,11 +115,18 @@ export class Backlog implements OwnLoad {
     this.#resumedMs = -Infinity;
   }
 
-  /** Counts the parts of a turn that follows a late one. A turn empties the streams, so it can last for many seconds. */
+  /**
+   * Counts the parts of a turn that follows a late one. A turn empties the streams, so it can last for many seconds. A
+   * pause, and the short time in which a process catches up after one, do not count.
+   */
   #detectLongTurn(nowMs: number): void {
+    const reading = this.#reading;
+    if (nowMs - reading.lastMs >= this.#targetMs) reading.firstMs = nowMs;
+    reading.lastMs = nowMs;
     const { lastMs } = this.#late;
     const hasNotRested = this.#readUpToMs.datagrams < lastMs && this.waitMs > this.#targetMs;
-    if (hasNotRested && nowMs - lastMs >= ownLoadLimits.sampleIntervalMs) this.#wasLate(nowMs);
+    if (!hasNotRested || nowMs - reading.firstMs <= this.#targetMs) return;
+    if (nowMs - lastMs >= ownLoadLimits.sampleIntervalMs) this.#wasLate(nowMs);
   }
 
   #detectStall(nowMs: number): void {

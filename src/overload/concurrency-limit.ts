@@ -159,7 +159,7 @@ export class ConcurrencyLimit {
     // A client that leaves early may have waited at the peer, so it shows nothing about the server.
     if (!isServed && delayMs <= this.#targetMs) return;
     // If the drain had emptied a queue, the first request after it would not take as long as before.
-    const isFirst = !this.#hasGrown && round.ended === 0 && this.#delayMs > this.patienceMs;
+    const isFirst = !this.#hasGrown && round.ended === 0 && this.#delayMs > this.#targetMs;
     const sameMs = isServed ? this.#delayMs * limits.effectShare : this.#uselessMs;
     if (isFirst && delayMs > sameMs) return this.#open(nowMs);
     if (isServed) {

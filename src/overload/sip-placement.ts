@@ -35,7 +35,7 @@ export function place(
 }
 
 /**
- * Returns an instance with room for a call that would otherwise have to pass an overloaded peer. A window cannot protect
+ * Returns an instance with room for a call whose first choice has an overloaded peer. A window cannot protect
  * that peer, whose own traffic keeps it behind. Standby instances and fallback pools are not used for this.
  */
 function substituteFor(

@@ -76,7 +76,15 @@ export interface InstanceWindowOptions {
 /** The part of the windows that the pipeline uses. */
 export type PipelineWindows = Pick<
   InstanceWindows,
-  'place' | 'mayWait' | 'sizeOf' | 'hasRoom' | 'turnedAway' | 'sent' | 'onChallenge' | 'responded'
+  | 'place'
+  | 'hasOverloadedPeer'
+  | 'mayWait'
+  | 'sizeOf'
+  | 'hasRoom'
+  | 'turnedAway'
+  | 'sent'
+  | 'onChallenge'
+  | 'responded'
 >;
 
 const slotMask = windowLimits.sipRequestsMax - 1;
@@ -108,6 +116,10 @@ export class InstanceWindows {
     return place(request, located, this.#loads);
   }
 
+  hasOverloadedPeer(instance: string): boolean {
+    return this.#loads.hasOverloadedPeer(instance);
+  }
+
   /** Whether a request without room should wait: the excess may be a burst, or other requests are its cause. */
   mayWait(request: SipRequest, located: Located): boolean {
     if (this.#options.view().level < featureLevels.admissionQueue) return false;
@@ -134,7 +146,7 @@ export class InstanceWindows {
   /** Records that a request found the window of its first instance full. */
   turnedAway({ spilledFrom, instance = '' }: Located): void {
     // Calls that only avoid an overloaded peer would keep its window tight for the calls that cannot.
-    if (spilledFrom !== undefined && this.#loads.hasOverloadedPeer(spilledFrom)) return;
+    if (spilledFrom !== undefined && this.hasOverloadedPeer(spilledFrom)) return;
     this.#windows.get(spilledFrom ?? instance)?.turnedAway(this.#options.clock.now());
   }
 

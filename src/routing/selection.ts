@@ -85,9 +85,12 @@ export function rotate(rotation: readonly string[], turn: number, count: number)
 /** Ranks only one instance: the available one with the fewest calls per weight. Ring order breaks ties. */
 export class LeastCalls implements SelectionPolicy {
   readonly #counts: CallCounts;
+  readonly #isAvoided: (instance: string) => boolean;
 
-  constructor(counts: CallCounts) {
+  /** @param isAvoided whether an instance is to be passed over while there is another one */
+  constructor(counts: CallCounts, isAvoided: (instance: string) => boolean = () => false) {
     this.#counts = counts;
+    this.#isAvoided = isAvoided;
   }
 
   rank(
@@ -102,7 +105,8 @@ export class LeastCalls implements SelectionPolicy {
         : members.filter(({ name }) => acceptsNewSessions(view, name));
     let least = Infinity;
     let lightest: string[] = [];
-    for (const { name, weight } of available) {
+    const preferred = available.filter(({ name }) => !this.#isAvoided(name));
+    for (const { name, weight } of preferred.length > 0 ? preferred : available) {
       const calls = this.#counts.callsOf(name) ?? this.#estimate(name, available, view) * weight;
       // The call that is being routed is counted too; otherwise weights would not distinguish idle instances.
       const load = (calls + this.#counts.recentOf(name) + 1) / weight;

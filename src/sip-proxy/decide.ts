@@ -104,7 +104,10 @@ export class Decider {
     this.#waiting = waiting;
     this.#directory = directory;
     this.#searcher = searcher;
-    this.#leastCalls = new LeastCalls(options.callCounts);
+    this.#leastCalls = new LeastCalls(
+      options.callCounts,
+      (name) => options.windows?.hasOverloadedPeer(name) === true,
+    );
   }
 
   decide(request: SipRequest): SipDecision {

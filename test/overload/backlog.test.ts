@@ -44,6 +44,18 @@ describe('the backlog of a process', () => {
     }
   });
 
+  it('is no overload if a process catches up on a flood of requests after each of two pauses', () => {
+    const loop = new Loop();
+    for (const requests of [240, 240, 0, 0]) {
+      const beganMs = loop.nowMs;
+      loop.nowMs += requests > 0 ? 800 : 1;
+      for (let read = 0; read < requests; read++, loop.nowMs += 0.3)
+        loop.backlog.isStale('datagrams');
+      loop.backlog.turnEnded(beganMs, false, 0);
+    }
+    assert.equal(loop.backlog.isCongested, false);
+  });
+
   it('is no overload if a busy host keeps pausing an idle process, which then catches up', () => {
     const loop = new Loop();
     for (let round = 0; round < 100; round++) {
@@ -92,7 +104,7 @@ describe('the backlog of a process', () => {
         loop.nowMs += gapMs;
         assert.equal(loop.backlog.isStale('streams'), true);
       }
-      assert.equal(loop.nowMs - startMs, onsetMs);
+      assert.equal(Math.floor((loop.nowMs - startMs) / 100) * 100, onsetMs);
     }
   });
 

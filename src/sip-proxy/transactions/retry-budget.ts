@@ -1,7 +1,7 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { tagOfDigest } from '../../ring/index.ts';
-import { calleeIn, type SipMessage } from '../../sip/index.ts';
+import { calleeIn, hasCredentials, type SipMessage } from '../../sip/index.ts';
 import { retryLimits } from '../limits.ts';
 
 const { spareTokens, tokensMax, tokensPerCall, tokensPerSuccess, calleeMs } = retryLimits;
@@ -78,6 +78,17 @@ export class RetryBudget {
 /** Keeps a budget for each pool, so that the congested carrier of one tenant does not stop the retries of another. */
 export class RetryBudgets {
   readonly #byPool = new BoundedCache<RetryBudget>(retryLimits.remembered);
+  readonly #challengedCalls = new BoundedCache<true>(retryLimits.remembered);
+
+  /** Records the 401 or 407 response to a retry. */
+  challenged({ callId }: SipMessage): void {
+    this.#challengedCalls.set(callId, true);
+  }
+
+  /** Whether a request answers the challenge of a retry, so that its result counts as that of the retry. */
+  continuesRetry(request: SipMessage): boolean {
+    return hasCredentials(request) && this.#challengedCalls.peek(request.callId) === true;
+  }
 
   of(keyDigest: KeyDigest): RetryBudget {
     const tag = tagOfDigest(keyDigest);

@@ -211,7 +211,8 @@ export class TransactionTable {
     const attempt = transaction && attemptOf(transaction, via);
     if (transaction !== undefined) {
       if (!isRelayed && attempt !== undefined) return this.#receive(transaction, attempt, response);
-      if (transaction.attempts.length === 1) this.#delete(transaction);
+      const isOfMove = transaction.hasYielded && attempt === undefined;
+      if (transaction.attempts.length === 1 && !isOfMove) this.#delete(transaction);
     }
     return isRelayed || this.#inherit(response, branch);
   }
@@ -348,8 +349,11 @@ export class TransactionTable {
     const { method } = request.message;
     if (method === 'ACK') return this.#ack(transaction, request);
     if (method === 'CANCEL') return this.#cancelRequest(transaction, request);
-    // The other peer retransmits to the new instance. A response to a copy from here would pass for that of the old one.
-    if (wasMovedByOtherPeer(transaction)) return true;
+    if (transaction.hasYielded && transaction.status === 0) {
+      // The caller has had no response, so the other peer may be lost. This copy begins a transaction of its own.
+      this.#delete(transaction);
+      return false;
+    }
     if (transaction.status === 0) return sendIfPinned(transaction, request);
     if (transaction.rejection === undefined) this.#repeatFinal(transaction);
     else this.#host.answer(request, transaction.rejection);
@@ -621,9 +625,10 @@ function wasMovedByOtherPeer({ hasYielded, running }: Transaction): boolean {
   return hasYielded && running.destination.hasMoved?.() === true;
 }
 
-function attemptOf({ attempts }: Transaction, via: Via): Attempt | undefined {
+function attemptOf({ attempts, hasYielded }: Transaction, via: Via): Attempt | undefined {
   const dot = via.branch?.indexOf('.') ?? -1;
-  const number = attempts.length > 1 ? viaParameter(via.parameters, attemptParameter) : undefined;
+  const mayHaveNumber = attempts.length > 1 || hasYielded;
+  const number = mayHaveNumber ? viaParameter(via.parameters, attemptParameter) : undefined;
   const ofNumber = number === undefined ? '' : `;${attemptParameter}=${number}`;
   const id = dot < 0 ? ofNumber : via.branch?.slice(dot);
   return attempts.find(({ destination }) => destination.id === id);

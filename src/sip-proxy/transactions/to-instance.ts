@@ -55,7 +55,7 @@ export function trackDelivery(
   instance: string,
   tools: InstanceTools,
 ): void {
-  const { table, options, directory } = tools;
+  const { table, options, retries } = tools;
   const { failover: configured } = options.config.sip;
   const isOn = configured.statuses.length > 0 && mayFailOver(request, route, options);
   const failover = isOn ? configured : noFailover;
@@ -63,8 +63,7 @@ export function trackDelivery(
   const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
   if (isSameKind && !isOn) return;
   const running = laterAttemptOf(request, table);
-  // The answer to a challenge continues the retry that met this challenge.
-  const isRetry = running?.isRetry ?? directory.challengerOf(request.message) !== undefined;
+  const isRetry = running?.isRetry ?? retries.continuesRetry(request.message);
   const attempt = {
     instance,
     isReliable,
@@ -171,6 +170,7 @@ class InstanceDestination implements Destination {
     const { retries, options } = this.#tools;
     const budget = retries.of(this.#route.located.keyDigest);
     // A challenged retry has not helped yet. The INVITE with credentials earns more than this costs, if it succeeds.
+    if (this.isRetry && isChallenge(status)) retries.challenged(response);
     if (!this.failoverStatuses.includes(status) && !isChallenge(status))
       budget.accepted(this.#instance, response, this.isRetry, options.now());
     else if (this.isRetry) budget.failed();

@@ -114,8 +114,11 @@ describe('a call leaves a frozen server', () => {
 });
 
 describe('the retry budget of servers that challenge each call', () => {
-  function challenging(behaviour: NonNullable<ServerModel['behaviour']>): LoadedSite {
-    const site = new LoadedSite({ ...remote, peers: 1, remoteServers: 3 });
+  function challenging(
+    layout: Partial<Layout>,
+    behaviour: NonNullable<ServerModel['behaviour']>,
+  ): LoadedSite {
+    const site = new LoadedSite({ ...remote, ...layout });
     site.setServers({
       behaviour: (request, server) =>
         request.first('authorization').includes(`nonce=${server}-`)
@@ -125,19 +128,22 @@ describe('the retry budget of servers that challenge each call', () => {
     return site;
   }
 
-  it('runs out if they pass on the 503 of a carrier', () => {
-    const site = challenging((request) =>
+  it('runs out if they pass on the 503 of a carrier, although calls that spill over succeed', () => {
+    const site = challenging({ remoteServers: 0 }, (request) =>
       request.first('to').includes('sip:+') ? { rejection: 503, delayMs: 300 } : { ringMs: 0 },
     );
-    site.offerCalls(0.05, 20_000);
-    const calls = site.offerCalls(0.05, 20_000, 'sip:+15550100@example.com');
-    site.run(22_000);
+    site.announceOverload(['p2']);
+    site.offerCalls(0.1, 12_000);
+    const calls = site.offerCalls(0.1, 12_000, 'sip:+15550100@example.com');
+    site.run(14_000);
     assert.ok(site.count('sip_failovers', 'rejected') < calls.length / 2);
   });
 
   it('lasts while the calls that one server rejects succeed at the next', () => {
     const isFull = (server: string) => server === 's1-app' && site.nowMs % 2_000 < 1_000;
-    const site = challenging((_, server) => (isFull(server) ? { rejection: 503 } : { ringMs: 0 }));
+    const site = challenging({ peers: 1, remoteServers: 3 }, (_, server) =>
+      isFull(server) ? { rejection: 503 } : { ringMs: 0 },
+    );
     site.challengesMax = 2;
     const calls = site.offerCalls(0.2, 20_000);
     site.run(22_000);

@@ -290,10 +290,7 @@ describe('a peer that lacks CPU', () => {
 
   /** Returns the calls that p2's server gets while some peers announce overload, and after their hold time. */
   function callsAtSidecar(site: LoadedSite, overloaded: readonly string[]): number[] {
-    for (const isOverloaded of [true, false]) {
-      for (const name of overloaded) site.site.cluster.peer(name).load.isOverloaded = isOverloaded;
-      site.run(1_000);
-    }
+    site.announceOverload(overloaded);
     const { received } = site.site.servers.get('p2')!;
     const counts = [0, 1].map(() => {
       const before = received.length;
@@ -308,6 +305,16 @@ describe('a peer that lacks CPU', () => {
   it('gets no calls for its sidecar server while it announces overload', () => {
     const [meanwhile, later] = callsAtSidecar(new LoadedSite(sidecars), ['p2']);
     assert.deepEqual([meanwhile, later! > 0], [0, true]);
+  });
+
+  it('leaves the choice among the other servers to `least-calls`', () => {
+    const site = new LoadedSite({ ...sidecars, config: { sip: { algorithm: 'least-calls' } } });
+    site.setServers({ behaviour: (_, server) => ({ ringMs: server === 'p1-app' ? 10_000 : 0 }) });
+    site.announceOverload(['p2']);
+    site.offerCalls(0.2, 6_000);
+    site.run(7_000);
+    const [busy, avoided, idle] = [...site.site.servers.values()].map((it) => it.received.length);
+    assert.ok(avoided === 0 && busy! < 0.7 * idle!, `calls: ${busy}, ${avoided}, ${idle}`);
   });
 
   it('still gets calls with a routing key, and all calls if most peers are overloaded or windows are off', () => {

@@ -143,6 +143,14 @@ export class LoadedSite {
     }
   }
 
+  /** Overloads some peers for a moment. They then serve everything again, but announce overload for the hold time. */
+  announceOverload(peers: readonly string[]): void {
+    for (const isOverloaded of [true, false]) {
+      for (const name of peers) this.site.cluster.peer(name).load.isOverloaded = isOverloaded;
+      this.run(1_000);
+    }
+  }
+
   /** Returns the sum of a counter over all peers. */
   count(name: string, reason: string): number {
     return this.site.cluster.running.reduce(
