@@ -53,6 +53,8 @@ export const windowLimits = {
   /** The usual delay of an instance is revised after this time, once there are `periodSamples` responses. */
   periodMs: 10_000,
   periodSamples: 16,
+  /** This many consecutive responses must be late before their delay can count as work of a fast or limited instance. */
+  confirmingSamples: 3,
   /** The number of instances that a new session may try before it is rejected. */
   candidatesMax: 8,
   /** The number of SIP requests that a peer can match with their responses at one time. A power of two. */

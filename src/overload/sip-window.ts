@@ -157,7 +157,8 @@ export class Window {
       if (isLimited) this.#judgeLimit(ticket, delayMs, nowMs, kind);
     }
     if (ticket >= this.#oldest) this.#clear(ticket, sentAtMs, nowMs);
-    else if (!kind.isPrompt) return this.#worked(delayMs - this.#lastDelayMs, nowMs);
+    else if (!kind.isPrompt)
+      return this.#worked(this.#overtakenMs(sentAtMs, delayMs, isLimited), nowMs);
     else if (delayMs < windowLimits.lostMs) return;
     this.#lastDelayMs = delayMs;
     if (isLate) this.#lateAtMs = nowMs;
@@ -238,7 +239,19 @@ export class Window {
       this.#excess.limitedMs = Math.min(this.#excess.limitedMs, nowMs);
     // The one request ahead can have taken half of the time.
     if (ticket === this.#unqueuedTicket && !kind.isPrompt && delayMs > targetMs)
-      this.#worked(delayMs / 2, nowMs);
+      this.#worked(this.usual.confirmedMs / 2, nowMs);
+  }
+
+  /** Returns the work that a request has probably needed, because a later one has overtaken it or it was taken for lost. */
+  #overtakenMs(sentAtMs: number, delayMs: number, isLimited: boolean): number {
+    const { leastMs, confirmedMs } = this.usual;
+    // Requests that several peers send at one time reach the instance in any order, and then wait for each other.
+    const laterMs = this.#clearedSentAtMs - sentAtMs;
+    const workMs = Math.min(delayMs - this.#lastDelayMs, laterMs < 0 ? Infinity : laterMs);
+    if (!isLimited && leastMs > queueMs) return workMs;
+    // A lost datagram looks like work too, and must not hide the queue of a fast or limited instance.
+    const hasQueue = this.#lastDelayMs > leastMs + queueMs / 2;
+    return hasQueue ? 0 : Math.min(workMs, confirmedMs - this.#lastDelayMs);
   }
 
   /** Records a delay that was no queueing. If that explains why the instance seemed late, the window opens. */

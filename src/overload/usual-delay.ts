@@ -14,9 +14,20 @@ export class UsualDelay {
   #periodLeastMs = Infinity;
   #periodEndMs = 0;
   #samples = 0;
+  /** The latest delays, as a ring buffer. */
+  readonly #latestMs = new Float64Array(windowLimits.confirmingSamples);
+  #latest = 0;
 
   get leastMs(): number {
     return this.#leastMs;
+  }
+
+  /**
+   * The delay that each of the latest sessions has had at least. One delay alone proves no work, because a datagram
+   * that was lost and retransmitted looks the same.
+   */
+  get confirmedMs(): number {
+    return Math.min(...this.#latestMs);
   }
 
   /** The delay above which a request that needs no lengthy work has been queued for too long. */
@@ -40,6 +51,7 @@ export class UsualDelay {
   sample(delayMs: number, nowMs: number, isTight: boolean): void {
     this.#leastMs = Math.min(this.#leastMs, delayMs);
     this.#periodLeastMs = Math.min(this.#periodLeastMs, delayMs);
+    this.#latestMs[this.#latest++ % this.#latestMs.length] = delayMs;
     if (++this.#samples < periodSamples || nowMs < this.#periodEndMs) return;
     // A tight window keeps a standing queue, which must not become the usual delay. If the window never reached its
     // target, however, then the delay does not come from the load.

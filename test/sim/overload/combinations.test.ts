@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { publicAddressOf } from '../site/peer-sockets.ts';
 import type { Request } from '../site/strict-transactions.ts';
 import { rulesOf } from '../tenants.ts';
 import { LoadedSite, type Attempt, type Layout, type ServerModel } from './loaded-site.ts';
@@ -57,6 +58,24 @@ describe('a burst', () => {
   });
 });
 
+it('overloaded servers that send no 100 Trying keep a short queue although datagrams are lost', () => {
+  const site = new LoadedSite({ peers: 3, remoteServers: 0, callsPerSecond: 10 });
+  site.setServers({ behaviour: () => ({ omitsTrying: true, ringMs: 0 }) });
+  for (const server of site.site.servers.values())
+    server.admits = () => site.site.cluster.random() > 0.05;
+  site.offerCalls(0.8, 5_000);
+  site.run(5_000);
+  site.offerCalls(1.5, 5_000);
+  site.run(5_000);
+  const calls = site.offerCalls(1.5, 8_000);
+  site.run(10_000);
+  const timely = calls.filter(({ call, setupMs }) => call.status === 200 && setupMs < 1_000);
+  assert.ok(
+    timely.length > 0.7 * 8 * site.capacity,
+    `${timely.length} calls were answered in time`,
+  );
+});
+
 describe('a call leaves a frozen server', () => {
   it('to which it was diverted from another one', () => {
     const site = new LoadedSite({ ...remote, remoteServers: 0 });
@@ -94,6 +113,30 @@ describe('a call leaves a frozen server', () => {
       site.run(14_000);
       assertAnswered(calls);
     }
+  });
+
+  it('although the peer that has claimed it from another one dies', () => {
+    const site = new LoadedSite(remote);
+    const { wire, sockets, cluster } = site.site;
+    let entry = 'p2';
+    wire.listen('UDP', publicAddressOf('UDP'), () => sockets.get(entry)!.outer);
+    site.run(2_000);
+    freeze(site, 's1', 100_000);
+    const phone = site.site.client('caller', 'UDP');
+    const calls = Array.from({ length: 8 }, () => phone.call('sip:callee@example.com'));
+    site.run(100);
+    entry = 'p3';
+    // The next server responds only after that peer has died.
+    site.setServers({ behaviour: () => ({ omitsTrying: true, delayMs: 200, ringMs: 0 }) });
+    const hasMoved = (name: string) =>
+      cluster.peer(name).counters.get('sip_failovers', 'silent') > 0;
+    while (!hasMoved('p2') && !hasMoved('p3') && site.nowMs < 60_000) site.run(5);
+    const [mover, other] = hasMoved('p2') ? ['p2', 'p3'] : ['p3', 'p2'];
+    entry = other;
+    site.site.killPeer(mover, 'process');
+    wire.listen('UDP', `10.0.1.${mover[1]}:5070`, () => sockets.get(other)!.inner);
+    site.run(8_000);
+    assert.deepEqual(new Set(calls.map(({ status }) => status)), new Set([200]));
   });
 
   it('and every peer leads its transfer to the new server', () => {

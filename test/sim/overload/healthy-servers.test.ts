@@ -150,7 +150,7 @@ describe('servers that pass on the 503 of a congested carrier', () => {
       it(`keep all other calls, and dial few again: ${name}, ${layout.remoteServers} remote servers`, () => {
         const site = new LoadedSite(layout);
         site.setServers(model);
-        const inside = site.offerCalls(0.03, 60_000);
+        const inside = site.offerCalls(0.05, 60_000);
         const outside = Array.from({ length: 100 }, (_, at) =>
           site.offerCalls(0.0005, 60_000, `sip:+1555${at}@example.com`),
         );
@@ -311,8 +311,8 @@ describe('a peer that lacks CPU', () => {
     const site = new LoadedSite({ ...sidecars, config: { sip: { algorithm: 'least-calls' } } });
     site.setServers({ behaviour: (_, server) => ({ ringMs: server === 'p1-app' ? 10_000 : 0 }) });
     site.announceOverload(['p2']);
-    site.offerCalls(0.2, 6_000);
-    site.run(7_000);
+    site.offerCalls(0.2, 9_000);
+    site.run(10_000);
     const [busy, avoided, idle] = [...site.site.servers.values()].map((it) => it.received.length);
     assert.ok(avoided === 0 && busy! < 0.7 * idle!, `calls: ${busy}, ${avoided}, ${idle}`);
   });
