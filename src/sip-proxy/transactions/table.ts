@@ -211,8 +211,7 @@ export class TransactionTable {
     const attempt = transaction && attemptOf(transaction, via);
     if (transaction !== undefined) {
       if (!isRelayed && attempt !== undefined) return this.#receive(transaction, attempt, response);
-      const isOfMove = transaction.hasYielded && attempt === undefined;
-      if (transaction.attempts.length === 1 && !isOfMove) this.#delete(transaction);
+      if (isMereCopy(transaction, attempt)) this.#delete(transaction);
     }
     return isRelayed || this.#inherit(response, branch);
   }
@@ -618,6 +617,17 @@ function withoutAttempt(branch: string): string {
 function mayBeCopy({ isSenderReliable, isProceeding, status, running }: Transaction): boolean {
   const hasAlternatives = running.destination.id !== '';
   return hasAlternatives && !isSenderReliable && !isProceeding && status === 0;
+}
+
+/**
+ * Whether a response to another peer shows that this peer has nothing left to do. If that peer has moved the call, the
+ * first instance may still respond here.
+ */
+function isMereCopy(
+  { attempts, hasYielded }: Transaction,
+  responding: Attempt | undefined,
+): boolean {
+  return attempts.length === 1 && (!hasYielded || responding !== undefined);
 }
 
 /** Whether another peer has taken a call to the next instance, so that this peer only has to end its own attempt. */
