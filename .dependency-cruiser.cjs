@@ -96,6 +96,8 @@ module.exports = {
         // An offline `explain` needs the listener names of a peer that does not run.
         pathNot: [
           '^src/io/((sprayer|dns|rules)/|sip/listener-names\\.ts$)',
+          // `doctor` matches the names of a certificate as a peer does.
+          '^src/io/sip-server-identity\\.ts$',
           '^src/io/node-internals/non-blocking\\.ts$',
           '/limits\\.ts$',
         ],

@@ -1,8 +1,13 @@
 #!/bin/bash
-# Health checks for the front ends that have none: nftables.conf and nginx.conf. See docs/front-ends.md.
+# Health checks for the front ends that have none: nftables.conf and nginx.conf. See docs/guides/front-ends.md.
 # The script requests /readyz from every host once a second, and moves traffic off a host that fails twice in a row.
 # Run it as root on the front end. It needs curl and nft, and for nftables.conf also conntrack.
 set -u
+
+# The peers' admin port, and the ports of their listeners.
+admin_port=7948
+udp_ports='5060'
+tcp_ports='5060, 8080'
 
 mode=${1:-}
 hosts=("${@:2}")
@@ -39,7 +44,7 @@ check_hosts() {
     state[$host]=$next
   done < <(
     for host in "${hosts[@]}"; do
-      curl -s --noproxy '*' --connect-timeout 1 -m 3 -o /dev/null -w "$host %{http_code}\n" "http://$host:7948/readyz" &
+      curl -s --noproxy '*' --connect-timeout 1 -m 3 -o /dev/null -w "$host %{http_code}\n" "http://$host:$admin_port/readyz" &
     done
     wait
   )
@@ -80,7 +85,7 @@ steer_nginx() {
   mapfile -t down < <(hosts_in down)
   ((${#down[@]} < ${#hosts[@]})) || down=()
   for host in "${down[@]}"; do
-    rules+="ip daddr $host udp dport 5060 reject; ip daddr $host tcp dport { 5060, 8080 } reject with tcp reset; "
+    rules+="ip daddr $host udp dport { $udp_ports } reject; ip daddr $host tcp dport { $tcp_ports } reject with tcp reset; "
   done
   nft "table ip sailring_health; delete table ip sailring_health
     table ip sailring_health { chain output { type filter hook output priority filter; $rules }; }"

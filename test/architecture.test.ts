@@ -271,7 +271,9 @@ function untidy(path: string, text: string): readonly string[] {
   if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.test|\.d)?\.ts$/.test(name)) found.push('name');
   if (/(?:^|-)(?:utils?|helpers?|managers?|common|misc)(?:-|\.)/.test(name)) found.push('vague');
   if (unfinished.test(text)) found.push('unfinished');
-  if (/^\s*export\s+default\b/m.test(text)) found.push('default export');
+  // Node loads a test reporter by its default export.
+  const needsDefault = path === 'test/support/reporter.ts';
+  if (!needsDefault && /^\s*export\s+default\b/m.test(text)) found.push('default export');
   return found;
 }
 

@@ -130,7 +130,7 @@ async function tryTesting(): Promise<void> {
   const name = 'click-to-dial';
   const example = join(fromTarball, 'node_modules/sailring/docs/examples', `${name}.mjs`);
   cpSync(example, join(fromTarball, `${name}.mjs`));
-  const test = exampleOf(readPage('testing-applications.md'), 'js');
+  const test = exampleOf(readPage('guides/testing-applications.md'), 'js');
   writeFileSync(join(fromTarball, `${name}.test.mjs`), test);
   await runIn(fromTarball, 'node', `${name}.test.mjs`);
   const lines = [
@@ -144,7 +144,7 @@ async function tryTesting(): Promise<void> {
 
 /** Compiles the modules of the documentation as its page says, and runs one. */
 async function tryExamples(t: TestContext): Promise<void> {
-  const page = readPage('embedded-applications.md');
+  const page = readPage('guides/embedded-applications.md');
   const [, command = '', file = ''] = /^npx (tsc .*?(\S+))$/mu.exec(page) ?? [];
   writeFileSync(join(fromTarball, file), exampleOf(page));
   writeFileSync(join(fromTarball, 'rules.ts'), exampleOf(readPage('reference/rules.md')));
@@ -178,7 +178,8 @@ async function tryOldNode(t: TestContext): Promise<void> {
     });
 }
 
-describe('the package', () => {
+// Two builds and two installations take minutes, which is too close to the usual limit on a slow machine.
+describe('the package', { timeout: 1_200_000 }, () => {
   before(async () => {
     copyTree(tree);
     tarball = await pack(tree);

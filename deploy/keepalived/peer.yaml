@@ -18,6 +18,8 @@ sip:
     - { transport: udp, address: 0.0.0.0 }
     - { transport: tcp, address: 0.0.0.0 }
   internal: { address: 0.0.0.0, advertise: '192.0.2.11:5070' } # this machine
+  protection:
+    ban: {} # bans sources that guess passwords
 application:
   kind: upstream
   sip: { host: 192.0.2.11, port: 5062 } # this machine

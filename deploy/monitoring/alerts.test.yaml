@@ -117,3 +117,33 @@ tests:
             value: 1
           - labels: '{alertname="SailringKeysSplit", served_by="y"}'
             value: 1
+
+  - name: no host has the floating address, a trunk and a server are down, and a file is invalid
+    interval: 1m
+    input_series:
+      - series: 'sailring_problems{job="sailring", instance="a", severity="critical", kind="floating", subject="192.0.2.10"}'
+        values: 1x30
+      - series: 'sailring_problems{job="sailring", instance="b", severity="critical", kind="floating", subject="192.0.2.10"}'
+        values: 1x30
+      - series: 'sailring_problems{job="sailring", instance="a", severity="critical", kind="instance", subject="x"}'
+        values: 1x30
+      - series: 'sailring_problems{job="sailring", instance="a", severity="warning", kind="file", subject="b"}'
+        values: 1x30
+      - series: 'sailring_trunk_gateway_up{job="sailring", instance="a", trunk="dead", gateway="1"}'
+        values: 0x30
+      - series: 'sailring_trunk_gateway_up{job="sailring", instance="a", trunk="half", gateway="1"}'
+        values: 0x30
+      - series: 'sailring_trunk_gateway_up{job="sailring", instance="a", trunk="half", gateway="2"}'
+        values: 1x30
+    promql_expr_test:
+      - expr: count by (alertname, severity, subject, trunk) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{alertname="SailringFloatingAddressFails", severity="page", subject="192.0.2.10"}'
+            value: 1
+          - labels: '{alertname="SailringTrunkDown", severity="page", trunk="dead"}'
+            value: 1
+          - labels: '{alertname="SailringInstanceCritical", severity="page", subject="x"}'
+            value: 1
+          - labels: '{alertname="SailringProblem", severity="ticket", subject="b"}'
+            value: 1

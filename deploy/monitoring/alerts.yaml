@@ -13,6 +13,47 @@ groups:
             Run curl http://HOST:7948/readyz to see why a peer is not ready, or read its log. If no peer responds, the
             processes are down or Prometheus cannot reach them.
 
+      - alert: SailringFloatingAddressFails
+        expr: max by (job, subject) (sailring_problems{kind="floating"}) > 0
+        for: 15s
+        labels: { severity: page }
+        annotations:
+          summary: 'No host has the floating address {{ $labels.subject }}, or several hosts have it'
+          description: >-
+            Calls and requests that are sent to it fail. Run "sailring status" to see the holders. Check that keepalived
+            runs on all hosts, and that they allow VRRP (IP protocol 112) from each other.
+
+      - alert: SailringTrunkDown
+        expr: max by (job, trunk) (sailring_trunk_gateway_up) < 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: 'No gateway of the trunk {{ $labels.trunk }} responds to probes'
+          description: >-
+            Outgoing calls through it fail. Check the carrier and its DNS records, and that it allows the addresses of
+            all peers.
+
+      - alert: SailringInstanceCritical
+        expr: max by (job, kind, subject) (sailring_problems{severity="critical", kind=~"instance|pool"}) > 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: 'The {{ $labels.kind }} {{ $labels.subject }} is down or rejects its users'
+          description: Run "sailring status" to see the cause and the remedy.
+
+      - alert: SailringProblem
+        expr: >-
+          max by (job, kind, subject) (
+          sailring_problems{kind=~"peer|file|guessing"} or sailring_problems{severity="warning", kind=~"instance|requests"}
+          ) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The status has shown a problem for 15 minutes: {{ $labels.kind }} {{ $labels.subject }}'
+          description: >-
+            Run "sailring status" to see the cause and the remedy. Typical causes are a host that is off, an invalid file
+            on disk, password guessing, or a slow server.
+
       - alert: SailringPeerNotReady
         expr: (sailring_ready + sailring_draining or 0 * up{job="sailring"}) < 1
         for: 10m

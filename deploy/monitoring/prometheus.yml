@@ -6,5 +6,6 @@ scrape_configs:
   - job_name: sailring
     # Required if admin.token is set. Put admin.readToken in this file.
     # authorization: { credentials_file: /etc/prometheus/sailring-token }
+    # List every worker process: each further one has an admin port that is 100 higher.
     static_configs:
       - targets: ['192.0.2.11:7948', '192.0.2.12:7948', '192.0.2.13:7948']

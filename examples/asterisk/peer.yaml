@@ -13,6 +13,8 @@ sip:
   publicAddress: sip.example.com:5060
   floating: { public: [192.0.2.10], internal: '192.0.2.20:5070' }
   sourceHeader: X-Real-IP # marks each request from outside, and gives its source address
+  protection:
+    ban: { failures: 10, withinMs: 10m, forMs: 1h } # stops password guessing, in place of fail2ban
   listeners:
     - { transport: udp, address: 0.0.0.0 }
     - { transport: tcp, address: 0.0.0.0 }

@@ -18,6 +18,14 @@ cases:
           From: <sip:cluster@sip.example.com>;tag=1
           To: <sip:*alice@sip.example.com>
       - sip: |
+          INVITE sip:**alice@sip.example.com SIP/2.0
+          From: <sip:bob@sip.example.com>;tag=1
+          To: <sip:**alice@sip.example.com>
+      - sip: |
+          INVITE sip:*4alice@sip.example.com SIP/2.0
+          From: <sip:cluster@sip.example.com>;tag=1
+          To: <sip:*4alice@sip.example.com>
+      - sip: |
           SUBSCRIBE sip:alice@sip.example.com SIP/2.0
           From: <sip:bob@sip.example.com>;tag=1
           To: <sip:alice@sip.example.com>
@@ -27,3 +35,9 @@ cases:
       From: <sip:alice@sip.example.com>;tag=1
       To: <sip:642@sip.example.com>
     key: room-642
+  - name: a queue does not depend on the caller
+    sip: |
+      INVITE sip:400@sip.example.com SIP/2.0
+      From: <sip:alice@sip.example.com>;tag=1
+      To: <sip:400@sip.example.com>
+    key: queue-400

@@ -21,6 +21,8 @@ sip:
     - { transport: tls, address: 0.0.0.0, tls: { certificate: cert.pem, key: key.pem } }
     - { transport: wss, address: 0.0.0.0, port: 8443, tls: { certificate: cert.pem, key: key.pem } }
   internal: { address: 0.0.0.0, advertise: '192.0.2.11:5070' } # this machine
+  protection:
+    ban: { failures: 10, withinMs: 10m, forMs: 1h } # stops password guessing, in place of fail2ban
 trunks:
   - name: acme
     sources: [198.51.100.0/24]

@@ -1,5 +1,6 @@
-export { poolsStatus, poolWarnings } from './pool-status.ts';
+export { poolsStatus } from './pool-status.ts';
 export { explainPages, type ExplainSource } from './explain-pages.ts';
+export { banPages } from './ban-pages.ts';
 export * from './config-pages.ts';
 export { instancesPages, type InstancesSource, type ServersSource } from './instances-pages.ts';
 export { keyPages, type KeySource } from './key-pages.ts';
@@ -13,6 +14,5 @@ export type { ChangeOutcome, StateVersion } from './state-change.ts';
 export { statePages, type StateSource } from './state-pages.ts';
 export { withLinks } from './status.ts';
 export type { AdminSource, LinkStatus, MemberStatus, PeerStatus, RulesStatus } from './status.ts';
-export { warningsOf, type WarningParts } from './warnings.ts';
 export { tracePages, type TraceSource } from './trace-pages.ts';
 export { json, type AdminRequest, type Answer, type AuditLog, type Route } from './route.ts';

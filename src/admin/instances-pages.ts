@@ -66,13 +66,18 @@ export function instancesPages(
   servers: ServersSource = noServers,
   calls: () => Promise<(instance: string) => number | undefined> = () =>
     Promise.resolve(() => undefined),
+  forgetStoppedPeer: (name: string) => boolean = () => false,
 ): readonly Route[] {
   const pages = new InstancesPages(source, servers, members, audit);
   const path = '/instances/';
   return [
     { method: 'GET', path: '/instances', serve: async () => pages.list(await calls()) },
     { method: 'PUT', path, serve: (request) => pages.put(request) },
-    { method: 'DELETE', path, serve: (request) => pages.forget(request) },
+    {
+      method: 'DELETE',
+      path,
+      serve: (request) => pages.forget(request, forgetStoppedPeer(request.rest)),
+    },
   ];
 }
 
@@ -136,10 +141,12 @@ class InstancesPages {
     return changeAnswer(outcome, this.#source.status, { name, ...flags });
   }
 
-  async forget({ rest: name, by }: AdminRequest): Promise<Answer> {
+  /** Forgetting a stopped peer succeeds although it has no override, so that a script can remove any host. */
+  async forget({ rest: name, by }: AdminRequest, isStoppedPeer: boolean): Promise<Answer> {
     if (!isName(name)) return invalidName();
     const registration = this.#servers.forget(name);
     if (registration === undefined && this.#source.instance(name) === undefined) {
+      if (isStoppedPeer) return json(200, { name, ...this.#source.status });
       return json(404, {
         error: `instance "${name}" has no runtime override or registration to remove`,
       });

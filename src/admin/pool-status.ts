@@ -2,8 +2,6 @@ import { defaultPool } from '../base/pool.ts';
 import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
 import type { PeerStatus } from './openapi/shapes.ts';
 
-type PoolStatus = Omit<NonNullable<PeerStatus['pools']>[number], 'instances'>;
-
 /** Lists the pools by name. A cluster without pools has no list, and an unused default pool is left out. */
 export function poolsStatus(view: ClusterView): Pick<PeerStatus, 'pools'> {
   if (view.pools === undefined) return {};
@@ -23,23 +21,6 @@ export function poolsStatus(view: ClusterView): Pick<PeerStatus, 'pools'> {
     }))
     .filter(({ name, ready }) => name !== defaultPool || ready > 0);
   return { pools: pools.toSorted((one, other) => (one.name < other.name ? -1 : 1)) };
-}
-
-/** Returns a warning for each pool that cannot accept new sessions. The peer stays ready for the other pools. */
-export function poolWarnings(pools: readonly PoolStatus[] = []): string[] {
-  const serving = new Set(pools.filter(({ available }) => available > 0).map(({ name }) => name));
-  return pools
-    .filter(({ available }) => available === 0)
-    .map(({ name, ready, fallbacks }) => {
-      const fallback = fallbacks.find((each) => serving.has(each));
-      const effect =
-        fallback === undefined
-          ? 'its new sessions may fail'
-          : `its new sessions go to the fallback pool ${fallback}`;
-      const [lack, remedy] =
-        ready === 0 ? ['ready', 'add or enable an instance'] : ['healthy', 'check its servers'];
-      return `the pool ${name} has no ${lack} instance, so ${effect}; ${remedy}`;
-    });
 }
 
 /** Maps each instance on the ring to its share of the routing keys of its pool, from 0 to 1. */

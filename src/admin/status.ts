@@ -3,6 +3,8 @@ import type { OtherProcess } from '../config/config.ts';
 import type { Split } from '../diagnostics/overview/split-keys.ts';
 import type { HttpWindowStatus } from '../overload/http-windows.ts';
 import type { PeerStatus } from './openapi/shapes.ts';
+import type { Ban } from '../sip-proxy/bans/ban-list.ts';
+import type { Overview } from './overview/shape.ts';
 import type { Route } from './route.ts';
 
 export type { PeerStatus };
@@ -37,6 +39,10 @@ export interface AdminSource {
   countedCalls?(): readonly (readonly [instance: string, calls: number])[];
   /** Returns the routing keys that are active at several instances. */
   splits?(): readonly Split[];
+  /** Returns the bans and the sources that guess passwords. */
+  bans?(): readonly Ban[];
+  /** Gathers the cluster overview for the metrics. Returns undefined if other peers export it. */
+  overview?(): Promise<Overview> | undefined;
   /** Sends a query over the link to each other peer, to measure the link's round-trip time. */
   measureLinks?(): void;
   /** Starts draining this peer. Repeated calls have no effect. */
@@ -79,12 +85,17 @@ export function unreadyReasons(status: PeerStatus): string[] {
     if (status.areAllServersDown === true) reasons.push('the servers of all instances are down');
   }
   if (status.isOverloaded === true) reasons.push('the peer is overloaded, and most peers are not');
+  const { isOverdue, digest, clusters = 'none' } = status.rules;
+  if (isOverdue)
+    reasons.push(`its rules (${digest}) differ from those of the cluster (${clusters})`);
   return [...reasons, ...clusterReasons(status)];
 }
 
 /**
  * Returns the reasons why the peer's host must not hold the floating addresses. Moving them helps neither against
  * overload nor against failed servers, and the last peer keeps them while it drains, because its calls need them.
+ * Different rules are no reason either: they are normal while new rules are installed host by host, and a move breaks
+ * the connections of all clients.
  */
 export function floatingUnreadyReasons(status: PeerStatus): string[] {
   const { state, floating, isCovered } = status;
@@ -97,9 +108,6 @@ export function floatingUnreadyReasons(status: PeerStatus): string[] {
 function clusterReasons(status: PeerStatus): string[] {
   const reasons: string[] = [];
   if (status.minority === 'unready') reasons.push('less than half of the cluster is reachable');
-  const { isOverdue, digest, clusters = 'none' } = status.rules;
-  if (isOverdue)
-    reasons.push(`its rules (${digest}) differ from those of the cluster (${clusters})`);
   const harmful = status.differences.filter(({ isHarmful }) => isHarmful);
   reasons.push(...harmful.map(({ peer, text }) => `${peer} ${text}`));
   return reasons;

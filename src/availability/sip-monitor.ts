@@ -1,5 +1,5 @@
 import type { Counters } from '../base/counters.ts';
-import type { Health, Unavailability } from '../base/health.ts';
+import type { Health, ProbeResult, Unavailability } from '../base/health.ts';
 import type { Log } from '../base/log.ts';
 import { viaTransports, type Server } from '../base/server.ts';
 import { calleeIn, isCalleeFailure } from '../sip/index.ts';
@@ -73,6 +73,7 @@ export class SipMonitor {
   /** The transport as written in a Via header. */
   readonly transport: 'UDP' | 'TCP' | 'TLS';
   readonly sender: SipServerTransport;
+  lastProbe: ProbeResult | undefined;
   readonly #options: SipMonitorOptions;
   readonly #health: ServerHealth;
   readonly #probe: SipProbe;
@@ -83,6 +84,8 @@ export class SipMonitor {
   #probedUntilMs = 0;
   /** For each sent-by address that was tested, whether the response to a probe with that address has arrived. */
   readonly #sentBys = new Map<string, boolean>();
+  /** The time at which the oldest probe without a response was sent. */
+  #probedAtMs = Infinity;
   #keptAliveMs: number;
   #requestedAtMs = -Infinity;
   #reason = '';
@@ -180,7 +183,7 @@ export class SipMonitor {
     if (this.#probedUntilMs > 0 && this.#probe.isAnswer(message)) {
       const sentBy = [...this.#sentBys.keys()].find((each) => this.#probe.isAnswer(message, each));
       if (sentBy !== undefined) this.#sentByAccepted(sentBy);
-      else if (status >= 200) this.#health.probeAnswered(status);
+      else if (status >= 200) this.#probeAnswered(status);
       return true;
     }
     this.#health.heard();
@@ -198,7 +201,9 @@ export class SipMonitor {
   /** Sends a probe or a keep-alive if one is due. Call it every `healthLimits.tickMs`. */
   tick(nowMs: number): void {
     if (nowMs >= this.#probedUntilMs) this.#probedUntilMs = 0;
+    if (nowMs - this.#probedAtMs >= healthLimits.probeAnswerMs) this.#probeEnded(0);
     if (this.#health.tick(nowMs)) {
+      this.#probedAtMs = Math.min(this.#probedAtMs, nowMs);
       this.#health.asked();
       this.#options.counters.count('sip_upstream', 'probe');
       this.#probedUntilMs = nowMs + healthLimits.probeAnswerMs;
@@ -215,6 +220,18 @@ export class SipMonitor {
   /** Records that the transport has refreshed the server's address, which it does periodically, and can send to it. */
   resolved(): void {
     if (this.health === 'up') this.#repeatSentByProbes();
+  }
+
+  #probeAnswered(status: number): void {
+    this.#probeEnded(status);
+    this.#health.probeAnswered(status);
+  }
+
+  #probeEnded(status: number): void {
+    this.#probedAtMs = Infinity;
+    const atMs = this.#options.now();
+    const acceptedAtMs = status >= 200 && status < 300 ? atMs : this.lastProbe?.acceptedAtMs;
+    this.lastProbe = { status, atMs, acceptedAtMs };
   }
 
   #repeatSentByProbes(): void {

@@ -5,7 +5,7 @@ export interface SipProbeOptions {
   readonly hostPort: string;
   /** A token that cannot be guessed, so that no message but a probe and its response contains it. */
   readonly token: string;
-  readonly transport: 'UDP' | 'TCP' | 'TLS';
+  readonly transport: 'UDP' | 'TCP' | 'TLS' | 'WS' | 'WSS';
   /** Returns the `host:port` at which the server reaches this peer. */
   readonly localAddress: () => string;
 }

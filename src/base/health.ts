@@ -30,6 +30,15 @@ export interface HealthState {
   readonly sinceUnixMs: number;
 }
 
+/** The result of a server's latest health probe. */
+export interface ProbeResult {
+  /** 0 if there was no response. */
+  readonly status: number;
+  readonly atMs: number;
+  /** The time at which a SIP probe last got a 2xx. */
+  readonly acceptedAtMs?: number | undefined;
+}
+
 /** Returns the worst of several health values of one application. Undefined values are ignored. */
 export function worstOf(...parts: readonly (Health | undefined)[]): Health {
   if (parts.includes('gone')) return 'gone';

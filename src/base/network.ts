@@ -21,6 +21,19 @@ export function networkKey(groups: AddressGroups, bits: number): string {
   return key;
 }
 
+/** Formats a network in its one canonical spelling (RFC 5952). A single IPv4 address gets no prefix length. */
+export function networkText(groups: AddressGroups, bits: number): string {
+  const masked = groups.map(
+    (group, at) => group & (0xffff << Math.min(16, Math.max(0, at * 16 + 16 - bits))),
+  );
+  if (masked.length === 8) {
+    const { hostname } = new URL(`http://[${masked.map((it) => it.toString(16)).join(':')}]`);
+    return `${hostname.slice(1, -1)}/${bits}`;
+  }
+  const address = masked.flatMap((group) => [group >> 8, group & 255]).join('.');
+  return bits === 32 ? address : `${address}/${bits}`;
+}
+
 interface NetworksOfSize<Value> {
   readonly groupCount: number;
   readonly bits: number;
@@ -53,6 +66,13 @@ export class NetworkMap<Value> {
       ({ groupCount, bits, values }) =>
         groupCount === address.length && values.has(networkKey(address, bits)),
     );
+  }
+
+  /** As {@link containing}, for an address or network as text. Other text is in no network. */
+  around(text: string): Value[] {
+    if (!text.includes('/')) return this.containing(parseAddress(text) ?? []);
+    const { groups, bits } = parseNetwork(text);
+    return this.containing(groups, bits);
   }
 
   /** Returns the values of the networks that contain an address, or its whole network of `prefixBits` bits. */

@@ -56,11 +56,18 @@ export class InstanceStats {
   readonly inviteDelays: Histogram = new Histogram();
   readonly sipTimes: Histogram = new Histogram();
   readonly httpTimes: Histogram = new Histogram();
+  /** The hashes of the last two users who sent a REGISTER, the latest first. */
+  registrants: readonly (readonly [user: string, atMs: number])[] = [];
 
   constructor() {
     const { inviteTimes, sipTimes } = this;
     this.sip = answersOf('sip', (method) => (method === 'INVITE' ? inviteTimes : sipTimes));
     this.http = answersOf('http', () => this.httpTimes);
+  }
+
+  registering(user: string, nowMs: number): void {
+    const other = this.registrants.find(([each]) => each !== user);
+    this.registrants = other === undefined ? [[user, nowMs]] : [[user, nowMs], other];
   }
 
   of(protocol: CountedProtocol, method: string): ResponseStats {

@@ -70,9 +70,11 @@ export function withAdminOptions(command: Command): Command {
 export class AdminClient {
   readonly #options: AdminOptions;
   readonly #out: CliOutput;
+  readonly #timeoutMs: number;
   #target: AdminTarget | undefined;
 
-  constructor(options: AdminOptions, out: CliOutput) {
+  constructor(options: AdminOptions, out: CliOutput, timeoutMs: number = cliLimits.adminTimeoutMs) {
+    this.#timeoutMs = timeoutMs;
     this.#options = options;
     this.#out = out;
   }
@@ -145,7 +147,7 @@ export class AdminClient {
   async #fetch(method: string, url: URL, body?: string, token?: string): Promise<AdminAnswer> {
     const response = await fetch(url, {
       method,
-      signal: AbortSignal.timeout(cliLimits.adminTimeoutMs),
+      signal: AbortSignal.timeout(this.#timeoutMs),
       headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
       ...(body === undefined ? {} : { body }),
     });

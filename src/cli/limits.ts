@@ -9,8 +9,14 @@ export const cliLimits = {
   importLineCharactersMax: 400,
   /** The time that a command waits for the admin server's response. */
   adminTimeoutMs: 60_000,
+  /** The time that `doctor` waits for each probe, DNS lookup and admin query. */
+  doctorTimeoutMs: 5_000,
+  /** The interval at which `doctor` repeats a probe over UDP, which is T1 of RFC 3261. */
+  doctorRetransmitMs: 500,
   /** The interval at which `status --watch` and `instance drain --wait` query the peer. It exceeds the cache time of a small cluster's overview. */
   pollMs: 2_000,
+  /** The interval at which a running peer looks whether its configuration or rule file has changed on disk. */
+  fileWatchMs: 2_000,
   /** The time after which `instance drain --wait` gives up, unless `--timeout` is given. */
   drainWaitMs: 600_000,
   /** While nothing changes, `instance drain --wait` repeats its progress at this interval. */

@@ -36,7 +36,7 @@ export function parseAdminAccess(
   path: string,
   world: ConfigWorld = machine,
 ): AdminAccess {
-  const source = new YamlSource(text, path, 'typed', configLimits.yamlTokensMax);
+  const source = readableSource(text, path);
   const [broken] = source.yamlProblems();
   if (broken !== undefined) return { ok: false, problem: broken };
   const content = source.content();
@@ -64,6 +64,19 @@ export function parseAdminAccess(
       secret === undefined ? undefined : resolver.secret(['admin', 'token'], secret)?.toString(),
     tokenProblem: source.problems(resolver.errors)[0],
   };
+}
+
+/** Returns the whole file, or its `admin` section alone if a syntax error elsewhere would keep `sailring status` from naming it. */
+function readableSource(text: string, path: string): YamlSource {
+  const parse = (yaml: string): YamlSource =>
+    new YamlSource(yaml, path, 'typed', configLimits.yamlTokensMax);
+  const whole = parse(text);
+  if (whole.yamlProblems().length === 0) return whole;
+  const section = /^admin:.*(?:\r?\n(?:[ #}].*)?$)*/mu.exec(text);
+  // Without such a section, the defaults apply only if the file cannot have one in another form.
+  if (section === null) return /^[^#]*\badmin["']?\s*:/mu.test(text) ? whole : parse('admin: {}');
+  const alone = parse(text.slice(0, section.index).replaceAll(/[^\n]/gu, '') + section[0]);
+  return alone.yamlProblems().length === 0 ? alone : whole;
 }
 
 interface RawSection {

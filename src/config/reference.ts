@@ -1,6 +1,6 @@
 import { isDuration, isSecret, type JsonSchema } from './json-schema.ts';
 import { plainJsonSchema } from './schema.ts';
-import { unitMs } from './value-forms.ts';
+import { unitMs } from './duration.ts';
 
 /**
  * Returns a Markdown table of configuration keys with their type, default, reloadability and description.

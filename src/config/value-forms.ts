@@ -5,6 +5,7 @@
  * their author meant.
  */
 import { doubtAbout } from './doubtful-values.ts';
+import { durationPattern, parseDurationMs } from './duration.ts';
 import { configLimits } from './limits.ts';
 import type { JsonSchema } from './json-schema.ts';
 import { alternatives, isDuration, isScalar, isSecret, schemasBelow } from './json-schema.ts';
@@ -14,10 +15,6 @@ import type { ConfigWorld } from './resolve.ts';
 import { plainJsonSchema } from './schema.ts';
 import type { YamlSource } from './yaml-source.ts';
 
-export const unitMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-/** Three decimals are not allowed, because `1.000s` may mean one second or a thousand. */
-const durationPattern = /^(?:\d{1,12}(?:\.\d{1,2})? ?(?:ms|s|m|h|d) ?){1,5}$/u;
-const durationPart = /([\d.]+) ?(ms|s|m|h|d)/gu;
 const groupedDigits = /^\+?[1-9]\d{0,2}(?:[.,_'’\s]\d{3}){1,4}$/u;
 
 /**
@@ -174,11 +171,7 @@ function durationMs(
   path: KeyPath,
 ): number | undefined {
   if (!schemas.some((schema) => isDuration(path.at(-1), schema))) return undefined;
-  if (!durationPattern.test(text)) return undefined;
-  let hundredthsOfMs = 0;
-  for (const [, amount, unit] of text.matchAll(durationPart))
-    hundredthsOfMs += Math.round(Number(amount) * 100) * unitMs[unit as keyof typeof unitMs];
-  return hundredthsOfMs / 100;
+  return parseDurationMs(text);
 }
 
 /**

@@ -9,6 +9,7 @@ import {
 } from '../diagnostics/trace/index.ts';
 import type { LinkHandler } from '../io/link/link.ts';
 import { compareRings } from '../routing/ring-comparison.ts';
+import type { Ban } from '../sip-proxy/bans/ban-list.ts';
 import { callTableFlow } from '../sip-proxy/flows/flow-id.ts';
 import { ClusterNode } from './cluster-node.ts';
 import { HttpProxy } from './http-proxy.ts';
@@ -46,7 +47,7 @@ export class Core extends ClusterNode {
     const sip = (this.sip = new SipProxy(this));
     const http = (this.http = new HttpProxy(this, sip.detours));
     this.trace = traceResultOf(sip.traceBuffer, http.options.traceBuffer, clock.unixMs);
-    this.monitor = new Monitor(this, sip.trunks.monitor);
+    this.monitor = new Monitor(this, sip.trunks.monitor, () => this.bans());
     const { dispatcher } = this;
     subscribeSip(dispatcher, sip);
     dispatcher.serve(traceRequest, (query) => answerTo(query, this.trace));
@@ -84,6 +85,11 @@ export class Core extends ClusterNode {
     this.membership.announce();
   }
 
+  /** Returns the cluster's bans and the sources that guess passwords, the newest first. All peers have the same list. */
+  bans(): readonly Ban[] {
+    return this.sip.bans.list.all();
+  }
+
   /** The last stage of a shutdown: rejects new calls, and waits for the calls that ring through this peer. */
   async finishRelaying(): Promise<void> {
     if (this.life.leftMs === 0) return;
@@ -98,6 +104,7 @@ export class Core extends ClusterNode {
 
   override stop(): void {
     this.sip.pipeline?.stop();
+    this.sip.bans.stop();
     this.http.issuerReplicas.stop();
     this.http.stop();
     this.sip.windows?.stop();

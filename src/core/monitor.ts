@@ -19,9 +19,11 @@ import { StateLog, type Subject } from '../diagnostics/overview/state-log.ts';
 import { RejectionLog } from '../diagnostics/overview/rejection-log.ts';
 import { TrafficLog } from '../diagnostics/overview/traffic-log.ts';
 import { TrafficStates } from '../diagnostics/overview/traffic-states.ts';
+import type { Ban } from '../sip-proxy/bans/ban-list.ts';
 import type { TrunkMonitor, TrunkStatus } from '../sip-proxy/trunks/trunk-monitor.ts';
 import type { GatewayHealth } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import { SiteMonitor } from './site-monitor.ts';
 
 const { tickMs, sampleMs, windowMs, historyStepMs, linkDownMs, listedCallsMax } = overviewLimits;
 
@@ -29,6 +31,7 @@ const { tickMs, sampleMs, windowMs, historyStepMs, linkDownMs, listedCallsMax } 
 export interface ProcessFacts {
   readonly version: string;
   readonly notices: () => readonly string[];
+  readonly fileError?: () => string | undefined;
 }
 
 /** The causes that the view has from other peers. They are not findings of this process. */
@@ -42,6 +45,8 @@ const secondHandCauses: ReadonlySet<string> = new Set([
 export class Monitor {
   readonly #node: ClusterNode;
   readonly #trunks: Pick<TrunkMonitor, 'status'>;
+  readonly #bans: () => readonly Ban[];
+  readonly #site: SiteMonitor;
   readonly #traffic: TrafficLog;
   readonly #rejections: RejectionLog;
   readonly #states = new StateLog();
@@ -55,10 +60,12 @@ export class Monitor {
   #trunkCounts: readonly { readonly atMs: number; readonly trunks: readonly TrunkStatus[] }[];
   #seenView: ClusterView | undefined;
 
-  constructor(node: ClusterNode, trunks: Pick<TrunkMonitor, 'status'>) {
+  constructor(node: ClusterNode, trunks: Pick<TrunkMonitor, 'status'>, bans: () => readonly Ban[]) {
     const { clock } = node.world;
     this.#node = node;
     this.#trunks = trunks;
+    this.#bans = bans;
+    this.#site = new SiteMonitor(node);
     this.#startedMs = clock.now();
     this.#traffic = new TrafficLog(clock.now());
     this.#rejections = new RejectionLog(node.world.counters);
@@ -90,6 +97,8 @@ export class Monitor {
       countsServerCalls: legacy.announcers?.countExchange.isEnabled === true,
       reportedCalls: calls.reported,
       splits: () => this.splits(),
+      bans: this.#bans,
+      isRetired: (member) => this.#site.seeds.isRetired(member),
       hasOverride: (instance) => state.instance(instance) !== undefined,
       forMs: (kind, name) => this.#states.forMs(kind, name, world.clock.now()),
     };
@@ -98,6 +107,7 @@ export class Monitor {
   readonly report = ({ hasHistory, hasEvents }: ReportQuery): PeerReport => {
     const { world } = this.#node;
     const nowMs = world.clock.now();
+    const fileError = this.#facts.fileError?.();
     this.#traffic.read(world.counters.requests.all(nowMs));
     return {
       version: this.#facts.version,
@@ -110,6 +120,8 @@ export class Monitor {
       unavailable: this.#unavailable(),
       throttled: this.#throttled(),
       rejections: this.#rejections.report(),
+      ...this.#site.report(nowMs),
+      ...(fileError === undefined ? {} : { fileError }),
       ...this.#links(),
       trunks: this.#trunkReports(nowMs),
       notices: this.#facts.notices(),
@@ -130,6 +142,13 @@ export class Monitor {
       return [[instance, dialogs.size], ...(legacy.announcers?.countExchange.trackedCalls ?? [])];
     const counted = this.#keptInstances().filter((it) => tables.keepersOf(it)[0] === config.name);
     return counted.map((name) => [name, tracker.of(name).size]);
+  }
+
+  /** Stops reporting a peer as not running. Returns whether it is a former member, and false if it is running. */
+  forgetStoppedPeer(name: string): boolean {
+    const processes = this.#node.membership.members().filter((it) => instanceNameOf(it) === name);
+    if (processes.some(isLiving)) return false;
+    return this.#site.seeds.forget(name) || processes.length > 0;
   }
 
   /** Older peers can miss the end of a call, so their announcements would raise false alarms. */
@@ -153,6 +172,7 @@ export class Monitor {
     this.#traffic.read(counters.requests.all(nowMs));
     this.#traffic.endSample(step, calls, nowMs);
     this.#rejections.sample(nowMs);
+    this.#site.readRegisters(nowMs);
     this.#judgeTraffic(nowMs, unixMs);
     this.#splitKeys.scan(affinity.keyOverrides.holds, view(), nowMs);
     const recent = this.#trunkCounts.filter(({ atMs }) => nowMs - atMs < windowMs);
@@ -181,6 +201,7 @@ export class Monitor {
     const { world, view, life } = this.#node;
     // A joining peer learns of all members at once, although they have not changed.
     if (!life.hasJoined) return;
+    this.#site.watch();
     const update = (subject: Subject, states: readonly (readonly [string, string])[]): void =>
       this.#states.update(subject, new Map(states), world.clock.now(), world.clock.unixMs());
     const gateways = this.#trunks.status.flatMap(({ name, gateways: all }) =>

@@ -33,6 +33,7 @@ import type { FlowRegistry, PipelineOptions, PipelinePorts } from '../sip-proxy/
 import { isRetransmitted } from '../sip-proxy/rewrite/return-path.ts';
 import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
 import type { ApplicationOutlet } from './application.ts';
+import { Bans } from './bans.ts';
 import { poolHealth } from '../config/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { Detours } from './detours.ts';
@@ -53,6 +54,7 @@ export class SipProxy implements ApplicationOutlet {
   options: PipelineOptions | undefined;
   windows: InstanceWindows | undefined;
   readonly trunks: TrunkService;
+  readonly bans: Bans;
   readonly detours: Detours;
   readonly #node: ClusterNode;
   readonly #world: World;
@@ -70,6 +72,7 @@ export class SipProxy implements ApplicationOutlet {
     this.#world = world;
     this.traceBuffer = config.trace ? new SipTraceBuffer(world.clock.unixMs) : undefined;
     this.trunks = new TrunkService(node);
+    this.bans = new Bans(node);
     const { counters, clock } = world;
     const { messenger, view } = node;
     this.detours = new Detours({
@@ -141,6 +144,7 @@ export class SipProxy implements ApplicationOutlet {
           counters.count('transactions_forgotten', kind, entries),
         ),
       trunks: this.trunks.table,
+      bans: this.bans,
       takesProbeResponse: (response) => this.trunks.probes?.takeResponse(response) === true,
       callCounts: calls.counts,
       hasCall: (call) => dialogs.has(call),
@@ -333,7 +337,7 @@ export class SipProxy implements ApplicationOutlet {
     };
     const metrics = requestMetrics(counters.requests, clock.now);
     return combineEvents(
-      [sipLogs?.observer, this.traceBuffer, metrics, this.trunks.monitor, peer],
+      [sipLogs?.observer, this.traceBuffer, metrics, this.trunks.monitor, this.bans.attempts, peer],
       (err) =>
         log.error(
           { err },

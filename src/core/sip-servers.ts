@@ -126,6 +126,10 @@ export class MonitoredSipServers implements SipServers {
     return this.#monitors.get(instance)?.unavailability;
   }
 
+  lastProbeOf(instance: string): SipMonitor['lastProbe'] {
+    return this.#monitors.get(instance)?.lastProbe;
+  }
+
   testPort(instance: string): void {
     this.#monitors.get(instance)?.sender.keepAlive();
   }

@@ -1,7 +1,8 @@
 import type { OwnLoad } from '../overload/backlog.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
-import type { Health, HealthState, Unavailability } from '../base/health.ts';
+import type { Health, HealthState, ProbeResult, Unavailability } from '../base/health.ts';
+import type { FloatingPresence } from '../diagnostics/overview/floating-log.ts';
 import type { Log } from '../base/log.ts';
 import type { Server } from '../base/server.ts';
 import type { RulesRunner } from '../cluster/state/index.ts';
@@ -121,6 +122,8 @@ export interface SipSockets extends Pick<PipelinePorts, 'sendOnFlow' | 'send' | 
 export interface FloatingSockets {
   /** Reads the host's addresses, and returns whether it has the floating ones. */
   check(): boolean;
+  /** Returns each floating IP address, and whether the host had it at the last check. */
+  presence(): readonly FloatingPresence[];
   /**
    * Returns the flow of the floating address from which a datagram on a UDP flow must leave, or undefined if it leaves
    * from another address.
@@ -138,6 +141,7 @@ export interface SipServers {
   setServers(servers: readonly SipServer[]): void;
   healthOf(instance: string): Health | undefined;
   check(instance: string): Unavailability | undefined;
+  lastProbeOf(instance: string): ProbeResult | undefined;
   /** Undefined unless the server's port is closed. It then says whether the server has ever responded to this peer. */
   closedPortOf(instance: string): 'was-open' | 'never-open' | undefined;
   /** Sends a keep-alive to a server now, which fails if its port is closed. */
@@ -164,6 +168,7 @@ export interface HttpPool {
   readonly healthState?: HealthState;
   /** Whether the server has failed so that none of its sessions can stay. */
   readonly isDown?: boolean;
+  readonly lastProbe?: ProbeResult | undefined;
   /** A sentence for the operator if the health check is probably misconfigured. */
   readonly warning?: string | undefined;
   /** Undefined for a pool that does not limit an overloaded server. */

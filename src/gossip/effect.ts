@@ -27,8 +27,8 @@ export type SwimCommand =
    * Leaves the cluster. `intent` is Serf's announcement of the leave, which is sent before SWIM broadcasts the leave.
    */
   | { readonly kind: 'leave'; readonly intent?: Uint8Array }
-  /** Replaces the seeds that discovery found earlier. The configured seeds stay. */
-  | { readonly kind: 'seeds'; readonly seeds: readonly Seed[] }
+  /** Replaces either the configured seeds or those that discovery found earlier. */
+  | { readonly kind: 'seeds'; readonly seeds: readonly Seed[]; readonly isConfigured?: true }
   /** Probes a member immediately, because another component found it unresponsive. */
   | { readonly kind: 'probe'; readonly name: string }
   /** Starts a full sync with a member, unless one is already in progress. */

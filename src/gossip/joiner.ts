@@ -17,6 +17,7 @@ export class Joiner {
   readonly #context: SwimContext;
   readonly #membership: Membership;
   readonly #sync: FullSync;
+  readonly #seeds: Record<'configured' | 'found', readonly Seed[]>;
   #fixed: readonly Endpoint[] = [];
   #named: readonly NamedSeed[] = [];
   #attempts = 0;
@@ -26,7 +27,8 @@ export class Joiner {
     this.#context = context;
     this.#membership = membership;
     this.#sync = sync;
-    this.#useSeeds([]);
+    this.#seeds = { configured: context.options.seeds, found: [] };
+    this.#useSeeds();
   }
 
   start(): void {
@@ -40,9 +42,10 @@ export class Joiner {
     });
   }
 
-  /** Replaces the discovered seeds, of which the first 256 are used. The configured seeds stay. */
-  found(seeds: readonly Seed[]): void {
-    this.#useSeeds(seeds);
+  /** Replaces the configured or the discovered seeds. The first 256 of each are used. */
+  setSeeds(origin: 'configured' | 'found', seeds: readonly Seed[]): void {
+    this.#seeds[origin] = seeds;
+    this.#useSeeds();
     const { roster, isLeaving } = this.#context;
     if (isLeaving || !roster.isAlone()) return;
     this.#resolveAll();
@@ -62,9 +65,8 @@ export class Joiner {
   }
 
   /** Rebuilds the seed lists, keeping the addresses of host names that were already resolved. */
-  #useSeeds(found: readonly Seed[]): void {
-    const { seedsMax } = gossipLimits;
-    const seeds = [...this.#context.options.seeds.slice(0, seedsMax), ...found.slice(0, seedsMax)];
+  #useSeeds(): void {
+    const seeds = Object.values(this.#seeds).flatMap((all) => all.slice(0, gossipLimits.seedsMax));
     const known = new Map(this.#named.map(({ host, addresses }) => [host, addresses]));
     const fixed: Endpoint[] = [];
     const named: NamedSeed[] = [];

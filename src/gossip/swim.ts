@@ -162,7 +162,7 @@ export class Swim {
         this.#leave(input.intent);
         return;
       case 'seeds':
-        this.#joiner.found(input.seeds);
+        this.#joiner.setSeeds(input.isConfigured ? 'configured' : 'found', input.seeds);
         return;
       case 'probe':
         this.#prober.probeByName(input.name);

@@ -125,6 +125,9 @@ export class EmbeddedSip {
       case 'evicted':
         this.#count('transaction-evicted');
         break;
+      case 'copy-forgotten':
+        this.#count('ringing-copy-limit');
+        break;
       case 'wake':
         this.#timer.noLaterThan(effect.at);
         break;

@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import {
   AdminServer,
+  banPages,
   configPages,
   explainPages,
   instancesPages,
@@ -8,23 +9,23 @@ import {
   pinsPages,
   policyPages,
   poolsStatus,
-  poolWarnings,
   rulesPages,
   statePages,
   tracePages,
-  warningsOf,
   withLinks,
   type ExplainSource,
   type PeerStatus,
 } from '../admin/index.ts';
 import { callsSource } from '../admin/overview/call-counts.ts';
-import { overviewPages, overviewSource } from '../admin/overview/cluster-overview.ts';
-import { noticesOf } from '../admin/warnings.ts';
+import { clusterNotices, type Notice } from '../admin/notices.ts';
+import { overviewPages, overviewSource, ownWarnings } from '../admin/overview/cluster-overview.ts';
 import { packageVersion } from '../cli/package.ts';
-import { memberStatus } from '../cluster/view/index.ts';
+import { ownLevel } from '../cluster/features.ts';
+import { livingPeers, memberStatus } from '../cluster/view/index.ts';
 import type { Core } from '../core/core.ts';
 import { explain, locateText } from '../diagnostics/explain/index.ts';
 import { missingPoolWarnings, servedPools } from '../diagnostics/missing-pools.ts';
+import { overviewLimits } from '../diagnostics/overview/limits.ts';
 import { ClusterTrace } from '../diagnostics/trace/cluster-trace.ts';
 import type { GrpcLinks } from '../io/link/index.ts';
 import { isUdpBatched } from '../io/udp/index.ts';
@@ -75,7 +76,8 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
   );
   core.monitor.start({
     version: packageVersion(),
-    notices: () => noticesOf(statusOf(peer), peerWarnings(peer)),
+    notices: () => noticesOf(peer).map(({ text }) => text),
+    fileError: () => peer.reloader.fileError,
   });
   const source = {
     instanceNames: () => view().instances.keys(),
@@ -85,6 +87,8 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
     httpWindows: () => core.http.pipeline.windows.status(),
     countedCalls: () => core.monitor.calls(),
     splits: () => core.monitor.splits(),
+    bans: () => core.bans(),
+    overview: () => (exportsProblems(core) ? overview({ hasHistory: false }) : undefined),
     measureLinks: (): void => links.measure(),
     drain: (): void => life.drain(),
     undrain: (): void => life.undrain(),
@@ -95,9 +99,12 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
       ...rulesPages(state, rules, audit, (file) =>
         missingPoolWarnings(rules.document && { ...rules.document, file }, servedPools(view())),
       ),
-      ...instancesPages(state, instances, audit, core.servers, calls),
+      ...instancesPages(state, instances, audit, core.servers, calls, (name) =>
+        core.monitor.forgetStoppedPeer(name),
+      ),
       ...policyPages(state, audit),
       ...pinsPages(state, view, audit),
+      ...banPages(core.sip.bans, audit),
       ...statePages(state),
       ...explainPages(explainer),
       ...tracePages(new ClusterTrace(trace)),
@@ -122,18 +129,44 @@ function areAllServersDown({ view, world: { sipServers, httpServers } }: Core): 
   return ring.members.length > 0 && ring.members.every(({ name }) => isDown(name));
 }
 
-/** Returns the warnings about this peer's own rules, health checks, certificates and discovery. */
-function peerWarnings({ core, rules, certificates, gossipIo }: AdministeredPeer): string[] {
+/** Only the first few peers export the problems of the cluster, so that the cost of scrapes grows linearly with its size. */
+function exportsProblems({ config, membership }: Core): boolean {
+  return livingPeers(membership.members())
+    .filter(({ announced }) => !announced.isFurtherWorker && announced.level >= ownLevel)
+    .map(({ name }) => name)
+    .sort()
+    .slice(0, overviewLimits.problemExportersMax)
+    .includes(config.name);
+}
+
+/** Returns the mismatches with other peers, and the problems of the own rules, health checks, certificates and discovery. */
+function noticesOf({ core, rules, certificates, gossipIo }: AdministeredPeer): Notice[] {
+  const { minority, differences } = core.membership;
   const { pools = [] } = poolsStatus(core.view());
   // A listed pool without instances has its own warning, so the rules that name it get none.
   const listed = new Set([...servedPools(core.view()), ...pools.map(({ name }) => name)]);
   const instances = [core.instance, ...core.servers.servers.map(({ name }) => name)];
-  return [
+  const own = [
     ...missingPoolWarnings(rules.document, listed).map((line) => line.replace(': warning: ', ': ')),
     ...instances.flatMap((name) => core.world.httpServers.poolOf(name)?.warning ?? []),
     ...certificates.warnings(),
     ...gossipIo.warnings,
   ];
+  const { name } = core.config;
+  return [
+    ...clusterNotices({ name, rules: rules.status(), minority, differences: differences.list }),
+    ...own.map((text) => ({ text })),
+  ];
+}
+
+function warningsOf(peer: AdministeredPeer): string[] {
+  const { monitor } = peer.core;
+  const known = monitor.knowledge();
+  const notices = noticesOf(peer).flatMap(({ text, isReason }) => (isReason === true ? [] : text));
+  return ownWarnings(known, {
+    ...monitor.report({ hasHistory: false, hasEvents: false }),
+    notices,
+  });
 }
 
 function readinessFlags(core: Core): Partial<PeerStatus> {
@@ -150,7 +183,12 @@ function statusOf(peer: AdministeredPeer): PeerStatus {
   const { core, links, rules, certificates, gossipIo } = peer;
   const { config, world, life, membership } = core;
   const { minority, view } = membership;
-  const differences = membership.differences.list;
+  const differences = membership.differences.list.map(({ kind, peer: other, text, isHarmful }) => ({
+    kind,
+    peer: other,
+    text,
+    isHarmful,
+  }));
   const sessions = core.sessions?.store.status;
   const drain = life.progress();
   const { monitor } = core.sip.trunks;
@@ -178,15 +216,10 @@ function statusOf(peer: AdministeredPeer): PeerStatus {
     rules: rules.status(),
     trunks: monitor.status,
     certificates: certificates.status(),
-    warnings: warningsOf({
-      config,
-      servers: core.servers.servers,
-      sip: world.sipServers,
-      http: { healthOf: (instance) => world.httpServers.poolOf(instance)?.health },
-      rules: rules.status(),
-      differences,
-      more: [...poolWarnings(poolsStatus(view).pools), ...peerWarnings(peer), ...monitor.warnings],
-    }),
+    // Most readers, such as the health check of a sprayer, do not need the warnings.
+    get warnings(): string[] {
+      return warningsOf(peer);
+    },
     addresses: { ...peer.bound },
   };
 }

@@ -25,7 +25,7 @@ import { CertificateWatch } from './certificate-watch.ts';
 import { peerClock } from './clock.ts';
 import { GossipIo } from './gossip-io.ts';
 import { HttpIo } from './http-io.ts';
-import { Reload, type ReadConfig } from './reload.ts';
+import { firstError, Reload, type ReadConfig } from './reload.ts';
 import { PeerRules } from './rules.ts';
 import { SipIo } from './sip-io.ts';
 
@@ -65,6 +65,8 @@ export interface RunningPeer {
   readonly addresses: PeerAddresses;
   /** Reloads the configuration file and logs the outcome. The promise never rejects. */
   reload(): Promise<unknown>;
+  /** Receives the errors of the configuration and rule files after they have changed on disk, for the status. */
+  filesChecked(faults: readonly string[]): void;
   /** Sends new sessions to other instances, and settles when the running ones have ended or the drain times out. */
   drain(): Promise<void>;
   /** Leaves the cluster and closes all sockets and files. */
@@ -189,6 +191,7 @@ class Peer implements RunningPeer, World {
       rules,
       captureChanged,
       overridesChanged,
+      seedsChanged: () => this.gossipIo.agent?.setConfiguredSeeds(config.gossip.seeds),
     });
   }
 
@@ -252,6 +255,10 @@ class Peer implements RunningPeer, World {
 
   async reload(): Promise<void> {
     await this.reloader.reload();
+  }
+
+  filesChecked(faults: readonly string[]): void {
+    this.reloader.fileError = firstError(faults);
   }
 
   async drain(): Promise<void> {

@@ -35,6 +35,11 @@ export type ReadConfig = () => Promise<
   | { readonly ok: false; readonly faults: readonly string[] }
 >;
 
+/** Returns the first of a file's formatted errors and warnings that is an error. */
+export function firstError(lines: readonly string[]): string | undefined {
+  return lines.find((line) => !line.includes(': warning: ')) ?? lines[0];
+}
+
 /** The subsystems that a reload reads or notifies. */
 export interface ReloadParts {
   /** The running configuration. All subsystems share this object, so they all see a change to it. */
@@ -52,10 +57,13 @@ export interface ReloadParts {
   readonly captureChanged: () => void;
   /** Applies `instances.overrides` and the health settings of pools to the connections to remote servers. */
   readonly overridesChanged: () => void;
+  readonly seedsChanged: () => void;
 }
 
 /** Runs reloads, and serves the running configuration and the log level to the admin API. */
 export class Reload implements ConfigSource {
+  /** The first error in the files on disk, as the last reload or the last check after a change has found it. */
+  fileError: string | undefined;
   readonly #parts: ReloadParts;
   readonly #ownHealth: Config['health'];
   #needsRestart: readonly string[] = [];
@@ -105,6 +113,7 @@ export class Reload implements ConfigSource {
     const { read, rules, core } = this.#parts;
     try {
       const found = await read();
+      this.fileError = found.ok ? undefined : firstError(found.faults);
       if (!found.ok) return this.#reject(found.faults);
       // Loading the rules is the last step that can fail, so it runs before any setting is changed.
       const useRules = await rules.load(found.config.rules.file);
@@ -155,6 +164,7 @@ export class Reload implements ConfigSource {
     if ([...changed].some((key) => key.startsWith('hep.'))) captureChanged();
     if (changed.size > 0) core.configChanged([...changed]);
     if (changed.has('instances.overrides') || changed.has('pools')) this.#parts.overridesChanged();
+    if (changed.has('gossip.seeds')) this.#parts.seedsChanged();
     log.level = config.log.level;
     counters.count('reloads', 'taken');
     const warnings = [...fileWarnings, ...this.#poolWarnings()];

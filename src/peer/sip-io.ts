@@ -93,6 +93,7 @@ export class SipIo {
           if (floating.check()) listeners.addressesChanged();
           return floating.isHeld;
         },
+        presence: () => floating.presence(),
         flowFor: (flow, destination) => listeners.floatingFlow(flow, destination),
         closeConnections: () => listeners.closeFloatingConnections(),
       },

@@ -1,6 +1,6 @@
 import type { RequestCounts } from '../base/request-counts.ts';
 import type { Located } from '../routing/locate.ts';
-import type { Rejection, SipMessage, Via } from '../sip/index.ts';
+import { hash64, HeaderId, type Rejection, type SipMessage, type Via } from '../sip/index.ts';
 import type { FlowId } from './flows/flow-id.ts';
 import type { SipRequest } from './request.ts';
 
@@ -65,12 +65,19 @@ export const noEvents: SipEvents = {
 export function requestMetrics(counts: RequestCounts, now: () => number): Partial<SipEvents> {
   return {
     delivering: ({ message, isOwn }, _, instance) => {
-      if (isOwn !== true) counts.delivering(message, instance, now());
+      if (isOwn === true) return;
+      counts.delivering(message, instance, now());
+      if (message.method === 'REGISTER')
+        counts.of(instance).registering(hash64(message.first(HeaderId.to)), now());
     },
     responded: (response, sender) => {
       if (response.status >= 200) counts.answered(sender, response, now());
     },
-    rejected: ({ message }, { status }) => counts.rejected(message, status, now()),
+    rejected: ({ message }, { status, cause }) => {
+      // Servers keep notifying and probing phones that are switched off, which is no failure of the cluster.
+      if (cause === 'outgoing-unreachable' && message.method !== 'INVITE') return;
+      counts.rejected(message, status, now());
+    },
   };
 }
 

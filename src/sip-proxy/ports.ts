@@ -6,6 +6,7 @@ import type { PipelineConfig } from './settings.ts';
 import type { SipMessage, TransactionMemory } from '../sip/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { Arrival, SipNames } from './arrival.ts';
+import type { BanScreen } from './bans/ban-list.ts';
 import type { CallCounts } from '../calls/call-counts.ts';
 import type { KeyOverrides } from '../affinity/key-overrides.ts';
 import type { Envelope } from '../routing/envelope.ts';
@@ -146,6 +147,7 @@ export interface PipelineOptions {
   /** The overload window of each instance. Without it, no instance counts as overloaded. */
   readonly windows?: PipelineWindows | undefined;
   readonly trunks?: Trunks | undefined;
+  readonly bans?: BanScreen | undefined;
   /** Handles the response to a gateway probe, and returns false for any other response. */
   readonly takesProbeResponse?: (response: SipMessage) => boolean;
   readonly sessionValues?: SessionValues | undefined;

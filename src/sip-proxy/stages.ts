@@ -1,4 +1,5 @@
 import { scannerStage } from './admission/scanners.ts';
+import { banStage } from './bans/ban-stage.ts';
 import { internalListenerStage, routeStage, validationStage } from './classify.ts';
 import type { Directory } from './directory/directory.ts';
 import { farEndStage } from './flows/learn-far-end.ts';
@@ -43,6 +44,7 @@ export function listStages(options: PipelineOptions, parts: StageParts): SipStag
     validationStage(options),
     routeStage(options),
     internalListenerStage(options),
+    banStage(options.bans),
     farEndStage(options),
 
     // These stages are features that inspect, change or reject a message.

@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import { HeaderId } from './header-names.ts';
 import type { SipMessage } from './message.ts';
 import type { RequestParts } from './request.ts';
 
@@ -228,5 +229,34 @@ export function isChallenge(status: number): boolean {
 
 /** Whether a request answers a challenge of a server or a proxy (RFC 3261 section 22). */
 export function hasCredentials(request: SipMessage): boolean {
-  return (request.header('authorization') ?? request.header('proxy-authorization')) !== undefined;
+  return (
+    request.line(HeaderId.authorization) >= 0 || request.line(HeaderId.proxyAuthorization) >= 0
+  );
+}
+
+/**
+ * Returns the distinct user names in a request's credentials, or undefined if the request tries no password. An IMS
+ * client's first REGISTER has credentials with an empty `response` (3GPP TS 24.229 section 5.1.1.2). Repeated parameters
+ * are all read, because servers differ in which one they use.
+ */
+export function claimedUsers(request: SipMessage): string[] | undefined {
+  if (!hasCredentials(request)) return undefined;
+  const users = new Set<string>();
+  let isTried = false;
+  for (const value of authHeaderNames.flatMap(([, name]) => request.headers(name))) {
+    isTried ||= !/^digest\s/i.test(value);
+    for (const [, name = '', quoted, bare] of value.matchAll(wordPattern)) {
+      const text = quoted ?? bare ?? '';
+      if (/^username$/i.test(name)) users.add(unescaped(text));
+      else if (/^response$/i.test(name)) isTried ||= text !== '';
+    }
+  }
+  return isTried ? [...users] : undefined;
+}
+
+/** Whether a 401 or 407 rejects only the nonce, and not the password (RFC 7616 section 3.3). */
+export function isStaleChallenge(response: SipMessage): boolean {
+  return authHeaderNames
+    .flatMap(([name]) => response.headers(name).flatMap(digestParameters))
+    .some((parameters) => parameters.get('stale')?.toLowerCase() === 'true');
 }

@@ -21,6 +21,8 @@ export const HeaderId = {
   subject: 18,
   proxyKeep: 19,
   trunk: 20,
+  authorization: 21,
+  proxyAuthorization: 22,
 } as const;
 
 export type HeaderId = (typeof HeaderId)[keyof typeof HeaderId];
@@ -43,6 +45,8 @@ const known: readonly (readonly [name: string, id: HeaderId])[] = [
   ['user-agent', HeaderId.userAgent],
   ['event', HeaderId.event],
   ['subject', HeaderId.subject],
+  ['authorization', HeaderId.authorization],
+  ['proxy-authorization', HeaderId.proxyAuthorization],
   ['x-client-certificate', HeaderId.clientCertificate],
   ['proxy-keep', HeaderId.proxyKeep],
   // Recognize `Proxy_Keep` as `Proxy-Keep`, because some applications treat `_` and `-` in a header name as equal.

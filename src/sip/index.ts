@@ -20,9 +20,11 @@ export * from './dialog.ts';
 export { decimal } from './decimal.ts';
 export {
   answerChallenges,
+  claimedUsers,
   digestChallenge,
   hasCredentials,
   isChallenge,
+  isStaleChallenge,
   readCredentials,
   type PresentedCredentials,
   type Credentials,

@@ -54,6 +54,8 @@ export type TransactionEffect =
   | { readonly kind: 'expired'; readonly transaction: ServerTransaction }
   /** A completed transaction was removed early to make room. A retransmission would count as a new request. */
   | { readonly kind: 'evicted' }
+  /** An INVITE has too many ringing copies, so the oldest will not get the 2xx. */
+  | { readonly kind: 'copy-forgotten' }
   /** The transaction is over. */
   | {
       readonly kind: 'terminated';
@@ -322,9 +324,11 @@ export class ServerTransactions {
     }
     if (entry.request !== undefined) {
       if (message.method === 'INVITE' && entry.response !== undefined) {
-        entry.ringingCopies = [...entry.ringingCopies, entry.request]
-          .filter((copy) => copy.header('via') !== message.header('via'))
-          .slice(-serverTransactionLimits.ringingCopiesMax);
+        const copies = [...entry.ringingCopies, entry.request].filter(
+          (copy) => copy.header('via') !== message.header('via'),
+        );
+        entry.ringingCopies = copies.slice(-serverTransactionLimits.ringingCopiesMax);
+        if (entry.ringingCopies.length < copies.length) effects.push({ kind: 'copy-forgotten' });
       }
       entry.request = message;
     }

@@ -444,6 +444,7 @@ export class UserAgent implements Host, CallAgent {
         if (effect.reason === 'cancel-unknown') this.notices.unknownCancels++;
         return;
       case 'evicted':
+      case 'copy-forgotten':
       case 'expired':
     }
   }

@@ -5,6 +5,7 @@ import { format, resolveConfig } from 'prettier';
 import type { PeerStatus } from '../../src/admin/index.ts';
 import { createMetrics } from '../../src/admin/metrics/metrics.ts';
 import { Counters } from '../../src/base/counters.ts';
+import { instanceWith, overviewWith } from '../support/overview.ts';
 
 /*
  * Generates docs/reference/metrics.md from what `/metrics` serves. To update the page, run
@@ -55,7 +56,10 @@ The \`reason\` label of \`sailring_sip_requests_total\` and \`sailring_http_rout
 /** Each metric goes into the first section whose pattern matches its name. */
 const sections: readonly (readonly [title: string, names: RegExp])[] = [
   ['Requests', /^(requests_|response_|deliveries_)/u],
-  ['Peer status', /^(ready|warnings|calls|exchanges|keys_in_use|drain|certificate_)/u],
+  [
+    'Peer status',
+    /^(ready|warnings|problems|floating_|calls|exchanges|keys_in_use|drain|certificate_)/u,
+  ],
   ['SIP', /^(sip_|application_(sip|failures)|hep_|enum_|transactions_|dialogs_)/u],
   ['HTTP', /^(http|application_http)/u],
   ['Routing and affinity', /^(ring_|rule|split_|stamps_|claims_|census_|misroutes_|relayed_)/u],
@@ -67,7 +71,7 @@ const sections: readonly (readonly [title: string, names: RegExp])[] = [
 
 /** The values of these labels depend on the cluster or are bucket bounds, so the page does not list them. */
 export const openLabels = new Set(
-  'served_by pool peer version digest source use file le'.split(' '),
+  'served_by pool peer subject address severity version digest source use file le'.split(' '),
 );
 
 const member = { state: 'alive', address: '', status: 'ready', weight: 1 } as const;
@@ -94,6 +98,17 @@ const status: PeerStatus = {
 export const fullSource = {
   status: () => status,
   httpWindows: (): HttpWindowStatus[] => [{ instance: 'MEMBER', waiting: 0, size: 0 }],
+  overview: () =>
+    Promise.resolve(
+      overviewWith({
+        problems: [{ severity: 'warning', kind: 'peer', subject: 'MEMBER', text: '' }],
+        instances: [instanceWith({ name: 'MEMBER', registrations: 1 })],
+        floating: {
+          addresses: [{ address: '', state: 'up', severity: 'ok', holders: ['MEMBER'] }],
+          moves: [],
+        },
+      }),
+    ),
   routes: [],
   drain: () => undefined,
   undrain: () => undefined,
@@ -117,7 +132,7 @@ function entry([, name, help, type, samples = '']: RegExpExecArray): string {
   const byLabel = Map.groupBy(samples.matchAll(/(\w+)="([^"]*)"/gu), ([, label]) => label!);
   const labels = [...byLabel.keys()].filter((label) => label !== 'le');
   const values = [...byLabel]
-    .filter(([label]) => !openLabels.has(label))
+    .filter(([label]) => !openLabels.has(label) && name !== 'problems')
     .map(([label, pairs]) => {
       const all = new Set(pairs.map(([, , value]) => `\`${value}\``));
       return `  - \`${label}\`: ${[...all].join(', ')}`;

@@ -78,9 +78,13 @@ function promtool(t: TestContext, ...args: readonly string[]): string | undefine
 
 describe('the metrics of a peer that has just started', () => {
   it('are all that dashboard and alerts ask for', async () => {
-    const names = new Set(
-      [...(await series(new Counters())).keys()].map((one) => one.split('{')[0]),
-    );
+    // These metrics have series only while there are problems, floating addresses or trunks.
+    const sparse =
+      /^# TYPE (sailring_(?:problems|floating_\w+|instance_registrations|trunk_\w+)) /gmu;
+    const names = new Set([
+      ...[...(await series(new Counters())).keys()].map((one) => one.split('{')[0]),
+      ...Array.from((await pageOf(new Counters())).matchAll(sparse), ([, name]) => name),
+    ]);
     const asked = expressions().flatMap(
       (text) => text.match(/\b(sailring|nodejs|process)_\w+/gu) ?? [],
     );

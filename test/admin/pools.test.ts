@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { createMetrics } from '../../src/admin/metrics/metrics.ts';
 import { unreadyReasons, type PeerStatus } from '../../src/admin/status.ts';
 import { Counters } from '../../src/base/counters.ts';
-import { poolWarnings, ringShares } from '../../src/admin/pool-status.ts';
+import { ringShares } from '../../src/admin/pool-status.ts';
 import { poolsOf } from '../../src/cluster/view/pools.ts';
 import { digestInPool } from '../../src/ring/index.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
@@ -102,16 +102,5 @@ describe('The status of pools', () => {
       [],
     );
     assert.deepEqual(unreadyReasons(status), []);
-  });
-
-  it('warns about each pool that cannot accept new sessions', () => {
-    const warnings = poolWarnings([
-      { name: 'a', ready: 0, available: 0, fallbacks: ['b', 'c'] },
-      { name: 'b', ready: 2, available: 0, fallbacks: [] },
-      { name: 'c', ready: 2, available: 1, fallbacks: [] },
-    ]);
-    assert.equal(warnings.length, 2);
-    assert.match(warnings[0]!, /pool a has no ready instance.*fallback pool c/u);
-    assert.match(warnings[1]!, /pool b has no healthy instance/u);
   });
 });

@@ -161,6 +161,13 @@ describe('the admin server', () => {
       );
     });
 
+  it('keeps the floating addresses while new rules are installed host by host', async (t) => {
+    const { ask, source } = await setUp(t);
+    const floating = { isHeld: true, isYielding: false };
+    source.current = { ...status, floating, rules: { ...status.rules, isOverdue: true } };
+    assert.equal((await ask('GET', '/readyz?for=floating')).status, 200);
+  });
+
   it('is not ready once it has run other rules than the cluster for too long', async (t) => {
     const { ask, source } = await setUp(t);
     assert.equal((await ask('GET', '/readyz')).status, 200);

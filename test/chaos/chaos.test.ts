@@ -30,6 +30,7 @@ describe('the chaos test', { skip: 'SAILRING_CHAOS_SEEDS' in process.env }, () =
     row,
     hostCount: 3,
     shutdown: 'drain',
+    hasOffice: false,
     busyMs: 10_000,
     faults,
   };

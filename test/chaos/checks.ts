@@ -27,6 +27,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* newCallers(evidence);
   yield* connections(evidence);
   yield* webSessions(evidence);
+  yield* rightBans(evidence);
 
   // The ring may lead new callers to their conference by chance. During a drain, only the tables can.
   const drained = busiest(evidence);
@@ -41,6 +42,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* drainsEnd(evidence, drained);
   yield* sameTables(evidence);
   for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
+  yield* bannedRequests(evidence);
   for (const text of rig.deployment.defects()) yield { kind: 'defect', text };
 }
 
@@ -284,6 +286,36 @@ async function* drainsEnd({ rig }: Evidence, drained: readonly string[]): Violat
   for (const { name, calls, connections: open } of instances) {
     if (!drained.includes(name) || (calls !== null && open === 0)) continue;
     yield { kind: 'drain-never-ends', text: `${name} has ${calls} calls and ${open} connections` };
+  }
+}
+
+// --- bans
+
+/** Every process bans the guesser and the mistyped account, and the other phones of the office can register. */
+async function* rightBans({ rig, workload: { office } }: Evidence): Violations {
+  if (office === undefined) return;
+  for (const text of await office.wrongBans()) yield { kind: 'wrong-bans', text };
+  const requests = office.phones.map((phone) => office.refresh(phone));
+  await rig.deployment.until(() => requests.every(({ status }) => status), transactionMs);
+  for (const { status } of requests.filter((it) => it.status !== 200))
+    yield { kind: 'new-call-fails', text: `a REGISTER of the office got ${status}` };
+}
+
+/** At no time has a ban dropped anything but a REGISTER of the guesser or of the mistyped phone. */
+function* bannedRequests({ rig, workload: { office }, insight }: Evidence): Iterable<Violation> {
+  const culprits = [office?.guesser, office?.mistyped];
+  const callIds = new Set(
+    rig.journal.exchanges.flatMap(({ sent, method, callId }) =>
+      method === 'REGISTER' && sent !== undefined && culprits.includes(sent.party) ? callId : [],
+    ),
+  );
+  for (const { method, callId } of insight.bannedRequests) {
+    if (callIds.has(callId)) continue;
+    yield {
+      kind: 'honest-request-banned',
+      text: `a ban dropped the ${method} of ${callId}`,
+      callId,
+    };
   }
 }
 

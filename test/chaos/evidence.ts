@@ -27,6 +27,8 @@ export type ViolationKind =
   | 'bye-missed'
   | 'key-stays-at-draining'
   | 'drain-never-ends'
+  | 'wrong-bans'
+  | 'honest-request-banned'
   | 'defect';
 
 /** A possible cause of a violation: something that happened at an instance in a period. */

@@ -21,6 +21,8 @@ export interface History {
   readonly row: Row;
   readonly hostCount: number;
   readonly shutdown: 'drain' | 'handover';
+  /** Whether a password guesser and an office take part. They do for even seeds. */
+  readonly hasOffice: boolean;
   /** The time for which the workload starts new calls. The last fault is planned to end at the same time. */
   readonly busyMs: number;
   readonly faults: readonly Fault[];
@@ -81,7 +83,7 @@ export function historyOf(seed: number, { rows, hostCounts, kinds, busyMs }: Cho
   const faults = drawn
     .toSorted((one, other) => one.atMs - other.atMs)
     .map((fault, index) => ({ ...fault, index, atMs: fault.atMs + delayMs }));
-  return { seed, row, hostCount, shutdown, busyMs, faults };
+  return { seed, row, hostCount, shutdown, hasOffice: seed % 2 === 0, busyMs, faults };
 }
 
 export function describeSite({ seed, row, hostCount, shutdown }: History): string {

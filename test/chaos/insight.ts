@@ -1,4 +1,6 @@
 import { callName } from '../../src/calls/call-names.ts';
+import type { SipEvents } from '../../src/sip-proxy/events.ts';
+import type { SipMessage } from '../../src/sip/index.ts';
 import { peerOf } from '../sim/site/site.ts';
 import type { SimulatedDeployment } from '../scenarios/rig/simulated-deployment.ts';
 import type { ServerCall } from './server-calls.ts';
@@ -8,6 +10,8 @@ import type { ServerCall } from './server-calls.ts';
  * exceptions depend on the faults alone.
  */
 export interface Insight {
+  /** The requests that a ban has dropped. */
+  readonly bannedRequests: readonly Pick<SipMessage, 'method' | 'callId'>[];
   /** Whether any peer had declared an instance down at some time of a period. */
   wasDeclaredDown(instance: string, fromMs: number, toMs: number): boolean;
   /** Whether a server's own peer, or two others of which one had reached it before, found its port closed at some time of a period. */
@@ -26,6 +30,7 @@ export interface Insight {
 
 export function noInsight(peers: readonly string[]): Insight {
   return {
+    bannedRequests: [],
     wasDeclaredDown: () => true,
     wasRefused: () => false,
     wasInvited: () => false,
@@ -39,7 +44,9 @@ export function noInsight(peers: readonly string[]): Insight {
 const sampleMs = 50;
 
 export class SimulatorInsight implements Insight {
+  readonly bannedRequests: SipMessage[] = [];
   readonly #deployment: SimulatedDeployment;
+  readonly #watched = new WeakSet<SipEvents>();
   /** The times at which each instance was down in the view of some process. */
   readonly #downAtMs = new Map<string, number[]>();
   readonly #closedAt: (readonly [instance: string, atMs: number])[] = [];
@@ -116,8 +123,19 @@ export class SimulatorInsight implements Insight {
     }
   }
 
+  #watchDrops(events: SipEvents | undefined): void {
+    if (events === undefined || this.#watched.has(events)) return;
+    this.#watched.add(events);
+    const dropped = events.dropped.bind(events);
+    events.dropped = (request, reason) => {
+      if (reason.startsWith('banned-')) this.bannedRequests.push(request.message);
+      dropped(request, reason);
+    };
+  }
+
   #sample(): void {
     const { site, servers, nowMs } = this.#deployment;
+    for (const { core } of site.cluster.running) this.#watchDrops(core.sip.options?.events);
     const serving = site.cluster.running.filter((it) => !it.isStill && it.core.life.hasJoined);
     for (const { name } of servers) {
       const refused = serving.filter(({ core }) => core.world.sipServers?.closedPortOf(name));

@@ -1,5 +1,6 @@
 import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { Member, Party } from '../scenarios/rig/deployment.ts';
+import { Office } from '../scenarios/rig/office.ts';
 import type { Binding, Browser, PlacedCall, Rig, Target, User } from '../scenarios/rig/rig.ts';
 import { serverEnds, type Nemesis } from './faults.ts';
 import { Dice, type History } from './history.ts';
@@ -55,6 +56,9 @@ const rooms = {
   all: [0, 1, 2, 3, 4, 5, 6],
 };
 const callsPerSecond = 1.5;
+/** The number of tries of the guesser and of the mistyped phone. Their bans begin about halfway through the workload. */
+const wrongPasswordCount = 24;
+const refreshesPerPhone = 4;
 /** A short call ends this long after its INVITE at the latest, which is before the checks. */
 const shortCallMsMax = 7_000;
 const lasting: Plot = { ringMs: 50, forMs: Infinity, actor: 'caller', hasReInvite: false };
@@ -73,6 +77,7 @@ export class Workload {
   readonly members: Member[] = [];
   readonly subscribers: Subscriber[] = [];
   readonly sessions: WebSession[] = [];
+  office: Office | undefined;
   readonly #rig: Rig;
   readonly #nemesis: Nemesis;
   readonly #history: History;
@@ -120,6 +125,7 @@ export class Workload {
     }
     for (let count = 0; count < (callsPerSecond * busyMs) / 1_000; count++)
       plan(anyTime(), this.#anyCall());
+    if (this.#history.hasOffice) await this.#prepareOffice();
   }
 
   /** Resolves when the last action has begun. */
@@ -176,6 +182,32 @@ export class Workload {
   stop(): void {
     for (const member of this.members) member.leave();
     for (const tracked of this.calls) this.end(tracked);
+  }
+
+  async #prepareOffice(): Promise<void> {
+    const rig = this.#rig;
+    const { busyMs } = this.#history;
+    const office = (this.office = new Office(rig));
+    const { phones, bystander, mistyped } = office;
+    const anyTime = (): number => this.#dice.between(0, busyMs);
+    await rig.finish(
+      'a REGISTER',
+      phones.map((phone) => office.register(phone)),
+      200,
+    );
+    // These calls begin before the bans and end after them.
+    for (const phone of [bystander, mistyped])
+      this.#actions.push([0, () => this.#dial(phone, rig.inside(callee), lasting, true)]);
+    for (let count = 1; count <= wrongPasswordCount; count++) {
+      const atMs = (count * busyMs) / wrongPasswordCount;
+      this.#actions.push([atMs, () => [office.guess(), office.mistype()]]);
+    }
+    for (const phone of phones) {
+      const target = office.withCredentials(phone, rig.inside(callee));
+      this.#actions.push([anyTime(), () => this.#dial(phone, target, lasting, true)]);
+      for (let count = 0; count < refreshesPerPhone; count++)
+        this.#actions.push([anyTime(), () => office.refresh(phone)]);
+    }
   }
 
   #roomCall(room: number, plot: Plot): () => Promise<void> {

@@ -65,6 +65,21 @@ describe('The admin server of a command', () => {
       [loopback, 'in-file'],
     ],
     [
+      'comes from the admin section of a file that has a YAML error elsewhere',
+      {},
+      file(
+        'typo.yaml',
+        'log: [\nadmin: # open\r\n  listen: { address: 192.0.2.11 }\n\n# of this site\n  token: { file: token }\nsip: {',
+      ),
+      [own, 'in-file'],
+    ],
+    [
+      'is on loopback if a file with a YAML error has no admin section',
+      { config: file('plain.yaml', '# no admin: section\nlog: [') },
+      absent,
+      [loopback, undefined],
+    ],
+    [
       'is on loopback for a wildcard address, with a default port from the file',
       {
         config: file(
@@ -89,6 +104,8 @@ describe('The admin server of a command', () => {
 
   it('is not guessed if --config is unusable', async () => {
     await assert.rejects(findAdminTarget({ config: broken }), /broken\.yaml:1:/u);
+    const quoted = file('quoted.yaml', '# peer-1\n"admin": { listen: { port: 9 } }\nlog: [');
+    await assert.rejects(findAdminTarget({ config: quoted }), /quoted\.yaml:3:/u);
     await assert.rejects(findAdminTarget({ config: absent }), /cannot be read/u);
     const config = file('zero.yaml', 'admin: { listen: { port: 0 } }');
     await assert.rejects(findAdminTarget({ config }), /no fixed port/u);

@@ -81,8 +81,8 @@ describe('sailring import of a dispatcher list', () => {
     [
       [],
       [
-        [2, 1, 20],
-        [1, 2, undefined],
+        [2, 0.667, 20],
+        [1, 1.33, undefined],
         [3, 1, undefined],
       ],
     ],
@@ -97,7 +97,7 @@ describe('sailring import of a dispatcher list', () => {
     [
       ['--algorithm', '8'],
       [
-        [2, 1, undefined],
+        [3, 1, undefined],
         [1, 1, undefined],
         [2, 1, undefined],
       ],
@@ -105,8 +105,8 @@ describe('sailring import of a dispatcher list', () => {
     [
       ['--algorithm', '9'],
       [
-        [1, 70, undefined],
-        [1, 30, undefined],
+        [1, 1.4, undefined],
+        [1, 0.6, undefined],
         [2, 1, undefined],
       ],
     ],
@@ -129,8 +129,45 @@ describe('sailring import of a dispatcher list', () => {
       keys.push(
         rulesOf((await imported(list, '--algorithm', String(number))).rules).sipKey(invite),
       );
-    assert.deepEqual(keys.slice(0, 5), [null, 'sip:a@a', 'sip:c@c', 'sip:b@b.example', null]);
+    assert.deepEqual(keys.slice(0, 5), [null, 'a@a', 'c@c', 'b@b.example', null]);
   });
+
+  it('hashes the user and the host of a URI, and nothing else', async () => {
+    const rules = rulesOf((await imported(list, '--algorithm', '2')).rules);
+    const uris = [
+      'sip:c@C.example:5060;user=phone',
+      'sips:c@c.example',
+      'sip:c.example',
+      'tel:+12',
+    ];
+    assert.deepEqual(
+      uris.map((uri) =>
+        rules.sipKey(
+          sip(
+            `INVITE sip:b SIP/2.0\nFrom: <sip:a@a>;tag=1\nTo: <${uri}>\nCall-ID: 1\nCSeq: 1 INVITE`,
+          ),
+        ),
+      ),
+      ['c@c.example', 'c@c.example', 'c.example', '+12'],
+    );
+  });
+
+  for (const [what, algorithm, weights, expected] of [
+    ['gives the first line what is left of 100', '9', [10, 30], [1.4, 0.6]],
+    ['cuts off what exceeds 100', '9', [50, 50, 75], ['backup', 0.5, 1.5]],
+    ['gives everything to a last line without a weight', '9', [50, 0], ['backup', 1]],
+    ['keeps the ratio of very different weights', '11', [1, 100], [0.1, 10]],
+  ] as const)
+    it(`${what} with algorithm ${algorithm}`, async () => {
+      const lines = weights.map(
+        (one, at) => `1 sip:10.0.0.${at + 1} 0 0 weight=${one};rweight=${one}`,
+      );
+      const { config } = await imported(lines.join('\n'), '--algorithm', algorithm);
+      assert.deepEqual(
+        config.instances.list.map(({ priority, weight }) => (priority === 1 ? weight : 'backup')),
+        expected,
+      );
+    });
 
   it('follows the flags', async () => {
     const { config } = await imported(
@@ -177,5 +214,72 @@ describe('sailring import of a dispatcher list', () => {
       assert.equal(exitCode, 1);
       assert.match(err, error);
       assert.ok(!existsSync(join(folder, 'peer.yaml')));
+    });
+});
+
+describe('sailring import of a dispatcher dump', () => {
+  const [a, b] = ['sip:10.0.0.1:5080;transport=tcp', 'sip:10.0.0.2'];
+  const attrs = 'duid=a;weight=5';
+  const columns = 'id,setid,destination,flags,priority,attrs,description';
+  const csv = `7,1,${a},8,0,${attrs},"old, ""big""\nPBX"\n8,1,${b},0,0,NULL,\n`;
+  const destinations = [
+    { DEST: { URI: b, FLAGS: 'AX', PRIORITY: 0 } },
+    { DEST: { URI: a, FLAGS: 'AP', PRIORITY: 0, ATTRS: { BODY: attrs, DUID: 'a' } } },
+  ];
+  const rpc = { NRSETS: 1, RECORDS: [{ SET: { ID: 1, TARGETS: destinations } }] };
+  const dumps = {
+    mysqldump: `-- MySQL dump 10.13\nCREATE TABLE \`dispatcher\` (\n  \`id\` int(10) unsigned,\n  \`setid\` int(11),\n  \`destination\` varchar(192) DEFAULT '',\n  \`flags\` int,\n  \`priority\` int,\n  \`attrs\` varchar(128),\n  \`description\` varchar(64),\n  PRIMARY KEY (\`id\`)\n) ENGINE=InnoDB;\nINSERT INTO \`dispatcher\` VALUES (7,1,'${a}',8,0,'${attrs}','Bob\\'s (old), PBX'),(8,1,'${b}',0,0,'','');\nINSERT INTO \`subscriber\` VALUES (1,2,'sip:10.0.0.3');\n`,
+    'pg_dump with COPY': `COPY public.dispatcher (${columns}) FROM stdin;\n7\t1\t${a}\t8\t0\t${attrs}\tPBX\n8\t1\t${b}\t0\t0\t\\N\t\n\\.\n`,
+    'INSERT with named columns': `insert into public.dispatcher (attrs, destination, setid, flags)\nvalues ('${attrs}', '${a}', 1, 8),\n(NULL, '${b}', 1, 0);`,
+    'sqlite3 .dump': `INSERT INTO dispatcher VALUES(7,1,'${a}',8,0,'${attrs}','Bob''s c:\\');\nINSERT INTO dispatcher VALUES(8,1,'${b}',0,0,'',replace('a\\nb','\\n',char(10)));\n`,
+    CSV: `${columns}\n${csv}`,
+    'CSV without column names': csv,
+    'CSV with the column "attributes"': `${columns.replace('attrs', 'attributes')}\n${csv}`,
+    'CSV from a spreadsheet': `Servers;;;\nDestination;SetID;Flags;Attrs\n"${a}";1;8;"${attrs}"\n;;;\n${b};1;;\n`,
+    "mysql's table": `+--+\n| setid | destination | flags | attrs |\n+--+\n| 1 | ${a} | 8 | ${attrs} |\n| 1 | ${b} | 0 | |\n+--+\n2 rows in set\n`,
+    "psql's table below its query": `kamailio=> SELECT setid, destination, flags, attrs FROM dispatcher;\n setid | destination | flags | attrs\n--+--\n 1 | ${a} | 8 | ${attrs}\n 1 | ${b} | 0 |\n(2 rows)\n`,
+    db_text: `id(int,auto) setid(int) destination(string) flags(int) priority(int) attrs(string) description(string) \n7:1:${a.replaceAll(':', '\\:')}:8:0:${attrs}:\n8:1:sip\\:10.0.0.2:0:0::\n`,
+    kamcmd: `{\n\tNRSETS: 1\n\tSET: {\n\t\tID: 1\n\t\tDEST: {\n\t\t\tURI: ${b}\n\t\t\tFLAGS: AX\n\t\t}\n\t\tDEST: {\n\t\t\tURI: ${a}\n\t\t\tFLAGS: AP\n\t\t\tATTRS: {\n\t\t\t\tBODY: ${attrs}\n\t\t\t\tDUID: a\n`,
+    kamctl: JSON.stringify({ jsonrpc: '2.0', result: rpc, id: 5 }, undefined, 2),
+  };
+  for (const [name, dump] of Object.entries(dumps))
+    it(`reads ${name}, also as Windows saves it`, async () => {
+      for (const content of [
+        dump,
+        Buffer.from(`\ufeff${dump.replaceAll('\n', '\r\n')}`, 'utf16le'),
+      ]) {
+        const { config } = await imported(content, '--algorithm', '8');
+        assert.deepEqual(
+          config.instances.list.map(({ name, sip: at, priority }) => [
+            name,
+            at?.host,
+            at?.transport,
+            priority,
+          ]),
+          [
+            ['a', '10.0.0.1', 'tcp', 2],
+            ['set-1-2', '10.0.0.2', 'udp', 1],
+          ],
+        );
+        assert.equal(config.pools?.['set-1']?.health?.probeUp, true);
+      }
+    });
+
+  for (const [content, error] of [
+    [`${columns}\n${csv}9,1,sip:c,x,0,,`, /^d\.list:5: error: set 1: the flags or the priority/],
+    [`setid;destination\n1;${a}`, /^d\.list:2: error: the row has 3 values/],
+    [`\nINSERT INTO dispatcher VALUES (7,1,'${b}'),(8,1,'sip:10.`, /^d\.list:2: error: .*cut off/],
+    [
+      "INSERT INTO subscriber VALUES ('secret');",
+      /an SQL dump without rows of the table dispatcher/,
+    ],
+    [`setid,destination,socket,state,weight\n1,${b},,0,1`, /dispatcher table of OpenSIPS/],
+    [`[{"id":7,"setid":1,"destination":"${b}"}]`, /a dispatcher dump .*kamcmd dispatcher\.list/],
+    ['SQLite format 3\0', /an SQLite database.*export the table/],
+  ] as const)
+    it(`names what is wrong with ${JSON.stringify(content.slice(0, 60))}`, async () => {
+      const { exitCode, err } = await attempt(content);
+      assert.equal(exitCode, 1);
+      assert.match(err, error);
     });
 });

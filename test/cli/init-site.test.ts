@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import {
   appendFileSync,
   existsSync,
@@ -7,14 +8,16 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { parse } from 'yaml';
+import { Authority } from '../../src/cli/init/authority.ts';
 import type { SetUp } from '../../src/cli/init/set-up.ts';
-import { withoutSeeds } from '../../src/cli/init/yaml-edits.ts';
+import { withSeeds } from '../../src/cli/init/yaml-edits.ts';
 import { forHost, shippedFile } from '../support/namespace-site.ts';
 import { run } from './recorded-output.ts';
 
@@ -147,6 +150,214 @@ describe('sailring init --settings', () => {
     });
 });
 
+async function withSettings(
+  settings: string,
+  line: string,
+  err?: RegExp,
+): Promise<[Output, string]> {
+  const output = new Output();
+  writeFileSync(`${output.folder}.yaml`, settings);
+  return [output, await output.init(`${line} --settings ${output.folder}.yaml`, err)];
+}
+
+describe('Bans in the configuration that sailring init generates', () => {
+  const banOf = (output: Output, host = 'peer-1'): unknown =>
+    (parse(output.read(`${host}/peer.yaml`)) as { sip: { protection?: { ban: unknown } } }).sip
+      .protection?.ban;
+
+  it('are on in a new site and in its later hosts, with the limits of --settings', async () => {
+    assert.deepEqual(banOf(await generated(`${hosts} ${floating}`)), {});
+    const settings = 'sip:\n  protection:\n    ban:\n      failures: 5 # strict\n';
+    const [output] = await withSettings(settings, `${hosts} ${floating}`);
+    await output.init('peer-4=192.0.2.14');
+    assert.deepEqual(banOf(output, 'peer-4'), { failures: 5 });
+  });
+
+  it('are off behind a front end that hides the addresses of clients', async () => {
+    for (const frontEnd of ['haproxy', 'nginx'])
+      assert.equal(banOf(await generated(`${hosts} ${behind} ${frontEnd}`)), undefined);
+  });
+
+  it('stay off in a site of an earlier release', async () => {
+    const output = await generated(`${hosts} ${floating}`);
+    const saved = JSON.parse(output.read('authority/cluster.json')) as SetUp;
+    writeFileSync(
+      output.path('authority/cluster.json'),
+      JSON.stringify({ ...saved, hasBans: undefined }),
+    );
+    await output.init('peer-4=192.0.2.14 --overwrite');
+    for (const host of ['peer-1', 'peer-4']) assert.equal(banOf(output, host), undefined);
+  });
+});
+
+describe('A site of a release that kept no record of its files', () => {
+  it('gets a new host in files whose comments the release worded differently, and keeps an added comment', async () => {
+    const output = await generated(
+      `${hosts} --sip-server 5062 --public 192.0.2.1 --front-end haproxy`,
+    );
+    rmSync(output.path('authority/generated.json'));
+    const edit = (name: string, from: RegExp, to: string): string => {
+      const text = output.read(name).replace(from, to);
+      assert.notEqual(text, output.read(name));
+      writeFileSync(output.path(name), text);
+      return text;
+    };
+    edit('haproxy.cfg', /docs\/guides/u, 'docs');
+    edit('prometheus.yml', /^ *# List every worker.*\n/mu, '');
+    const unit = edit('peer-1/sailring.service', /^/u, '# Ask Anna before a restart.\n');
+    await output.init('peer-4=192.0.2.14');
+    for (const name of ['haproxy.cfg', 'prometheus.yml'])
+      assert.match(output.read(name), /192\.0\.2\.14/u);
+    assert.equal(output.read('peer-1/sailring.service'), unit);
+  });
+});
+
+describe('The files that depend on the configuration', () => {
+  const settings = `processes: 2
+drainTimeoutMs: 1h
+admin: { listen: { port: 9000 } }
+gossip: { listen: { port: 9001 } }
+link: { listen: { port: 9002 } }
+sip: { internal: { port: 9003 } }
+log: { calls: /srv/cdr/calls.log, access: /var/log/sailring/access.log }
+`;
+
+  it('follow --settings, also for a host that is added or removed', async () => {
+    const [output, printed] = await withSettings(
+      settings,
+      `${hosts} ${floating} --front-end nginx`,
+    );
+    assert.match(
+      printed,
+      /other hosts: 9001\/udp 9001\/tcp 9002\/tcp 9101\/udp.*\n {2}\/srv\/cdr\n.*192\.0\.2\.20:9003.*http:\/\/192\.0\.2\.11:9000\//su,
+    );
+    await output.init('peer-4=192.0.2.14');
+    await output.init('--remove peer-2');
+    for (const [name, expected] of [
+      ['peer-1/keepalived.conf', /http:\/\/192\.0\.2\.11:9000\/readyz/u],
+      [
+        'peer-4/peer.yaml',
+        /seeds: \[ ?'192\.0\.2\.11:9001', '192\.0\.2\.13:9001', '192\.0\.2\.14:9001' ?\]/u,
+      ],
+      [
+        'peer-1/peer.yaml',
+        /seeds: \[ ?'192\.0\.2\.11:9001', '192\.0\.2\.13:9001', '192\.0\.2\.14:9001' ?\]/u,
+      ],
+      ['peer-4/peer.yaml', /advertise: '192\.0\.2\.14:9003'/u],
+      [
+        'peer-4/sailring.service',
+        /^TimeoutStopSec=3630$.*^ReadWritePaths=-\/srv\/cdr\nProtectHome/msu,
+      ],
+      ['front-end-health.sh', /^admin_port=9000$/mu],
+      ['prometheus.yml', /'192\.0\.2\.14:9000', '192\.0\.2\.14:9100'/u],
+    ] as const)
+      assert.match(output.read(name), expected);
+    assert.equal((await run(['check', '-c', output.path('peer-4/peer.yaml')])).err, '');
+  });
+
+  it('advertise the configured ports of a host with a DNS name, and no address of another host', async () => {
+    const [output] = await withSettings(
+      settings.replace('port: 9003', "port: 9003, advertise: 'a.example.com:9003'"),
+      'a=a.example.com b=192.0.2.12 --public sip.example.com --sip-server self:5062',
+      /ignored: sip\.internal\.advertise/u,
+    );
+    assert.match(
+      output.read('a/peer.yaml'),
+      /advertise: 'a\.example\.com:9001'.*advertise: 'a\.example\.com:9002'/su,
+    );
+    assert.doesNotMatch(output.read('b/peer.yaml'), /advertise/u);
+  });
+
+  for (const [frontEnd, name, expected] of [
+    [
+      'haproxy',
+      'haproxy.cfg',
+      /check port 7948.*bind :8080\n.*peer-1\.2 192\.0\.2\.11:8180 tcp-ut 5s port 8048 send-proxy-v2/su,
+    ],
+    [
+      'nginx',
+      'nginx.conf',
+      /^(?!.*listen 8080;).*listen 8080 so_keepalive=on;\n[^}]*proxy_protocol on/su,
+    ],
+  ] as const)
+    it(`give ${name} the edited listeners`, async () => {
+      const output = await generated(`peer-1=192.0.2.11 ${behind} ${frontEnd}`);
+      const edited = output
+        .read('peer-1/peer.yaml')
+        .replace(/(listeners: \[.*) \}\]/u, '$1, proxyProtocol: [198.51.100.10] }]');
+      writeFileSync(output.path('peer-1/peer.yaml'), `${edited}processes: 2\nprocessPorts: own\n`);
+      await output.init('peer-1=192.0.2.11');
+      assert.match(output.read(name), expected);
+    });
+
+  it('listen on the public port of a floating address', async () => {
+    const output = await generated(`${hosts} ${floating} --public 192.0.2.10:5080`);
+    assert.match(output.read('peer-1/peer.yaml'), /udp, address: 0\.0\.0\.0, port: 5080/u);
+  });
+
+  it('give Prometheus the read-only token of --settings', async () => {
+    const token = 'r'.repeat(32);
+    const [output] = await withSettings(
+      `admin: { token: ${'a'.repeat(32)}, readToken: ${token} }`,
+      'a=192.0.2.11 --http-server 80',
+    );
+    assert.equal(output.read('sailring-token'), `${token}\n`);
+  });
+
+  for (const [text, error] of [
+    [
+      'log: { access: access.log }',
+      /log\.access in \/etc\/sailring, which the systemd unit cannot write to/u,
+    ],
+    ['sip: { connections: { serverCa: /home/ann/ca.pem } }', /the systemd unit hides/u],
+    ['admin: { listen: { port: 0 } }', /set a fixed port/u],
+    ['gossip: { allow: [192.0.2.11, 192.0.2.12] }', /does not accept gossip from 192\.0\.2\.13/u],
+    ['processes: 2\nadmin: { listen: { port: 8046 } }', /both use port 8046/u],
+  ] as const)
+    it(`are not written with ${JSON.stringify(text)}`, async () => {
+      const [output] = await withSettings(text, `${hosts} ${floating}`, error);
+      assert.deepEqual(readdirSync(output.folder), []);
+    });
+
+  it('follow an edited peer.yaml after the run that sailring check asks for', async () => {
+    const output = await generated(`${hosts} ${floating}`);
+    const file = output.path('peer-1/peer.yaml');
+    const edited = output
+      .read('peer-1/peer.yaml')
+      .replace(/(admin:.*\n.*) \}/u, '$1, port: 9000 }');
+    writeFileSync(file, `${edited}processes: 2\ndrainTimeoutMs: 1h\n`);
+    // Like a certificate of release 0.3.0, this one lacks the name of the second worker process.
+    const authority = new Authority(
+      output.read('authority/ca.key'),
+      output.read('authority/ca.pem'),
+      Date.now(),
+    );
+    const issued = authority.issue('peer-1', output.read('peer-1/link.key'), [
+      { name: 'peer-1.2', address: '' },
+    ]);
+    assert.match(
+      (await run(['check', '-c', file])).err,
+      /keepalived\.conf checks port 7948.*kills the peer.*admin port 9100/su,
+    );
+    writeFileSync(output.path('peer-1/link.pem'), issued);
+    assert.match(
+      (await run(['check', '-c', file])).err,
+      /not for this peer, peer-1\.2.*sailring init --renew/u,
+    );
+    assert.equal((await run(['init', '-o', output.folder])).exitCode, 0);
+    assert.deepEqual(await run(['check', '-c', file]), {
+      exitCode: 0,
+      out: `${file}: ok\n`,
+      err: '',
+    });
+    assert.match(
+      await output.init('peer-4=192.0.2.14'),
+      /edits that peer-4 did not get: admin\.listen\.port, processes, drainTimeoutMs/u,
+    );
+    assert.match(output.read('peer-1/keepalived.conf'), /:9000\/readyz.*192\.0\.2\.14/su);
+  });
+});
+
 describe('sailring init on an existing site', () => {
   for (const [frontEnd, name, added] of [
     ['haproxy', 'haproxy.cfg', /server peer-4 192\.0\.2\.14:443/u],
@@ -193,8 +404,39 @@ describe('sailring init on an existing site', () => {
     ])
       assert.doesNotMatch(output.read(name), /192\.0\.2\.12/u, name);
     assert.ok(!existsSync(output.path('peer-2')));
-    assert.match(printed, /instance forget peer-2.*certificate of peer-2.*stay valid/su);
+    assert.match(
+      printed,
+      /"Remove a host" in docs\/operate\/runbook\.md.*drain.*instance forget peer-2.*certificate of peer-2.*stay valid/su,
+    );
+    assert.match(shippedFile('docs/operate/runbook.md'), /^## Remove a host$/mu);
     await output.init('--renew');
+  });
+
+  it("removes a host from the seeds, keepalived's peers and Asterisk's ACL that deploy.sh installs", async () => {
+    const output = await generated(`${hosts} ${floating}`);
+    await output.init('--remove peer-2');
+    const work = new Output();
+    symlinkSync(output.folder, work.path('sailring-cluster'));
+    // This stand-in for ssh unpacks the files of each host into a folder, and runs no command.
+    const ssh = '#!/bin/sh\ncase $2 in *tar*) mkdir "$1" && tar -C "$1" -xf - ;; esac\n';
+    writeFileSync(work.path('ssh'), ssh, { mode: 0o755 });
+    const env = { PATH: `${work.folder}:${process.env['PATH']}` };
+    execFileSync('sh', [join(root, 'examples/asterisk/deploy.sh')], { cwd: work.folder, env });
+    assert.ok(!existsSync(work.path('root@192.0.2.12')));
+    for (const [own, other] of [
+      ['192.0.2.11', '192.0.2.13'],
+      ['192.0.2.13', '192.0.2.11'],
+    ]) {
+      const read = (name: string): string => work.read(`root@${own}/${name}`);
+      const { gossip } = parse(read('peer/peer.yaml')) as { gossip: { seeds: string[] } };
+      assert.deepEqual(gossip.seeds, ['192.0.2.11:7946', '192.0.2.13:7946']);
+      assert.equal(
+        /unicast_peer \{([^}]*)/u.exec(withoutComments(read('peer/keepalived.conf')))?.[1]?.trim(),
+        other,
+      );
+      assert.match(read('asterisk/pjsip.conf'), /^permit = 192\.0\.2\.11,192\.0\.2\.13 /mu);
+      assert.doesNotMatch(read('asterisk/pjsip.conf'), /^permit.*192\.0\.2\.12/mu);
+    }
   });
 
   it('gives a new host the admin server that the site began with', async () => {
@@ -211,11 +453,11 @@ describe('sailring init on an existing site', () => {
     });
   });
 
-  it('removes a seed from a list in block style', () => {
+  it('replaces a seed in a list in block style', () => {
     for (const indent of ['  ', '    ']) {
       const text = `gossip:\n  seeds:\n${indent}- a:1\n${indent}- b:1\n  keys: []\n`;
-      assert.deepEqual(parse(withoutSeeds(text, ['a:1'])), {
-        gossip: { seeds: ['b:1'], keys: [] },
+      assert.deepEqual(parse(withSeeds(text, ['b:1', 'c:1'], ['a'])), {
+        gossip: { seeds: ['b:1', 'c:1'], keys: [] },
       });
     }
   });
@@ -342,7 +584,10 @@ describe('sailring init on a site of release 0.2.0', () => {
     const output = await siteOfSecondRelease();
     const released = output.read('peer-1/peer.yaml');
     const printed = await output.init('peer-2=192.0.2.12 --front-end haproxy');
-    assert.equal(output.read('peer-1/peer.yaml'), released);
+    assert.equal(
+      output.read('peer-1/peer.yaml'),
+      released.replace(":7946']", ":7946', '192.0.2.12:7946']"),
+    );
     assert.match(
       printed,
       /peer-1\/peer\.yaml has its admin server on loopback.*\n.*has a dataDir/u,

@@ -143,7 +143,7 @@ describe('sailring init', () => {
     }
   });
 
-  it('adds a host and leaves all others as they are', async () => {
+  it('adds a host, and changes only the seeds of the others', async () => {
     const output = fresh();
     await setUp(output, ...hosts, ...servers);
     writeFileSync(join(output, 'peer-1', 'peer.yaml'), 'mine');
@@ -151,8 +151,12 @@ describe('sailring init', () => {
     await setUp(output, 'peer-1=192.0.2.11', 'peer-4=192.0.2.14');
     const now = contents(output);
     for (const [path, content] of before)
-      if (!['authority/cluster.json', 'prometheus.yml'].includes(path))
-        assert.equal(now.get(path), content, path);
+      if (!['authority/cluster.json', 'authority/generated.json', 'prometheus.yml'].includes(path))
+        assert.equal(
+          now.get(path),
+          content.replace(/(?<=seeds: .*)\]$/mu, ", '192.0.2.14:7946']"),
+          path,
+        );
     for (const name of ['gossip.key', 'stamp.key', 'ca.pem'])
       assert.equal(now.get(`peer-4/${name}`), before.get(`peer-1/${name}`));
     assert.match(now.get('peer-4/peer.yaml')!, /192\.0\.2\.11:7946.*192\.0\.2\.14:7946/u);
@@ -238,7 +242,7 @@ describe('sailring init refuses', () => {
   });
 
   for (const [args, complaint] of [
-    [[], /name the hosts, each as name=address/u],
+    [['-o', join(folder, 'none')], /name the hosts, each as name=address/u],
     [['192.0.2.14'], /"192\.0\.2\.14" is not name=address/u],
     [['peer-4=192.0.2.14:5060'], /is not a valid address for peer-4; .* without a port/u],
     [['peer-4=192.0.2.256'], /"192\.0\.2\.256" is not a valid address for peer-4/u],

@@ -75,9 +75,9 @@ describe('the examples in the documentation', () => {
     }
   });
 
-  it('the balancer of docs/two-tiers.md is accepted', () => {
+  it('the balancer of docs/guides/two-tiers.md is accepted', () => {
     const readFile = (): Buffer => Buffer.from(`${'A'.repeat(43)}=\n`);
-    const text = new ManualPage('two-tiers.md').file('lb.yaml');
+    const text = new ManualPage('guides/two-tiers.md').file('lb.yaml');
     const result = parseConfig(text, 'lb.yaml', { hostname: 'lb-1', env: {}, readFile });
     assert.ok(result.ok, result.ok ? '' : result.problems.map(formatProblem).join('\n'));
   });

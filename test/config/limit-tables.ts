@@ -15,6 +15,7 @@ import { configLimits, processLimits } from '../../src/config/limits.ts';
 import { upstreamHttp } from '../../src/config/sections/application.ts';
 import { dcrLimits } from '../../src/dcr/limits.ts';
 import { recordLimits } from '../../src/diagnostics/logs/limits.ts';
+import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
 import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
 import { gossipLimits } from '../../src/gossip/limits.ts';
 import { httpLimits } from '../../src/http/limits.ts';
@@ -27,6 +28,7 @@ import { descriptorLimits } from '../../src/io/limits.ts';
 import { softLimits } from '../../src/io/upstream-http/limits.ts';
 import { applicationLimits } from '../../src/module/limits.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
+import { banLimits } from '../../src/sip-proxy/bans/limits.ts';
 import {
   admissionLimits,
   forwardingLimits,
@@ -54,6 +56,7 @@ function inUnits(value: number, units: Readonly<Record<string, number>>): string
 const bytes = (value: number): string =>
   inUnits(value, { GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, bytes: 1 });
 const time = (ms: number): string => inUnits(ms, { h: 3_600_000, min: 60_000, s: 1_000, ms: 1 });
+const days = (ms: number): string => inUnits(ms, { days: 86_400_000 });
 
 const { sip, http, drainTimeoutMs } = configDefaults;
 const backend = upstreamHttp.parse({ host: 'localhost' });
@@ -87,6 +90,20 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Requests per second from one source', sip.protection.requestsPerSecond === 0 ? 'no limit' : count(sip.protection.requestsPerSecond), 'Excess requests are dropped.', 'sip.protection.requestsPerSecond sip_drops{source-rate}'],
     ['Event loop delay', time(sip.overload.eventLoopDelayMs), 'New sessions get 503, and new UDP requests that waited longer are dropped. Existing sessions continue.', 'sip.overload.eventLoopDelayMs sip_refusals{overload} sip_drops{stale}'],
     ['Emergency calls at an overloaded peer', `${admissionLimits.emergenciesPerSecond} per second, plus ${admissionLimits.spareEmergenciesPerSecond} shared`, 'Further emergency calls get 503 like other calls.', 'sip_refusals{overload}'],
+  ],
+  bans: [
+    ['Automatic bans and reported guessers in the cluster', count(banLimits.automaticMax), 'The oldest ends early.', 'sip_bans{bans-full}'],
+    ['Manual bans in the cluster', count(banLimits.manualMax), '`ban add` fails with 507.', 'sip_bans{manual-full}'],
+    ['Duration and network of a manual ban', `${days(banLimits.manualMsMax)}, /${banLimits.prefixBitsMin}`, '`ban add` fails with 400 for a longer duration or a larger network. A ban without a duration does not expire.'],
+    ['Requests with credentials that wait for a response', count(banLimits.attemptsMax), 'A failure of the oldest request is not counted.', 'sip_bans{attempts-full}'],
+    ['Stored failures', `${count(banLimits.eventsMax)}, and as many successful retries`, 'The oldest entry is evicted, so a ban may come later or count a failure that a retry has excused.', 'sip_bans{evidence-full}'],
+    ['Failures of one source', `${count(banLimits.sourceFailuresMax)}, then ${banLimits.sourceFailuresPerSecond} per second`, `Further failures are not counted. Only the latest ${count(banLimits.sourceFailuresMax)} are scored.`, 'sip_bans{source-rate}'],
+    ['Failures of one source that wait for a retry', `${count(banLimits.gracedMax)}, for ${time(banLimits.graceMs)}`, 'All of them count at once.', 'sip_bans{grace-full}'],
+    ['Remembered registrations, each an account at a source', `${count(banLimits.loginsMax)}, for ${days(banLimits.loginMs)}`, 'New bans do not spare the oldest account until it registers again.', 'sip_bans{logins-full}'],
+    ['Phones of one account at a source', count(banLimits.phonesMax), 'A new ban of the account does not spare the phone that registered least recently.', 'sip_bans{phones-full}'],
+    ['Registered accounts at one source', count(banLimits.sparedMax), 'The source is not banned as a whole. Single accounts are still banned.', 'sip_bans{spared-full}'],
+    ['Account name', `${banLimits.accountCharactersMax} characters`, 'A hash replaces the rest of the name in logs and in `ban list`.', 'sip_bans{long-account}'],
+    ['Log lines about a guesser that is not banned', `one in ${time(banLimits.reportMs)}`, 'Further failures are only counted.', 'sip_auth_failures{challenged} sip_auth_failures{forbidden}'],
   ],
   calls: [
     ['Queueing delay at an overloaded instance', time(windowLimits.queueMs), 'New calls go to another instance, or wait at the peer.', 'sip.overload.windows sip_failovers{window-full} sip_admission_queue{waited}'],
@@ -150,6 +167,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
   sessions: [
     ['Memory for the SIP server transactions of a module', bytes(serverTransactionLimits.bytesMax), 'The oldest completed transaction is evicted.', 'application_sip{transaction-evicted}'],
     ['Memory for the unfinished ones among them', bytes(serverTransactionLimits.bytesMax), 'An initial request gets 503. In-dialog requests and CANCEL have 50 % more.', 'application_sip{transaction-limit}'],
+    ['Earlier copies of a ringing INVITE that came through other peers', count(serverTransactionLimits.ringingCopiesMax), 'The peer of the oldest copy does not get the 2xx, which can delay its shutdown. The call is not affected.', 'application_sip{ringing-copy-limit}'],
     ['INVITE without a final response from a module', time(serverTransactionLimits.inviteAnswerMsMax), 'The INVITE gets 408.', 'application_sip{answer-missing}'],
     ['Request of an unknown dialog that a module leaves without a response', time(applicationLimits.unknownDialogMs), 'The request gets 481.'],
     ['Wait for the `relaySdp` of a module', time(applicationLimits.relaySdpMs), 'The request gets 500.', 'application_sip{sdp-timeout}'],
@@ -183,6 +201,13 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Configuration file', bytes(configLimits.fileBytesMax), 'The file is rejected.'],
     ['Rule file', bytes(dcrLimits.fileBytesMax), 'The file is rejected.'],
     ['Request body at the admin server', bytes(adminLimits.bodyBytesMax), 'The request gets 413.', 'admin_requests{refused_413}'],
+    ["Wait for a peer's report to `status` and the dashboard", time(overviewLimits.reportTimeoutMs), "The overview lacks that peer's figures.", 'overview_reports{unanswered}'],
+    ['Size of that report', bytes(overviewLimits.reportBytesMax), "The overview lacks that peer's figures.", 'overview_reports{unanswered}'],
+    ['History of the overview', `${time(overviewLimits.historyMs)}, and ${count(overviewLimits.eventsMax)} events`, 'The oldest figures and events disappear.'],
+    ['Moves of the floating addresses that a peer keeps', count(overviewLimits.floatingMovesMax), 'The oldest move disappears.'],
+    ['Seeds whose last peer the cluster remembers', count(overviewLimits.seedNamesMax), 'The status no longer warns if the peer of the oldest seed stops.', 'seed_names{evicted}'],
+    ['Calls that are listed for a draining instance', count(overviewLimits.listedCallsMax), 'Only the oldest calls are listed. The count includes all calls.'],
+    ["Peers that export the cluster's problems as metrics", count(overviewLimits.problemExportersMax), 'Only the first peers by name export them, so scrape all peers.'],
     ['Calls in the trace buffer', count(traceLimits.callsKept), 'The oldest call disappears from `sailring trace`.', 'trace'],
     ['Unfinished call records, or SIP lines of the access log, at one peer', count(recordLimits.entriesMax), 'The oldest is written early.', 'sip_log_events{evicted}'],
     ['Reports for those logs that wait for one peer', count(recordLimits.queuedReportsMax), 'Reports are dropped, and records are incomplete or missing.', 'sip_log_events{queue-full}'],

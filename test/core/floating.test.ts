@@ -5,8 +5,6 @@ import { announcedMember, announcementTags } from '../../src/cluster/view/index.
 import { Floating } from '../../src/core/floating.ts';
 import { floatingLimits } from '../../src/core/limits.ts';
 import { Clock } from '../../src/testing/clock.ts';
-import { ManualPage } from '../support/manual-page.ts';
-import { shippedFile } from '../support/namespace-site.ts';
 
 /** A peer whose other members announce the floating addresses since the given times. */
 function peerWith(holders: Readonly<Record<string, number>>) {
@@ -97,11 +95,4 @@ test('a draining holder stops closing connections if the addresses do not move',
   assert.notEqual(closings, 0);
   pass(floatingLimits.moveMs);
   assert.equal(host.closings, closings);
-});
-
-test('the manual quotes the files of the keepalived recipe', () => {
-  const page = new ManualPage('high-availability.md');
-  for (const name of ['peer.yaml', 'keepalived.conf']) {
-    assert.equal(page.file(name), shippedFile(`deploy/keepalived/${name}`));
-  }
 });

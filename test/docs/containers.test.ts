@@ -7,5 +7,5 @@ import { ManualPage } from '../support/manual-page.ts';
 it('The page on containers quotes the Kustomize overlay as it is shipped', () => {
   const path = 'examples/kubernetes/kustomization.yaml';
   const shipped = readFileSync(join(import.meta.dirname, '../..', path), 'utf8');
-  assert.equal(new ManualPage('containers.md').file(path), shipped);
+  assert.equal(new ManualPage('guides/containers.md').file(path), shipped);
 });

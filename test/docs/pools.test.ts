@@ -7,7 +7,7 @@ import type { Explanation, LocatedKey } from '../../src/diagnostics/explain/inde
 import { run } from '../cli/recorded-output.ts';
 import { ManualPage } from '../support/manual-page.ts';
 
-const page = new ManualPage('pools.md');
+const page = new ManualPage('guides/pools.md');
 
 /** Saves a configuration of the page with its rule file, and returns the path of the configuration. */
 function saved(t: TestContext, config: string, rules: string, edit = (it: string) => it): string {

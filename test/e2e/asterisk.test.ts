@@ -121,6 +121,51 @@ const features: Record<string, (office: Office, t: TestContext) => Promise<void>
     await hangUp(office, [alice, bob, carol]);
   },
 
+  'a queue rings agents on all Asterisks, and skips a busy one': async (office) => {
+    const { alice, bob, carol, dave } = office.phones;
+    const agents = ['bob', 'carol', 'dave'] as const;
+    assert.ok(new Set(await Promise.all(agents.map((user) => hostOf(office, user)))).size > 1);
+    alice.dial('400');
+    for (const user of agents) await office.phones[user].prints(/Incoming call from: Alice/);
+    await carol.answer();
+    await talk(alice, carol);
+    await hangUp(office, [alice]);
+
+    carol.dial('700');
+    await carol.hears(carol);
+    await call(office, 'alice', 'bob');
+    bob.type('/transfer 400\n');
+    await dave.answer();
+    await talk(alice, dave);
+    assert.doesNotMatch(carol.output(), /INVITE sip:carol/);
+    await hangUp(office, [alice, carol]);
+  },
+
+  'a phone picks up a call that rings on another Asterisk': async (office) => {
+    const [caller, picker, callee] = await transferParties(office);
+    const { phones } = office;
+    for (const code of [`**${numbers[callee]}`, `**${callee}`, '*8']) {
+      phones[caller].dial(numbers[callee]);
+      await phones[callee].reaches('ringing');
+      phones[picker].dial(code);
+      await talk(phones[caller], phones[picker]);
+      await phones[callee].prints(/CANCEL sip:/);
+      await hangUp(office, [phones[caller]]);
+    }
+    phones[picker].dial('*8');
+    await phones[picker].prints(/session closed: 404/);
+  },
+
+  'emergency numbers reach the carrier with the main number and a priority': async (office) => {
+    const { carrier, phones } = office;
+    for (const number of ['112', '911']) {
+      phones.carol.dial(number);
+      await phones.carol.hears(phones.carol);
+      assert.ok(carrier.log().includes(`${number} from +15550100, priority emergency`));
+      await hangUp(office, [phones.carol]);
+    }
+  },
+
   'the trunk registers, and carries calls in both directions': async (office) => {
     const { site, carrier, phones } = office;
     phones.bob.dial('+15550199');

@@ -66,7 +66,7 @@ function startKamailio(t: TestContext, address: string, text: string): Promise<C
 describe('the guide "Connect a carrier"', { timeout: 60_000 }, () => {
   it('carries calls in both directions, and fails over to the second gateway', async (t) => {
     if (!requireTool('kamailio', t)) return;
-    const page = new ManualPage('trunks.md');
+    const page = new ManualPage('guides/trunks.md');
     const [sipPort, internalPort, serverPort] = await freeSipPorts(3);
     const onLoopback = (text: string): string =>
       text

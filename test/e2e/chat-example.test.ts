@@ -8,7 +8,7 @@ import { parse } from 'yaml';
 import { ringOf, startPeerProcess } from '../support/peers.ts';
 
 const example = fileURLToPath(new URL('../../docs/examples/chat.mjs', import.meta.url));
-const guide = readFileSync(new URL('../../docs/websockets.md', import.meta.url), 'utf8');
+const guide = readFileSync(new URL('../../docs/guides/websockets.md', import.meta.url), 'utf8');
 
 interface Program {
   type(line: string): void;

@@ -53,7 +53,7 @@ describe('Conferences', { timeout: 120_000 }, () => {
     });
     const result = await calls;
     assert.deepEqual([result.successful, result.failed], [60, 0]);
-    const servedBy = new Map(result.calls.map((call) => [call.callId, [...call.servedBy]]));
+    const callsById = new Map(result.calls.map((call) => [call.callId, call]));
     const instances = new Set<string>();
     for (const [name, views] of seen) {
       // A room without callers may have another instance for a moment, if a busy machine makes its peer look silent.
@@ -68,10 +68,12 @@ describe('Conferences', { timeout: 120_000 }, () => {
       const full = views.find((view) => view.participants.length === 3);
       assert.ok(full !== undefined, `${name}: no visitor saw all three callers`);
       for (const { callId } of full.participants) {
+        const { servedBy, messages, startedMs } = callsById.get(callId)!;
+        const flow = messages.map(({ what, atMs }) => `${what} at ${atMs - startedMs} ms`);
         assert.deepEqual(
-          servedBy.get(callId),
+          [...servedBy],
           [instance],
-          `${name}: a caller was served elsewhere`,
+          `${name}: served elsewhere: ${flow.join(', ')}`,
         );
       }
     }

@@ -75,7 +75,7 @@ describe('the health check of a real HTTP server', { timeout: 60_000 }, () => {
       const { warns } = await start(t, () => ({ application, health }));
       await warns(/health check of peer gets status 404/);
       status = 503;
-      await warns(/^the HTTP server of peer .* is rejecting requests[^\n]*$/);
+      await warns(/^instance peer FAILING.*its HTTP server .* rejects requests[^\n]*$/);
       status = 200;
       await warns(/^$/);
       assert.deepEqual([...probes], [`${version} app.test shop.test/healthz`]);

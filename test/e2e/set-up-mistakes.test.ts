@@ -141,7 +141,7 @@ describe(
       const peer = await startPeerHere(t, 'lonely', { application, health: { probeUp: true } });
       await asked(() => peer.log.length > 0);
       assert.match(peer.log[0]!, /^Upstream SIP server is unreachable/);
-      const told = `the SIP server of lonely at ${address}:${port} is down`;
+      const told = `instance lonely DOWN.*SIP server ${address}:${port}`;
       const { warnings } = await readinessOf(peer);
       assert.match(warnings.join(), new RegExp(told));
       assert.match(

@@ -19,6 +19,7 @@ const common = [
   'transfer',
   'registration',
   'message',
+  'ban',
 ];
 
 /** The last scenario of each row. It leaves the site drained or damaged. */

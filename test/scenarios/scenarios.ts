@@ -1,6 +1,8 @@
+import { banDefaults, banLimits } from '../../src/sip-proxy/bans/limits.ts';
 import type { TextMessage } from '../sim/site/text-message.ts';
 import type { Row } from './options.ts';
 import type { Member, Party } from './rig/deployment.ts';
+import { Office } from './rig/office.ts';
 import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
 
 /**
@@ -156,6 +158,41 @@ scenario('registration', async (rig) => {
     await rig.hangUp(legs, count % 2 === 0 ? 'caller' : 'callee');
   }
 });
+
+scenario('ban', async (rig) => {
+  const office = new Office(rig);
+  const { phones, mistyped, guesser, bystander } = office;
+  await rig.finish(
+    'a REGISTER',
+    phones.map((phone) => office.register(phone)),
+    200,
+  );
+  const answered = await rig.establish(
+    [bystander, bystander, mistyped].map((phone) => rig.dial(phone, rig.inside())),
+  );
+  const ringing = rig.dial(bystander, rig.inside(neverAnswers));
+  for (let count = 0; count < banDefaults.failures; count++)
+    await rig.finish('a wrong password', [office.guess(), office.mistype()], 401);
+  await rig.pass(banLimits.graceMs + 1_000);
+  rig.violations.push(...(await office.wrongBans()));
+
+  rig.journal.banned.add(guesser).add(mistyped);
+  const dropped = [office.guess(), office.mistype()];
+  await rig.finish(
+    'a REGISTER with an outdated nonce',
+    phones.map((it) => office.refresh(it)),
+    200,
+  );
+  const later = await rig.establish(
+    phones.map((phone) => rig.dial(phone, office.withCredentials(phone, rig.inside()))),
+  );
+  await rig.finish('a re-INVITE', [rig.sendInDialog(answered[0]!.caller, 'INVITE')], 200);
+  await cancel(rig, [ringing]);
+  await rig.pass(1_000);
+  await rig.hangUp([...answered, ...later]);
+  for (const { status } of dropped)
+    rig.expect(status === undefined, `a banned REGISTER got ${status}`);
+}).without(...similar, { caller: 'trunk' }, { attempt: 'rejected' });
 
 async function exchangeMessages(rig: Rig, count: number, user: User): Promise<void> {
   const routes = [];
@@ -423,7 +460,7 @@ scenario('room-drain', async (rig) => {
       `room ${member.room} was closed ${length} times`,
     );
   }
-  // A module closes its rooms at once (docs/embedded-applications.md).
+  // A module closes its rooms at once (docs/guides/embedded-applications.md).
   if (rig.plan.instances === 'embedded') return;
   const timesMs = moving.flatMap(({ closedAtMs }) => closedAtMs);
   const seconds = Math.round((Math.max(...timesMs) - Math.min(...timesMs)) / 1_000);

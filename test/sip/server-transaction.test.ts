@@ -9,6 +9,7 @@ import {
   type SipMessage,
   type TransactionEffect,
 } from '../../src/sip/index.ts';
+import { serverTransactionLimits } from '../../src/sip/limits.ts';
 import type { ResponseParts } from '../../src/sip/response.ts';
 
 interface RequestParts {
@@ -122,6 +123,7 @@ class Bench {
           break;
         case 'evicted':
           break;
+        case 'copy-forgotten':
         case 'cancelled':
         case 'expired':
           this.events.push(effect.kind);
@@ -224,6 +226,18 @@ describe('a copy of an INVITE', () => {
     const answers = bench.sent.filter(({ message }) => message.status === 200);
     const peers = answers.map(({ message }) => message.headers('Via')[0]!.split(';')[2]);
     assert.deepEqual(peers, ['peer=b', undefined, 'peer=c']);
+  });
+
+  it('gets no 2xx if it is the oldest of too many ringing copies', () => {
+    const { ringingCopiesMax } = serverTransactionLimits;
+    const bench = invited(180);
+    const peers = Array.from({ length: ringingCopiesMax + 1 }, (_, at) => `peer=${at}`);
+    for (const peer of peers) bench.receive(request({ viaRest: `;${peer}` }));
+    bench.respond(200);
+    const answers = bench.sent.filter(({ message }) => message.status === 200);
+    const reached = answers.map(({ message }) => message.headers('Via')[0]!.split(';')[2]);
+    assert.deepEqual(reached.toSorted(), peers);
+    assert.equal(bench.events.filter((event) => event === 'copy-forgotten').length, 1);
   });
 
   it('differs from another request by branch, sent-by or method', () => {

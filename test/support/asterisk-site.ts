@@ -40,6 +40,13 @@ username = account
 password = secret-of-account
 `;
 
+const carrierDialPlan = `
+[calls]
+exten => _[+19]X.,1,NoOp(\${EXTEN} from \${CALLERID(num)}, priority \${PJSIP_HEADER(read,Priority)})
+ same => n,Answer()
+ same => n,Echo()
+`;
+
 /** Starts `examples/asterisk/` and the shipped keepalived file on three hosts. */
 export async function startAsteriskSite(t: TestContext): Promise<AsteriskSite> {
   const site = new NamespaceSite(t, hosts);
@@ -50,7 +57,7 @@ export async function startAsteriskSite(t: TestContext): Promise<AsteriskSite> {
   const carrier = new Asterisk(site, 'outside', {
     'modules.conf': shippedFile('examples/asterisk/asterisk/modules.conf'),
     'pjsip.conf': carrierEndpoints,
-    'extensions.conf': '[calls]\nexten => _+X.,1,Answer()\n same => n,Echo()\n',
+    'extensions.conf': carrierDialPlan,
   });
   const servers = new Map(hosts.map((host) => [host, new Asterisk(site, host, filesOf(host))]));
   await Promise.all([carrier, ...servers.values()].map((server) => server.ready()));

@@ -19,6 +19,7 @@ export async function makeCertificate(
   folder: string,
   name: string,
   names = 'IP:127.0.0.1',
+  days = 7,
 ): Promise<CertificateFiles> {
   await mkdir(folder, { recursive: true });
   const files = { certificate: join(folder, `${name}.pem`), key: join(folder, `${name}.key`) };
@@ -26,7 +27,7 @@ export async function makeCertificate(
     'openssl',
     [
       ...['req', '-x509', '-nodes', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256'],
-      ...['-days', '7', '-subj', `/CN=${name}`, '-addext', `subjectAltName=${names}`],
+      ...['-days', String(days), '-subj', `/CN=${name}`, '-addext', `subjectAltName=${names}`],
       ...['-out', files.certificate, '-keyout', files.key],
     ],
     { stdio: 'pipe' },

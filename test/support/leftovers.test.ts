@@ -7,6 +7,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 const leftovers = fileURLToPath(new URL('leftovers.ts', import.meta.url));
+const reporter = fileURLToPath(new URL('reporter.ts', import.meta.url));
 
 /** Runs one test file as `npm test` does, and gives its exit status and all that it said. */
 function run(t: TestContext, source: string): { status: number | null; said: string } {
@@ -24,7 +25,7 @@ function run(t: TestContext, source: string): { status: number | null; said: str
   };
   const { status, stdout, error } = spawnSync(
     process.execPath,
-    ['--test', '--test-reporter=spec', '--import', leftovers, file],
+    ['--test', `--test-reporter=${reporter}`, '--import', leftovers, file],
     {
       encoding: 'utf8',
       env: environment,
@@ -44,7 +45,7 @@ describe('a test file that leaves something open', { timeout: 120_000 }, () => {
   it('ends nevertheless, fails, and says what it is', (t) => {
     const { status, said } = run(t, `${listening}\n${test('')}`);
     assert.equal(status, 1, said);
-    assert.match(said, /still open 200 ms after the last test: TCPServerWrap/);
+    assert.match(said, /failing tests:.*still open 200 ms after the last test: TCPServerWrap/s);
   });
 
   it('ends where a failed test left it open, and shows that test', (t) => {
@@ -62,6 +63,22 @@ describe('a test file that leaves something open', { timeout: 120_000 }, () => {
     );
     assert.equal(status, 1, said);
     assert.match(said, /still open 200 ms after the last test: ProcessWrap/);
+  });
+
+  it('names the signal that ended it', (t) => {
+    const { status, said } = run(t, test("process.kill(process.pid, 'SIGKILL')"));
+    assert.equal(status, 1, said);
+    assert.match(said, /failing tests:.*ended with SIGKILL/s);
+  });
+
+  it('passes if its clean-up blocks for longer than the grace period', (t) => {
+    const { status, said } = run(
+      t,
+      `import { execFile } from 'node:child_process'; import { after, it } from 'node:test';
+      after(() => { Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400); });
+      it('some', (t, done) => { execFile('true', done); });`,
+    );
+    assert.equal(status, 0, said);
   });
 
   it('passes where all is closed', (t) => {

@@ -10,6 +10,11 @@ import { after } from 'node:test';
 
 /** Long enough for keep-alive connections and for children that still end. */
 const graceMs = Number(process.env['SAILRING_TEST_GRACE_MS'] ?? 30_000);
+/**
+ * The file's own `after` hooks run within the grace period, and one that removes a large folder can block for longer
+ * than that. The period passes in steps, so that a blocked event loop uses up only one of them.
+ */
+const graceSteps = 10;
 
 // The runner itself loads this file, too; it has no tests of its own.
 if (process.env['NODE_TEST_CONTEXT'] !== undefined) {
@@ -23,10 +28,12 @@ if (process.env['NODE_TEST_CONTEXT'] !== undefined) {
     for (const child of children) child.kill('SIGKILL');
   });
   after(() => {
-    setTimeout(() => {
+    let steps = 0;
+    setInterval(() => {
+      if (++steps < graceSteps) return;
       const open = process.getActiveResourcesInfo().filter((name) => name !== 'PipeWrap');
       console.error(`still open ${graceMs} ms after the last test: ${open.join(', ')}`);
       process.exit(1);
-    }, graceMs).unref();
+    }, graceMs / graceSteps).unref();
   });
 }

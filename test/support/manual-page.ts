@@ -19,6 +19,17 @@ export class ManualPage {
     return blocks[0]!.slice(blocks[0]!.indexOf('\n') + 1, blocks[0]!.indexOf('```'));
   }
 
+  /** Returns the blocks of shell commands by the heading of their section. */
+  commandsByHeading(): Map<string, string[]> {
+    const sections = this.#text.split(/^## /mu).slice(1);
+    return new Map(
+      sections.map((section) => [
+        section.slice(0, section.indexOf('\n')),
+        [...section.matchAll(/```sh\n([^`]*)```/g)].map(([, block]) => block!),
+      ]),
+    );
+  }
+
   /** The block of shell commands that holds this word. */
   commands(word: string): string {
     const blocks = [...this.#text.matchAll(/```sh\n([^`]*)```/g)]

@@ -39,6 +39,8 @@ export class Phone {
   readonly #dialogs = new Map<string, Dialog>();
   readonly #ringing = new Map<string, SipMessage>();
   readonly #remoteSdp = new Map<string, string>();
+  /** All its REGISTER requests have one Call-ID (RFC 3261 section 10.2.4). */
+  #registration: Dialog | undefined;
 
   constructor(options: PhoneOptions) {
     this.#options = options;
@@ -66,8 +68,9 @@ export class Phone {
   async register(): Promise<number> {
     const { user, domain, headers = [] } = this.#options;
     const self = `<sip:${user}@${domain}>`;
-    const first = { ...this.#newDialog(self), target: `sip:${domain}` };
-    const { status } = await this.#request('REGISTER', first, ['Expires: 600', ...headers]);
+    const dialog = (this.#registration ??= { ...this.#newDialog(self), target: `sip:${domain}` });
+    const { status } = await this.#request('REGISTER', dialog, ['Expires: 600', ...headers]);
+    dialog.cseq++;
     return status;
   }
 
@@ -166,6 +169,7 @@ export class Phone {
     method: string,
     dialog: Dialog,
     headers: readonly string[] = [],
+    challenges = 0,
   ): Promise<SipMessage> {
     const branch = newBranch();
     const message = this.#message(method, dialog, branch, headers);
@@ -179,9 +183,13 @@ export class Phone {
     if (method === 'INVITE' && answer.status >= 300)
       this.#write(this.#message('ACK', { ...dialog, remote: answer.header('to') ?? '' }, branch));
     const isAsked = answer.status === 401 || answer.status === 407;
-    if (!isAsked || headers.some((header) => header.includes('Digest'))) return answer;
+    const others = headers.filter((header) => !header.includes('Digest'));
+    // A server that has not issued the nonce rejects it as stale, and a phone then tries again (RFC 2617 section 3.2.1).
+    const isStale = /stale=true/iu.test(answer.header('www-authenticate') ?? '');
+    if (!isAsked || challenges >= (isStale ? 2 : 1)) return answer;
     dialog.cseq++;
-    return this.#request(method, dialog, [...headers, this.#proof(method, dialog, answer)]);
+    const proof = this.#proof(method, dialog, answer);
+    return this.#request(method, dialog, [...others, proof], challenges + 1);
   }
 
   /** RFC 2617 without `qop`. */

@@ -19,7 +19,7 @@ const severitySymbols: Readonly<Record<Severity, string>> = {
 
 /** Renders the state of the whole cluster: the worst problem in large type, what to do, and the other problems. */
 export function banner(overview: Overview): Html {
-  const { severity, summary, problems, instances, peers, trunks } = overview;
+  const { severity, summary, problems, notes = [], instances, peers, trunks } = overview;
   const [worst, ...others] = problems;
   const collapsed = others.slice(problemsListed);
   return markup`<section class="banner ${severity}">
@@ -28,7 +28,7 @@ export function banner(overview: Overview): Html {
       <p class="verdict" role="status">${severityWords[severity]}</p>
       <h1>${worst === undefined ? summary : headline(worst)}</h1>
       <p>${worst?.advice}</p>
-      ${problemList(others.slice(0, problemsListed))}
+      ${problemList([...others.slice(0, problemsListed), ...notes])}
       ${collapsed.length === 0 ? undefined : markup`<details><summary>${collapsed.length} more</summary>${problemList(collapsed)}</details>`}
     </div>
     <dl>
@@ -46,7 +46,7 @@ function headline({ kind, text }: Problem): Html {
   return markup`${text.slice(0, at)} <span>${text.slice(at + 2)}</span>`;
 }
 
-function problemList(problems: readonly Problem[]): Html {
+function problemList(problems: readonly Pick<Problem, 'text' | 'advice'>[]): Html {
   return markup`<ul>${problems.map(({ text, advice }) => markup`<li title="${advice}">${text}</li>`)}</ul>`;
 }
 

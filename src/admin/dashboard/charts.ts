@@ -1,15 +1,14 @@
-import type { HistoryPoint, Overview } from '../overview/shape.ts';
+import { overviewLimits } from '../../diagnostics/overview/limits.ts';
+import type { HistoryPoint, Overview, Severity } from '../overview/shape.ts';
 import { amount, duration, percent, responseTime } from './format.ts';
 import { markup, type Html } from './html.ts';
 
 /** The period that the charts show. */
 const periodMs = 15 * 60_000;
 
-/** From this error ratio on, the figure is shown in red. */
-const errorRatioMarked = 0.05;
-
-export function hasManyErrors(errorRatio: number | null): boolean {
-  return (errorRatio ?? 0) >= errorRatioMarked;
+/** Whether an error ratio is shown in red. A few wrong numbers at a quiet site give a high ratio, but are no problem. */
+export function hasManyErrors(errorRatio: number | null, severity: Severity): boolean {
+  return severity !== 'ok' && (errorRatio ?? 0) >= overviewLimits.manyErrorsRatio;
 }
 
 interface Chart {
@@ -52,7 +51,7 @@ export function charts(overview: Overview): Html {
       colour: history?.points.some((point) => point.errorsPerSecond > 0) ? 'critical' : 'accent',
       valueOf: ({ errorsPerSecond, requestsPerSecond }) =>
         requestsPerSecond === 0 ? null : Math.min(100, (100 * errorsPerSecond) / requestsPerSecond),
-      isMarked: hasManyErrors(totals.errorRatio),
+      isMarked: hasManyErrors(totals.errorRatio, overview.severity),
     },
     {
       title: 'Response time',

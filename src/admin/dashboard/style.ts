@@ -39,7 +39,7 @@ nav [aria-current=page] { color: var(--text); border-color: var(--accent); }
 .verdict { font-size: .8125rem; font-weight: 700; letter-spacing: .08em; text-transform: uppercase; }
 .banner h1 { font-size: clamp(1.2rem, 2.3vw, 2.5rem); line-height: 1.25; font-weight: 650; }
 .banner h1 span { display: block; margin-top: .15rem; font-size: max(.9375rem, .62em); font-weight: 600; }
-.banner :is(h1, h1 span, li)::first-letter { text-transform: uppercase; }
+.banner :is(h1, li)::first-letter { text-transform: uppercase; }
 .banner h1 + p:not(:empty) { margin-top: .3rem; font-size: .9375rem; }
 .banner ul:not(:empty) { margin-top: .5rem; padding-left: 1.1rem; font-weight: 600; } summary { cursor: pointer; }
 .banner dl { display: flex; gap: 1.75rem; white-space: nowrap; } .banner dt { font-size: .8125rem; }

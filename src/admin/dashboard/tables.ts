@@ -1,4 +1,5 @@
 import type {
+  FloatingOverview,
   InstanceOverview,
   Overview,
   PeerOverview,
@@ -7,12 +8,13 @@ import type {
   Traffic,
   TrunkOverview,
 } from '../overview/shape.ts';
+import { probesText } from '../overview/words.ts';
 import { hasManyErrors } from './charts.ts';
 import { amount, colourOf, duration, percent, responseTime } from './format.ts';
 import { markup, type Html } from './html.ts';
 
 /*
- * The tables of instances, trunks and peers. Every row has the colour of its severity and states its cause. The worst
+ * The tables of floating addresses, instances, peers and trunks. Every row has the colour of its severity and states its cause. The worst
  * rows come first, so that a failure is on the first screen of a large cluster too.
  */
 
@@ -26,20 +28,33 @@ function worstFirst<Row extends Condition>(rows: readonly Row[]): readonly Row[]
   return rows.toSorted((one, other) => ranks[one.severity] - ranks[other.severity]);
 }
 
-/** Renders the three tables. The one with the worst row comes first. */
+/** Renders the tables. The one with the worst row comes first. */
 export function tables(overview: Overview, mayChange: boolean): readonly Html[] {
   const rankOf = (rows: readonly Condition[]): number =>
     Math.min(ranks.ok, ...rows.map(({ severity }) => ranks[severity]));
+  const floating = overview.floating?.addresses ?? [];
   return [
     {
       rank: rankOf([...overview.instances, ...overview.pools]),
       html: instancesTable(overview, mayChange),
     },
+    { rank: rankOf(floating), html: floatingTable(floating) },
     { rank: rankOf(overview.peers), html: peersTable(overview) },
     { rank: rankOf(overview.trunks), html: trunksTable(overview) },
   ]
     .sort((one, other) => one.rank - other.rank)
     .flatMap(({ html }) => html ?? []);
+}
+
+function floatingTable(addresses: FloatingOverview['addresses']): Html | undefined {
+  if (addresses.length === 0) return undefined;
+  const rows = addresses.map(
+    (row) => markup`<tr class="${row.severity}">
+      <th scope="row">${row.address}</th>${stateCell(row)}${cell('Holder', row.holders.join(', ') || 'none')}
+    </tr>`,
+  );
+  const body = markup`<tbody>${rows}</tbody>`;
+  return table('Floating addresses', 'each must be on exactly one host', ['Holder'], [body]);
 }
 
 function instancesTable({ pools, instances }: Overview, mayChange: boolean): Html {
@@ -65,18 +80,23 @@ function poolRow(pool: PoolOverview): Html {
 }
 
 function instanceRow(instance: InstanceOverview, mayChange: boolean): Html {
-  const { name, severity, servers, weight, share } = instance;
-  const details = [...servers, ...(weight === 1 ? [] : [`weight ${weight}`])];
+  const { name, severity, servers, weight, share, registrations: phones = 0 } = instance;
+  const details = [
+    ...servers,
+    ...(weight === 1 ? [] : [`weight ${weight}`]),
+    ...(phones === 0 ? [] : [`${amount(phones)} ${phones === 1 ? 'phone' : 'phones'}`]),
+  ];
+  const probes = probesText(instance.probes);
   const bar = markup`<span class="bar"><i style="width:${Math.round((share ?? 0) * 100)}%"></i></span>`;
   const link = markup`<a href="?instance=${encodeURIComponent(name.toWellFormed())}" aria-label="Change ${name}">Change</a>`;
   return markup`<tr class="${severity}" style="--own:${colourOf(name)}">
     <th scope="row"><i class="key"></i>${name}<small>${details.join(', ')}</small></th>
-    ${stateCell(instance)}${trafficCells(instance)}${cell('Share', markup`${percent(share)}${bar}`)}
+    ${stateCell(instance, probes === undefined ? [] : [`last probe: ${probes}`])}${trafficCells(instance)}${cell('Share', markup`${percent(share)}${bar}`)}
     <td class="action">${mayChange ? link : undefined}</td>
   </tr>`;
 }
 
-function trafficCells(traffic: Traffic): readonly Html[] {
+function trafficCells(traffic: Traffic & Condition): readonly Html[] {
   const errors = percent(traffic.errorRatio);
   return [
     cell('Calls', amount(traffic.calls)),
@@ -84,7 +104,9 @@ function trafficCells(traffic: Traffic): readonly Html[] {
     cell('Req/s', amount(traffic.requestsPerSecond)),
     cell(
       'Errors',
-      hasManyErrors(traffic.errorRatio) ? markup`<b class="bad">${errors}</b>` : errors,
+      hasManyErrors(traffic.errorRatio, traffic.severity)
+        ? markup`<b class="bad">${errors}</b>`
+        : errors,
     ),
     cell('Response', responseTime(traffic.responseMs)),
   ];

@@ -119,6 +119,8 @@ export const clusterCounters: CounterTexts = {
     ${storedFiles}`,
   overview_reports: `Queries for the cluster overview that another peer did not answer in time.
     unanswered`,
+  seed_names: `Former members that the status can no longer report as not running, because their table was full.
+    evicted`,
   trace: `Trace queries to other peers that got no response.
     unanswered`,
 };

@@ -5,6 +5,7 @@ import { clusterCounters } from './cluster-counters.ts';
 import type { CounterTexts } from './counter-texts.ts';
 import { httpCounters } from './http-counters.ts';
 import { httpWindowMetrics } from './http-window-metrics.ts';
+import { overviewMetrics } from './overview-metrics.ts';
 import { linkMetrics, requestMetrics, windowMetrics } from './request-metrics.ts';
 import { sipCounters } from './sip-counters.ts';
 import {
@@ -56,14 +57,33 @@ export function createMetrics(source: AdminSource): Metrics {
         statusMetrics(status, Date.now()),
         callMetrics(status, source.countedCalls?.() ?? [[status.name, status.calls]]),
         splitMetrics(source.splits?.() ?? [], [...instances, ...(source.instanceNames?.() ?? [])]),
+        banMetrics(source),
         counterMetrics(
           counters,
           status.members.map(({ name }) => name),
         ),
+        await clusterMetrics(source),
         await registry.metrics(),
       ].join('');
     },
   };
+}
+
+async function clusterMetrics(source: AdminSource): Promise<string> {
+  return overviewMetrics(await source.overview?.());
+}
+
+function banMetrics(source: AdminSource): string {
+  const bans = source.bans?.() ?? [];
+  return metricText(
+    'gauge',
+    'sip_active_bans',
+    'Bans in the cluster, and guessers that are only reported. Every peer exports the same values.',
+    ['manual', 'automatic', 'reported'].map((kind) => ({
+      labels: { kind },
+      value: bans.filter((ban) => ban.kind === kind).length,
+    })),
+  );
 }
 
 /**

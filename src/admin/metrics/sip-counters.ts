@@ -28,13 +28,18 @@ export const sipCounters: CounterTexts = {
     ${tcpErrors}`,
   application_sip: `SIP messages that an embedded application did not receive or failed to handle.
     ack-missing answer-missing handler-error not-a-request retransmission merged-request transaction-limit
-    sdp-timeout early-response-limit
+    sdp-timeout early-response-limit ringing-copy-limit
     call-vanished callee-silent prack-missing retry-limit registration-limit
     credentials-wrong nonce-stale transaction-evicted cancel-unknown ack-absorbed unanswerable ${badMessages}`,
   hep_packets: `HEP copies of SIP messages that were sent to the capture server or dropped.
     sent slow too-large unreachable`,
   sip_admission_queue: `New sessions that waited at this peer for room at an overloaded instance, or found that queue full.
     waited full`,
+  sip_auth_failures: `Requests with credentials that a server challenged again without stale=true, or rejected with 403.
+    challenged forbidden`,
+  sip_bans: `Bans that this peer has issued, guessers that it has only reported, and limits of the ban tables that were reached.
+    account source manual reported attempts-full evidence-full bans-full source-rate
+    manual-full logins-full phones-full spared-full grace-full long-account`,
   sip_retries_withheld: `Rejected calls that were not offered to another instance: other servers reject the callee too, or the retry budget is used up.
     callee budget`,
   sip_certificates: `Reloads of changed TLS files of SIP listeners, by result.
@@ -51,7 +56,7 @@ export const sipCounters: CounterTexts = {
     amplification application-lost application-slow application-unreachable bad-response connection-ending defect
     abandoned-attempt duplicate-invite flow-lost instance-silent keep-alive no-listener-for-target not-a-response not-serving not-the-application
     own-ack pong response-not-ours response-without-via retransmitted-while-asking source-port-0 source-rate
-    still-queued
+    still-queued banned-account banned-manually banned-source
     stale stale-relayed stood-still too-many-asks unanswerable unknown-destination unknown-flow user-agent waiting-for-enum ${badMessages}
     ${badStreams} ${rejectedAcks}`,
   sip_failovers: `SIP requests that failed over to another instance, by cause or original routing reason.

@@ -152,6 +152,23 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
     },
     answers: { 200: 'PinChanged', 400: 'Fault', 404: 'Fault', 409: 'Fault', ...rejections },
   },
+  'GET /bans': {
+    id: 'getBans',
+    summary: 'List the bans and the sources that guess passwords',
+    answers: { 200: 'Bans' },
+  },
+  'PUT /bans': {
+    id: 'addBan',
+    summary: 'Ban an address or a network on all peers',
+    body: 'NewBan',
+    answers: { 200: 'Ban', 400: 'Fault', 409: 'Fault', 507: 'Fault' },
+  },
+  'DELETE /bans': {
+    id: 'removeBan',
+    summary: 'Remove the bans of an address or a network',
+    query: { 'address!': 'the IP address or network' },
+    answers: { 200: 'BansRemoved', 400: 'Fault', 404: 'Fault' },
+  },
   'GET /state': {
     id: 'getClusterState',
     summary: 'List the entries of the cluster state with their versions',

@@ -181,6 +181,17 @@ const policy = z.object({
   httpAlgorithm: z.enum(httpAlgorithms).exactOptional(),
 });
 const pin = z.object({ key: text, instance: text, pool });
+const ban = z.object({
+  address: text.describe('an IPv4 address, an IPv6 /64, or the network of a manual ban'),
+  account: text.exactOptional().describe('set if only this account is affected'),
+  kind: z
+    .enum(['manual', 'automatic', 'reported'])
+    .describe('reported: nothing is dropped, because automatic bans are off'),
+  failures: count,
+  sinceUnixMs: count,
+  untilUnixMs: count.exactOptional().describe('omitted for a manual ban without a duration'),
+  isLonePhone: z.boolean().describe('one account fails at an address with registered phones'),
+});
 const needsRestart = texts.describe('keys whose new value in the file requires a restart');
 const overruled = texts.describe('keys over which a runtime override takes precedence');
 
@@ -268,6 +279,16 @@ export const shapes = {
   Pins: z.object({ pins: z.array(pin) }),
   Pin: pin,
   PinChanged: z.object({ key: text, instance: text.exactOptional(), pool, ...changed }),
+  Bans: z.object({ bans: z.array(ban), isAutomatic: z.boolean() }),
+  Ban: ban,
+  NewBan: z.object({
+    address: text.describe('an IP address or a network; an IPv6 address stands for its /64'),
+    forMs: count.exactOptional().describe('default: until the ban is removed'),
+  }),
+  BansRemoved: z.object({
+    removed: z.array(ban),
+    stillBannedBy: texts.describe('the wider networks whose manual bans still apply'),
+  }),
   ClusterState: z.object({
     ...version,
     entries: z.array(z.object({ key: text, clock: count, author: text, isRemoved: z.boolean() })),

@@ -14,14 +14,14 @@ import { json, type Route } from '../route.ts';
 import { composeOverview } from './compose.ts';
 import { eventsOf, historyOf } from './history.ts';
 import { Reports } from './reports.ts';
-import type { Overview, OverviewSource } from './shape.ts';
+import type { Overview, OverviewSource, Problem } from './shape.ts';
 
 /*
  * The cluster overview answers "is anything wrong, and where?" from any peer.
  *
  * This file collects a report from every process (`diagnostics/overview/report.ts`), and `reports.ts` adds them up.
- * `peers.ts`, `instances.ts`, `pools.ts` and `trunks.ts` each give their rows one state, and `compose.ts` ranks the
- * problems. A process that does not report in time, or that runs an older release, is judged from gossip alone.
+ * `peers.ts`, `instances.ts`, `pools.ts` and `trunks.ts` each give their rows one state, and `compose.ts` ranks
+ * their problems and those of the other files in this folder. A process that does not report in time, or that runs an older release, is judged from gossip alone.
  */
 
 export interface OverviewParts {
@@ -58,6 +58,23 @@ export function overviewSource(parts: OverviewParts): OverviewSource {
     cache.set(hasHistory, gathered);
     return gathered.overview;
   };
+}
+
+/**
+ * Returns the warnings of `/status` and `/readyz`, which must respond without querying other peers. They are those
+ * problems of the overview that the report of this process shows alone.
+ */
+export function ownWarnings(known: LocalKnowledge, report: PeerReport): string[] {
+  const reports = new Reports();
+  reports.add(known.self, report);
+  const checked = new Set(report.unavailable.map(([instance]) => instance));
+  const isOwn = ({ kind, subject }: Problem): boolean => {
+    if (kind === 'instance') return checked.has(subject);
+    return kind === 'pool' ? subject !== '' : kind !== 'peer' && kind !== 'requests';
+  };
+  return composeOverview(known, reports)
+    .problems.filter(isOwn)
+    .map(({ text, advice }) => (advice === undefined ? text : `${text}. ${advice}`));
 }
 
 /** Returns the route `GET /overview`. */

@@ -2,8 +2,11 @@ import { durationText } from '../../base/time-text.ts';
 import { overviewLimits } from '../../diagnostics/overview/limits.ts';
 import type { LocalKnowledge } from '../../diagnostics/overview/report.ts';
 import type { Split } from '../../diagnostics/overview/split-keys.ts';
+import { judgeFloating } from './floating.ts';
+import { judgeGuessers } from './guessers.ts';
+import { absentHostProblems, fileProblems } from './hosts.ts';
 import { judgeInstances } from './instances.ts';
-import { failureOf } from '../../diagnostics/overview/judge-traffic.ts';
+import { failureOf, lesserFailureOf } from '../../diagnostics/overview/judge-traffic.ts';
 import { judgePeers, type JudgedPeer } from './peers.ts';
 import { callsOf, isServing, judgePools } from './pools.ts';
 import { rejectionProblems } from './rejections.ts';
@@ -20,7 +23,10 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
   const total = Load.sum(reports.loads.values());
   const pools = judgePools(known.view, judged, total);
   const trunks = judgeTrunks(peers);
+  const { floating, problems: ofFloating } = judgeFloating(peers);
+  const { notes, problems: ofGuessers } = judgeGuessers(known.bans());
   const found = [
+    ...ofFloating,
     ...peers.flatMap(({ problems }) => problems),
     ...requestProblems(total, reports.of('none'), instances),
     ...judged.flatMap(({ problems }) => problems),
@@ -29,8 +35,13 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...pools.problems,
     ...trunks.problems,
     ...outage(instances),
+    ...fileProblems(peers),
+    ...absentHostProblems(peers),
     ...notices(peers),
+    ...ofGuessers,
   ];
+  if (!found.some(({ kind }) => kind === 'requests' || kind === 'instance' || kind === 'peer'))
+    found.push(...lesserRequestProblems(total));
   const problems = (['critical', 'warning'] as const).flatMap((severity) =>
     found.filter((problem) => problem.severity === severity),
   );
@@ -41,12 +52,14 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     severity: problems[0]?.severity ?? 'ok',
     summary: summaryOf(instances, problems),
     problems,
+    ...(notes.length > 0 && { notes }),
     windowMs: overviewLimits.windowMs,
     totals: { ...total.traffic, calls: callsOf(instances) },
     pools: pools.rows,
     instances,
     trunks: trunks.rows,
     peers: peers.map(({ row }) => row),
+    ...(floating && { floating }),
   };
 }
 
@@ -72,6 +85,15 @@ function requestProblems(
     ? 'The peers send these responses themselves. "sailring trace" shows the cause of each.'
     : 'The servers send these responses. Check their logs, and see "sailring trace".';
   return [{ severity: 'critical', kind: 'requests', subject: '', text: failure, advice }];
+}
+
+/** Reports the share of failures at which the shipped alerts fire, although it marks no instance as failing. */
+function lesserRequestProblems(total: Load): Problem[] {
+  const text = lesserFailureOf(total);
+  const advice = 'See the errors of each instance, and "sailring trace" for their cause.';
+  return text === undefined
+    ? []
+    : [{ severity: 'warning', kind: 'requests', subject: '', text, advice }];
 }
 
 /** Reports one problem for each set of instances that share routing keys, with the oldest of those as an example. */

@@ -41,7 +41,11 @@ export function eventsOf(
   const earlier = reports
     .flatMap((report) => (report === own ? [] : (report.events ?? [])))
     .filter(({ atUnixMs }) => atUnixMs < overview.atUnixMs - own.uptimeMs);
-  return [...earlier, ...(own.events ?? []), ...trafficEventsOf(reports, overview)]
+  const moves = (overview.floating?.moves ?? []).map(({ atUnixMs, from, to }): ClusterEvent => ({
+    ...{ atUnixMs, kind: 'recovery', severity: 'warning', subject: to },
+    text: `the floating addresses moved from ${from} to ${to}`,
+  }));
+  return [...earlier, ...(own.events ?? []), ...moves, ...trafficEventsOf(reports, overview)]
     .sort((one, other) => one.atUnixMs - other.atUnixMs)
     .slice(-eventsMax)
     .reverse();

@@ -7,6 +7,7 @@ import type { LocalKnowledge, ShardReport } from '../../diagnostics/overview/rep
 import { failureOf, slownessOf } from '../../diagnostics/overview/judge-traffic.ts';
 import { ownerOf, silentPeersOf, uncertaintyOf } from './call-counts.ts';
 import type { JudgedPeer } from './peers.ts';
+import { rejectionFinding, type Registrar } from './registrars.ts';
 import { Load, type Reports } from './reports.ts';
 import type { InstanceOverview, Problem } from './shape.ts';
 import { byName, conditionOf, findingText, namesText, type Finding } from './words.ts';
@@ -67,7 +68,8 @@ export function judgeInstances(
   return [...Map.groupBy(all.values(), ({ pool }) => pool)]
     .sort(([one], [other]) => byName(one, other))
     .flatMap(([, instances]) => {
-      const pool = Load.sum(instances.map(({ name }) => reports.of(name)));
+      const load = Load.sum(instances.map(({ name }) => reports.of(name)));
+      const pool = { load, registrars: instances.map(({ name }) => registrarOf(name, reports)) };
       return instances
         .sort((one, other) => byName(one.name, other.name))
         .map((instance) => judge(instance, known, reports, pool));
@@ -97,14 +99,15 @@ function judge(
   instance: Instance,
   known: LocalKnowledge,
   reports: Reports,
-  pool: Load,
+  pool: { readonly load: Load; readonly registrars: readonly Registrar[] },
 ): JudgedInstance {
   const { name, weight, sip, http } = instance;
   const load = reports.of(name);
   const finding =
     peerFinding(instance, known) ??
     statusFinding(name, known) ??
-    worse(checkFinding(instance, known, reports), trafficFinding(load, pool)) ??
+    worse(checkFinding(instance, known, reports), trafficFinding(load, pool.load)) ??
+    rejectionFinding(registrarOf(name, reports), pool.registrars) ??
     upFinding(instance, known);
   const { oldestCalls = [], ...calls } = sharesTables(known.view)
     ? sharedCalls(instance, finding, known, reports)
@@ -117,13 +120,27 @@ function judge(
     weight,
     ...load.traffic,
     ...calls,
-    share: load.shareOf(pool),
+    share: load.shareOf(pool.load),
+    ...probesOf(load),
     ...(oldestCalls.length === 0 ? {} : { oldestCalls }),
   };
   const { severity, advice } = finding;
   if (severity === 'ok' || advice === undefined) return { row, load, problems: [] };
   const text = findingText(`instance ${name}`, finding);
   return { row, load, problems: [{ severity, kind: 'instance', subject: name, text, advice }] };
+}
+
+function registrarOf(name: string, reports: Reports): Registrar {
+  return { load: reports.of(name), phones: ownerOf(name, reports)?.registrations ?? 0 };
+}
+
+function probesOf(load: Load): Pick<InstanceOverview, 'probes'> {
+  const probes = [...load.probes.values()].map(({ protocol, status, ageMs }) => ({
+    protocol,
+    status,
+    ageMs,
+  }));
+  return probes.length === 0 ? {} : { probes };
 }
 
 function sharedCalls(

@@ -146,13 +146,15 @@ function problemsOf(name: string, finding: PeerFinding): Problem[] {
 /** Returns the state of a peer that is not running, or that gossip suspects of that. */
 function absence(
   name: string,
-  { state, address }: AnnouncedMember,
+  member: AnnouncedMember,
   isReporting: boolean,
   known: LocalKnowledge,
 ): PeerFinding | undefined {
+  const { state, address } = member;
   if (state === 'alive' || isReporting) return undefined;
   const forMs = state === 'suspect' ? undefined : known.forMs('peer', name);
-  if (state === 'left') return { state: 'left', severity: 'ok', forMs };
+  if (state === 'left' || (state === 'dead' && known.isRetired(member)))
+    return { state: 'left', severity: 'ok', forMs };
   return {
     state: 'down',
     severity: 'critical',

@@ -1,5 +1,11 @@
 import type { Unavailability } from '../../base/health.ts';
-import type { PeerReport, ShardReport, TrafficRow } from '../../diagnostics/overview/report.ts';
+import type { RegisterReport } from '../../diagnostics/overview/register-log.ts';
+import type {
+  PeerReport,
+  ProbeReport,
+  ShardReport,
+  TrafficRow,
+} from '../../diagnostics/overview/report.ts';
 import { requestKinds, Tally } from '../../diagnostics/overview/tally.ts';
 import type { Traffic } from './shape.ts';
 
@@ -23,6 +29,12 @@ export class Load {
   readonly shards: Map<string, ShardReport> = new Map<string, ShardReport>();
   /** The processes that have entries of that shard which no keeper has acknowledged. */
   readonly unacknowledgedAt: string[] = [];
+  /** The latest probe of any process, by protocol. */
+  readonly probes: Map<ProbeReport['protocol'], ProbeReport> = new Map<
+    ProbeReport['protocol'],
+    ProbeReport
+  >();
+  readonly registers: RegisterReport[] = [];
 
   /** Adds up the traffic of several instances. */
   static sum(loads: Iterable<Load>): Load {
@@ -69,6 +81,7 @@ export class Reports {
   add(process: string, report: PeerReport): void {
     this.byProcess.set(process, { ...report, traffic: [] });
     this.#addTraffic(report);
+    this.#addResponses(report);
     for (const [instance, calls] of report.calls) this.of(instance).calls += calls;
     for (const [instance, count] of report.connections) this.of(instance).connections += count;
     for (const [instance, why] of report.unavailable)
@@ -87,6 +100,15 @@ export class Reports {
     let load = this.loads.get(instance);
     if (load === undefined) this.loads.set(instance, (load = new Load()));
     return load;
+  }
+
+  #addResponses({ probes = [], registers = [] }: PeerReport): void {
+    for (const each of registers) this.of(each.instance).registers.push(each);
+    for (const probe of probes) {
+      const latest = this.of(probe.instance).probes;
+      if (probe.ageMs < (latest.get(probe.protocol)?.ageMs ?? Infinity))
+        latest.set(probe.protocol, probe);
+    }
   }
 
   #addTraffic({ traffic, spanMs }: PeerReport): void {

@@ -31,8 +31,21 @@ const traffic = z.object({
 
 const problem = z.object({
   severity: z.enum(['warning', 'critical']),
-  kind: z.enum(['instance', 'pool', 'peer', 'link', 'trunk', 'requests', 'other']),
-  subject: text.describe('name of the instance, pool, peer or trunk; empty for the whole cluster'),
+  kind: z.enum([
+    'floating',
+    'instance',
+    'pool',
+    'peer',
+    'link',
+    'trunk',
+    'requests',
+    'file',
+    'guessing',
+    'other',
+  ]),
+  subject: text.describe(
+    'name of the instance, pool, peer or trunk, or the floating address; empty for the whole cluster',
+  ),
   text: text.describe('what is wrong, such as "peer-1 DOWN for 16 s: connection refused"'),
   advice: text.exactOptional().describe('what to do next'),
 });
@@ -82,6 +95,16 @@ const instance = z.object({
     .describe(
       'routing keys whose registration leads calls to its SIP server; omitted while the cluster has peers of 0.3.0 or earlier',
     ),
+  probes: z
+    .array(
+      z.object({
+        protocol: z.enum(['sip', 'http']),
+        status: count.describe('0 if there was no response'),
+        ageMs: count,
+      }),
+    )
+    .exactOptional()
+    .describe('the latest health probe of its SIP and HTTP servers; omitted if none was sent'),
   uncertainty: z
     .object({
       cause: text,
@@ -123,6 +146,24 @@ const peer = z.object({
   linksDown: z.array(z.object({ to: text, address: text, cause: text, forMs: count })),
 });
 
+const floatingAddress = z.object({
+  address: text,
+  state: z
+    .enum(['up', 'moving', 'down', 'conflict'])
+    .describe(
+      'down: no host has it; conflict: several hosts have it; moving: either, for under 5 s',
+    ),
+  ...condition,
+  holders: z.array(text).describe('the peers whose hosts have the address'),
+});
+
+const floating = z.object({
+  addresses: z.array(floatingAddress),
+  moves: z
+    .array(z.object({ atUnixMs: count, from: text, to: text }))
+    .describe('the last 10 moves between the hosts of two peers, the newest first'),
+});
+
 const historyPoint = z.object({
   atUnixMs: count.describe('end of the interval'),
   calls: count,
@@ -146,12 +187,17 @@ export const overview = z.object({
   severity: severity.describe('that of the worst problem'),
   summary: text.describe('one sentence, such as "2 of 3 instances up; peer-1 DOWN for 16 s: …"'),
   problems: z.array(problem).describe('the worst first'),
+  notes: z
+    .array(z.object({ text, advice: text }))
+    .exactOptional()
+    .describe('findings that do not affect the severity, such as a banned password guesser'),
   windowMs: count.describe('the period that rates, error ratios and response times cover'),
   totals: traffic,
   pools: z.array(pool).describe('includes the pool "default" if it has instances'),
   instances: z.array(instance).describe('sorted by pool and name'),
   trunks: z.array(trunk),
   peers: z.array(peer).describe('one for each peer, whatever its number of worker processes'),
+  floating: floating.exactOptional().describe('omitted if no peer has sip.floating'),
   history: z
     .object({ stepMs: count, points: z.array(historyPoint).describe('the oldest first') })
     .exactOptional()
@@ -164,10 +210,12 @@ type DeepReadonly<T> = T extends object ? { readonly [Key in keyof T]: DeepReado
 export type Overview = DeepReadonly<z.infer<typeof overview>>;
 export type Severity = Overview['severity'];
 export type Problem = Overview['problems'][number];
+export type Note = NonNullable<Overview['notes']>[number];
 export type Traffic = Overview['totals'];
 export type PoolOverview = Overview['pools'][number];
 export type InstanceOverview = Overview['instances'][number];
 export type TrunkOverview = Overview['trunks'][number];
+export type FloatingOverview = NonNullable<Overview['floating']>;
 export type PeerOverview = Overview['peers'][number];
 export type HistoryPoint = NonNullable<Overview['history']>['points'][number];
 export type ClusterEvent = NonNullable<Overview['events']>[number];

@@ -1,5 +1,5 @@
 import { durationText } from '../../base/time-text.ts';
-import type { Severity } from './shape.ts';
+import type { InstanceOverview, Severity } from './shape.ts';
 
 /** Sorts `peer-2` before `peer-10`. */
 export const byName: (one: string, other: string) => number = new Intl.Collator('en', {
@@ -36,6 +36,16 @@ export function findingText(subject: string, { state, cause, forMs }: Finding<st
   const duration = forMs === undefined ? '' : ` for ${durationText(forMs)}`;
   const named = state === 'up' ? subject : `${subject} ${state.toUpperCase()}${duration}`;
   return cause === undefined ? named : `${named}: ${cause}`;
+}
+
+/** Returns a text such as "SIP 200 (3 s ago)", or undefined without probes. */
+export function probesText(probes: InstanceOverview['probes']): string | undefined {
+  return probes
+    ?.map(
+      ({ protocol, status, ageMs }) =>
+        `${protocol.toUpperCase()} ${status || 'no response'} (${durationText(ageMs)} ago)`,
+    )
+    .join(', ');
 }
 
 /** Lists the first few names, and counts the others. */

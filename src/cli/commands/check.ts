@@ -5,9 +5,11 @@ import {
   formatProblem,
   formatWarning,
   loadConfig,
+  processConfig,
 } from '../../config/index.ts';
 import { dcrCheck } from '../dcr/dcr-check.ts';
 import { checkGossipTags } from '../gossip-tags.ts';
+import { outdatedFiles } from '../init/outdated-files.ts';
 import type { CliOutput } from '../output.ts';
 import { supportsProcesses, processCount } from '../start/processes.ts';
 
@@ -47,10 +49,24 @@ export async function readConfigWithTls(
   return errors.length > 0 ? undefined : config;
 }
 
+/** Returns whether the link certificate names each further worker process, and prints the first error. */
+function namesProcesses(file: string, config: Config, out: CliOutput): boolean {
+  const count = processCount(config);
+  for (let number = 2; number <= count; number++) {
+    const [error] = checkTlsFiles(file, processConfig(config, number, count), Date.now()).errors;
+    if (error === undefined) continue;
+    out.err(`${formatProblem(error)}\n`);
+    return false;
+  }
+  return true;
+}
+
 /** Runs `sailring check`. Returns 0 if the configuration, its rules and its TLS files are valid, or else 1. */
 export async function check(file: string, out: CliOutput): Promise<number> {
   const config = await readConfigWithTls(file, out);
   if (config === undefined || !supportsProcesses(processCount(config), config, file, out)) return 1;
+  if (!namesProcesses(file, config, out)) return 1;
+  for (const text of outdatedFiles(file, config)) out.err(`${file}: warning: ${text}\n`);
   out.out(`${file}: ok\n`);
   return 0;
 }

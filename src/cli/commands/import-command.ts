@@ -10,9 +10,9 @@ export function addImport(program: Command, out: CliOutput, done: Done): void {
     .command('import')
     .summary('convert a Restcomm configuration or a Kamailio dispatcher list')
     .description(
-      'Reads lb.properties or lb-configuration.xml of a Restcomm (Mobicents) load balancer, or dispatcher.list of Kamailio, and writes the equivalent peer configuration. A report on standard error shows how each key or destination was converted.',
+      'Reads lb.properties or lb-configuration.xml of a Restcomm (Mobicents) load balancer, or dispatcher.list of Kamailio, and writes the equivalent peer configuration. It also reads the dispatcher table as SQL, CSV or db_text, and the output of `kamcmd dispatcher.list`. A report on standard error shows how each key or destination was converted.',
     )
-    .argument('<file>', 'lb.properties, lb-configuration.xml or dispatcher.list')
+    .argument('<file>', 'lb.properties, lb-configuration.xml, dispatcher.list or a dispatcher dump')
     .option('-o, --output <file>', 'where to write the configuration (default: standard output)')
     .option(
       '--algorithm <number>',

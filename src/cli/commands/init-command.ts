@@ -8,7 +8,7 @@ export function addInit(program: Command, out: CliOutput, done: Done): void {
     .command('init')
     .summary('generate configuration, keys and service files for a cluster')
     .description(
-      'Writes a folder for each host of a cluster, with its configuration, certificate, keys, systemd unit and keepalived file, and writes the files for Prometheus and a front end. Run the command again to add or remove hosts; it remembers the options and keeps your edits.',
+      'Writes a folder for each host of a cluster, with its configuration, certificate, keys, systemd unit and keepalived file, and writes the files for Prometheus and a front end. Run the command again to add or remove hosts; it remembers the options and keeps your edits. The other files follow the ports and paths of each peer.yaml, so also run it again after you edit one.',
     )
     .argument(
       '[host...]',
@@ -71,7 +71,7 @@ export function addInit(program: Command, out: CliOutput, done: Done): void {
     .addHelpText(
       'after',
       `
-Ports for clients: SIP 5060 (UDP and TCP), HTTP 8080.
+Default ports for clients: SIP 5060 (UDP and TCP), HTTP 8080.
 Ports between peers: gossip 7946 (UDP and TCP), link 7947 (TCP).
 Port for operators, Prometheus and health checks: 7948 (TCP).
 The output lists the commands to run next. See docs/get-started/three-hosts.md.
@@ -81,6 +81,7 @@ Examples:
     --floating 192.0.2.10 --floating-internal 192.0.2.20 --sip-server self:5062
   sailring init a=192.0.2.11 b=192.0.2.12 --http-server 8081 --front-end haproxy
   sailring init peer-4=192.0.2.14      # add a host later
+  sailring init                        # update the other files after you edit a peer.yaml
   sailring init --remove peer-4        # remove it
   sailring init --renew                # certificates expire after two years
   sailring init a=127.0.0.1 b=127.0.0.2 --public 127.0.0.1 --demo -o try    # on this machine`,

@@ -78,7 +78,7 @@ export function addInstance(program: Command, out: CliOutput, done: Done): void 
     .command('forget')
     .summary('remove the runtime override and registration of an instance')
     .description(
-      'Removes the runtime override of an instance, and its registration if it is a remote server.',
+      'Removes the runtime override of an instance, and its registration if it is a remote server. For a stopped peer, it also ends the warning NOT RUNNING.',
     )
     .argument('<name>', 'name of the instance');
   withAdminOptions(forgetCommand).action(async (name: string, options: AdminOptions) => {

@@ -2,21 +2,21 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname, join, resolve, sep } from 'node:path';
-import { readBoundedFileSync } from '../../config/bounded-file.ts';
+import { FileTooLargeError, readBoundedFileSync } from '../../config/bounded-file.ts';
 import { cliLimits } from '../limits.ts';
 import { configLimits } from '../../config/limits.ts';
 import { dcrLimits } from '../../dcr/limits.ts';
 import { parseConfig } from '../../config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
-import { isDispatcherList } from './dispatcher/list.ts';
-import { type DispatcherOptions, translateDispatcherList } from './dispatcher/translation.ts';
+import { readDispatcherFile } from './dispatcher/formats.ts';
+import { type DispatcherOptions, translateDispatcher } from './dispatcher/translation.ts';
 import { type PeerFile, stampKeyFile } from './peer-file.ts';
 import type { Remark } from './remark.ts';
 import { type Translation, decoded, translate, translateProblems } from './translation.ts';
 
 /*
  * `sailring import` converts the configuration of a Restcomm (Mobicents) load balancer into a peer's configuration.
- * `dispatcher/` does the same for Kamailio's `dispatcher.list`.
+ * `dispatcher/` does the same for Kamailio's `dispatcher.list` and for dumps of its `dispatcher` table.
  *
  * Both Restcomm formats, `lb.properties` and `lb-configuration.xml`, are parsed into a flat list of settings with common
  * names. `peer-file.ts` turns the settings into YAML lines, each of which remembers the setting that it came from.
@@ -77,21 +77,23 @@ function translated(
     bytes = readBoundedFileSync(file, configLimits.fileBytesMax);
   } catch (error) {
     const reason = (error as Error).message;
+    const remedy =
+      error instanceof FileTooLargeError
+        ? 'if it is a database dump, export only the table dispatcher'
+        : 'name an lb.properties, lb-configuration.xml or dispatcher.list';
+    printError(out, `${file} cannot be read: ${reason}; ${remedy}`);
+    return undefined;
+  }
+  const rows = readDispatcherFile(file, decoded(bytes));
+  if (rows === undefined && (options.address ?? options.algorithm) !== undefined) {
     printError(
       out,
-      `${file} cannot be read: ${reason}; name an lb.properties, lb-configuration.xml or dispatcher.list`,
+      `${file} contains no dispatcher destination such as "1 sip:192.0.2.21:5060"; --address and --algorithm apply only to those`,
     );
     return undefined;
   }
-  const content = decoded(bytes);
-  const isList = isDispatcherList(file, content);
-  if (!isList && (options.address ?? options.algorithm) !== undefined) {
-    printError(out, `${file} is not a dispatcher list; remove --address and --algorithm`);
-    return undefined;
-  }
-  const translation = isList
-    ? translateDispatcherList(content, folder, options)
-    : translate(bytes, folder);
+  const translation =
+    rows === undefined ? translate(bytes, folder) : translateDispatcher(rows, folder, options);
   const faults = translation.ok ? check(translation.file) : translation.faults;
   for (const { line, text } of faults.slice(0, configLimits.problemsMax))
     out.err(`${formatRemark(file, { line, text: `error: ${text}` })}\n`);

@@ -1,13 +1,14 @@
-import { dirname, basename, join, resolve } from 'node:path';
-import { parseAdminAccess } from '../../config/admin-access.ts';
-import { isLoopback, parseHostPort } from '../../config/address.ts';
-import { parseConfig } from '../../config/index.ts';
+import { X509Certificate } from 'node:crypto';
+import { join } from 'node:path';
+import { namesPeer } from '../../config/certificate-pair.ts';
+import { possibleProcessNames } from '../../config/index.ts';
 import { createKey } from './authority.ts';
 import type { AuthorityFolder } from './authority-folder.ts';
-import { hostDeployFiles, type Site } from './deploy-files.ts';
+import { hostDeployFiles } from './deploy-files.ts';
 import { type NewFile, readText } from './files.ts';
-import { dataDirLine, hostFiles, peerYaml } from './peer-yaml.ts';
-import { type Host, type SetUp, isRemote, mayHaveOwnDeployFiles } from './set-up.ts';
+import { hostFiles } from './peer-yaml.ts';
+import { type SetUp, isRemote, mayHaveOwnDeployFiles } from './set-up.ts';
+import type { ResolvedHost, Site } from './site.ts';
 
 const secrets: readonly string[] = [
   hostFiles.gossipKey,
@@ -28,18 +29,18 @@ export function isSecretFile(name: string): boolean {
  * Returns the configuration, keys and certificates that have to be written to a host's folder.
  *
  * @param isOverwriting whether to replace files that differ; the host's private key and certificate are always kept
- * @throws if the folder belongs to another cluster or the configuration would be invalid
+ * @throws if the folder belongs to another cluster
  */
 export function hostFolder(
   folder: string,
-  host: Host,
+  host: ResolvedHost,
   site: Site,
   saved: AuthorityFolder,
   isOverwriting: boolean,
 ): NewFile[] {
   const there = (name: string): string | undefined => readText(join(folder, name));
   const files = new Map<string, string>([
-    [hostFiles.configuration, peerYaml(host, site.setUp, site.inputs)],
+    [hostFiles.configuration, host.generatedText],
     [hostFiles.gossipKey, saved.gossipKey],
     [hostFiles.stampKey, saved.stampKey],
     [hostFiles.authority, saved.authority.certificate],
@@ -47,7 +48,6 @@ export function hostFolder(
   ]);
   if (isRemote(host) && site.setUp.isAdminOpen === true)
     files.set(hostFiles.adminToken, saved.adminToken).set(hostFiles.readToken, saved.readToken);
-  check(host.name, folder, new Map([...files, ...hostDeployFiles(host, site)]));
   return [...files].flatMap(([name, content]) => {
     const path = join(folder, name);
     const old = there(name);
@@ -63,7 +63,7 @@ export function hostFolder(
 }
 
 /** Returns the names of the files that `sailring init` has written to a host's folder. */
-export function generatedNames(folder: string, host: Host, site: Site): string[] {
+export function generatedNames(folder: string, host: ResolvedHost, site: Site): string[] {
   const { configuration, key, certificate, adminToken, readToken } = hostFiles;
   const tokens = site.setUp.isAdminOpen === true ? [adminToken, readToken] : [];
   const deployed = [...hostDeployFiles(host, site)].flatMap(([name, content]) => {
@@ -73,22 +73,26 @@ export function generatedNames(folder: string, host: Host, site: Site): string[]
   return [configuration, key, certificate, ...shared, ...tokens, ...deployed];
 }
 
-/** Returns warnings about a kept configuration that does not fit the unit, the health checks or Prometheus. */
-export function misfits(path: string, text: string, host: Host, setUp: SetUp): string[] {
-  if (!isRemote(host)) return [];
-  const warnings: string[] = [];
-  const admin = parseAdminAccess(text, path);
-  const isLocal =
-    admin.ok && isLoopback(parseHostPort(admin.address)!.host) && admin.token === undefined;
-  if (isLocal && setUp.isAdminOpen === true)
-    warnings.push(
-      `${path} has its admin server on loopback, where Prometheus and health checks cannot reach it; set admin.listen, admin.token and admin.readToken, or add --overwrite to regenerate the file`,
-    );
-  if (/^dataDir: data\b/mu.test(text))
-    warnings.push(
-      `${path} has a dataDir that the systemd unit cannot write to; to use the unit, write "${dataDirLine(host).text.split(' #')[0]}"`,
-    );
-  return warnings;
+/**
+ * Returns a new link certificate for a host whose present one is from this site's CA and lacks the name of a worker
+ * process, as those of release 0.3.0 do.
+ */
+export function certificateForProcesses(
+  folder: string,
+  { name, config: { processes } }: ResolvedHost,
+  { hosts }: SetUp,
+  { authority }: AuthorityFolder,
+): NewFile[] {
+  const path = join(folder, hostFiles.certificate);
+  const text = readText(path);
+  if (processes === 1 || text === undefined || readText(join(folder, hostFiles.key)) === undefined)
+    return [];
+  const present = new X509Certificate(text);
+  const names = possibleProcessNames(name).slice(0, processes === 'auto' ? undefined : processes);
+  if (names.every((each) => namesPeer(present.subjectAltName, each))) return [];
+  if (!present.verify(new X509Certificate(authority.certificate).publicKey)) return [];
+  const key = present.publicKey.export({ type: 'spki', format: 'pem' }).toString();
+  return [{ path, content: authority.issue(name, key, hosts), isSecret: false }];
 }
 
 /**
@@ -108,25 +112,4 @@ function linkFiles(
     [hostFiles.key, ownKey],
     [hostFiles.certificate, certificate ?? authority.issue(peer, ownKey, hosts)],
   ];
-}
-
-/** Validates the configuration as `sailring check` would, without writing any file, and throws its errors. */
-function check(peer: string, folder: string, files: ReadonlyMap<string, string>): void {
-  const result = parseConfig(
-    files.get(hostFiles.configuration)!,
-    join(folder, hostFiles.configuration),
-    {
-      hostname: '',
-      env: process.env,
-      // `--settings` may name files that exist only on the hosts. The installer checks those, so they get a stand-in here.
-      readFile: (path) =>
-        Buffer.from(
-          (dirname(path) === resolve(folder) ? files.get(basename(path)) : undefined) ??
-            'x'.repeat(32),
-        ),
-    },
-  );
-  if (result.ok) return;
-  const errors = result.problems.map(({ message, remedy }) => `${message}; ${remedy}`);
-  throw new Error(`the configuration of ${peer} would be invalid: ${errors.join('. ')}`);
 }

@@ -2,7 +2,6 @@ import { join } from 'node:path';
 import { formatWarning } from '../../config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { openAuthorityFolder } from './authority-folder.ts';
-import type { Site } from './deploy-files.ts';
 import { readText, removeFiles, writeFiles } from './files.ts';
 import { generatedNames } from './host-folder.ts';
 import { copyPath, inputCopies, readInputs, rejectNewInputs, savedInputs } from './inputs.ts';
@@ -13,11 +12,12 @@ import {
   stepsToInstall,
   stepsToRemove,
 } from './next-steps.ts';
-import { hostFiles, peerYaml } from './peer-yaml.ts';
+import { hostFiles } from './peer-yaml.ts';
 import { firstExpiry, renew } from './renew.ts';
 import { type InitOptions, requestedSetUp } from './request.ts';
 import { type Host, extendSetUp } from './set-up.ts';
 import { settingsWarnings } from './settings-warnings.ts';
+import { type ResolvedHost, type Site, resolveSite } from './site.ts';
 import { type SiteChange, SitePlan } from './site-plan.ts';
 
 /*
@@ -58,6 +58,13 @@ export function init(
   }
 }
 
+function requireLastingAuthority(saved: SiteChange['saved'], output: string): void {
+  if (saved.oldCertificate !== undefined && saved.oldCertificate !== saved.authority.certificate)
+    throw new Error(
+      `the CA certificate would expire before a new host certificate; first run: sailring init --renew --output ${quoted(output)}`,
+    );
+}
+
 function changeOf(texts: readonly string[], options: InitOptions, now: number): SiteChange {
   const { output } = options;
   const isOverwriting = options.overwrite === true;
@@ -65,30 +72,45 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
   const demoRules = isOverwriting ? undefined : rulesOfHosts(output, saved.setUp?.hosts ?? []);
   const before = saved.setUp && { setUp: saved.setUp, inputs: savedInputs(output), demoRules };
   if (texts.length === 0) requireChange(options, before !== undefined);
-  if (saved.oldCertificate !== undefined && saved.oldCertificate !== saved.authority.certificate)
-    throw new Error(
-      `the CA certificate would expire before a new host certificate; first run: sailring init --renew --output ${quoted(output)}`,
-    );
+  requireLastingAuthority(saved, output);
   const requested = requestedSetUp(texts, options);
   const setUp = extendSetUp(saved.setUp, requested, isOverwriting);
   const inputs = readInputs(savedInputs(output), options);
   if (before !== undefined && !isOverwriting) rejectNewInputs(before.inputs, inputs);
+  const secrets = new Map([
+    [hostFiles.gossipKey, saved.gossipKey],
+    [hostFiles.stampKey, saved.stampKey],
+    [hostFiles.adminToken, saved.adminToken],
+    [hostFiles.readToken, saved.readToken],
+  ]);
+  const after = resolveSite(
+    { setUp, inputs, demoRules },
+    { output, secrets, isKeeping: !isOverwriting },
+  );
+  const earlier =
+    before &&
+    resolveSite(
+      { ...before, inputs: { ...before.inputs, settings: undefined } },
+      { output, secrets, isKeeping: false },
+    );
+  const named = requested.hosts.map(({ name }) => name);
   return {
     output,
     saved,
-    before,
-    after: { setUp, inputs, demoRules },
-    generated: setUp.hosts.filter((host) => isOverwriting || requested.hosts.includes(host)),
-    removed: saved.setUp?.hosts.filter(({ name }) => requested.removed.includes(name)) ?? [],
+    before: earlier,
+    after,
+    generated: after.hosts.filter(({ name }) => isOverwriting || named.includes(name)),
+    removed: earlier?.hosts.filter(({ name }) => requested.removed.includes(name)) ?? [],
     isOverwriting,
+    hasNewSettings: inputs.settings !== before?.inputs.settings,
   };
 }
 
 function warnAboutSettings(change: SiteChange, options: InitOptions, out: CliOutput): void {
-  const { setUp, inputs } = change.after;
+  const { inputs } = change.after;
   if (inputs.settings === undefined || change.generated.length === 0) return;
   const file = options.settings ?? copyPath(change.output, 'settings');
-  const configurations = change.generated.map((host) => peerYaml(host, setUp, inputs));
+  const configurations = change.generated.map((host) => host.generatedText);
   for (const warning of settingsWarnings(inputs.settings, file, configurations))
     out.err(`${formatWarning(warning)}\n`);
 }
@@ -99,13 +121,13 @@ function rulesOfHosts(output: string, hosts: readonly Host[]): string | undefine
     .find((text) => text !== undefined);
 }
 
-/** Without hosts, a run needs an existing site and an option that changes it. */
+/** Without hosts, a run needs an existing site. */
 function requireChange({ output, ...options }: InitOptions, hasSite: boolean): void {
   if (!hasSite && options.remove !== undefined)
     throw new Error(
       `${output} contains no cluster; pass the output folder of "sailring init" with --output`,
     );
-  if (!hasSite || Object.keys(options).length === 0)
+  if (!hasSite)
     throw new Error('name the hosts, each as name=address; for example peer-1=192.0.2.11');
 }
 
@@ -114,7 +136,7 @@ function apply(change: SiteChange): string[] {
   const { output, saved, before, after, generated, removed } = change;
   const { files, warnings, changedHosts } = new SitePlan(change);
   writeFiles([...saved.files(after.setUp), ...inputCopies(output, after.inputs), ...files]);
-  const shown = after.setUp.hosts.filter(
+  const shown = after.hosts.filter(
     (host) => generated.includes(host) || changedHosts.includes(host),
   );
   const lines = [
@@ -137,7 +159,7 @@ function apply(change: SiteChange): string[] {
 }
 
 /** Deletes the generated files of a host. Files that the operator has added stay. */
-function removeFolder(output: string, host: Host, site: Site): string {
+function removeFolder(output: string, host: ResolvedHost, site: Site): string {
   const folder = join(output, host.name);
   const remaining = removeFiles(folder, generatedNames(folder, host, site));
   return `${folder}: deleted${remaining.length === 0 ? '' : `, except for ${remaining.join(', ')}`}`;

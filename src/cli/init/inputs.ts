@@ -7,7 +7,7 @@ import type { InitOptions } from './request.ts';
 import { authorityFolder } from './set-up.ts';
 
 /** The contents of the files that the operator passes. The `authority` folder keeps a copy of each for later runs. */
-export type Inputs = Readonly<Partial<Record<InputName, string>>>;
+export type Inputs = Readonly<Partial<Record<InputName, string | undefined>>>;
 
 const sources = {
   rules: { option: '--rules', copy: 'rules.xml' },

@@ -1,18 +1,21 @@
 import { join } from 'node:path';
-import { formatHostPort } from '../../config/address.ts';
-import { defaultPorts } from '../../config/ports.ts';
-import { frontEndFiles, prometheusToken, type Site } from './deploy-files.ts';
+import { isLoopback } from '../../config/address.ts';
+import { listenAddresses } from '../../config/sockets.ts';
+import { prometheusToken } from './deploy-files.ts';
+import { frontEndFiles } from './front-end-files.ts';
 import { hostFiles } from './peer-yaml.ts';
-import { adminAddress, authorityFolder, isRemote, withoutLength } from './set-up.ts';
-import type { Host } from './set-up.ts';
+import { type Host, authorityFolder, isRemote } from './set-up.ts';
+import { adminAddress, type ResolvedHost, type Site } from './site.ts';
+import { openedFolders } from './unit.ts';
 
 /* The instructions that `sailring init` prints after it has written the files. */
 
 /** Returns the commands that bring new or changed folders to their hosts. */
-export function stepsToInstall(output: string, hosts: readonly Host[]): string[] {
+export function stepsToInstall(output: string, hosts: readonly ResolvedHost[]): string[] {
   const remote = hosts.filter(isRemote);
   const local = hosts.filter((host) => !isRemote(host));
   return [
+    ...paragraph('Open these ports in the firewall of each host:', portLines(remote)),
     ...paragraph(
       'Copy each folder to its host:',
       remote.map(
@@ -27,25 +30,44 @@ export function stepsToInstall(output: string, hosts: readonly Host[]): string[]
       ),
     ),
     ...paragraph(
+      'On each host, create these folders, let the user sailring write to them, and restart the peer:',
+      [...new Set(remote.flatMap(({ config }) => openedFolders(config)))],
+    ),
+    ...paragraph(
       'Start each peer in a terminal of its own:',
       local.map((host) => `sailring start -c ${configurationOf(output, host)}`),
     ),
   ];
 }
 
+function portLines(hosts: readonly ResolvedHost[]): string[] {
+  const sockets = hosts
+    .flatMap(({ processes }) => processes.flatMap(listenAddresses))
+    .filter(({ listen }) => !isLoopback(listen.address) && listen.port !== 0);
+  const groups = Map.groupBy(sockets, ({ section, path }) => {
+    if (path[1] === 'listeners') return 'clients';
+    if (section === 'admin') return 'operators, Prometheus and health checks';
+    return section === 'gossip' || section === 'link' ? 'the other hosts' : 'your servers';
+  });
+  return [...groups].map(([sources, group]) => {
+    const ports = group.flatMap(({ listen, transports }) =>
+      transports.map((each) => `${listen.port}/${each}`),
+    );
+    return `to ${sources}: ${[...new Set(ports)].join(' ')}`;
+  });
+}
+
 /** Returns the steps that connect the servers, the front end and the monitoring. */
 export function stepsToConnect(output: string, site: Site): string[] {
-  const { setUp } = site;
-  const first = setUp.hosts[0]!;
+  const first = site.hosts[0]!;
   const paths = (names: Iterable<string>): string[] =>
     [...names].map((name) => quoted(join(output, name)));
-  const proxy =
-    setUp.floatingInternal &&
-    formatHostPort(withoutLength(setUp.floatingInternal), defaultPorts.sipInternal);
-  const isOpen = isRemote(first) && setUp.isAdminOpen === true;
-  const login = isOpen
-    ? ` (any user name; the password is in ${quoted(join(output, authorityFolder, hostFiles.adminToken))})`
-    : '';
+  const proxy = first.config.sip.floating?.internal;
+  const tokenFile = first.readPaths.some((path) => path.endsWith(`/${hostFiles.adminToken}`))
+    ? `in ${quoted(join(output, authorityFolder, hostFiles.adminToken))}`
+    : 'admin.token';
+  const login =
+    first.config.admin.token === undefined ? '' : ` (any user name; the password is ${tokenFile})`;
   return [
     ...paragraph('On any host, check that all peers are ready and all links are up:', [
       isRemote(first)
@@ -57,7 +79,7 @@ export function stepsToConnect(output: string, site: Site): string[] {
       proxy === undefined ? [] : [proxy],
     ),
     ...paragraph(
-      'Install these files on the front end, as docs/front-ends.md describes:',
+      'Install these files on the front end, as docs/guides/front-ends.md describes:',
       paths(frontEndFiles(site).keys()),
     ),
     ...paragraph(
@@ -65,21 +87,16 @@ export function stepsToConnect(output: string, site: Site): string[] {
       paths(['prometheus.yml', 'alerts.yaml', prometheusToken]),
     ),
     '',
-    `Dashboard: http://${adminAddress(first, setUp)}/${login}`,
+    `Dashboard: http://${adminAddress(first)}/${login}`,
   ];
 }
 
-/** Returns the steps that retire a host, and says which of its secrets stay valid. */
+/** Points to the procedure that retires a host without losing calls, and says which of its secrets stay valid. */
 export function stepsToRemove({ name, address }: Host): string[] {
   return [
-    ...paragraph(`Retire ${name}:`, [
-      `sudo systemctl disable --now sailring    # on ${address}; waits for its calls to end`,
-      `sudo systemctl disable --now keepalived  # on ${address}, if it has floating addresses`,
-      `sudo sailring instance forget ${name}    # on another host; deletes its runtime overrides`,
-    ]),
     '',
-    `The link certificate of ${name}, and its copies of the gossip key, stamp key, admin tokens and any TLS key, stay valid.`,
-    `Erase /etc/sailring, /var/lib/sailring and the copied folder on ${address}. If you cannot, replace these secrets as docs/operate/security.md describes.`,
+    `Retire ${name} as "Remove a host" in docs/operate/runbook.md describes: drain and stop it before you install the new files on the other hosts, and then run "sailring instance forget ${name}" on one of them.`,
+    `The link certificate of ${name}, and its copies of the keys and tokens, stay valid. Erase the disk of ${address}, or replace these secrets as docs/operate/security.md describes.`,
   ];
 }
 

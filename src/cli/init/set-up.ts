@@ -51,6 +51,8 @@ export interface SetUp extends SiteOptions {
    * adding or removing a host does not change it. It is undefined in a site of release 0.2.0, which used loopback.
    */
   readonly isAdminOpen?: boolean | undefined;
+  /** Whether the peers ban sources that guess passwords. It is undefined in a site of release 0.3.0 or older. */
+  readonly hasBans?: boolean | undefined;
 }
 
 /**
@@ -73,6 +75,7 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
   servers: z.strictObject({ sip: hostPort.optional(), http: hostPort.optional() }),
   hosts: z.array(z.strictObject({ name: nameText, address: host })),
   isAdminOpen: z.boolean().optional(),
+  hasBans: z.boolean().optional(),
 });
 
 /** Parses the output of {@link serializeSetUp}, and throws on any other text. */
@@ -119,12 +122,6 @@ export function withoutLength(floatingAddress: string): string {
   return floatingAddress.split('/')[0]!;
 }
 
-/** Returns the `host:port` at which Prometheus and health checks reach a host's admin server. */
-export function adminAddress(host: Host, { isAdminOpen }: SetUp): string {
-  const isOwn = isAdminOpen === true || !isRemote(host);
-  return formatHostPort(isOwn ? host.address : '127.0.0.1', defaultPorts.admin);
-}
-
 /**
  * Merges the command line into the saved set-up.
  *
@@ -145,7 +142,8 @@ export function extendSetUp(
   const hosts = mergedHosts(known?.hosts ?? [], requested);
   const isAdminOpen =
     needsOpenAdmin(options) || (known === undefined ? hosts.length > 1 : known.isAdminOpen);
-  const extended: SetUp = { ...options, servers, hosts, isAdminOpen };
+  const hasBans = known === undefined ? !hidesClientAddresses(options) : known.hasBans;
+  const extended: SetUp = { ...options, servers, hosts, isAdminOpen, hasBans };
   requirePublicAddress(extended);
   if (known !== undefined && !isOverwriting) rejectChanges(known, extended);
   rejectDuplicates(hosts);
@@ -155,6 +153,11 @@ export function extendSetUp(
 
 function needsOpenAdmin(options: SiteOptions): boolean {
   return options.frontEnd !== undefined || floatingAddresses(options).length > 0;
+}
+
+/** Behind these front ends, a ban would hit the front end's address and so affect all clients. */
+function hidesClientAddresses({ frontEnd }: SiteOptions): boolean {
+  return frontEnd === 'haproxy' || frontEnd === 'nginx';
 }
 
 function mergedOptions(known: SiteOptions, requested: SiteOptions): SiteOptions {

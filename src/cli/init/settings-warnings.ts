@@ -24,7 +24,7 @@ export function settingsWarnings(
   const source = new YamlSource(settings, file);
   const content = source.content();
   if (!content.ok) return [content.problem];
-  const paths = configurations.flatMap((text) => ignoredKeys(content.value, parse(text), []));
+  const paths = configurations.flatMap((text) => keysNotIn(content.value, parse(text)));
   const byName = new Map(paths.map((path) => [formatPath(path), path]));
   const ignored = source.problems([...byName].map(([name, path]) => valueError(path, name, '')));
   // A file that was copied from a host has many generated keys, so they share one warning.
@@ -38,10 +38,11 @@ export function settingsWarnings(
   return [...source.pastedIn(ignored), ...summary, ...source.problems(warnings)];
 }
 
-function ignoredKeys(wanted: unknown, written: unknown, path: KeyPath): KeyPath[] {
+/** Returns the keys of `wanted` that are missing in `written` or have another value there. */
+export function keysNotIn(wanted: unknown, written: unknown, path: KeyPath = []): KeyPath[] {
   if (wanted === null || isDeepStrictEqual(wanted, written)) return [];
   if (!isRecord(wanted) || !isRecord(written)) return [path];
   return Object.entries(wanted).flatMap(([key, inner]) =>
-    ignoredKeys(inner, written[key], [...path, key]),
+    keysNotIn(inner, written[key], [...path, key]),
   );
 }

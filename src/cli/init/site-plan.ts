@@ -1,26 +1,32 @@
 import { join } from 'node:path';
-import { formatHostPort } from '../../config/address.ts';
-import { defaultPorts } from '../../config/ports.ts';
+import { parse } from 'yaml';
+import { formatPath } from '../../config/index.ts';
 import type { AuthorityFolder } from './authority-folder.ts';
 import { hostDeployFiles, prometheusToken, siteDeployFiles } from './deploy-files.ts';
-import type { Files, Site } from './deploy-files.ts';
 import { type NewFile, readText } from './files.ts';
-import { hostFolder, isSecretFile, misfits } from './host-folder.ts';
+import { GeneratedRecord } from './generated-record.ts';
+import { certificateForProcesses, hostFolder, isSecretFile } from './host-folder.ts';
+import { conflicts, gaps } from './misfits.ts';
 import { hostFiles } from './peer-yaml.ts';
-import { type Host, authorityFolder, isRemote, mayHaveOwnDeployFiles } from './set-up.ts';
-import { withoutSeeds } from './yaml-edits.ts';
+import { authorityFolder, mayHaveOwnDeployFiles } from './set-up.ts';
+import { keysNotIn } from './settings-warnings.ts';
+import type { Files } from './shipped.ts';
+import { remoteHosts, type ResolvedHost, type Site } from './site.ts';
+import { withSeeds } from './yaml-edits.ts';
 
 /** One run of `sailring init`. */
 export interface SiteChange {
   readonly output: string;
   readonly saved: AuthorityFolder;
-  /** The site as the previous run left it, or undefined on the first run. */
+  /** The site of the previous run without its settings, which released versions ignored. Undefined on the first run. */
   readonly before: Site | undefined;
   readonly after: Site;
   /** The hosts whose configuration, keys and certificate this run generates. */
-  readonly generated: readonly Host[];
-  readonly removed: readonly Host[];
+  readonly generated: readonly ResolvedHost[];
+  readonly removed: readonly ResolvedHost[];
   readonly isOverwriting: boolean;
+  /** Whether `--settings` is new or changed. Only then is a conflict an error, so that an existing site can still grow. */
+  readonly hasNewSettings: boolean;
 }
 
 /** The files that an option or the demo supplies, and that must be the same on all hosts. */
@@ -31,14 +37,18 @@ export class SitePlan {
   readonly files: NewFile[] = [];
   readonly warnings: string[] = [];
   /** The hosts whose folders have new or changed files. */
-  readonly changedHosts: Host[] = [];
+  readonly changedHosts: ResolvedHost[] = [];
   readonly #change: SiteChange;
+  readonly #record: GeneratedRecord;
+  /** The paths of the configuration files that each warning applies to. */
+  readonly #misfits = new Map<string, string[]>();
 
   /** @throws if a folder belongs to another cluster, or if a generated file would be invalid */
   constructor(change: SiteChange) {
     this.#change = change;
     const { output, saved, before, after } = change;
-    for (const host of after.setUp.hosts) {
+    this.#record = new GeneratedRecord(output);
+    for (const host of after.hosts) {
       const count = this.files.length;
       this.#planHost(host);
       if (this.files.length > count) this.changedHosts.push(host);
@@ -48,13 +58,19 @@ export class SitePlan {
       siteDeployFiles(after, saved.readToken),
       before && siteDeployFiles(before, saved.readToken),
     );
-    if (after.setUp.isAdminOpen !== true && after.setUp.hosts.filter(isRemote).length > 1)
+    this.files.push(this.#record.file());
+    for (const [text, [path, ...others]] of this.#misfits)
+      this.warnings.push(
+        `${path} ${text}${others.length === 0 ? '' : ` (also ${others.join(', ')})`}`,
+      );
+    const isClosed = remoteHosts(after).some(({ config }) => config.admin.token === undefined);
+    if (after.setUp.isAdminOpen !== true && isClosed && remoteHosts(after).length > 1)
       this.warnings.push(
         `the admin servers of this cluster stay on loopback, where Prometheus cannot reach them from another machine; to open them with tokens, set "isAdminOpen": true in ${join(output, authorityFolder, 'cluster.json')} and run "sailring init --overwrite"`,
       );
   }
 
-  #planHost(host: Host): void {
+  #planHost(host: ResolvedHost): void {
     const { output, saved, before, after, generated, isOverwriting } = this.#change;
     const folder = join(output, host.name);
     const path = join(folder, hostFiles.configuration);
@@ -68,7 +84,9 @@ export class SitePlan {
       return;
     }
     if (kept !== undefined) this.#keepConfiguration(path, kept, host);
-    const earlier = before?.setUp.hosts.find(({ name }) => name === host.name);
+    this.#checkFit(folder, host, kept === undefined);
+    this.files.push(...certificateForProcesses(folder, host, after.setUp, saved));
+    const earlier = before?.hosts.find(({ name }) => name === host.name);
     this.#update(
       folder,
       hostDeployFiles(host, after),
@@ -76,13 +94,43 @@ export class SitePlan {
     );
   }
 
-  /** A new host need not be a seed of the others, because it contacts them itself. A removed host must not stay one. */
-  #keepConfiguration(path: string, text: string, host: Host): void {
-    const { removed, after } = this.#change;
-    const seeds = removed.map(({ address }) => formatHostPort(address, defaultPorts.gossip));
-    const content = withoutSeeds(text, seeds);
+  /** The seeds must list exactly the hosts of the site, because `sailring status` reports a stopped host only if it is a seed. */
+  #keepConfiguration(path: string, text: string, host: ResolvedHost): void {
+    const { removed, before, generated } = this.#change;
+    const added = generated.filter(({ name }) => !before?.hosts.some((old) => old.name === name));
+    const content = withSeeds(
+      text,
+      added.map(({ seed }) => seed),
+      removed.map(({ address }) => address),
+    );
     if (content !== text) this.files.push({ path, content, isSecret: true });
-    this.warnings.push(...misfits(path, text, host, after.setUp));
+    if (host.keptError !== undefined) {
+      this.#warnOf(path, `is invalid, so the other files ignore your edits: ${host.keptError}`);
+      return;
+    }
+    const edited = keysNotIn(parse(text), parse(host.generatedText))
+      .map(formatPath)
+      .filter((key) => !['gossip.seeds', 'dataDir'].includes(key));
+    if (added.length > 0 && edited.length > 0)
+      this.#warnOf(
+        path,
+        `has edits that ${added.map(({ name }) => name).join(', ')} did not get: ${edited.join(', ')}; copy those that must be the same on all hosts`,
+      );
+  }
+
+  #checkFit(folder: string, host: ResolvedHost, isNew: boolean): void {
+    const { after, hasNewSettings } = this.#change;
+    const found = conflicts(host, after);
+    if (isNew && hasNewSettings && found.length > 0)
+      throw new Error(
+        `with these --settings, the configuration of ${host.name} ${found.join('. It ')}`,
+      );
+    for (const text of [...found, ...gaps(host, after, folder)])
+      this.#warnOf(join(folder, hostFiles.configuration), text);
+  }
+
+  #warnOf(path: string, text: string): void {
+    this.#misfits.set(text, [...(this.#misfits.get(text) ?? []), path]);
   }
 
   /** Saves a file that this run replaces, because it may be the operator's own work and not an edited copy. */
@@ -109,13 +157,14 @@ export class SitePlan {
       const path = join(folder, name);
       const [present, earlier] = [readText(path), previous?.get(name)];
       const isSecret = isSecretFile(name) || name === prometheusToken;
+      this.#record.add(path, content);
       if (present === content) continue;
-      if (present === undefined || present === earlier) {
+      if (present === undefined || this.#record.has(path, present, earlier)) {
         this.files.push({ path, content, isSecret });
       } else if (this.#overwrites(name)) {
         this.files.push({ path, content, isSecret });
         if (!inputFiles.includes(name)) this.#backUp(path, present, isSecret);
-      } else if (content !== earlier || this.#change.isOverwriting) {
+      } else if (!this.#record.has(path, content, earlier) || this.#change.isOverwriting) {
         this.files.push({ path: `${path}.generated`, content, isSecret });
         this.warnings.push(
           `${path} was edited and is kept, but it is out of date; merge ${name}.generated into it`,

@@ -1,5 +1,7 @@
 import { type YAMLMap, isMap, isScalar, isSeq, parseDocument } from 'yaml';
+import { parseHostPort } from '../../config/address.ts';
 import { YamlSource } from '../../config/index.ts';
+import type { Host } from './set-up.ts';
 
 /* Edits to a configuration file that keep its comments. */
 
@@ -7,7 +9,11 @@ import { YamlSource } from '../../config/index.ts';
 const generatedOnly = new Set(['link.insecure', 'gossip.insecure', 'sip.floating']);
 
 /** Adds the keys of `settings` that the configuration lacks. Generated values take precedence, and lists are not merged. */
-export function withSettings(configuration: string, settings: string): string {
+export function withSettings(
+  configuration: string,
+  settings: string,
+  hosts: readonly Host[] = [],
+): string {
   const [document, added] = [parseDocument(configuration), parseDocument(settings)];
   // The message comes from `YamlSource`, because that of the parser quotes the line, which may hold a secret.
   const [error] = added.errors.length > 0 ? new YamlSource(settings, '').yamlProblems() : [];
@@ -17,8 +23,27 @@ export function withSettings(configuration: string, settings: string): string {
     );
   if (!isMap(added.contents))
     throw new Error('--settings has no configuration keys; write them as in peer.yaml');
+  if (hosts.length > 1) dropHostKeys(added.contents, hosts);
   addMissing(document.contents as YAMLMap, added.contents, '');
   return document.toString({ lineWidth: 0 });
+}
+
+/** Drops the values that can be right for only one host, as in a file that was copied from that host. */
+function dropHostKeys(settings: YAMLMap, hosts: readonly Host[]): void {
+  const paths = [
+    ['gossip', 'advertise'],
+    ['link', 'advertise'],
+    ['admin', 'listen', 'address'],
+    ['sip', 'internal', 'address'],
+    ['sip', 'internal', 'advertise'],
+  ];
+  for (const path of paths) {
+    const value = settings.getIn(path);
+    if (typeof value !== 'string') continue;
+    const named = parseHostPort(value)?.host ?? value;
+    const isOfPeer = path[0] === 'gossip' || path[0] === 'link';
+    if (isOfPeer || hosts.some(({ address }) => address === named)) settings.deleteIn(path);
+  }
 }
 
 function addMissing(target: YAMLMap, source: YAMLMap, prefix: string): void {
@@ -33,17 +58,23 @@ function addMissing(target: YAMLMap, source: YAMLMap, prefix: string): void {
   }
 }
 
-/** Removes addresses from `gossip.seeds`, and leaves the rest of the text as it is. */
-export function withoutSeeds(configuration: string, addresses: readonly string[]): string {
+/** Adds entries to `gossip.seeds`, removes those of the given hosts, and leaves the rest of the text as it is. */
+export function withSeeds(
+  configuration: string,
+  added: readonly string[],
+  removedHosts: readonly string[],
+): string {
   const seeds = parseDocument(configuration).getIn(['gossip', 'seeds'], true);
   if (!isSeq(seeds) || !seeds.range) return configuration;
   const all = seeds.items.map((item) => (isScalar(item) ? item.value : undefined));
   const kept = all
     .filter((seed) => typeof seed === 'string')
-    .filter((seed) => !addresses.includes(seed));
-  if (kept.length === all.length || all.includes(undefined)) return configuration;
+    .filter((seed) => !removedHosts.includes(parseHostPort(seed)?.host ?? ''));
+  const missing = added.filter((seed) => !kept.includes(seed));
+  const isUnchanged = kept.length === all.length && missing.length === 0;
+  if (isUnchanged || all.includes(undefined)) return configuration;
   const [start, end] = seeds.range;
-  const list = `[${kept.map((seed) => `'${seed.replaceAll("'", "''")}'`).join(', ')}]`;
+  const list = `[${[...kept, ...missing].map((seed) => `'${seed.replaceAll("'", "''")}'`).join(', ')}]`;
   // A list in block style may start in the column of its key, where a list in brackets must not.
   const replacement = seeds.flow === true ? list : `  ${list}\n`;
   return configuration.slice(0, start) + replacement + configuration.slice(end);

@@ -39,6 +39,8 @@ export function clusterText(
     ({ name, pid, sip, http, admin }) =>
       `  ${name.padEnd(8)} pid ${String(pid).padEnd(8)} sip ${sip}  http ${http}  admin ${admin}`,
   );
+  // The trial asks the user to kill the peer that has the conference.
+  const survivor = cluster.peers.find(({ name }) => name !== trial?.home) ?? cluster.peers[0];
   return [
     `sailring cluster ready: ${count} ${count === 1 ? 'peer' : 'peers'} behind a ${mode} sprayer`,
     '',
@@ -46,7 +48,7 @@ export function clusterText(
     `  HTTP     ${cluster.http}`,
     ...peers,
     '',
-    `Each admin URL is also a dashboard. For commands: export SAILRING_ADMIN=${cluster.peers[0]?.admin}`,
+    `Each admin URL is also a dashboard. For commands: export SAILRING_ADMIN=${survivor?.admin}`,
     '',
     ...(trial === undefined ? [] : toTry(cluster, trial)),
     `Ctrl-C stops everything. kill -USR2 ${process.pid} restarts all peers, one after another.`,

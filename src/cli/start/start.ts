@@ -10,6 +10,7 @@ import { readConfig, readConfigWithTls } from '../commands/check.ts';
 import { createLog } from '../log.ts';
 import { tryPort } from '../local-cluster/free-ports.ts';
 import { printError, type CliOutput } from '../output.ts';
+import { watchFiles } from './file-watch.ts';
 import { bufferProcessOutput, exitProcess } from './process-output.ts';
 import { supportsProcesses, processCount, Processes, processStarts } from './processes.ts';
 import { openRecordOutputs } from './record-outputs.ts';
@@ -189,6 +190,7 @@ async function runOne(
     printError(out, describeStartFailure(error, config, options.config));
     return 1;
   }
+  watchFiles(options.config, whole, out, peer.filesChecked.bind(peer));
   out.out(`${options.json === true ? asJson(peer) : asText(peer.addresses)}\n`);
   reload.canBegin(peer);
   if (options.process === undefined) {

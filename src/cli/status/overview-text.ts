@@ -1,6 +1,12 @@
-import type { Overview, PeerOverview, Severity, Traffic } from '../../admin/overview/shape.ts';
+import type {
+  InstanceOverview,
+  Overview,
+  PeerOverview,
+  Severity,
+  Traffic,
+} from '../../admin/overview/shape.ts';
 import { durationText, responseTimeText } from '../../base/time-text.ts';
-import { namesText } from '../../admin/overview/words.ts';
+import { namesText, probesText } from '../../admin/overview/words.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { visible } from '../dcr/explanation.ts';
 import { table } from '../table.ts';
@@ -8,10 +14,12 @@ import { table } from '../table.ts';
 /** The number of problems that are listed. The tables still show every row that has one. */
 const listedProblemsMax = 20;
 
+const listedMovesMax = 3;
+
 const trafficHeader = ['calls', 'conns', 'req/s', 'errors', 'response', 'share'];
 
-/** Formats each problem with its advice. Control characters are escaped, because the texts come from other peers. */
-export function problemLines({ problems }: Overview): string[] {
+/** Formats each problem and note with its advice. Control characters are escaped, because the texts come from other peers. */
+export function problemLines({ problems, notes = [] }: Overview): string[] {
   const lines = problems
     .slice(0, listedProblemsMax)
     .flatMap(({ severity, text, advice }) => [
@@ -20,19 +28,40 @@ export function problemLines({ problems }: Overview): string[] {
     ]);
   const omitted = problems.length - listedProblemsMax;
   const rest = omitted > 0 ? [`and ${omitted} more; --json lists them all`] : [];
-  return [...lines, ...rest].map(visible);
+  const ofNotes = notes.flatMap(({ text, advice }) => [`NOTE: ${text}`, `  ${advice}`]);
+  return [...lines, ...rest, ...ofNotes].map(visible);
 }
 
-/** Formats the tables of peers, pools, instances and trunks, each after an empty line. */
+/** Formats the tables of floating addresses, peers, pools, instances and trunks, each after an empty line. */
 export function overviewTables(overview: Overview): string[] {
   const hasPools = overview.pools.some(({ name }) => name !== defaultPool);
   return [
+    floatingTable(overview),
     peerTable(overview),
     hasPools ? poolTable(overview) : [],
     instanceTable(overview, hasPools),
     trunkTable(overview),
     footer(overview),
   ].flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines]));
+}
+
+function floatingTable({ floating, atUnixMs }: Overview): readonly string[] {
+  if (floating === undefined) return [];
+  const rows = floating.addresses.map((row) => [
+    row.address,
+    stateText(row),
+    row.holders.join(', ') || 'none',
+    row.state === 'up' ? durationText(row.forMs ?? 0) : '-',
+  ]);
+  const moves = floating.moves
+    .slice(0, listedMovesMax)
+    .map(
+      (it) => `${it.from} to ${it.to} (${durationText(Math.max(0, atUnixMs - it.atUnixMs))} ago)`,
+    );
+  return [
+    ...table(['floating address', 'state', 'holder', 'held for'], rows),
+    ...(moves.length === 0 ? [] : [visible(`Last moves: ${moves.join(', ')}`)]),
+  ];
 }
 
 function peerTable({ peers }: Overview): readonly string[] {
@@ -65,15 +94,24 @@ function poolTable({ pools }: Overview): readonly string[] {
 }
 
 function instanceTable({ instances }: Overview, hasPools: boolean): readonly string[] {
+  type Column = readonly [title: string, cell: (row: InstanceOverview) => string];
+  const phones: Column = ['phones', ({ registrations }) => String(registrations ?? '-')];
+  const probe: Column = ['last probe', ({ probes }) => probesText(probes) ?? '-'];
+  const cause: Column = ['cause', (row) => row.cause ?? ''];
+  const optional = [
+    ...(instances.some((row) => row.registrations) ? [phones] : []),
+    ...(instances.some((row) => row.probes) ? [probe] : []),
+    ...(instances.some((row) => row.cause) ? [cause] : []),
+  ];
   const rows = instances.map((instance) => [
     instance.name,
     ...(hasPools ? [instance.pool] : []),
     stateText(instance),
     ...trafficCells(instance),
-    instance.cause ?? '',
+    ...optional.map(([, cell]) => cell(instance)),
   ]);
-  const cause = instances.some((instance) => instance.cause !== undefined) ? 'cause' : '';
-  return table(['instance', ...(hasPools ? ['pool'] : []), 'state', ...trafficHeader, cause], rows);
+  const titles = [...trafficHeader, ...optional.map(([title]) => title)];
+  return table(['instance', ...(hasPools ? ['pool'] : []), 'state', ...titles], rows);
 }
 
 function trunkTable({ trunks }: Overview): readonly string[] {

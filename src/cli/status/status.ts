@@ -95,10 +95,11 @@ function textOf(snapshot: Snapshot, { check, verbose }: StatusOptions): string {
   const { status, overview } = snapshot;
   const verdict = `${severityOf(snapshot).toUpperCase()}: `;
   if (overview === undefined) return `${check === true ? verdict : ''}${peerText(status)}`;
+  const problems = problemLines(overview);
   const intro = [
     visible(`${check === true ? verdict : ''}${overview.summary}`),
-    ...(overview.problems.length > 0 ? [''] : []),
-    ...problemLines(overview),
+    ...(problems.length > 0 ? [''] : []),
+    ...problems,
     ...status.reasons.map((reason) => visible(`NOT READY: ${status.name}: ${reason}`)),
   ];
   if (check === true) return intro.join('\n');

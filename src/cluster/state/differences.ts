@@ -27,6 +27,8 @@ export interface Difference {
   readonly text: string;
   /** Whether this peer should get no new sessions while the mismatch lasts. */
   readonly isHarmful: boolean;
+  /** Whether a link fails because no connection is possible, and not because of a certificate. */
+  readonly isBlockedLink?: boolean;
 }
 
 /** A live member and the parts of its configuration that it announces. */
@@ -190,7 +192,8 @@ export class Differences {
           ? 'compare link.tls on both peers'
           : 'check its log, its link.advertise address and any firewall on the link port';
         const text = `is unreachable over the link at ${announced.link}, so requests for its instance go to other instances; ${cause}: ${failure.details === 'silent' ? 'connection timed out' : failure.details}`;
-        differences.push({ kind: 'link', peer, text, isHarmful: isJoining() });
+        const isBlockedLink = !failure.isDistrust;
+        differences.push({ kind: 'link', peer, text, isHarmful: isJoining(), isBlockedLink });
       }
       if (Math.abs(clockAheadMs) >= peerLimits.clockDifferenceMs) {
         const seconds = Math.round(Math.abs(clockAheadMs) / 1_000);
@@ -218,7 +221,7 @@ export class Differences {
     const text = `cannot connect to this peer's link port ${address}, so it sends no requests to this instance; open that TCP port in the firewall, and check link.advertise on this peer`;
     return peers
       .filter((peer) => this.oneWayForMs(peer) !== undefined)
-      .map((peer) => ({ kind: 'link-inbound', peer, text, isHarmful: false }));
+      .map((peer) => ({ kind: 'link-inbound', peer, text, isHarmful: false, isBlockedLink: true }));
   }
 
   #ofPools(): Difference[] {

@@ -31,8 +31,9 @@ export const gossip = z.strictObject({
     .max(gossipLimits.seedsMax)
     .default([])
     .describe(
-      '`host:port` of the peers to contact for joining the cluster. They are retried indefinitely.',
-    ),
+      '`host:port` of the peers to contact for joining the cluster. They are retried indefinitely, and the status warns if a peer that has run at one of the IP addresses is stopped.',
+    )
+    .meta({ reloadable: true }),
   profile: z
     .enum(['fast', 'lan', 'wan'])
     .default('fast')

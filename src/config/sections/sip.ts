@@ -2,6 +2,7 @@ import { isIP, isIPv6 } from 'node:net';
 import { z } from 'zod';
 import { algorithms } from '../../base/algorithm.ts';
 import { fallbackKeys } from '../../base/fallback-key.ts';
+import { banDefaults } from '../../sip-proxy/bans/limits.ts';
 import { sipLimits } from '../../sip/limits.ts';
 import {
   canonicalHost,
@@ -19,6 +20,7 @@ import { isReservedHeader } from '../reserved-sip-headers.ts';
 import type { Resolver } from '../resolve.ts';
 import {
   advertisedAddress,
+  dayMs,
   filePath,
   hostOrHostPort,
   hostPort,
@@ -141,6 +143,26 @@ const dns = z.strictObject({
   timeoutMs: milliseconds(10, 30_000).default(2_000).describe('Timeout of one DNS query.'),
 });
 
+const ban = z.strictObject({
+  failures: z
+    .int()
+    .min(1)
+    .max(100)
+    .default(banDefaults.failures)
+    .describe(
+      'Number of wrong passwords after which an account is banned at their source. A source that tries several accounts is banned as a whole.',
+    )
+    .meta({ reloadable: true }),
+  withinMs: milliseconds(5_000, dayMs)
+    .default(banDefaults.withinMs)
+    .describe('Time for which a wrong password counts.')
+    .meta({ reloadable: true }),
+  forMs: milliseconds(1_000, 365 * dayMs)
+    .default(banDefaults.forMs)
+    .describe('Duration of an automatic ban.')
+    .meta({ reloadable: true }),
+});
+
 const protection = z
   .strictObject({
     requestsPerSecond: z
@@ -165,7 +187,12 @@ const protection = z
       .array(network)
       .max(configLimits.allowedSourcesMax)
       .default([])
-      .describe('Addresses and networks that are exempt from the limits.'),
+      .describe('Addresses and networks that are exempt from the limits and from bans.'),
+    ban: z
+      .exactOptional(ban)
+      .describe(
+        'Bans sources that guess passwords, on all peers. Without this key they are only logged. Use the same values on all peers.',
+      ),
     droppedUserAgents: z
       .array(literal(userAgentStart))
       .max(64)
@@ -299,7 +326,7 @@ export const sip = z.strictObject({
     ),
   connections: connections.prefault({}).describe('Settings of TCP, TLS and WebSocket connections.'),
   dns: dns.prefault({}).describe('DNS resolution of SIP URIs (RFC 3263).'),
-  protection: protection.prefault({}).describe('Rate limiting and scanner blocking.'),
+  protection: protection.prefault({}).describe('Rate limiting, scanner blocking and bans.'),
   overload: overload.prefault({}).describe('Overload protection.'),
 });
 

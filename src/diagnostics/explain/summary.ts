@@ -58,6 +58,10 @@ export function fateOf(outcome: Outcome): string {
 const dropReasons: Readonly<Record<string, string>> = {
   unanswerable: 'it lacks the Via or CSeq header that a response needs',
   'user-agent': 'its User-Agent is one of sip.protection.droppedUserAgents',
+  'banned-manually': 'an operator has banned its source; see "sailring ban list"',
+  'banned-source': 'its source is banned for guessing passwords; see "sailring ban list"',
+  'banned-account':
+    'its account is banned at this source after repeated wrong passwords; see "sailring ban list"',
   unfinished: 'a stage waits for something that explain cannot provide',
   'own-ack': 'it acknowledges a response that the peer generated itself',
 };

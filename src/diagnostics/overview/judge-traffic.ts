@@ -1,7 +1,7 @@
 import { durationText, responseTimeText } from '../../base/time-text.ts';
 import { overviewLimits } from './limits.ts';
 import type { TrafficRow } from './report.ts';
-import { outcomeOf, type Outcome, type RequestKind, type Tally } from './tally.ts';
+import { outcomeOf, requestKinds, type Outcome, type RequestKind, type Tally } from './tally.ts';
 
 /*
  * Finds the failures that health checks miss: a server can answer every probe and still reject every call, or respond
@@ -38,6 +38,10 @@ const reasonPhrases: Readonly<Record<number, string>> = {
   603: 'Decline',
 };
 
+export function statusText(status: number): string {
+  return `${status} ${reasonPhrases[status] ?? ''}`.trimEnd();
+}
+
 /** Describes how requests are failing, or returns undefined if the share of failures is ordinary. */
 export function failureOf({ tallies }: JudgedLoad): string | undefined {
   const { windowMs, longWindowMs } = overviewLimits;
@@ -50,6 +54,14 @@ export function failureOf({ tallies }: JudgedLoad): string | undefined {
     excess('sip', tallies.sip, ['failed'], failedRatio, windowMs) ??
     excess('http', tallies.http, ['failed'], failedRatio, windowMs)
   );
+}
+
+/** Describes a share of failures that is too small for {@link failureOf}, but large enough to need attention. */
+export function lesserFailureOf({ tallies }: JudgedLoad): string | undefined {
+  const { windowMs, manyErrorsRatio } = overviewLimits;
+  return requestKinds
+    .map((kind) => excess(kind, tallies[kind], ['failed'], manyErrorsRatio, windowMs))
+    .find((text) => text !== undefined);
 }
 
 function attemptsOf(kind: RequestKind, tally: Tally): number {
@@ -75,7 +87,7 @@ function excess(
   const result =
     status === 0
       ? `${mostly}got no response`
-      : `were rejected, ${mostly}with ${status} ${reasonPhrases[status] ?? ''}`.trimEnd();
+      : `were rejected, ${mostly}with ${statusText(status)}`;
   return `${amount} in the last ${durationText(periodMs)} ${result}`;
 }
 

@@ -37,4 +37,18 @@ export const overviewLimits = {
   slowFactor: 4,
   /** A SIP server is slow from this mean response time on, because clients then retransmit (T1, RFC 3261 section 17.1.2.2). */
   slowSipMs: 500,
+  /** The cluster has a warning, and the dashboard shows its errors in red, from this share of failed requests on. */
+  manyErrorsRatio: 0.05,
+  /** The number of rejected REGISTERs from which a server without registered phones counts as rejecting all of them. */
+  rejectedRegistersMin: 3,
+  /** The time for which a floating address may have no holder, or two, while keepalived moves it. */
+  floatingMoveMs: 5_000,
+  /** The number of most recent moves of the floating addresses that a peer keeps. */
+  floatingMovesMax: 10,
+  /** The time for which a seed may be absent, as during a restart, before it is a problem. */
+  absentSeedMs: 10_000,
+  /** The number of seeds whose peer the cluster remembers. Above it, the oldest entry is evicted. */
+  seedNamesMax: 1_024,
+  /** The number of peers that export the problems of the cluster as metrics. Each of their scrapes queries all peers. */
+  problemExportersMax: 3,
 } as const;

@@ -3,9 +3,13 @@ import type { Server } from '../../base/server.ts';
 import type { ListedCall } from '../../calls/dialogs.ts';
 import { PeerRequest } from '../../cluster/messages/index.ts';
 import type { AnnouncedMember, ClusterView } from '../../cluster/view/index.ts';
+import type { Ban } from '../../sip-proxy/bans/ban-list.ts';
 import type { GatewayHealth } from '../../sip-proxy/trunks/trunks.ts';
+import type { FloatingReport } from './floating-log.ts';
 import { overviewLimits } from './limits.ts';
+import type { RegisterReport } from './register-log.ts';
 import type { Rejections } from './rejection-log.ts';
+import type { AbsentSeed } from './seed-watch.ts';
 import type { Split } from './split-keys.ts';
 import type { RequestKind, TallyRow } from './tally.ts';
 
@@ -72,6 +76,17 @@ export interface ShardReport {
   readonly oldestCalls: readonly ListedCall[];
 }
 
+/** The latest health probe of a server that has ended. */
+export interface ProbeReport {
+  readonly instance: string;
+  readonly protocol: 'sip' | 'http';
+  /** 0 if there was no response. */
+  readonly status: number;
+  readonly ageMs: number;
+  /** The time since a SIP probe last got a 2xx; omitted if this process has seen none. */
+  readonly acceptedAgeMs?: number;
+}
+
 /** The traffic and the findings of one process. */
 export interface PeerReport {
   readonly version: string;
@@ -99,6 +114,14 @@ export interface PeerReport {
   readonly throttled: readonly string[];
   /** The requests that this process has lately rejected for overload. Peers of 0.3.0 omit it. */
   readonly rejections?: Rejections;
+  /** Peers of 0.3.0 omit this member and the following four. */
+  readonly probes?: readonly ProbeReport[];
+  readonly registers?: readonly RegisterReport[];
+  readonly absentSeeds?: readonly AbsentSeed[];
+  /** Omitted without `sip.floating`. */
+  readonly floating?: FloatingReport;
+  /** The first error in the configuration or rule file on disk, if the peer could not start with them. */
+  readonly fileError?: string;
   readonly linksUp: readonly string[];
   readonly linksDown: readonly BrokenLink[];
   /** The peers that this process can reach, but that have been unable to open a link to it. */
@@ -137,7 +160,10 @@ export interface LocalKnowledge {
   /** Returns the calls of an instance according to the exchange of call counts, if that is running. */
   reportedCalls(instance: string): number | undefined;
   splits(): readonly Split[];
+  bans(): readonly Ban[];
   hasOverride(instance: string): boolean;
+  /** Whether a reload has removed the address of a member from `gossip.seeds`. */
+  isRetired(member: AnnouncedMember): boolean;
   /** Returns the time since the last state change, or undefined if this peer has seen none. */
   forMs(kind: 'peer' | 'instance', name: string): number | undefined;
 }

@@ -193,6 +193,12 @@ export class GossipAgent {
     if (this.#swim !== undefined) this.#input({ kind: 'setTags', tags: this.#allTags() });
   }
 
+  /** Replaces the seeds of the options, which are `host:port`. */
+  setConfiguredSeeds(texts: readonly string[]): void {
+    const seeds = texts.flatMap((text) => parseSeed(text) ?? []);
+    this.#input({ kind: 'seeds', seeds, isConfigured: true });
+  }
+
   /** Replaces the discovered seeds, which are tried in addition to the configured ones. */
   setSeeds(seeds: readonly Seed[]): void {
     this.#input({ kind: 'seeds', seeds });

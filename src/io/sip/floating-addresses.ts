@@ -1,5 +1,7 @@
+import { isIP } from 'node:net';
 import { canonicalHost, parseHostPort } from '../../config/address.ts';
 import type { SipConfig } from '../../config/sections/sip.ts';
+import type { FloatingPresence } from '../../diagnostics/overview/floating-log.ts';
 import { sipSocketLimits } from '../../sip/limits.ts';
 import { interfaceAddresses } from './local-sockets.ts';
 import { bindSipSocket } from './udp-socket.ts';
@@ -10,12 +12,18 @@ export class FloatingAddresses {
   readonly public: readonly string[];
   /** The addresses whose presence makes this host the holder. */
   readonly #watched: readonly string[];
+  /** The public addresses and the internal one, unless that is a host name. */
+  readonly #all: readonly string[];
+  #held: readonly string[] = [];
   #isHeld = false;
 
   constructor({ public: addresses, internal }: NonNullable<SipConfig['floating']>) {
     this.public = addresses.map((address) => canonicalHost(address));
-    const inner = parseHostPort(internal ?? '')?.host;
-    this.#watched = addresses.length > 0 || inner === undefined ? this.public : [inner];
+    const inner = parseHostPort(internal ?? '')?.host ?? '';
+    this.#all = [
+      ...new Set([...this.public, ...(isIP(inner) === 0 ? [] : [canonicalHost(inner)])]),
+    ];
+    this.#watched = addresses.length > 0 || inner === '' ? this.public : [inner];
   }
 
   /** Whether this host had the addresses at the last {@link check}. */
@@ -27,8 +35,14 @@ export class FloatingAddresses {
   check(): boolean {
     const listed = interfaceAddresses();
     const wasHeld = this.#isHeld;
-    this.#isHeld = this.#watched.some((address) => listed?.includes(address) ?? canBind(address));
+    const isPresent = (address: string): boolean => listed?.includes(address) ?? canBind(address);
+    this.#held = this.#all.filter(isPresent);
+    this.#isHeld = this.#watched.some(isPresent);
     return this.#isHeld !== wasHeld;
+  }
+
+  presence(): FloatingPresence[] {
+    return this.#all.map((address) => ({ address, isHeld: this.#held.includes(address) }));
   }
 
   /** Returns the public address from which SIP for a destination must leave, or undefined if there is none. */

@@ -24,6 +24,8 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   readonly #idle: UpstreamHttpConnection[] = [];
   /** The idle connections that are authenticated for one client, indexed by {@link UpstreamHttpConnection.client}. */
   readonly #loggedIn = new Map<string, UpstreamHttpConnection>();
+  /** The authenticated connection that is closing to free its slot. No other is closed until it has gone. */
+  #evicted: UpstreamHttpConnection | undefined;
   /** Undefined if the configuration sets `connectionsMax`. */
   readonly #softLimit: SoftLimit<UpstreamHttpConnection> | undefined;
 
@@ -72,6 +74,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     if (at >= 0) this.#idle.splice(at, 1);
     const { client = '' } = connection;
     if (this.#loggedIn.get(client) === connection) this.#loggedIn.delete(client);
+    if (this.#evicted === connection) this.#evicted = undefined;
     super.gone(connection);
   }
 
@@ -99,11 +102,12 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     while (idle?.isUsable === false) idle = this.#idle.pop();
     if (idle !== undefined) return idle;
     if (this.#mayConnectUntested()) return this.#connect();
-    if (!this.#lacksOneSlot()) return undefined;
+    if (this.#evicted !== undefined || !this.#lacksOneSlot()) return undefined;
     // Close the authenticated connection that has been idle longest, to free its slot. Its client must authenticate
     // again.
     const [longest] = this.#loggedIn.keys();
-    if (longest !== undefined) void this.#takeLoggedIn(longest)?.close();
+    if (longest !== undefined) this.#evicted = this.#takeLoggedIn(longest);
+    void this.#evicted?.close();
     return undefined;
   }
 

@@ -2,7 +2,7 @@ import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { performance } from 'node:perf_hooks';
 import type { Counters } from '../../base/counters.ts';
-import type { Health, HealthState } from '../../base/health.ts';
+import type { Health, HealthState, ProbeResult } from '../../base/health.ts';
 import { LimitWarning } from '../../base/limit-warning.ts';
 import type { HealthConfig, UpstreamHttpConfig } from '../../config/config.ts';
 import { httpLimits, httpTimeouts } from '../../http/limits.ts';
@@ -178,6 +178,10 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** A sentence for the operator if the health check is probably misconfigured. */
   get warning(): string | undefined {
     return this.#probe?.warning;
+  }
+
+  get lastProbe(): ProbeResult | undefined {
+    return this.#probe?.last;
   }
 
   /** Applies reloaded health settings. The connections and an ejection stay. */

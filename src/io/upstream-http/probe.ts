@@ -1,4 +1,5 @@
 import { isIPv6 } from 'node:net';
+import type { ProbeResult } from '../../base/health.ts';
 import { LimitWarning } from '../../base/limit-warning.ts';
 import type { Log } from '../../base/log.ts';
 import { formatHostPort } from '../../config/address.ts';
@@ -38,6 +39,7 @@ interface Running {
 export class UpstreamHttpProbe {
   readonly #options: UpstreamHttpProbeOptions;
   readonly #limitWarning: LimitWarning;
+  last: ProbeResult | undefined;
   #warning: string | undefined;
   #running: Running | undefined;
   /** The latest probe, whose response body may still be arriving. */
@@ -119,7 +121,7 @@ export class UpstreamHttpProbe {
         this.#warning = undefined;
         if (status >= 400 && verdict === 'answered' && health.lacksExpectedStatuses)
           this.#warnOfError(status, request.target, port);
-        this.#ends(running, verdict);
+        this.#ends(running, verdict, status);
       },
       data: () => undefined,
       end: () => undefined,
@@ -156,9 +158,10 @@ export class UpstreamHttpProbe {
     this.#warning = `the health check of ${instance ?? host} gets status ${status} from ${formatHostPort(host, port)}${path}, which counts as passed; ${remedy}`;
   }
 
-  #ends(running: Running, verdict: Verdict): void {
+  #ends(running: Running, verdict: Verdict, status = 0): void {
     if (this.#running !== running) return;
     this.#running = undefined;
+    if (verdict !== 'unjudged') this.last = { status, atMs: this.#nowMs };
     if (verdict !== 'answered' && verdict !== 'unjudged') this.#options.count('probe-failed');
     this.#options.health.probed(running.admission, verdict, this.#nowMs);
   }

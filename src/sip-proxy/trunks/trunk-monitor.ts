@@ -35,19 +35,6 @@ export class TrunkMonitor implements Partial<SipEvents> {
     }));
   }
 
-  /** One sentence for each gateway address that is down. */
-  get warnings(): string[] {
-    return this.status.flatMap(({ name, gateways }) =>
-      gateways
-        .filter(({ state }) => state === 'down')
-        .map(({ gateway, address }) =>
-          address === undefined
-            ? `the gateway ${gateway} of the trunk ${name} has no address of its own; check its DNS records`
-            : `the gateway ${address} of the trunk ${name} fails its OPTIONS probes, so calls try it last; check that the carrier allows this peer's address`,
-        ),
-    );
-  }
-
   trunkUsed(trunk: string, direction: 'requestsIn' | 'requestsOut'): void {
     let counts = this.#counts.get(trunk);
     if (counts === undefined) this.#counts.set(trunk, (counts = { requestsIn: 0, requestsOut: 0 }));

@@ -1,6 +1,6 @@
 import type { PeerRequest } from '../../../src/cluster/messages/index.ts';
 import type { logReportsRequest } from '../../../src/diagnostics/logs/sip-logs.ts';
-import type { reportRequest } from '../../../src/diagnostics/overview/report.ts';
+import type { PeerReport, reportRequest } from '../../../src/diagnostics/overview/report.ts';
 import type { traceRequest } from '../../../src/diagnostics/trace/index.ts';
 import type { replicationRequest } from '../../../src/replication/index.ts';
 import recorded from './requests.json' with { type: 'json' };
@@ -16,7 +16,32 @@ type Exchanges<Request> =
     ? readonly { readonly content: Content; readonly reply: Reply }[]
     : never;
 
-export const requests = recorded as unknown as {
+/** The members that reports have gained since 0.3.0. */
+const laterReport: Partial<PeerReport> = {
+  probes: [{ instance: 'p2', protocol: 'sip', status: 403, ageMs: 800, acceptedAgeMs: 9_000 }],
+  registers: [
+    {
+      instance: 'p2',
+      acceptedAgeMs: 60_000,
+      rejections: [[5_000, 403, 3]],
+      users: [[5_000, 'k2m4']],
+    },
+  ],
+  absentSeeds: [{ seed: '10.0.0.3:7946', name: 'p3', forMs: 12_000 }],
+  floating: {
+    addresses: [{ address: '192.0.2.10', isHeld: true, forMs: 9_000 }],
+    holdersForMs: 9_000,
+    moves: [{ atUnixMs: 1_800_000_000_000, from: 'p3', to: 'p2' }],
+  },
+  fileError: 'peer.yaml:3:1: error: unknown key',
+};
+
+const reports = recorded['POST /report'];
+
+export const requests = {
+  ...recorded,
+  'POST /report': [...reports, { ...reports[0], reply: { ...reports[0]!.reply, ...laterReport } }],
+} as unknown as {
   readonly 'POST /sessions': Exchanges<typeof replicationRequest>;
   readonly 'GET /trace': Exchanges<typeof traceRequest>;
   readonly 'POST /log-reports': Exchanges<typeof logReportsRequest>;

@@ -183,4 +183,17 @@ describe('An HTTP server with a configured connectionsMax', () => {
     assert.equal(site.counted('connect'), 20);
     assert.equal(site.pool.waiting, 0);
   });
+
+  it('loses the connection of only one NTLM client for one waiting request', async (t) => {
+    const site = await new Site().start(t, { connectionsMax: 2 });
+    site.respond();
+    for (const client of ['a', 'b']) await site.post(client);
+    const waiting = site.post();
+    // The pool looks at its queue again before the first connection has closed.
+    site.pool.fill();
+    assert.equal(await waiting, 200);
+    assert.equal(await site.post('b'), 200);
+    const open = await new Promise((resolve) => site.server.getConnections((_, n) => resolve(n)));
+    assert.deepEqual([open, site.counted('connect')], [2, 3]);
+  });
 });

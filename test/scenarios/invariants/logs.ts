@@ -57,12 +57,24 @@ function* sipLines(evidence: Evidence): Iterable<string> {
     evidence.records.filter(({ type }) => type === 'sip'),
     ({ method, cseq, callId, from }) => keyOf(method, cseq, callId, from),
   );
-  for (const exchange of evidence.journal.exchanges) {
-    const { method, message, callId, sent, final } = exchange;
-    if (sent === undefined || method === 'ACK') continue;
+  const takeLines = ({ method, message, callId }: Exchange): Line[] => {
     const key = keyOf(method, message.cseq, callId, shortUri(message.first('from')));
     const found = lines.get(key) ?? [];
     lines.delete(key);
+    return found;
+  };
+  // The line of a dropped request is written late, so it may still be missing.
+  for (const exchange of evidence.journal.dropped) {
+    for (const line of takeLines(exchange))
+      yield* compare(`the access log line of ${exchange.toString()}`, [line], {
+        status: undefined,
+        cause: (it: unknown) => String(it).startsWith('banned-'),
+      });
+  }
+  for (const exchange of evidence.journal.exchanges) {
+    const { method, sent, final } = exchange;
+    if (sent === undefined || method === 'ACK') continue;
+    const found = takeLines(exchange);
     if (found.length === 0 && isBeforeDeath(evidence, exchange)) continue;
     // A CANCEL follows its INVITE, so it has no attempts of its own.
     const { attempts, ...routing } = routingOf(evidence, exchange);

@@ -2,7 +2,7 @@ import type { Party } from '../rig/deployment.ts';
 import type { Exchange } from '../rig/journal.ts';
 import { requestHeaders, type Evidence, type Invariant } from './invariant.ts';
 
-/** docs/pools.md: sessions never leave their pool. */
+/** docs/guides/pools.md: sessions never leave their pool. */
 function* rightPool({ plan, journal }: Evidence): Iterable<string> {
   for (const exchange of journal.exchanges) {
     if (journal.originOf(exchange) === undefined) continue;
@@ -13,7 +13,7 @@ function* rightPool({ plan, journal }: Evidence): Iterable<string> {
   }
 }
 
-/** docs/trunks.md and docs/concepts/sip.md: only a peer writes these headers, and only for requests from outside. */
+/** docs/guides/trunks.md and docs/concepts/sip.md: only a peer writes these headers, and only for requests from outside. */
 const trustedHeaders = requestHeaders((from, to, { trunk }) => ({
   'X-Real-IP': to === 'server' ? from?.host : undefined,
   'X-Sailring-Trunk': to === 'server' && from?.role === 'gateway' ? trunk : undefined,

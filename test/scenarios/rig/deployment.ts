@@ -1,5 +1,6 @@
 import type { Overview } from '../../../src/admin/overview/shape.ts';
 import type { SipSubject } from '../../../src/dcr/index.ts';
+import type { Ban } from '../../../src/sip-proxy/bans/ban-list.ts';
 import type { Death } from '../../../src/testing/simulated-cluster.ts';
 import type { StrictAgent } from '../../sim/site/strict-agent.ts';
 import type { StrictTransactions } from '../../sim/site/strict-transactions.ts';
@@ -66,7 +67,8 @@ export interface Deployment {
 
   /** Lets time pass until a fact holds, and returns whether it held in time. */
   until(fact: () => boolean, atMostMs: number): Promise<boolean>;
-  createPhone(name: string): Party;
+  /** @param address the phone's `ip:port`; by default it has an IP address of its own */
+  createPhone(name: string, address?: string): Party;
   fetch(path: string, headers: Headers): Promise<Page>;
   joinRoom(room: number, headers: Headers): Member;
 
@@ -94,6 +96,8 @@ export interface Deployment {
 
   /** @param peer the peer that gathers the overview; by default any */
   overview(peer?: string): Promise<Overview>;
+  /** Returns the bans of each running process, by the name or admin address of that process. */
+  bans(): Promise<Map<string, readonly Ban[]>>;
   /** Returns the metrics of all running processes in the text format of Prometheus. */
   metrics(): Promise<string>;
   /** Returns the lines of the access logs and the call records of all processes. */

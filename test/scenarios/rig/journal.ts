@@ -84,10 +84,18 @@ export class Journal implements Observer {
   readonly unhealthy = new Set<Party>();
   /** The servers that were frozen for a while. */
   readonly frozen = new Set<Party>();
+  /** The phones whose requests a ban is meant to drop. */
+  readonly banned = new Set<Party>();
   readonly #exchanges = new Map<string, Exchange>();
 
+  /** All requests except those in {@link dropped}. */
   get exchanges(): Exchange[] {
-    return [...this.#exchanges.values()];
+    return [...this.#exchanges.values()].filter((exchange) => !this.#isDropped(exchange));
+  }
+
+  /** The requests of banned phones that reached no party and got no response. */
+  get dropped(): Exchange[] {
+    return [...this.#exchanges.values()].filter((exchange) => this.#isDropped(exchange));
   }
 
   sent(packet: Packet): void {
@@ -153,6 +161,12 @@ export class Journal implements Observer {
     const exchange = this.#exchanges.get(keyOf(first, subject.method));
     if (exchange !== undefined)
       this.ruleInputs.push({ exchange, all: (it) => subject.headers(it) });
+  }
+
+  #isDropped({ sent, copies, responses }: Exchange): boolean {
+    return (
+      sent !== undefined && this.banned.has(sent.party) && copies.length + responses.length === 0
+    );
   }
 
   #exchangeOf(message: TextMessage): Exchange {

@@ -63,7 +63,7 @@ export function basePlan(premises: Premises): Plan {
     sprayer: 'per-flow',
     pool: 'default',
     hasKeyRule: false,
-    config: { sip: { aliases: [domain], sourceHeader: 'X-Real-IP' } },
+    config: { sip: { aliases: [domain], sourceHeader: 'X-Real-IP', protection: { ban: {} } } },
     rules: {},
     headers: {
       outside: { ...trusted },

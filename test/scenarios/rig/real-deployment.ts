@@ -14,6 +14,7 @@ import { parseDocument, stringify } from 'yaml';
 import type { Overview } from '../../../src/admin/overview/shape.ts';
 import type { PeerStatus } from '../../../src/admin/status.ts';
 import { processLimits } from '../../../src/config/limits.ts';
+import type { Ban } from '../../../src/sip-proxy/bans/ban-list.ts';
 import { run } from '../../cli/recorded-output.ts';
 import { listenerPorts } from '../../sim/site/peer-sockets.ts';
 import { StrictAgent } from '../../sim/site/strict-agent.ts';
@@ -117,8 +118,9 @@ export class RealDeployment implements Deployment {
     return fact();
   }
 
-  createPhone(name: string): Party {
-    return this.#outsider(name, 'phone', this.#host(101 + this.#phoneCount++));
+  createPhone(name: string, address?: string): Party {
+    const [host = this.#host(101 + this.#phoneCount++), port] = address?.split(':') ?? [];
+    return this.#outsider(name, 'phone', host, port);
   }
 
   async fetch(path: string, headers: Headers): Promise<Page> {
@@ -261,6 +263,14 @@ export class RealDeployment implements Deployment {
     return (await (await fetch(`http://${host}:${ports.admin}/overview`)).json()) as Overview;
   }
 
+  async bans(): Promise<Map<string, readonly Ban[]>> {
+    const lists = this.#admins.map(async (admin) => {
+      const { bans } = (await (await fetch(`http://${admin}/bans`)).json()) as { bans: Ban[] };
+      return [admin, bans] as const;
+    });
+    return new Map(await Promise.all(lists));
+  }
+
   async metrics(): Promise<string> {
     const pages = this.#admins.map(async (admin) =>
       (await fetch(`http://${admin}/metrics`)).text(),
@@ -328,10 +338,15 @@ export class RealDeployment implements Deployment {
     return agent;
   }
 
-  #outsider(name: string, role: Party['role'], host: string): Party {
+  #outsider(name: string, role: Party['role'], host: string, ownPort?: string): Party {
     const { transport } = this.plan;
     const port = transport === 'WS' ? ports.ws : listenerPorts[transport];
-    const agent = this.#agent(name, transport, `${host}:${port}`, `${this.#publicHost}:${port}`);
+    const agent = this.#agent(
+      name,
+      transport,
+      `${host}:${ownPort ?? port}`,
+      `${this.#publicHost}:${port}`,
+    );
     return { name, role, host, agent };
   }
 

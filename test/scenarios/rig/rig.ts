@@ -13,11 +13,14 @@ import { carrierDomain, domain, headerLines, type Plan } from './plan.ts';
 
 /** The time for which the rig waits for anything. It exceeds the timeout of a SIP transaction. */
 const patienceMs = 40_000;
+const sharedPortMin = 6_000;
 
 /** How a user reacts, at whichever party its requests arrive. By default it answers calls after a short ring. */
 export interface User {
   readonly behaviour?: (request: TextMessage, party: Party) => Behaviour;
   readonly reply?: Reply;
+  /** Checks the password of a REGISTER, and returns a reply without a status if it is right. */
+  readonly guard?: (request: TextMessage) => Reply;
 }
 
 /** The address of a user, with the headers that lead a request there. */
@@ -132,8 +135,11 @@ export class Rig {
 
   // --- parties and addresses
 
-  phone(): Party {
-    const phone = this.deployment.createPhone(`phone${this.#phones.length + 1}`);
+  /** @param neighbour a phone whose IP address the new one shares */
+  phone(neighbour?: Party): Party {
+    const number = this.#phones.length + 1;
+    const address = neighbour && `${neighbour.host}:${sharedPortMin + number}`;
+    const phone = this.deployment.createPhone(`phone${number}`, address);
     this.#phones.push(phone);
     this.attach(phone);
     return phone;
@@ -381,6 +387,8 @@ export class Rig {
       const status = rejectionOf(request);
       if (status !== undefined) return { status };
       if (request.method !== 'REGISTER') return userOf(request)?.reply ?? {};
+      const rejection = userOf(request)?.guard?.(request);
+      if (rejection?.status !== undefined) return rejection;
       return { headers: [`Contact: ${request.first('contact')};expires=3600`] };
     };
   }

@@ -6,6 +6,7 @@ import type { Overview } from '../../../src/admin/overview/shape.ts';
 import type { Application } from '../../../src/core/application.ts';
 import type { Rules, SipSubject } from '../../../src/dcr/index.ts';
 import { discardBody, HeaderBlock, parseRequestHead } from '../../../src/http/index.ts';
+import type { Ban } from '../../../src/sip-proxy/bans/ban-list.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { hostModule, type HostedModule } from '../../../src/testing/module-host.ts';
 import type { Hosted, SimulatedPeer } from '../../../src/testing/peer.ts';
@@ -119,8 +120,8 @@ export class SimulatedDeployment implements Deployment {
     return this.site.cluster.clock.runUntil(fact, atMostMs);
   }
 
-  createPhone(name: string): Party {
-    return partyOf(this.site.client(name, this.plan.transport), 'phone');
+  createPhone(name: string, address?: string): Party {
+    return partyOf(this.site.client(name, this.plan.transport, address), 'phone');
   }
 
   async fetch(path: string, headers: Headers): Promise<Page> {
@@ -226,6 +227,11 @@ export class SimulatedDeployment implements Deployment {
     const { clock, counters, links } = core.world;
     const source = overviewSource({ clock, counters, links, monitor: core.monitor });
     return this.#settled(source({ hasHistory: false }), 2_000).then((overview) => overview!);
+  }
+
+  bans(): Promise<Map<string, readonly Ban[]>> {
+    const { running } = this.site.cluster;
+    return Promise.resolve(new Map(running.map(({ name, core }) => [name, core.bans()])));
   }
 
   metrics(): Promise<string> {

@@ -119,8 +119,11 @@ export class Site {
   }
 
   /** Creates a phone or a carrier's gateway, which sends its calls to the public address. */
-  client(name: string, transport: ClientTransport): StrictAgent {
-    const address = `${this.#newHost()}:${listenerPorts[transport]}`;
+  client(
+    name: string,
+    transport: ClientTransport,
+    address = `${this.#newHost()}:${listenerPorts[transport]}`,
+  ): StrictAgent {
     return this.#agent(name, address, transport, publicAddressOf(transport));
   }
 

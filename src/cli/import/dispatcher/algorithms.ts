@@ -5,9 +5,13 @@ export interface DispatcherAlgorithm {
   readonly sip: Algorithm;
   /** The report line. */
   readonly note: string;
-  /** The rule that returns the text that Kamailio hashes. */
-  readonly rule?: string;
+  /** The lines of the rules that return the text that Kamailio hashes. */
+  readonly rules?: readonly string[];
   readonly usesPriority?: true;
+  /** Whether only the first available destination gets calls, even among destinations of equal priority. */
+  readonly isSerial?: true;
+  /** Whether the weights are percentages, which Kamailio completes or cuts to a sum of 100. */
+  readonly usesPercentages?: true;
   readonly usesMaxload?: true;
   /** The attributes that may hold the weight. A set uses the first one that any of its destinations has. */
   readonly weights?: readonly string[];
@@ -22,13 +26,19 @@ export const unknownAlgorithm: DispatcherAlgorithm = {
   weights: ['rweight', 'weight'],
 };
 
-const hashed = (what: string, rule: string): DispatcherAlgorithm => ({
-  sip: 'consistent-hash',
-  note: `imported as a rule that returns ${what}`,
-  rule,
-});
-const header = (name: string): string =>
-  `<header name="${name}" return="request.${name}.uri"><exist/></header>`;
+/** Kamailio hashes the user and the host of a URI, without its parameters and its default port. */
+function hashed(name: 'From' | 'To' | 'Request-URI'): DispatcherAlgorithm {
+  const [user, host] = ['user', 'host'].map((part) =>
+    name === 'Request-URI'
+      ? `<request-uri return="request.uri.${part}"><match>.</match></request-uri>`
+      : `<header name="${name}" return="request.${name}.uri.${part}"><exist/></header>`,
+  ) as [string, string];
+  return {
+    sip: 'consistent-hash',
+    note: `imported as rules that return the user and host of the ${name === 'Request-URI' ? name : `${name} URI`}`,
+    rules: ['<and separator="@">', `  ${user}`, `  ${host}`, '</and>', user, host],
+  };
+}
 const same = (sip: Algorithm): DispatcherAlgorithm => ({
   sip,
   note: `imported as sip.algorithm: ${sip}`,
@@ -45,19 +55,20 @@ const byHand = (what: string): DispatcherAlgorithm => ({
 /** The algorithms by their numbers in Kamailio. */
 export const dispatcherAlgorithms: readonly DispatcherAlgorithm[] = [
   same('consistent-hash'),
-  hashed('the From URI', header('From')),
-  hashed('the To URI', header('To')),
-  hashed('the Request-URI', '<request-uri><match>^[^;?]+</match></request-uri>'),
+  hashed('From'),
+  hashed('To'),
+  hashed('Request-URI'),
   same('round-robin'),
   byHand('the authentication user'),
   replaced('random selection'),
   byHand('the value of hash_pvar'),
   {
     sip: 'round-robin',
-    note: 'imported as priorities; servers of equal priority share the calls',
+    note: 'imported as priorities; as in Kamailio, one server gets all calls, and the last destination wins among equal priorities',
     usesPriority: true,
+    isSerial: true,
   },
-  { ...same('round-robin'), weights: ['weight'] },
+  { ...same('round-robin'), weights: ['weight'], usesPercentages: true },
   { ...same('least-calls'), usesMaxload: true },
   { ...same('round-robin'), weights: ['rweight'] },
   replaced('parallel forking'),

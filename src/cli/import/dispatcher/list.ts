@@ -1,98 +1,23 @@
-import { canonicalHost, formatHostPort, parseHostPort } from '../../../config/address.ts';
-import type { Remark } from '../remark.ts';
-
-/** One line of Kamailio's `dispatcher.list`: `setid destination [flags [priority [attributes]]]`. */
-export interface Destination {
-  /** The line number, counted from 1. */
-  readonly line: number;
-  readonly set: number;
-  readonly host: string;
-  readonly port: number;
-  readonly hasPort: boolean;
-  /** The canonical `host:port`, by which a peer identifies a server. */
-  readonly address: string;
-  /** The transport in lower case. It may be one that Sailring does not support. */
-  readonly transport: string;
-  readonly flags: number;
-  readonly priority: number;
-  /** The attributes by their names in lower case. */
-  readonly attributes: ReadonlyMap<string, string>;
-}
-
-/** The bits of {@link Destination.flags}. */
-export const flagBits = { inactive: 1, trying: 2, disabled: 4, probing: 8, srvOnly: 16 } as const;
+import type { Rows } from './row.ts';
 
 const fields = /^(\d{1,10})\s+(\S+)(?:\s+(\d+)(?!\S))?(?:\s+(-?\d+)(?!\S))?\s*(.*)$/su;
-const sipUri = /^(?:(sips?):)?(?:[^@]*@)?(\[[^\]]*\]|[^:;?]+)(?::(\d+))?([;?].*)?$/iu;
-const numericAttributes = ['weight', 'rweight', 'maxload'];
 
-/** Whether a file is a dispatcher list, judging by its name or by a line that only such a file has. */
-export function isDispatcherList(name: string, text: string): boolean {
-  return /\.list$/iu.test(name) || /^[ \t]*\d+[^\S\r\n]+<?sips?:/imu.test(text);
-}
-
-/** Parses all lines. A line that is not a destination, a comment or empty adds an error to `faults`. */
-export function readDispatcherList(text: string, faults: Remark[]): Destination[] {
-  return text.split(/\r\n?|\n/u).flatMap((written, at) => {
+/** Reads `dispatcher.list`, whose lines are `setid destination [flags [priority [attributes]]]`. */
+export function readList(text: string): Rows {
+  return text.split('\n').flatMap((written, at): Rows => {
+    const line = at + 1;
     const content = written.replace(/(?:^|\s)#.*/su, '').trim();
     if (content === '') return [];
-    const read = readDestination(content, at + 1);
-    if (typeof read !== 'string') return [read];
-    faults.push({ line: at + 1, text: read });
-    return [];
+    const [, setid, destination = '', flags, priority, attrs = ''] = fields.exec(content) ?? [];
+    if (setid === undefined) {
+      const text =
+        'expected a set number and a SIP URI, as in "1 sip:192.0.2.21:5060"; begin a comment with #';
+      return [{ line, text }];
+    }
+    if (/^[-+.,\d]/u.test(attrs)) {
+      const text = `set ${setid}: expected at most two whole numbers after the URI, the flags and the priority; write attributes as name=value`;
+      return [{ line, text }];
+    }
+    return [{ line, setid, destination, flags, priority, attrs }];
   });
-}
-
-function readDestination(text: string, line: number): Destination | string {
-  const [, set, uri = '', flags = '0', priority = '0', rest = ''] = fields.exec(text) ?? [];
-  if (set === undefined)
-    return 'expected a set number and a SIP URI, as in "1 sip:192.0.2.21:5060"; begin a comment with #';
-  const target = readUri(uri.replace(/^<(.*)>$/u, '$1'));
-  if (typeof target === 'string') return `set ${set}: ${target}`;
-  if (/^[-+.,\d]/u.test(rest))
-    return `set ${set}: expected at most two whole numbers after the URI, the flags and the priority; write attributes as name=value`;
-  const attributes = readAttributes(rest);
-  const wrong = numericAttributes.find((name) => !/^\d+$/u.test(attributes.get(name) ?? '0'));
-  if (wrong !== undefined)
-    return `set ${set}: ${wrong} is not a whole number; write for example ${wrong}=50, and separate attributes with ";"`;
-  const numbers = { set: Number(set), flags: Number(flags), priority: Number(priority) };
-  return { line, ...numbers, ...target, attributes };
-}
-
-type Target = Pick<Destination, 'host' | 'port' | 'hasPort' | 'address' | 'transport'>;
-
-function readUri(uri: string): Target | string {
-  const [, scheme = 'sip', host = '', port, parameters = ''] = sipUri.exec(uri) ?? [];
-  const transport = transportOf(scheme, parameters);
-  // RFC 3261 section 19.1.2 defines the default ports.
-  const parsed = parseHostPort(`${host}:${port ?? (transport === 'tls' ? 5061 : 5060)}`);
-  if (parsed === undefined || parsed.port === 0) return uriError(uri);
-  const address = formatHostPort(canonicalHost(parsed.host), parsed.port);
-  return { ...parsed, hasPort: port !== undefined, address, transport };
-}
-
-function transportOf(scheme: string, parameters: string): string {
-  const named = /;transport=(\w+)/iu.exec(parameters)?.[1]?.toLowerCase();
-  if (scheme.toLowerCase() !== 'sips') return named ?? 'udp';
-  // With the scheme `sips`, the parameter names the transport below TLS (RFC 3261 section 26.2.2).
-  return named === undefined || named === 'tcp' || named === 'udp' ? 'tls' : named;
-}
-
-function uriError(uri: string): string {
-  // The user part is left out, because it may contain a password.
-  const shown = uri.replace(/^(sips?:)?.*@/iu, '$1');
-  const remedy = /[${%]/u.test(shown)
-    ? 'replace the placeholder with an address'
-    : 'write for example sip:192.0.2.21:5060 or sip:[2001:db8::21]:5060';
-  return `"${shown}" is not a SIP URI with a valid host and port; ${remedy}`;
-}
-
-function readAttributes(text: string): ReadonlyMap<string, string> {
-  const pairs = text.replace(/^"(.*)"$/su, '$1').matchAll(/([^;=]+)(?:=("[^"]*"|[^;]*))?/gu);
-  return new Map(
-    [...pairs].map(([, name = '', value = '']) => [
-      name.trim().toLowerCase(),
-      value.trim().replace(/^"(.*)"$/su, '$1'),
-    ]),
-  );
 }

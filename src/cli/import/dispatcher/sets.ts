@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
-import { serverLimits } from '../../../cluster/state/limits.ts';
 import { nameText } from '../../../config/values.ts';
 import type { DispatcherAlgorithm } from './algorithms.ts';
-import { type Destination, flagBits } from './list.ts';
+import { type Destination, flagBits } from './destination.ts';
+import { type ServerSettings, Shares } from './shares.ts';
 
 /** A destination as a server of a pool. */
 export interface PoolServer {
@@ -12,7 +12,7 @@ export interface PoolServer {
   readonly isLeftOut: boolean;
   /** The SRV name, if the destination has no address records. */
   readonly srvName: string | undefined;
-  readonly settings: Readonly<Partial<Record<'priority' | 'weight' | 'callsMax', number>>>;
+  readonly settings: ServerSettings;
   /** The parts of the report line. */
   readonly notes: readonly string[];
 }
@@ -27,8 +27,6 @@ export interface ImportedPool {
 
 const transports = ['udp', 'tcp', 'tls'];
 const importedAttributes = ['duid', 'weight', 'rweight', 'maxload'];
-/** Kamailio reads a weight outside 1 to 100 as 0. */
-const weightMax = 100;
 
 /**
  * Converts the sets to pools, in the order of their numbers. A peer identifies a server by its SIP address, so an
@@ -67,7 +65,7 @@ class SetConverter {
     const reasons = members.map((one) => unusable(one) ?? this.#reserve(one, fallback));
     const imported = members.filter((_, at) => reasons[at] === undefined);
     this.#imported.set(set, imported);
-    const shares = new Shares(imported, this.#algorithm);
+    const shares = new Shares(members, imported, this.#algorithm);
     const servers = members.map((destination, at): PoolServer => {
       const name = this.#name(destination, at + 1);
       const reason = reasons[at];
@@ -179,96 +177,4 @@ function otherNotes(destination: Destination): string[] {
   );
   if (others.length > 0) notes.push(`attributes not imported: ${others.join(', ')}`);
   return notes;
-}
-
-/** Converts the priorities, weights and call limits of one set. */
-class Shares {
-  readonly #algorithm: DispatcherAlgorithm;
-  /** The attribute that holds the weights of this set, if it has any. */
-  readonly #weightName: string | undefined;
-  readonly #weightSum: number;
-  /** The distinct priorities of the destinations that get calls, with Kamailio's preferred (highest) number first. */
-  readonly #priorities: readonly number[];
-
-  constructor(members: readonly Destination[], algorithm: DispatcherAlgorithm) {
-    this.#algorithm = algorithm;
-    this.#weightName = algorithm.weights?.find((name) =>
-      members.some((one) => weightOf(one, name) > 0),
-    );
-    const serving = members.filter((one) => !this.#isStandby(one));
-    this.#weightSum = serving.reduce((sum, one) => sum + weightOf(one, this.#weightName), 0);
-    this.#priorities = [...new Set(serving.map((one) => this.#priorityOf(one)))].sort(
-      (a, b) => b - a,
-    );
-  }
-
-  of(destination: Destination): Pick<PoolServer, 'settings' | 'notes'> {
-    const notes: string[] = [];
-    const settings = {
-      ...this.#priority(destination, notes),
-      ...this.#weight(destination, notes),
-      ...this.#callsMax(destination, notes),
-    };
-    return { settings, notes };
-  }
-
-  /** Kamailio's weighted algorithms never select a destination without a weight, except for failover. */
-  #isStandby(destination: Destination): boolean {
-    return this.#weightName !== undefined && weightOf(destination, this.#weightName) === 0;
-  }
-
-  #priorityOf({ priority }: Destination): number {
-    return this.#algorithm.usesPriority ? priority : 0;
-  }
-
-  #priority(destination: Destination, notes: string[]): PoolServer['settings'] {
-    const { priorityMax } = serverLimits;
-    if (this.#isStandby(destination)) {
-      const priority = Math.min(this.#priorities.length + 1, priorityMax);
-      notes.push(
-        `it has no ${this.#weightName!} from 1 to ${weightMax}, so it is a backup with priority ${priority}`,
-      );
-      return { priority };
-    }
-    if (!this.#algorithm.usesPriority && destination.priority !== 0)
-      notes.push('priority ignored, because the algorithm does not select by it');
-    if (this.#priorities.length === 1) return {};
-    const rank = this.#priorities.indexOf(destination.priority) + 1;
-    const priority = Math.min(rank, priorityMax);
-    const role = rank === 1 ? 'preferred' : 'backup';
-    const merged = rank > priorityMax ? `; Sailring has only ${priorityMax} priorities` : '';
-    notes.push(`priority ${destination.priority} becomes ${priority} (${role}${merged})`);
-    return { priority };
-  }
-
-  #weight(destination: Destination, notes: string[]): PoolServer['settings'] {
-    const name = this.#weightName;
-    for (const other of ['weight', 'rweight'])
-      if (other !== name && destination.attributes.has(other))
-        notes.push(`${other} ignored, because it does not decide the shares of this set`);
-    const weight = weightOf(destination, name);
-    if (weight === 0) return {};
-    const isOff = name === 'weight' && this.#weightSum !== weightMax;
-    const caveat = isOff
-      ? ` (a relative share, although Kamailio expects a sum of 100 and this set has ${this.#weightSum})`
-      : '';
-    notes.push(`${name!} becomes weight ${weight}${caveat}`);
-    return { weight };
-  }
-
-  #callsMax({ attributes }: Destination, notes: string[]): PoolServer['settings'] {
-    const callsMax = Number(attributes.get('maxload') ?? 0);
-    if (callsMax === 0) return {};
-    if (!this.#algorithm.usesMaxload) {
-      notes.push('maxload ignored, because only algorithm 10 uses it');
-      return {};
-    }
-    notes.push(`maxload becomes callsMax ${callsMax}`);
-    return { callsMax };
-  }
-}
-
-function weightOf({ attributes }: Destination, name: string | undefined): number {
-  const weight = Number(attributes.get(name ?? '') ?? 0);
-  return weight <= weightMax ? weight : 0;
 }

@@ -1,0 +1,41 @@
+import { durationText } from '../../base/time-text.ts';
+import { overviewLimits } from '../../diagnostics/overview/limits.ts';
+import { peerNames } from '../../diagnostics/overview/peer-names.ts';
+import type { JudgedPeer } from './peers.ts';
+import type { Problem } from './shape.ts';
+import { namesText } from './words.ts';
+
+/** Names the former members that some peer lists as a seed. A peer that has crashed has its own problem. */
+export function absentHostProblems(peers: readonly JudgedPeer[]): Problem[] {
+  const crashed = new Set(peers.filter(({ row }) => row.state === 'down').map((it) => it.row.name));
+  const absent = peers.flatMap(({ reports }) => reports.flatMap((it) => it.absentSeeds ?? []));
+  return [...Map.groupBy(absent, ({ seed }) => seed)].flatMap(([seed, alike]): Problem[] => {
+    const { name } = alike[0]!;
+    const forMs = Math.max(...alike.map((it) => it.forMs));
+    if (forMs < overviewLimits.absentSeedMs || crashed.has(name)) return [];
+    const text = `peer ${name} NOT RUNNING for ${durationText(forMs)}: it has left the cluster, but gossip.seeds still lists ${seed}`;
+    const advice = `Start it. If the host has been removed, run "sailring instance forget ${name}".`;
+    return [{ severity: 'warning', kind: 'peer', subject: name, text, advice }];
+  });
+}
+
+/** Names the peers that run with their previous configuration, because the one on disk is invalid. */
+export function fileProblems(peers: readonly JudgedPeer[]): Problem[] {
+  const nameOf = peerNames(peers.map(({ member }) => member));
+  const errors = peers.flatMap(({ member, reports }) =>
+    reports.flatMap(({ fileError: error }) =>
+      error === undefined ? [] : [{ error, at: nameOf(member) }],
+    ),
+  );
+  return Array.from(
+    Map.groupBy(errors, ({ error }) => error),
+    ([error, alike]) => ({
+      severity: 'warning',
+      kind: 'file',
+      subject: alike[0]!.at,
+      text: `INVALID FILE on disk at ${namesText(alike.map(({ at }) => at))}: ${error}`,
+      advice:
+        'The previous settings stay in force, but the next restart will fail. Correct the file, and run "sailring reload".',
+    }),
+  );
+}

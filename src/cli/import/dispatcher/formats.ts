@@ -1,0 +1,49 @@
+import { readDelimited } from './delimited.ts';
+import { readList } from './list.ts';
+import { type Rows, openSipsTable } from './row.ts';
+import { readRpc } from './rpc.ts';
+import { readSql } from './sql.ts';
+
+/*
+ * Kamailio reads its destinations from `dispatcher.list` or from a database, and people export them in many forms. The
+ * content decides the format, because a dump is often saved under the name `dispatcher.list`.
+ */
+
+const remedy =
+  'run "kamcmd dispatcher.list > dispatcher.txt" on the Kamailio host and import that file, or export the table dispatcher as plain SQL or CSV';
+
+/** The binary files that may contain the table, by their first bytes. */
+const binaries = [
+  [/^PGDMP/u, "an archive in pg_dump's custom format"],
+  [/^SQLite format 3\0/u, 'an SQLite database'],
+  [/^(?:\x1f[\x8b‹]|PK\x03\x04)/u, 'a compressed file or a spreadsheet'],
+] as const;
+
+/** Reads the destinations from a file in any of Kamailio's formats. Returns undefined if the file is something else. */
+export function readDispatcherFile(name: string, content: string): Rows | undefined {
+  const text = content.replaceAll(/\r\n?/gu, '\n');
+  const binary = binaries.find(([signature]) => signature.test(text));
+  if (binary !== undefined) return unreadable(`${binary[1]}, which cannot be imported`);
+  if (/\bNRSETS"?:|^\s*"?DEST"?: *\{/mu.test(text)) return readRpc(text);
+  const rows = readTable(text);
+  if (rows !== undefined) return rows;
+  if (/^[ \t]*\d+[^\S\n]+<?sips?:/imu.test(text)) return readList(text);
+  if (/^[^#\n]*(?:\bsetid\b|No Destination Sets)/imu.test(text))
+    return unreadable('a dispatcher dump that is empty or has a layout that cannot be imported');
+  return /\.list$/iu.test(name) ? readList(text) : undefined;
+}
+
+function readTable(text: string): Rows | undefined {
+  const isSql =
+    /^[ \t]*(?:CREATE TABLE|(?:INSERT|REPLACE)[ A-Z_]* INTO|COPY \S+ \(|-- .* dump)/imu.test(text);
+  const rows = isSql ? readSql(text) : readDelimited(text);
+  if (rows?.includes(openSipsTable) === true || /"PARTITIONS":|^PARTITION::/mu.test(text))
+    return [openSipsTable];
+  if (rows?.length === 0)
+    return unreadable(`${isSql ? 'an SQL dump' : 'a table'} without rows of the table dispatcher`);
+  return rows;
+}
+
+function unreadable(what: string): Rows {
+  return [{ line: 0, text: `this is ${what}; ${remedy}` }];
+}

@@ -1,0 +1,29 @@
+import { isRecord } from '../../base/is-record.ts';
+import { YamlSource } from '../../config/index.ts';
+import { defaultPorts } from '../../config/ports.ts';
+import { ExpandedValues } from '../../config/value-forms.ts';
+
+export type Ports = Readonly<Record<'gossip' | 'link' | 'admin' | 'sipInternal', number>>;
+
+/**
+ * Returns the ports that other keys of a generated `peer.yaml` repeat, such as the seeds. An invalid value gives the
+ * default here, and is reported when the whole configuration is validated.
+ */
+export function portsOf(settings = ''): Ports {
+  const source = new YamlSource(settings, '');
+  const read = source.yamlProblems().length === 0 ? source.content() : undefined;
+  const content = read?.ok && new ExpandedValues(read.value, source, process.env).content;
+  const port = (name: keyof Ports, path: readonly string[] = [name, 'listen']): number => {
+    const value = [...path, 'port'].reduce<unknown>(
+      (inner, key) => (isRecord(inner) ? inner[key] : undefined),
+      content,
+    );
+    return typeof value === 'number' && value > 0 ? value : defaultPorts[name];
+  };
+  return {
+    gossip: port('gossip'),
+    link: port('link'),
+    admin: port('admin'),
+    sipInternal: port('sipInternal', ['sip', 'internal']),
+  };
+}

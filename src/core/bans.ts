@@ -1,0 +1,100 @@
+import { LimitedLog } from '../base/limited-log.ts';
+import { NetworkSet, parseAddress } from '../base/network.ts';
+import { featureLevels } from '../cluster/features.ts';
+import type { ClusterView } from '../cluster/view/index.ts';
+import { parseHostPort } from '../config/address.ts';
+import { applicationSources, type Config } from '../config/index.ts';
+import { Attempts } from '../sip-proxy/bans/attempts.ts';
+import { BanList, type Ban, type BanScreen } from '../sip-proxy/bans/ban-list.ts';
+import { Evidence } from '../sip-proxy/bans/evidence.ts';
+import type { ClusterNode } from './cluster-node.ts';
+
+/** Connects the bans against password guessing to the rest of the peer; `ban-stage.ts` has the overview. */
+export class Bans implements BanScreen {
+  readonly list: BanList;
+  readonly attempts: Attempts;
+  readonly #node: ClusterNode;
+  readonly #evidence: Evidence;
+  readonly #log: LimitedLog;
+  /** The exempt networks, and the view and configuration from which they were derived. */
+  #exempt: { readonly from: readonly unknown[]; readonly networks: NetworkSet } | undefined;
+
+  constructor(node: ClusterNode) {
+    const { config, tables, world } = node;
+    const { clock, counters } = world;
+    this.#node = node;
+    this.#log = new LimitedLog(world.log, clock.now);
+    this.list = new BanList({
+      ...{ tables, clock, counters },
+      onFound: (ban) => this.#report(ban),
+      onBanned: (source) => this.#evidence.reviewSoon(source),
+    });
+    this.#evidence = new Evidence({
+      ...{ tables, clock, counters, list: this.list },
+      settings: () => config.sip.protection.ban,
+      isShared: () => this.isShared(),
+    });
+    this.attempts = new Attempts({
+      ...{ now: clock.now, counters, evidence: this.#evidence },
+      isExempt: (address) => this.isExempt(address),
+    });
+  }
+
+  isAutomatic(): boolean {
+    return this.#node.config.sip.protection.ban !== undefined;
+  }
+
+  /** Whether a ban would reach all peers. */
+  isShared(): boolean {
+    return this.#node.view().level >= featureLevels.sharedTables;
+  }
+
+  /** Whether an address or a whole network is never banned. */
+  isExempt(network: string): boolean {
+    const { config, view } = this.#node;
+    const from = [view(), config.sip, config.trunks];
+    if (this.#exempt?.from.every((it, at) => it === from[at]) !== true)
+      this.#exempt = { from, networks: new NetworkSet(exemptNetworks(config, view())) };
+    return this.#exempt.networks.around(network).length > 0;
+  }
+
+  stop(): void {
+    this.#evidence.stop();
+  }
+
+  /** One process of every peer logs, so that a tool such as fail2ban can act on each host. The account comes last, because the sender chose it. */
+  #report({ address, failures, kind, account, isLonePhone }: Ban): void {
+    const { config, instance } = this.#node;
+    if (config.name !== instance) return;
+    const isBanned = kind === 'automatic' && this.isAutomatic();
+    this.#log.warn(
+      { source: address, failures, isBanned, ...(account === undefined ? {} : { account }) },
+      isLonePhone
+        ? 'wrong password: one account fails repeatedly at an address with registered phones'
+        : 'password guessing: repeated authentication failures from one source',
+    );
+  }
+}
+
+/** Lists the allowed sources, the carriers, the front ends, and the cluster's own peers and servers. */
+function exemptNetworks({ sip, http, trunks, application }: Config, view: ClusterView): string[] {
+  const hostPorts = [
+    ...[...view.instances.values()].flatMap((it) => [it.host, it.sipInternal, ...it.applications]),
+    ...[...sip.listeners, sip.internal].flatMap((it) => [it.address, it.advertise ?? '']),
+    ...trunks.flatMap(({ gateways }) => gateways),
+    ...sip.aliases,
+    ...(sip.floating?.public ?? []),
+    sip.floating?.internal ?? '',
+    sip.publicAddress ?? '',
+  ];
+  return [
+    ...sip.protection.allow,
+    ...trunks.flatMap(({ sources }) => sources),
+    ...sip.listeners.flatMap(({ proxyProtocol }) => proxyProtocol),
+    ...http.trustedProxies,
+    ...applicationSources(application),
+    ...hostPorts
+      .map((text) => parseHostPort(text)?.host ?? text)
+      .filter((host) => parseAddress(host) !== undefined),
+  ];
+}

@@ -1,0 +1,72 @@
+import type { ProbeResult } from '../base/health.ts';
+import { isLiving } from '../cluster/view/index.ts';
+import { FloatingLog } from '../diagnostics/overview/floating-log.ts';
+import { peerNames } from '../diagnostics/overview/peer-names.ts';
+import { RegisterLog } from '../diagnostics/overview/register-log.ts';
+import type { PeerReport, ProbeReport } from '../diagnostics/overview/report.ts';
+import { SeedWatch } from '../diagnostics/overview/seed-watch.ts';
+import type { ClusterNode } from './cluster-node.ts';
+
+type SiteReport = Pick<PeerReport, 'probes' | 'registers' | 'absentSeeds' | 'floating'>;
+
+/** Writes the part of a process's report that concerns its surroundings: the other hosts, keepalived and the servers. */
+export class SiteMonitor {
+  readonly seeds: SeedWatch;
+  readonly #node: ClusterNode;
+  readonly #floating = new FloatingLog();
+  readonly #registers = new RegisterLog();
+
+  constructor(node: ClusterNode) {
+    this.#node = node;
+    this.seeds = new SeedWatch(node.tables, node.world.counters);
+  }
+
+  /** Looks for changes of the members, the seeds and the floating addresses. The peer must have joined the cluster. */
+  watch(): void {
+    const { config, world, membership } = this.#node;
+    const nowMs = world.clock.now();
+    const members = membership.members();
+    const siblings = new Set(config.others?.map(({ gossip }) => gossip));
+    const seeds = config.gossip.seeds.filter((seed) => !siblings.has(seed));
+    this.seeds.update(seeds, members, nowMs);
+    if (world.sip.floating === undefined) return;
+    const holders = members.filter((it) => isLiving(it) && it.announced?.floatingSince);
+    const nameOf = peerNames(members);
+    const byHost = new Map(holders.map((holder) => [holder.address, nameOf(holder)]));
+    this.#floating.readOwn(world.sip.floating.presence(), nowMs);
+    this.#floating.readHolders([...byHost.values()], nowMs, world.clock.unixMs());
+  }
+
+  readRegisters(nowMs: number): void {
+    this.#registers.read(this.#node.world.counters.requests.all(nowMs), nowMs);
+  }
+
+  report(nowMs: number): SiteReport {
+    this.readRegisters(nowMs);
+    return {
+      probes: this.#probes(nowMs),
+      registers: this.#registers.report(nowMs),
+      absentSeeds: this.seeds.report(nowMs),
+      ...(this.#node.world.sip.floating && { floating: this.#floating.report(nowMs) }),
+    };
+  }
+
+  #probes(nowMs: number): ProbeReport[] {
+    const { world, view } = this.#node;
+    const age = (atMs: number): number => Math.max(0, Math.round(nowMs - atMs));
+    const reportOf = (
+      instance: string,
+      protocol: ProbeReport['protocol'],
+      last: ProbeResult | undefined,
+    ): ProbeReport[] => {
+      if (last === undefined) return [];
+      const { status, atMs, acceptedAtMs } = last;
+      const accepted = acceptedAtMs === undefined ? {} : { acceptedAgeMs: age(acceptedAtMs) };
+      return [{ instance, protocol, status, ageMs: age(atMs), ...accepted }];
+    };
+    return [...view().instances.keys()].flatMap((name) => [
+      ...reportOf(name, 'sip', world.sipServers?.lastProbeOf(name)),
+      ...reportOf(name, 'http', world.httpServers.poolOf(name)?.lastProbe),
+    ]);
+  }
+}

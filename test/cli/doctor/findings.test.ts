@@ -1,0 +1,197 @@
+import assert from 'node:assert/strict';
+import { X509Certificate } from 'node:crypto';
+import { describe, it } from 'node:test';
+import {
+  certificateFinding,
+  dnsFinding,
+  probeFinding,
+} from '../../../src/cli/doctor/network-findings.ts';
+import { settingsFinding } from '../../../src/cli/doctor/peer-findings.ts';
+import type { Outcome } from '../../../src/cli/doctor/probe.ts';
+import {
+  floatingTargets,
+  listenerTargets,
+  publicTargets,
+  socketText,
+  type Settings,
+  type Target,
+} from '../../../src/cli/doctor/targets.ts';
+import { objectIdentifier, octets } from '../../../src/config/der.ts';
+import { parseConfig, shownConfig } from '../../../src/config/index.ts';
+import { overviewWith } from '../../support/overview.ts';
+import { issue } from './certificates.ts';
+
+function settingsOf(sections: object): Settings {
+  const file = {
+    name: 'peer-1',
+    stamps: { keys: [{ id: 'k1', secret: 'a secret of the tests alone' }] },
+    application: { kind: 'embedded', module: 'demo' },
+    ...sections,
+  };
+  const world = { hostname: 'host', env: {}, readFile: () => Buffer.alloc(1) };
+  const parsed = parseConfig(JSON.stringify(file), 'peer.yaml', world);
+  assert.ok(parsed.ok, JSON.stringify(parsed));
+  return shownConfig(parsed.config) as Settings;
+}
+
+const texts = (targets: Target[]) => targets.map((one) => `${one.place} ${socketText(one)}`);
+const tls = { certificate: 'cert.pem', key: 'key.pem' };
+const target: Target = { place: 'listener', label: 'a', transport: 'tls', address: '::1', port: 1 };
+
+describe('the targets of the doctor', () => {
+  const resolved = (...addresses: string[]) => new Map([['sip.example.com', addresses]]);
+  const site = settingsOf({
+    sip: {
+      publicAddress: 'sip.example.com:5060',
+      floating: { public: ['192.0.2.10', '2001:db8::10'] },
+      listeners: [
+        { transport: 'udp', address: '::' },
+        { transport: 'tcp', address: '0.0.0.0' },
+        { transport: 'ws', address: '127.0.0.1', advertise: 'wss:sip.example.com:443' },
+      ],
+    },
+  });
+
+  it('include a floating address only with the listeners that receive it', () => {
+    assert.deepEqual(texts(floatingTargets(site)), [
+      'floating udp 192.0.2.10:5060',
+      'floating tcp 192.0.2.10:5060',
+      'floating udp [2001:db8::10]:5060',
+    ]);
+  });
+
+  it('leave out the loopback listeners of another host', () => {
+    assert.deepEqual(texts(listenerTargets(site, '192.0.2.12')), [
+      'peer udp 192.0.2.12:5060',
+      'peer tcp 192.0.2.12:5060',
+    ]);
+  });
+
+  it('include each public socket once, with the transport of its clients', () => {
+    assert.deepEqual(texts(publicTargets(site, resolved('192.0.2.10'), [])), [
+      'public wss 192.0.2.10:443',
+    ]);
+    assert.deepEqual(texts(publicTargets(site, resolved('203.0.113.1'), [])), [
+      'outside udp 203.0.113.1:5060',
+      'outside tcp 203.0.113.1:5060',
+      'outside wss 203.0.113.1:443',
+    ]);
+  });
+
+  it('send no UDP to a public address with the TLS port', () => {
+    const listeners = [{ transport: 'udp' }, { transport: 'tls', tls }];
+    const secure = settingsOf({ sip: { publicAddress: '192.0.2.1:5061', listeners } });
+    assert.deepEqual(texts(publicTargets(secure, new Map(), [])), ['outside tls 192.0.2.1:5061']);
+  });
+});
+
+describe('the finding of a probe', () => {
+  const cases: [Target['place'], Outcome, string, holders?: string[]][] = [
+    ['listener', { status: 200 }, 'ok'],
+    ['listener', { status: 503 }, 'warning'],
+    ['listener', { error: 'timeout' }, 'failed'],
+    ['peer', { error: 'timeout' }, 'skipped'],
+    ['peer', { error: 'ECONNREFUSED' }, 'failed'],
+    ['floating', { status: 503 }, 'failed'],
+    ['floating', { error: 'timeout' }, 'failed'],
+    ['floating', { error: 'timeout' }, 'skipped', ['peer-2']],
+    ['floating', { error: 'timeout' }, 'failed', ['peer-1']],
+    ['floating', { error: 'timeout' }, 'failed', ['peer-2', 'peer-3']],
+    ['floating', { error: 'ECONNREFUSED' }, 'failed', ['peer-2']],
+    ['public', { error: 'ECONNREFUSED' }, 'failed'],
+    ['outside', { error: 'ECONNREFUSED' }, 'skipped'],
+    ['outside', { status: 403 }, 'skipped'],
+  ];
+  for (const [place, outcome, result, holders = []] of cases)
+    it(`is ${result} for ${JSON.stringify({ place, ...outcome, holders })}`, () => {
+      const state = (['down', 'up', 'conflict'] as const)[holders.length]!;
+      const other = { address: '::2', state: 'up', severity: 'ok', holders: ['peer-4'] } as const;
+      const addresses = [other, { ...other, address: target.address, state, holders }];
+      const overview = overviewWith({ floating: { addresses, moves: [] } });
+      const found = probeFinding({ ...target, place }, outcome, overview);
+      assert.equal(found.result, result);
+      assert.equal(found.remedy === undefined, result === 'ok');
+    });
+});
+
+describe('the finding of a certificate', () => {
+  const unknownCa = 'UNABLE_TO_VERIFY_LEAF_SIGNATURE';
+  const cases: [name: string, daysLeft: number, chainError: string, expected: RegExp][] = [
+    ['sip.example.com', 60, unknownCa, /^ok .*private CA/u],
+    ['*.example.com', 60, unknownCa, /^ok /u],
+    ['sip.example.com', 2, unknownCa, /^warning .*expires on/u],
+    ['sip.example.com', -1, unknownCa, /^failed it expired/u],
+    ['sip.example.com', 91, unknownCa, /^failed it is not valid until/u],
+    ['www.example.com', 60, unknownCa, /^failed .*not for sip\.example\.com/u],
+    ['sip.example.com', 60, 'CERT_HAS_EXPIRED', /^failed its chain/u],
+  ];
+  for (const [name, daysLeft, chainError, expected] of cases)
+    it(`matches ${expected.source} for ${name} with ${daysLeft} days left`, () => {
+      const certificate = new X509Certificate(issue(name, daysLeft).certificate);
+      const named = { ...target, names: ['sip.example.com'] };
+      const found = certificateFinding(named, { certificate, chainError }, [], Date.now());
+      assert.match(`${found.result} ${found.text}`, expected);
+    });
+
+  it('warns if the certificate of an HTTPS listener has neither the public name nor an alias', () => {
+    const textFor = (name: string, publicAddress = 'sip.example.com:5060'): string => {
+      const sip = { publicAddress, aliases: ['www.example.com'], listeners: [] };
+      const [https] = listenerTargets(settingsOf({ sip, http: { listeners: [{ tls }] } }));
+      const certificate = new X509Certificate(issue(name).certificate);
+      const found = certificateFinding(
+        https!,
+        { certificate, chainError: unknownCa },
+        [],
+        Date.now(),
+      );
+      return `${found.result} ${found.text}`;
+    };
+    for (const name of ['sip.example.com', 'www.example.com', '*.example.com'])
+      assert.match(textFor(name), /^ok /u);
+    assert.match(textFor('other.example'), /^warning .*not for sip\.example\.com/u);
+    assert.match(textFor('other.example', '192.0.2.1:5060'), /^ok /u);
+  });
+
+  it('fails for a public CA whose intermediate certificate is missing', () => {
+    // Overwrite the key identifier with a Certificate Transparency extension of the same length.
+    const raw = Buffer.from(new X509Certificate(issue('sip.example.com').certificate).raw);
+    const extension = [objectIdentifier('1.3.6.1.4.1.11129.2.4.2'), octets(Buffer.alloc(15))];
+    Buffer.concat(extension).copy(raw, raw.indexOf(objectIdentifier('2.5.29.14')));
+    const certificate = new X509Certificate(raw);
+    const results = [unknownCa, undefined].map(
+      (chainError) =>
+        certificateFinding(target, { certificate, chainError }, [], Date.now()).result,
+    );
+    assert.deepEqual(results, ['failed', 'ok']);
+  });
+});
+
+describe('the finding of a DNS name', () => {
+  const cases: [addresses: string[], floating: string[], result: string][] = [
+    [[], [], 'failed'],
+    [['192.0.2.1'], [], 'ok'],
+    [['2001:db8::1'], ['2001:DB8:0::1'], 'ok'],
+    [['192.0.2.1'], ['10.0.0.10'], 'ok'],
+    [['10.0.0.11'], ['10.0.0.10'], 'failed'],
+    [['192.0.2.11'], ['192.0.2.10'], 'failed'],
+    [['192.0.2.10', '192.0.2.11'], ['192.0.2.10'], 'warning'],
+  ];
+  for (const [addresses, floating, result] of cases)
+    it(`is ${result} for [${addresses.join()}] and the floating [${floating.join()}]`, () => {
+      assert.equal(dnsFinding('sip.example.com', addresses, floating).result, result);
+    });
+});
+
+describe('the finding of settings', () => {
+  const listeners = [{ transport: 'udp' }];
+  const own = settingsOf({ sip: { listeners, sourceHeader: 'X-Real-IP' } });
+
+  it('names the keys that differ', () => {
+    const found = settingsFinding(own, settingsOf({ sip: { listeners } }));
+    assert.match(`${found.result} ${found.text}`, /^failed .*: sip\.sourceHeader$/u);
+  });
+
+  it('ignores the SIP keys of a peer that serves only HTTP', () => {
+    assert.equal(settingsFinding(own, settingsOf({ http: { listeners: [{}] } })).result, 'ok');
+  });
+});

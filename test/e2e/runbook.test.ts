@@ -1,0 +1,306 @@
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { it, type TestContext } from 'node:test';
+import { requireAsterisk } from '../support/asterisk.ts';
+import { OfficePhone, callRound, connect } from '../support/busy-office.ts';
+import { fingerprintOf, makeCertificate } from '../support/certificate.ts';
+import { ManualPage } from '../support/manual-page.ts';
+import { requireNamespaces } from '../support/namespaces.ts';
+import { OperatedSite } from '../support/operated-site.ts';
+import { SiteSockets } from '../support/site-sockets.ts';
+import { requireTool } from '../support/tools.ts';
+
+/*
+ * Installs the Asterisk site as its guide says, and runs every block of commands in docs/operate/runbook.md against it
+ * while phones register and call. To save time, the quiet period of a drain is 1 s, and the phones register every few
+ * seconds.
+ */
+
+const runbook = new ManualPage('operate/runbook.md').commandsByHeading();
+const unusedSections = new Set(runbook.keys());
+const addedUsers = ['fay', 'gus', 'hal', 'ivy'];
+const numbers = new Map([
+  ...['alice', 'bob', 'carol', 'dave'].map((user, at) => [user, String(201 + at)] as const),
+  ...addedUsers.map((user, at) => [user, String(211 + at)] as const),
+]);
+const mailboxes = '/var/spool/asterisk/voicemail/default';
+
+interface Office {
+  readonly site: OperatedSite;
+  readonly phones: readonly OfficePhone[];
+  /** The hosts that belong to the site. */
+  readonly hosts: Set<number>;
+}
+
+const operations: Record<string, (office: Office, t: TestContext) => Promise<void>> = {
+  'reboot the holder of the floating addresses': async (office) => {
+    const host = await holder(office);
+    await withCalls(office, steps(host, 'Drain a host', 'Reboot a host'), host);
+    assert.equal(starts(office, host), 2);
+  },
+
+  'upgrade the holder of the floating addresses': async (office) => {
+    const host = await holder(office);
+    const before = starts(office, host);
+    await office.site.run('tar -C .. -czf sailring.tgz package');
+    await withCalls(office, steps(host, 'Upgrade Sailring'), host);
+    assert.equal(starts(office, host), before + 1);
+  },
+
+  'add a host': async (office) => {
+    await office.site.install(14);
+    office.hosts.add(14);
+    await withCalls(office, steps(14, 'Add a host'));
+    // A user who has just been in a call stays on that host, so the phones only register.
+    await office.site.network.until('a phone has moved to the new host', async () => {
+      for (const phone of office.phones) assert.equal(await phone.register(), 200);
+      return (await registeredAt(office, 14)).length > 0;
+    });
+  },
+
+  'remove a host, and move a mailbox': async (office) => {
+    const { site, hosts } = office;
+    await leaveMessage(site, 14, 'alice');
+    const variables = 'user=alice from=192.0.2.14 to=192.0.2.12\n';
+    const commands = steps(14, 'Drain a host', 'Move a mailbox', 'Remove a host');
+    hosts.delete(14);
+    await withCalls(office, variables + commands, 14);
+    await assertMessage(site, 12, 'alice');
+  },
+
+  'change the rules': async (office) => {
+    const rule = '<request-uri><match prefix="echo-">^sips?:(7[0-9][0-9])@</match></request-uri>';
+    edit(office.site, 'site/rules.xml', (text) => text.replace('<sip-rules>', `$&${rule}`));
+    await withCalls(office, steps(11, 'Change the rules'));
+    for (const host of office.hosts)
+      assert.match(await office.site.ssh(host, 'cat /etc/sailring/rules.xml'), /echo-/u);
+  },
+
+  'change other settings': async (office) => {
+    edit(office.site, 'site/peer.yaml', (text) => `${text}callsMax: 321\n`);
+    await withCalls(office, steps(11, 'Change other settings'));
+    for (const host of office.hosts) assert.match(office.site.log(host, 'sailring'), /callsMax/u);
+  },
+
+  'renew the certificates': async (office) => {
+    const { site, hosts } = office;
+    const linkCertificate = (): Promise<string> => site.ssh(11, 'cat /etc/sailring/link.pem');
+    const before = await linkCertificate();
+    const fingerprint = await newCertificate(site);
+    await withCalls(office, steps(11, 'Renew the certificates'));
+    assert.notEqual(await linkCertificate(), before);
+    for (const host of hosts) {
+      const show = `openssl s_client -connect 192.0.2.${host}:5061 </dev/null | openssl x509 -noout -fingerprint -sha256`;
+      await site.network.until(`host ${host} presents the new certificate`, async () =>
+        (await site.run(show)).includes(fingerprint),
+      );
+    }
+  },
+
+  'back up, and restore the workstation': async (office) => {
+    for (const host of office.hosts) await leaveMessage(office.site, host, 'bob');
+    const loss = 'rm -r site sailring-cluster cert.pem key.pem\n';
+    await withCalls(office, steps(11, 'Back up') + loss + steps(11, 'Restore the workstation'));
+  },
+
+  'restore the holder of the floating addresses after a power loss': async (office, t) => {
+    const { site, phones } = office;
+    const host = await holder(office);
+    const others = [...office.hosts].filter((other) => other !== host);
+    const homes = await Promise.all(phones.map(({ user }) => homeOf(office, user, host)));
+    const survivors = phones.filter((_, at) => homes[at] !== host);
+    const hangUp = await connect(survivors[0]!, survivors[1]!);
+    const qualifying = qualifyAll(office, others);
+    site.cutPower(host);
+    await qualifying;
+    await site.network.holderOf('192.0.2.10', host);
+    await hangUp();
+    // A REGISTER would hide a contact that Asterisk has marked as unavailable.
+    for (const [at, callee] of survivors.entries())
+      await (
+        await connect(survivors.at(at - 1)!, callee)
+      )();
+    t.diagnostic(`${survivors.length} phones of the other hosts stayed reachable`);
+
+    for (const phone of phones) assert.equal(await phone.register(), 200);
+    site.network.bootHost(host);
+    await site.install(host);
+    await withCalls(office, steps(host, 'Restore a host'));
+    await assertMessage(site, host, 'bob');
+  },
+};
+
+it('The runbook loses no call', async (t) => {
+  if (!requireAsterisk(t) || !requireNamespaces(t)) return;
+  if (!(['curl', 'keepalived', 'openssl'] as const).every((name) => requireTool(name, t))) return;
+  const office = await install(t);
+  for (const [name, operate] of Object.entries(operations)) {
+    const outcome = { hasPassed: false };
+    await t.test(name, async (subtest) => {
+      await operate(office, subtest);
+      await checkSite(office);
+      outcome.hasPassed = true;
+    });
+    // The later operations need a healthy site.
+    if (!outcome.hasPassed) {
+      for (const host of office.hosts)
+        for (const unit of ['sailring', 'asterisk', 'keepalived'] as const)
+          t.diagnostic(`${unit} on host ${host}:\n${office.site.log(host, unit).slice(-2_000)}`);
+      return;
+    }
+  }
+  assert.deepEqual([...unusedSections], []);
+});
+
+async function install(t: TestContext): Promise<Office> {
+  const site = new OperatedSite(t, [11, 12, 13, 14]);
+  const hosts = new Set([11, 12, 13]);
+  await Promise.all([...hosts].map((host) => site.install(host)));
+  await site.run(`cp -R '${join(import.meta.dirname, '../../examples/asterisk')}' site`);
+  await newCertificate(site);
+  for (const user of addedUsers) addUser(site, user);
+  edit(site, 'site/peer.yaml', (text) => `${text}drainQuietMs: 1s\n`);
+
+  const sockets = new SiteSockets(t, site.network, 'outside');
+  await site.network.run('outside', 'ip', ['address', 'add', '198.51.100.1/24', 'dev', 'eth0']);
+  await site.network.run('router', 'ip', ['route', 'add', '198.51.100.0/24', 'via', '203.0.113.2']);
+  site.network.start('outside', process.execPath, [
+    join(import.meta.dirname, '../support/site-dns-main.ts'),
+  ]);
+  // The carrier only has to accept the peers' probes and Asterisk's REGISTER.
+  new OfficePhone(await sockets.bind('198.51.100.1', 5060), 'carrier', '');
+
+  const guide = new ManualPage('guides/asterisk.md');
+  await site.run(guide.commands('sailring init') + guide.commands('sh site/deploy.sh'));
+  const phones: OfficePhone[] = [];
+  for (const [user, number] of numbers)
+    phones.push(new OfficePhone(await sockets.bind('203.0.113.2'), user, number));
+  const office = { site, phones, hosts };
+  await checkSite(office);
+  for (const phone of phones) assert.equal(await phone.register(), 200);
+  return office;
+}
+
+function addUser(site: OperatedSite, user: string): void {
+  const number = numbers.get(user)!;
+  edit(site, 'site/asterisk/pjsip-users.conf', (text) => {
+    const alice = text.slice(0, text.indexOf('[bob]'));
+    return `${text}\n${alice.replaceAll(/alice/giu, user).replace('201', number)}`;
+  });
+  const lines = `exten => ${number},1,Goto(phones,${user},1)\nexten => ${user},hint,PJSIP/${user}\n`;
+  edit(site, 'site/asterisk/extensions.conf', (text) =>
+    text.replace('[directory]\n', `$&${lines}`),
+  );
+  edit(site, 'site/asterisk/voicemail.conf', (text) => `${text}${user} => 1357,${user}\n`);
+}
+
+function edit({ workstation }: OperatedSite, name: string, change: (text: string) => string): void {
+  const path = join(workstation, name);
+  writeFileSync(path, change(readFileSync(path, 'utf8')));
+}
+
+/** Saves a certificate for the phones as `cert.pem` and `key.pem`, and returns its fingerprint. */
+async function newCertificate(site: OperatedSite): Promise<string> {
+  const files = await makeCertificate(site.network.folder, 'public', 'DNS:sip.example.com', 90);
+  await site.run(`cp ${files.certificate} cert.pem; cp ${files.key} key.pem`);
+  return fingerprintOf(files);
+}
+
+/** Returns the commands of these sections of the runbook, for one host. */
+function steps(host: number, ...headings: readonly string[]): string {
+  const blocks = headings.flatMap((heading) => {
+    unusedSections.delete(heading);
+    return runbook.get(heading) ?? assert.fail(`the runbook has no section "${heading}"`);
+  });
+  return `name=peer-${host - 10} host=192.0.2.${host}\n${blocks.join('')}`;
+}
+
+/**
+ * Runs commands while each phone is in one long call, and makes short calls all the time.
+ *
+ * @param leaving the host whose calls the commands must wait for; the long calls end while they wait
+ */
+async function withCalls(office: Office, commands: string, leaving?: number): Promise<void> {
+  const { site, phones } = office;
+  const longCalls: (() => Promise<void>)[] = [];
+  for (const [at, phone] of phones.entries())
+    longCalls.push(await connect(phone, phones.at(at - 1)!));
+  const hangUp = (): Promise<unknown> => Promise.all(longCalls.splice(0).map((end) => end()));
+  const state = { isRunning: true };
+  const call = async (): Promise<void> => {
+    if (leaving !== undefined) {
+      while (state.isRunning && (await isReady(site, leaving))) await callRound(phones);
+      for (let round = 0; round < 2; round++) await callRound(phones);
+      assert.ok(state.isRunning, 'the commands did not wait for the calls');
+      await hangUp();
+    }
+    while (state.isRunning) await callRound(phones);
+    await callRound(phones);
+    await hangUp();
+  };
+  await Promise.all([site.run(commands).finally(() => (state.isRunning = false)), call()]);
+}
+
+async function isReady(site: OperatedSite, host: number): Promise<boolean> {
+  const args = ['-fs', '--noproxy', '*', `http://192.0.2.${host}:7948/readyz`];
+  return site.network.run('router', 'curl', args).then(
+    () => true,
+    () => false,
+  );
+}
+
+/** Waits until the runbook's check shows a healthy site. */
+async function checkSite({ site, hosts }: Office): Promise<void> {
+  const healthy = `${hosts.size} of ${hosts.size} instances up; no problems`;
+  await site.network.until(
+    `the status is "${healthy}"`,
+    async () => (await site.run(steps(11, 'Check the site')).catch(() => '')).includes(healthy),
+    60_000,
+  );
+}
+
+function holder({ site }: Office): Promise<number> {
+  return site.network.holderOf('192.0.2.10');
+}
+
+function starts({ site }: Office, host: number): number {
+  return site.log(host, 'sailring').match(/^sailring \S+ ready/gmu)?.length ?? 0;
+}
+
+async function registeredAt({ site }: Office, host: number): Promise<string[]> {
+  const contacts = await site.ssh(host, 'asterisk -rx "pjsip show contacts"');
+  return [...numbers.keys()].filter((user) => contacts.includes(` ${user}/`));
+}
+
+async function homeOf({ site }: Office, user: string, asked: number): Promise<number> {
+  const token = readFileSync(
+    join(site.workstation, 'sailring-cluster/sailring-token'),
+    'utf8',
+  ).trim();
+  const url = `http://192.0.2.${asked}:7948/locate?key=${user}`;
+  const args = ['-fs', '--noproxy', '*', '-H', `Authorization: Bearer ${token}`, url];
+  const { instance } = JSON.parse(await site.network.run('router', 'curl', args)) as {
+    instance: string;
+  };
+  return 10 + Number(instance.replace('peer-', ''));
+}
+
+/** Makes these Asterisks qualify all phones now. */
+async function qualifyAll(office: Office, hosts: readonly number[]): Promise<void> {
+  const qualify = `for user in ${[...numbers.keys()].join(' ')}; do asterisk -rx "pjsip qualify $user"; done`;
+  await Promise.all(hosts.map((host) => office.site.ssh(host, qualify)));
+}
+
+async function leaveMessage(site: OperatedSite, host: number, user: string): Promise<void> {
+  const inbox = `${mailboxes}/${user}/INBOX`;
+  await site.ssh(
+    host,
+    `mkdir -p ${inbox}; echo "[message]" >${inbox}/msg0000.txt; chown -R asterisk ${mailboxes}`,
+  );
+}
+
+async function assertMessage(site: OperatedSite, host: number, user: string): Promise<void> {
+  const users = await site.ssh(host, 'asterisk -rx "voicemail show users"');
+  assert.match(users, new RegExp(`^default +${user} .* 1$`, 'mu'));
+}

@@ -1,0 +1,453 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { hashedShardOf } from '../../src/cluster/tables/index.ts';
+import { banLimits } from '../../src/sip-proxy/bans/limits.ts';
+import type { ConfigKeys } from '../../src/testing/configs.ts';
+import { logIn, PasswordCheck, type Login } from './site/passwords.ts';
+import { clientTransports, publicAddressOf, type ClientTransport } from './site/peer-sockets.ts';
+import { Site, type SiteOptions } from './site/site.ts';
+import { StrictAgent } from './site/strict-agent.ts';
+
+const ban = { failures: 10, withinMs: 600_000, forMs: 3_600_000 };
+const [office, stranger] = ['203.0.113.10', '203.0.113.66'];
+
+interface Phone {
+  readonly agent: StrictAgent;
+  readonly transport: ClientTransport;
+}
+
+/** A site whose servers ask for passwords. By default, each packet goes to a random peer. */
+class GuardedSite {
+  readonly site: Site;
+  readonly check = new PasswordCheck();
+  #port = 6_000;
+
+  constructor(options: Partial<SiteOptions> = {}, protection: object = { ban }) {
+    this.site = new Site({
+      ...{ seed: Number(process.env['SAILRING_SEED'] ?? 1), peers: 4, remoteServers: 0 },
+      ...{ serverTransport: 'UDP', publicSpread: 'random', serverSpread: 'fixed' },
+      config: { sip: { protection } },
+      ...options,
+    });
+    for (const server of this.site.servers.values()) this.check.guard(server);
+  }
+
+  run(ms: number): void {
+    this.site.cluster.clock.run(ms);
+  }
+
+  phone(host: string, transport: ClientTransport = 'UDP'): Phone {
+    const { wire, cluster } = this.site;
+    const port = this.#port++;
+    const names = { name: `phone${port}`, address: `${host}:${port}` };
+    const proxy = publicAddressOf(transport);
+    const agent = new StrictAgent({ ...names, transport, proxy, wire, clock: cluster.clock });
+    return { agent, transport };
+  }
+
+  /** Returns the final status, or 0 if there is none within 3 s. */
+  status({ agent, transport }: Phone, login: Login): number {
+    let status = 0;
+    logIn(agent, transport, login, (final) => (status = final));
+    this.site.cluster.clock.runUntil(() => status !== 0, 3_000);
+    return status;
+  }
+
+  repeat(
+    { agent, transport }: Phone,
+    count: number,
+    everyMs: number,
+    of: (at: number) => Login,
+  ): void {
+    for (let at = 0; at < count; at++) {
+      logIn(agent, transport, of(at));
+      this.run(everyMs);
+    }
+  }
+
+  /** Returns the phones of an office, which have registered as `u0`, `u1` and so on. */
+  office(count: number): Phone[] {
+    const phones = Array.from({ length: count }, () => this.phone(office));
+    this.assertWorking(phones);
+    return phones;
+  }
+
+  assertWorking(phones: readonly Phone[], login: Partial<Login> = {}): void {
+    const statuses = phones.map((phone, at) => this.status(phone, { user: `u${at}`, ...login }));
+    assert.deepEqual(new Set(statuses), new Set([200]));
+  }
+
+  /** Asserts that every running process has exactly these entries. */
+  assertBans(expected: readonly string[]): void {
+    for (const { name, core, defects } of this.site.cluster.running) {
+      const texts = core.bans().map((it) => `${it.kind} ${it.address} ${it.account ?? '*'}`);
+      assert.deepEqual([name, texts.toSorted(), defects], [name, expected.toSorted(), []]);
+    }
+  }
+
+  list(peer = 'p1') {
+    return this.site.cluster.peer(peer).core.sip.bans.list;
+  }
+
+  count(name: string, reason: string): number {
+    return this.site.cluster.running.reduce((sum, it) => sum + it.counters.get(name, reason), 0);
+  }
+}
+
+const guess = (at: number): Login => ({ user: 'bruno', password: `guess${at}` });
+const spray = (at: number): Login => ({ user: `x${at}`, password: 'guess' });
+
+describe('a guesser', () => {
+  const layouts: Record<string, Partial<SiteOptions>> = {
+    'a per-packet sprayer': {},
+    'floating addresses and worker processes': { publicSpread: 'floating', workers: 2 },
+    'remote servers over TCP': { remoteServers: 2, serverTransport: 'TCP', peers: 6 },
+    'a single peer': { peers: 1 },
+  };
+  for (const [layout, options] of Object.entries(layouts)) {
+    test(`is stopped with ${layout}, on every transport and with every method`, () => {
+      const rig = new GuardedSite(options);
+      const expected: string[] = [];
+      for (const transport of clientTransports) {
+        for (const [method, challengeStatus, wrongStatus] of [
+          ['REGISTER', 401, 401],
+          ['INVITE', 407, 407],
+          ['SUBSCRIBE', 401, 403],
+        ] as const) {
+          const address = `203.0.113.${100 + expected.length}`;
+          Object.assign(rig.check, { wrongCount: 0, challengeStatus, wrongStatus });
+          rig.repeat(rig.phone(address, transport), 40, 200, (at) => ({ ...guess(at), method }));
+          const { wrongCount } = rig.check;
+          assert.ok(wrongCount >= 10 && wrongCount <= 21, `${transport} ${method}: ${wrongCount}`);
+          expected.push(`automatic ${address} bruno`);
+        }
+      }
+      rig.assertBans(expected);
+    });
+  }
+
+  test('that sprays user names is banned as a whole, until the ban expires', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating' }, { ban: { ...ban, forMs: 60_000 } });
+    rig.repeat(rig.phone(stranger), 30, 200, spray);
+    assert.equal(rig.check.wrongCount, 10);
+    rig.assertBans([`automatic ${stranger} *`]);
+    assert.equal(rig.status(rig.phone(stranger, 'TLS'), { user: 'anna' }), 0);
+    assert.equal(rig.status(rig.phone(office), { user: 'anna' }), 200);
+    rig.run(60_000);
+    rig.assertBans([]);
+    assert.equal(rig.status(rig.phone(stranger), { user: 'anna' }), 200);
+  });
+
+  test('that moves from one account to the next is banned as a whole', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating' });
+    const next = (at: number): Login => ({ ...guess(at), user: `x${Math.floor(at / 12)}` });
+    rig.repeat(rig.phone(stranger), 120, 200, next);
+    assert.equal(rig.check.wrongCount, 31);
+  });
+
+  test('that reuses one nonce gets only the grace period more', () => {
+    const rig = new GuardedSite();
+    rig.repeat(rig.phone(stranger), 60, 200, (at) => ({
+      ...guess(at),
+      nonce: 'n1',
+      retries: false,
+    }));
+    assert.ok(rig.check.wrongCount <= 21, String(rig.check.wrongCount));
+  });
+
+  test('that floods gets no grace period', () => {
+    const rig = new GuardedSite();
+    rig.repeat(rig.phone(stranger), 500, 2, (at) => ({
+      ...guess(at),
+      nonce: 'n1',
+      retries: false,
+    }));
+    assert.ok(rig.check.wrongCount < banLimits.gracedMax + 100, String(rig.check.wrongCount));
+  });
+
+  test('cannot clear its score with a valid account', () => {
+    for (const wrong of [guess, spray]) {
+      const rig = new GuardedSite({ publicSpread: 'floating' });
+      rig.repeat(rig.phone(stranger), 80, 200, (at) =>
+        at % 2 === 0 ? { user: 'own' } : wrong(at),
+      );
+      assert.equal(rig.check.wrongCount, 10);
+    }
+  });
+
+  test('is only reported without sip.protection.ban, and banned once a reload adds it', () => {
+    let config: ConfigKeys = {};
+    const rig = new GuardedSite({ config: () => config });
+    const phone = rig.phone(stranger);
+    rig.repeat(phone, 40, 200, guess);
+    assert.equal(rig.check.wrongCount, 40);
+    rig.assertBans([`reported ${stranger} bruno`]);
+    const reload = (next: ConfigKeys): void => {
+      config = next;
+      for (const { name } of rig.site.cluster.running) rig.site.cluster.reload(name);
+    };
+    reload({ sip: { protection: { ban: {} } } });
+    rig.repeat(phone, 10, 200, guess);
+    rig.assertBans([`automatic ${stranger} bruno`]);
+    assert.equal(rig.status(phone, { user: 'bruno' }), 0);
+    reload({});
+    assert.equal(rig.status(phone, { user: 'bruno' }), 200);
+  });
+
+  test('is not banned for failures that are further apart than withinMs', () => {
+    const rig = new GuardedSite({}, { ban: { ...ban, withinMs: 10_000 } });
+    rig.repeat(rig.phone(stranger), 30, 1_500, guess);
+    rig.assertBans([]);
+  });
+});
+
+describe('an office', () => {
+  test('keeps working beside a phone with a wrong password, also after all phones restart', () => {
+    const rig = new GuardedSite();
+    const wrong = (): Login => ({ user: 'typo', password: 'wrong' });
+    rig.repeat(rig.phone(office), 30, 1_000, wrong);
+    rig.assertWorking(rig.office(12), { method: 'INVITE' });
+    rig.repeat(rig.phone(office), 30, 1_000, wrong);
+    rig.office(20);
+    rig.assertBans([`automatic ${office} typo`]);
+    assert.ok(rig.check.wrongCount <= 12, String(rig.check.wrongCount));
+  });
+
+  test('keeps working while a third party forges its address and its accounts', () => {
+    const rig = new GuardedSite();
+    const phones = rig.office(3);
+    const forged = { password: 'wrong', nonce: 'forged', retries: false };
+    rig.repeat(rig.phone(office), 90, 100, (at) => ({ ...forged, user: `u${at % 3}` }));
+    rig.repeat(rig.phone(office), 60, 100, (at) => ({ ...forged, user: `x${at}` }));
+    rig.assertBans(['*', 'u0', 'u1', 'u2'].map((account) => `automatic ${office} ${account}`));
+    const { isLonePhone } = rig
+      .list()
+      .all()
+      .find(({ account }) => account === 'u0')!;
+    assert.equal(isLonePhone, true);
+    rig.assertWorking(phones);
+    rig.assertWorking(phones, { method: 'INVITE' });
+  });
+
+  test('gives an insider no further tries when the real phone registers', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating' });
+    const phones = rig.office(1);
+    const insider = rig.phone(office);
+    for (let round = 0; round < 10; round++) {
+      rig.repeat(insider, 4, 200, (at) => ({ ...guess(at), user: 'u0' }));
+      rig.assertWorking(phones, { nonce: 'old' });
+    }
+    assert.equal(rig.check.wrongCount, 10);
+  });
+
+  test('limits the tries of a registered phone too', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating', remoteServers: 1 });
+    rig.repeat(rig.office(1)[0]!, 30, 200, (at) => ({ ...guess(at), user: 'u0' }));
+    assert.equal(rig.check.wrongCount, 10);
+  });
+
+  test('keeps the updated phone of a user whose other phone still has the old password', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating', remoteServers: 1 });
+    const [updated, forgotten] = [rig.office(1)[0]!, rig.office(1)[0]!];
+    const old = (): Login => ({ user: 'u0', password: 'old' });
+    rig.repeat(updated, 2, 200, old);
+    rig.repeat(forgotten, 30, 200, old);
+    assert.equal(rig.check.wrongCount, 10);
+    rig.assertWorking([updated]);
+    rig.assertWorking([updated], { method: 'INVITE' });
+    // Two registered phones gain no further tries by alternating.
+    for (const phone of [updated, forgotten, updated]) rig.repeat(phone, 15, 200, old);
+    assert.equal(rig.check.wrongCount, 18);
+  });
+
+  test('is not banned for its subscriptions while the user database is briefly down', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating', remoteServers: 1 });
+    const phones = rig.office(6);
+    rig.check.outage = { status: 401, isAfterChallenge: true };
+    for (const [at, phone] of phones.entries())
+      rig.repeat(phone, 20, 10, (key) => ({
+        user: `u${at}`,
+        method: 'SUBSCRIBE',
+        callee: `u${key}`,
+      }));
+    rig.run(5_000);
+    rig.assertBans([]);
+  });
+
+  for (const marksStale of [false, true]) {
+    test(`is not banned for outdated nonces ${marksStale ? 'with' : 'without'} stale=true`, () => {
+      const rig = new GuardedSite({
+        weather: { loss: 0.02, duplicates: 0, latencyMsMin: 1, latencyMsMax: 40 },
+      });
+      rig.check.marksStale = marksStale;
+      const phones = Array.from({ length: 40 }, () => rig.phone(office));
+      for (const method of ['REGISTER', 'SUBSCRIBE', 'INVITE', 'REGISTER']) {
+        for (const [at, { agent }] of phones.entries())
+          logIn(agent, 'UDP', { user: `u${at}`, method, nonce: 'old' });
+        rig.run(5_000);
+      }
+      rig.repeat(phones[0]!, 150, 1, () => ({ user: 'u0', method: 'SUBSCRIBE', nonce: 'old' }));
+      rig.run(40_000);
+      rig.assertBans([]);
+      assert.equal(rig.count('sip_auth_failures', 'challenged') === 0, marksStale);
+    });
+  }
+
+  test('is spared after a partition in which a peer without its logins has banned it', () => {
+    const rig = new GuardedSite({ peers: 6, remoteServers: 2, publicSpread: 'floating' });
+    const { cluster } = rig.site;
+    const phones = rig.office(4);
+    const keepers = cluster.peer('p1').core.tables.keepersOf(hashedShardOf(office));
+    const index = cluster.running.findIndex(({ name }) => !keepers.includes(name));
+    const { name } = cluster.running[index]!;
+    for (let moves = 0; moves < index; moves++) rig.site.moveAddresses();
+    cluster.divide([name], 20_000, 3_000);
+    rig.run(8_000);
+    // Behind a per-packet sprayer, a peer may see the outdated nonces while the retries pass through the other side.
+    for (const [at, phone] of phones.entries())
+      rig.repeat(phone, at === 0 ? 10 : 3, 1, () => ({
+        user: `u${at}`,
+        nonce: 'old',
+        retries: false,
+      }));
+    rig.run(20_000);
+    rig.assertBans([`automatic ${office} *`, `automatic ${office} u0`]);
+    rig.assertWorking(phones);
+    rig.assertWorking(phones, { method: 'INVITE' });
+    assert.equal(rig.status(phones[0]!, { user: 'unknown' }), 0);
+  });
+
+  test('is not banned for retransmissions through several peers', () => {
+    const rig = new GuardedSite({ publicSpread: 'random', remoteServers: 1 });
+    for (const server of rig.site.servers.values()) {
+      const { reply } = server;
+      server.reply = (request) => ({
+        ...reply(request),
+        ...(request.first('authorization') !== '' && { delayMs: 1_700 }),
+      });
+    }
+    rig.repeat(rig.phone(office), 9, 4_000, guess);
+    rig.run(20_000);
+    assert.equal(rig.check.wrongCount, 9);
+    rig.assertBans([]);
+  });
+
+  test('is not banned for calls to a forbidden number', () => {
+    const rig = new GuardedSite();
+    rig.repeat(rig.office(1)[0]!, 150, 200, () => ({
+      user: 'u0',
+      method: 'INVITE',
+      callee: '900',
+    }));
+    assert.equal(rig.count('sip_auth_failures', 'forbidden'), 150);
+    rig.assertBans([]);
+  });
+
+  for (const outage of [
+    { status: 403, isAfterChallenge: false },
+    { status: 403, isAfterChallenge: true },
+    { status: 401, isAfterChallenge: true },
+  ]) {
+    const when = outage.isAfterChallenge ? 'after' : 'without';
+    test(`is not banned while the servers send ${outage.status} to everybody ${when} a challenge`, () => {
+      const rig = new GuardedSite();
+      const phones = rig.office(12);
+      rig.check.outage = outage;
+      for (let round = 0; round < 30; round++) {
+        for (const [at, { agent }] of phones.entries())
+          logIn(agent, 'UDP', { user: `u${at}`, ...(round % 2 === 0 && { nonce: 'n1' }) });
+        rig.run(15_000);
+      }
+      rig.assertBans([]);
+    });
+  }
+
+  test('that the peers do not know yet is not banned by a server with a wrong ACL', () => {
+    const rig = new GuardedSite();
+    rig.check.outage = { status: 403, isAfterChallenge: false };
+    rig.repeat(rig.phone(office), 200, 200, (at) => ({ user: `u${at % 10}`, nonce: 'n1' }));
+    rig.assertBans([]);
+  });
+});
+
+describe('a ban', () => {
+  test('never applies to trunks, allowed sources, front ends or the own hosts', () => {
+    const rig = new GuardedSite({
+      config: {
+        sip: { protection: { ban, allow: ['203.0.113.0/30'] } },
+        http: { trustedProxies: ['203.0.113.4'] },
+        trunks: [{ name: 'acme', sources: ['203.0.113.5'], gateways: ['203.0.113.6'] }],
+      },
+    });
+    rig.list().add('203.0.113.0/24', undefined);
+    rig.list().add('10.0.0.0/8', undefined);
+    const exempt = ['203.0.113.1', '203.0.113.4', '203.0.113.5', '203.0.113.6', '10.0.1.2'];
+    for (const address of exempt) rig.repeat(rig.phone(address), 30, 200, spray);
+    assert.equal(rig.check.wrongCount, 150);
+    rig.assertBans(['manual 203.0.113.0/24 *', 'manual 10.0.0.0/8 *']);
+    assert.equal(rig.status(rig.phone(stranger), { user: 'anna' }), 0);
+  });
+
+  test('lets running calls end', () => {
+    const rig = new GuardedSite();
+    for (const server of rig.site.servers.values())
+      server.behaviour = (_, { uri }) => (uri.startsWith('sip:quick') ? { ringMs: 10 } : {});
+    const { agent } = rig.phone(stranger);
+    const [answered, ringing] = [
+      agent.call('sip:quick@a.example'),
+      agent.call('sip:slow@a.example'),
+    ];
+    rig.run(1_000);
+    rig.list().add(stranger, undefined);
+    rig.run(100);
+    const [dialog] = answered.dialogs.values();
+    dialog!.hangUp();
+    ringing.cancel();
+    const later = agent.call('sip:quick@a.example');
+    rig.run(3_000);
+    assert.deepEqual([dialog!.byeStatus, ringing.status, later.status], [200, 487, undefined]);
+  });
+
+  test('reaches restarted and new peers, and stays removed although a peer was cut off', () => {
+    const rig = new GuardedSite();
+    const { site } = rig;
+    const phone = rig.phone(stranger);
+    rig.repeat(phone, 40, 200, spray);
+    rig.list().add('198.18.0.0/15', undefined);
+    rig.list().add('2001:db8::/64', 30_000);
+    site.killPeer('p2', 'process');
+    rig.run(5_000);
+    for (const peer of ['p2', 'p5']) site.start(peer);
+    rig.run(10_000);
+    const lasting = [`automatic ${stranger} *`, 'manual 198.18.0.0/15 *'];
+    rig.assertBans([...lasting, 'manual 2001:db8::/64 *']);
+    rig.run(40_000);
+    rig.assertBans(lasting);
+    site.cluster.divide(['p3'], 90_000, 3_000);
+    rig.run(5_000);
+    for (const network of [stranger, '198.18.0.0/15']) rig.list('p5').remove(network);
+    rig.run(120_000);
+    rig.assertBans([]);
+    rig.repeat(phone, 3, 1_000, spray);
+    assert.equal(rig.status(phone, { user: 'anna' }), 200);
+  });
+
+  test('of an operator is not evicted by a flood of automatic ones, and both tables are bounded', () => {
+    const rig = new GuardedSite({ peers: 1 });
+    const list = rig.list();
+    const addressOf = (at: number): string => `198.18.${at >> 8}.${at & 255}`;
+    const finding = {
+      account: undefined,
+      failures: 10,
+      spared: [],
+      isOwn: false,
+      hasLogins: false,
+    };
+    for (let at = 0; at < banLimits.manualMax; at++) list.add(addressOf(at), undefined);
+    assert.equal(list.add(stranger, undefined), undefined);
+    for (let at = 0; at <= banLimits.automaticMax; at++)
+      list.record(addressOf(at), { ...finding, isEnforced: true, forMs: 60_000 });
+    assert.equal(list.all().length, banLimits.manualMax + banLimits.automaticMax);
+    assert.equal(rig.count('sip_bans', 'bans-full'), 1);
+  });
+});

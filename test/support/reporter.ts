@@ -1,0 +1,36 @@
+/**
+ * Node's `spec` reporter, with a cause for each test file whose process fails outside any test. Node lists such a file
+ * only as "test failed", and the process's own message is lost among the thousands of lines before that list.
+ */
+import { resolve } from 'node:path';
+import { Readable } from 'node:stream';
+import { spec, type TestEvent } from 'node:test/reporters';
+
+const stderrLinesMax = 20;
+
+async function* withCauses(events: AsyncIterable<TestEvent>): AsyncIterable<TestEvent> {
+  const stderr = new Map<string, string[]>();
+  for await (const event of events) {
+    if (event.type === 'test:stderr') {
+      const file = resolve(event.data.file);
+      const lines = [...(stderr.get(file) ?? []), event.data.message.trimEnd()];
+      stderr.set(file, lines.slice(-stderrLinesMax));
+    } else if (event.type === 'test:fail') {
+      const { error } = event.data.details;
+      if ('exitCode' in error && 'signal' in error) {
+        const end = typeof error.signal === 'string' ? error.signal : String(error.exitCode);
+        const lines = stderr.get(resolve(event.data.file ?? '')) ?? [];
+        error.cause = new Error(
+          [`the process of this file ended with ${end}`, ...lines].join('\n'),
+        );
+        error.cause.stack = error.cause.message;
+      }
+    }
+    yield event;
+  }
+}
+
+// eslint-disable-next-line no-restricted-syntax -- Node loads a reporter by its default export.
+export default async function* report(events: AsyncIterable<TestEvent>): AsyncIterable<unknown> {
+  for await (const text of Readable.from(withCauses(events)).compose(new spec())) yield text;
+}
