@@ -42,6 +42,7 @@ export class Floating {
    * them until gossip declares it dead.
    */
   #holders: readonly string[] = [];
+  #polledAtMs = -Infinity;
   #yieldingSinceMs = Infinity;
   #conflictSinceMs = Infinity;
 
@@ -54,6 +55,7 @@ export class Floating {
   start(): void {
     const { clock, sip } = this.#options.world;
     const nowMs = clock.now();
+    this.#polledAtMs = nowMs;
     this.#timer.set(nowMs + floatingLimits.pollIntervalMs);
     const isHeld = sip.floating?.check() === true;
     if (isHeld !== (this.heldSince !== undefined)) this.#moved(isHeld);
@@ -86,8 +88,9 @@ export class Floating {
     const floatingFlow = sip.floating?.flowFor(flow, address);
     if (floatingFlow === undefined) return false;
     const target: SipTarget = { transport: 'UDP', address, port, serverName: '' };
-    if (this.heldSince !== undefined) return sip.sendOnFlow(floatingFlow, target, message);
     const holder = this.#linkedHolder();
+    if (this.heldSince === undefined && holder === undefined) this.#pollEarly();
+    if (this.heldSince !== undefined) return sip.sendOnFlow(floatingFlow, target, message);
     const isRelayed =
       holder !== undefined && links.sendToFlow(holder, floatingFlow, target, message);
     counters.count('sip_floating', isRelayed ? 'relayed' : 'no-holder');
@@ -102,6 +105,15 @@ export class Floating {
     while (this.heldSince !== undefined && isYielding() && clock.now() < endMs) {
       await new Promise<void>((resolve) => clock.after(floatingLimits.pollIntervalMs, resolve));
     }
+  }
+
+  /**
+   * A server's request may arrive at the internal floating address before the next poll shows that this host has got the
+   * addresses. It would then leave from the host's own address, which a carrier rejects.
+   */
+  #pollEarly(): void {
+    const sinceMs = this.#options.world.clock.now() - this.#polledAtMs;
+    if (sinceMs >= floatingLimits.urgentPollMs) this.start();
   }
 
   #linkedHolder(): string | undefined {

@@ -48,6 +48,8 @@ export const detourLimits = {
 export const floatingLimits = {
   /** The interval at which a peer with `sip.floating` reads the addresses of its host. */
   pollIntervalMs: 100,
+  /** The shortest interval between two readings while a datagram needs the addresses and no holder is known. */
+  urgentPollMs: 5,
   /**
    * The time after which a draining holder closes its clients' connections. Two failed checks of keepalived, a second
    * apart, take longer.

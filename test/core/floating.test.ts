@@ -76,6 +76,14 @@ test('a datagram leaves through the latest holder, and locally once this host ho
   assert.equal(peerWith({}).send(), false);
 });
 
+test('a host that has just got the addresses sends from them before its next poll', () => {
+  const { host, sent, send, pass } = peerWith({});
+  pass(floatingLimits.urgentPollMs);
+  host.isHeld = true;
+  assert.equal(send(), true);
+  assert.deepEqual(sent, ['self']);
+});
+
 test('two holders are logged only if the conflict lasts', () => {
   const { host, warnings, pass } = peerWith({ other: 100 });
   host.isHeld = true;

@@ -223,7 +223,7 @@ for (const [title, variant] of Object.entries(variants))
 
     it('warns of a guesser that is not banned', async () => {
       const rig = new WatchedSite(variant);
-      rig.register(40, guess);
+      rig.register(100, guess);
       await expectLasting(rig, /^WARNING: password guessing from 203\.0\.113\.66: .*no ban$/u);
     });
 
@@ -331,6 +331,12 @@ describe('the status of a site', () => {
     assert.doesNotMatch(overviewMetrics(overview) + rig.warningsAt('p2'), /guessing/u);
     rig.run(600_000);
     assert.equal(await rig.problems(), '');
+  });
+
+  it('only notes a lone phone that retries a wrong password every 30 s', async () => {
+    const rig = new WatchedSite({});
+    rig.register(25, () => ({ user: 'bruno', password: 'outdated' }), 30_000);
+    assert.match(await rig.problems(), /^NOTE: wrong password at 203\.0\.113\.66: .*$/u);
   });
 
   it('ignores a seed at which no peer has run', async () => {

@@ -1,4 +1,4 @@
-import type { Ban } from '../../sip-proxy/bans/ban-list.ts';
+import { isManyForPhone, type Ban } from '../../sip-proxy/bans/ban-list.ts';
 import type { Note, Problem } from './shape.ts';
 import { namesText } from './words.ts';
 
@@ -10,7 +10,7 @@ import { namesText } from './words.ts';
 export function judgeGuessers(bans: readonly Ban[]): { problems: Problem[]; notes: Note[] } {
   const manual = new Set(bans.filter(({ kind }) => kind === 'manual').map((it) => it.address));
   const found = bans.filter(({ kind, address }) => kind !== 'manual' && !manual.has(address));
-  const guessers = found.filter(({ isLonePhone }) => !isLonePhone);
+  const guessers = found.filter((ban) => !mayBePhone(ban));
   const problems = describe(
     guessers.filter(({ kind }) => kind === 'reported'),
     (sources, failures) => `password guessing from ${sources}: ${failures}, and no ban`,
@@ -23,13 +23,18 @@ export function judgeGuessers(bans: readonly Ban[]): { problems: Problem[]; note
       'No action is needed. "sailring ban list" shows the accounts, and "sailring ban remove ADDRESS" ends a ban.',
     ),
     ...describe(
-      found.filter(({ isLonePhone }) => isLonePhone),
-      (sources, failures) =>
-        `wrong password at ${sources}: ${failures}, while other phones there work`,
+      found.filter(mayBePhone),
+      (sources, failures) => `wrong password at ${sources}: ${failures} of one account`,
       '"sailring ban list" shows the account. Correct the password in its phone.',
     ),
   ];
   return { problems, notes };
+}
+
+/** A phone at home has no working phone beside it, so only the rate tells its wrong password from guessing. */
+function mayBePhone({ isLonePhone, kind, account, failures }: Ban): boolean {
+  const isSlow = kind === 'reported' && !isManyForPhone({ failures });
+  return isLonePhone || (isSlow && account !== undefined);
 }
 
 function describe(

@@ -128,7 +128,9 @@ export class BanList {
     const key = keyOf(source, found);
     const known = this.#automatic.get(globalShard, key);
     const isRenewal = known?.isEnforced === false && !found.isEnforced;
-    if (isRenewal && this.#automatic.ageMs(globalShard, key) < banLimits.reportMs) return;
+    const isRecent = isRenewal && this.#automatic.ageMs(globalShard, key) < banLimits.reportMs;
+    // `status` must learn at once that the failures have become too many for a phone.
+    if (isRecent && (isManyForPhone(known) || !isManyForPhone(found))) return;
     const nowUnixMs = Math.round(this.#parts.clock.unixMs());
     const sinceUnixMs = isRenewal ? known.sinceUnixMs : nowUnixMs;
     const untilUnixMs = nowUnixMs + found.forMs;
@@ -207,6 +209,10 @@ export function sourceText(address: string): string {
 
 function keyOf(source: string, { account }: { readonly account?: string | undefined }): string {
   return account === undefined ? source : `${source} ${account}`;
+}
+
+export function isManyForPhone({ failures }: Pick<Ban, 'failures'>): boolean {
+  return failures > banLimits.phoneFailuresMax;
 }
 
 function manualBan(address: string, { sinceUnixMs, forMs }: Manual): Ban {

@@ -36,6 +36,8 @@ export const banLimits = {
   gracedMax: 200,
   /** This many doubtful failures count as one. */
   doubtfulPerFailure: 10,
+  /** A phone with a wrong password fails at most this often in ten minutes. Up to here, `status` shows only a note. */
+  phoneFailuresMax: 60,
   /** The time for which a server counts as working after it has accepted credentials. */
   acceptingMs: 60_000,
   /** The time for which a server counts as checking passwords after it has sent a challenge. */
