@@ -124,6 +124,8 @@ export const featureLevels = {
   httpDetours: 5,
   /** Requests with an issued session ID keep their routing key at the issuer, as an open connection does. */
   polledRooms: 5,
+  /** Rules may contain `body`, and plug-ins can read the body of a SIP request. */
+  ruleBodies: 5,
   /** The gate of a shared window can announce a burst, and a peer records its rejection of an INVITE in the directory. */
   admissionQueue: 5,
 } as const;

@@ -215,10 +215,10 @@ class Compiler<Subject> {
       const { uriSpellings } = this.#sources;
       return isCondition ? (subject) => find(uriSpellings(subject)) : this.#sources.match(pattern);
     }
-    if (item.kind === 'cookie') {
-      const cookie = this.#sources.cookie(item.name);
+    if (item.kind !== 'header') {
+      const read = item.kind === 'body' ? this.#sources.body : this.#sources.cookie(item.name);
       return (subject) => {
-        const text = cookie(subject);
+        const text = read(subject);
         return text === undefined ? null : find([text, text]);
       };
     }

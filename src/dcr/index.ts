@@ -19,7 +19,13 @@ export { compileRules } from './compiled-rules.ts';
 export { constantPools, type ConstantPool } from './constant-pools.ts';
 export { Coverage, type Branch } from './coverage.ts';
 export { unresolvedNumbers } from './number.ts';
-export { createPluginRules, isRulePlugin, type OnPluginFault, type PluginFault } from './plugin.ts';
+export {
+  createPluginRules,
+  isRulePlugin,
+  type LiveSipSubject,
+  type OnPluginFault,
+  type PluginFault,
+} from './plugin.ts';
 export { ErrorList } from './error-list.ts';
 export { declaredEncoding, decodeXml, misreadXml, xmlCharacters } from './xml-text.ts';
 export { readXml, type XmlElement } from './xml.ts';

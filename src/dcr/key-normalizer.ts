@@ -163,6 +163,7 @@ function requirementOfMatch(
     // The rule returns the expression's match in a header, or a variable that does not use the expression.
     return { prefix: value.reading.kind.startsWith('match') ? prefix : '', names };
   }
+  if (item?.kind === 'body') return { prefix, names: ['escapes', ...names] };
   if (item !== undefined)
     return { prefix, names: ['escapes', ...stepsOfText(item, protocol), ...names] };
   const captured: readonly StepName[] =

@@ -21,6 +21,13 @@ export interface RulePlugin {
   httpPool?(request: HttpSubject, tools: RuleTools): string | null;
 }
 
+/** A request that records whether its body has been read, so that no part of the body is logged. */
+export interface LiveSipSubject extends SipSubject {
+  readonly isBodyRead: boolean;
+}
+
+type Subject = SipSubject | LiveSipSubject | HttpSubject;
+
 /** The result of a pool function that failed. No pool can have this name, so the request reaches no other tenant. */
 const noPool = '(plug-in error)';
 
@@ -94,26 +101,37 @@ class PluginRules implements Rules {
     this.selectsOnlyPools = plugin.sipKey === undefined && plugin.httpKey === undefined;
     if (plugin.sipPool !== undefined)
       this.sipPool = (subject, trace) =>
-        this.#pool('sip', () => plugin.sipPool?.(subject, this.#tools) ?? null, trace);
+        this.#pool('sip', subject, () => plugin.sipPool?.(subject, this.#tools) ?? null, trace);
     if (plugin.httpPool !== undefined)
       this.httpPool = (subject, trace) =>
-        this.#pool('http', () => plugin.httpPool?.(subject, this.#tools) ?? null, trace);
+        this.#pool('http', subject, () => plugin.httpPool?.(subject, this.#tools) ?? null, trace);
   }
 
   sipKey(subject: SipSubject, trace?: Trace): KeyResult {
-    return this.#evaluate('sip', () => this.#plugin.sipKey?.(subject, this.#tools) ?? null, trace);
+    return this.#evaluate(
+      'sip',
+      subject,
+      () => this.#plugin.sipKey?.(subject, this.#tools) ?? null,
+      trace,
+    );
   }
 
   httpKey(subject: HttpSubject, trace?: Trace): KeyResult {
     return this.#evaluate(
       'http',
+      subject,
       () => this.#plugin.httpKey?.(subject, this.#tools) ?? null,
       trace,
     );
   }
 
-  #evaluate(protocol: 'sip' | 'http', call: () => unknown, trace: Trace | undefined): KeyResult {
-    const result = this.#call(call);
+  #evaluate(
+    protocol: 'sip' | 'http',
+    subject: Subject,
+    call: () => unknown,
+    trace: Trace | undefined,
+  ): KeyResult {
+    const result = this.#call(subject, call);
     if ('number' in result) return result;
     const { value, problem } = result;
     if (problem !== '') this.#onPluginFault({ protocol, text: problem });
@@ -121,8 +139,13 @@ class PluginRules implements Rules {
     return value;
   }
 
-  #pool(protocol: 'sip' | 'http', call: () => unknown, trace: Trace | undefined): PoolResult {
-    const result = this.#call(call);
+  #pool(
+    protocol: 'sip' | 'http',
+    subject: Subject,
+    call: () => unknown,
+    trace: Trace | undefined,
+  ): PoolResult {
+    const result = this.#call(subject, call);
     if ('number' in result) return result;
     const { value, problem } = result;
     if (problem !== '') this.#onPluginFault({ protocol, text: problem, isPool: true });
@@ -131,6 +154,7 @@ class PluginRules implements Rules {
   }
 
   #call(
+    subject: Subject,
     call: () => unknown,
   ): PendingKey | { readonly value: string | null; readonly problem: string } {
     this.#numbers.takePending();
@@ -142,13 +166,17 @@ class PluginRules implements Rules {
         problem = `returned ${typeof result}; expected a string or null`;
       }
     } catch (error) {
-      problem =
-        error instanceof Error && error.message !== ''
-          ? error.message
-          : 'threw an error without a message';
+      problem = errorText(error, subject);
     }
     const number = this.#numbers.takePending();
     if (number !== undefined) return { number };
     return { value: typeof result === 'string' && result !== '' ? result : null, problem };
   }
+}
+
+/** Describes an error for the log. Parsers such as `JSON.parse` quote their input, which may be the body. */
+function errorText(error: unknown, subject: Subject): string {
+  if (!(error instanceof Error) || error.message === '') return 'threw an error without a message';
+  if (!('isBodyRead' in subject && subject.isBodyRead)) return error.message;
+  return `threw ${error.name}, whose message is not logged because it may quote the body; run "sailring dcr explain" with the request to see it`;
 }

@@ -67,8 +67,11 @@ export type RuleNode =
       readonly kind: 'match';
       readonly position: ElementPosition;
       readonly pattern: Pattern;
-      /** The header or cookie that the expression searches, or undefined for the Request-URI. */
-      readonly item: { readonly kind: 'header' | 'cookie'; readonly name: string } | undefined;
+      /** The header, cookie or body that the expression searches, or undefined for the Request-URI. */
+      readonly item:
+        | { readonly kind: 'header' | 'cookie'; readonly name: string }
+        | { readonly kind: 'body' }
+        | undefined;
       /** Whether the rule only tests the expression, so that a match counts even if its group is empty. */
       readonly isCondition: boolean;
       /** The name of a URI parameter that must be present, if the rule specifies one. */

@@ -16,7 +16,7 @@ export interface RuleError {
 /** The use of syntax that older peers reject, as an error for a cluster that has such peers. */
 export interface Addition extends RuleError {
   /** The entry of `featureLevels` from which all peers accept the syntax. */
-  readonly feature: 'ruleAdditions' | 'pools';
+  readonly feature: 'ruleAdditions' | 'pools' | 'ruleBodies';
 }
 
 /** Formats an error in compiler style: `file:line:column: error: text`. */

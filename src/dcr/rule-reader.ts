@@ -130,6 +130,8 @@ class RuleReader {
         return this.#sessionCase(element);
       case 'request-uri':
         return this.#requestUri(element);
+      case 'body':
+        return this.#body(element);
       default:
         return this.#item(element, element.name === 'cookie' ? 'cookie' : 'header');
     }
@@ -198,6 +200,17 @@ class RuleReader {
     const match = element.children.find(({ name }) => name === 'match');
     if (match === undefined) return this.#presence(element, 'parameter', 'parameter');
     return this.#match(element, match, undefined);
+  }
+
+  #body(element: XmlElement): RuleNode | undefined {
+    if (this.#protocol === 'http') {
+      const text = `<body> is not allowed in http-${this.#section}; an HTTP request is routed before its body arrives`;
+      this.#report.add(element.offset, 'body', text);
+      return undefined;
+    }
+    this.#report.addition(element.offset, 'body', '<body>', 'ruleBodies');
+    const match = element.children.find(({ name }) => name === 'match');
+    return match && this.#match(element, match, { kind: 'body' });
   }
 
   #item(element: XmlElement, kind: 'header' | 'cookie'): RuleNode | undefined {
@@ -305,11 +318,14 @@ class RuleReader {
 
   /** Warns about a valid variable that is probably a mistake for another one. */
   #warnIfLikelyTypo(element: XmlElement, variable: Variable, offset: number): void {
-    const other = likelyTypoOf(variable, element.name, this.#protocol);
-    if (other === undefined || variable.source.kind !== 'header') return;
+    if (variable.source.kind !== 'header') return;
     const { name } = variable.source;
-    if (attributeOf(element, 'name')?.toLowerCase() === name.toLowerCase()) return;
-    const text = `<${element.name}>: "${variable.text}" reads a header "${name}"${meant(other)}`;
+    const hint =
+      name === 'body' && this.#protocol === 'sip'
+        ? '; to read the message body, use <body> with <match>'
+        : meant(likelyTypoOf(variable, element.name, this.#protocol));
+    if (hint === '' || attributeOf(element, 'name')?.toLowerCase() === name.toLowerCase()) return;
+    const text = `<${element.name}>: "${variable.text}" reads a header "${name}"${hint}`;
     this.#report.warn(offset, element.name, text);
   }
 

@@ -26,6 +26,7 @@ export interface Sources<Subject> {
   readonly requestUri: Read<Subject>;
   readonly method: Read<Subject>;
   readonly client: Read<Subject>;
+  readonly body: Text<Subject>;
   target(part: TargetPart): Read<Subject>;
   /** Reads the Request-URI or HTTP request target for an expression that is only a condition. */
   readonly uriSpellings: (subject: Subject) => Spellings;
@@ -54,6 +55,7 @@ export function writtenSipSources(addresses: AddressReader): Sources<SipSubject>
     requestUri: (subject) => valueOf(subject.requestUri),
     method: (subject) => valueOf(subject.method),
     client: clientOf,
+    body: (subject) => subject.body,
     target: () => () => null,
     uriSpellings: ({ requestUri }) => [uniformUriText(requestUri), requestUri],
     headerSpellings: (name) =>
@@ -97,6 +99,7 @@ export const writtenHttpSources: Sources<HttpSubject> = {
   requestUri: (subject) => valueOf(subject.target),
   method: (subject) => valueOf(subject.method),
   client: clientOf,
+  body: () => undefined,
   target: (part) => targetParts[part],
   uriSpellings: ({ target }) => targetSpellings(target),
   headerSpellings: httpHeaderSpellings,

@@ -63,7 +63,8 @@ function checkElement(element: XmlElement, report: ErrorList): void {
   for (const child of element.children) {
     if (isAllowed(child, element, grammar, report)) allowed.push(child);
   }
-  checkNumbers(element, allowed, report);
+  if (element.name === 'body') requireOne(element, allowed, 'match', report);
+  else checkNumbers(element, allowed, report);
   for (const child of allowed) checkElement(child, report);
 }
 

@@ -31,6 +31,11 @@ export interface SipSubject {
   readonly clientHost?: string | undefined;
   readonly method: string;
   readonly requestUri: string;
+  /**
+   * The whole message body as UTF-8 text, in which invalid bytes appear as U+FFFD, or undefined if there is none. It is
+   * decoded when it is first read.
+   */
+  readonly body?: string | undefined;
   /** First value of the header (a comma list is split where the header's grammar allows one). */
   header(name: string): string | undefined;
   /** All values of the header in order. */

@@ -40,6 +40,11 @@ export interface PeerRulesOptions {
   readonly onReplaced: () => void;
 }
 
+interface LevelError {
+  readonly level: number;
+  readonly text: string;
+}
+
 /** A compiled set of rules. */
 interface Runnable {
   readonly keys: KeyDeriver;
@@ -49,8 +54,8 @@ interface Runnable {
   /** The source text, for the admin API; undefined if there are no rules. */
   readonly text?: string;
   readonly document?: RuleDocument | undefined;
-  /** The errors with which the rules are rejected below the cluster protocol level `featureLevels.pools`. */
-  readonly poolErrors?: readonly string[];
+  /** The errors with which a reload rejects the rules while the cluster protocol level is below `level`. */
+  readonly levelErrors?: readonly LevelError[];
 }
 
 const noRules: Runnable = { keys: new KeyDeriver(undefined), source: 'none', digest: 'none' };
@@ -133,10 +138,9 @@ export class PeerRules {
    */
   async load(file: string | undefined): Promise<() => boolean> {
     const rules = await this.#load(file);
-    const { poolErrors = [] } = rules;
-    const isNew = rules.digest !== this.#own.digest;
-    if (isNew && poolErrors.length > 0 && this.#options.level() < featureLevels.pools)
-      throw new Error(poolErrors.join('\n'));
+    const errors = (rules.levelErrors ?? []).filter(({ level }) => this.#options.level() < level);
+    if (rules.digest !== this.#own.digest && errors.length > 0)
+      throw new Error(errors.map(({ text }) => text).join('\n'));
     return () => {
       const isOther = rules.digest !== this.#own.digest;
       this.#own = rules;
@@ -265,17 +269,22 @@ function runnable(
     digest: announcedDigest(digest),
     text,
     document,
-    poolErrors: poolErrorsOf(rules, document),
+    levelErrors: levelErrorsOf(rules, document),
   };
 }
 
-function poolErrorsOf(rules: Rules, document: RuleDocument | undefined): readonly string[] {
+function levelErrorsOf(rules: Rules, document: RuleDocument | undefined): readonly LevelError[] {
   if (document !== undefined)
-    return document.additions.filter(({ feature }) => feature === 'pools').map(formatRuleError);
+    return document.additions
+      .filter(({ feature }) => feature !== 'ruleAdditions')
+      .map((addition) => ({
+        level: featureLevels[addition.feature],
+        text: formatRuleError(addition),
+      }));
   if (rules.sipPool === undefined && rules.httpPool === undefined) return [];
-  return [
-    'the rule plug-in selects pools, which not every peer supports; upgrade the older peers first',
-  ];
+  const text =
+    'the rule plug-in selects pools, which not every peer supports; upgrade the older peers first';
+  return [{ level: featureLevels.pools, text }];
 }
 
 const { now } = systemClock;

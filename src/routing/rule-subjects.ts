@@ -17,7 +17,15 @@ export function sipSubject(message: SipMessage, clientHost?: string): SipSubject
     clientHost,
     header: (name) => message.header(name),
     headers: (name) => message.headers(name),
+    get body() {
+      return bodyText(message);
+    },
   };
+}
+
+/** Returns {@link SipSubject.body}. */
+export function bodyText({ body }: SipMessage): string | undefined {
+  return body.length === 0 ? undefined : body.toString('utf8');
 }
 
 type HttpHead = Omit<RequestHead, 'framing'>;

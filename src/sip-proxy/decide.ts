@@ -479,7 +479,7 @@ export class Decider {
     const { toTag } = message;
     const fallback = fallbackKey(message, this.#options.config.sip.fallbackKey, view.level, callId);
     const keys = this.#options.keys();
-    const subject = new RuleSubject(request);
+    const subject = new RuleSubject(request, keys, view);
     const plain = keys.sip(subject, fallback);
     const key = plain.kind === 'key' ? keyInPool(subject, plain, keys, view) : plain;
     if (key.kind === 'pending') return key;
@@ -550,20 +550,12 @@ export class Decider {
   #digestOf(request: SipRequest): KeyDigest {
     const { message } = request;
     const keys = this.#options.keys();
-    const fallback = fallbackKey(
-      message,
-      this.#options.config.sip.fallbackKey,
-      this.#options.view().level,
-    );
-    const subject = new RuleSubject(request);
+    const view = this.#options.view();
+    const fallback = fallbackKey(message, this.#options.config.sip.fallbackKey, view.level);
+    const subject = new RuleSubject(request, keys, view);
     const key = keys.sip(subject, fallback);
     const digest = key.kind === 'key' ? key.digest : keys.fallbackDigest(fallback);
-    const pooled = keyInPool(
-      subject,
-      { kind: 'key', digest, reason: 'fallback' },
-      keys,
-      this.#options.view(),
-    );
+    const pooled = keyInPool(subject, { kind: 'key', digest, reason: 'fallback' }, keys, view);
     // While the pool depends on an ENUM lookup, the request may address no instance and takes the usual way.
     return pooled.kind === 'key' ? pooled.digest : digestInPool(digest, noPool);
   }

@@ -1,7 +1,7 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import { defaultPool, isPoolName } from '../base/pool.ts';
 import { mayServe, type ClusterView } from '../cluster/view/index.ts';
-import type { SipSubject } from '../dcr/index.ts';
+import type { LiveSipSubject } from '../dcr/index.ts';
 import { digestInPool, digestOfPool, tagOfDigest } from '../ring/index.ts';
 import { digestAt, isPoolKnown } from '../routing/instance-pool.ts';
 import type { Located } from '../routing/locate.ts';
@@ -15,8 +15,8 @@ import { RuleSubject } from './rule-subject.ts';
 /*
  * Finds the pool of a SIP request that has no stamp.
  *
- * The pool rules decide for an initial request. A CANCEL, an ACK or an in-dialog request may lack the header that chose
- * the pool, so it follows its transaction or call. If no peer knows either, the request is routed by the rules only if
+ * The pool rules decide for an initial request. A CANCEL, an ACK or an in-dialog request may lack the header or body that
+ * chose the pool, so it follows its transaction or call. If no peer knows either, the request is routed by the rules only if
  * they must give the same pool as for the INVITE. Otherwise it gets 481, because a guess could reach another tenant.
  */
 
@@ -99,7 +99,7 @@ export function poolRejection(
   const isInitial = message.toTag === undefined && !followsAnother(message);
   if (!isPoolKnown(view, keyDigest)) return isInitial ? unknownPool : unknownCall;
   if (isInitial) return undefined;
-  const subject = new FollowingRequest(request);
+  const subject = new FollowingRequest(new RuleSubject(request, keys, view));
   const pool = keys.sipPool(subject);
   if (subject.isLikeInvite || typeof pool !== 'string') return undefined;
   const named = trustedAddressee(request, pool, view);
@@ -107,13 +107,13 @@ export function poolRejection(
 }
 
 /** A CANCEL, ACK or in-dialog request, which records whether the rules read a part in which its INVITE may differ. */
-class FollowingRequest implements SipSubject {
+class FollowingRequest implements LiveSipSubject {
   isLikeInvite = true;
   readonly clientHost: string | undefined;
-  readonly #subject: SipSubject;
+  readonly #subject: RuleSubject;
 
-  constructor(request: SipRequest) {
-    this.#subject = new RuleSubject(request);
+  constructor(subject: RuleSubject) {
+    this.#subject = subject;
     this.clientHost = this.#subject.clientHost;
   }
 
@@ -126,6 +126,15 @@ class FollowingRequest implements SipSubject {
   get requestUri(): string {
     if (this.#subject.method !== 'CANCEL') this.isLikeInvite = false;
     return this.#subject.requestUri;
+  }
+
+  get body(): string | undefined {
+    this.isLikeInvite = false;
+    return this.#subject.body;
+  }
+
+  get isBodyRead(): boolean {
+    return this.#subject.isBodyRead;
   }
 
   header(name: string): string | undefined {

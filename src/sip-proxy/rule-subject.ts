@@ -1,4 +1,8 @@
-import type { SipSubject } from '../dcr/index.ts';
+import { featureLevels } from '../cluster/features.ts';
+import type { ClusterView } from '../cluster/view/index.ts';
+import type { LiveSipSubject } from '../dcr/index.ts';
+import type { KeyDeriver } from '../routing/routing-key.ts';
+import { bodyText } from '../routing/rule-subjects.ts';
 import { Edits, type SipMessage } from '../sip/index.ts';
 import type { SipRequest } from './request.ts';
 import { messageOf } from './transactions/transaction.ts';
@@ -7,14 +11,20 @@ import { messageOf } from './transactions/transaction.ts';
  * A request as the rules read it. Its headers are those that the server will receive, so a caller cannot select a pool
  * with a header that the peer removes, such as its own `X-Client-Certificate`.
  */
-export class RuleSubject implements SipSubject {
+export class RuleSubject implements LiveSipSubject {
   readonly clientHost: string;
   readonly request: SipRequest;
   /** The request after the edits of the stages. It is built only if a rule reads a header. */
   #edited: SipMessage | undefined;
+  /** The decoded body, or null until a rule reads it. */
+  #body: string | undefined | null = null;
+  readonly #keys: KeyDeriver;
+  readonly #view: ClusterView;
 
-  constructor(request: SipRequest) {
+  constructor(request: SipRequest, keys: KeyDeriver, view: ClusterView) {
     this.request = request;
+    this.#keys = keys;
+    this.#view = view;
     this.clientHost = request.arrival.address;
   }
 
@@ -24,6 +34,18 @@ export class RuleSubject implements SipSubject {
 
   get requestUri(): string {
     return this.request.message.requestUri;
+  }
+
+  /** An older peer runs the same plug-in without the body, and all peers must derive the same routing key. */
+  get body(): string | undefined {
+    if (this.#keys.rules?.kind === 'plugin' && this.#view.level < featureLevels.ruleBodies)
+      return undefined;
+    if (this.#body === null) this.#body = bodyText(this.request.message);
+    return this.#body;
+  }
+
+  get isBodyRead(): boolean {
+    return this.#body !== null;
   }
 
   header(name: string): string | undefined {

@@ -97,7 +97,7 @@ const faulty: readonly [why: string, text: string, ...errors: string[]][] = [
   [
     'a mistyped element',
     section('sip', '\n  <heder name="A" return="request.A"><exist/></heder>'),
-    '2:3: error: unknown element <heder>; expected or, and, if, header, request-uri, session-case, cookie, lower, upper, replace; did you mean "header"?',
+    '2:3: error: unknown element <heder>; expected or, and, if, header, request-uri, session-case, cookie, body, lower, upper, replace; did you mean "header"?',
   ],
   [
     'a mistyped attribute',
@@ -119,7 +119,7 @@ const faulty: readonly [why: string, text: string, ...errors: string[]][] = [
   [
     'not around a rule',
     section('sip', `\n<not>${header}</not>`),
-    '2:1: error: unknown element <not>; expected or, and, if, header, request-uri, session-case, cookie, lower, upper, replace; did you mean "notexist", which belongs in header, cookie, request-uri?',
+    '2:1: error: unknown element <not>; expected or, and, if, header, request-uri, session-case, cookie, body, lower, upper, replace; did you mean "notexist", which belongs in header, cookie, request-uri?',
   ],
   [
     'not in a rule',

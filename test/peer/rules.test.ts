@@ -229,3 +229,16 @@ describe('rules that select pools', () => {
     assert.equal(side.keys.sipPool(message), 'red');
   });
 });
+
+describe('rules that read the body', () => {
+  it('are rejected by "rules set" and by a reload until the older peers have left', async (t) => {
+    const text = section('sip', '<body><match>a</match></body>');
+    const level = { now: 4 };
+    const { side, file } = given(t, text, level);
+    const error = /<body> is not supported by every peer/;
+    assert.match(side.check(text, 'new.xml').join(), error);
+    await assert.rejects(side.load(file), error);
+    level.now = 5;
+    assert.equal((await side.load(file))(), true);
+  });
+});
