@@ -64,6 +64,15 @@ export const trunkConfigLimits = {
   headerValueBytesMax: 1_024,
 } as const;
 
+/** The bounds of the `failover` keys. */
+export const failoverConfigLimits = {
+  /** The sender gives up after this time without a response (RFC 3261 Timer B). */
+  responseMsMax: 32_000,
+  /** A proxy may give up a call after three minutes without a response (RFC 3261 Timer C). */
+  progressMsMax: 180_000,
+  attemptsMax: 16,
+} as const;
+
 /** The limits for the worker processes of one peer. */
 export const processLimits = {
   max: 64,

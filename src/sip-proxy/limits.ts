@@ -34,11 +34,10 @@ export const forwardingLimits = {
   bytesMax: 67_108_864,
   /** The estimated memory of one transaction without its messages. */
   overheadBytes: 640,
-  /** An outgoing initial INVITE goes to the next target if it has had no response for this long. */
-  silenceMs: 2_000,
   /**
-   * The same time for other requests. Only one machine has a dialog, and the receiver of a non-INVITE request may not
-   * send 100 Trying in the first 3.5 s (RFC 4320 section 4.1).
+   * The least time without a response after which an outgoing request other than a new call goes to the next target.
+   * Only one machine has a dialog, and the receiver of a non-INVITE request may not send 100 Trying in the first 3.5 s
+   * (RFC 4320 section 4.1).
    */
   longSilenceMs: 8_000,
   /** The interval at which a call without a response checks whether its server has failed its health check. */

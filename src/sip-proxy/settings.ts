@@ -1,3 +1,4 @@
+import type { FailoverPolicy } from '../base/failover-policy.ts';
 import type { FallbackKey } from '../base/fallback-key.ts';
 
 /**
@@ -23,18 +24,20 @@ export interface PipelineConfig {
     /** `internal` is the `host:port` at which the servers reach whichever peer holds the floating addresses. */
     readonly floating?: { readonly internal?: string };
   };
+  readonly pools?: Readonly<
+    Record<string, { readonly sip?: { readonly failover?: Partial<FailoverPolicy> } }>
+  >;
   readonly stamps: {
     /** The treatment of a stamp that this cluster did not sign. */
     readonly onInvalid: 'ignore' | 'reject';
   };
 }
 
-/** The conditions under which a new call is offered to the next instance. */
-export interface FailoverSettings {
-  /** The responses of a server after which the next instance is tried. */
-  readonly statuses: readonly number[];
-  /** Whether these retries stop while they do not help. */
-  readonly budget: boolean;
-  /** The time without a response after which a call leaves a server that fails its health check; 0 for never. */
+/** The keys of `sip.failover`. `transactions/pool-failover.ts` turns them into the policy of a pool. */
+interface FailoverSettings extends Required<Omit<FailoverPolicy, 'responseMs'>> {
+  readonly responseMs?: number;
+  /** The default of `responseMs`, unless `statuses` is empty. */
   readonly silenceMs: number;
+  /** Whether the retries of rejected calls stop while they do not help. */
+  readonly budget: boolean;
 }

@@ -1,12 +1,21 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { targetFailover, type FailoverPolicy } from '../../src/base/failover-policy.ts';
 import { buildResponse, type SipMessage } from '../../src/sip/index.ts';
 import type { Arrival } from '../../src/sip-proxy/arrival.ts';
-import type { SipEvents } from '../../src/sip-proxy/events.ts';
 import { forwardingLimits } from '../../src/sip-proxy/limits.ts';
 import type { SipTarget } from '../../src/sip-proxy/sip-target.ts';
+import { Trunks } from '../../src/sip-proxy/trunks/trunks.ts';
 import { Clock } from '../../src/testing/clock.ts';
-import { arrivalOf, clusterView, listenerNames, parsed } from '../support/pipeline-parts.ts';
+import {
+  arrivalOf,
+  clusterView,
+  configWith,
+  listenerNames,
+  parsed,
+  type PipelineOverrides,
+} from '../support/pipeline-parts.ts';
+import { trunkWith } from '../support/trunks.ts';
 import { connected, PipelinePeer, roomRules } from '../support/pipeline-peer.ts';
 import { request, type RequestOptions } from '../support/sip-text.ts';
 
@@ -31,11 +40,15 @@ const outgoing: RequestOptions = {
   via: ['SIP/2.0/UDP 10.0.0.1:5080;branch=z9hG4bKserver'],
 };
 
-function cluster(events: Partial<SipEvents> = {}) {
+function cluster(overrides: PipelineOverrides = {}) {
   const clock = new Clock();
   const peers = Object.keys(statuses).map((name) => {
     const { now, schedule } = clock;
-    const peer = new PipelinePeer(name, clusterView(name, statuses), { now, schedule, events });
+    const peer = new PipelinePeer(name, clusterView(name, statuses), {
+      now,
+      schedule,
+      ...overrides,
+    });
     peer.targets = [udp(east), udp(west)];
     return peer;
   });
@@ -110,7 +123,9 @@ describe('An outgoing call with two targets', () => {
 
   it('is reported once for each target, although the silent one gets retransmissions', () => {
     const reported: string[] = [];
-    const { a, run } = cluster({ sent: (_, destination) => void reported.push(destination) });
+    const { a, run } = cluster({
+      events: { sent: (_, destination) => void reported.push(destination) },
+    });
     a.hear(outgoing, fromServer);
     run(2_100);
     respond(a, sent(a, 1), 180);
@@ -125,6 +140,14 @@ describe('An outgoing call with two targets', () => {
     run(2_100);
     respond(a, sent(a, 0), 200);
     assert.deepEqual(answers(a), [200]);
+  });
+
+  it('passes on the 503 of a slow first target if the second has had the call already', () => {
+    const { a, run } = cluster();
+    a.hear(outgoing, fromServer);
+    run(2_100);
+    for (const status of [100, 503]) respond(a, sent(a, 0), status);
+    assert.deepEqual(answers(a), [100, 503]);
   });
 
   it('is cancelled at the running target when the CANCEL enters at another peer', () => {
@@ -288,6 +311,167 @@ describe('An incoming call that a server rejects with 503', () => {
     run(0);
     const { instance } = deliveries(a, 'INVITE')[1]!.envelope;
     assert.equal(b.route({ cseq: 2, extra: ['Authorization: Digest nonce="n"'] }), instance);
+  });
+});
+
+describe("A trunk's failover policy", () => {
+  const dialled = { ...outgoing, uri: 'sip:100@acme.trunk.invalid' };
+  function dial(failover: Partial<FailoverPolicy>, call: RequestOptions = {}) {
+    const trunk = trunkWith({ gateways: [east], failover: { ...targetFailover, ...failover } });
+    const peers = cluster({ trunks: new Trunks([trunk]) });
+    peers.a.hear({ ...dialled, ...call }, fromServer);
+    return peers;
+  }
+  const inviteTo = (peer: PipelinePeer, address: string): SipMessage =>
+    sent(peer, sentLines(peer).indexOf(`INVITE ${address}`));
+
+  for (const [failover, status, expected] of [
+    [{ statuses: [480] }, 480, []],
+    [{ statuses: [480] }, 503, [503]],
+    [{ attemptsMax: 1 }, 503, [503]],
+  ] as const) {
+    it(`${JSON.stringify(failover)} ${expected.length > 0 ? 'passes on' : 'retries'} a ${status}`, () => {
+      const { a } = dial(failover);
+      respond(a, sent(a, 0), status);
+      assert.deepEqual(answers(a), expected);
+      assert.equal(sentLines(a).includes(`INVITE ${west}`), expected.length === 0);
+    });
+  }
+
+  it('does not apply to an in-dialog request', () => {
+    const { a } = dial({ statuses: [481] }, { method: 'BYE', toTag: 'callee' });
+    respond(a, sent(a, 0), 481);
+    assert.deepEqual([sentLines(a), answers(a)], [[`BYE ${east}`], [481]]);
+  });
+
+  it('leaves a silent gateway after `responseMs`, or never with 0', () => {
+    const counts = [500, 0].map((responseMs) => {
+      const { a, run } = dial({ responseMs });
+      run(responseMs || 10_000);
+      return a.sent.length;
+    });
+    assert.deepEqual(counts, [2, 1]);
+  });
+
+  it('cancels a gateway that only sends 100 Trying, and hangs up if it answers late', () => {
+    const { a, run } = dial({ progressMs: 5_000 });
+    respond(a, sent(a, 0), 100);
+    run(4_900);
+    respond(a, sent(a, 0), 100);
+    assert.equal(a.sent.length, 1);
+    run(100);
+    respond(a, sent(a, 0), 200);
+    respond(a, inviteTo(a, west), 200);
+    const toEast = ['CANCEL', 'ACK', 'BYE'].map((method) => `${method} ${east}`);
+    assert.deepEqual(sentLines(a).slice(1), [`INVITE ${west}`, ...toEast]);
+    assert.deepEqual(answers(a), [100, 100, 200]);
+  });
+
+  for (const order of [
+    [100, 183],
+    [183, 100],
+  ]) {
+    it(`lets a call ring after ${order.join(' and ')}`, () => {
+      const { a, run } = dial({ progressMs: 5_000 });
+      for (const status of order) respond(a, sent(a, 0), status);
+      run(60_000);
+      assert.deepEqual([a.sent.length, answers(a)], [1, order]);
+    });
+  }
+
+  for (const isSilent of [false, true]) {
+    it(`repeats a 408 until its ACK if the last gateway ${isSilent ? 'is silent' : 'stalls'} too`, () => {
+      const { a, run } = dial({ progressMs: 5_000 });
+      respond(a, sent(a, 0), 100);
+      run(5_000);
+      if (!isSilent) respond(a, inviteTo(a, west), 100);
+      run(5_500);
+      a.hear({ ...dialled, method: 'ACK', toTag: 'callee' }, fromServer);
+      assert.ok(!sentLines(a).includes(`ACK ${west}`));
+      if (isSilent) respond(a, inviteTo(a, west), 180);
+      assert.ok(sentLines(a).includes(`CANCEL ${west}`));
+      respond(a, inviteTo(a, west), 200);
+      assert.deepEqual(sentLines(a).slice(-2), [`ACK ${west}`, `BYE ${west}`]);
+      run(5_000);
+      assert.deepEqual(
+        answers(a).filter((status) => status > 100),
+        [408, 408],
+      );
+      assert.equal(a.pipeline.transactions.ringing.size, 0);
+    });
+  }
+
+  it('lets an emergency call wait at the last gateway', () => {
+    const { a, run } = dial(
+      { progressMs: 1_000, attemptsMax: 1 },
+      { extra: ['Priority: emergency'] },
+    );
+    respond(a, sent(a, 0), 100);
+    run(10_000);
+    respond(a, sent(a, 0), 200);
+    assert.deepEqual([a.sent.length, answers(a)], [1, [100, 200]]);
+  });
+
+  it('does not move a call that the server has cancelled through another peer', () => {
+    const { a, b, run } = dial({ progressMs: 1_000 });
+    respond(a, sent(a, 0), 100);
+    b.hear({ ...dialled, method: 'CANCEL' }, fromServer);
+    run(2_000);
+    assert.ok(!sentLines(a).includes(`INVITE ${west}`));
+  });
+});
+
+describe('The failover policy for servers', () => {
+  const defaults = configWith().sip.failover;
+  const clusterWith = (failover: Partial<FailoverPolicy>) =>
+    cluster({ config: configWith({ failover: { ...defaults, ...failover } }) });
+
+  it('cancels each server that only sends 100 Trying, and then responds 408', () => {
+    const { a, run } = clusterWith({ statuses: [], progressMs: 3_000, attemptsMax: 2 });
+    a.route({});
+    for (const at of [0, -1]) {
+      const { message, envelope } = deliveries(a, 'INVITE').at(at)!;
+      respond(a, message, 100);
+      run(3_000);
+      assert.deepEqual(
+        [a.last.message.method, a.last.envelope.instance],
+        ['CANCEL', envelope.instance],
+      );
+      respond(a, a.last.message, 200);
+      respond(a, message, 487);
+    }
+    assert.deepEqual([deliveries(a, 'INVITE').length, answers(a)], [2, [100, 100, 408]]);
+  });
+
+  it('keeps a stalled call where a rule put it, and ends a late answer', () => {
+    const { a, run } = clusterWith({ progressMs: 3_000 });
+    a.rules = roomRules;
+    a.route({ extra: ['X-Room: 7'] });
+    respond(a, a.last.message, 100);
+    run(3_000);
+    respond(a, a.delivered[0]!.message, 200);
+    assert.deepEqual(
+      a.delivered.map(({ message }) => message.method),
+      ['INVITE', 'CANCEL', 'ACK', 'BYE'],
+    );
+    assert.deepEqual(answers(a), [100, 408]);
+  });
+
+  it('leaves a call alone after 100 Trying by default', () => {
+    const { a, run } = cluster();
+    a.route({});
+    respond(a, a.last.message, 100);
+    run(40_000);
+    assert.deepEqual([a.delivered.length, answers(a)], [1, [100]]);
+  });
+
+  it("takes a pool's keys before those of `sip`", () => {
+    const config = configWith({ failover: { ...defaults, attemptsMax: 2 } });
+    const pools = { default: { sip: { failover: { statuses: [480] } } } };
+    const { a } = cluster({ config: { ...config, pools } });
+    a.route({});
+    for (const at of [0, 1]) respond(a, deliveries(a, 'INVITE')[at]!.message, 480);
+    assert.deepEqual([deliveries(a, 'INVITE').length, answers(a)], [2, [480]]);
   });
 });
 

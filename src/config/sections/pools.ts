@@ -6,6 +6,7 @@ import { suggest } from '../../base/suggest.ts';
 import { configLimits } from '../limits.ts';
 import { valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { poolName, type Parsed } from '../values.ts';
+import { poolFailover } from './failover.ts';
 import { health, type HealthConfig } from './health.ts';
 import { dnsNamesOf, type InstancesConfig } from './instances.ts';
 import { layerOf } from './server-settings.ts';
@@ -19,6 +20,7 @@ const pool = z.strictObject({
   sip: z
     .strictObject({
       algorithm: z.enum(algorithms).exactOptional().describe('Replaces `sip.algorithm`.'),
+      failover: poolFailover,
     })
     .exactOptional()
     .describe('SIP settings of the pool.'),

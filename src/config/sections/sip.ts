@@ -36,6 +36,7 @@ import {
   type Parsed,
   type Resolved,
 } from '../values.ts';
+import { sipFailover } from './failover.ts';
 import { floating, floatingErrors } from './floating.ts';
 import { resolveListeners, serverTls, serverTlsErrors } from './tls.ts';
 
@@ -286,31 +287,7 @@ export const sip = z.strictObject({
     .describe(
       'Routing key of a request for which no rule yields one. It must be the same on all peers, or related requests reach different instances.',
     ),
-  failover: z
-    .strictObject({
-      statuses: z
-        .array(z.number().int().min(400).max(599))
-        .default([503])
-        .describe(
-          'If a server rejects a new call with one of these statuses, the next instance gets the call, unless a rule gave the routing key. An empty list turns this off, and `silenceMs` too.',
-        )
-        .meta({ reloadable: true }),
-      budget: z
-        .boolean()
-        .default(true)
-        .describe(
-          'Stops these retries while they do not help, for example when all servers pass on the 503 of one carrier. `false` always tries up to three instances.',
-        )
-        .meta({ reloadable: true }),
-      silenceMs: milliseconds(0, 32_000)
-        .default(2_500)
-        .describe(
-          'A new call goes to the next instance if its server has not responded for this long and fails its health check too, unless a rule gave the routing key. 0 turns this off.',
-        )
-        .meta({ reloadable: true }),
-    })
-    .prefault({})
-    .describe('Failover of new calls between instances.'),
+  failover: sipFailover,
   listeners: z
     .array(listener)
     .max(configLimits.listenersMax)

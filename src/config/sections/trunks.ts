@@ -17,6 +17,7 @@ import {
   type Parsed,
   type Resolved,
 } from '../values.ts';
+import { trunkFailover } from './failover.ts';
 import { isOwn, type SipConfig } from './sip.ts';
 
 /** A trunk's name is a DNS label in lower case, because servers write it into the host of a Request-URI. */
@@ -74,6 +75,7 @@ const trunk = z.strictObject({
     .describe(
       "`host` or `host:port` of the carrier's gateways, in order of preference. A DNS name without a port is looked up by SRV.",
     ),
+  failover: trunkFailover,
   transport: z
     .enum(['udp', 'tcp', 'tls'])
     .exactOptional()

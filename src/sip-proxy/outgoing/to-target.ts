@@ -1,3 +1,4 @@
+import { targetFailover, type FailoverPolicy } from '../../base/failover-policy.ts';
 import { hash64, type Rejection, type SipMessage } from '../../sip/index.ts';
 import type { SipNames } from '../arrival.ts';
 import { forwardingLimits, pipelineLimits } from '../limits.ts';
@@ -9,6 +10,7 @@ import { cancelAccepted, type TransactionTable } from '../transactions/table.ts'
 import type { Destination, FailoverCause } from '../transactions/transaction.ts';
 import { trunkRejection } from '../trunks/dialled-trunk.ts';
 import { trunkDialogRejection, trunkOfTarget } from '../trunks/trunk-dialogs.ts';
+import type { Trunk } from '../trunks/trunks.ts';
 import { writeFor, type Hop } from './leg.ts';
 import { namedListener } from './named-listener.ts';
 import { findTargets, hostPortOf, listenerFor } from './next-hop.ts';
@@ -37,12 +39,9 @@ const unreachable: Rejection = {
   cause: 'outgoing-unreachable',
 };
 
-/** The status after which RFC 3263 section 4.3 tries the next target. */
-const failoverStatuses: readonly number[] = [503];
-
 /**
  * Sends a server's request to its Route or Request-URI. The targets are tried in order, and the next one gets the
- * request after a transport error, a 503 or silence (RFC 3263 section 4.3).
+ * request after a transport error, or as the failover policy says (RFC 3263 section 4.3).
  */
 export function sendOut(request: SipRequest, options: PipelineOptions, outgoing: Outgoing): void {
   if (request.message.method !== 'CANCEL') return resolveAndSend(request, options, outgoing);
@@ -68,7 +67,7 @@ function resolveAndSend(request: SipRequest, options: PipelineOptions, outgoing:
     const hops = targets.flatMap((target) => hopTo(request, target, targets.length, options) ?? []);
     if (hops.length === 0) outgoing.reject(request, unreachable);
     else if (message.method === 'CANCEL') cancelEverywhere(request, hops, options);
-    else new TargetDestination(hops, 0, options, outgoing).begin(request);
+    else beginNext(request, planOf(message, hops, options, outgoing));
   });
   if (!isRoutable) outgoing.reject(request, notRoutable);
 }
@@ -131,42 +130,75 @@ function isRepeatable({ method, toTag }: SipMessage): boolean {
   );
 }
 
+/** The state that all attempts of one request share. */
+interface Plan {
+  /** The hops in the order in which they are tried. */
+  readonly hops: readonly Hop[];
+  readonly policy: FailoverPolicy;
+  readonly options: PipelineOptions;
+  readonly outgoing: Outgoing;
+  /** The number of hops that have got the request. A slow hop can become the running one again, after later ones. */
+  triedCount: number;
+}
+
+function planOf(
+  message: SipMessage,
+  hops: readonly Hop[],
+  options: PipelineOptions,
+  outgoing: Outgoing,
+): Plan {
+  const policy = policyOf(message, hops[0]?.trunk);
+  return { hops: hops.slice(0, policy.attemptsMax), policy, options, outgoing, triedCount: 0 };
+}
+
+/** A trunk's policy applies to initial requests, because only the machine that has a dialog can serve its requests. */
+function policyOf({ method, toTag }: SipMessage, trunk: Trunk | undefined): FailoverPolicy {
+  const policy = toTag === undefined && trunk !== undefined ? trunk.failover : targetFailover;
+  if (method === 'INVITE' && toTag === undefined) return policy;
+  const responseMs = Math.max(policy.responseMs, forwardingLimits.longSilenceMs);
+  return { ...policy, responseMs, progressMs: 0 };
+}
+
+/** Sends a request to the next hop of its plan. Returns false if no hop is left. */
+function beginNext(request: SipRequest, plan: Plan): boolean {
+  const hop = plan.hops[plan.triedCount];
+  if (hop === undefined) return false;
+  plan.options.counters.count('sip_outgoing', plan.triedCount++ === 0 ? 'resolved' : 'next-target');
+  new TargetDestination(hop, plan).begin(request);
+  return true;
+}
+
 /** One of the resolved targets of a request. */
 class TargetDestination implements Destination {
   readonly id: string;
   readonly isReliable: boolean;
   readonly isPinned = true;
   readonly failoverStatuses: readonly number[];
-  silenceMs = Infinity;
-  readonly #hops: readonly Hop[];
-  readonly #index: number;
+  readonly silenceMs: number;
+  readonly progressMs: number;
   /** The hop that is used, which differs from the resolved one if the request goes over TCP because of its size. */
   readonly #hop: Hop;
+  readonly #plan: Plan;
   readonly #options: PipelineOptions;
   readonly #outgoing: Outgoing;
 
-  constructor(
-    hops: readonly Hop[],
-    index: number,
-    options: PipelineOptions,
-    outgoing: Outgoing,
-    hop: Hop = hops[index]!,
-  ) {
+  constructor(hop: Hop, plan: Plan) {
+    const { hops, policy, triedCount } = plan;
     this.id = hop.id;
     this.isReliable = hop.target.transport !== 'UDP';
-    // The last target keeps the status too, because the table then tracks the responses of all attempts alike.
-    this.failoverStatuses = hops.length > 1 ? failoverStatuses : [];
-    this.#hops = hops;
-    this.#index = index;
+    // The last target keeps the statuses too, because the table then tracks the responses of all attempts alike.
+    this.failoverStatuses = hops.length > 1 ? policy.statuses : [];
+    this.silenceMs = (triedCount < hops.length && policy.responseMs) || Infinity;
+    this.progressMs = policy.progressMs || Infinity;
     this.#hop = hop;
-    this.#options = options;
-    this.#outgoing = outgoing;
+    this.#plan = plan;
+    this.#options = plan.options;
+    this.#outgoing = plan.outgoing;
   }
 
   /** Begins the attempt, over TCP if the request is too large for a datagram. */
   begin(request: SipRequest): void {
     const options = this.#options;
-    options.counters.count('sip_outgoing', this.#index === 0 ? 'resolved' : 'next-target');
     reportSent(request, this.#hop, options);
     const final = writeFor(this.#hop, request, options);
     const isTooLarge = final.length > pipelineLimits.datagramBytesMax;
@@ -174,7 +206,7 @@ class TargetDestination implements Destination {
     const sendAsResolved = (): void =>
       this.#start(request, final, () => this.#unreachable(request));
     if (hop === undefined) return sendAsResolved();
-    const byTcp = new TargetDestination(this.#hops, this.#index, options, this.#outgoing, hop);
+    const byTcp = new TargetDestination(hop, this.#plan);
     byTcp.#start(request, writeFor(hop, request, options), sendAsResolved);
   }
 
@@ -199,28 +231,22 @@ class TargetDestination implements Destination {
     }
   }
 
-  failOver(request: SipRequest, cause: FailoverCause): boolean {
-    if (cause !== 'status') this.#outgoing.history.failed(this.#hop.target, this.#options.now());
+  failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
+    // A rejection or a call without progress may be due to the callee, so the target keeps its place for other calls.
+    const isTargetDown = rejection === undefined && cause !== 'no-progress';
+    if (isTargetDown) this.#outgoing.history.failed(this.#hop.target, this.#options.now());
     if (cause === 'silence' && !isRepeatable(request.message)) return false;
-    if (this.#index + 1 >= this.#hops.length) return false;
-    new TargetDestination(this.#hops, this.#index + 1, this.#options, this.#outgoing).begin(
-      request,
-    );
-    return true;
+    return beginNext(request, this.#plan);
   }
 
   responded(response: SipMessage): void {
-    if (this.#hops.length > 1) this.#outgoing.history.responded(this.#hop.target, response);
+    // Only a request with several targets has attempt IDs.
+    if (this.id !== '') this.#outgoing.history.responded(this.#hop.target, response);
   }
 
   /** @param failed called on a transport error, unless the transaction has moved on by then */
   #start(request: SipRequest, final: Buffer, failed: () => void): void {
     const { table } = this.#outgoing;
-    if (this.#index + 1 < this.#hops.length) {
-      const { method, toTag } = request.message;
-      const isNewCall = method === 'INVITE' && toTag === undefined;
-      this.silenceMs = isNewCall ? forwardingLimits.silenceMs : forwardingLimits.longSilenceMs;
-    }
     table.track(request, this);
     const isTracked = table.destinationOf(request) === this;
     this.#options.ports.send(this.#hop.target, final, () => {

@@ -22,6 +22,7 @@ import { branchOf } from '../rewrite/branch.ts';
 import { isRetransmitted, readReturnPath } from '../rewrite/return-path.ts';
 import type { Verdict } from '../stage.ts';
 import { OwnRequests } from './own-requests.ts';
+import { poolFailover } from './pool-failover.ts';
 import { attemptParameter, soleDestination, type TransactionTable } from './table.ts';
 import { attemptAt, Transaction, type Destination } from './transaction.ts';
 
@@ -222,7 +223,7 @@ export class DivertedInvites {
     return this.#receive(diverted, response);
   }
 
-  #receive({ transaction, loser }: Diverted, response: SipMessage): boolean {
+  #receive({ transaction, route, loser }: Diverted, response: SipMessage): boolean {
     const { running } = transaction;
     const { status } = response;
     if (response.cseqMethod === 'CANCEL') {
@@ -238,7 +239,8 @@ export class DivertedInvites {
     running.hasResponded = true;
     if (status >= 200) transaction.status = status;
     // The transaction table moves a rejected call to another instance, which is then not a second copy.
-    if (this.#options.config.sip.failover.statuses.includes(status)) this.#forget(transaction.name);
+    const { statuses } = poolFailover(route.located.keyDigest, this.#options);
+    if (statuses.includes(status)) this.#forget(transaction.name);
     return false;
   }
 

@@ -1,9 +1,16 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import { SourceQuota } from '../../base/source-quota.ts';
 import { Timer } from '../../base/timer.ts';
-import { viaParameter, type Rejection, type SipMessage, type Via } from '../../sip/index.ts';
+import {
+  buildResponse,
+  viaParameter,
+  type Rejection,
+  type SipMessage,
+  type Via,
+} from '../../sip/index.ts';
 import { sipTimers, transactionLimits } from '../../sip/limits.ts';
 import { TransactionTimers } from '../../sip/transaction-timers.ts';
+import { isEmergencyCall } from '../emergency-call.ts';
 import { usableVia } from '../flows/client-address.ts';
 import { forwardingLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
@@ -24,7 +31,8 @@ import {
 /*
  * Soft transaction state: the part of a stateful proxy (RFC 3261 section 16) that a stateless one cannot do.
  *
- * - A request fails over to the next destination if the first one rejects it or stays silent.
+ * - A request fails over to the next destination if the first one rejects it, stays silent, or sends nothing but
+ *   100 Trying.
  * - Where a connection meets UDP, the peer retransmits requests and final responses, because the party on the
  *   connection sends each message only once (RFC 3261 section 17).
  *
@@ -55,6 +63,8 @@ export const cancelAccepted: Rejection = { status: 200, reason: 'OK', cause: 'ca
 
 /** The Via parameter that numbers the attempts of an incoming call, which all have the same branch. */
 export const attemptParameter = 'sra';
+
+const noProgress = { status: 408, reason: 'No Progress After Trying', toTag: 'no-progress' };
 
 const { t1Ms, t2Ms } = sipTimers;
 const { timeoutMs, inviteTimeoutMs } = transactionLimits;
@@ -145,8 +155,7 @@ export class TransactionTable {
     if (message.method === 'ACK') return;
     const isNeeded =
       destination.isReliable === (arrival.transport === 'UDP') ||
-      destination.failoverStatuses.length > 0 ||
-      (destination.isUnresponsive !== undefined && destination.silenceMs < Infinity) ||
+      mayBeLeft(destination) ||
       (destination.isPinned && message.method === 'INVITE');
     if (!isNeeded && this.#byName.size === 0) return;
     const name = nameOf(message);
@@ -319,10 +328,7 @@ export class TransactionTable {
       running.destination = destination;
       if (isSameKind || running.hasResponded) return;
     } else {
-      if (!running.hasResponded && !running.destination.isReliable && transaction.isInvite) {
-        transaction.abandonedAt = this.#options.now();
-        transaction.probeAt = transaction.abandonedAt + t2Ms;
-      }
+      this.#probeIfSilent(transaction);
       transaction.hasYielded = false;
       transaction.running = attemptAt(destination);
       transaction.attempts.push(transaction.running);
@@ -330,10 +336,18 @@ export class TransactionTable {
     this.#startTimers(transaction);
   }
 
+  /** Schedules {@link #probeAbandoned} for a running attempt that is being given up. */
+  #probeIfSilent(transaction: Transaction): void {
+    const { running, isInvite } = transaction;
+    if (running.hasResponded || running.destination.isReliable || !isInvite) return;
+    transaction.abandonedAt = this.#options.now();
+    transaction.probeAt = transaction.abandonedAt + t2Ms;
+  }
+
   /** Starts Timers A and B, or E and F, of the running attempt (RFC 3261 section 17.1). */
   #startTimers(transaction: Transaction): void {
     const nowMs = this.#options.now();
-    const { isReliable, silenceMs } = transaction.running.destination;
+    const { isReliable, silenceMs, progressMs } = transaction.running.destination;
     // A UDP sender retransmits by itself, but its intervals have grown during the earlier attempts.
     const retransmits =
       !isReliable && (transaction.isSenderReliable || transaction.attempts.length > 1);
@@ -341,6 +355,10 @@ export class TransactionTable {
     transaction.retransmitAt = retransmits ? nowMs + t1Ms : Infinity;
     transaction.failOverAt = nowMs + silenceMs;
     transaction.endAt = nowMs + timeoutMs;
+    // A provisional response of an earlier attempt has stopped the sender's Timer B, so the peer must end a silent one.
+    const isTimed = transaction.timeoutText !== '' && progressMs < Infinity;
+    const waitMs = progressMs + (silenceMs < Infinity ? silenceMs : 0);
+    transaction.progressAt = isTimed ? nowMs + Math.min(waitMs, timeoutMs) : Infinity;
     this.#schedule(transaction);
   }
 
@@ -399,6 +417,7 @@ export class TransactionTable {
     }
     if (transaction.isHopByHop || wasMovedByOtherPeer(transaction)) return false;
     if (running.destination.failoverStatuses.includes(status)) return false;
+    if (status === 100 && running.destination.progressMs < Infinity) return false;
     running.destination.responded?.(response);
     running.hasResponded = transaction.isProceeding = true;
     transaction.failOverAt = Infinity;
@@ -414,7 +433,7 @@ export class TransactionTable {
     attempt.destination.responded?.(response);
     if (isRevived(transaction, attempt, response)) transaction.running = attempt;
     const isHandled =
-      attempt === transaction.running && !wasMovedByOtherPeer(transaction)
+      attempt === transaction.running && !attempt.hasTimedOut && !wasMovedByOtherPeer(transaction)
         ? this.#ofRunning(transaction, response)
         : this.#ofAbandoned(transaction, attempt, response);
     attempt.hasResponded = true;
@@ -442,7 +461,7 @@ export class TransactionTable {
       this.#own.response(transaction, running, response);
     }
     if (isRepeated || isFailedOver) return isSuperfluous || isFailedOver;
-    if (status < 200) this.#proceed(transaction);
+    if (status < 200) this.#proceed(transaction, response);
     else this.#finish(transaction, response);
     return false;
   }
@@ -454,7 +473,8 @@ export class TransactionTable {
     return destination.failOver(transaction.request(this.#options), 'status', response);
   }
 
-  #proceed(transaction: Transaction): void {
+  #proceed(transaction: Transaction, response: SipMessage): void {
+    this.#watchProgress(transaction, response);
     transaction.isProceeding = true;
     transaction.failOverAt = Infinity;
     if (transaction.isInvite) {
@@ -462,6 +482,46 @@ export class TransactionTable {
       transaction.endAt = this.#options.now() + inviteTimeoutMs;
     } else transaction.intervalMs = t2Ms;
     this.#schedule(transaction);
+  }
+
+  /** Starts the wait of `progressMs` if an attempt's first response is 100 Trying, and ends it on any higher status. */
+  #watchProgress(transaction: Transaction, response: SipMessage): void {
+    const { destination, hasResponded } = transaction.running;
+    if (response.status === 100 && hasResponded) return;
+    transaction.progressAt = Infinity;
+    if (destination.progressMs === Infinity) return;
+    if (transaction.timeoutText === '') {
+      const timeout = buildResponse(response, noProgress);
+      if (!this.#grow(transaction, timeout)) return;
+      transaction.timeoutText = timeout.toString('latin1');
+    }
+    if (response.status === 100)
+      transaction.progressAt = this.#options.now() + destination.progressMs;
+  }
+
+  /**
+   * Cancels an attempt that has exceeded `progressMs`, and tries the next destination. Without one, the peer acts as if
+   * it had received a 408 (RFC 3261 section 16.8), except that an emergency call keeps waiting.
+   */
+  #leaveStalled(transaction: Transaction): void {
+    const { running } = transaction;
+    transaction.progressAt = Infinity;
+    this.#schedule(transaction);
+    if (transaction.isCancelled) return;
+    const request = transaction.request(this.#options);
+    const hasMoved =
+      wasMovedByOtherPeer(transaction) || running.destination.failOver(request, 'no-progress');
+    if (!hasMoved && isEmergencyCall(request.message)) return;
+    running.hasTimedOut = true;
+    this.#own.cancel(transaction, running);
+    this.#options.counters.count('sip_progress_timeouts', hasMoved ? 'failed-over' : 'rejected');
+    if (hasMoved) return;
+    const timeout = messageOf(Buffer.from(transaction.timeoutText, 'latin1'));
+    this.#probeIfSilent(transaction);
+    this.#complete(transaction, timeout.status);
+    if (!transaction.isSenderReliable) this.#keepFinal(transaction, timeout);
+    this.ringing.rejected(request.message);
+    this.#host.respond(timeout);
   }
 
   #finish(transaction: Transaction, response: SipMessage): void {
@@ -480,15 +540,20 @@ export class TransactionTable {
   /** Keeps the transaction for the retransmissions of its sender and the late responses of its attempts. */
   #complete(transaction: Transaction, status: number): void {
     transaction.status = status;
-    transaction.retransmitAt = transaction.failOverAt = Infinity;
+    transaction.retransmitAt = transaction.failOverAt = transaction.progressAt = Infinity;
     transaction.endAt = this.#options.now() + timeoutMs;
     this.#schedule(transaction);
   }
 
+  /** Reserves room for a response that a transaction stores. Returns false if the table is full. */
+  #grow(transaction: Transaction, response: Buffer): boolean {
+    const hasRoom = this.#quota.grow(transaction.room!, response.length);
+    if (!hasRoom) this.#options.counters.count('sip_transactions', 'table-full');
+    return hasRoom;
+  }
+
   #keepFinal(transaction: Transaction, response: SipMessage): void {
-    if (!this.#quota.grow(transaction.room!, response.bytes.length)) {
-      return this.#options.counters.count('sip_transactions', 'table-full');
-    }
+    if (!this.#grow(transaction, response.bytes)) return;
     transaction.finalText = textOf(response);
     // Timer G is needed only if the sender has stopped retransmitting. A forged source address therefore gets a
     // challenge only once (RFC 3261 section 26.3.2.4).
@@ -515,10 +580,13 @@ export class TransactionTable {
   }
 
   #timeOut(transaction: Transaction, nowMs: number): void {
+    if (nowMs >= transaction.progressAt) return this.#leaveStalled(transaction);
     // The sender has its own timeout, so the peer sends no 408 (RFC 4320 section 4.1).
     if (nowMs >= transaction.endAt) return this.#delete(transaction);
     if (nowMs >= transaction.probeAt) return this.#probeAbandoned(transaction, nowMs);
     if (nowMs >= transaction.failOverAt) return this.#checkSilence(transaction, nowMs);
+    // `#passesThrough` stops a timer without rescheduling the transaction.
+    if (nowMs < transaction.retransmitAt) return this.#schedule(transaction);
     const isCapped = !transaction.isInvite || transaction.status !== 0;
     transaction.intervalMs = Math.min(2 * transaction.intervalMs, isCapped ? t2Ms : Infinity);
     transaction.retransmitAt = nowMs + transaction.intervalMs;
@@ -533,7 +601,10 @@ export class TransactionTable {
    */
   #probeAbandoned(transaction: Transaction, nowMs: number): void {
     const silent = transaction.attempts.filter(
-      (it) => it !== transaction.running && !it.hasResponded && !it.destination.isReliable,
+      (it) =>
+        (it !== transaction.running || it.hasTimedOut) &&
+        !it.hasResponded &&
+        !it.destination.isReliable,
     );
     const goesOn = silent.length > 0 && nowMs + t2Ms < transaction.abandonedAt + timeoutMs;
     transaction.probeAt = goesOn ? nowMs + t2Ms : Infinity;
@@ -580,8 +651,8 @@ export class TransactionTable {
   }
 
   #schedule(transaction: Transaction): void {
-    const { retransmitAt, failOverAt, probeAt, endAt } = transaction;
-    const dueAt = Math.min(retransmitAt, failOverAt, probeAt, endAt);
+    const { retransmitAt, failOverAt, progressAt, probeAt, endAt } = transaction;
+    const dueAt = Math.min(retransmitAt, failOverAt, progressAt, probeAt, endAt);
     this.#timers.schedule(transaction, dueAt);
     this.#timer.noLaterThan(dueAt);
   }
@@ -651,8 +722,14 @@ function attemptOf({ attempts, hasYielded }: Transaction, via: Via): Attempt | u
 function isRevived(transaction: Transaction, attempt: Attempt, { status }: SipMessage): boolean {
   const { running } = transaction;
   if (transaction.status !== 0 || running.hasResponded || attempt.hasResponded) return false;
+  if (attempt.hasTimedOut) return false;
   // Other peers have been told the new instance of a call, so only a pinned destination can be revived.
   return attempt.destination.isPinned && !transaction.isCancelled && status < 500;
+}
+
+/** Whether a failover policy may make the peer give up a destination. */
+function mayBeLeft({ failoverStatuses, progressMs, silenceMs }: Destination): boolean {
+  return failoverStatuses.length > 0 || progressMs < Infinity || silenceMs < Infinity;
 }
 
 /** Whether a destination is a target outside the cluster that is given up for the next one if it stays silent. */
@@ -673,6 +750,11 @@ function withoutFailover(destination: Destination): Destination {
 
 /** Describes a destination that has no alternative. */
 export function soleDestination(isReliable: boolean, send: Destination['send']): Destination {
-  const noFailover = { silenceMs: Infinity, failoverStatuses: [], failOver: () => false };
+  const noFailover = {
+    silenceMs: Infinity,
+    progressMs: Infinity,
+    failoverStatuses: [],
+    failOver: () => false,
+  };
   return { ...noFailover, id: '', isReliable, isPinned: false, send };
 }

@@ -1,3 +1,4 @@
+import type { FailoverPolicy } from '../../base/failover-policy.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { acceptsNewSessions } from '../../cluster/view/index.ts';
 import { isFreeChoice } from '../../routing/envelope.ts';
@@ -12,9 +13,9 @@ import { isEmergencyCall } from '../emergency-call.ts';
 import { pipelineLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
-import type { FailoverSettings } from '../settings.ts';
 import type { DivertedInvites } from './diverted-invites.ts';
 import type { OtherPeers } from './other-peers.ts';
+import { poolFailover } from './pool-failover.ts';
 import type { RetryBudgets } from './retry-budget.ts';
 import { attemptParameter, type TransactionTable } from './table.ts';
 import type { Destination, FailoverCause } from './transaction.ts';
@@ -31,7 +32,7 @@ export interface InstanceTools {
 }
 
 const none: readonly never[] = [];
-const noFailover: FailoverSettings = { statuses: none, budget: false, silenceMs: 0 };
+const noFailover: FailoverPolicy = { statuses: none, responseMs: 0, progressMs: 0, attemptsMax: 1 };
 
 /** Returns the instances that have rejected or ignored an INVITE in its earlier attempts. */
 export function rejectersOf(request: SipRequest, table: TransactionTable): readonly string[] {
@@ -56,12 +57,10 @@ export function trackDelivery(
   tools: InstanceTools,
 ): void {
   const { table, options, retries } = tools;
-  const { failover: configured } = options.config.sip;
-  const isOn = configured.statuses.length > 0 && mayFailOver(request, route, options);
-  const failover = isOn ? configured : noFailover;
+  const failover = policyOf(request, route, options);
   const isReliable = isReliableTo(instance, request, options);
   const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
-  if (isSameKind && !isOn) return;
+  if (isSameKind && failover === noFailover) return;
   const running = laterAttemptOf(request, table);
   const isRetry = running?.isRetry ?? retries.continuesRetry(request.message);
   const attempt = {
@@ -93,13 +92,23 @@ export function trackSpillOver(
   else windows?.onChallenge(request.message, announce);
 }
 
-/** Whether a request is a new call that any instance can serve. */
+/** Returns the failover policy of a request. Only `progressMs` applies to a new call that cannot change its instance. */
+function policyOf(request: SipRequest, route: SipRoute, options: PipelineOptions): FailoverPolicy {
+  const { method, toTag } = request.message;
+  if (method !== 'INVITE' || toTag !== undefined) return noFailover;
+  const policy = poolFailover(route.located.keyDigest, options);
+  const { statuses, responseMs, progressMs } = policy;
+  if (statuses.length + responseMs + progressMs === 0) return noFailover;
+  if (mayFailOver(request, route, options)) return policy;
+  return progressMs === 0 ? noFailover : { ...noFailover, progressMs };
+}
+
+/** Whether any instance can serve a new call. */
 function mayFailOver(
   { message }: SipRequest,
   { located }: SipRoute,
   { view, keys, config }: PipelineOptions,
 ): boolean {
-  if (message.method !== 'INVITE' || message.toTag !== undefined) return false;
   const { level, ring } = view();
   if (level < featureLevels.transactionState || ring.members.length < 2) return false;
   const { reason, keyDigest } = located;
@@ -119,7 +128,7 @@ function isReliableTo(name: string, { arrival }: SipRequest, { view }: PipelineO
 interface InstanceAttempt {
   readonly instance: string;
   readonly isReliable: boolean;
-  readonly failover: FailoverSettings;
+  readonly failover: FailoverPolicy;
   /** The instances that have rejected or ignored the call in earlier attempts. */
   readonly rejectedBy: readonly string[];
   /** Whether the attempt follows a rejection, so that its result counts for the retry budget. */
@@ -135,11 +144,12 @@ class InstanceDestination implements Destination {
   readonly isReliable: boolean;
   readonly isPinned = false;
   readonly silenceMs: number;
+  readonly progressMs: number;
   readonly failoverStatuses: readonly number[];
   readonly rejectedBy: readonly string[];
   readonly isRetry: boolean;
   readonly #instance: string;
-  readonly #failover: FailoverSettings;
+  readonly #failover: FailoverPolicy;
   #isSettled = false;
   readonly #route: SipRoute;
   readonly #tools: InstanceTools;
@@ -148,7 +158,8 @@ class InstanceDestination implements Destination {
     const { instance, isReliable, failover, rejectedBy } = attempt;
     this.id = rejectedBy.length === 0 ? '' : `;${attemptParameter}=${rejectedBy.length}`;
     this.isReliable = isReliable;
-    this.silenceMs = failover.silenceMs || Infinity;
+    this.silenceMs = failover.responseMs || Infinity;
+    this.progressMs = failover.progressMs || Infinity;
     this.failoverStatuses = failover.statuses;
     this.#failover = failover;
     this.rejectedBy = rejectedBy;
@@ -165,7 +176,7 @@ class InstanceDestination implements Destination {
 
   responded(response: SipMessage): void {
     const { status } = response;
-    if (this.#isSettled || !this.#failover.budget || status === 100) return;
+    if (this.#isSettled || status === 100 || !this.#hasBudget) return;
     this.#isSettled = true;
     const { retries, options } = this.#tools;
     const budget = retries.of(this.#route.located.keyDigest);
@@ -174,6 +185,10 @@ class InstanceDestination implements Destination {
     if (!this.failoverStatuses.includes(status) && !isChallenge(status))
       budget.accepted(this.#instance, response, this.isRetry, options.now());
     else if (this.isRetry) budget.failed();
+  }
+
+  get #hasBudget(): boolean {
+    return this.failoverStatuses.length > 0 && this.#tools.options.config.sip.failover.budget;
   }
 
   /** Some healthy servers send no 100 Trying, so only the health check can tell that a server hangs. */
@@ -192,7 +207,9 @@ class InstanceDestination implements Destination {
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
     const { options, table, directory, otherPeers, divertedInvites } = this.#tools;
     const rejectedBy = [...this.rejectedBy, this.#instance];
-    if (rejectedBy.length >= pipelineLimits.candidatesMax) return false;
+    // The 487 of a call that the peer cancels does not show that the instance accepts calls.
+    if (cause === 'no-progress') this.#isSettled = true;
+    if (rejectedBy.length >= (this.#failover.attemptsMax ?? Infinity)) return false;
     const candidates = this.#candidates(rejectedBy, cause).filter(
       (name) => options.windows?.hasRoom(name, request) !== false,
     );
@@ -210,7 +227,7 @@ class InstanceDestination implements Destination {
       directory.remember(request, route, instance);
       const assignment = { instance, keyDigest: route.located.keyDigest };
       if (!next.#deliver(request, route)) continue;
-      options.counters.count('sip_failovers', cause === 'silence' ? 'silent' : 'rejected');
+      options.counters.count('sip_failovers', cause === 'status' ? 'rejected' : 'silent');
       options.callCounts.assigned(instance);
       otherPeers.moved(request.message, route.transaction, assignment);
       return true;
@@ -223,7 +240,7 @@ class InstanceDestination implements Destination {
     rejection: SipMessage,
     rejectedBy: readonly string[],
   ): boolean {
-    if (!this.#failover.budget || isEmergencyCall(message)) return true;
+    if (!this.#hasBudget || isEmergencyCall(message)) return true;
     const { retries, options } = this.#tools;
     const isServerBusy = rejection.header('retry-after') !== undefined;
     const reason = retries
@@ -241,7 +258,7 @@ class InstanceDestination implements Destination {
     const ranked = selectInstances(consistentHash, options.view(), located.keyDigest, count);
     const known = directory.recall(transaction)?.instance ?? this.#instance;
     const untried = [...new Set([known, ...ranked])].filter((name) => !rejectedBy.includes(name));
-    if (cause !== 'silence') return untried;
+    if (cause === 'status') return untried;
     // A server with a long queue seems to hang too, so a second copy of the call goes only to one that responds in time.
     const isTimely = (name: string): boolean =>
       (options.windows?.sizeOf(name) ?? Infinity) === Infinity;

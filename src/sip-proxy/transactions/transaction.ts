@@ -22,6 +22,8 @@ export interface Destination {
   readonly isPinned: boolean;
   /** The time without any response after which the next destination is tried; `Infinity` for never. */
   readonly silenceMs: number;
+  /** The time after 100 Trying without a further response after which an INVITE is given up; `Infinity` for never. */
+  readonly progressMs: number;
   /** The final responses that make the peer try the next destination; empty if there is no other one. */
   readonly failoverStatuses: readonly number[];
   /** Rewrites a request of the transaction and sends it to this destination. */
@@ -40,7 +42,7 @@ export interface Destination {
   responded?(response: SipMessage): void;
 }
 
-export type FailoverCause = 'silence' | 'status' | 'transport';
+export type FailoverCause = 'silence' | 'no-progress' | 'status' | 'transport';
 
 /** One try to deliver a request: a branch in the words of RFC 3261 section 16.6. */
 export interface Attempt {
@@ -48,6 +50,8 @@ export interface Attempt {
   hasResponded: boolean;
   /** Whether the peer has cancelled the attempt itself. Responses to a CANCEL are then not meant for the sender. */
   isCancelled: boolean;
+  /** Whether the attempt has exceeded `progressMs`. Its responses are then not meant for the sender. */
+  hasTimedOut: boolean;
   /** The client transaction that cancels or acknowledges the attempt, once the peer has to do that itself. */
   client: ClientTransaction | undefined;
   /** The To tags of the unwanted dialogs that have been ended with a BYE. */
@@ -80,6 +84,8 @@ export class Transaction implements Timed {
   room: Reservation | undefined;
   /** The final response as it was received, if the peer may have to repeat it. */
   finalText = '';
+  /** The 408 that the sender gets if the last attempt exceeds `progressMs`, with our Via on top. */
+  timeoutText = '';
   /** The final response, if the peer has created it. */
   rejection: Rejection | undefined;
   /** The time at which a silent UDP target was last given up, and the time of the next retransmission to it. */
@@ -97,6 +103,7 @@ export class Transaction implements Timed {
   intervalMs = 0;
   retransmitAt = Infinity;
   failOverAt = Infinity;
+  progressAt = Infinity;
   endAt = Infinity;
   dueAt = Infinity;
   queueIndex = -1;
@@ -128,7 +135,8 @@ export class Transaction implements Timed {
    */
   get isHopByHop(): boolean {
     const { isPinned, isReliable } = this.running.destination;
-    return isPinned || isReliable !== this.isSenderReliable || this.attempts.length > 1;
+    const hasLeftAttempt = this.attempts.length > 1 || this.running.hasTimedOut;
+    return isPinned || isReliable !== this.isSenderReliable || hasLeftAttempt;
   }
 
   /** Returns the stored request, or another one that is to be forwarded as if it came from the same sender. */
@@ -156,6 +164,7 @@ export function attemptAt(destination: Destination): Attempt {
     destination,
     hasResponded: false,
     isCancelled: false,
+    hasTimedOut: false,
     client: undefined,
     endedTags: undefined,
   };

@@ -1,4 +1,5 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
+import type { FailoverPolicy } from '../../base/failover-policy.ts';
 import { NetworkMap, parseAddress } from '../../base/network.ts';
 import type { Arrival } from '../arrival.ts';
 import { trunkLimits } from '../limits.ts';
@@ -24,6 +25,7 @@ export interface Trunk {
   readonly name: string;
   readonly sources: readonly string[];
   readonly gateways: readonly string[];
+  readonly failover: FailoverPolicy;
   readonly transport: 'udp' | 'tcp' | 'tls';
   readonly largeRequestsOverTcp: boolean;
   readonly domain?: string;

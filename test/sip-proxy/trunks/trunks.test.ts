@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { targetFailover } from '../../../src/base/failover-policy.ts';
 import { buildResponse, type SipMessage } from '../../../src/sip/index.ts';
 import type { SipDestination, SipTarget } from '../../../src/sip-proxy/sip-target.ts';
 import { GatewayProbes } from '../../../src/sip-proxy/trunks/gateway-probes.ts';
@@ -23,6 +24,7 @@ const acme: Trunk = {
   gateways: ['203.0.113.1', '203.0.113.2:5062'],
   transport: 'udp',
   largeRequestsOverTcp: true,
+  failover: targetFailover,
   probeIntervalMs: 10_000,
   incomingHeaders: { set: { 'X-Tenant': Buffer.from('7') }, remove: ['Subject'] },
   outgoingHeaders: { set: { 'X-Account': Buffer.from('4711') }, remove: ['x-internal'] },
