@@ -128,4 +128,6 @@ export const featureLevels = {
   ruleBodies: 5,
   /** The gate of a shared window can announce a burst, and a peer records its rejection of an INVITE in the directory. */
   admissionQueue: 5,
+  /** All peers try a gateway last while its Retry-After lasts. */
+  gatewayPauses: 5,
 } as const;

@@ -59,6 +59,7 @@ export const trunkConfigLimits = {
   sourcesMax: 64,
   /** The maximum number of gateways of one trunk. */
   gatewaysMax: 16,
+  gatewayWeightMax: 1_000,
   /** The maximum number of headers that a trunk sets in one direction, and likewise that it removes. */
   headersMax: 32,
   headerValueBytesMax: 1_024,

@@ -49,7 +49,9 @@ function nestedRows(path: string, schema: JsonSchema, reloadable: boolean): stri
   // A key that takes one group or a list of groups has its members listed once.
   if (anyOf?.[1]?.items !== undefined) return rowsBelow(`${path}.`, anyOf[0]!, reloadable);
   if (schema.items === undefined) return rowsBelow(`${path}.`, schema, reloadable);
-  return rowsBelow(`${path}[].`, schema.items, reloadable);
+  const branches = schema.items.anyOf ?? [];
+  const group = isSecret(branches) ? undefined : branches.find(isGroup);
+  return rowsBelow(`${path}[].`, group ?? schema.items, reloadable);
 }
 
 function isGroup(schema: JsonSchema): boolean {

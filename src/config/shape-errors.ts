@@ -1,4 +1,5 @@
 import { configLimits } from './limits.ts';
+import { isRecord } from '../base/is-record.ts';
 import { isDuration, isSecret, schemasBelow, type JsonSchema } from './json-schema.ts';
 import { type ConfigError, type KeyPath, formatPath } from './problem.ts';
 import { type ShapeIssue, plainJsonSchema } from './schema.ts';
@@ -29,11 +30,14 @@ export function shapeErrors(issues: readonly ShapeIssue[]): ConfigError[] {
   });
 }
 
-/** For a key that takes one group or a list of groups, returns the issues of the form that the file uses. */
+/** For a key that takes one group or a list of groups, or a text or a group, returns the issues of the form that the file uses. */
 function issuesOfGroupOrList(path: KeyPath, issue: ShapeIssue): ShapeIssue[] | undefined {
   if (issue.code !== 'invalid_union') return undefined;
-  const [group, list] = schemasAt(path);
-  if (group?.type !== 'object' || list?.type !== 'array') return undefined;
+  const branches = schemasAt(path);
+  const forms = branches.map(({ type }) => type).join(' ');
+  if (forms === 'string object' && isRecord(issue.input) && !isSecret(branches))
+    return below(issue, issue.errors[1] ?? []);
+  if (!forms.startsWith('object array')) return undefined;
   return below(issue, issue.errors[Array.isArray(issue.input) ? 1 : 0] ?? []);
 }
 

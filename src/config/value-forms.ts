@@ -76,7 +76,7 @@ export class ExpandedValues {
       this.#expand(inner, schemasBelow(schemas, step), [...path, step]);
     if (Array.isArray(value)) return value.map(below);
     const entries: [string, unknown][] = Object.entries(value);
-    if (!isScalar(schemas))
+    if (!isScalar(schemas) && !(isTextOrGroup(schemas) && 'env' in value))
       return Object.fromEntries(entries.map(([key, inner]) => [key, below(inner, key)]));
     return this.#reference(value, schemas, path);
   }
@@ -157,6 +157,11 @@ function takes(schemas: readonly JsonSchema[], type: string): boolean {
   return schemas.some((schema) => schema.type === type);
 }
 
+/** Whether a value may be a text or a group, like a gateway. A secret reads its own `{ env: NAME }`. */
+function isTextOrGroup(schemas: readonly JsonSchema[]): boolean {
+  return takes(schemas, 'string') && takes(schemas, 'object') && !isSecret(schemas);
+}
+
 function separatorRemedy(written: string): string {
   return `write ${written.replaceAll(/\D/gu, '')} without a thousands separator, if that is the number you mean`;
 }
@@ -220,7 +225,11 @@ function withForms(annotated: JsonSchema, key?: string): JsonSchema {
     ...(additionalProperties && { additionalProperties: withForms(additionalProperties) }),
     ...(items && { items: withForms(items) }),
     ...(oneOf && { oneOf: oneOf.map((branch) => withForms(branch)) }),
-    // Scalar branches of a union are left unchanged: the schema of a secret already has a branch for `{ env: NAME }`.
-    ...(anyOf && { anyOf: anyOf.map((one) => (isScalar([one]) ? one : withForms(one))) }),
+    ...(anyOf && { anyOf: branchesWithForms(anyOf) }),
   };
+}
+
+function branchesWithForms(branches: readonly JsonSchema[]): JsonSchema[] {
+  const all = branches.map((one) => (isScalar([one]) ? one : withForms(one)));
+  return isTextOrGroup(branches) ? [...all, { $ref: '#/$defs/env' }] : all;
 }

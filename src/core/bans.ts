@@ -7,6 +7,7 @@ import { applicationSources, type Config } from '../config/index.ts';
 import { Attempts } from '../sip-proxy/bans/attempts.ts';
 import { BanList, type Ban, type BanScreen } from '../sip-proxy/bans/ban-list.ts';
 import { Evidence } from '../sip-proxy/bans/evidence.ts';
+import { gatewayNames } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
 
 /** Connects the bans against password guessing to the rest of the peer; `ban-stage.ts` has the overview. */
@@ -81,7 +82,7 @@ function exemptNetworks({ sip, http, trunks, application }: Config, view: Cluste
   const hostPorts = [
     ...[...view.instances.values()].flatMap((it) => [it.host, it.sipInternal, ...it.applications]),
     ...[...sip.listeners, sip.internal].flatMap((it) => [it.address, it.advertise ?? '']),
-    ...trunks.flatMap(({ gateways }) => gateways),
+    ...trunks.flatMap(gatewayNames),
     ...sip.aliases,
     ...(sip.floating?.public ?? []),
     sip.floating?.internal ?? '',

@@ -1,9 +1,11 @@
 import { LimitedLog } from '../base/limited-log.ts';
+import { featureLevels } from '../cluster/features.ts';
 import type { GatewayHealthReport } from '../cluster/messages/messages.ts';
 import { hash64 } from '../sip/index.ts';
 import { trunkLimits } from '../sip-proxy/limits.ts';
 import { listenerFor } from '../sip-proxy/outgoing/next-hop.ts';
 import type { PipelineOptions } from '../sip-proxy/ports.ts';
+import { GatewayPauses } from '../sip-proxy/trunks/gateway-pauses.ts';
 import { GatewayProbes } from '../sip-proxy/trunks/gateway-probes.ts';
 import { TrunkMonitor } from '../sip-proxy/trunks/trunk-monitor.ts';
 import { Trunks } from '../sip-proxy/trunks/trunks.ts';
@@ -18,9 +20,11 @@ export class TrunkService {
   readonly #node: ClusterNode;
 
   constructor(node: ClusterNode) {
-    const { config, world } = node;
+    const { config, world, tables } = node;
     this.#node = node;
-    this.table = new Trunks(config.trunks);
+    const isShared = (): boolean => node.view().level >= featureLevels.gatewayPauses;
+    const pauses = new GatewayPauses({ tables, counters: world.counters, isShared });
+    this.table = new Trunks(config.trunks, pauses);
     this.monitor = new TrunkMonitor(this.table, new LimitedLog(world.log, world.clock.now));
   }
 

@@ -107,6 +107,10 @@ export const admissionLimits = {
 export const trunkLimits = {
   /** The number of source addresses whose trunk is cached. Any other address is matched against the networks again. */
   addressesCachedMax: 4_096,
+  /** The longest time for which a gateway that has sent Retry-After is tried last. */
+  pauseMsMax: 300_000,
+  /** The number of gateway addresses that can be in such a pause. */
+  pausesMax: 4_096,
   /** A gateway is down if it sends no final response to a probe within this time, which allows four transmissions. */
   probeTimeoutMs: 4_000,
   /** The delay before the first retransmission of a probe over UDP: T1 of RFC 3261. */

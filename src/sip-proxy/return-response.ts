@@ -47,8 +47,14 @@ export function returnResponse(
   const path = readReturnPath(message, options.stamper);
   if (path === undefined) return passUnread(message, options) ? undefined : 'response-not-ours';
   if (path.ingressPeer === options.names.self) return returnHere(message, path, options, table);
-  const isRelayed = peer === undefined && relayVerified(message, path, options);
+  const relayed = isFromApplication ? message : forIngressPeer(response, options);
+  const isRelayed = peer === undefined && relayVerified(relayed, path, options);
   return returnForOtherPeer(message, isRelayed ? undefined : path, options, table);
+}
+
+/** The ingress peer reads a gateway's Retry-After before it removes the header, which an older peer might not do. */
+function forIngressPeer(response: SipMessage, { view }: PipelineOptions): SipMessage {
+  return view().level >= featureLevels.gatewayPauses ? response : withoutRetryAfter(response);
 }
 
 type ResponseTable = Pick<TransactionTable, 'hasTransactionOf' | 'responseOfOtherPeer' | 'ringing'>;

@@ -35,6 +35,7 @@ import {
   pipelineLimits,
   retryLimits,
   slowLinkLimits,
+  trunkLimits,
 } from '../../src/sip-proxy/limits.ts';
 import {
   serverTransactionLimits,
@@ -112,6 +113,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Retries of rejected calls that do not help', `${retryLimits.spareTokens}, then one for ${1 / retryLimits.tokensPerCall} accepted calls and one every ${time(retryLimits.tokenMs)}`, 'The caller gets the rejection.', 'sip.failover.budget sip_retries_withheld{budget}'],
     ['Emergency calls waiting at an overloaded instance', `twice the window, plus ${windowLimits.urgentPlaces}`, 'Further emergency calls wait at the peer.', 'sip_admission_queue{waited}'],
     ['Forwarded transactions with state, in one process', `${count(forwardingLimits.transactionsMax)} or ${bytes(forwardingLimits.bytesMax)}, shared`, 'Further requests are forwarded without failover or retransmission.', 'sip_transactions{table-full}'],
+    ['Time for which a gateway is tried last after Retry-After', time(trunkLimits.pauseMsMax), 'A longer time is shortened.', 'sip_gateway_pauses{shortened}'],
+    ['Gateway addresses that are tried last after Retry-After', count(trunkLimits.pausesMax), 'The oldest gateway returns to its place.', 'sip_gateway_pauses{full}'],
     ['Requests from connections held for a slow or stalled peer', `${count(slowLinkLimits.heldMax)} or ${bytes(slowLinkLimits.heldBytesMax)}, shared, for ${time(slowLinkLimits.heldMsMax)}`, 'The request gets 503.', 'sip_refusals{instance-silent}'],
     ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, `A duplicate of the oldest INVITE is not cancelled. A source that occupies ${bytes(slowLinkLimits.divertedSourceBytes)} loses its own INVITEs first.`, 'sip_slow_links{diverted-forgotten}'],
     ['Queries to other peers for an unknown call', `${count(transactionLimits.searchQueriesPerSecond)} per second, shared`, 'The request is routed by its routing key.', 'sip_directory{too-many-searches}'],

@@ -43,6 +43,9 @@ describe('the trunks section', () => {
   const mistakes: readonly (readonly [object[], RegExp])[] = [
     [[acme, other], /198.51.100.128\/25 overlaps 198.51.100.0\/24 of the trunk acme/],
     [[acme, { name: 'acme', gateways: ['192.0.2.1'] }], /two trunks are named acme/],
+    [[{ ...acme, gateways: [{ address: 'gw.example', weight: 2 }] }], /add balance: round-robin/],
+    [[{ ...acme, gateways: [{ host: 'gw.example' }] }], /gateways\[0\].address is missing/],
+    [[{ ...acme, gateways: ['sip:gw.example'] }], /is neither host nor host:port/],
     [[{ name: 'empty' }], /neither sources nor gateways/],
     [[{ ...acme, listener: 'three' }], /named "three"; choose one of: one, two/],
     [[{ ...acme, transport: 'tcp' }], /there is no tcp listener/],
@@ -62,6 +65,16 @@ describe('the trunks section', () => {
       assert.doesNotMatch(text, /hunter2/);
     });
   }
+
+  it('reads a gateway from the environment in both of its forms', () => {
+    const gateways = [{ env: 'TOKEN' }, { address: { env: 'TOKEN' }, weight: 2 }];
+    const result = load({ ...acme, gateways, balance: 'round-robin' });
+    assert.ok(result.ok);
+    assert.deepEqual(result.config.trunks[0].gateways, [
+      'hunter2',
+      { address: 'hunter2', weight: 2 },
+    ]);
+  });
 
   it('lets trunks on different listeners share a network', () => {
     assert.ok(load({ ...acme, listener: 'one' }, { ...other, listener: 'two' }).ok);

@@ -61,6 +61,8 @@ export const sipCounters: CounterTexts = {
     ${badStreams} ${rejectedAcks}`,
   sip_failovers: `SIP requests that failed over to another instance, by cause or original routing reason.
     given-back untaken rejected silent window-full ${decisions}`,
+  sip_gateway_pauses: `Gateways that are tried last because they sent Retry-After, for the whole time or a shortened one, and pauses that ended early because the table was full.
+    begun shortened full`,
   sip_handshake_failures: `Connections to SIP listeners that failed in the PROXY protocol, TLS or WebSocket handshake.
     ${handshakes} upgrade-malformed upgrade-missing upgrade-reset upgrade-subprotocol upgrade-timeout`,
   sip_outgoing: `Outbound SIP requests from applications, by how their destination was reached.

@@ -17,7 +17,12 @@ const outcome: z.ZodType<Outcome> = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('instance'), instance: text, by: text, passedOver: texts }),
   z.object({ kind: z.literal('any'), instances: texts, by: text }),
   z.object({ kind: z.literal('client'), peer: text, at: text }),
-  z.object({ kind: z.literal('outside'), host: text, trunk: text.exactOptional() }),
+  z.object({
+    kind: z.literal('outside'),
+    host: text,
+    trunk: text.exactOptional(),
+    failover: z.array(text).exactOptional(),
+  }),
   z.object({ kind: z.literal('answer'), status: z.int(), reason: text }),
   z.object({ kind: z.literal('drop'), cause: text }),
 ]);

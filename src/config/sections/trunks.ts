@@ -61,6 +61,16 @@ const tls = z.strictObject({
   key: z.exactOptional(filePath).describe("PEM file of the client certificate's private key."),
 });
 
+const weightedGateway = z.strictObject({
+  address: hostOrHostPort.describe('`host` or `host:port` of the gateway.'),
+  weight: z
+    .int()
+    .min(0)
+    .max(trunkConfigLimits.gatewayWeightMax)
+    .default(1)
+    .describe('Share of the calls with `balance: round-robin`. With 0, the gateway is a standby.'),
+});
+
 const trunk = z.strictObject({
   name: trunkName.describe('Name by which servers, rules and metrics refer to the trunk.'),
   sources: z
@@ -69,11 +79,17 @@ const trunk = z.strictObject({
     .default([])
     .describe('Addresses and networks from which the carrier sends requests.'),
   gateways: z
-    .array(hostOrHostPort)
+    .array(z.union([hostOrHostPort, weightedGateway]))
     .max(trunkConfigLimits.gatewaysMax)
     .default([])
     .describe(
-      "`host` or `host:port` of the carrier's gateways, in order of preference. A DNS name without a port is looked up by SRV.",
+      "`host` or `host:port` of the carrier's gateways, in order of preference. A DNS name without a port is looked up by SRV. An entry may be `{ address, weight }`.",
+    ),
+  balance: z
+    .enum(['ordered', 'round-robin'])
+    .default('ordered')
+    .describe(
+      '`ordered` sends each call to the first gateway that works. `round-robin` shares the calls among the gateways by their weights.',
     ),
   failover: trunkFailover,
   transport: z
@@ -194,7 +210,14 @@ function gatewayErrors(one: TrunkSettings, sip: SipConfig, path: KeyPath): Confi
     const remedy = 'add sources for incoming calls, gateways for outgoing calls, or both';
     return [valueError([...path, 'name'], message, remedy)];
   }
-  return one.gateways.flatMap((gateway, at) => {
+  return one.gateways.flatMap((entry, at) => {
+    const { address: gateway, weight } =
+      typeof entry === 'string' ? { address: entry, weight: 1 } : entry;
+    if (weight !== 1 && one.balance === 'ordered') {
+      const message = `the weight of ${gateway} has no effect, because the trunk ${one.name} tries its gateways in order`;
+      const remedy = 'add balance: round-robin to the trunk, or remove the weight';
+      return valueError([...path, 'gateways', at, 'weight'], message, remedy);
+    }
     if (!isOwn(sip, parseHostPort(gateway) ?? { host: gateway, port: defaultPorts.sip })) return [];
     const message = `the gateway ${gateway} is this cluster itself`;
     return valueError([...path, 'gateways', at], message, "write the carrier's address");

@@ -1,6 +1,7 @@
 import type { Arrival } from '../../sip-proxy/arrival.ts';
 import { dialledTrunk, type Dialling } from '../../sip-proxy/trunks/dialled-trunk.ts';
-import type { Trunks } from '../../sip-proxy/trunks/trunks.ts';
+import { orderGateways } from '../../sip-proxy/trunks/gateway-order.ts';
+import type { GatewayHealth, Trunks } from '../../sip-proxy/trunks/trunks.ts';
 import type { Outcome } from './explanation.ts';
 
 /** Returns the member of an explanation's source that names its trunk. */
@@ -10,8 +11,8 @@ export function sourceTrunk(arrival: Arrival, trunks: Trunks | undefined): { tru
 }
 
 /**
- * Adds the trunk that a server's request names, and its preferred gateway. A dry run makes no DNS lookups, so the
- * gateway is taken from the results of the probes.
+ * Adds the trunk that a server's request names, and the gateways that it would try. A dry run makes no DNS lookups, so
+ * their addresses are taken from the results of the probes.
  */
 export function withDialledTrunk(
   outcome: Outcome,
@@ -20,7 +21,13 @@ export function withDialledTrunk(
 ): Outcome {
   const trunk = trunks?.named(dialledTrunk(request));
   if (outcome.kind !== 'outside' || trunks === undefined || trunk === undefined) return outcome;
-  const health = trunks.healthOf(trunk);
-  const preferred = health.find(({ state }) => state !== 'down') ?? health[0];
-  return { kind: 'outside', host: preferred?.gateway ?? outcome.host, trunk: trunk.name };
+  const placeOf = ({ gateway, address, state }: GatewayHealth) => ({
+    gateway,
+    // A gateway that has not been probed is assumed to be written as `ip:port`.
+    address: state === 'unknown' ? (address ?? gateway) : address,
+  });
+  const order = orderGateways(trunks.healthOf(trunk), placeOf, request.message, trunk, trunks);
+  const tried = order.slice(0, trunk.failover.attemptsMax).map(({ gateway }) => gateway);
+  const [host = outcome.host, ...failover] = new Set(tried);
+  return { kind: 'outside', host, trunk: trunk.name, ...(failover.length > 0 && { failover }) };
 }

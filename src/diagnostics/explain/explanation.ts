@@ -23,7 +23,13 @@ export type Outcome =
   /** The request goes to a client through `peer`. `at` is the client's address, or the flow id of its connection. */
   | { readonly kind: 'client'; readonly peer: string; readonly at: string }
   /** The request goes to a host outside the cluster, which is the preferred gateway if `trunk` is present. */
-  | { readonly kind: 'outside'; readonly host: string; readonly trunk?: string }
+  | {
+      readonly kind: 'outside';
+      readonly host: string;
+      readonly trunk?: string;
+      /** The further gateways, in the order in which the request would try them. */
+      readonly failover?: string[];
+    }
   /** The peer responds to the request itself. */
   | { readonly kind: 'answer'; readonly status: number; readonly reason: string }
   | { readonly kind: 'drop'; readonly cause: string };

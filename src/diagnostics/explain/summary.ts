@@ -45,7 +45,7 @@ export function fateOf(outcome: Outcome): string {
     case 'outside':
       return outcome.trunk === undefined
         ? `is forwarded out of the cluster to ${outcome.host}`
-        : `goes through the trunk ${outcome.trunk}, first to the gateway ${outcome.host}`;
+        : `goes through the trunk ${outcome.trunk}, first to the gateway ${[outcome.host, ...(outcome.failover ?? [])].join(', then to ')}`;
     case 'answer':
       return `is answered by the peer itself: ${`${outcome.status} ${outcome.reason}`.trim()}`;
     case 'drop':

@@ -1,4 +1,4 @@
-import { hash } from 'node:crypto';
+import { seededFraction, weightedRank } from '../../base/weighted-order.ts';
 
 /** An SRV record (RFC 2782). */
 export interface SrvRecord {
@@ -18,13 +18,13 @@ const leastWeight = 0.01;
  * match the weights.
  */
 export function orderServers(records: readonly SrvRecord[], seed: string): readonly SrvRecord[] {
-  // Each rank is exponentially distributed with the weight as its rate, so a record comes first in proportion to its
-  // weight.
   const ranked = records.map((record) => ({
     record,
-    rank:
-      -Math.log(fraction(seed, `${record.target}:${record.port}`)) /
+    rank: weightedRank(
+      seed,
+      `${record.target}:${record.port}`,
       Math.max(record.weight, leastWeight),
+    ),
   }));
   ranked.sort((a, b) => a.record.priority - b.record.priority || a.rank - b.rank);
   return ranked.map(({ record }) => record);
@@ -37,13 +37,7 @@ export function orderServers(records: readonly SrvRecord[], seed: string): reado
 export function orderAddresses(addresses: readonly string[], seed: string): readonly string[] {
   if (addresses.length < 2) return addresses;
   return addresses
-    .map((address) => ({ address, rank: fraction(seed, address) }))
+    .map((address) => ({ address, rank: seededFraction(seed, address) }))
     .sort((a, b) => a.rank - b.rank)
     .map(({ address }) => address);
-}
-
-/** Hashes a seed and a text to a uniformly distributed number in (0, 1]. */
-function fraction(seed: string, of: string): number {
-  const digest = hash('sha256', `${seed}\n${of}`, 'buffer');
-  return (digest.readUIntBE(0, 6) + 1) / 0x1_0000_0000_0000;
 }

@@ -14,7 +14,8 @@ import type { SipRequest } from '../request.ts';
 import { isForSips } from '../rewrite/route-uri.ts';
 import type { SipDestination, SipTarget } from '../sip-target.ts';
 import { dialledTrunk } from '../trunks/dialled-trunk.ts';
-import { byHealth, resolveGateways, withTrunksOfAddresses } from '../trunks/gateways.ts';
+import { orderGateways } from '../trunks/gateway-order.ts';
+import { resolveGateways, withTrunksOfAddresses } from '../trunks/gateways.ts';
 import { dialogTargets, farEndOf } from './dialog-targets.ts';
 import { namedListener } from './named-listener.ts';
 
@@ -42,7 +43,10 @@ export function findTargets(
   const { callId } = request.message;
   const trunk = trunks?.named(dialledTrunk(request));
   if (trunks !== undefined && trunk !== undefined) {
-    resolveGateways(trunk, callId, options, (targets) => found(byHealth(targets, trunks)));
+    const placeOf = (it: SipTarget) => ({ gateway: it.gateway, address: hostPortOf(it) });
+    resolveGateways(trunk, callId, options, (targets) =>
+      found(orderGateways(targets, placeOf, request.message, trunk, trunks)),
+    );
     return true;
   }
   const destination = destinationOf(nextHopOf(request), isForSips(request));

@@ -235,6 +235,9 @@ class TargetDestination implements Destination {
     // A rejection or a call without progress may be due to the callee, so the target keeps its place for other calls.
     const isTargetDown = rejection === undefined && cause !== 'no-progress';
     if (isTargetDown) this.#outgoing.history.failed(this.#hop.target, this.#options.now());
+    const { target, trunk } = this.#hop;
+    if (rejection !== undefined && trunk !== undefined && target.gateway !== undefined)
+      this.#options.trunks?.pauses?.rejected(trunk.name, hostPortOf(target), rejection);
     if (cause === 'silence' && !isRepeatable(request.message)) return false;
     return beginNext(request, this.#plan);
   }

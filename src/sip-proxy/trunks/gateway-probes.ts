@@ -8,7 +8,7 @@ import { trunkLimits } from '../limits.ts';
 import type { SipTarget } from '../sip-target.ts';
 import { addressOf, carrierHost, resolveGateways, type GatewayTools } from './gateways.ts';
 import { outgoingLines } from './trunk-headers.ts';
-import type { GatewayHealth, Trunk, Trunks } from './trunks.ts';
+import { gatewayNames, type GatewayHealth, type Trunk, type Trunks } from './trunks.ts';
 
 /*
  * Probes every address of every gateway with OPTIONS. Any final response except 503 shows that the gateway is up,
@@ -109,7 +109,7 @@ export class GatewayProbes {
   #setAddresses(trunk: Trunk, targets: readonly SipTarget[]): void {
     const { trunks, log } = this.#options;
     const before = trunks.healthOf(trunk);
-    const health = trunk.gateways.flatMap((gateway): GatewayHealth[] => {
+    const health = gatewayNames(trunk).flatMap((gateway): GatewayHealth[] => {
       const addresses = targets.filter((target) => target.gateway === gateway).map(addressOf);
       const known = before.filter((one) => one.gateway === gateway);
       const stateOf = (address?: string): GatewayHealth['state'] =>

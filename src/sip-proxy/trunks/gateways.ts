@@ -1,7 +1,7 @@
 import { splitHostPort } from '../../sip/index.ts';
 import type { SipNames, SipTransport } from '../arrival.ts';
 import type { SipDestination, SipTarget } from '../sip-target.ts';
-import type { Trunk, Trunks } from './trunks.ts';
+import { gatewayNames, type Trunk, type Trunks } from './trunks.ts';
 
 /** The DNS resolver and the listeners with which a trunk's gateways are turned into targets. */
 export interface GatewayTools {
@@ -25,19 +25,12 @@ export function resolveGateways(
   const results: SipTarget[][] = trunk.gateways.map(() => []);
   let pending = results.length;
   if (pending === 0) return found([]);
-  for (const [at, gateway] of trunk.gateways.entries()) {
+  for (const [at, gateway] of gatewayNames(trunk).entries()) {
     ports.resolve(destinationOf(gateway, trunk), seed, (targets) => {
       results[at] = targets.map((target) => ({ ...onTrunk(target, trunk, names), gateway }));
       if (--pending === 0) found(withoutRepeats(results.flat()));
     });
   }
-}
-
-/** Moves the gateways that are down to the end. They remain as a last resort, because a probe may be wrong. */
-export function byHealth(targets: readonly SipTarget[], trunks: Trunks): SipTarget[] {
-  const rank = (target: SipTarget): number =>
-    Number(trunks.isDown(target.trunk ?? '', addressOf(target)));
-  return targets.toSorted((one, other) => rank(one) - rank(other));
 }
 
 /**

@@ -3,6 +3,7 @@ import type { FailoverPolicy } from '../../base/failover-policy.ts';
 import { NetworkMap, parseAddress } from '../../base/network.ts';
 import type { Arrival } from '../arrival.ts';
 import { trunkLimits } from '../limits.ts';
+import type { GatewayPauses } from './gateway-pauses.ts';
 
 /*
  * Named trunks: the carriers and PBXs of the `trunks` configuration section.
@@ -10,7 +11,7 @@ import { trunkLimits } from '../limits.ts';
  * A request belongs to a trunk if it comes from one of the trunk's source networks (this file). The server receives the
  * trunk's name in a header that the peer removes from all other requests (`../rewrite/trusted-headers.ts`). A server calls out by
  * naming a trunk (dialled-trunk.ts), and the request then goes to the trunk's gateways (gateways.ts). OPTIONS probes
- * move the gateways that are down to the end of that list (gateway-probes.ts).
+ * (gateway-probes.ts) and Retry-After (gateway-pauses.ts) move a gateway to the end of that list (gateway-order.ts).
  * trunk-dialogs.ts keeps requests with an invented To tag away from the carrier.
  * trunk-stage.ts is their stage in the pipeline, and trunk-monitor.ts counts and logs.
  */
@@ -24,7 +25,8 @@ export interface HeaderChanges {
 export interface Trunk {
   readonly name: string;
   readonly sources: readonly string[];
-  readonly gateways: readonly string[];
+  readonly gateways: readonly (string | { readonly address: string; readonly weight: number })[];
+  readonly balance: 'ordered' | 'round-robin';
   readonly failover: FailoverPolicy;
   readonly transport: 'udp' | 'tcp' | 'tls';
   readonly largeRequestsOverTcp: boolean;
@@ -34,6 +36,11 @@ export interface Trunk {
   readonly tls?: { readonly serverName?: string };
   readonly incomingHeaders: HeaderChanges;
   readonly outgoingHeaders: HeaderChanges;
+}
+
+/** Returns the `host` or `host:port` of each gateway. */
+export function gatewayNames({ gateways }: Pick<Trunk, 'gateways'>): string[] {
+  return gateways.map((gateway) => (typeof gateway === 'string' ? gateway : gateway.address));
 }
 
 /** The health of one address of a gateway. */
@@ -48,6 +55,7 @@ export interface GatewayHealth {
 
 /** The configured trunks and the health of their gateways. */
 export class Trunks {
+  readonly pauses: GatewayPauses | undefined;
   #all: readonly Trunk[] = [];
   #byName = new Map<string, Trunk>();
   #bySource = new NetworkMap<Trunk[]>();
@@ -58,7 +66,8 @@ export class Trunks {
   /** The addresses in `#health`. They are collected on the first use after a change. */
   #resolved: ReadonlySet<string | undefined> | undefined;
 
-  constructor(all: readonly Trunk[]) {
+  constructor(all: readonly Trunk[], pauses?: GatewayPauses) {
+    this.pauses = pauses;
     this.replace(all);
   }
 
@@ -74,7 +83,7 @@ export class Trunks {
     for (const trunk of all)
       for (const source of trunk.sources) this.#bySource.getOrInsert(source, []).push(trunk);
     this.#byAddress = new BoundedCache(trunkLimits.addressesCachedMax);
-    this.#gateways = new Set(all.flatMap(({ gateways }) => gateways.map((it) => it.toLowerCase())));
+    this.#gateways = new Set(all.flatMap(gatewayNames).map((name) => name.toLowerCase()));
     for (const name of this.#health.keys()) {
       if ((this.named(name)?.probeIntervalMs ?? 0) === 0) this.#health.delete(name);
     }
@@ -109,9 +118,9 @@ export class Trunks {
   }
 
   /** Returns the health of a trunk's gateways in the configured order, with at least one entry for each gateway. */
-  healthOf({ name, gateways }: Trunk): GatewayHealth[] {
-    const known = this.#health.get(name) ?? [];
-    return gateways.flatMap((gateway) => {
+  healthOf(trunk: Trunk): GatewayHealth[] {
+    const known = this.#health.get(trunk.name) ?? [];
+    return gatewayNames(trunk).flatMap((gateway) => {
       const addresses = known.filter((one) => one.gateway === gateway);
       return addresses.length > 0 ? addresses : { gateway, state: 'unknown' };
     });

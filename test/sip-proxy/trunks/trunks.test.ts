@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { targetFailover } from '../../../src/base/failover-policy.ts';
+import { withDialledTrunk } from '../../../src/diagnostics/explain/explained-trunks.ts';
+import { trunkLimits } from '../../../src/sip-proxy/limits.ts';
+import { noRoutes } from '../../../src/sip-proxy/recognise.ts';
 import { buildResponse, type SipMessage } from '../../../src/sip/index.ts';
 import type { SipDestination, SipTarget } from '../../../src/sip-proxy/sip-target.ts';
+import { GatewayPauses } from '../../../src/sip-proxy/trunks/gateway-pauses.ts';
 import { GatewayProbes } from '../../../src/sip-proxy/trunks/gateway-probes.ts';
 import { TrunkMonitor } from '../../../src/sip-proxy/trunks/trunk-monitor.ts';
 import { Trunks, type Trunk } from '../../../src/sip-proxy/trunks/trunks.ts';
@@ -17,6 +21,8 @@ import {
   type PipelineOverrides,
 } from '../../support/pipeline-parts.ts';
 import { PipelinePeer, routesOf } from '../../support/pipeline-peer.ts';
+import { loneTracker } from '../../support/lone-tracker.ts';
+import { request } from '../../support/sip-text.ts';
 
 const acme: Trunk = {
   name: 'acme',
@@ -24,6 +30,7 @@ const acme: Trunk = {
   gateways: ['203.0.113.1', '203.0.113.2:5062'],
   transport: 'udp',
   largeRequestsOverTcp: true,
+  balance: 'ordered',
   failover: targetFailover,
   probeIntervalMs: 10_000,
   incomingHeaders: { set: { 'X-Tenant': Buffer.from('7') }, remove: ['Subject'] },
@@ -215,6 +222,45 @@ describe('requests through a trunk', () => {
     assert.equal(lastSent().requestUri, 'sip:+1@203.0.113.2:5062');
     peer.sent.at(-1)!.failed();
     assert.equal(lastSent().requestUri, 'sip:+1@203.0.113.1');
+  });
+
+  it('keep the order of the list with round-robin only if they are a REGISTER', () => {
+    const gatewaysOf = (method: string): number => {
+      const { peer } = setUp({ ...acme, balance: 'round-robin' });
+      for (let at = 0; at < 10; at++)
+        peer.hear({ method, uri: 'sip:acme.trunk.invalid', callId: `call-${at}` }, server);
+      return new Set(peer.sent.map(({ target }) => target.address)).size;
+    };
+    assert.deepEqual(['REGISTER', 'INVITE'].map(gatewaysOf), [1, 2]);
+  });
+
+  it('are explained with the gateways that they would try', () => {
+    const trunk = { ...acme, balance: 'round-robin' } as const;
+    const { peer, trunks } = setUp(trunk);
+    for (let at = 0; at < 10; at++) {
+      const options = { uri: 'sip:1@acme.trunk.invalid', callId: `call-${at}` };
+      peer.hear(options, server);
+      const dialling = { message: parsed(request(options)), recognised: noRoutes, sender: 'a' };
+      const host = peer.sent.at(-1)!.target.gateway;
+      const failover = acme.gateways.filter((gateway) => gateway !== host);
+      const outcome = withDialledTrunk({ kind: 'outside', host: '' }, dialling, trunks);
+      assert.deepEqual(outcome, { kind: 'outside', host, trunk: 'acme', failover });
+    }
+  });
+
+  it('are tried last for a bounded number of gateways', () => {
+    const { tables, counters } = loneTracker();
+    const pauses = new GatewayPauses({ tables, counters, isShared: () => true });
+    const busy = buildResponse(parsed(request({})), {
+      status: 503,
+      headers: [['Retry-After', '9']],
+    });
+    for (let port = 0; port <= trunkLimits.pausesMax; port++)
+      pauses.rejected('acme', `192.0.2.1:${port}`, parsed(busy));
+    assert.deepEqual(
+      [0, 1].map((port) => pauses.has('acme', `192.0.2.1:${port}`)),
+      [false, true],
+    );
   });
 
   it('can be cancelled after a reload has removed the trunk', () => {
