@@ -367,7 +367,9 @@ export class Decider {
     // The request would fail over to a successor, and another peer may already have sent a retransmission of it
     // elsewhere.
     if (ports.isSilent(instance) || ports.linkTo(instance) !== 'up') return false;
-    return this.#directory.isAlone || Math.max(view().convergingUntilMs, disputedUntilMs) <= now();
+    if (this.#directory.isAlone) return true;
+    const { convergingUntilMs, hasMixedRules } = view();
+    return hasMixedRules !== true && Math.max(convergingUntilMs, disputedUntilMs) <= now();
   }
 
   /**

@@ -203,8 +203,9 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     if (keys.length > 0) core.configChanged(keys);
   }
 
-  replaceRules(rules: Rules | undefined): void {
-    this.#rules.keys = new KeyDeriver(rules);
+  /** @param digest the digest to announce, if other peers should notice the change */
+  replaceRules(rules: Rules | undefined, digest?: string): void {
+    Object.assign(this.#rules, { keys: new KeyDeriver(rules) }, digest && { digest });
     this.core.membership.startConverging();
   }
 

@@ -159,6 +159,8 @@ export interface ClusterView {
   readonly pastRings: readonly PastRing[];
   /** The time until which peers may route one transaction differently, because the ring or the rules have changed. */
   readonly convergingUntilMs: number;
+  /** Whether the living peers announce different rules or prefix tables, as they do until all have been reloaded. */
+  readonly hasMixedRules?: boolean;
   /** The time until which other peers may still act on the previous cluster protocol level. */
   readonly levelSettlesAtMs: number;
   /** The living instances that get no new sessions, with the cause. Query it with {@link acceptsNewSessions}. */
@@ -285,7 +287,8 @@ export function viewWithRing(
   nowMs: number,
 ): ClusterView {
   const view = { ...previous, ...instancesOf(previous.self, members, nowMs, previous) };
-  if (view.level === previous.level) return view;
+  if (view.level === previous.level)
+    return view.hasMixedRules === previous.hasMixedRules ? view : converging(view, nowMs);
   // A change of the cluster protocol level reaches the peers at different times.
   const changed = converging(view, nowMs);
   return { ...changed, levelSettlesAtMs: changed.convergingUntilMs };
@@ -296,6 +299,7 @@ type SeenInstances = Pick<
   | 'self'
   | 'instance'
   | 'level'
+  | 'hasMixedRules'
   | 'instances'
   | 'applications'
   | 'departed'
@@ -346,6 +350,7 @@ function instancesOf(
     self,
     instance,
     level: inForce,
+    hasMixedRules: hasMixedRules(members),
     instances,
     applications,
     departed,
@@ -354,6 +359,11 @@ function instancesOf(
     recovered: recoveredOf(instances.keys(), unavailable, nowMs, previous),
     ...secondaryRingsOf(members, inForce, previous),
   };
+}
+
+function hasMixedRules(members: readonly AnnouncedMember[]): boolean {
+  const digests = members.filter(isLiving).flatMap(({ announced }) => announced?.rulesDigest ?? []);
+  return digests.some((digest) => digest !== digests[0]);
 }
 
 function instanceOf(

@@ -338,11 +338,11 @@ export class Directory {
 function isPredictable(
   { located }: SipRoute,
   instance: string,
-  { convergingUntilMs }: ClusterView,
+  { convergingUntilMs, hasMixedRules }: ClusterView,
   nowMs: number,
 ): boolean {
   if (located.instance !== instance || isFreeChoice(located.reason)) return false;
-  return Math.max(convergingUntilMs, located.disputedUntilMs) <= nowMs;
+  return hasMixedRules !== true && Math.max(convergingUntilMs, located.disputedUntilMs) <= nowMs;
 }
 
 function isSame(a: Assignment | undefined, b: Assignment): boolean {
