@@ -14,6 +14,15 @@ export function unicodeForm(bytes: Uint8Array): UnicodeForm {
   return 'utf-8';
 }
 
+/** Decodes a text file that declares no encoding. A file that is not valid Unicode is read as Windows-1252. */
+export function decodedText(bytes: Uint8Array): string {
+  try {
+    return new TextDecoder(unicodeForm(bytes), { fatal: true }).decode(bytes);
+  } catch {
+    return new TextDecoder('latin1').decode(bytes);
+  }
+}
+
 /** Percent-decodes as UTF-8. Text with an invalid escape is returned unchanged. */
 export function percentDecoded(text: string): string {
   if (!text.includes('%')) return text;

@@ -126,6 +126,8 @@ export const featureLevels = {
   polledRooms: 5,
   /** Rules may contain `body`, and plug-ins can read the body of a SIP request. */
   ruleBodies: 5,
+  /** `rules.prefixes` selects pools. An older peer would send the same calls to the default pool. */
+  prefixTable: 5,
   /** The gate of a shared window can announce a burst, and a peer records its rejection of an INVITE in the directory. */
   admissionQueue: 5,
   /** All peers try a gateway last while its Retry-After lasts. */

@@ -4,7 +4,8 @@
  *
  * A rule file passes through five steps: `xml-text.ts` decodes the bytes, `xml.ts` builds the element tree,
  * `structure.ts` checks it against the grammar, `rule-reader.ts` builds a rule document, and `compiled-rules.ts`
- * compiles that to closures. `plugin.ts` gives a JavaScript module the same interface.
+ * compiles that to closures. `plugin.ts` gives a JavaScript module the same interface. `prefix-table.ts` adds a table from
+ * number prefixes to pools to either.
  *
  * Every peer must derive the same routing key from the same request. Evaluation is therefore stateless, and changes to
  * how values are normalized take effect only at a cluster protocol level that all peers support. Regular expressions
@@ -26,6 +27,8 @@ export {
   type OnPluginFault,
   type PluginFault,
 } from './plugin.ts';
+export { readPrefixes } from './prefix-reader.ts';
+export { withPrefixTable, type PrefixTable } from './prefix-table.ts';
 export { ErrorList } from './error-list.ts';
 export { declaredEncoding, decodeXml, misreadXml, xmlCharacters } from './xml-text.ts';
 export { readXml, type XmlElement } from './xml.ts';

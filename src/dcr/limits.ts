@@ -18,4 +18,10 @@ export const dcrLimits = {
   listElementsMax: 32,
   /** Passes over a routing key to normalize it. Each pass decodes one layer of nested percent-escapes. */
   keyNormalizationPassesMax: 4,
+  /** Largest file of `rules.prefixes`. */
+  prefixFileBytesMax: 33_554_432,
+  /** The maximum number of prefixes in that file. */
+  prefixesMax: 500_000,
+  /** A number without `+` that has fewer digits is an extension or a service number, to which no prefix applies. */
+  numberDigitsMin: 7,
 } as const;

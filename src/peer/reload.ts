@@ -51,6 +51,8 @@ export interface ReloadParts {
   /** `load` compiles a rule file and returns a function that activates the rules and returns whether they changed. */
   readonly rules: {
     load(file: string | undefined): Promise<() => boolean>;
+    /** Does the same for the prefix table. */
+    loadPrefixes(config: Config): Promise<() => boolean>;
     readonly document?: RuleDocument | undefined;
   };
   /** Applies the `hep` section. */
@@ -115,10 +117,15 @@ export class Reload implements ConfigSource {
       const found = await read();
       this.fileError = found.ok ? undefined : firstError(found.faults);
       if (!found.ok) return this.#reject(found.faults);
-      // Loading the rules is the last step that can fail, so it runs before any setting is changed.
+      // Loading the rules and prefixes is the last step that can fail, so it runs before any setting is changed.
       const useRules = await rules.load(found.config.rules.file);
+      const usePrefixes = await rules.loadPrefixes(found.config);
       if (core.life.isEnding) return this.#reject(['the peer is shutting down']);
-      return this.#apply(found.config, useRules(), found.warnings);
+      const edited = [
+        ...(useRules() ? ['rules.file'] : []),
+        ...(usePrefixes() ? ['rules.prefixes'] : []),
+      ];
+      return this.#apply(found.config, edited, found.warnings);
     } catch (error) {
       return this.#reject(String(error instanceof Error ? error.message : error).split('\n'));
     }
@@ -150,7 +157,8 @@ export class Reload implements ConfigSource {
     return missingPoolWarnings(document, servedPools(core.view()));
   }
 
-  #apply(next: Config, hasOtherRules: boolean, fileWarnings: readonly string[]): ReloadOutcome {
+  /** @param edited the keys that name a file whose content has changed */
+  #apply(next: Config, edited: readonly string[], fileWarnings: readonly string[]): ReloadOutcome {
     const { config, log, counters, core, captureChanged } = this.#parts;
     const keys = differentKeys(config, next);
     // Remote servers need the upstream socket, which is opened only when the peer starts.
@@ -158,8 +166,7 @@ export class Reload implements ConfigSource {
       isReloadable(key) && (key !== 'instances.list' || core.world.sipServers !== undefined);
     const changed = new Set(keys.filter(isLive));
     for (const key of changed) copyKey(key, next, config);
-    // The content of the rule file may have changed while its path has not.
-    if (hasOtherRules) changed.add('rules.file');
+    for (const key of edited) changed.add(key);
     this.#needsRestart = [...keys.filter((key) => !isLive(key)), ...this.#ownPoolHealthKey()];
     if ([...changed].some((key) => key.startsWith('hep.'))) captureChanged();
     if (changed.size > 0) core.configChanged([...changed]);

@@ -2,12 +2,18 @@ import type { Logger } from 'pino';
 import { systemClock } from '../io/system-clock.ts';
 import type { RulesStatus } from '../admin/index.ts';
 import type { Counters } from '../base/counters.ts';
-import { announcedDigest, RulesAgreement, type RulesRunner } from '../cluster/state/index.ts';
+import {
+  announcedDigest,
+  digestWithPrefixes,
+  RulesAgreement,
+  type RulesRunner,
+} from '../cluster/state/index.ts';
 import { clusterLimits } from '../cluster/state/limits.ts';
 import type { Config } from '../config/index.ts';
 import {
   formatRuleError,
   formatRuleWarning,
+  withPrefixTable,
   type NumberResolver,
   type RuleDocument,
   type Rules,
@@ -18,9 +24,11 @@ import { ModuleErrorLog } from '../module/module-error-log.ts';
 import { createEnumResolver, type EnumResolver } from '../io/dns/index.ts';
 import {
   isPluginFile,
+  loadPrefixes,
   loadRules,
   readRulesText,
   rulesDigest,
+  type LoadedPrefixes,
   type LoadedRules,
 } from '../io/rules/index.ts';
 import { KeyDeriver } from '../routing/routing-key.ts';
@@ -47,9 +55,9 @@ interface LevelError {
 
 /** A compiled set of rules. */
 interface Runnable {
-  readonly keys: KeyDeriver;
+  readonly rules: Rules | undefined;
   readonly source: 'none' | 'file' | 'cluster';
-  /** The hash of the rules that the peer announces to other peers ({@link announcedDigest}). */
+  /** The {@link announcedDigest} of the rules. */
   readonly digest: string;
   /** The source text, for the admin API; undefined if there are no rules. */
   readonly text?: string;
@@ -58,11 +66,11 @@ interface Runnable {
   readonly levelErrors?: readonly LevelError[];
 }
 
-const noRules: Runnable = { keys: new KeyDeriver(undefined), source: 'none', digest: 'none' };
+const noRules: Runnable = { rules: undefined, source: 'none', digest: 'none' };
 
 /**
- * Loads the Data Centric Rules and holds the active ones, with the ENUM resolver that they use. Cluster-wide rules take
- * precedence over the configured file. A warning is logged if the ready peers run different rules for too long.
+ * Loads the Data Centric Rules and holds the active ones, with their ENUM resolver and the prefix table. Cluster-wide
+ * rules take precedence over the configured file. A warning is logged if the ready peers run different rules for too long.
  */
 export class PeerRules {
   readonly #options: PeerRulesOptions;
@@ -72,6 +80,9 @@ export class PeerRules {
   /** The rules of the configured file. */
   #own: Runnable = noRules;
   #running: Runnable = noRules;
+  #prefixes: LoadedPrefixes | undefined;
+  /** The deriver for the running rules and the prefix table. */
+  #keys = new KeyDeriver(undefined);
   readonly #mismatchTimer: Timer;
   #isMismatchLogged = false;
   /**
@@ -94,12 +105,12 @@ export class PeerRules {
 
   /** The deriver of routing keys for the active rules, in the default scheme. */
   get keys(): KeyDeriver {
-    return this.#running.keys;
+    return this.#keys;
   }
 
-  /** The hash of the active rules, which the peer announces to other peers. */
+  /** The hash of the active rules and the prefix table, which the peer announces to other peers. */
   get digest(): string {
-    return this.#running.digest;
+    return digestWithPrefixes(this.#running.digest, this.#prefixes?.digest);
   }
 
   /** The source text of the active rules; undefined if there are none. */
@@ -113,7 +124,7 @@ export class PeerRules {
   }
 
   status(): RulesStatus {
-    const { source, digest } = this.#running;
+    const [{ source }, digest] = [this.#running, this.digest];
     const { clusters, odd } = this.#agreement.verdict;
     const { mixedRulesGraceMs } = this.#options.config.cluster;
     const isOverdue = this.#agreement.isOddFor(mixedRulesGraceMs, now());
@@ -125,10 +136,12 @@ export class PeerRules {
     return this.#numbers?.whenKnown(number) ?? Promise.resolve();
   }
 
-  /** Loads the configured file. Rejects with one line for each error in the file. */
+  /** Loads the configured files. Rejects with one line for each error in a file. */
   async start(): Promise<void> {
     this.#own = await this.#load(this.#options.config.rules.file);
     this.#running = this.#own;
+    this.#prefixes = await loadPrefixes(this.#options.config);
+    this.#buildKeys();
   }
 
   /**
@@ -145,6 +158,21 @@ export class PeerRules {
       const isOther = rules.digest !== this.#own.digest;
       this.#own = rules;
       if (isOther && this.#running.source !== 'cluster') this.#run(rules);
+      return isOther;
+    };
+  }
+
+  /** Reads the prefix table of a configuration that may replace the running one, as {@link load} does for the rules. */
+  async loadPrefixes(config: Config): Promise<() => boolean> {
+    const prefixes = await loadPrefixes(config);
+    const isOther = prefixes?.digest !== this.#prefixes?.digest;
+    if (isOther && prefixes !== undefined && this.#options.level() < featureLevels.prefixTable)
+      throw new Error(
+        'rules.prefixes is not supported by every peer; upgrade the older peers first',
+      );
+    return () => {
+      this.#prefixes = prefixes;
+      if (isOther) this.#replaced();
       return isOther;
     };
   }
@@ -199,7 +227,7 @@ export class PeerRules {
     }
     counters.count('rules', 'refused');
     const faults = read.errors.map(formatRuleError);
-    const running = this.#running.digest;
+    const running = this.digest;
     log.error(
       { faults, running },
       'this peer cannot load the cluster-wide rules and keeps its current rules; check that all peers run the same version',
@@ -249,10 +277,23 @@ export class PeerRules {
     if (rules.digest === this.#running.digest && rules.source === this.#running.source) return;
     const isOther = rules.digest !== this.#running.digest;
     this.#running = rules;
-    if (!isOther) return;
+    if (isOther) this.#replaced();
+  }
+
+  #buildKeys(): void {
+    const [{ rules }, table] = [this.#running, this.#prefixes?.table];
+    this.#keys = new KeyDeriver(table ? withPrefixTable(rules, table, uriReader) : rules);
+  }
+
+  #replaced(): void {
+    this.#buildKeys();
     this.#options.counters.count('rules', 'replaced');
     this.#options.log.info(
-      { rules: rules.digest, source: rules.source },
+      {
+        rules: this.digest,
+        source: this.#running.source,
+        prefixes: this.#prefixes?.table.rows.size,
+      },
       'new routing rules are active',
     );
     this.#options.onReplaced();
@@ -264,7 +305,7 @@ function runnable(
   source: Runnable['source'],
 ): Runnable {
   return {
-    keys: new KeyDeriver(rules),
+    rules,
     source,
     digest: announcedDigest(digest),
     text,

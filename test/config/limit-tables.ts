@@ -203,6 +203,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Client connections', `${descriptorLimits.clientShare * 100} % of the file descriptors`, `New connections are closed. The share applies after a reserve of up to ${count(descriptorLimits.reserveMax)}; raise \`ulimit -n\` or \`LimitNOFILE\`.`, 'descriptor_limit{client}'],
     ['Configuration file', bytes(configLimits.fileBytesMax), 'The file is rejected.'],
     ['Rule file', bytes(dcrLimits.fileBytesMax), 'The file is rejected.'],
+    ['Prefix table', `${bytes(dcrLimits.prefixFileBytesMax)}, and ${count(dcrLimits.prefixesMax)} prefixes`, 'The file is rejected.', 'reloads{refused}'],
     ['Request body at the admin server', bytes(adminLimits.bodyBytesMax), 'The request gets 413.', 'admin_requests{refused_413}'],
     ["Wait for a peer's report to `status` and the dashboard", time(overviewLimits.reportTimeoutMs), "The overview lacks that peer's figures.", 'overview_reports{unanswered}'],
     ['Size of that report', bytes(overviewLimits.reportBytesMax), "The overview lacks that peer's figures.", 'overview_reports{unanswered}'],

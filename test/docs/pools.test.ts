@@ -128,3 +128,27 @@ describe('The web example of the page on pools', () => {
     });
   }
 });
+
+describe('the prefix table of the guide', () => {
+  it('selects the pool of the longest prefix, which explain shows', async (t) => {
+    const config = saved(t, 'numbers.yaml', 'numbers.csv');
+    for (const [number, instance] of [
+      ['+441615550100', 'uk-1'],
+      ['+442079460000', 'london-1'],
+      ['+442079460123', 'uk-1'],
+      ['+4930555010', 'other-1'],
+    ])
+      assert.deepEqual(reached(await explained(config, invite(`sip:${number}@192.0.2.11`))), [
+        instance,
+      ]);
+    const { out } = await run(['explain', '-c', config], invite('tel:+44-20-7946-0000'));
+    assert.match(out, /line 3 +prefix \+4420 in \S+numbers\.csv -> london/);
+  });
+
+  it('is validated by check', async (t) => {
+    const config = saved(t, 'numbers.yaml', 'numbers.csv', (it) => it.replace(',london', ',londn'));
+    const { exitCode, err } = await run(['check', '-c', config]);
+    assert.equal(exitCode, 1);
+    assert.match(err, /numbers\.csv:3:2: error: unknown pool "londn"; did you mean "london"\?/);
+  });
+});

@@ -66,6 +66,17 @@ application: { kind: embedded, module: demo }
       await expect(/^WARNING: INVALID FILE on disk at peer-1: \S+second\.xml:1:/mu, 1);
       replace('second.xml', rules);
       await expect(/^OK/u, 0);
+      replace('numbers.csv', '44,paris');
+      replace('peer.yaml', valid.replace('file: first.xml', 'prefixes: numbers.csv'));
+      await expect(/^WARNING: INVALID FILE on disk at peer-1: \S+numbers\.csv:1:2:/mu, 1);
+      replace('numbers.csv', '44,default');
+      await expect(/^OK/u, 0);
+      assert.match(
+        (await run(['reload', '-c', file])).out,
+        /^applied: rules.file, rules.prefixes$/mu,
+      );
+      replace('numbers.csv', '49,default');
+      assert.match((await run(['reload', '-c', file])).out, /^applied: rules.prefixes$/mu);
     });
 
   it('names a stopped peer but no stale seed, until "instance forget" removes it', async (t) => {

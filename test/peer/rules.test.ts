@@ -8,6 +8,7 @@ import { keySchemeAt } from '../../src/affinity/key-selector.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { clusterLimits } from '../../src/cluster/state/limits.ts';
 import type { Config } from '../../src/config/index.ts';
+import { PrefixMap } from '../../src/dcr/prefix-map.ts';
 import { PeerRules } from '../../src/peer/rules.ts';
 import { digestOf, KeyDeriver } from '../../src/routing/routing-key.ts';
 import { section, sip } from '../dcr/request.ts';
@@ -240,5 +241,64 @@ describe('rules that read the body', () => {
     await assert.rejects(side.load(file), error);
     level.now = 5;
     assert.equal((await side.load(file))(), true);
+  });
+});
+
+describe('the prefix table of a peer', () => {
+  const call = sip('INVITE sip:+4420555@b SIP/2.0');
+  const saved = ({ file }: Given, text: string): Config => {
+    writeFileSync(`${file}.csv`, text);
+    const [rules, pools] = [{ prefixes: `${file}.csv` }, { a: {}, b: {} }];
+    return { rules, pools } as unknown as Config;
+  };
+
+  it('is replaced by a valid table only, once no older peer is left', async (t) => {
+    const level = { now: 4 };
+    const peer = given(t, undefined, level);
+    const { side, replaced } = peer;
+    await assert.rejects(side.loadPrefixes(saved(peer, '44,a')), /upgrade the older peers/);
+    level.now = 5;
+    assert.equal((await side.loadPrefixes(saved(peer, '44,a')))(), true);
+    assert.equal((await side.loadPrefixes(saved(peer, '44,a')))(), false);
+    await assert.rejects(side.loadPrefixes(saved(peer, '44,b\n49,c')), /csv:2:2: error: unknown/);
+    assert.deepEqual(
+      [side.keys.sipPool(call), side.keys.hasRules, replaced.times],
+      ['a', false, 1],
+    );
+    (await side.loadPrefixes({ rules: {} } as Config))();
+    assert.deepEqual([side.keys.hasSipPools, side.digest], [false, 'none']);
+  });
+
+  it('stays with cluster-wide rules, and makes the peer with another table the odd one', async (t) => {
+    const sides = [];
+    for (const pool of ['a', 'b', 'b']) {
+      const peer = given(t, undefined, { now: 5 });
+      (await peer.side.loadPrefixes(saved(peer, `44,${pool}`)))();
+      peer.side.activate(rule('Room'));
+      assert.equal(peer.side.keys.sipPool(call), pool);
+      sides.push(peer.side);
+    }
+    const ready = sides.map(({ digest }, at) => ({ name: `p${at}`, epoch: at, rules: digest }));
+    for (const side of sides) {
+      side.membersChanged(ready);
+      assert.deepEqual(side.status().odd, ['p0']);
+    }
+  });
+
+  it('is read in steps between which the event loop runs', async (t) => {
+    const peer = given(t, undefined, { now: 5 });
+    const rows = Array.from({ length: 3_000 }, (_, at) => `+44${at},a`);
+    let turns = 0;
+    const set = t.mock.method(PrefixMap.prototype, 'add');
+    const rowsPerTurn: number[] = [];
+    let timer = setImmediate(function turn() {
+      rowsPerTurn[turns++] = set.mock.callCount();
+      set.mock.resetCalls();
+      timer = setImmediate(turn);
+    });
+    await peer.side.loadPrefixes(saved(peer, rows.join('\n')));
+    clearImmediate(timer);
+    const most = rowsPerTurn.reduce((one, other) => Math.max(one, other));
+    assert.ok(most >= 100 && most <= 1_000, `${most} rows in one turn`);
   });
 });

@@ -72,8 +72,9 @@ const table = {
     rule: {
       plan: (plan) => {
         plan.hasKeyRule = true;
+        // The search of each body finds nothing, so the second rule decides.
         plan.rules['sip-rules'] =
-          '<header name="To" return="request.to.uri.user"><exist/></header>';
+          '<body><match>group-ref</match></body><header name="To" return="request.to.uri.user"><exist/></header>';
         plan.rules['http-rules'] =
           '<request-uri parameter="room" return="parameter.room"><exist/></request-uri>';
       },

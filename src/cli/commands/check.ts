@@ -7,6 +7,7 @@ import {
   loadConfig,
   processConfig,
 } from '../../config/index.ts';
+import { loadPrefixes } from '../../io/rules/index.ts';
 import { dcrCheck } from '../dcr/dcr-check.ts';
 import { checkGossipTags } from '../gossip-tags.ts';
 import { outdatedFiles } from '../init/outdated-files.ts';
@@ -29,7 +30,18 @@ export async function readConfig(file: string, out: CliOutput): Promise<Config |
   const silent = { ...out, out: () => undefined };
   const isUsable =
     rules === undefined || (await dcrCheck(rules, silent, configuredPools(result.config))) === 0;
-  return isUsable ? result.config : undefined;
+  return (await checkPrefixes(result.config, out)) && isUsable ? result.config : undefined;
+}
+
+/** Returns whether the prefix table is valid or absent, and prints its errors. */
+export async function checkPrefixes(config: Config, out: CliOutput): Promise<boolean> {
+  try {
+    await loadPrefixes(config);
+    return true;
+  } catch (error) {
+    out.err(`${(error as Error).message}\n`);
+    return false;
+  }
 }
 
 /**

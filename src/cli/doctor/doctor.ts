@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { networkInterfaces } from 'node:os';
 import type { Overview } from '../../admin/overview/shape.ts';
 import { Counters } from '../../base/counters.ts';
-import { announcedDigest } from '../../cluster/state/index.ts';
+import { announcedDigest, digestWithPrefixes } from '../../cluster/state/index.ts';
 import { readBoundedFile } from '../../config/bounded-file.ts';
 import { pemFile } from '../../config/certificate-pair.ts';
 import { loadConfig, shownConfig } from '../../config/index.ts';
@@ -69,15 +69,27 @@ async function fileFindings(file: string): Promise<Finding[]> {
   });
 }
 
+/** Returns the digest that the peer would announce after a reload, or undefined if a file cannot be read. */
+async function digestOnDisk(settings: Settings | undefined): Promise<string | undefined> {
+  const { file, prefixes } = settings?.rules ?? {};
+  const rules = await readIfPossible(file, dcrLimits.fileBytesMax);
+  const table = await readIfPossible(prefixes, dcrLimits.prefixFileBytesMax);
+  if ((file !== undefined && !rules) || (prefixes !== undefined && !table) || !(rules ?? table))
+    return undefined;
+  return digestWithPrefixes(
+    rules ? announcedDigest(rulesDigest(rules)) : 'none',
+    table && rulesDigest(table),
+  );
+}
+
 async function ownPeerFindings(
   { status, overview }: OwnPeer,
   settings: Settings | undefined,
 ): Promise<Finding[]> {
   if (status.body?.rules === undefined) return [finding('failed', 'peer', status.error)];
-  const bytes = await readIfPossible(settings?.rules.file, dcrLimits.fileBytesMax);
   const found = [
     finding('ok', 'peer', `${status.body.name} is running and ${status.body.state}`),
-    ...gossipFindings(status.body, bytes && announcedDigest(rulesDigest(bytes))),
+    ...gossipFindings(status.body, await digestOnDisk(settings)),
   ];
   if (overview === undefined) return found;
   const { severity, summary } = overview;

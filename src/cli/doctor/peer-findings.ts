@@ -57,11 +57,12 @@ export function gossipFindings(
     found.push(finding('ok', 'peers', 'no mismatch of keys, links, clocks or pools'));
   if (rules.odd.length > 0) {
     const text = `the rules of ${rules.odd.join(', ')} differ from those of the cluster`;
-    const remedy = 'install the same rule file on all peers, and run "sailring reload"';
+    const remedy =
+      'install the same rule file and prefix table on all peers, and run "sailring reload"';
     return [...found, finding('failed', 'rules', text, remedy)];
   }
-  if (rules.source === 'file' && fileDigest !== undefined && fileDigest !== rules.digest) {
-    const text = `${name} runs other rules than those in its rule file`;
+  if (rules.source !== 'cluster' && fileDigest !== undefined && fileDigest !== rules.digest) {
+    const text = `${name} runs other rules than those in its rule file or prefix table`;
     return [...found, finding('warning', 'rules', text, 'run "sailring reload"')];
   }
   return [...found, finding('ok', 'rules', `all ready peers run the same rules (${rules.digest})`)];

@@ -5,10 +5,15 @@ import { formatHostPort } from '../../config/address.ts';
 import type { Config } from '../../config/index.ts';
 import { Core } from '../../core/core.ts';
 import { stubs, type Gossip, type World } from '../../core/world.ts';
-import { formatRuleError, type NumberResolver } from '../../dcr/index.ts';
+import {
+  formatRuleError,
+  withPrefixTable,
+  type NumberResolver,
+  type Rules,
+} from '../../dcr/index.ts';
 import type { KnownPeer } from '../../diagnostics/explain/index.ts';
 import { createEnumResolver } from '../../io/dns/index.ts';
-import { loadRules } from '../../io/rules/index.ts';
+import { loadPrefixes, loadRules } from '../../io/rules/index.ts';
 import { listenerNames, viaTransports } from '../../io/sip/listener-names.ts';
 import { KeyDeriver } from '../../routing/routing-key.ts';
 import { uriReader } from '../../routing/rule-subjects.ts';
@@ -39,7 +44,8 @@ export async function createOfflinePeer(
   const { name: self, sip } = config;
   const counters = new Counters();
   const resolver = config.rules.enum && createEnumResolver(config.rules.enum, counters);
-  const keys = await keysOf(config, resolver);
+  const [rules, prefixes] = [await rulesOf(config, resolver), await loadPrefixes(config)];
+  const keys = new KeyDeriver(prefixes ? withPrefixTable(rules, prefixes.table, uriReader) : rules);
   const numberKnown = (number: string): Promise<void> =>
     resolver?.whenKnown(number) ?? Promise.resolve();
   const tags = new Map(others.map((other) => [other.name, tagsOf(other)]));
@@ -111,15 +117,15 @@ export async function createOfflinePeer(
   return core.explainable()!;
 }
 
-async function keysOf(
+async function rulesOf(
   { rules: { file } }: Config,
   numbers: NumberResolver = { resolve: (number) => number },
-): Promise<KeyDeriver> {
-  if (file === undefined) return new KeyDeriver(undefined);
+): Promise<Rules | undefined> {
+  if (file === undefined) return undefined;
   // A plug-in that fails returns no routing key, which the explanation shows.
   const loaded = await loadRules(file, { uris: uriReader, numbers }, ignore);
   if (!loaded.ok) throw new Error(loaded.errors.map(formatRuleError).join('\n'));
-  return new KeyDeriver(loaded.rules);
+  return loaded.rules;
 }
 
 function tagsOf({ name, weight, pool = defaultPool }: OfflineMember): Member['tags'] {

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { decodedText } from '../../base/unicode.ts';
 import { existsSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname, join, resolve, sep } from 'node:path';
@@ -12,7 +13,7 @@ import { readDispatcherFile } from './dispatcher/formats.ts';
 import { type DispatcherOptions, translateDispatcher } from './dispatcher/translation.ts';
 import { type PeerFile, stampKeyFile } from './peer-file.ts';
 import type { Remark } from './remark.ts';
-import { type Translation, decoded, translate, translateProblems } from './translation.ts';
+import { type Translation, translate, translateProblems } from './translation.ts';
 
 /*
  * `sailring import` converts the configuration of a Restcomm (Mobicents) load balancer into a peer's configuration.
@@ -84,7 +85,7 @@ function translated(
     printError(out, `${file} cannot be read: ${reason}; ${remedy}`);
     return undefined;
   }
-  const rows = readDispatcherFile(file, decoded(bytes));
+  const rows = readDispatcherFile(file, decodedText(bytes));
   if (rows === undefined && (options.address ?? options.algorithm) !== undefined) {
     printError(
       out,

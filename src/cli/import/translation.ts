@@ -1,4 +1,4 @@
-import { unicodeForm } from '../../base/unicode.ts';
+import { decodedText } from '../../base/unicode.ts';
 import { cliLimits } from '../limits.ts';
 import type { Problem } from '../../config/index.ts';
 import { ErrorList, decodeXml, parseRules, readXml } from '../../dcr/index.ts';
@@ -21,7 +21,8 @@ export type Translation =
  */
 export function translate(bytes: Uint8Array, folder: string): Translation {
   const faults: Remark[] = [];
-  const text = decoded(bytes);
+  // Java properties are ISO-8859-1 by definition, but most editors write UTF-8.
+  const text = decodedText(bytes);
   const format = /^\s*</u.test(text) ? 'xml' : 'properties';
   const settings = format === 'xml' ? readXmlSettings(bytes, faults) : readProperties(text, faults);
   const excess = settings[cliLimits.importKeysMax];
@@ -86,14 +87,4 @@ function readXmlSettings(bytes: Uint8Array, faults: Remark[]): readonly Setting[
   const root = xml.ok ? readXml(xml.text, list) : undefined;
   faults.push(...list.errors());
   return root === undefined ? [] : readBalancerXml(root, (offset) => list.line(offset));
-}
-
-/** Java properties are ISO-8859-1 by definition, but most editors write UTF-8, so Unicode is tried first. */
-export function decoded(bytes: Uint8Array): string {
-  const form = unicodeForm(bytes);
-  try {
-    return new TextDecoder(form, { fatal: true }).decode(bytes);
-  } catch {
-    return new TextDecoder('latin1').decode(bytes);
-  }
 }

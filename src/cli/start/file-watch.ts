@@ -1,13 +1,14 @@
 import { unwatchFile, watchFile } from 'node:fs';
 import { loadConfig, type Config } from '../../config/index.ts';
 import { isPluginFile } from '../../io/rules/load-rules.ts';
-import { readConfigWithTls } from '../commands/check.ts';
+import { checkPrefixes, readConfigWithTls } from '../commands/check.ts';
 import { cliLimits } from '../limits.ts';
 import type { CliOutput } from '../output.ts';
 
 /**
- * Validates the configuration file and its rule file whenever one of them changes, without applying them. A file that
- * nobody has reloaded would otherwise go unnoticed until it fails the next start, perhaps after a power cut.
+ * Validates the configuration file, its rule file and its prefix table whenever one of them changes, without applying
+ * them. A file that nobody has reloaded would otherwise go unnoticed until it fails the next start, perhaps after a
+ * power cut.
  *
  * @param checked receives the errors, or an empty list if a peer could start with the files
  */
@@ -17,25 +18,27 @@ export function watchFiles(
   out: CliOutput,
   checked: (faults: readonly string[]) => void,
 ): void {
-  let rules: string | undefined;
+  let followed: readonly string[] = [];
   // Polling also notices a file that is replaced by a rename or through a symbolic link.
   const watch = (path: string): unknown =>
     watchFile(path, { interval: cliLimits.fileWatchMs, persistent: false }, changed);
-  const followRules = ({ rules: { file: next } }: Config): void => {
-    if (next === rules) return;
-    if (rules !== undefined) unwatchFile(rules, changed);
-    rules = next;
-    if (rules !== undefined) watch(rules);
+  const followRules = ({ rules }: Config): void => {
+    const next = [rules.file, rules.prefixes].filter((path) => path !== undefined);
+    for (const path of followed) if (!next.includes(path)) unwatchFile(path, changed);
+    for (const path of next) if (!followed.includes(path)) watch(path);
+    followed = next;
   };
   const check = async (): Promise<readonly string[]> => {
     const loaded = loadConfig(file);
     if (loaded.ok) followRules(loaded.config);
-    // Checking a rule plug-in would run its code in this process, which only a reload may do.
-    if (loaded.ok && isPluginFile(rules ?? '')) return [];
     let output = '';
     const err = (text: string): void => void (output += text);
-    const config = await readConfigWithTls(file, { ...out, err });
-    return config === undefined ? output.trimEnd().split('\n') : [];
+    // Checking a rule plug-in would run its code in this process, which only a reload may do.
+    const isValid =
+      loaded.ok && isPluginFile(loaded.config.rules.file ?? '')
+        ? await checkPrefixes(loaded.config, { ...out, err })
+        : (await readConfigWithTls(file, { ...out, err })) !== undefined;
+    return isValid ? [] : output.trimEnd().split('\n');
   };
   function changed(): void {
     check().then(checked, (error: unknown) => checked([`${file}: ${String(error)}`]));

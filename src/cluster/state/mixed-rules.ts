@@ -18,10 +18,20 @@ export interface RulesVerdict {
   readonly odd: readonly string[];
 }
 
+/** The number of characters of an announced digest that stand for the rules if a peer also has a prefix table. */
+const rulesPartLength = 4;
+
+/** Combines the digests of the rules and the prefix table, so that peers of all releases notice a difference in either. */
+export function digestWithPrefixes(rules: string, prefixes: string | undefined): string {
+  return prefixes === undefined
+    ? rules
+    : rules.slice(0, rulesPartLength) + prefixes.slice(0, rulesPartLength);
+}
+
 /**
- * Determines which routing rules count as the cluster's rules. These are the rules set at run time if a ready member
- * runs them, and otherwise the {@link mostCommon} rules among the ready members. At least one member therefore always
- * runs the cluster's rules.
+ * Determines which routing rules count as the cluster's rules. These are the {@link mostCommon} rules among the ready
+ * members. If some of them run the rules that were set at run time, only those members count, and they can differ only in
+ * their prefix tables. At least one member therefore always runs the cluster's rules.
  *
  * @param ready the live members that are ready
  * @param clusterDigest the announced digest of the rules in the cluster state
@@ -30,9 +40,11 @@ export function judgeRules(
   ready: readonly RulesRunner[],
   clusterDigest: string | undefined,
 ): RulesVerdict {
-  const clusters = ready.some(({ rules }) => rules !== undefined && rules === clusterDigest)
-    ? clusterDigest
-    : mostCommon(ready, ({ rules }) => rules);
+  const part = clusterDigest?.slice(0, rulesPartLength);
+  const following = ready.filter(
+    ({ rules }) => part !== undefined && rules?.startsWith(part) === true,
+  );
+  const clusters = mostCommon(following.length > 0 ? following : ready, ({ rules }) => rules);
   const odd = ready.filter(({ rules }) => rules !== undefined && rules !== clusters);
   return { clusters, odd: odd.map(({ name }) => name).sort(compareText) };
 }

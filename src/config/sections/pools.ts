@@ -92,6 +92,16 @@ interface Placed extends Pick<Server, 'name' | 'pool' | 'heir'> {
   readonly path: KeyPath;
 }
 
+/** Returns the names of the pools to which a fallback or a prefix may refer. */
+export function declaredPools(settings: Related): ReadonlySet<string> {
+  const placed = [settings, ...(settings.instances?.list ?? [])];
+  return new Set([
+    defaultPool,
+    ...poolFallbacksOf(settings).keys(),
+    ...placed.map((instance) => instance.pool ?? defaultPool),
+  ]);
+}
+
 export function poolErrors(settings: Related): ConfigError[] {
   const { name = '', application, instances } = settings;
   const listed = (instances?.list ?? []).map((server, at) => ({
@@ -100,11 +110,7 @@ export function poolErrors(settings: Related): ConfigError[] {
   }));
   const hasApplication = application.kind !== 'none';
   const placed = hasApplication ? [{ ...settings, name, path: [] }, ...listed] : listed;
-  const known = new Set([
-    defaultPool,
-    ...poolFallbacksOf(settings).keys(),
-    ...placed.map((instance) => instance.pool ?? defaultPool),
-  ]);
+  const known = declaredPools(settings);
   return [
     ...(hasApplication || settings.pool === undefined ? [] : [poolWithoutApplication]),
     ...Object.entries(settings.pools ?? {})

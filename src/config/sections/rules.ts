@@ -11,6 +11,12 @@ export const rules = z.strictObject({
       'Rule file: XML (`.xml`) or a plug-in module (`.js`, `.mjs`, `.ts`, `.mts`). It must be the same on all peers.',
     )
     .meta({ reloadable: true }),
+  prefixes: z
+    .exactOptional(filePath)
+    .describe(
+      'CSV file that maps prefixes of the called number to pools. It applies if no rule selects a pool, and must be the same on all peers.',
+    )
+    .meta({ reloadable: true }),
   mergeSimilarKeys: z
     .boolean()
     .default(false)
@@ -45,10 +51,17 @@ export const rules = z.strictObject({
 export type RulesConfig = Parsed<typeof rules>;
 export type EnumConfig = NonNullable<RulesConfig['enum']>;
 
-export function resolveRules({ file, ...rest }: RulesConfig, resolver: Resolver): RulesConfig {
-  if (file === undefined) return rest;
+export function resolveRules(
+  { file, prefixes, ...rest }: RulesConfig,
+  resolver: Resolver,
+): RulesConfig {
   return {
     ...rest,
-    file: resolver.fileOfType(['rules', 'file'], file, ['.xml', ...moduleExtensions]),
+    ...(file !== undefined && {
+      file: resolver.fileOfType(['rules', 'file'], file, ['.xml', ...moduleExtensions]),
+    }),
+    ...(prefixes !== undefined && {
+      prefixes: resolver.fileOfType(['rules', 'prefixes'], prefixes, ['.csv', '.tsv', '.txt']),
+    }),
   };
 }

@@ -6,3 +6,4 @@ export {
   rulesText,
   type LoadedRules,
 } from './load-rules.ts';
+export { loadPrefixes, type LoadedPrefixes } from './load-prefixes.ts';

@@ -1,3 +1,4 @@
+import { recordsOf, type TextRecord } from '../../../base/delimited.ts';
 import { type Rows, rowOf } from './row.ts';
 
 /** A row of a table without column names. After a set number alone, a tab belongs to `dispatcher.list`. */
@@ -14,9 +15,9 @@ export function readDelimited(text: string): Rows | undefined {
   const separator = isDbText ? ':' : /[,;|\t]/u.exec(header)?.[0];
   if (separator === undefined) {
     const [, afterId, unnamed = afterId] = firstRow.exec(text) ?? [];
-    return unnamed === undefined ? undefined : rowsOf(recordsOf(text, unnamed));
+    return unnamed === undefined ? undefined : rowsOf([...recordsOf(text, unnamed)]);
   }
-  const records = recordsOf(text, separator);
+  const records = [...recordsOf(text, separator)];
   const names = isDbText
     ? header.match(/\w+(?=\()/gu)
     : records.find(({ line }) => line === at + 1)?.cells.map((name) => name.toLowerCase());
@@ -27,11 +28,6 @@ export function readDelimited(text: string): Rows | undefined {
   );
 }
 
-interface TextRecord {
-  readonly line: number;
-  readonly cells: readonly string[];
-}
-
 /** Leaves out comments, empty rows, rules and footers such as "(3 rows)". */
 function rowsOf(records: readonly TextRecord[], names?: readonly string[]): Rows {
   return records.flatMap(({ line, cells }) => {
@@ -39,23 +35,4 @@ function rowsOf(records: readonly TextRecord[], names?: readonly string[]): Rows
     const isData = filled.length > 1 || /sips?:/iu.test(filled[0] ?? '');
     return isData && !cells[0]!.startsWith('#') ? [rowOf(line, cells, names)] : [];
   });
-}
-
-/** Splits text into cells, which may be quoted as in RFC 4180, or contain the escaped colons of db_text. */
-function recordsOf(text: string, separator: string): TextRecord[] {
-  const cell = new RegExp(
-    `(?: *"((?:[^"]|"")*)" *|((?:\\\\[:\\\\]|[^${separator}\\n])*))([${separator}\\n]|$)`,
-    'guy',
-  );
-  const records: TextRecord[] = [];
-  let cells: string[] = [];
-  let line = 1;
-  for (const [, quoted, bare = '', end] of text.matchAll(cell)) {
-    cells.push(quoted?.replaceAll('""', '"') ?? bare.replaceAll(/\\([:\\])/gu, '$1'));
-    if (end === separator) continue;
-    records.push({ line, cells: cells.map((one) => one.trim()) });
-    line += cells.join('').split('\n').length;
-    cells = [];
-  }
-  return records;
 }

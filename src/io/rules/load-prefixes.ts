@@ -1,0 +1,39 @@
+import { subtle } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import { decodedText } from '../../base/unicode.ts';
+import { readBoundedFile } from '../../config/bounded-file.ts';
+import { declaredPools, type Config } from '../../config/index.ts';
+import { formatRuleError, readPrefixes, type PrefixTable } from '../../dcr/index.ts';
+import { dcrLimits } from '../../dcr/limits.ts';
+
+export interface LoadedPrefixes {
+  readonly table: PrefixTable;
+  /** The SHA-256 of the file in base64url. */
+  readonly digest: string;
+}
+
+/** The event loop runs after this many rows, which take about a millisecond, so that a reload delays no call. */
+const rowsPerTurn = 250;
+
+/** Loads the table of `rules.prefixes`, if there is one. Rejects with one line for each error in the file. */
+export async function loadPrefixes(config: Config): Promise<LoadedPrefixes | undefined> {
+  const { prefixes: file } = config.rules;
+  if (file === undefined) return undefined;
+  const bytes = await readBoundedFile(file, dcrLimits.prefixFileBytesMax).catch(
+    (error: unknown) => {
+      throw new Error(`${file}: error: the file cannot be read: ${(error as Error).message}`);
+    },
+  );
+  // Unlike `createHash`, this function runs in the thread pool.
+  const digest = Buffer.from(await subtle.digest('SHA-256', bytes as Buffer<ArrayBuffer>)).toString(
+    'base64url',
+  );
+  const reader = readPrefixes(decodedText(bytes), file, declaredPools(config));
+  for (let rows = 0; ; rows++) {
+    if (rows % rowsPerTurn === 0) await setImmediate();
+    const { done, value } = reader.next();
+    if (done !== true) continue;
+    if (value.ok) return { table: value.table, digest };
+    throw new Error(value.errors.map(formatRuleError).join('\n'));
+  }
+}

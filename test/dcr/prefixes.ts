@@ -1,0 +1,19 @@
+import assert from 'node:assert/strict';
+import { readPrefixes, withPrefixTable, type Rules } from '../../src/dcr/index.ts';
+import type { ReadPrefixes } from '../../src/dcr/prefix-reader.ts';
+import { uriReader } from '../../src/routing/rule-subjects.ts';
+
+/** Reads a table that may name the pools `a` and `b`. */
+export function prefixesOf(text: string): ReadPrefixes {
+  const reader = readPrefixes(text, 'n.csv', new Set(['a', 'b', 'default']));
+  for (;;) {
+    const { done, value } = reader.next();
+    if (done === true) return value;
+  }
+}
+
+export function withPrefixes(text: string, rules?: Rules): Rules {
+  const read = prefixesOf(text);
+  assert.ok(read.ok, JSON.stringify(read));
+  return withPrefixTable(rules, read.table, uriReader);
+}
