@@ -15,11 +15,10 @@ import { RuleSubject } from './rule-subject.ts';
 /*
  * Finds the pool of a SIP request that has no stamp.
  *
- * The pool rules, and then the prefix table, decide for an initial request.
- *
- * A CANCEL, an ACK or an in-dialog request may lack the header or body that
- * chose the pool, so it follows its transaction or call. If no peer knows either, the request is routed by the rules only if
- * they must give the same pool as for the INVITE. Otherwise it gets 481, because a guess could reach another tenant.
+ * The pool rules, and then the prefix table, decide for an initial request. A CANCEL, an ACK or an in-dialog request
+ * may lack the header or body that chose the pool, so it follows its transaction or call. If no peer knows either, the
+ * request is routed by the rules only if they must give the same pool as for the INVITE. Otherwise it gets 481, because
+ * a guess could reach another tenant.
  */
 
 const unknownPool: Rejection = { status: 404, reason: 'Not Found', cause: 'unknown-pool' };
