@@ -1,6 +1,8 @@
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { transactionLimits } from '../sip/limits.ts';
+import { idLength, legLength, stages, type Stage } from './legs.ts';
 import { dialogLimits } from './limits.ts';
+import { awaitsCredentials, mergeTrunkLegs } from './trunk-legs.ts';
 
 /*
  * The state of one call, which comprises all INVITE transactions and dialogs with the same Call-ID at one instance.
@@ -9,29 +11,9 @@ import { dialogLimits } from './limits.ts';
  * advances one leg, which is an INVITE or a dialog, and two states merge by taking the later stage of each leg.
  */
 
-/** The stages of an INVITE, and then those of a dialog. Each leg only moves to stages that sort later. */
-export const stages = {
-  /** The INVITE has no response yet. */
-  trying: 'a',
-  ringing: 'b',
-  cancelled: 'c',
-  /** An older peer has reported the INVITE, and it is unknown whether the call was answered. */
-  presumed: 'd',
-  rejected: 'e',
-  /** The 2xx has no ACK yet. */
-  answered: 'f',
-  confirmed: 'g',
-  ended: 'h',
-} as const;
-
-export type Stage = (typeof stages)[keyof typeof stages];
-
-/** An INVITE to the instance, an INVITE from the instance, or a dialog. */
-export type LegKind = 'i' | 'o' | 'd';
-
 /** A call as the shared table stores it. A message that does not show a member leaves it empty or 0. */
 export type Call = readonly [
-  /** The legs in sorted order. Each one is its kind, a hash of 13 characters and its stage. */
+  /** The legs in sorted order; see legs.ts. */
   legs: string,
   /** The digest of the routing key that a rule or plug-in gave the call. */
   digest: KeyDigest,
@@ -47,10 +29,9 @@ export type Call = readonly [
    * keeps its Call-ID (RFC 3261 section 8.1.3.4). It is 0 for a re-INVITE, which only supplies a missing routing key.
    */
   keyedUnixMs: number,
+  /** The INVITEs that came from a trunk or went to one, if there are any; see trunk-legs.ts. */
+  trunkLegs?: readonly string[],
 ];
-
-const idLength = 14;
-const legLength = idLength + 1;
 
 /**
  * An INVITE without a response expires with the caller's Timer B (RFC 3261 section 17.1.1.2). A cancelled one expires
@@ -65,12 +46,8 @@ const lifetimesMs: Readonly<Record<string, number>> = {
   [stages.answered]: transactionLimits.timeoutMs,
   [stages.confirmed]: dialogLimits.confirmedMs,
   [stages.ended]: 0,
+  [stages.challenged]: 0,
 };
-
-/** @param id a `hash64`, or empty if the INVITE has no branch */
-export function legOf(kind: LegKind, id: string, stage: Stage): string {
-  return kind + (id || '0'.repeat(idLength - 1)) + stage;
-}
 
 /** Returns a state that contributes nothing but legs. */
 export function withLegs(legs: string): Call {
@@ -103,18 +80,20 @@ export function advanced([legs]: Call, to: 'over' | 'confirmed'): string {
 /**
  * Returns the time for which a call lasts without a further message, which is 0 if it has ended. Only the legs of the
  * first kind count. An instance that forks an incoming INVITE thus ends the call by rejecting it, even if a fork never
- * responds.
+ * responds. A challenged call stays on its trunk for a moment, so that no other call takes its place.
  */
-export function lifeMsOf([legs]: Call): number {
+export function lifeMsOf(call: Call): number {
+  const { 0: legs, 7: trunkLegs } = call;
   let lifeMs = 0;
   for (let at = 0; at < legs.length && legs[at] === legs[0]; at += legLength)
     lifeMs = Math.max(lifeMs, lifetimesMs[legs[at + idLength]!]!);
-  return lifeMs;
+  if (lifeMs > 0 || trunkLegs === undefined || isAnswered(call)) return lifeMs;
+  return awaitsCredentials(trunkLegs) ? dialogLimits.trunkChallengeMs : 0;
 }
 
 export function mergeCalls(known: Call, other: Call): Call {
   const isKnownKeyLater = known[6] === other[6] ? known[1] > other[1] : known[6] > other[6];
-  const merged: Call = [
+  const merged: [...Call] = [
     mergeLegs(known[0], other[0]),
     isKnownKeyLater ? known[1] : other[1],
     known[2] > other[2] ? known[2] : other[2],
@@ -123,7 +102,14 @@ export function mergeCalls(known: Call, other: Call): Call {
     known[5] || other[5],
     Math.max(known[6], other[6]),
   ];
+  if (known[7] !== undefined || other[7] !== undefined) merged[7] = trunkLegsOf(known, other);
   return merged.every((member, at) => member === known[at]) ? known : merged;
+}
+
+function trunkLegsOf(known: Call, other: Call): readonly string[] {
+  const before = known[7] ?? [];
+  const merged = mergeTrunkLegs([...before, ...(other[7] ?? [])], split(known[0] + other[0]));
+  return merged.join() === before.join() ? before : merged;
 }
 
 /** Once a call has a dialog, its INVITEs no longer matter, so that re-INVITEs leave no trace. */

@@ -10,9 +10,9 @@ import { ServerHistory } from './server-history.ts';
 /*
  * Tracks the calls of all instances: incoming and outgoing, ringing and answered, of sidecar and of remote servers.
  *
- * The proxy is stateless, but four features need to know which calls exist: a drain waits for them to end, a request
- * without a stamp is routed to the instance that has its call, `least-calls` and `callsMax` need their number, and a
- * call keeps its routing key at its instance. All four read this table.
+ * The proxy is stateless, but five features need to know which calls exist: a drain waits for them to end, a request
+ * without a stamp is routed to the instance that has its call, `least-calls` and `callsMax` need their number, a
+ * call keeps its routing key at its instance, and a trunk has a limit of concurrent calls. All five read this table.
  *
  * Each peer records the messages that pass it (dialogs.ts). The calls of an instance are in that instance's shard of the
  * shared tables, so they outlive the peer that saw them. A call whose end is never seen expires (call-state.ts), and a
@@ -30,6 +30,8 @@ export interface CallTrackerParts {
   /** Called when {@link ServerHistory.returnedUnixMs} has changed for an instance. */
   readonly onReturn: () => void;
   readonly onClosedReport: (instance: string) => void;
+  /** Called when a call with a trunk has changed, in a shard that this peer keeps. */
+  readonly onTrunkCall: (change: TableChange<Call>) => void;
 }
 
 export class CallTracker {
@@ -50,7 +52,10 @@ export class CallTracker {
       onEvicted: () => counters.count('dialogs_forgotten', 'calls-full'),
       lifeMs: lifeMsOf,
       merge: mergeCalls,
-      onChange: (change) => this.#changed(change),
+      onChange: (change) => {
+        if ((change.value ?? change.before)?.[7] !== undefined) parts.onTrunkCall(change);
+        this.#changed(change);
+      },
     });
     this.history = new ServerHistory({
       ...{ tables, clock, counters, onReturn, onClosedReport },

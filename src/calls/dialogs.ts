@@ -6,7 +6,8 @@ import type { Envelope } from '../routing/envelope.ts';
 import { isChallenge, type DialogState, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { callName, dialogOf, inviteOf } from './call-names.ts';
-import { advanced, isAnswered, legOf, stageOf, stages, withLegs, type Call } from './call-state.ts';
+import { advanced, isAnswered, stageOf, withLegs, type Call } from './call-state.ts';
+import { legOf, stages } from './legs.ts';
 import { dialogLimits } from './limits.ts';
 import { RecentNames } from './recent-names.ts';
 
@@ -134,6 +135,11 @@ export class Dialogs {
     this.#merge(name, withLegs(legOf('d', dialog, stages.ended)));
   }
 
+  /** Records the trunk of an INVITE (trunk-legs.ts). That begins no call, because the INVITE may never arrive. */
+  addTrunkLeg(name: string, trunkLeg: string, isUrgent: boolean): void {
+    this.#merge(name, ['', noDigest, '', 0, 0, 0, 0, [trunkLeg]], isUrgent);
+  }
+
   /** Adds a call that an older peer has reported. Its rejection or any BYE ends it. */
   presume(name: string, invite: string, digest: KeyDigest): void {
     this.#merge(name, [legOf('i', invite, stages.presumed), digest, '', 0, 0, 0, 0], false);
@@ -173,7 +179,10 @@ export class Dialogs {
     if (cseqMethod !== 'INVITE') return;
     if (status < 200) this.#rang(name, legOf(kind, inviteOf(message), stages.ringing));
     else if (status < 300) this.#answered(name, message);
-    else this.#merge(name, withLegs(legOf(kind, inviteOf(message), stages.rejected)));
+    else {
+      const stage = isChallenge(status) ? stages.challenged : stages.rejected;
+      this.#merge(name, withLegs(legOf(kind, inviteOf(message), stage)));
+    }
   }
 
   #challenge(name: string): void {

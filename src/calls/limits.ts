@@ -17,6 +17,8 @@ export const dialogLimits = {
   historyRenewalMs: 3_600_000,
   /** The maximum number of recently challenged calls that are remembered for one transaction timeout. */
   challengedMax: 65_536,
+  /** The time for which a challenged call still counts on its trunk, while its INVITE is repeated with credentials. */
+  trunkChallengeMs: 1_000,
   /** The time after which a ringing call is considered ended. It exceeds Timer C (RFC 3261 section 16.6). */
   earlyMs: 200_000,
   /** The time after which a confirmed call is considered ended although no BYE was seen. */
@@ -41,6 +43,10 @@ export const dialogLimits = {
 export const callCountLimits = {
   /** The interval at which a peer reports to other peers the call counts that have changed. */
   reportIntervalMs: 1_000,
+  /** The shortest interval between two reports of the calls on a trunk with `callsMax`. */
+  trunkReportIntervalMs: 50,
+  /** The number of new calls that such a report names. Further ones count twice until their reservation expires. */
+  trunkReportNamesMax: 1_024,
   /** The interval at which a peer sends all of its call counts again, because a report can be lost. */
   repeatMs: 10_000,
   /** The time after which a count in the shared tables expires. It is renewed after half of that time. */

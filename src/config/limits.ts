@@ -54,6 +54,9 @@ export const configLimits = {
 
 /** The limits of the `trunks` section. */
 export const trunkConfigLimits = {
+  /** The largest values of a trunk's `limits`. */
+  callsPerSecondMax: 10_000,
+  callsMax: 250_000,
   trunksMax: 256,
   /** The maximum number of source networks of one trunk. */
   sourcesMax: 64,

@@ -5,6 +5,7 @@ import type { Algorithm } from '../base/algorithm.ts';
 import { CallLimits } from '../calls/call-limits.ts';
 import { CallTracker } from '../calls/call-tracker.ts';
 import type { Dialogs } from '../calls/dialogs.ts';
+import { TrunkCalls } from '../calls/trunk-calls.ts';
 import { featureLevels } from '../cluster/features.ts';
 import {
   answerOf,
@@ -59,6 +60,7 @@ export class ClusterNode {
   readonly keySelector: KeySelector;
   readonly tracker: CallTracker;
   readonly tracking: CallTracking;
+  readonly trunkCalls: TrunkCalls;
   readonly legacy: LevelSwitch;
   /** The calls of the local instance. */
   readonly dialogs: Dialogs;
@@ -234,7 +236,9 @@ export class ClusterNode {
       keysOf: (name) => affinity.keysOf(name),
       onReturn: () => affinity.shared.rescan(),
       onClosedReport: (name) => this.tracking.confirmClosed(name),
+      onTrunkCall: (change) => this.trunkCalls.changed(change),
     }));
+    this.trunkCalls = new TrunkCalls({ ...common, tables, tracker });
     const dialogs = (this.dialogs = tracker.own);
     const { membership } = this;
     const calls = (this.calls = new CallLimits({
@@ -338,6 +342,7 @@ export class ClusterNode {
     const { affinity, calls, availability, sessions, servers, membership } = this;
     for (const each of [affinity, calls, availability, sessions, servers, membership]) each?.stop();
     for (const each of [this.keySelector, this.tables, this.tracking, this.legacy]) each.stop();
+    this.trunkCalls.stop();
     this.overload.stop();
     this.sipLogs?.stop();
     this.floating?.stop();

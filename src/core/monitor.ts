@@ -20,6 +20,7 @@ import { RejectionLog } from '../diagnostics/overview/rejection-log.ts';
 import { TrafficLog } from '../diagnostics/overview/traffic-log.ts';
 import { TrafficStates } from '../diagnostics/overview/traffic-states.ts';
 import type { Ban } from '../sip-proxy/bans/ban-list.ts';
+import type { TrunkUsage } from '../sip-proxy/trunks/limits/settings.ts';
 import type { TrunkMonitor, TrunkStatus } from '../sip-proxy/trunks/trunk-monitor.ts';
 import type { GatewayHealth } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
@@ -325,12 +326,14 @@ export class Monitor {
   #trunkReports(nowMs: number): TrunkReport[] {
     const { atMs, trunks } = this.#trunkCounts[0]!;
     const seconds = Math.max(tickMs, nowMs - atMs) / 1_000;
-    return this.#trunks.status.map(({ name, requestsIn, requestsOut, gateways }) => {
+    return this.#trunks.status.map(({ name, requestsIn, requestsOut, gateways, ...usage }) => {
       const before = trunks.find((trunk) => trunk.name === name);
       return {
         name,
         inPerSecond: (requestsIn - (before?.requestsIn ?? 0)) / seconds,
         outPerSecond: (requestsOut - (before?.requestsOut ?? 0)) / seconds,
+        incoming: usageSince(usage.incoming, before?.incoming),
+        outgoing: usageSince(usage.outgoing, before?.outgoing),
         gateways: gateways.map((gateway) => ({
           ...gateway,
           forMs: this.#states.forMs('gateway', gatewayName(name, gateway), nowMs),
@@ -338,6 +341,14 @@ export class Monitor {
       };
     });
   }
+}
+
+function usageSince(usage?: TrunkUsage, before?: TrunkUsage): TrunkUsage | undefined {
+  if (usage === undefined || before === undefined) return usage;
+  const since = (limit: keyof TrunkUsage['rejected']): number =>
+    usage.rejected[limit] - before.rejected[limit];
+  const rejected = { callsMax: since('callsMax'), callsPerSecond: since('callsPerSecond') };
+  return { ...usage, rejected };
 }
 
 function gatewayName(trunk: string, { gateway, address }: GatewayHealth): string {

@@ -8,6 +8,7 @@ export function subscribeSip(dispatcher: MessageDispatcher, sip: SipProxy): void
   dispatcher.answer('find-detour', (query) => answerOf(sip.detours.offer(query)));
   dispatcher.on('detour', (offer) => sip.detours.learn(offer));
   dispatcher.on('gateway-health', (report) => sip.trunks.receiveHealth(report));
+  dispatcher.answer('admit-trunk-call', (query) => sip.trunks.limiter.answer(query));
   dispatcher.on('window-gate', (gate) => sip.windows?.receive(gate));
   dispatcher.on('window-report', (report) => sip.windows?.receive(report));
 }

@@ -144,6 +144,7 @@ export class SipProxy implements ApplicationOutlet {
           counters.count('transactions_forgotten', kind, entries),
         ),
       trunks: this.trunks.table,
+      trunkAdmission: this.trunks.limiter,
       bans: this.bans,
       takesProbeResponse: (response) => this.trunks.probes?.takeResponse(response) === true,
       callCounts: calls.counts,
@@ -310,7 +311,7 @@ export class SipProxy implements ApplicationOutlet {
 
   /** Combines the observers of the pipeline. */
   #events(): SipEvents {
-    const { config, stamper, membership, affinity, tracking, sipLogs } = this.#node;
+    const { config, stamper, membership, affinity, tracking, sipLogs, trunkCalls } = this.#node;
     const { counters, clock } = this.#world;
     const log = new LimitedLog(this.#world.log, clock.now);
     const peer: Partial<SipEvents> = {
@@ -337,7 +338,15 @@ export class SipProxy implements ApplicationOutlet {
     };
     const metrics = requestMetrics(counters.requests, clock.now);
     return combineEvents(
-      [sipLogs?.observer, this.traceBuffer, metrics, this.trunks.monitor, this.bans.attempts, peer],
+      [
+        sipLogs?.observer,
+        this.traceBuffer,
+        metrics,
+        this.trunks.monitor,
+        trunkCalls,
+        this.bans.attempts,
+        peer,
+      ],
       (err) =>
         log.error(
           { err },

@@ -7,6 +7,7 @@ import { listenerFor } from '../sip-proxy/outgoing/next-hop.ts';
 import type { PipelineOptions } from '../sip-proxy/ports.ts';
 import { GatewayPauses } from '../sip-proxy/trunks/gateway-pauses.ts';
 import { GatewayProbes } from '../sip-proxy/trunks/gateway-probes.ts';
+import { TrunkLimiter } from '../sip-proxy/trunks/limits/limiter.ts';
 import { TrunkMonitor } from '../sip-proxy/trunks/trunk-monitor.ts';
 import { Trunks } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
@@ -14,6 +15,7 @@ import type { ClusterNode } from './cluster-node.ts';
 /** Connects the named trunks to the rest of the peer: to the configuration, the clock and the other worker processes. */
 export class TrunkService {
   readonly table: Trunks;
+  readonly limiter: TrunkLimiter;
   readonly monitor: TrunkMonitor;
   /** The gateway probes; undefined unless they are running. */
   probes: GatewayProbes | undefined;
@@ -25,7 +27,17 @@ export class TrunkService {
     const isShared = (): boolean => node.view().level >= featureLevels.gatewayPauses;
     const pauses = new GatewayPauses({ tables, counters: world.counters, isShared });
     this.table = new Trunks(config.trunks, pauses);
-    this.monitor = new TrunkMonitor(this.table, new LimitedLog(world.log, world.clock.now));
+    this.limiter = new TrunkLimiter({
+      self: config.name,
+      trunks: this.table,
+      calls: node.trunkCalls,
+      tables,
+      messenger: node.messenger,
+      clock: world.clock,
+      counters: world.counters,
+    });
+    const log = new LimitedLog(world.log, world.clock.now);
+    this.monitor = new TrunkMonitor(this.table, log, this.limiter);
   }
 
   /** Starts the gateway probes, which send through the pipeline's ports. */

@@ -76,6 +76,8 @@ export function requestMetrics(counts: RequestCounts, now: () => number): Partia
     rejected: ({ message }, { status, cause }) => {
       // Servers keep notifying and probing phones that are switched off, which is no failure of the cluster.
       if (cause === 'outgoing-unreachable' && message.method !== 'INVITE') return;
+      // A rejection by a limit that the operator has set is no failure either.
+      if (cause === 'trunk-limit') return;
       counts.rejected(message, status, now());
     },
   };

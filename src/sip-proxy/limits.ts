@@ -142,3 +142,19 @@ export const slowLinkLimits = {
   /** If the largest source occupies this much of that memory, its own oldest INVITEs make room first. */
   divertedSourceBytes: 4_194_304,
 } as const;
+
+/** The times and table sizes with which the `limits` of trunks are enforced. */
+export const trunkCallLimits = {
+  /** The longest time for which a call waits until `callsPerSecond` allows it. */
+  pacingMsMax: 300,
+  /** The time by which the second is longer for outgoing calls, because the network may bring two INVITEs closer together. */
+  jitterMs: 20,
+  /** The time for which a call waits at `callsMax`, so that the report of a call that has just ended can arrive. */
+  recheckMs: 150,
+  /** The time for which an admitted call counts although the call tracker has not reported it. */
+  reservationMs: 1_000,
+  /** The maximum number of requests that wait for a verdict in one process. */
+  waitingMax: 4_096,
+  /** The maximum number of admitted calls, and of rejected INVITEs, that one process remembers for a transaction timeout. */
+  rememberedMax: 131_072,
+} as const;

@@ -19,6 +19,7 @@ import type { SipEvents } from './events.ts';
 import type { KeyState, Messenger } from '../cluster/messages/index.ts';
 import type { PipelineWindows } from '../overload/sip-windows.ts';
 import type { FlowId } from './flows/flow-id.ts';
+import type { TrunkAdmission } from './trunks/limits/settings.ts';
 import type { Trunks } from './trunks/trunks.ts';
 
 /** The store for the session values that an application attaches to its messages. */
@@ -147,6 +148,7 @@ export interface PipelineOptions {
   /** The overload window of each instance. Without it, no instance counts as overloaded. */
   readonly windows?: PipelineWindows | undefined;
   readonly trunks?: Trunks | undefined;
+  readonly trunkAdmission?: TrunkAdmission | undefined;
   readonly bans?: BanScreen | undefined;
   /** Handles the response to a gateway probe, and returns false for any other response. */
   readonly takesProbeResponse?: (response: SipMessage) => boolean;

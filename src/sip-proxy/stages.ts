@@ -15,6 +15,7 @@ import { sessionValueStage } from './session-values.ts';
 import { handled, type SipStage } from './stage.ts';
 import type { DivertedInvites } from './transactions/diverted-invites.ts';
 import type { TransactionTable } from './transactions/table.ts';
+import { trunkLimitStage } from './trunks/limits/limit-stage.ts';
 import { trunkStage } from './trunks/trunk-stage.ts';
 
 /** The tables of a peer that outlive a reload, and that the stages work on. */
@@ -52,6 +53,7 @@ export function listStages(options: PipelineOptions, parts: StageParts): SipStag
     trustedHeaderStage,
     sourceHeaderStage(options),
     trunkStage(options),
+    trunkLimitStage(options),
 
     // These stages match a message with the state of its transaction.
     {

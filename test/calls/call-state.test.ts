@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { legOf, mergeCalls, stages, type Call } from '../../src/calls/call-state.ts';
+import { noDigest } from '../../src/base/key-digest.ts';
+import { mergeCalls, withLegs, type Call } from '../../src/calls/call-state.ts';
+import { legOf, stages } from '../../src/calls/legs.ts';
+import { channelOf, occupiedChannels } from '../../src/calls/trunk-legs.ts';
 import { hash64 } from '../../src/sip/index.ts';
 
 const { answered, confirmed, ended, ...ofInvites } = stages;
@@ -29,6 +32,29 @@ describe('the state of a call', () => {
         const parts = [facts.slice(at), facts.slice(0, at).reverse()];
         assert.deepEqual(parts.map((part) => part.reduce(mergeCalls)).reduce(mergeCalls), expected);
         for (const each of facts) assert.equal(mergeCalls(expected, each), expected);
+      }),
+    );
+  });
+});
+
+describe('the trunks of a call', () => {
+  const [first, second] = [hash64('1'), hash64('2')];
+  const on = (trunk: string, kind: 'i' | 'o', invite: string): Call => {
+    const trunkLegs = [legOf(kind, invite, stages.trying) + trunk];
+    return ['', noDigest, '', 0, 0, 0, 0, trunkLegs];
+  };
+
+  it('leave out a trunk that has rejected the call before a proxy tried another', () => {
+    const facts = [
+      ...[on('pbx', 'i', first), on('cheap', 'o', first), on('dear', 'o', second)],
+      withLegs(legOf('o', first, stages.rejected)),
+    ];
+    fc.assert(
+      fc.property(fc.shuffledSubarray(facts, { minLength: facts.length }), (shuffled) => {
+        const call = [...shuffled, withLegs(legOf('d', first, confirmed))].reduce(mergeCalls);
+        const expected = [channelOf('pbx', 'incoming'), channelOf('dear', 'outgoing')];
+        assert.deepEqual(occupiedChannels(call[7]!, true), expected);
+        for (const each of facts) assert.equal(mergeCalls(call, each), call);
       }),
     );
   });

@@ -23,6 +23,7 @@ export async function* check(evidence: Evidence): Violations {
   const { rig, workload } = evidence;
   yield* sameTables(evidence);
   yield* rightCounts(evidence, []);
+  yield* rightTrunkCounts(evidence);
   yield* splitConferences(evidence);
   yield* newCallers(evidence);
   yield* connections(evidence);
@@ -39,6 +40,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* rightCounts(evidence, drained);
   yield* freeKeys(evidence, drained);
   await endCalls(evidence);
+  yield* rightTrunkCounts(evidence);
   yield* drainsEnd(evidence, drained);
   yield* sameTables(evidence);
   for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
@@ -243,6 +245,35 @@ async function* rightCounts(evidence: Evidence, drained: readonly string[]): Vio
       yield { kind: isHigh ? 'count-too-high' : 'count-too-low', text, suspects, amount };
     }
   }
+}
+
+/**
+ * The trunk counts its running calls, and no call that the instances do not count. It therefore returns to zero with
+ * their counts, which {@link rightCounts} checks.
+ */
+async function* rightTrunkCounts(evidence: Evidence): Violations {
+  const { rig } = evidence;
+  if (rig.plan.trunk === undefined) return;
+  const isOnTrunk = ({ from, target }: TrackedCall): boolean =>
+    from.role === 'gateway' || (from.role === 'server' && !('phone' in target));
+  const before = await rig.deployment.overview();
+  const earlier = serverCalls(evidence).filter(({ state }) => state === 'running');
+  await rig.pass(spreadMs);
+  const { trunks, totals } = await rig.deployment.overview();
+  const count = trunks[0]!.incoming!.calls + trunks[0]!.outgoing!.calls;
+  const most = Math.max(before.totals.calls ?? 0, totals.calls ?? 0);
+  if (count > most)
+    yield {
+      kind: 'trunk-count-leaks',
+      text: `the trunk has ${count} calls, and the instances ${most}`,
+    };
+  const suspects = serverCalls(evidence).filter(
+    ({ state, call }) =>
+      state === 'running' && isOnTrunk(call) && earlier.some((it) => it.call === call),
+  );
+  const least = new Set(suspects.map(({ call }) => call)).size;
+  const text = `the trunk counts ${count} of its ${least} calls`;
+  if (count < least) yield { kind: 'count-too-low', text, suspects, amount: least - count };
 }
 
 /** Makes the callers end all calls, and then the callees end those that they still have. */

@@ -21,6 +21,7 @@ export type ViolationKind =
   | 'tables-differ'
   | 'count-too-low'
   | 'count-too-high'
+  | 'trunk-count-leaks'
   | 'wrong-state'
   | 'answered-twice'
   | 'left-ringing'

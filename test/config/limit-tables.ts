@@ -36,6 +36,7 @@ import {
   retryLimits,
   slowLinkLimits,
   trunkLimits,
+  trunkCallLimits,
 } from '../../src/sip-proxy/limits.ts';
 import {
   serverTransactionLimits,
@@ -119,6 +120,9 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, `A duplicate of the oldest INVITE is not cancelled. A source that occupies ${bytes(slowLinkLimits.divertedSourceBytes)} loses its own INVITEs first.`, 'sip_slow_links{diverted-forgotten}'],
     ['Queries to other peers for an unknown call', `${count(transactionLimits.searchQueriesPerSecond)} per second, shared`, 'The request is routed by its routing key.', 'sip_directory{too-many-searches}'],
     ['Instances on the ring tried for one SIP request', count(pipelineLimits.candidatesMax), 'The request gets 500 No instance available.', 'sip_refusals{no-instance}'],
+    ['Calls on a trunk', 'none by default', `A call waits for up to ${time(trunkCallLimits.pacingMsMax)} at \`callsPerSecond\` and ${time(trunkCallLimits.recheckMs)} at \`callsMax\`, and is then rejected.`, 'sip_refusals{trunk-limit}'],
+    ['New calls that wait for the limits of their trunk, in one process', `${count(trunkCallLimits.waitingMax)}, shared`, 'Further calls are rejected, except emergency calls.', 'sip_refusals{trunk-limit-queue}'],
+    ['Calls of the last 32 s on trunks with limits, at one peer', count(trunkCallLimits.rememberedMax), 'A repeated INVITE of the oldest call may count as a new call.', 'sip_trunk_limits{table-full}'],
     ['Calls tracked at one peer, for all instances', count(dialogLimits.callsMax), 'The oldest call of the busiest instance is no longer counted, and a drain does not wait for it.', 'dialogs_forgotten{calls-full}'],
     ['Ringing call without a final response', time(dialogLimits.earlyMs), 'The call is no longer counted.'],
     ['Answered call without a BYE', time(dialogLimits.confirmedMs), 'The call is no longer counted.'],

@@ -93,6 +93,8 @@ const table = {
             gateways: gatewayHosts.map((host) => `${host}:${listenerPorts[transport]}`),
             transport: transport.toLowerCase(),
             domain: carrierDomain,
+            // Every call passes the limits, but only the scenario `trunk-limit` lowers and reaches them.
+            limits: { callsMax: 1_000, callsPerSecond: 1_000 },
             incomingHeaders: { set: { 'X-Carrier': 'acme' }, remove: ['X-Billing'] },
             outgoingHeaders: { set: { 'X-Account': '4711' }, remove: ['X-Internal'] },
           },

@@ -1,3 +1,4 @@
+import { callCountLimits } from '../../src/calls/limits.ts';
 import { banDefaults, banLimits } from '../../src/sip-proxy/bans/limits.ts';
 import type { TextMessage } from '../sim/site/text-message.ts';
 import type { Row } from './options.ts';
@@ -64,6 +65,21 @@ scenario('outgoing-call', async (rig) => {
   await rig.finish('a call to a busy user', callsOf(await rig.dialOut(several / 2, busy)), 486);
   await rig.hangUp(conversations);
 });
+
+scenario('trunk-limit', async (rig) => {
+  const callsMax = several / 2;
+  await rig.deployment.setTrunkLimits({ callsMax });
+  const conversations = await rig.establish([
+    ...rig.dialIn(callsMax),
+    ...(await rig.dialOut(callsMax)),
+  ]);
+  // A call that has failed over counts at neither server until the next report.
+  await rig.pass(callCountLimits.trunkReportIntervalMs);
+  await rig.finish('an incoming call above the limit', callsOf(rig.dialIn(2)), 486);
+  await rig.finish('an outgoing call above the limit', callsOf(await rig.dialOut(2)), 480);
+  await rig.hangUp(conversations);
+  await rig.hangUp(await rig.establish([...rig.dialIn(2), ...(await rig.dialOut(2))]));
+}).without(...similar, { caller: 'phone' }, { transport: 'ws' }, { key: 'rule' });
 
 async function cancel(rig: Rig, placed: readonly PlacedCall[]): Promise<void> {
   const calls = callsOf(placed);

@@ -23,6 +23,7 @@ export function loneTracker(clock: Clock = new Clock(), keys = new KeysInUse('a'
     keysOf: () => keys,
     onReturn: ignore,
     onClosedReport: ignore,
+    onTrunkCall: ignore,
   });
   return { clock, counters, tables, keys, tracker, dialogs: tracker.own };
 }

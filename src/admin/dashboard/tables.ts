@@ -1,3 +1,4 @@
+import { rejectedText, usageText } from '../../diagnostics/overview/trunk-usage-text.ts';
 import type {
   FloatingOverview,
   InstanceOverview,
@@ -115,7 +116,8 @@ function trafficCells(traffic: Traffic & Condition): readonly Html[] {
 function trunksTable({ trunks }: Overview): Html | undefined {
   if (trunks.length === 0) return undefined;
   const body = markup`<tbody>${worstFirst(trunks).map(trunkRow)}</tbody>`;
-  return table('Trunks', 'carriers and their gateways', ['Gateways up', 'In/s', 'Out/s'], [body]);
+  const figures = ['Gateways up', 'Calls in', 'Calls out', 'Rejected', 'In/s', 'Out/s'];
+  return table('Trunks', 'carriers and their gateways', figures, [body]);
 }
 
 function trunkRow(trunk: TrunkOverview): Html {
@@ -128,6 +130,8 @@ function trunkRow(trunk: TrunkOverview): Html {
     <th scope="row">${name}<small>${gateways.map(({ gateway }) => gateway).join(', ')}</small></th>
     ${stateCell(trunk, state === 'unknown' ? ['it has no probe results'] : failures)}
     ${cell('Gateways up', state === 'unknown' ? '–' : `${up} / ${gateways.length}`)}
+    ${cell('Calls in', usageText(trunk.incoming))}${cell('Calls out', usageText(trunk.outgoing))}
+    ${cell('Rejected', rejectedText(trunk))}
     ${cell('In/s', amount(trunk.requestsInPerSecond))}${cell('Out/s', amount(trunk.requestsOutPerSecond))}
   </tr>`;
 }

@@ -72,7 +72,7 @@ export const sipCounters: CounterTexts = {
   sip_received: `SIP messages received by transport, and keep-alives.
     udp tcp tls ws wss keep-alive pong stun`,
   sip_refusals: `SIP requests to which the peer responded itself, by cause.
-    options options-not-ready shutting-down heartbeat cancel ${rejections}`,
+    options options-not-ready shutting-down heartbeat cancel trunk-limit trunk-limit-queue ${rejections}`,
   sip_resends: `Requests on a broken outgoing connection that were resent or failed again, or were not kept for resending.
     resent failed limit`,
   sip_requests: `SIP requests routed to an instance, by routing reason.
@@ -89,6 +89,8 @@ export const sipCounters: CounterTexts = {
     request-retransmitted response-retransmitted late-answer table-full`,
   sip_floating: `Moves of the floating addresses, datagrams that another host had to send from them, and hosts that hold them at once.
     gained lost relayed no-holder connection-closed conflict`,
+  sip_trunk_limits: `New calls that waited for a limit of their trunk, that passed it as emergency calls, or whose coordinator did not respond, and entries that were evicted from a full table.
+    paced rechecked emergency unanswered table-full`,
   sip_udp_addresses: `Local addresses of wildcard UDP listeners that were bound or closed, or could not be bound or determined.
     bound closed limit unknown`,
   sip_upstream: `Health check events of upstream SIP servers: probes, failures (refused, silent, status) and recoveries (returned).

@@ -216,8 +216,37 @@ function poolMetrics({ pools }: PeerStatus): string[] {
   ];
 }
 
-function trunkMetrics({ trunks = [] }: PeerStatus): string[] {
+export function trunkMetrics({ trunks = [] }: Pick<PeerStatus, 'trunks'>): string[] {
+  const channels = trunks.flatMap(({ name: trunk, incoming, outgoing }) =>
+    Object.entries({ in: incoming, out: outgoing }).flatMap(([direction, usage]) =>
+      usage === undefined ? [] : { labels: { trunk, direction }, usage },
+    ),
+  );
+  const limits = channels.flatMap(({ labels, usage }) =>
+    (['callsMax', 'callsPerSecond'] as const).flatMap((limit) => {
+      const [value, rejected] = [usage[limit], usage.rejected[limit]];
+      return value === undefined ? [] : { labels: { ...labels, limit }, value, rejected };
+    }),
+  );
   return [
+    metricText(
+      'gauge',
+      'trunk_calls',
+      'Ringing and answered calls on a trunk in the whole cluster. Every process reports the same number, so aggregate with max.',
+      channels.map(({ labels, usage }) => ({ labels, value: usage.calls })),
+    ),
+    metricText(
+      'gauge',
+      'trunk_limit',
+      'The configured callsMax and callsPerSecond of a trunk. Absent without that limit.',
+      limits,
+    ),
+    metricText(
+      'counter',
+      'trunk_rejections_total',
+      'Calls that a limit of a trunk has rejected. Only the process that coordinates the trunk counts each call.',
+      limits.map(({ labels, rejected }) => ({ labels, value: rejected })),
+    ),
     metricText(
       'counter',
       'trunk_requests_total',

@@ -8,6 +8,7 @@ import type {
   SeenFlow,
   SeenStamp,
 } from '../../diagnostics/explain/index.ts';
+import { trunkUsage } from '../overview/shape.ts';
 
 const text = z.string();
 const texts = z.array(text);
@@ -92,6 +93,10 @@ export const explanation: z.ZodType<Explanation> = z.object({
     sender: text.exactOptional(),
     trunk: text.exactOptional(),
   }),
+  trunkUsage: trunkUsage
+    .extend({ trunk: text, direction: z.enum(['incoming', 'outgoing']) })
+    .exactOptional()
+    .describe('the calls and limits of the trunk, if the request begins a call on one'),
   delivered: z.object({ by: text, to: text.exactOptional() }).exactOptional(),
   flow,
   stamp,

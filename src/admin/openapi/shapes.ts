@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { algorithms, httpAlgorithms } from '../../base/algorithm.ts';
 import { logLevels } from '../../base/log-level.ts';
 import { differenceKinds } from '../../cluster/state/index.ts';
-import { overview } from '../overview/shape.ts';
+import { overview, trunkUsage } from '../overview/shape.ts';
 import { explanation, locatedKey } from './explanation-shapes.ts';
 import { tracedPeer } from './trace-shapes.ts';
 
@@ -152,6 +152,8 @@ const peerStatus = z.object({
         name: text,
         requestsIn: count,
         requestsOut: count,
+        incoming: trunkUsage.exactOptional(),
+        outgoing: trunkUsage.exactOptional(),
         gateways: z.array(
           z.object({
             gateway: text,
@@ -162,7 +164,7 @@ const peerStatus = z.object({
       }),
     )
     .exactOptional()
-    .describe('request counts and gateway health of each named trunk'),
+    .describe('request counts, calls, limits, rejections and gateway health of each named trunk'),
   certificates: z
     .array(z.object({ use: text, file: text, ends: z.iso.datetime() }))
     .exactOptional()

@@ -117,12 +117,26 @@ const instance = z.object({
     ),
 });
 
+/** The usage of one direction of a trunk. */
+export const trunkUsage = z.object({
+  calls: z.int().min(0).describe('ringing and answered calls in the whole cluster'),
+  callsMax: z.int().exactOptional(),
+  callsPerSecond: z.int().exactOptional().describe('the configured limit'),
+  rejected: z.object({ callsMax: z.int().min(0), callsPerSecond: z.int().min(0) }),
+});
+
+const recentUsage = trunkUsage
+  .exactOptional()
+  .describe('calls, limits and recent rejections; omitted if all peers are of 0.3.0');
+
 const trunk = z.object({
   name: text,
   state: z.enum(['up', 'degraded', 'down', 'unknown']).describe('unknown: it is not probed'),
   ...condition,
   requestsInPerSecond: z.number().min(0),
   requestsOutPerSecond: z.number().min(0),
+  incoming: recentUsage,
+  outgoing: recentUsage,
   gateways: z.array(
     z.object({
       gateway: text,

@@ -1,3 +1,4 @@
+import type { TrunkDirection } from '../../calls/trunk-legs.ts';
 import type { TrunkReport } from '../../diagnostics/overview/report.ts';
 import type { JudgedPeer } from './peers.ts';
 import type { Problem, TrunkOverview } from './shape.ts';
@@ -24,6 +25,8 @@ export function judgeTrunks(peers: readonly JudgedPeer[]): {
         requestsInPerSecond: reported.reduce((sum, { inPerSecond }) => sum + inPerSecond, 0),
         requestsOutPerSecond: reported.reduce((sum, { outPerSecond }) => sum + outPerSecond, 0),
         gateways,
+        ...usageOf(reported, 'incoming'),
+        ...usageOf(reported, 'outgoing'),
       };
     });
   const advice =
@@ -34,6 +37,23 @@ export function judgeTrunks(peers: readonly JudgedPeer[]): {
     return severity === 'ok' ? [] : [{ severity, kind: 'trunk', subject, text, advice }];
   });
   return { rows, problems };
+}
+
+/**
+ * Every process reports the calls of the whole cluster, but only its own rejections. The median of the calls ignores a
+ * process that has just started or is cut off.
+ */
+function usageOf(
+  reported: readonly Reported[],
+  direction: TrunkDirection,
+): Pick<TrunkOverview, TrunkDirection> {
+  const all = reported.flatMap((trunk) => trunk[direction] ?? []);
+  const median = all.toSorted((one, other) => one.calls - other.calls)[all.length >> 1];
+  if (median === undefined) return {};
+  const sum = (limit: keyof typeof median.rejected): number =>
+    all.reduce((total, { rejected }) => total + rejected[limit], 0);
+  const rejected = { callsMax: sum('callsMax'), callsPerSecond: sum('callsPerSecond') };
+  return { [direction]: { ...median, rejected } };
 }
 
 function gatewaysOf(reported: readonly Reported[]): Gateway[] {

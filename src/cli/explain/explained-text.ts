@@ -11,6 +11,7 @@ import {
   type SeenPool,
   type SeenStamp,
 } from '../../diagnostics/explain/index.ts';
+import { usageText } from '../../diagnostics/overview/trunk-usage-text.ts';
 import { formatStep, visible } from '../dcr/explanation.ts';
 
 /** One line of output: a label and its value. */
@@ -30,6 +31,7 @@ export function explainedText(explained: Explanation, file?: string): string {
     ['request', `${visible(request)} (${protocol.toUpperCase()})`],
     ['from', sourceText(source)],
     ...(delivered === undefined ? [] : [copyRow(delivered)]),
+    ...usageRows(explained),
     ...(protocol === 'sip' ? [['flow', flowText(flow)] as const] : []),
     ['stamp', stampText(stamp)],
     ...poolRows(explained.pool),
@@ -84,6 +86,12 @@ function sourceText({ address, port, transport, sender, trunk }: Explanation['so
   const host = address.includes(':') ? `[${address}]` : address;
   const whose = sender === undefined ? '' : `, the application of ${sender}`;
   return `${host}:${port} by ${transport}${whose}${trunk === undefined ? '' : `, the trunk ${trunk}`}`;
+}
+
+function usageRows({ trunkUsage }: Explanation): readonly Row[] {
+  if (trunkUsage === undefined) return [];
+  const { trunk, direction } = trunkUsage;
+  return [['usage', `${direction} calls on the trunk ${trunk}: ${usageText(trunkUsage)}`]];
 }
 
 function copyRow({ by, to }: NonNullable<Explanation['delivered']>): Row {

@@ -8,6 +8,7 @@ import type {
 import { durationText, responseTimeText } from '../../base/time-text.ts';
 import { namesText, probesText } from '../../admin/overview/words.ts';
 import { defaultPool } from '../../base/pool.ts';
+import { rejectedText, usageText } from '../../diagnostics/overview/trunk-usage-text.ts';
 import { visible } from '../dcr/explanation.ts';
 import { table } from '../table.ts';
 
@@ -118,6 +119,9 @@ function trunkTable({ trunks }: Overview): readonly string[] {
   const rows = trunks.map((trunk) => [
     trunk.name,
     trunk.state === 'unknown' ? 'not probed' : stateText(trunk),
+    usageText(trunk.incoming),
+    usageText(trunk.outgoing),
+    rejectedText(trunk),
     rateText(trunk.requestsInPerSecond),
     rateText(trunk.requestsOutPerSecond),
     trunk.gateways
@@ -127,7 +131,9 @@ function trunkTable({ trunks }: Overview): readonly string[] {
       )
       .join(', ') || '-',
   ]);
-  return rows.length === 0 ? [] : table(['trunk', 'state', 'in/s', 'out/s', 'gateways'], rows);
+  const calls = ['calls in', 'calls out', 'rejected'];
+  const header = ['trunk', 'state', ...calls, 'in/s', 'out/s', 'gateways'];
+  return rows.length === 0 ? [] : table(header, rows);
 }
 
 function footer({ totals, windowMs, peer, peers, instances }: Overview): readonly string[] {

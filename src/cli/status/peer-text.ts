@@ -1,6 +1,7 @@
 import type { ApiBody, LinkStatus, MemberStatus, PeerStatus } from '../../admin/index.ts';
 import { byName } from '../../admin/overview/words.ts';
 import { healthWords } from '../../admin/status.ts';
+import { rejectedText, usageText } from '../../diagnostics/overview/trunk-usage-text.ts';
 import { visible } from '../dcr/explanation.ts';
 import { table } from '../table.ts';
 
@@ -48,18 +49,19 @@ function poolLines({ pools = [] }: PeerStatus): string[] {
 /** Formats a table with one row for each address of each trunk's gateways. */
 function trunkLines({ trunks = [] }: PeerStatus): string[] {
   if (trunks.length === 0) return [];
-  const rows = trunks.flatMap(({ name, requestsIn, requestsOut, gateways }) => {
+  const rows = trunks.flatMap((trunk) => {
+    const { name, incoming, outgoing, requestsIn, requestsOut, gateways } = trunk;
+    const calls = [usageText(incoming), usageText(outgoing), rejectedText(trunk)];
+    const figures = [name, ...calls, String(requestsIn), String(requestsOut)];
     const [first = ['-', '-', '-'], ...others] = gateways.map(({ gateway, address, state }) => [
       gateway,
       address ?? '-',
       state === 'down' ? 'DOWN' : state,
     ]);
-    return [
-      [name, String(requestsIn), String(requestsOut), ...first],
-      ...others.map((cells) => ['', '', '', ...cells]),
-    ];
+    return [[...figures, ...first], ...others.map((cells) => [...figures.map(() => ''), ...cells])];
   });
-  const header = ['trunk', 'requests in', 'requests out', 'gateway', 'address', 'probe'];
+  const traffic = ['calls in', 'calls out', 'rejected', 'requests in', 'requests out'];
+  const header = ['trunk', ...traffic, 'gateway', 'address', 'probe'];
   return ['', ...table(header, rows)];
 }
 

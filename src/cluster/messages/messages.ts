@@ -314,7 +314,21 @@ export type ForwardingQuery =
       readonly assignment: Assignment;
     };
 
+/** Queries the coordinator of a trunk whether the trunk's limits allow a new call. */
+export interface TrunkCallQuery {
+  readonly kind: 'admit-trunk-call';
+  readonly trunk: string;
+  readonly direction: 'incoming' | 'outgoing';
+  /** The fixed-length ID of the call, which `callName` derives from its Call-ID. */
+  readonly call: string;
+  /** A hash that is equal for the retransmissions of the INVITE. */
+  readonly invite: string;
+  /** Whether the call has waited at `callsMax` already, so that the verdict must be final. */
+  readonly hasWaited: boolean;
+}
+
 export type Query =
+  | TrunkCallQuery
   | TransactionQuery
   | CallQuery
   | RoutingKeyQuery

@@ -68,6 +68,23 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
       return { kind: 'find-detour', from: assignment.keyDigest, to: assignment.instance };
     },
   },
+  'admit-trunk-call': {
+    prefix: 'l',
+    level: featureLevels.sharedTables,
+    encode: ({ trunk, direction, call, invite, hasWaited }) =>
+      fields(`${direction[0]}${Number(hasWaited)}${call}${invite}`, trunk, ''),
+    decode(text, assignment) {
+      if (!/^[io][01][0-9a-v]{26}$/.test(text) || assignment === undefined) return undefined;
+      return {
+        kind: 'admit-trunk-call',
+        trunk: assignment.instance,
+        direction: text.startsWith('i') ? 'incoming' : 'outgoing',
+        call: text.slice(2, 15),
+        invite: text.slice(15),
+        hasWaited: text[1] === '1',
+      };
+    },
+  },
   'cancel-forwarded': {
     prefix: 'x',
     level: featureLevels.transactionState,

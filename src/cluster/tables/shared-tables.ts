@@ -96,10 +96,12 @@ export class SharedTables {
    * down, two keepers may both be the owner, so their actions must tolerate each other.
    */
   owns(shard: string): boolean {
-    const { self, isActive, links } = this.#parts;
-    const mayOwn = (peer: string): boolean =>
-      isActive(peer) && (peer === self.name || links().isUp(peer));
-    return this.keepersOf(shard).find(mayOwn) === self.name;
+    return this.keepersOf(shard).find(this.#mayOwn) === this.#parts.self.name;
+  }
+
+  /** Returns the owner of a shard as this peer sees it, followed by the keepers that would succeed it. */
+  ownersOf(shard: string): string[] {
+    return this.keepersOf(shard).filter(this.#mayOwn);
   }
 
   /** Whether this peer has kept a shard for so long that the absence of an entry means something. */
@@ -181,6 +183,11 @@ export class SharedTables {
     this.#timer.stop();
     this.#sync.stop();
   }
+
+  readonly #mayOwn = (peer: string): boolean => {
+    const { self, isActive, links } = this.#parts;
+    return isActive(peer) && (peer === self.name || links().isUp(peer));
+  };
 
   #shardOf(name: string): Shard {
     let shard = this.#shards.get(name);

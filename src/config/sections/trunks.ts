@@ -19,6 +19,7 @@ import {
 } from '../values.ts';
 import { trunkFailover } from './failover.ts';
 import { isOwn, type SipConfig } from './sip.ts';
+import { trunkCallLimits } from './trunk-limits.ts';
 
 /** A trunk's name is a DNS label in lower case, because servers write it into the host of a Request-URI. */
 const trunkName = pattern(
@@ -120,6 +121,7 @@ const trunk = z.strictObject({
     .describe(
       'Interval of the OPTIONS probes that each peer sends to each gateway, at least 1 s. 0 disables them.',
     ),
+  limits: trunkCallLimits,
   tls: tls.exactOptional().describe('Certificates for `transport: tls`.'),
   incomingHeaders: headerChanges
     .prefault({})

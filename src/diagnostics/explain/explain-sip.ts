@@ -23,7 +23,7 @@ import {
   ReadOnlyMemory,
   readOnlyWindows,
 } from './read-only-overlays.ts';
-import { sourceTrunk, withDialledTrunk } from './explained-trunks.ts';
+import { dryAdmission, explainedUsage, sourceTrunk, withDialledTrunk } from './explained-trunks.ts';
 import type { Explanation, Source } from './explanation.ts';
 import { locationOfKey, ringOf } from './key-location.ts';
 import { RecordingPorts, type Surroundings } from './recording-ports.ts';
@@ -89,6 +89,7 @@ export async function explainSip(
       ...(sender === undefined ? sourceTrunk(arrival, options.trunks) : { sender }),
     },
     ...(delivered === undefined ? {} : { delivered }),
+    ...explainedUsage({ message, recognised, sender }, arrival, options),
     flow: seenFlow(recognised),
     stamp: seenStamp(message, recognised, stampKeys),
     ...explainedPool(latest, view),
@@ -124,6 +125,7 @@ async function run(
     events: noEvents,
     schedule: () => () => undefined,
     sessionValues: undefined,
+    trunkAdmission: options.trunkAdmission && dryAdmission(options.trunkAdmission),
     ports,
     counters,
     keys: () => keys,

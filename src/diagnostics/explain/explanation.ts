@@ -1,3 +1,5 @@
+import type { TrunkDirection } from '../../calls/trunk-legs.ts';
+import type { TrunkUsage } from '../../sip-proxy/trunks/limits/settings.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { TraceStep } from '../../dcr/index.ts';
 
@@ -106,6 +108,8 @@ export interface Explanation {
     /** The trunk whose sources contain the address. */
     readonly trunk?: string;
   };
+  /** The calls and limits of the trunk, if the request begins a call on one. */
+  readonly trunkUsage?: TrunkUsage & { readonly trunk: string; readonly direction: TrunkDirection };
   /** Present if the request was captured after a peer (`by`) had forwarded it to an instance (`to`). */
   readonly delivered?: { readonly by: string; readonly to?: string };
   readonly flow: SeenFlow;

@@ -4,6 +4,7 @@ import type { ListedCall } from '../../calls/dialogs.ts';
 import { PeerRequest } from '../../cluster/messages/index.ts';
 import type { AnnouncedMember, ClusterView } from '../../cluster/view/index.ts';
 import type { Ban } from '../../sip-proxy/bans/ban-list.ts';
+import type { TrunkUsage } from '../../sip-proxy/trunks/limits/settings.ts';
 import type { GatewayHealth } from '../../sip-proxy/trunks/trunks.ts';
 import type { FloatingReport } from './floating-log.ts';
 import { overviewLimits } from './limits.ts';
@@ -58,6 +59,9 @@ export interface TrunkReport {
   readonly name: string;
   readonly inPerSecond: number;
   readonly outPerSecond: number;
+  /** The rejections are those of the window. Peers of 0.3.0 omit both directions. */
+  readonly incoming?: TrunkUsage | undefined;
+  readonly outgoing?: TrunkUsage | undefined;
   readonly gateways: readonly (GatewayHealth & { readonly forMs?: number | undefined })[];
 }
 

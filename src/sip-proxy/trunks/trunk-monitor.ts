@@ -3,6 +3,7 @@ import type { Rejection } from '../../sip/index.ts';
 import type { SipEvents } from '../events.ts';
 import type { SipRequest } from '../request.ts';
 import { dialledTrunk } from './dialled-trunk.ts';
+import type { TrunkAdmission, TrunkUsage } from './limits/settings.ts';
 import type { GatewayHealth, Trunks } from './trunks.ts';
 
 /** The state of one trunk, as `status` and the metrics show it. */
@@ -13,18 +14,23 @@ export interface TrunkStatus {
   /** The number of requests that servers have sent through this process by naming the trunk. */
   readonly requestsOut: number;
   readonly gateways: GatewayHealth[];
+  /** Peers of 0.3.0 omit the usage of both directions. */
+  readonly incoming?: TrunkUsage;
+  readonly outgoing?: TrunkUsage;
 }
 
 /** Counts the requests of each trunk, and logs the requests that are rejected because of the trunk settings. */
 export class TrunkMonitor implements Partial<SipEvents> {
   readonly #trunks: Trunks;
+  readonly #admission: TrunkAdmission | undefined;
   readonly #log: Log<'warn'>;
   readonly #counts = new Map<string, { requestsIn: number; requestsOut: number }>();
 
   /** @param log must be rate-limited, because strangers can cause its lines */
-  constructor(trunks: Trunks, log: Log<'warn'>) {
+  constructor(trunks: Trunks, log: Log<'warn'>, admission?: TrunkAdmission) {
     this.#trunks = trunks;
     this.#log = log;
+    this.#admission = admission;
   }
 
   get status(): TrunkStatus[] {
@@ -32,6 +38,10 @@ export class TrunkMonitor implements Partial<SipEvents> {
       name: trunk.name,
       ...(this.#counts.get(trunk.name) ?? { requestsIn: 0, requestsOut: 0 }),
       gateways: this.#trunks.healthOf(trunk),
+      ...(this.#admission && {
+        incoming: this.#admission.usageOf(trunk, 'incoming'),
+        outgoing: this.#admission.usageOf(trunk, 'outgoing'),
+      }),
     }));
   }
 
@@ -52,6 +62,11 @@ export class TrunkMonitor implements Partial<SipEvents> {
       this.#log.warn(
         { instance, method: message.method },
         'a server sent a request with a To tag to a trunk, but its Route headers show no call on that trunk; if the server is a proxy, make it authenticate in-dialog requests, because somebody may be trying to call at your expense',
+      );
+    } else if (cause === 'trunk-limit') {
+      this.#log.warn(
+        { trunk: request.trunk?.name ?? dialledTrunk(request), instance, reason },
+        'a call was rejected because its trunk has reached a limit; if the carrier allows more calls, raise the limits of the trunk',
       );
     } else if (cause === 'not-a-trunk') {
       this.#log.warn(

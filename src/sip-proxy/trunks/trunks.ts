@@ -4,6 +4,7 @@ import { NetworkMap, parseAddress } from '../../base/network.ts';
 import type { Arrival } from '../arrival.ts';
 import { trunkLimits } from '../limits.ts';
 import type { GatewayPauses } from './gateway-pauses.ts';
+import type { TrunkLimitSettings } from './limits/settings.ts';
 
 /*
  * Named trunks: the carriers and PBXs of the `trunks` configuration section.
@@ -33,6 +34,7 @@ export interface Trunk {
   readonly domain?: string;
   readonly listener?: string;
   readonly probeIntervalMs: number;
+  readonly limits?: TrunkLimitSettings;
   readonly tls?: { readonly serverName?: string };
   readonly incomingHeaders: HeaderChanges;
   readonly outgoingHeaders: HeaderChanges;

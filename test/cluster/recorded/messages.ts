@@ -275,6 +275,28 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
     '0a225a2008011217754d3370596f7066314f5f385541656f765f67656930411a030a0162',
   ],
   [
+    {
+      kind: 'admit-trunk-call',
+      trunk: 'acme',
+      direction: 'incoming',
+      call,
+      invite: '0123456789abc',
+      hasWaited: false,
+    },
+    '0a2b5a290801121d6c693035696e7262396b39326b636c73303132333435363738396162631a060a0461636d65',
+  ],
+  [
+    {
+      kind: 'admit-trunk-call',
+      trunk: 'acme',
+      direction: 'outgoing',
+      call,
+      invite: '0123456789abc',
+      hasWaited: true,
+    },
+    '0a2b5a290801121d6c6f3135696e7262396b39326b636c73303132333435363738396162631a060a0461636d65',
+  ],
+  [
     { kind: 'find-primary', digest, unreachable: undefined },
     '0a1d5a1b08011217684d3370596f7066314f5f385541656f765f6765693041',
   ],

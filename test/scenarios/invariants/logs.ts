@@ -133,7 +133,9 @@ function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
   const { receivers, final } = exchange;
   const to = journal.lastReceiverOf(exchange);
   const isIncoming = from.role !== 'server';
-  const isOutgoing = to !== undefined && to.role !== 'server';
+  // Only a trunk's limit rejects a server's call with 480 before any party has received it.
+  const isOutgoing =
+    to === undefined ? !isIncoming && final?.message.status === 480 : to.role !== 'server';
   const instance = isOutgoing ? from.name : to?.name;
   // A module that has handed its sessions over is still named for the requests that it forwards.
   const drained = [...journal.replaced].flatMap((it) =>

@@ -41,6 +41,10 @@ function* countsAtZero({ overviews, metrics }: Evidence): Iterable<string> {
     if (calls) yield `the overview still counts ${calls} calls at ${name}`;
     if (connections) yield `the overview still counts ${connections} connections at ${name}`;
   }
+  for (const { name, incoming, outgoing } of overviews.at(-1)!.trunks) {
+    const calls = (incoming?.calls ?? 0) + (outgoing?.calls ?? 0);
+    if (calls > 0) yield `the overview still counts ${calls} calls on the trunk ${name}`;
+  }
   for (const [line] of metrics.matchAll(/^sailring_window_waiting\{.*\} [1-9].*$/gmu))
     yield `requests are still waiting: ${line}`;
 }
@@ -67,6 +71,8 @@ function* requestCounts({ journal, metrics }: Evidence): Iterable<string> {
     const last = receivers.at(-1);
     if (sent === undefined || method === 'ACK') continue;
     if (sent.party.role === 'server' && last?.role !== 'server') continue;
+    // The trunk's metrics count the rejections by its limits, which no server has seen.
+    if (last === undefined && final?.message.status === 486) continue;
     const status = final === undefined ? 'none' : `${Math.floor(final.message.status / 100)}xx`;
     add(seriesOf(method, status, last?.name ?? 'none'), 'sent', 1);
   }

@@ -80,6 +80,8 @@ export interface Deployment {
   setRules(xml: string): Promise<void>;
   /** Changes the weight of an instance in the configuration files, and makes the peers reload them. */
   setWeight(instance: string, weight: number): Promise<void>;
+  /** Replaces the `limits` of the trunk in the configuration files, and makes the peers reload them. */
+  setTrunkLimits(limits: object): Promise<void>;
   /** Kills all processes of a peer, but not its sidecar server. The sprayer then stops using the peer. */
   killPeer(peer: string, death: Death): void;
   /** Sends SIGTERM to a peer, and a second one after `patienceMs`. Resolves when the peer has exited. */

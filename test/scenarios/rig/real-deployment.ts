@@ -181,6 +181,17 @@ export class RealDeployment implements Deployment {
     return this.#command('rules', 'set', file);
   }
 
+  async setTrunkLimits(limits: object): Promise<void> {
+    for (const peer of this.peers) {
+      const file = parseDocument(readFileSync(this.#fileOf(peer), 'utf8'));
+      file.setIn(['trunks', 0, 'limits'], limits);
+      writeFileSync(this.#fileOf(peer), file.toString());
+      this.#processes.get(peer)?.kill('SIGHUP');
+    }
+    // No process reports when all workers have reloaded.
+    await this.until(() => false, 1_000);
+  }
+
   setWeight(instance: string, weight: number): Promise<void> {
     const at = this.servers.findIndex(({ name }) => name === instance);
     const isRemote = this.plan.instances === 'remote';

@@ -167,6 +167,12 @@ export class SimulatedDeployment implements Deployment {
     return Promise.resolve();
   }
 
+  setTrunkLimits(limits: object): Promise<void> {
+    Object.assign((this.plan.config['trunks'] as object[])[0]!, { limits });
+    for (const peer of this.peers) this.site.cluster.reload(peer);
+    return Promise.resolve();
+  }
+
   killPeer(peer: string, death: Death): void {
     this.site.killPeer(peer, death);
     this.#reconnectMembers();

@@ -5,6 +5,7 @@ import { withDialledTrunk } from '../../../src/diagnostics/explain/explained-tru
 import { trunkLimits } from '../../../src/sip-proxy/limits.ts';
 import { noRoutes } from '../../../src/sip-proxy/recognise.ts';
 import { buildResponse, type SipMessage } from '../../../src/sip/index.ts';
+import { trunkCallLimits } from '../../../src/sip-proxy/limits.ts';
 import type { SipDestination, SipTarget } from '../../../src/sip-proxy/sip-target.ts';
 import { GatewayPauses } from '../../../src/sip-proxy/trunks/gateway-pauses.ts';
 import { GatewayProbes } from '../../../src/sip-proxy/trunks/gateway-probes.ts';
@@ -64,6 +65,43 @@ function setUp(trunk: Trunk = acme, overrides: PipelineOverrides = {}) {
   const lastSent = (): SipMessage => parsed(peer.sent.at(-1)!.message);
   return { peer, trunks, logged, lastSent };
 }
+
+describe('a call that waits for the limits of its trunk', () => {
+  function waitingPeer(): { peer: PipelinePeer; admit: () => void } {
+    const waiting: ((exceeded: undefined) => void)[] = [];
+    const { peer } = setUp(
+      { ...acme, limits: { callsMax: 1 } },
+      {
+        trunkAdmission: {
+          admit: (_, done) => void waiting.push(done),
+          usageOf: () => assert.fail(),
+        },
+      },
+    );
+    return { peer, admit: () => waiting.forEach((done) => done(undefined)) };
+  }
+
+  it('absorbs its retransmissions, and is not overtaken by its CANCEL', () => {
+    const { peer, admit } = waitingPeer();
+    for (const method of ['INVITE', 'INVITE', 'CANCEL', 'CANCEL']) peer.hear({ method }, carrier);
+    assert.equal(peer.delivered.length, 0);
+    admit();
+    peer.letAnswersArrive();
+    assert.deepEqual(
+      peer.delivered.map(({ message }) => message.method),
+      ['INVITE', 'CANCEL'],
+    );
+  });
+
+  it('is rejected if too many calls wait', () => {
+    const { peer } = waitingPeer();
+    let count = 0;
+    while (peer.answered.length === 0 && count < 2 * trunkCallLimits.waitingMax)
+      peer.hear({ callId: `call-${count++}` }, carrier);
+    assert.ok(count > trunkCallLimits.waitingMax);
+    assert.equal(peer.counters.get('sip_refusals', 'trunk-limit-queue'), 1);
+  });
+});
 
 describe('requests from a trunk', () => {
   it("get the trunk's name and header changes", () => {

@@ -1,0 +1,210 @@
+import { BoundedCache } from '../base/bounded-cache.ts';
+import type { Clock } from '../base/clock.ts';
+import type { Counters } from '../base/counters.ts';
+import { Timer } from '../base/timer.ts';
+import {
+  globalShard,
+  type SharedTable,
+  type SharedTables,
+  type TableChange,
+} from '../cluster/tables/index.ts';
+import type { ClusterView } from '../cluster/view/index.ts';
+import type { SipMessage } from '../sip/index.ts';
+import { callName, inviteOf } from './call-names.ts';
+import { isAnswered, type Call } from './call-state.ts';
+import type { CallTracker } from './call-tracker.ts';
+import { legOf, stages } from './legs.ts';
+import { callCountLimits, dialogLimits } from './limits.ts';
+import { channelOf, occupiedChannels } from './trunk-legs.ts';
+
+/*
+ * Counts the calls on each trunk for the whole cluster.
+ *
+ * The ingress peer adds the trunk to the call in the call tracker (trunk-legs.ts). The owner of each instance's shard
+ * counts the calls with each trunk, and publishes the numbers to all peers, which add them up. Nothing is incremented or
+ * decremented by a SIP message, so a call stops counting whenever the tracker ends it, and a lost report is repaired.
+ */
+
+export interface TrunkCallsParts {
+  readonly clock: Clock;
+  readonly counters: Counters;
+  readonly view: () => ClusterView;
+  readonly tables: SharedTables;
+  readonly tracker: CallTracker;
+}
+
+/** The part that enforces `callsMax`, and therefore needs the counts of some channels at once. */
+export interface CallsMaxWatcher {
+  hasCallsMax(channel: string): boolean;
+  /** Receives the `callName` of each call that the count of a channel has begun to include. */
+  counted(channel: string, calls: readonly string[]): void;
+}
+
+/** The calls of one instance on one channel, and the names of those that have begun since the previous report. */
+type Report = readonly [calls: number, begun: readonly string[]];
+
+/** The members of a request in the pipeline that show its trunk. */
+interface TrunkRequest {
+  readonly message: SipMessage;
+  readonly sender: string | undefined;
+  readonly trunk: { readonly name: string } | undefined;
+}
+
+export class TrunkCalls {
+  watcher: CallsMaxWatcher | undefined;
+  readonly #parts: TrunkCallsParts;
+  readonly #reports: SharedTable<Report>;
+  /** The calls in the shards that this peer keeps, by {@link keyOf}. */
+  readonly #kept = new Map<string, number>();
+  /** The published calls by channel and instance. */
+  readonly #published = new Map<string, Map<string, number>>();
+  /** The reports that are due at once, by {@link keyOf}, with the calls that have begun. */
+  readonly #due = new Map<string, string[]>();
+  /** The instance to which this peer last delivered each recent INVITE from a trunk. */
+  readonly #deliveredTo = new BoundedCache<string>(dialogLimits.ringingMax);
+  readonly #dueTimer: Timer;
+  readonly #reviewTimer: Timer;
+  #reportedAtMs = -Infinity;
+
+  constructor(parts: TrunkCallsParts) {
+    const { clock, counters, tables } = parts;
+    const { sharedLifeMs, reportIntervalMs } = callCountLimits;
+    this.#parts = parts;
+    this.#reports = tables.define<Report>({
+      name: 'trunk-calls',
+      entriesMax: dialogLimits.historyMax,
+      onEvicted: () => counters.count('sip_trunk_limits', 'table-full'),
+      lifeMs: ([calls]) => (calls > 0 ? sharedLifeMs : reportIntervalMs),
+      onChange: ({ key, value }) => this.#received(key, value),
+    });
+    this.#dueTimer = new Timer(clock, () => this.#publishDue());
+    this.#reviewTimer = new Timer(clock, () => this.#review());
+  }
+
+  /** Returns the calls on a channel. The calls of a server that is down or has left do not count. */
+  callsOn(channel: string): number {
+    const { instances } = this.#parts.view();
+    let sum = 0;
+    for (const [name, calls] of this.#published.get(channel) ?? []) {
+      const instance = instances.get(name);
+      if (instance !== undefined && instance.health !== 'gone') sum += calls;
+    }
+    return sum;
+  }
+
+  /** Implements `SipEvents.delivering`. After a failover, a silent instance still tracks the call, but without its trunk. */
+  delivering({ message, trunk }: TrunkRequest, _located: unknown, instance: string): void {
+    if (trunk === undefined || !isNewCall(message)) return;
+    const [name, invite] = [callName(message.callId), inviteOf(message)];
+    const former = this.#deliveredTo.peek(name + invite);
+    if (former === instance) return;
+    this.#deliveredTo.set(name + invite, instance);
+    const isUrgent = this.#hasCallsMax(channelOf(trunk.name, 'incoming'));
+    const { tracker } = this.#parts;
+    if (former !== undefined)
+      tracker
+        .of(former)
+        .addTrunkLeg(name, legOf('i', invite, stages.rejected) + trunk.name, isUrgent);
+    tracker
+      .of(instance)
+      .addTrunkLeg(name, legOf('i', invite, stages.trying) + trunk.name, isUrgent);
+  }
+
+  /** Implements `SipEvents.sent`. */
+  sent({ message, sender }: TrunkRequest, _destination: string, trunk: string | undefined): void {
+    if (trunk === undefined || sender === undefined || !isNewCall(message)) return;
+    const leg = legOf('o', inviteOf(message), stages.trying) + trunk;
+    const isUrgent = this.#hasCallsMax(channelOf(trunk, 'outgoing'));
+    this.#parts.tracker.of(sender).addTrunkLeg(callName(message.callId), leg, isUrgent);
+  }
+
+  /** Updates the counts after a change in the call tracker. */
+  changed({ shard: instance, key: name, value, before }: TableChange<Call>): void {
+    const [now, earlier] = [channelsOf(value), channelsOf(before)];
+    for (const channel of now)
+      if (!earlier.includes(channel)) this.#add(channel, instance, name, 1);
+    for (const channel of earlier)
+      if (!now.includes(channel)) this.#add(channel, instance, name, -1);
+  }
+
+  stop(): void {
+    this.#dueTimer.stop();
+    this.#reviewTimer.stop();
+  }
+
+  #hasCallsMax(channel: string): boolean {
+    return this.watcher?.hasCallsMax(channel) === true;
+  }
+
+  #add(channel: string, instance: string, name: string, change: 1 | -1): void {
+    const key = keyOf(channel, instance);
+    const calls = (this.#kept.get(key) ?? 0) + change;
+    if (calls === 0) this.#kept.delete(key);
+    else this.#kept.set(key, calls);
+    this.#scheduleReview();
+    if (!this.#hasCallsMax(channel) || !this.#parts.tables.owns(instance)) return;
+    const begun = this.#due.get(key) ?? [];
+    // A new owner receives all calls of its shard at once, and only recent ones can have a reservation.
+    if (change > 0 && begun.length < callCountLimits.trunkReportNamesMax) begun.push(name);
+    this.#due.set(key, begun);
+    this.#dueTimer.noLaterThan(this.#reportedAtMs + callCountLimits.trunkReportIntervalMs);
+  }
+
+  #publishDue(): void {
+    this.#reportedAtMs = this.#parts.clock.now();
+    for (const [key, begun] of this.#due) this.#publish(key, begun);
+    this.#due.clear();
+  }
+
+  /** Publishes the counts of the other channels, and corrects those that a former owner has left behind. */
+  #review(): void {
+    const published = Array.from(this.#reports.entriesOf(globalShard), ([key]) => key);
+    const keys = new Set([...this.#kept.keys(), ...published]);
+    for (const key of keys) if (!this.#due.has(key)) this.#publish(key, []);
+    if (keys.size > 0) this.#scheduleReview();
+  }
+
+  #scheduleReview(): void {
+    this.#reviewTimer.noLaterThan(this.#parts.clock.now() + callCountLimits.reportIntervalMs);
+  }
+
+  #publish(key: string, begun: readonly string[]): void {
+    const { tables } = this.#parts;
+    const [, instance] = splitKey(key);
+    if (!tables.owns(instance)) return;
+    const [known = 0] = this.#reports.get(globalShard, key) ?? [];
+    const kept = this.#kept.get(key) ?? 0;
+    const calls = tables.isCaughtUp(instance) ? kept : Math.max(kept, known);
+    const isOld = this.#reports.ageMs(globalShard, key) > callCountLimits.sharedLifeMs / 2;
+    if (calls !== known || begun.length > 0 || (calls > 0 && isOld))
+      this.#reports.set(globalShard, key, [calls, begun]);
+  }
+
+  #received(key: string, [calls, begun]: Report = [0, []]): void {
+    const [channel, instance] = splitKey(key);
+    const byInstance = this.#published.get(channel) ?? new Map<string, number>();
+    if (calls === 0) byInstance.delete(instance);
+    else byInstance.set(instance, calls);
+    if (byInstance.size === 0) this.#published.delete(channel);
+    else this.#published.set(channel, byInstance);
+    this.watcher?.counted(channel, begun);
+    this.#scheduleReview();
+  }
+}
+
+export function isNewCall({ method, toTag }: SipMessage): boolean {
+  return method === 'INVITE' && toTag === undefined;
+}
+
+function channelsOf(call: Call | undefined): string[] {
+  return call?.[7] === undefined ? [] : occupiedChannels(call[7], isAnswered(call));
+}
+
+function keyOf(channel: string, instance: string): string {
+  return `${channel} ${instance}`;
+}
+
+function splitKey(key: string): [channel: string, instance: string] {
+  const space = key.indexOf(' ');
+  return [key.slice(0, space), key.slice(space + 1)];
+}

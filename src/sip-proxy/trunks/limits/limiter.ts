@@ -1,0 +1,214 @@
+import { BoundedCache } from '../../../base/bounded-cache.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Counters } from '../../../base/counters.ts';
+import { RecentNames } from '../../../calls/recent-names.ts';
+import type { CallsMaxWatcher, TrunkCalls } from '../../../calls/trunk-calls.ts';
+import { channelOf, splitChannel, type TrunkDirection } from '../../../calls/trunk-legs.ts';
+import type { Messenger, TrunkCallQuery } from '../../../cluster/messages/index.ts';
+import { fields } from '../../../cluster/messages/table.ts';
+import {
+  hashedShardOf,
+  type SharedTable,
+  type SharedTables,
+} from '../../../cluster/tables/index.ts';
+import type { Assignment } from '../../../sip/index.ts';
+import { transactionLimits } from '../../../sip/limits.ts';
+import { trunkCallLimits } from '../../limits.ts';
+import type { Trunks } from '../trunks.ts';
+import { CallBudget, type LimitVerdict } from './budget.ts';
+import {
+  limitsOf,
+  type LimitedTrunk,
+  type LimitName,
+  type NewCall,
+  type TrunkAdmission,
+  type TrunkUsage,
+} from './settings.ts';
+
+/*
+ * Enforces the `limits` of trunks for the whole cluster.
+ *
+ * A share of the limit for each peer would reject calls that all enter at one peer, and counts that peers exchange would
+ * be too late for a burst. One process therefore coordinates each trunk: the owner of the shard that the trunk's name
+ * selects. The ingress peer queries it for each new call (limit-stage.ts), and it decides (budget.ts) from the call
+ * tracker's counts (`calls/trunk-calls.ts`) and from its own recent admissions.
+ *
+ * When the ingress peer sends an admitted call, it writes the call into that shard. The entry corrects the call's start
+ * time, marks later INVITEs with the same Call-ID as known, and lets the other keepers take over at any moment. If the
+ * coordinator does not respond, the ingress peer queries the next keeper, and finally decides itself.
+ */
+
+const { jitterMs, recheckMs, rememberedMax } = trunkCallLimits;
+const { timeoutMs } = transactionLimits;
+
+export interface TrunkLimiterParts {
+  /** The name of this process. */
+  readonly self: string;
+  readonly trunks: Trunks;
+  readonly calls: TrunkCalls;
+  readonly tables: SharedTables;
+  readonly messenger: Messenger;
+  readonly clock: Clock;
+  readonly counters: Counters;
+}
+
+interface Channel {
+  readonly budget: CallBudget;
+  readonly rejected: Record<LimitName, number>;
+}
+
+export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
+  readonly #parts: TrunkLimiterParts;
+  /** The calls that have been sent, by their channel and name. */
+  readonly #sent: SharedTable<true>;
+  /** The calls that this process has sent. It cannot read the shared table unless it is a keeper. */
+  #sentHere: RecentNames | undefined;
+  /** The rejected INVITEs. A retransmission that crosses the rejection must not begin a call that nobody waits for. */
+  readonly #rejected = new BoundedCache<readonly [LimitName, untilMs: number]>(rememberedMax / 2);
+  readonly #channels = new Map<string, Channel>();
+
+  constructor(parts: TrunkLimiterParts) {
+    const { tables, calls, counters } = parts;
+    this.#parts = parts;
+    this.#sent = tables.define<true>({
+      name: 'trunk-starts',
+      entriesMax: rememberedMax,
+      onEvicted: () => counters.count('sip_trunk_limits', 'table-full'),
+      lifeMs: () => timeoutMs,
+      merge: (known) => known,
+      onChange: ({ shard, key, value }) => value && this.#started(shard, key),
+    });
+    calls.watcher = this;
+  }
+
+  admit(newCall: NewCall, done: (exceeded: LimitName | undefined) => void): void {
+    const { clock, counters, tables } = this.#parts;
+    const { direction, call, invite, isEmergency } = newCall;
+    const trunk = newCall.trunk.name;
+    const shard = hashedShardOf(trunk);
+    const key = keyOf(channelOf(trunk, direction), call);
+    const sentHere = (this.#sentHere ??= new RecentNames(rememberedMax, timeoutMs));
+    if (sentHere.has(clock.now(), key)) return done(undefined);
+    const send = (): void => {
+      sentHere.add(clock.now(), key);
+      done(undefined);
+      this.#sent.merge(shard, key, true);
+    };
+    const after = (delayMs: number, reason: string, step: () => void): void => {
+      counters.count('sip_trunk_limits', reason);
+      clock.schedule(clock.now() + delayMs, step);
+    };
+    const ask = (hasWaited: boolean): void => {
+      const query = {
+        kind: 'admit-trunk-call',
+        trunk,
+        direction,
+        call,
+        invite,
+        hasWaited,
+      } as const;
+      this.#query(tables.ownersOf(shard), query, (verdict) => {
+        if (verdict === 'recheck') after(recheckMs, 'rechecked', () => ask(true));
+        else if (typeof verdict === 'string') done(verdict);
+        else if (verdict > 0) after(verdict, 'paced', send);
+        else send();
+      });
+    };
+    if (!isEmergency) return ask(false);
+    counters.count('sip_trunk_limits', 'emergency');
+    send();
+  }
+
+  /** Answers another process's query as the coordinator. */
+  answer(query: TrunkCallQuery): Assignment {
+    const verdict = this.#decide(query);
+    if (typeof verdict === 'string') return fields('', verdict, '').assignment;
+    return fields('', 'admitted', String(Math.ceil(verdict))).assignment;
+  }
+
+  usageOf(trunk: LimitedTrunk, direction: TrunkDirection): TrunkUsage {
+    const channel = channelOf(trunk.name, direction);
+    const { callsMax, callsPerSecond } = limitsOf(trunk, direction);
+    return {
+      calls: this.#parts.calls.callsOn(channel),
+      ...(callsMax !== undefined && { callsMax }),
+      ...(callsPerSecond !== undefined && { callsPerSecond }),
+      rejected: { callsMax: 0, callsPerSecond: 0, ...this.#channels.get(channel)?.rejected },
+    };
+  }
+
+  hasCallsMax(channel: string): boolean {
+    const [trunk, direction] = splitChannel(channel);
+    return limitsOf(this.#parts.trunks.named(trunk), direction).callsMax !== undefined;
+  }
+
+  counted(channel: string, calls: readonly string[]): void {
+    this.#channels.get(channel)?.budget.counted(calls);
+  }
+
+  #query(
+    [peer, ...successors]: readonly string[],
+    query: TrunkCallQuery,
+    done: (verdict: LimitVerdict) => void,
+  ): void {
+    const { self, messenger, counters } = this.#parts;
+    if (peer === undefined || peer === self) return done(this.#decide(query));
+    messenger.query([peer], query, (answer) => {
+      const verdict = answer && verdictOf(answer);
+      if (verdict !== undefined) return done(verdict);
+      counters.count('sip_trunk_limits', 'unanswered');
+      this.#query(successors, query, done);
+    });
+  }
+
+  #decide(query: TrunkCallQuery): LimitVerdict {
+    const { trunks, calls, clock } = this.#parts;
+    const { trunk, direction, call, invite } = query;
+    const nowMs = clock.now();
+    const channel = channelOf(trunk, direction);
+    const key = keyOf(channel, call);
+    if (this.#sent.get(hashedShardOf(trunk), key) !== undefined) return 0;
+    const { budget, rejected } = this.#channelOf(channel);
+    const delayMs = budget.delayOf(call, nowMs);
+    if (delayMs !== undefined) return delayMs;
+    const [exceeded, untilMs = 0] = this.#rejected.peek(key + invite) ?? [];
+    if (exceeded !== undefined && nowMs < untilMs) return exceeded;
+    const limits = limitsOf(trunks.named(trunk), direction);
+    const verdict = budget.decide(query, limits, calls.callsOn(channel), nowMs);
+    if (typeof verdict === 'number' || verdict === 'recheck') return verdict;
+    rejected[verdict]++;
+    this.#rejected.set(key + invite, [verdict, nowMs + timeoutMs]);
+    return verdict;
+  }
+
+  /**
+   * A slow ingress peer sends a call later than the coordinator has planned. That matters only to a carrier, and it would
+   * make incoming calls at exactly the allowed rate exceed the limit.
+   */
+  #started(shard: string, key: string): void {
+    const [channel = '', call = ''] = key.split(' ');
+    const nowMs = this.#parts.clock.now();
+    const { budget } = this.#channelOf(channel);
+    if (splitChannel(channel)[1] === 'outgoing' || budget.delayOf(call, nowMs) === undefined)
+      budget.started(call, nowMs - this.#sent.ageMs(shard, key), nowMs);
+  }
+
+  #channelOf(name: string): Channel {
+    let channel = this.#channels.get(name);
+    if (channel === undefined) {
+      const budget = new CallBudget(1_000 + (splitChannel(name)[1] === 'outgoing' ? jitterMs : 0));
+      channel = { budget, rejected: { callsMax: 0, callsPerSecond: 0 } };
+      this.#channels.set(name, channel);
+    }
+    return channel;
+  }
+}
+
+function keyOf(channel: string, call: string): string {
+  return `${channel} ${call}`;
+}
+
+function verdictOf({ instance, keyDigest }: Assignment): LimitVerdict | undefined {
+  if (instance === 'admitted') return Number(keyDigest);
+  return (['recheck', 'callsMax', 'callsPerSecond'] as const).find((word) => word === instance);
+}

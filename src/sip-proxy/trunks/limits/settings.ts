@@ -1,0 +1,50 @@
+import type { TrunkDirection } from '../../../calls/trunk-legs.ts';
+
+export type LimitName = 'callsMax' | 'callsPerSecond';
+
+/** The limits of one direction of a trunk. */
+export interface ChannelLimits extends Readonly<Partial<Record<LimitName, number>>> {
+  readonly status?: number;
+}
+
+/** The `limits` of a trunk. `config/sections/trunk-limits.ts` describes the keys. */
+export type TrunkLimitSettings = ChannelLimits &
+  Readonly<Partial<Record<TrunkDirection, ChannelLimits>>>;
+
+export interface LimitedTrunk {
+  readonly name: string;
+  readonly limits?: TrunkLimitSettings;
+}
+
+export function limitsOf(
+  trunk: LimitedTrunk | undefined,
+  direction: TrunkDirection,
+): ChannelLimits {
+  return { ...trunk?.limits, ...trunk?.limits?.[direction] };
+}
+
+/** The usage of one direction of a trunk, as `status`, the metrics and `explain` show it. */
+export interface TrunkUsage extends Readonly<Partial<Record<LimitName, number>>> {
+  /** The ringing and answered calls in the whole cluster. */
+  readonly calls: number;
+  /** The calls that this process has rejected as the trunk's coordinator. */
+  readonly rejected: Readonly<Record<LimitName, number>>;
+}
+
+/** An initial INVITE on a trunk with limits. */
+export interface NewCall {
+  readonly trunk: LimitedTrunk;
+  readonly direction: TrunkDirection;
+  /** The `callName` of the Call-ID. */
+  readonly call: string;
+  /** A hash that is equal for the retransmissions of the INVITE. */
+  readonly invite: string;
+  readonly isEmergency: boolean;
+}
+
+/** Enforces the limits of all trunks; see limiter.ts. */
+export interface TrunkAdmission {
+  /** @param done called once, possibly synchronously, with the limit that rejects the call, or when the call may be sent */
+  admit(call: NewCall, done: (exceeded: LimitName | undefined) => void): void;
+  usageOf(trunk: LimitedTrunk, direction: TrunkDirection): TrunkUsage;
+}

@@ -1,0 +1,329 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { trunkMetrics } from '../../src/admin/metrics/status-metrics.ts';
+import { overviewSource } from '../../src/admin/overview/cluster-overview.ts';
+import { explainedText } from '../../src/cli/explain/explained-text.ts';
+import { overviewTables } from '../../src/cli/status/overview-text.ts';
+import { hashedShardOf } from '../../src/cluster/tables/index.ts';
+import { explainSip } from '../../src/diagnostics/explain/explain-sip.ts';
+import type { Explanation } from '../../src/diagnostics/explain/index.ts';
+import type { SavedRequest } from '../../src/diagnostics/explain/saved-request.ts';
+import type { TrunkLimitSettings } from '../../src/sip-proxy/trunks/limits/settings.ts';
+import { peerOf, Site, type SiteOptions } from './site/site.ts';
+import type { Call, RequestOptions, StrictAgent } from './site/strict-agent.ts';
+import { serialize } from './site/text-message.ts';
+
+type Direction = 'incoming' | 'outgoing';
+
+const hosts = ['203.0.113.1', '203.0.113.2'];
+
+/** A site with the trunk `acme`, whose parties answer every call. */
+class Trunked {
+  readonly site: Site;
+  readonly gateways: StrictAgent[];
+  readonly servers: StrictAgent[];
+  /** The time at which each call first reached the carrier or a server. */
+  readonly arrivals = new Map<string, number>();
+  limits: TrunkLimitSettings | undefined;
+  #turn = 0;
+
+  constructor(limits: TrunkLimitSettings | undefined, options: Partial<SiteOptions> = {}) {
+    this.limits = limits;
+    this.site = new Site({
+      ...{ seed: 1, peers: 3, remoteServers: 3, serverTransport: 'UDP', countsRequests: true },
+      ...{ publicSpread: 'random', serverSpread: 'random' },
+      config: () => ({
+        health: { probeUp: true },
+        trunks: [{ name: 'acme', sources: hosts, gateways: hosts, limits: this.limits }],
+      }),
+      ...options,
+    });
+    this.gateways = this.site.carrier('carrier.example', 'UDP', ['gw1', 'gw2'], hosts);
+    this.servers = [...this.site.servers.values()];
+    for (const agent of this.parties) {
+      agent.behaviour = (callId, { method }) => {
+        if (method === 'INVITE' && !this.arrivals.has(callId))
+          this.arrivals.set(callId, this.site.cluster.clock.nowMs);
+        return { ringMs: 20 };
+      };
+    }
+    this.run(4_000);
+  }
+
+  get parties(): StrictAgent[] {
+    return [...this.gateways, ...this.servers];
+  }
+
+  /** The peer that decides on the calls of the trunk. */
+  get coordinator(): string {
+    return peerOf(this.site.cluster.running[0]!.core.tables.ownersOf(hashedShardOf('acme'))[0]!);
+  }
+
+  run(durationMs: number): void {
+    this.site.cluster.clock.run(durationMs);
+  }
+
+  dial(direction: Direction, options?: RequestOptions, user = '+15550100'): Call {
+    const callers = direction === 'incoming' ? this.gateways : this.servers;
+    const running = callers.filter(({ isRunning }) => isRunning);
+    const host = direction === 'incoming' ? 'example.com' : 'acme.trunk.invalid';
+    return running[this.#turn++ % running.length]!.call(`sip:${user}@${host}`, undefined, options);
+  }
+
+  /** Places calls at an interval, and waits for their responses. */
+  place(direction: Direction, count: number, intervalMs = 0): Call[] {
+    const calls = Array.from({ length: count }, () => {
+      if (intervalMs > 0) this.run(intervalMs);
+      return this.dial(direction);
+    });
+    this.site.cluster.clock.runUntil(() => calls.every(({ status }) => status), 40_000);
+    this.run(100);
+    return calls;
+  }
+
+  /** Returns the distinct numbers of calls that the processes count. */
+  counts(direction: Direction): number[] {
+    const counts = this.site.cluster.running.map(
+      ({ core }) => core.sip.trunks.monitor.status[0]![direction]!.calls,
+    );
+    return [...new Set(counts)];
+  }
+
+  /** Returns the largest number of calls that have arrived within one second. */
+  get peakRate(): number {
+    const times = [...this.arrivals.values()];
+    return Math.max(...times.map((at) => times.filter((it) => it <= at && it > at - 1_000).length));
+  }
+}
+
+function tally(calls: readonly Call[]): Record<string, number> {
+  const groups = Map.groupBy(calls, ({ status }) => String(status));
+  return Object.fromEntries([...groups].map(([status, all]) => [status, all.length]));
+}
+
+function invite(uri: string, sentBy: string): Buffer {
+  return serialize([
+    ...[`INVITE ${uri} SIP/2.0`, `Via: SIP/2.0/UDP ${sentBy};branch=z9hG4bK1`, 'Max-Forwards: 70'],
+    ...['From: <sip:a@a>;tag=1', `To: <${uri}>`, 'Call-ID: explained', 'CSeq: 1 INVITE'],
+  ]);
+}
+
+function hangUp(calls: readonly Call[]): void {
+  for (const { dialogs } of calls) for (const dialog of dialogs.values()) dialog.hangUp();
+}
+
+const layouts: Readonly<Record<string, Partial<SiteOptions>>> = {
+  'spread over the peers': {},
+  'through one peer': { publicSpread: 'floating', serverSpread: 'floating' },
+  'with sidecar servers and worker processes': { remoteServers: 0, workers: 2 },
+  'where few peers keep each shard': { peers: 9 },
+};
+const directions = [
+  ['incoming', 486],
+  ['outgoing', 480],
+] as const;
+
+describe('the limits of a trunk', () => {
+  for (const [name, layout] of Object.entries(layouts)) {
+    it(`hold for calls ${name}`, () => {
+      const rig = new Trunked({ callsPerSecond: 5 }, layout);
+      for (const [direction] of directions)
+        assert.deepEqual(tally(rig.place(direction, 20, 210)), { 200: 20 }, direction);
+      rig.arrivals.clear();
+      rig.run(1_000);
+      const { 200: answered = 0, 480: rejected = 0 } = tally(rig.place('outgoing', 60, 67));
+      assert.ok(answered >= 20 && answered + rejected === 60, `${answered} calls`);
+      assert.equal(rig.peakRate, 5);
+
+      const full = new Trunked({ callsMax: 10 }, layout);
+      for (const [direction, status] of directions) {
+        assert.deepEqual(tally(full.place(direction, 25)), { 200: 10, [status]: 15 });
+        full.run(2_000);
+        assert.deepEqual(tally(full.place(direction, 2)), { [status]: 2 });
+        assert.deepEqual(full.counts(direction), [10]);
+      }
+    });
+  }
+
+  it('accept incoming calls at exactly the allowed rate', () => {
+    const rig = new Trunked({ callsPerSecond: 5 });
+    assert.deepEqual(tally(rig.place('incoming', 100, 200)), { 200: 100 });
+  });
+
+  it('let a dialler replace each call as it ends', () => {
+    const rig = new Trunked({ callsMax: 4 });
+    const calls: Call[] = [];
+    const next = (): void => {
+      if (calls.length === 100) return;
+      const call = rig.dial('outgoing');
+      calls.push(call);
+      call.onFinal = () =>
+        rig.site.cluster.clock.after(rig.site.cluster.random() * 200, () => {
+          hangUp([call]);
+          next();
+        });
+    };
+    for (let line = 0; line < 4; line++) next();
+    rig.run(15_000);
+    assert.deepEqual(tally(calls), { 200: 100 });
+  });
+
+  it('take the values of one direction first, and follow a reload', () => {
+    const rig = new Trunked(undefined);
+    rig.place('incoming', 2);
+    rig.run(1_100);
+    assert.deepEqual(rig.counts('incoming'), [2]);
+    rig.limits = { callsMax: 1, status: 503, incoming: { callsMax: 3, status: 603 } };
+    for (const { name } of rig.site.cluster.running) rig.site.cluster.reload(name);
+    assert.deepEqual(tally(rig.place('incoming', 3)), { 200: 1, 603: 2 });
+    const outgoing = rig.place('outgoing', 3);
+    assert.deepEqual(tally(outgoing), { 200: 1, 503: 2 });
+    assert.ok(outgoing.every(({ response }) => response!.all('retry-after').length === 0));
+  });
+
+  it('pass and count emergency calls, and never reject a re-INVITE', () => {
+    const rig = new Trunked({ callsMax: 1, callsPerSecond: 1 });
+    const [first] = rig.place('outgoing', 1);
+    const statuses: number[] = [];
+    for (const dialog of first!.dialogs.values())
+      dialog.send('INVITE', [], (status) => statuses.push(status));
+    const calls = [
+      rig.dial('outgoing', { headers: ['Priority: emergency'] }),
+      rig.dial('outgoing', {}, '112'),
+      rig.dial('outgoing', {}, '1120'),
+    ];
+    rig.run(1_000);
+    assert.deepEqual([...statuses, ...calls.map(({ status }) => status)], [200, 200, 200, 480]);
+    assert.deepEqual(rig.counts('outgoing'), [3]);
+  });
+
+  it('keep the place of a challenged call for its INVITE with credentials', () => {
+    const rig = new Trunked({ callsMax: 2, callsPerSecond: 2 });
+    for (const gateway of rig.gateways)
+      gateway.behaviour = (_, request) =>
+        request.all('authorization').length > 0 ? { ringMs: 20 } : { rejection: 407 };
+    const [server, uri] = [rig.servers[0]!, 'sip:1@acme.trunk.invalid'];
+    const challenged = [server.call(uri), server.call(uri)];
+    rig.run(750);
+    const other = rig.dial('outgoing');
+    rig.run(200);
+    const repeated = challenged.map(({ response }) => server.call(uri, response));
+    rig.run(3_000);
+    assert.deepEqual(tally([...challenged, other, ...repeated]), { 407: 2, 480: 1, 200: 2 });
+    assert.deepEqual(rig.counts('outgoing'), [2]);
+  });
+
+  it('give the retransmissions of an INVITE the verdict of its first copy at any peer', () => {
+    const rig = new Trunked({ callsPerSecond: 3 });
+    let isLosing = true;
+    for (const gateway of rig.gateways) gateway.admits = () => !isLosing;
+    rig.site.cluster.clock.after(5_000, () => (isLosing = false));
+    assert.deepEqual(tally(rig.place('incoming', 8)), { 200: 3, 486: 5 });
+    const rejected = rig.site.cluster.running.map(
+      ({ core }) => core.sip.trunks.monitor.status[0]!.incoming!.rejected.callsPerSecond,
+    );
+    assert.deepEqual(rejected.sort(), [0, 0, 5]);
+  });
+
+  it('count a call once although it fails over', () => {
+    const rig = new Trunked({ callsMax: 9 });
+    rig.gateways[0]!.behaviour = () => ({ rejection: 503 });
+    rig.servers[0]!.behaviour = (_, { method }) => ({ isSilent: method === 'INVITE' });
+    assert.deepEqual(tally(rig.place('outgoing', 9)), { 200: 9 });
+    rig.servers[0]!.standStill();
+    assert.deepEqual(tally(rig.place('incoming', 9)), { 200: 9 });
+    rig.servers[0]!.goOn();
+    rig.run(10_000);
+    assert.deepEqual([rig.counts('outgoing'), rig.counts('incoming')], [[9], [9]]);
+  });
+
+  it('free the place of a call after CANCEL, crossing BYEs and the death of its server', () => {
+    const rig = new Trunked({ callsMax: 6 });
+    for (const [direction] of directions) {
+      const cancelled = Array.from({ length: 6 }, () => rig.dial(direction));
+      for (const call of cancelled) call.cancel();
+      rig.run(1_000);
+      assert.deepEqual(tally(cancelled), { 487: 6 });
+      const calls = rig.place(direction, 6);
+      assert.deepEqual(tally(calls), { 200: 6 });
+      hangUp(calls);
+      for (const { received } of rig.parties) for (const dialog of received) dialog.hangUp();
+      rig.run(200);
+      assert.deepEqual(rig.counts(direction), [0]);
+    }
+    rig.place('outgoing', 6);
+    const [closed, silent] = rig.servers as [StrictAgent, StrictAgent];
+    for (const server of [closed, silent]) server.crash();
+    rig.site.wire.close('UDP', closed.address);
+    rig.run(40_000);
+    assert.deepEqual(rig.counts('outgoing'), [2]);
+    closed.start();
+    rig.run(20_000);
+    assert.deepEqual(rig.counts('outgoing'), [2]);
+  });
+
+  for (const fault of ['process', 'host', 'pause'] as const) {
+    it(`lose no call and keep the counts when the coordinator fails (${fault})`, () => {
+      const rig = new Trunked({ callsPerSecond: 5, callsMax: 40 });
+      const { site, coordinator } = rig;
+      site.cluster.clock.after(2_100, () => {
+        if (fault === 'pause') site.pause(coordinator, 600);
+        else site.killPeer(coordinator, fault);
+      });
+      const calls = rig.place('incoming', 30, 333);
+      assert.deepEqual(tally(calls), { 200: 30 });
+      if (fault !== 'pause') site.start(coordinator);
+      rig.run(5_000);
+      assert.deepEqual(rig.counts('incoming'), [30]);
+      assert.deepEqual(tally(rig.place('incoming', 12, 333)), { 200: 10, 486: 2 });
+    });
+  }
+
+  it('keep the rate across the death of the coordinator', () => {
+    const rig = new Trunked({ callsPerSecond: 5 });
+    rig.place('outgoing', 5);
+    rig.site.killPeer(rig.coordinator, 'process');
+    rig.site.checkHealth();
+    rig.place('outgoing', 30, 50);
+    assert.equal(rig.peakRate, 5);
+    assert.ok(rig.arrivals.size >= 10);
+  });
+
+  it('show in the overview, the metrics and explain, and make nothing look unhealthy', async () => {
+    const rig = new Trunked({ callsMax: 3, outgoing: { callsPerSecond: 50, status: 503 } });
+    const { running } = rig.site.cluster;
+    for (const { core } of running) core.monitor.start({ version: '', notices: () => [] });
+    rig.place('incoming', 2);
+    rig.place('outgoing', 40, 50);
+    const { core } = running.find(({ name }) => name === rig.coordinator)!;
+    const looking = overviewSource({ ...core.world, monitor: core.monitor })({ hasHistory: false });
+    rig.run(100);
+    const overview = await looking;
+    assert.deepEqual(overview.problems, []);
+    assert.match(
+      overviewTables(overview).join('\n'),
+      /^acme +not probed +2 of 3 +3 of 3, max 50\/s +37 out /mu,
+    );
+
+    const metrics = trunkMetrics({ trunks: core.sip.trunks.monitor.status }).join('');
+    for (const line of [
+      'sailring_trunk_calls{trunk="acme",direction="in"} 2',
+      'sailring_trunk_limit{trunk="acme",direction="out",limit="callsPerSecond"} 50',
+      'sailring_trunk_rejections_total{trunk="acme",direction="out",limit="callsMax"} 37',
+    ])
+      assert.ok(metrics.includes(`${line}\n`), line);
+
+    const { sip: options, surroundings } = core.explainable()!;
+    const explain = async (uri: string, address: string, port: number): Promise<string> => {
+      const saved = { bytes: invite(uri, `${address}:${port}`) } as SavedRequest;
+      const scene = { options, surroundings, stampKeys: [] };
+      return explainedText((await explainSip(saved, { address, port }, scene)) as Explanation);
+    };
+    assert.match(
+      await explain('sip:1@acme.trunk.invalid', '10.0.2.1', 5080),
+      /outgoing calls on the trunk acme: 3 of 3, max 50\/s.*503 Trunk Call Limit Reached/su,
+    );
+    assert.match(await explain('sip:1@example.com', hosts[0]!, 5060), /acme: 2 of 3.*goes to s/su);
+    assert.deepEqual(tally(rig.place('incoming', 2)), { 200: 1, 486: 1 });
+  });
+});
