@@ -11,6 +11,12 @@ export function parseAddress(text: string): AddressGroups | undefined {
   return groups !== undefined && isMapped(groups) ? groups.slice(6) : groups;
 }
 
+/** Returns a DNS name in lower case, or undefined for an address or a network. */
+export function sourceNameOf(source: string): string | undefined {
+  const isNetwork = source.includes('/') || parseAddress(source) !== undefined;
+  return isNetwork ? undefined : source.toLowerCase();
+}
+
 /** Returns the first `bits` bits of an address as a map key that is equal for all addresses with that prefix. */
 export function networkKey(groups: AddressGroups, bits: number): string {
   const whole = bits >> 4;

@@ -7,7 +7,7 @@ import { applicationSources, type Config } from '../config/index.ts';
 import { Attempts } from '../sip-proxy/bans/attempts.ts';
 import { BanList, type Ban, type BanScreen } from '../sip-proxy/bans/ban-list.ts';
 import { Evidence } from '../sip-proxy/bans/evidence.ts';
-import { gatewayNames } from '../sip-proxy/trunks/trunks.ts';
+import { gatewayNames, sourceNetworks, type Trunks } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
 
 /** Connects the bans against password guessing to the rest of the peer; `ban-stage.ts` has the overview. */
@@ -15,15 +15,17 @@ export class Bans implements BanScreen {
   readonly list: BanList;
   readonly attempts: Attempts;
   readonly #node: ClusterNode;
+  readonly #trunks: Trunks;
   readonly #evidence: Evidence;
   readonly #log: LimitedLog;
   /** The exempt networks, and the view and configuration from which they were derived. */
   #exempt: { readonly from: readonly unknown[]; readonly networks: NetworkSet } | undefined;
 
-  constructor(node: ClusterNode) {
+  constructor(node: ClusterNode, trunks: Trunks) {
     const { config, tables, world } = node;
     const { clock, counters } = world;
     this.#node = node;
+    this.#trunks = trunks;
     this.#log = new LimitedLog(world.log, clock.now);
     this.list = new BanList({
       ...{ tables, clock, counters },
@@ -56,7 +58,8 @@ export class Bans implements BanScreen {
     const from = [view(), config.sip, config.trunks];
     if (this.#exempt?.from.every((it, at) => it === from[at]) !== true)
       this.#exempt = { from, networks: new NetworkSet(exemptNetworks(config, view())) };
-    return this.#exempt.networks.around(network).length > 0;
+    if (this.#exempt.networks.around(network).length > 0) return true;
+    return config.trunks.length > 0 && this.#trunks.at(network).length > 0;
   }
 
   stop(): void {
@@ -90,7 +93,7 @@ function exemptNetworks({ sip, http, trunks, application }: Config, view: Cluste
   ];
   return [
     ...sip.protection.allow,
-    ...trunks.flatMap(({ sources }) => sources),
+    ...trunks.flatMap(sourceNetworks),
     ...sip.listeners.flatMap(({ proxyProtocol }) => proxyProtocol),
     ...http.trustedProxies,
     ...applicationSources(application),

@@ -105,6 +105,7 @@ export class Core extends ClusterNode {
   override stop(): void {
     this.sip.pipeline?.stop();
     this.sip.bans.stop();
+    this.sip.trunks.sources.stop();
     this.http.issuerReplicas.stop();
     this.http.stop();
     this.sip.windows?.stop();

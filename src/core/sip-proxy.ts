@@ -32,6 +32,7 @@ import { SharedFlows } from '../sip-proxy/flows/shared-flows.ts';
 import type { FlowRegistry, PipelineOptions, PipelinePorts } from '../sip-proxy/ports.ts';
 import { isRetransmitted } from '../sip-proxy/rewrite/return-path.ts';
 import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
+import { sourceNetworks } from '../sip-proxy/trunks/trunks.ts';
 import type { ApplicationOutlet } from './application.ts';
 import { Bans } from './bans.ts';
 import { poolHealth } from '../config/index.ts';
@@ -72,7 +73,7 @@ export class SipProxy implements ApplicationOutlet {
     this.#world = world;
     this.traceBuffer = config.trace ? new SipTraceBuffer(world.clock.unixMs) : undefined;
     this.trunks = new TrunkService(node);
-    this.bans = new Bans(node);
+    this.bans = new Bans(node, this.trunks.table);
     const { counters, clock } = world;
     const { messenger, view } = node;
     this.detours = new Detours({
@@ -301,10 +302,11 @@ export class SipProxy implements ApplicationOutlet {
 
   #createAdmission(): Admission {
     const { sip, application, trunks } = this.#node.config;
-    const carriers = trunks.flatMap(({ sources }) => sources);
+    const carriers = trunks.flatMap(sourceNetworks);
     const allow = [...sip.protection.allow, ...carriers, ...applicationSources(application)];
     return new Admission({
       protection: { ...sip.protection, allow },
+      ...(trunks.length > 0 && { isExempt: (address) => this.trunks.table.at(address).length > 0 }),
       counters: this.#world.counters,
     });
   }

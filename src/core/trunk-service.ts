@@ -8,6 +8,7 @@ import type { PipelineOptions } from '../sip-proxy/ports.ts';
 import { GatewayPauses } from '../sip-proxy/trunks/gateway-pauses.ts';
 import { GatewayProbes } from '../sip-proxy/trunks/gateway-probes.ts';
 import { TrunkLimiter } from '../sip-proxy/trunks/limits/limiter.ts';
+import { SourceNames } from '../sip-proxy/trunks/source-names.ts';
 import { TrunkMonitor } from '../sip-proxy/trunks/trunk-monitor.ts';
 import { Trunks } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
@@ -16,6 +17,7 @@ import type { ClusterNode } from './cluster-node.ts';
 export class TrunkService {
   readonly table: Trunks;
   readonly limiter: TrunkLimiter;
+  readonly sources: SourceNames;
   readonly monitor: TrunkMonitor;
   /** The gateway probes; undefined unless they are running. */
   probes: GatewayProbes | undefined;
@@ -36,8 +38,10 @@ export class TrunkService {
       clock: world.clock,
       counters: world.counters,
     });
+    const { clock, counters } = world;
+    this.sources = new SourceNames({ trunks: this.table, tables, clock, counters, log: world.log });
     const log = new LimitedLog(world.log, world.clock.now);
-    this.monitor = new TrunkMonitor(this.table, log, this.limiter);
+    this.monitor = new TrunkMonitor(this.table, log, this.limiter, this.sources);
   }
 
   /** Starts the gateway probes, which send through the pipeline's ports. */
@@ -80,7 +84,9 @@ export class TrunkService {
 
   /** Applies a reloaded `trunks` section. */
   reload(): void {
+    const before = this.table.all;
     this.table.replace(this.#node.config.trunks);
+    this.sources.reload(before);
     this.probes?.start();
   }
 }

@@ -229,6 +229,7 @@ class Peer implements RunningPeer, World {
     this.#descriptors.report(connectionLimits(config));
     await this.rules.start();
     await run(state, this.application);
+    await abortable(this.#sipIo.resolveSources(), signal);
     // The kernel sends traffic to a process as soon as it binds a shared port, so such ports are bound after the join.
     const bindsLate = sharesPorts(config);
     if (!bindsLate) await run(this.#sipIo);

@@ -102,6 +102,12 @@ export class SipIo {
     };
   }
 
+  /** Looks up the DNS names in the sources of trunks, without which a carrier's first call would count as a stranger's. */
+  resolveSources(): Promise<void> {
+    const { sources } = this.#core.sip.trunks;
+    return new Promise((done) => sources.start(this.#resolver.lookUpSource, done));
+  }
+
   /** Binds the listeners. An upstream application starts and stops the socket for SIP servers itself. */
   async start(): Promise<void> {
     const { config, sip } = this.#core;

@@ -121,6 +121,24 @@ export const trunkLimits = {
   takeOverDelayMs: 10_000,
 } as const;
 
+/** The limits of the DNS names in the `sources` of trunks. */
+export const sourceNameLimits = {
+  /** The pause between two rounds of lookups. The resolver's cache sends a query only when a record has expired. */
+  refreshMs: 5_000,
+  lookupsRunningMax: 4,
+  /** The longest time for which a starting peer waits for the first lookups, before it opens its SIP listeners. */
+  startWaitMs: 5_000,
+  /** An address stays this long after its last renewal, because a name server may return only some addresses each time. */
+  lingerMs: 3_600_000,
+  /** The interval at which the entry of an address that lookups still find is written again. */
+  renewalMs: 300_000,
+  /** The time for which an address stays while no lookup of its name succeeds. */
+  keptMs: 30 * 86_400_000,
+  /** The number of addresses of one name, and of all names. */
+  addressesMax: 256,
+  entriesMax: 8_192,
+} as const;
+
 /** Limits of the state that keeps calls at their instance while a peer or link is slow. */
 export const slowLinkLimits = {
   /** The number of requests from connections that may be held for unreachable instances. Further ones get 503. */

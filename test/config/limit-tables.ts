@@ -35,6 +35,7 @@ import {
   pipelineLimits,
   retryLimits,
   slowLinkLimits,
+  sourceNameLimits,
   trunkLimits,
   trunkCallLimits,
 } from '../../src/sip-proxy/limits.ts';
@@ -116,6 +117,9 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Forwarded transactions with state, in one process', `${count(forwardingLimits.transactionsMax)} or ${bytes(forwardingLimits.bytesMax)}, shared`, 'Further requests are forwarded without failover or retransmission.', 'sip_transactions{table-full}'],
     ['Time for which a gateway is tried last after Retry-After', time(trunkLimits.pauseMsMax), 'A longer time is shortened.', 'sip_gateway_pauses{shortened}'],
     ['Gateway addresses that are tried last after Retry-After', count(trunkLimits.pausesMax), 'The oldest gateway returns to its place.', 'sip_gateway_pauses{full}'],
+    ['Addresses of one DNS name in the `sources` of a trunk', count(sourceNameLimits.addressesMax), 'The addresses that were seen longest ago are no longer recognised.', 'trunk_source_lookups{too-many-addresses}'],
+    ['Addresses of all such names', `${count(sourceNameLimits.entriesMax)}, for ${days(sourceNameLimits.keptMs)} without a successful lookup`, 'The oldest address is no longer recognised.', 'trunk_source_lookups{table-full}'],
+    ['Wait of a starting peer for these names', time(sourceNameLimits.startWaitMs), 'The peer starts, and gets the addresses from the other peers or from a later lookup.', 'trunk_source_lookups{start-timeout}'],
     ['Requests from connections held for a slow or stalled peer', `${count(slowLinkLimits.heldMax)} or ${bytes(slowLinkLimits.heldBytesMax)}, shared, for ${time(slowLinkLimits.heldMsMax)}`, 'The request gets 503.', 'sip_refusals{instance-silent}'],
     ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, `A duplicate of the oldest INVITE is not cancelled. A source that occupies ${bytes(slowLinkLimits.divertedSourceBytes)} loses its own INVITEs first.`, 'sip_slow_links{diverted-forgotten}'],
     ['Queries to other peers for an unknown call', `${count(transactionLimits.searchQueriesPerSecond)} per second, shared`, 'The request is routed by its routing key.', 'sip_directory{too-many-searches}'],

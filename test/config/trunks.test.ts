@@ -46,6 +46,16 @@ describe('the trunks section', () => {
     [[{ ...acme, gateways: [{ address: 'gw.example', weight: 2 }] }], /add balance: round-robin/],
     [[{ ...acme, gateways: [{ host: 'gw.example' }] }], /gateways\[0\].address is missing/],
     [[{ ...acme, gateways: ['sip:gw.example'] }], /is neither host nor host:port/],
+    [
+      [
+        { ...acme, sources: ['sip.example'] },
+        { ...other, sources: ['192.0.2.1', 'SIP.example.'] },
+      ],
+      /SIP.example. overlaps sip.example of the trunk acme/,
+    ],
+    ...['192.0.2.x', '192.0.2.1-192.0.2.9', '192.0.2.300', 'sip.example:5060', '*.example.com'].map(
+      (source): [object[], RegExp] => [[{ ...acme, sources: [source] }], /nor a DNS name/],
+    ),
     [[{ name: 'empty' }], /neither sources nor gateways/],
     [[{ ...acme, listener: 'three' }], /named "three"; choose one of: one, two/],
     [[{ ...acme, transport: 'tcp' }], /there is no tcp listener/],

@@ -89,7 +89,7 @@ const table = {
         plan.config['trunks'] = [
           {
             name: plan.trunk,
-            sources: gatewayHosts,
+            sources: [gatewayHosts[0], carrierDomain],
             gateways: gatewayHosts.map((host) => `${host}:${listenerPorts[transport]}`),
             transport: transport.toLowerCase(),
             domain: carrierDomain,

@@ -97,6 +97,8 @@ export const sipCounters: CounterTexts = {
     probe refused silent silent-for-long status returned`,
   stamps_invalid: `Stamps with an invalid signature, which are forged or come from a peer with different stamps.keys.
     route bekey beroute`,
+  trunk_source_lookups: `Lookups of the DNS names in the sources of trunks, including cache hits, and limits that they reached.
+    resolved failed too-many-addresses table-full start-timeout`,
   transactions_forgotten: `Transaction directory entries that were evicted before they expired.
     invite other`,
   dialogs_forgotten: `Calls that were not tracked because the call table was full.

@@ -228,6 +228,9 @@ export function trunkMetrics({ trunks = [] }: Pick<PeerStatus, 'trunks'>): strin
       return value === undefined ? [] : { labels: { ...labels, limit }, value, rejected };
     }),
   );
+  const sources = trunks.flatMap(({ name: trunk, sourceNames = [] }) =>
+    sourceNames.map((it) => ({ ...it, labels: { trunk, source: it.name } })),
+  );
   return [
     metricText(
       'gauge',
@@ -246,6 +249,18 @@ export function trunkMetrics({ trunks = [] }: Pick<PeerStatus, 'trunks'>): strin
       'trunk_rejections_total',
       'Calls that a limit of a trunk has rejected. Only the process that coordinates the trunk counts each call.',
       limits.map(({ labels, rejected }) => ({ labels, value: rejected })),
+    ),
+    metricText(
+      'gauge',
+      'trunk_source_addresses',
+      "Addresses that are recognised for a DNS name in a trunk's sources.",
+      sources.map(({ labels, addresses }) => ({ labels, value: addresses.length })),
+    ),
+    metricText(
+      'gauge',
+      'trunk_source_lookup_failing',
+      "1 if the last lookup of a DNS name in a trunk's sources failed or found no address.",
+      sources.map(({ labels, failure }) => ({ labels, value: Number(failure !== undefined) })),
     ),
     metricText(
       'counter',

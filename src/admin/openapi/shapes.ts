@@ -161,6 +161,12 @@ const peerStatus = z.object({
             state: z.enum(['up', 'down', 'unknown']),
           }),
         ),
+        sourceNames: z
+          .array(z.object({ name: text, addresses: texts, failure: text.exactOptional() }))
+          .exactOptional()
+          .describe(
+            'the DNS names in sources, with their addresses and the failure of the last lookup',
+          ),
       }),
     )
     .exactOptional()

@@ -12,7 +12,7 @@ import {
   type Rules,
 } from '../../dcr/index.ts';
 import type { KnownPeer } from '../../diagnostics/explain/index.ts';
-import { createEnumResolver } from '../../io/dns/index.ts';
+import { createEnumResolver, createOutgoingResolver } from '../../io/dns/index.ts';
 import { loadPrefixes, loadRules } from '../../io/rules/index.ts';
 import { listenerNames, viaTransports } from '../../io/sip/listener-names.ts';
 import { KeyDeriver } from '../../routing/routing-key.ts';
@@ -101,6 +101,9 @@ export async function createOfflinePeer(
     },
     advertised: () => ({ link: `${self}:0`, sipInternal: `${self}:5060` }),
   } as unknown as World);
+  const dns = createOutgoingResolver({ config, counters, log: stubs.log, now: () => nowMs });
+  await new Promise<void>((done) => core.sip.trunks.sources.start(dns.lookUpSource, done));
+  core.sip.trunks.sources.stop();
   core.sip.start(
     sip.listeners.map((listener, at) => ({
       ...listenerNames(listener, listener.port, sip.publicAddress),

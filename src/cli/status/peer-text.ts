@@ -62,7 +62,16 @@ function trunkLines({ trunks = [] }: PeerStatus): string[] {
   });
   const traffic = ['calls in', 'calls out', 'rejected', 'requests in', 'requests out'];
   const header = ['trunk', ...traffic, 'gateway', 'address', 'probe'];
-  return ['', ...table(header, rows)];
+  const sources = trunks.flatMap(({ name: trunk, sourceNames = [] }) =>
+    sourceNames.map(({ name, addresses, failure }) => [
+      trunk,
+      name,
+      addresses.join(' ') || '-',
+      failure ?? '-',
+    ]),
+  );
+  const sourceLines = ['', ...table(['trunk', 'source', 'addresses', 'DNS failure'], sources)];
+  return ['', ...table(header, rows), ...(sources.length > 0 ? sourceLines : [])];
 }
 
 /** Summarises the peer in one line. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { overlapIndex } from '../../base/network.ts';
-import { parseHostPort } from '../address.ts';
+import { overlapIndex, sourceNameOf } from '../../base/network.ts';
+import { isHost, isNetwork, parseHostPort } from '../address.ts';
 import { configLimits, trunkConfigLimits } from '../limits.ts';
 import { defaultPorts } from '../ports.ts';
 import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
@@ -11,9 +11,9 @@ import {
   hostOrHostPort,
   literal,
   milliseconds,
-  network,
   pattern,
   secret,
+  text,
   type Parsed,
   type Resolved,
 } from '../values.ts';
@@ -26,6 +26,14 @@ const trunkName = pattern(
   /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/u,
   'is not a valid trunk name; use 1 to 63 of the characters a-z 0-9 and "-", with a letter or digit at each end',
 );
+
+/** A mistyped address or range, such as 192.0.2.x or 192.0.2.1-192.0.2.9, must not pass as a DNS name. */
+const networkOrName = text(
+  (value) =>
+    isNetwork(value) ||
+    (isHost(value) && !/^\d+\.\d+\.[^.]*\.[^.]*$|(?:^|\.)\d[^.]*\.?$/u.test(value)),
+  'is neither an IP address, a network nor a DNS name; write for example 192.0.2.0/24, "2001:db8::/32" or sip.example.com, without a port or a wildcard',
+).meta({ holds: 'trusted-network' });
 
 const headerChanges = z.strictObject({
   set: z
@@ -75,10 +83,12 @@ const weightedGateway = z.strictObject({
 const trunk = z.strictObject({
   name: trunkName.describe('Name by which servers, rules and metrics refer to the trunk.'),
   sources: z
-    .array(network)
+    .array(networkOrName)
     .max(trunkConfigLimits.sourcesMax)
     .default([])
-    .describe('Addresses and networks from which the carrier sends requests.'),
+    .describe(
+      'Addresses, networks and DNS names from which the carrier sends requests. A name stands for its A and AAAA records and for the targets of its SIP SRV records.',
+    ),
   gateways: z
     .array(z.union([hostOrHostPort, weightedGateway]))
     .max(trunkConfigLimits.gatewaysMax)
@@ -183,7 +193,7 @@ function sourceErrors(all: readonly TrunkSettings[]): ConfigError[] {
   const entries = all.flatMap((owner, trunkAt) =>
     owner.sources.map((source, at) => ({ owner, source, trunkAt, at })),
   );
-  const overlapsOf = overlapIndex(entries.map(({ source }) => source));
+  const overlapsOf = sourceOverlaps(entries.map(({ source }) => source));
   const errors: ConfigError[] = [];
   for (const [position, { owner, source, trunkAt, at }] of entries.entries()) {
     // A list of equal networks has millions of overlaps, of which only the first are shown.
@@ -198,12 +208,26 @@ function sourceErrors(all: readonly TrunkSettings[]): ConfigError[] {
         valueError(
           ['trunks', trunkAt, 'sources', at],
           `${source} overlaps ${other.source} of the trunk ${other.owner.name}, so a request could belong to both trunks`,
-          'narrow one of the networks, or give each trunk its own listener',
+          'remove or narrow one of the sources, or give each trunk its own listener',
         ),
       );
     }
   }
   return errors;
+}
+
+/** Extends {@link overlapIndex} to DNS names. A name overlaps only itself, because its addresses are not known yet. */
+function sourceOverlaps(sources: readonly string[]): (at: number) => number[] {
+  const names = sources.map((source) => sourceNameOf(source)?.replace(/\.$/u, ''));
+  const byName = Map.groupBy(sources.keys(), (at) => names[at]);
+  const networks = byName.get(undefined) ?? [];
+  const places = new Map(networks.map((at, place) => [at, place]));
+  const overlapsOf = overlapIndex(networks.map((at) => sources[at]!));
+  return (at) => {
+    const place = places.get(at);
+    if (place === undefined) return byName.get(names[at])!;
+    return overlapsOf(place).map((found) => networks[found]!);
+  };
 }
 
 function gatewayErrors(one: TrunkSettings, sip: SipConfig, path: KeyPath): ConfigError[] {

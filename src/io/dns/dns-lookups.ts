@@ -23,6 +23,7 @@ type Outcome = 'answered' | 'none' | 'failed' | 'timeout';
 interface CachedAnswer {
   readonly records: readonly DnsRecords[DnsType][];
   readonly expiresAtMs: number;
+  readonly hasFailed: boolean;
 }
 
 /**
@@ -68,6 +69,17 @@ export class DnsLookups {
       this.#running.set(key, running);
     }
     return (await running) as readonly DnsRecords[Type][];
+  }
+
+  /** Returns the cached or fresh records of a name. Unlike {@link find}, it yields undefined for a failed lookup. */
+  async certain<Type extends DnsType>(
+    name: string,
+    type: Type,
+  ): Promise<readonly DnsRecords[Type][] | undefined> {
+    if (this.known(name, type) === undefined) await this.find(name, type);
+    return this.#cached.get(keyOf(name, type))?.hasFailed === true
+      ? undefined
+      : this.known(name, type);
   }
 
   /** Aborts the running lookups, which then yield no records. */
@@ -133,7 +145,8 @@ export class DnsLookups {
   ): void {
     const { limits, now } = this.#options;
     this.#cached.delete(key);
-    this.#cached.set(key, { records, expiresAtMs: now() + cacheSeconds(answer, limits) * 1_000 });
+    const expiresAtMs = now() + cacheSeconds(answer, limits) * 1_000;
+    this.#cached.set(key, { records, expiresAtMs, hasFailed: answer === undefined });
   }
 }
 

@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
-import type { Logger } from 'pino';
 import type { Counters } from '../../base/counters.ts';
+import type { Log } from '../../base/log.ts';
 import { isWildcard } from '../../config/address.ts';
 import { sipDnsLimits } from './limits.ts';
 import type { Config } from '../../config/index.ts';
@@ -10,7 +10,7 @@ import { SipResolver } from './sip-resolver.ts';
 export interface OutgoingResolverParts {
   readonly config: Config;
   readonly counters: Counters;
-  readonly log: Logger;
+  readonly log: Log<'error'>;
   /** Lowers `sipDnsLimits.lookupsRunningMax` when file descriptors are scarce. */
   readonly lookupsMax?: number;
   /** Returns monotonic time in ms. */

@@ -2,12 +2,14 @@ import type { Counters } from '../../base/counters.ts';
 import { sipDnsLimits } from './limits.ts';
 import type { SipTransport } from '../../sip-proxy/arrival.ts';
 import type { SipDestination, SipTarget } from '../../sip-proxy/sip-target.ts';
+import type { LookUpSource } from '../../sip-proxy/trunks/source-names.ts';
 import { DnsLookups, type SipDnsLimits } from './dns-lookups.ts';
 import type { DnsRecords, DnsType } from './dns-message.ts';
 import { createDnsQuery, type QueryDns } from './dns-query.ts';
 import { readHosts } from './hosts.ts';
 import { namesToTry, ResolvConfFile, type SystemDns } from './resolv-conf.ts';
-import { findTargets, needsLookup, type TargetWorld } from './sip-targets.ts';
+import { findTargets, needsLookup, ownAddresses, type TargetWorld } from './sip-targets.ts';
+import { findSourceAddresses } from './source-addresses.ts';
 
 export interface SipResolverOptions {
   /** The name servers as `ip:port`, or an empty list to use the system's. */
@@ -114,6 +116,15 @@ export class SipResolver {
         this.#defect(error);
       });
   }
+
+  /** Finds the addresses from which a carrier with this name may send. */
+  readonly lookUpSource: LookUpSource = (name, found) => {
+    const own = ownAddresses(name.replace(/\.$/u, ''), this.#hosts);
+    if (own !== undefined) return found({ addresses: own });
+    findSourceAddresses(this.#namesOf(name), this.#lookups)
+      .then(found)
+      .catch((error: unknown) => this.#defect(error));
+  };
 
   /** Aborts all lookups. Waiting requests get the targets that can be derived from the records received so far. */
   close(): void {

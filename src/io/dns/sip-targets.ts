@@ -247,7 +247,7 @@ export function needsLookup(text: string, hosts: ReadonlyMap<string, readonly st
 }
 
 /** Returns the addresses of an IP literal, of `localhost` or of a name in the hosts file, and otherwise undefined. */
-function ownAddresses(
+export function ownAddresses(
   host: string,
   hosts: ReadonlyMap<string, readonly string[]>,
 ): readonly string[] | undefined {

@@ -13,6 +13,8 @@ export interface AdmissionOptions {
     readonly allow: readonly string[];
   };
   readonly counters: Counters;
+  /** Whether a further address is exempt. The result may change, so it is not cached with the address's bucket. */
+  readonly isExempt?: (address: string) => boolean;
 }
 
 const CR = 0x0d;
@@ -22,10 +24,12 @@ const LF = 0x0a;
 export class Admission {
   readonly #buckets: SourceBuckets | undefined;
   readonly #overRate: Counter;
+  readonly #isExempt: AdmissionOptions['isExempt'];
 
   constructor(options: AdmissionOptions) {
     const { protection, counters } = options;
     if (protection.requestsPerSecond > 0) this.#buckets = new SourceBuckets(protection);
+    this.#isExempt = options.isExempt;
     this.#overRate = counters.counter('sip_drops', 'source-rate');
   }
 
@@ -38,6 +42,7 @@ export class Admission {
   admits(bytes: Buffer, arrival: Arrival, nowMs: number): boolean {
     if (this.#buckets === undefined || arrival.listener.type === 'internal') return true;
     if (isResponse(bytes) || this.#buckets.take(arrival.address, nowMs)) return true;
+    if (this.#isExempt?.(arrival.address) === true) return true;
     this.#overRate.value++;
     return false;
   }

@@ -4,7 +4,8 @@ import type { SipEvents } from '../events.ts';
 import type { SipRequest } from '../request.ts';
 import { dialledTrunk } from './dialled-trunk.ts';
 import type { TrunkAdmission, TrunkUsage } from './limits/settings.ts';
-import type { GatewayHealth, Trunks } from './trunks.ts';
+import type { SourceNames, SourceStatus } from './source-names.ts';
+import type { GatewayHealth, Trunk, Trunks } from './trunks.ts';
 
 /** The state of one trunk, as `status` and the metrics show it. */
 export interface TrunkStatus {
@@ -17,17 +18,21 @@ export interface TrunkStatus {
   /** Peers of 0.3.0 omit the usage of both directions. */
   readonly incoming?: TrunkUsage;
   readonly outgoing?: TrunkUsage;
+  /** The DNS names in `sources`; omitted if there are none. */
+  readonly sourceNames?: SourceStatus[];
 }
 
 /** Counts the requests of each trunk, and logs the requests that are rejected because of the trunk settings. */
 export class TrunkMonitor implements Partial<SipEvents> {
   readonly #trunks: Trunks;
   readonly #admission: TrunkAdmission | undefined;
+  readonly #sources: SourceNames | undefined;
   readonly #log: Log<'warn'>;
   readonly #counts = new Map<string, { requestsIn: number; requestsOut: number }>();
 
   /** @param log must be rate-limited, because strangers can cause its lines */
-  constructor(trunks: Trunks, log: Log<'warn'>, admission?: TrunkAdmission) {
+  constructor(trunks: Trunks, log: Log<'warn'>, admission?: TrunkAdmission, sources?: SourceNames) {
+    this.#sources = sources;
     this.#trunks = trunks;
     this.#log = log;
     this.#admission = admission;
@@ -42,7 +47,13 @@ export class TrunkMonitor implements Partial<SipEvents> {
         incoming: this.#admission.usageOf(trunk, 'incoming'),
         outgoing: this.#admission.usageOf(trunk, 'outgoing'),
       }),
+      ...this.#sourceNamesOf(trunk),
     }));
+  }
+
+  #sourceNamesOf(trunk: Trunk): Pick<TrunkStatus, 'sourceNames'> {
+    const sourceNames = this.#sources?.statusOf(trunk) ?? [];
+    return sourceNames.length === 0 ? {} : { sourceNames };
   }
 
   trunkUsed(trunk: string, direction: 'requestsIn' | 'requestsOut'): void {

@@ -1,6 +1,6 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { FailoverPolicy } from '../../base/failover-policy.ts';
-import { NetworkMap, parseAddress } from '../../base/network.ts';
+import { NetworkMap, parseAddress, sourceNameOf } from '../../base/network.ts';
 import type { Arrival } from '../arrival.ts';
 import { trunkLimits } from '../limits.ts';
 import type { GatewayPauses } from './gateway-pauses.ts';
@@ -9,7 +9,8 @@ import type { TrunkLimitSettings } from './limits/settings.ts';
 /*
  * Named trunks: the carriers and PBXs of the `trunks` configuration section.
  *
- * A request belongs to a trunk if it comes from one of the trunk's source networks (this file). The server receives the
+ * A request belongs to a trunk if it comes from one of the trunk's source networks (this file), or from an address of a
+ * DNS name in its sources (source-names.ts). The server receives the
  * trunk's name in a header that the peer removes from all other requests (`../rewrite/trusted-headers.ts`). A server calls out by
  * naming a trunk (dialled-trunk.ts), and the request then goes to the trunk's gateways (gateways.ts). OPTIONS probes
  * (gateway-probes.ts) and Retry-After (gateway-pauses.ts) move a gateway to the end of that list (gateway-order.ts).
@@ -45,6 +46,11 @@ export function gatewayNames({ gateways }: Pick<Trunk, 'gateways'>): string[] {
   return gateways.map((gateway) => (typeof gateway === 'string' ? gateway : gateway.address));
 }
 
+/** Returns the addresses and networks in a trunk's sources, without its DNS names. */
+export function sourceNetworks({ sources }: Pick<Trunk, 'sources'>): string[] {
+  return sources.filter((source) => sourceNameOf(source) === undefined);
+}
+
 /** The health of one address of a gateway. */
 export interface GatewayHealth {
   /** The entry of `gateways`, as written in the configuration. */
@@ -61,6 +67,7 @@ export class Trunks {
   #all: readonly Trunk[] = [];
   #byName = new Map<string, Trunk>();
   #bySource = new NetworkMap<Trunk[]>();
+  #byResolvedSource = new NetworkMap<Trunk[]>();
   /** The trunks of recently seen addresses, which saves parsing the address of every request. */
   #byAddress = new BoundedCache<readonly Trunk[]>(trunkLimits.addressesCachedMax);
   #gateways = new Set<string>();
@@ -81,15 +88,19 @@ export class Trunks {
   replace(all: readonly Trunk[]): void {
     this.#all = all;
     this.#byName = new Map(all.map((trunk) => [trunk.name, trunk]));
-    this.#bySource = new NetworkMap();
-    for (const trunk of all)
-      for (const source of trunk.sources) this.#bySource.getOrInsert(source, []).push(trunk);
-    this.#byAddress = new BoundedCache(trunkLimits.addressesCachedMax);
+    this.#bySource = indexOf(all, sourceNetworks);
+    this.setResolvedSources(() => []);
     this.#gateways = new Set(all.flatMap(gatewayNames).map((name) => name.toLowerCase()));
     for (const name of this.#health.keys()) {
       if ((this.named(name)?.probeIntervalMs ?? 0) === 0) this.#health.delete(name);
     }
     this.#resolved = undefined;
+  }
+
+  /** Replaces the addresses that the DNS names in `sources` stand for. */
+  setResolvedSources(addressesOf: (trunk: Trunk) => readonly string[]): void {
+    this.#byResolvedSource = indexOf(this.#all, addressesOf);
+    this.#byAddress = new BoundedCache(trunkLimits.addressesCachedMax);
   }
 
   named(name: string | undefined): Trunk | undefined {
@@ -102,12 +113,20 @@ export class Trunks {
     return this.at(address).find((trunk) => (trunk.listener ?? listener.name) === listener.name);
   }
 
-  /** Returns the trunks whose sources contain an IP address. There are several only if their listeners differ. */
+  /**
+   * Returns the trunks whose sources contain an IP address. There are several only if their listeners differ. DNS can
+   * cause an overlap, and then a configured network takes precedence over a name, and an earlier trunk over a later one.
+   */
   at(address: string): readonly Trunk[] {
     const known = this.#byAddress.get(address);
     if (known !== undefined) return known;
-    const groups = parseAddress(address);
-    const found = groups ? [...new Set(this.#bySource.containing(groups).flat())] : [];
+    const groups = parseAddress(address) ?? [];
+    const found = [...new Set(this.#bySource.containing(groups).flat())];
+    for (const trunk of this.#byResolvedSource.containing(groups).flat()) {
+      const isApart = ({ listener }: Trunk): boolean =>
+        listener !== undefined && (trunk.listener ?? listener) !== listener;
+      if (found.every(isApart)) found.push(trunk);
+    }
     this.#byAddress.set(address, found);
     return found;
   }
@@ -150,4 +169,14 @@ export class Trunks {
     );
     return before;
   }
+}
+
+function indexOf(
+  all: readonly Trunk[],
+  networksOf: (trunk: Trunk) => readonly string[],
+): NetworkMap<Trunk[]> {
+  const index = new NetworkMap<Trunk[]>();
+  for (const trunk of all)
+    for (const network of networksOf(trunk)) index.getOrInsert(network, []).push(trunk);
+  return index;
 }

@@ -11,6 +11,7 @@ import { parseHosts, readHosts } from '../../../src/io/dns/hosts.ts';
 import { SipResolver } from '../../../src/io/dns/index.ts';
 import type { SipResolverOptions } from '../../../src/io/dns/index.ts';
 import type { SipDestination, SipTarget } from '../../../src/sip-proxy/sip-target.ts';
+import type { FoundAddresses } from '../../../src/sip-proxy/trunks/source-names.ts';
 
 interface Asked {
   readonly name: string;
@@ -96,6 +97,47 @@ class Bench {
 function textOf({ transport, address, port }: SipTarget): string {
   return `${transport} ${address} ${port}`;
 }
+
+describe("the lookup of a trunk's source", () => {
+  /** @param zone the records by `TYPE NAME`; the query fails for `null` */
+  async function lookUp(zone: Record<string, readonly unknown[] | null>, name = 'acme.example') {
+    const system = { current: { servers: [], search: ['corp.example'], ndots: 1 } };
+    const { resolver, asked } = new Bench({ system });
+    let result: FoundAddresses | undefined;
+    resolver.lookUpSource(name, (found) => (result = found));
+    for (let round = 0; round < 5; round++) {
+      for (const query of asked.splice(0)) {
+        const { [`${query.type} ${query.name}`]: records = [] } = zone;
+        if (records === null) query.fail();
+        else query.answer(records);
+      }
+      await turn();
+    }
+    return result;
+  }
+  const srv = (target: string): object[] => [{ priority: 1, weight: 1, port: 5_061, target }];
+
+  it('unites the addresses of the name and of its SRV targets', async () => {
+    const found = await lookUp({
+      'A acme.example': ['192.0.2.1'],
+      'AAAA acme.example': ['2001:db8::1'],
+      'SRV _sip._udp.acme.example': srv(''),
+      'SRV _sips._tcp.acme.example': srv('gw.acme.example'),
+      'A gw.acme.example': ['192.0.2.1', '192.0.2.2'],
+    });
+    assert.deepEqual(found, { addresses: ['192.0.2.1', '2001:db8::1', '192.0.2.2'] });
+  });
+
+  it('tries a search domain after a negative response, but not after a failure or a final dot', async () => {
+    const zone = { 'A acme.example.corp.example': ['192.0.2.9'] };
+    assert.deepEqual(await lookUp(zone), { addresses: ['192.0.2.9'] });
+    assert.deepEqual(await lookUp(zone, 'acme.example.'), { addresses: [] });
+    assert.deepEqual(await lookUp({ ...zone, 'A acme.example': null }), {
+      addresses: [],
+      failure: 'the A query for acme.example failed or timed out',
+    });
+  });
+});
 
 describe('the SIP resolver', () => {
   it('tells at once what is numeric or known, and later what it must look up', async () => {

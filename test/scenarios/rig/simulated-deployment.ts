@@ -103,7 +103,7 @@ export class SimulatedDeployment implements Deployment {
       .carrier(carrierDomain, plan.transport, ['gateway1', 'gateway2'], plan.gatewayHosts)
       .map((agent) => partyOf(agent, 'gateway'));
     cluster.trace.onHop = (hop) => this.#passToModule(hop);
-    for (const process of cluster.running) startMonitors(process);
+    for (const process of cluster.running) startMonitors(process, plan);
   }
 
   get nowMs(): number {
@@ -191,7 +191,7 @@ export class SimulatedDeployment implements Deployment {
     const { site } = this;
     site.start(peer);
     const processes = site.processesOf(peer).map((name) => site.cluster.peer(name));
-    processes.forEach(startMonitors);
+    for (const process of processes) startMonitors(process, this.plan);
     const hasJoined = (): boolean => processes.every(({ core }) => core.life.hasJoined);
     assert.ok(await this.until(hasJoined, 60_000), `${peer} did not become ready`);
     site.checkHealth();
@@ -369,7 +369,11 @@ export class SimulatedDeployment implements Deployment {
   }
 }
 
-function startMonitors({ core }: SimulatedPeer<unknown>): void {
+function startMonitors({ core }: SimulatedPeer<unknown>, { gatewayHosts }: Plan): void {
+  core.sip.trunks.sources.start(
+    (_, found) => found({ addresses: gatewayHosts }),
+    () => undefined,
+  );
   core.monitor.start({ version: 'simulated', notices: () => [] });
   core.sip.trunks.startProbes(core.sip.options!);
 }
