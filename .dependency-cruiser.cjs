@@ -64,7 +64,8 @@ module.exports = {
     ]),
     forbid(
       'pure-code-does-no-io',
-      { path: folders(cores, 'cluster', features, 'core') },
+      // The number library is loaded on first use, which needs `node:module`.
+      { path: folders(cores, 'cluster', features, 'core'), pathNot: '/number-library\\.ts$' },
       { dependencyTypes: ['core'], pathNot: '^(node:)?(buffer|crypto|zlib)$' },
     ),
     // The core reaches I/O only through its `World`, so that the simulator can run it. It may name the types.

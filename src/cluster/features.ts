@@ -132,4 +132,9 @@ export const featureLevels = {
   admissionQueue: 5,
   /** All peers try a gateway last while its Retry-After lasts. */
   gatewayPauses: 5,
+  /**
+   * Peers answer a trunk's challenges, register at it, and send its requests through the peer that has registered. An
+   * older peer would forward a request with the wrong CSeq.
+   */
+  trunkAccounts: 5,
 } as const;

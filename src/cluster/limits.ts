@@ -52,6 +52,7 @@ export const linkLimits = {
   flowCharactersMax: 64,
   transportCharactersMax: 8,
   addressCharactersMax: 64,
+  hostCharactersMax: 255,
   /** The HTTP/2 flow-control window of a link connection that this peer opened. */
   connectionWindowBytes: 1_048_576,
   /** The body bytes per HTTP request and direction that may be in flight or waiting for a paused consumer. */

@@ -58,6 +58,8 @@ export class Core extends ClusterNode {
       toApplication: (message) => sip.receiveForApplication(message),
       toFlow: (message, flow, target) => {
         if (flow === callTableFlow) sip.observeCopy(message);
+        else if (target?.trunk !== undefined)
+          sip.pipeline?.sendToTrunk(message, { ...target, listener: flow });
         else if (!world.sip.sendOnFlow(flow, target, message)) sip.pipeline?.flowGone(message);
       },
       note: dispatcher.note,
@@ -106,6 +108,7 @@ export class Core extends ClusterNode {
     this.sip.pipeline?.stop();
     this.sip.bans.stop();
     this.sip.trunks.sources.stop();
+    this.sip.accounts.registrant.stop();
     this.http.issuerReplicas.stop();
     this.http.stop();
     this.sip.windows?.stop();

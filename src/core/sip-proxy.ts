@@ -33,12 +33,15 @@ import type { FlowRegistry, PipelineOptions, PipelinePorts } from '../sip-proxy/
 import { isRetransmitted } from '../sip-proxy/rewrite/return-path.ts';
 import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
 import { sourceNetworks } from '../sip-proxy/trunks/trunks.ts';
+import { throughRegistrant } from '../sip-proxy/trunks/account/registered-path.ts';
+import { addOwnNames } from '../sip-proxy/trunks/advertised-names.ts';
 import type { ApplicationOutlet } from './application.ts';
 import { Bans } from './bans.ts';
 import { poolHealth } from '../config/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { Detours } from './detours.ts';
 import { throughHolder } from './floating.ts';
+import { Accounts } from './trunk-accounts.ts';
 import { TrunkService } from './trunk-service.ts';
 import type { World } from './world.ts';
 
@@ -55,6 +58,7 @@ export class SipProxy implements ApplicationOutlet {
   options: PipelineOptions | undefined;
   windows: InstanceWindows | undefined;
   readonly trunks: TrunkService;
+  readonly accounts: Accounts;
   readonly bans: Bans;
   readonly detours: Detours;
   readonly #node: ClusterNode;
@@ -74,6 +78,7 @@ export class SipProxy implements ApplicationOutlet {
     this.traceBuffer = config.trace ? new SipTraceBuffer(world.clock.unixMs) : undefined;
     this.trunks = new TrunkService(node);
     this.bans = new Bans(node, this.trunks.table);
+    this.accounts = new Accounts(node, this.trunks.table);
     const { counters, clock } = world;
     const { messenger, view } = node;
     this.detours = new Detours({
@@ -128,6 +133,7 @@ export class SipProxy implements ApplicationOutlet {
       isMajorityOverloaded: () => node.overload.readiness.isMajorityOverloaded,
       now: clock.now,
     });
+    const ports = throughRegistrant(this.#ports(), name);
     this.options = {
       windows,
       names: sipNames(name, sip.publicAddress, [...sip.aliases, ...aliases], allListeners),
@@ -147,7 +153,10 @@ export class SipProxy implements ApplicationOutlet {
       trunks: this.trunks.table,
       trunkAdmission: this.trunks.limiter,
       bans: this.bans,
-      takesProbeResponse: (response) => this.trunks.probes?.takeResponse(response) === true,
+      accounts: this.accounts,
+      takesProbeResponse: (response) =>
+        this.trunks.probes?.takeResponse(response) === true ||
+        this.accounts.registrant.takeResponse(response),
       callCounts: calls.counts,
       hasCall: (call) => dialogs.has(call),
       callsAtServers: new BoundedCache(dialogLimits.callsMax),
@@ -169,12 +178,11 @@ export class SipProxy implements ApplicationOutlet {
         isResuming: () => sockets.stalls.isResuming(),
         signsWithOtherKey: (peer) => membership.signsWithUnknownKey(peer),
       },
-      ports:
-        node.floating === undefined
-          ? this.#ports()
-          : throughHolder(this.#ports(), node.floating, listeners),
+      ports: node.floating === undefined ? ports : throughHolder(ports, node.floating, listeners),
     };
+    addOwnNames(this.options.names, config.trunks);
     this.pipeline = new Pipeline(this.options);
+    this.accounts.start(this.options);
   }
 
   /**
@@ -186,7 +194,9 @@ export class SipProxy implements ApplicationOutlet {
     if (keys.some((key) => key === 'trunks' || key.startsWith('sip.protection.'))) {
       this.#admission = this.#createAdmission();
     }
+    if (this.options !== undefined) addOwnNames(this.options.names, this.#node.config.trunks);
     this.pipeline?.reload();
+    this.accounts.registrant.check();
   }
 
   /**

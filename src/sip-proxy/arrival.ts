@@ -60,7 +60,9 @@ export interface SipNames {
   /** Whether {@link publicAddress} is the sprayer's, so that every peer recognises it as its own. */
   readonly isPublicShared: boolean;
   /** Every `host:port` that means this cluster, in lower case: the public address, the aliases and the listeners. */
-  readonly own: ReadonlySet<string>;
+  readonly own: Set<string>;
+  /** The part of {@link own} that trunks advertise, to which a reload may add. */
+  readonly ofTrunks: Set<string>;
   /** The listeners that serve clients, in the order of the configuration. */
   readonly listeners: readonly ListenerNames[];
 }
@@ -92,6 +94,7 @@ export function sipNames(
     publicAddress: publicAddress ?? outside[0]?.advertised ?? '',
     isPublicShared: publicAddress !== undefined,
     own,
+    ofTrunks: new Set(),
     listeners: outside,
   };
 }

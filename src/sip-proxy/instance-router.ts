@@ -178,7 +178,8 @@ export class InstanceRouter {
       trackSpillOver(request, decision, acceptedBy, tools);
     }
     if (isInvite && decision.located.isNew) options.callCounts.assigned(acceptedBy);
-    if (message.method !== 'ACK') this.#recent.keep(message.bytes, arrival);
+    const { bytes } = request.translation?.original(message) ?? message;
+    if (message.method !== 'ACK') this.#recent.keep(bytes, arrival);
   }
 
   /** Reports a BYE that failed over or found no instance, because the stamped instance would keep counting its call. */

@@ -52,7 +52,11 @@ export function sendOwnResponse(
   if (message.method === 'ACK') return `ack-${rejection.cause}`;
   counters.count('sip_refusals', rejection.cause);
   events.rejected(request, rejection);
-  const answer = answerTarget(message, arrival, rejection);
+  const answer = answerTarget(
+    request.translation?.original(message) ?? message,
+    arrival,
+    rejection,
+  );
   if (answer === undefined) return 'unanswerable';
   // A UDP source address may be forged, so the response may not be much larger than the request.
   const isUnverified = arrival.transport === 'UDP' && !isApplicationFlow(arrival.flow);

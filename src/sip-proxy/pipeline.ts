@@ -15,6 +15,7 @@ import { RelayedRequests } from './relayed-requests.ts';
 import type { RequestEditor, SipRequest } from './request.ts';
 import { returnResponse } from './return-response.ts';
 import { applicationOf } from './sender.ts';
+import type { SipTarget } from './sip-target.ts';
 import { StageChain, type SipResponse, type Verdict } from './stage.ts';
 import { forwardingStage, listStages, type StageParts } from './stages.ts';
 import { DivertedInvites } from './transactions/diverted-invites.ts';
@@ -174,6 +175,11 @@ export class Pipeline {
     this.#guard(() => this.#relayed.flowGone(bytes));
   }
 
+  /** See {@link RelayedRequests.sendToTrunk}. */
+  sendToTrunk(bytes: Buffer, target: SipTarget): void {
+    this.#guard(() => this.#relayed.sendToTrunk(bytes, target));
+  }
+
   #assemble(): Assembled {
     const stages = listStages(this.#options, this.#parts);
     const guard = (step: () => void): void => this.#guard(step);
@@ -202,7 +208,7 @@ export class Pipeline {
       recognised: noRoutes,
       arrival,
       sender,
-      trunk: sender === undefined ? trunks?.from(arrival) : undefined,
+      trunk: sender === undefined ? trunks?.from(arrival, message) : undefined,
       editors: this.#stages.editors,
       attempt: '',
       lookedUp: undefined,

@@ -20,6 +20,8 @@ import type { KeyState, Messenger } from '../cluster/messages/index.ts';
 import type { PipelineWindows } from '../overload/sip-windows.ts';
 import type { FlowId } from './flows/flow-id.ts';
 import type { TrunkAdmission } from './trunks/limits/settings.ts';
+import type { Bindings } from './trunks/account/bindings.ts';
+import type { ReinviteRounds } from './trunks/translation/sequences.ts';
 import type { Trunks } from './trunks/trunks.ts';
 
 /** The store for the session values that an application attaches to its messages. */
@@ -150,10 +152,20 @@ export interface PipelineOptions {
   readonly trunks?: Trunks | undefined;
   readonly trunkAdmission?: TrunkAdmission | undefined;
   readonly bans?: BanScreen | undefined;
-  /** Handles the response to a gateway probe, and returns false for any other response. */
+  readonly accounts?: TrunkAccounts | undefined;
+  /** Handles the response to a gateway probe or to the cluster's own REGISTER, and returns false for any other response. */
   readonly takesProbeResponse?: (response: SipMessage) => boolean;
   readonly sessionValues?: SessionValues | undefined;
   readonly flowRegistry?: FlowRegistry | undefined;
+}
+
+/** The shared state of digest authentication and registration at carriers. */
+export interface TrunkAccounts {
+  readonly bindings: Bindings;
+  readonly rounds: ReinviteRounds;
+  isLinked(peer: string): boolean;
+  /** Reports that the peer could not answer a trunk's challenge. */
+  loginFailed(trunk: string, cause: 'rejected' | 'unsupported'): void;
 }
 
 /** The facts about its own peer that the pipeline reads. */

@@ -9,6 +9,7 @@ import { answerRequest } from './local-response.ts';
 import { flowGone, sendOnNewConnection } from './outgoing/to-flow.ts';
 import type { PipelineOptions } from './ports.ts';
 import { isRetransmitted, readReturnPath } from './rewrite/return-path.ts';
+import type { SipTarget } from './sip-target.ts';
 import type { StageParts } from './stages.ts';
 
 /** The entry points of the pipeline that {@link RelayedRequests} calls. None of them throws. */
@@ -22,6 +23,12 @@ const tooLarge: Rejection = {
   status: 513,
   reason: 'Message Too Large',
   cause: 'datagram-too-large',
+};
+// RFC 3261 section 16.9: a transport error counts as 503.
+const gatewayUnreachable: Rejection = {
+  status: 503,
+  reason: 'Unreachable',
+  cause: 'outgoing-unreachable',
 };
 const unreachable: Rejection = { ...noInstance, cause: 'application-unreachable' };
 
@@ -84,6 +91,15 @@ export class RelayedRequests {
     const parsed = parseSipMessage(bytes);
     const isSent = parsed.ok && sendOnNewConnection(parsed.message, this.#options, failed);
     if (!isSent) failed();
+  }
+
+  /** Sends another peer's request to a trunk at which this peer has registered. A failure makes that peer try the next gateway. */
+  sendToTrunk(bytes: Buffer, target: SipTarget): void {
+    const failed = (): void => this.#host.guard(() => this.#reject(bytes, gatewayUnreachable));
+    const parsed = parseSipMessage(bytes);
+    if (!parsed.ok) return this.#drop(parsed.fault);
+    this.#parts.transactions.ringing.record(parsed.message);
+    this.#options.ports.send(target, bytes, failed);
   }
 
   /** Returns the reason to drop a relayed request if its client retransmits it. */

@@ -1,5 +1,5 @@
 import type { Assignment, Edits, Rejection, SipMessage } from '../sip/index.ts';
-import type { Arrival, SipNames } from './arrival.ts';
+import type { Arrival, ListenerNames, SipNames } from './arrival.ts';
 import type { Located } from '../routing/locate.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import { recognise, type Recognised } from './recognise.ts';
@@ -20,6 +20,16 @@ export interface RequestContext {
   readonly editors: readonly RequestEditor[];
   /** The text that follows the branch in our Via, to tell the responses of several attempts apart. */
   readonly attempt: string;
+  /** Set if the request may have to be translated for a carrier, or has been translated from one. */
+  readonly translation?: RequestTranslation | undefined;
+}
+
+/** See `trunks/translation/translation-stage.ts`. */
+export interface RequestTranslation {
+  /** Makes the last changes to a copy that is ready to be sent. */
+  finish(bytes: Buffer, request: SipRequest, outside: OutsideReceiver | undefined): Buffer;
+  /** Returns the request with the From and To that its sender has written. */
+  original(message: SipMessage): SipMessage;
 }
 
 /** A SIP request in the pipeline, with the results of the stages so far. */
@@ -56,6 +66,10 @@ export interface OutsideReceiver {
   readonly trunk: Trunk | undefined;
   /** The entry of the trunk's `gateways` that receives the request, if the request named the trunk. */
   readonly gateway?: string | undefined;
+  /** The listener that sends the request, under the name that the trunk advertises. */
+  readonly listener?: ListenerNames | undefined;
+  /** The 401 and 407 responses that this copy answers with the trunk's credentials. */
+  readonly challenges?: readonly SipMessage[] | undefined;
 }
 
 /** Returns the address that a `SourceQuota` charges for a request. The cluster's own servers are trusted. */

@@ -95,6 +95,8 @@ function returnForOtherPeer(
   options: PipelineOptions,
   table: ResponseTable | undefined,
 ): string | undefined {
+  // This peer may have sent the request to a trunk for its ingress peer.
+  if (message.topVia !== undefined) table?.ringing.responded(message.topVia, message);
   const isHandled = table?.responseOfOtherPeer(message, lost === undefined) === true;
   if (isHandled || lost === undefined) return undefined;
   const popped = popOwnVia(message);

@@ -30,6 +30,8 @@ export interface SipTarget {
    * that has another transport or address family than the target.
    */
   readonly listener?: string | undefined;
+  /** The process that must send the request, because the carrier accepts it only from the address that has registered. */
+  readonly sendingPeer?: string;
   /**
    * Set if the request can fall back to UDP when the connection to this target fails. The connection attempt then times
    * out early and is not repeated for a while.

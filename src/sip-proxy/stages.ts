@@ -16,6 +16,7 @@ import { handled, type SipStage } from './stage.ts';
 import type { DivertedInvites } from './transactions/diverted-invites.ts';
 import type { TransactionTable } from './transactions/table.ts';
 import { trunkLimitStage } from './trunks/limits/limit-stage.ts';
+import { translationStage } from './trunks/translation/translation-stage.ts';
 import { trunkStage } from './trunks/trunk-stage.ts';
 
 /** The tables of a peer that outlive a reload, and that the stages work on. */
@@ -53,6 +54,7 @@ export function listStages(options: PipelineOptions, parts: StageParts): SipStag
     trustedHeaderStage,
     sourceHeaderStage(options),
     trunkStage(options),
+    translationStage(options),
     trunkLimitStage(options),
 
     // These stages match a message with the state of its transaction.

@@ -7,6 +7,7 @@ import {
   registrationLimits,
 } from '../../src/affinity/limits.ts';
 import { admissionQueueLimits, windowLimits } from '../../src/overload/limits.ts';
+import { accountLimits } from '../../src/sip-proxy/trunks/account/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
@@ -124,6 +125,9 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, `A duplicate of the oldest INVITE is not cancelled. A source that occupies ${bytes(slowLinkLimits.divertedSourceBytes)} loses its own INVITEs first.`, 'sip_slow_links{diverted-forgotten}'],
     ['Queries to other peers for an unknown call', `${count(transactionLimits.searchQueriesPerSecond)} per second, shared`, 'The request is routed by its routing key.', 'sip_directory{too-many-searches}'],
     ['Instances on the ring tried for one SIP request', count(pipelineLimits.candidatesMax), 'The request gets 500 No instance available.', 'sip_refusals{no-instance}'],
+    ['Challenges that a peer answers for one request', count(accountLimits.challengesMax), 'The server gets the next challenge.', 'trunk_logins{rejected}'],
+    ['Challenged re-INVITEs that are remembered for their ACK', count(accountLimits.reinvitesMax), 'A late ACK for the oldest one has the wrong CSeq.', 'trunk_logins{reinvites-full}'],
+    ['Registrations at trunks', count(accountLimits.bindingsMax), 'Calls no longer follow the oldest one.', 'trunk_logins{bindings-full}'],
     ['Calls on a trunk', 'none by default', `A call waits for up to ${time(trunkCallLimits.pacingMsMax)} at \`callsPerSecond\` and ${time(trunkCallLimits.recheckMs)} at \`callsMax\`, and is then rejected.`, 'sip_refusals{trunk-limit}'],
     ['New calls that wait for the limits of their trunk, in one process', `${count(trunkCallLimits.waitingMax)}, shared`, 'Further calls are rejected, except emergency calls.', 'sip_refusals{trunk-limit-queue}'],
     ['Calls of the last 32 s on trunks with limits, at one peer', count(trunkCallLimits.rememberedMax), 'A repeated INVITE of the oldest call may count as a new call.', 'sip_trunk_limits{table-full}'],

@@ -68,7 +68,15 @@ export function sipNamesOf(self: string, overrides: Partial<SipNames> = {}): Sip
   const publicAddress = 'sip.example.net:5060';
   const own = new Set([publicAddress, '192.0.2.1:5060']);
   const listeners = [listenerNames()];
-  return { self, publicAddress, isPublicShared: true, own, listeners, ...overrides };
+  return {
+    self,
+    publicAddress,
+    isPublicShared: true,
+    own,
+    ofTrunks: new Set(),
+    listeners,
+    ...overrides,
+  };
 }
 
 /** An upstream application at the peer `name`; the number makes its addresses. */

@@ -95,6 +95,10 @@ export const sipCounters: CounterTexts = {
     bound closed limit unknown`,
   sip_upstream: `Health check events of upstream SIP servers: probes, failures (refused, silent, status) and recoveries (returned).
     probe refused silent silent-for-long status returned`,
+  trunk_logins: `Challenges of trunks that the peer answered or could not answer, and entries that did not fit into the tables of their state.
+    answered rejected unsupported reinvites-full bindings-full`,
+  trunk_registrations: `Results of the attempts of this process to register at a trunk.
+    registered rejected unreachable`,
   stamps_invalid: `Stamps with an invalid signature, which are forged or come from a peer with different stamps.keys.
     route bekey beroute`,
   trunk_source_lookups: `Lookups of the DNS names in the sources of trunks, including cache hits, and limits that they reached.

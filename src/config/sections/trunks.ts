@@ -20,6 +20,14 @@ import {
 import { trunkFailover } from './failover.ts';
 import { isOwn, type SipConfig } from './sip.ts';
 import { trunkCallLimits } from './trunk-limits.ts';
+import {
+  accountErrors,
+  resolveAccount,
+  trunkCredentials,
+  trunkRegister,
+  type TrunkAccountConfig,
+} from './trunk-account.ts';
+import { resolveNumbers, trunkNumbers, type TrunkNumbersConfig } from './trunk-numbers.ts';
 
 /** A trunk's name is a DNS label in lower case, because servers write it into the host of a Request-URI. */
 const trunkName = pattern(
@@ -113,7 +121,7 @@ const trunk = z.strictObject({
     .boolean()
     .exactOptional()
     .describe(
-      'Tries TCP first for a UDP request above 1,300 bytes. Defaults to true unless `transport` is set.',
+      'Tries TCP first for a UDP request above 1,300 bytes. Defaults to true unless `transport` or `register` is set.',
     ),
   domain: z
     .exactOptional(hostOrHostPort)
@@ -132,6 +140,22 @@ const trunk = z.strictObject({
       'Interval of the OPTIONS probes that each peer sends to each gateway, at least 1 s. 0 disables them.',
     ),
   limits: trunkCallLimits,
+  advertise: z
+    .exactOptional(hostOrHostPort)
+    .describe(
+      "`host` or `host:port` under which this trunk knows the cluster, in Via, Record-Route and Contact. Defaults to the listener's address.",
+    ),
+  credentials: trunkCredentials
+    .exactOptional()
+    .describe("Account with which the peers answer the carrier's challenges for the servers."),
+  register: trunkRegister
+    .exactOptional()
+    .describe(
+      'Makes one peer register at the carrier. `true` uses the defaults of the keys below.',
+    ),
+  numbers: trunkNumbers
+    .exactOptional()
+    .describe("Converts incoming numbers to E.164, and outgoing ones to the carrier's format."),
   tls: tls.exactOptional().describe('Certificates for `transport: tls`.'),
   incomingHeaders: headerChanges
     .prefault({})
@@ -155,10 +179,12 @@ type HeaderConfig = Resolved<HeaderSettings, { set: Readonly<Record<string, Buff
 export type TrunkTlsConfig = Parsed<typeof tls>;
 export type TrunkConfig = Resolved<
   TrunkSettings,
-  Required<Pick<TrunkSettings, 'transport' | 'largeRequestsOverTcp'>> & {
-    incomingHeaders: HeaderConfig;
-    outgoingHeaders: HeaderConfig;
-  }
+  Required<Pick<TrunkSettings, 'transport' | 'largeRequestsOverTcp'>> &
+    TrunkAccountConfig & {
+      numbers?: TrunkNumbersConfig;
+      incomingHeaders: HeaderConfig;
+      outgoingHeaders: HeaderConfig;
+    }
 >;
 
 /** The headers, with their compact forms, on which routing, transactions, dialogs or framing depend. */
@@ -181,6 +207,7 @@ export function trunkErrors(all: readonly TrunkSettings[], sip: SipConfig): Conf
         ...gatewayErrors(one, sip, path),
         ...listenerErrors(one, sip, path),
         ...tlsErrors(one, path),
+        ...accountErrors(one, path),
         ...headerErrors(one.incomingHeaders, [...path, 'incomingHeaders']),
         ...headerErrors(one.outgoingHeaders, [...path, 'outgoingHeaders']),
       ];
@@ -188,7 +215,7 @@ export function trunkErrors(all: readonly TrunkSettings[], sip: SipConfig): Conf
   ];
 }
 
-/** A request must belong to at most one trunk. Trunks on different listeners may therefore share a network. */
+/** A request must belong to at most one trunk. Trunks on different listeners, or with different advertised hosts, may therefore share a network. */
 function sourceErrors(all: readonly TrunkSettings[]): ConfigError[] {
   const entries = all.flatMap((owner, trunkAt) =>
     owner.sources.map((source, at) => ({ owner, source, trunkAt, at })),
@@ -201,14 +228,16 @@ function sourceErrors(all: readonly TrunkSettings[]): ConfigError[] {
     const { listener } = owner;
     let reportedTrunkAt = -1;
     for (const other of overlapsOf(position).map((found) => entries[found]!)) {
-      const isApart = listener !== undefined && (other.owner.listener ?? listener) !== listener;
+      const isApart =
+        (listener !== undefined && (other.owner.listener ?? listener) !== listener) ||
+        advertisedHost(owner) !== advertisedHost(other.owner);
       if (isApart || other.trunkAt >= trunkAt || other.trunkAt === reportedTrunkAt) continue;
       reportedTrunkAt = other.trunkAt;
       errors.push(
         valueError(
           ['trunks', trunkAt, 'sources', at],
           `${source} overlaps ${other.source} of the trunk ${other.owner.name}, so a request could belong to both trunks`,
-          'remove or narrow one of the sources, or give each trunk its own listener',
+          'remove or narrow one of the sources, or give each trunk its own listener or advertise',
         ),
       );
     }
@@ -228,6 +257,10 @@ function sourceOverlaps(sources: readonly string[]): (at: number) => number[] {
     if (place === undefined) return byName.get(names[at])!;
     return overlapsOf(place).map((found) => networks[found]!);
   };
+}
+
+function advertisedHost({ advertise }: TrunkSettings): string | undefined {
+  return advertise && (parseHostPort(advertise)?.host ?? advertise).toLowerCase();
 }
 
 function gatewayErrors(one: TrunkSettings, sip: SipConfig, path: KeyPath): ConfigError[] {
@@ -338,10 +371,15 @@ export function resolveTrunks(all: readonly TrunkSettings[], resolver: Resolver)
   return all.map((one, at) => {
     const headers = (key: 'incomingHeaders' | 'outgoingHeaders'): HeaderConfig =>
       resolveHeaders(one[key], ['trunks', at, key, 'set'], resolver);
+    const { credentials, register, numbers, ...plain } = one;
+    const account = resolveAccount({ credentials, register }, ['trunks', at], resolver);
     return {
-      ...one,
+      ...plain,
+      ...account,
+      ...(numbers && { numbers: resolveNumbers(numbers, ['trunks', at, 'numbers'], resolver) }),
       transport: one.transport ?? 'udp',
-      largeRequestsOverTcp: one.largeRequestsOverTcp ?? one.transport === undefined,
+      largeRequestsOverTcp:
+        one.largeRequestsOverTcp ?? (one.transport ?? account.register) === undefined,
       ...(one.tls && { tls: resolveTls(one.tls, ['trunks', at, 'tls'], resolver) }),
       incomingHeaders: headers('incomingHeaders'),
       outgoingHeaders: headers('outgoingHeaders'),

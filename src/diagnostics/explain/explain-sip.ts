@@ -86,7 +86,7 @@ export async function explainSip(
       address,
       port,
       transport,
-      ...(sender === undefined ? sourceTrunk(arrival, options.trunks) : { sender }),
+      ...(sender === undefined ? sourceTrunk(message, arrival, options.trunks) : { sender }),
     },
     ...(delivered === undefined ? {} : { delivered }),
     ...explainedUsage({ message, recognised, sender }, arrival, options),

@@ -1,3 +1,4 @@
+import type { SipMessage } from '../../sip/index.ts';
 import type { Arrival } from '../../sip-proxy/arrival.ts';
 import type { PipelineOptions } from '../../sip-proxy/ports.ts';
 import { dialledTrunk, type Dialling } from '../../sip-proxy/trunks/dialled-trunk.ts';
@@ -8,8 +9,12 @@ import type { GatewayHealth, Trunks } from '../../sip-proxy/trunks/trunks.ts';
 import type { Explanation, Outcome } from './explanation.ts';
 
 /** Returns the member of an explanation's source that names its trunk. */
-export function sourceTrunk(arrival: Arrival, trunks: Trunks | undefined): { trunk?: string } {
-  const trunk = trunks?.from(arrival);
+export function sourceTrunk(
+  request: SipMessage,
+  arrival: Arrival,
+  trunks: Trunks | undefined,
+): { trunk?: string } {
+  const trunk = trunks?.from(arrival, request);
   return trunk === undefined ? {} : { trunk: trunk.name };
 }
 
@@ -41,7 +46,7 @@ export function explainedUsage(
   arrival: Arrival,
   { trunks, trunkAdmission }: Pick<PipelineOptions, 'trunks' | 'trunkAdmission'>,
 ): Pick<Explanation, 'trunkUsage'> {
-  const source = request.sender === undefined ? trunks?.from(arrival) : undefined;
+  const source = request.sender === undefined ? trunks?.from(arrival, request.message) : undefined;
   const found = trunkOfNewCall({ ...request, trunk: source }, trunks);
   if (found === undefined || trunkAdmission === undefined) return {};
   const { trunk, direction } = found;

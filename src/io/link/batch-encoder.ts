@@ -95,20 +95,25 @@ export class BatchEncoder {
   }
 
   toFlow(message: Uint8Array, flow: string, target: SipTarget | undefined): void {
-    const { transport = '', address = '', port = 0 } = target ?? {};
+    const { transport = '', address = '', port = 0, trunk = '' } = target ?? {};
+    const serverName = trunk === '' ? '' : (target?.serverName ?? '');
     this.#begin(
       tag.toFlow,
       bytesSize(message.length) +
         bytesSize(flow.length) +
         bytesSize(transport.length) +
         bytesSize(address.length) +
-        uintSize(port),
+        uintSize(port) +
+        bytesSize(trunk.length) +
+        bytesSize(serverName.length),
     );
     this.#out.bytes(0x0a, message);
     this.#out.ascii(0x12, flow);
     this.#out.ascii(0x1a, transport);
     this.#out.ascii(0x22, address);
     this.#out.uint(0x28, port);
+    this.#out.ascii(0x32, trunk);
+    this.#out.ascii(0x3a, serverName);
     this.#end();
   }
 

@@ -74,7 +74,7 @@ function readFirstField(reader: WireReader, end: number): Buffer {
 }
 
 export function readToFlow(reader: WireReader, end: number, sink: SipFrameSink): void {
-  const targetFields = { transport: '', address: '', port: 0 };
+  const targetFields = { transport: '', address: '', port: 0, trunk: '', serverName: '' };
   let message = noBytes;
   let flow = '';
   while (reader.more(end)) {
@@ -93,6 +93,8 @@ interface TargetFields {
   transport: string;
   address: string;
   port: number;
+  trunk: string;
+  serverName: string;
 }
 
 function readTargetField(
@@ -101,10 +103,12 @@ function readTargetField(
   end: number,
   targetFields: TargetFields,
 ): void {
-  const { transportCharactersMax, addressCharactersMax } = linkLimits;
+  const { transportCharactersMax, addressCharactersMax, hostCharactersMax } = linkLimits;
   if (tag === 0x1a) targetFields.transport = reader.shortLatin1(end, transportCharactersMax);
   else if (tag === 0x22) targetFields.address = reader.shortLatin1(end, addressCharactersMax);
   else if (tag === 0x28) targetFields.port = reader.uint32(end);
+  else if (tag === 0x32) targetFields.trunk = reader.shortLatin1(end, hostCharactersMax);
+  else if (tag === 0x3a) targetFields.serverName = reader.shortLatin1(end, hostCharactersMax);
   else reader.skip(tag, end);
 }
 
@@ -112,8 +116,10 @@ function readTargetField(
  * Returns whether an address and port are valid as the destination in a `ToFlow` frame. Senders must check this,
  * because the receiver closes the link on an invalid destination.
  */
-export function isFlowTarget({ address, port }: Pick<SipTarget, 'address' | 'port'>): boolean {
-  const isShort = address.length <= linkLimits.addressCharactersMax;
+export function isFlowTarget(target: Pick<SipTarget, 'address' | 'port' | 'serverName'>): boolean {
+  const { address, port, serverName } = target;
+  const { addressCharactersMax, hostCharactersMax } = linkLimits;
+  const isShort = address.length <= addressCharactersMax && serverName.length <= hostCharactersMax;
   return isShort && isIP(address) !== 0 && port >= 1 && port <= 65_535;
 }
 
@@ -123,11 +129,12 @@ export function isFlowTarget({ address, port }: Pick<SipTarget, 'address' | 'por
  * knows.
  */
 function targetOf(targetFields: TargetFields): SipTarget | 'bad' | 'unknown' | undefined {
-  const { address, port } = targetFields;
+  const { address, port, trunk, serverName } = targetFields;
   if (targetFields.transport === '' && address === '' && port === 0) return undefined;
   const transport = transports.find((name) => name === targetFields.transport);
   if (targetFields.transport === '' || !isFlowTarget(targetFields)) return 'bad';
-  return transport === undefined ? 'unknown' : { transport, address, port, serverName: address };
+  if (transport === undefined) return 'unknown';
+  return { transport, address, port, serverName: serverName || address, ...(trunk && { trunk }) };
 }
 
 function readTransaction(reader: WireReader, end: number): string {

@@ -99,8 +99,11 @@ function findOwnValues(
   return { outer, count: outer >= 0 && isInner(uris[outer + 1]) ? 2 : 1 };
 }
 
-function isOuter({ hostPort }: RouteUri, { listeners }: SipNames): boolean {
-  return listeners.some(({ advertised }) => advertised.toLowerCase() === hostPort.toLowerCase());
+function isOuter({ hostPort }: RouteUri, { listeners, ofTrunks }: SipNames): boolean {
+  const name = hostPort.toLowerCase();
+  return (
+    listeners.some(({ advertised }) => advertised.toLowerCase() === name) || ofTrunks.has(name)
+  );
 }
 
 /** Returns the source of a response, unless the next hop's URI already names it or the source may be a sprayer. */

@@ -77,7 +77,7 @@ function changeContacts(
 }
 
 /** A URI with parameters needs angle brackets, or they would count as header parameters (RFC 3261 section 20.10). */
-function withUri({ text, start, end }: RouteValue, old: string, uri: string): Readdress {
+export function withUri({ text, start, end }: RouteValue, old: string, uri: string): Readdress {
   const bracketed = text.includes(`<${old}>`) ? `<${old}>` : old;
   return { start, end, text: text.replace(bracketed, () => `<${uri}>`) };
 }

@@ -8,6 +8,7 @@ import type { SipRequest } from '../request.ts';
 import { rewriteOutgoing } from '../rewrite/rewrite.ts';
 import { schemeOf } from '../rewrite/route-uri.ts';
 import type { SipTarget } from '../sip-target.ts';
+import type { Challenges } from '../trunks/account/challenges.ts';
 import type { Trunk } from '../trunks/trunks.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
 
@@ -19,6 +20,8 @@ export interface Hop {
   readonly id: string;
   /** The trunk that the target names. The hop keeps it, because a reload may remove the trunk while a call rings. */
   readonly trunk: Trunk | undefined;
+  /** The target's challenges that the requests to this hop answer. */
+  readonly challenges?: Challenges;
 }
 
 /** Builds the bytes of a request for one next hop. */
@@ -29,6 +32,8 @@ export function writeFor(hop: Hop, request: SipRequest, options: PipelineOptions
     target: hop.target,
     trunk: hop.trunk,
     gateway: hop.target.gateway,
+    listener: hop.listener,
+    challenges: hop.challenges,
     sentBy: sentByOf(hop, options),
     routeInterface: { scheme: schemeOf(request), user: '', address: advertised, transport },
   };

@@ -15,6 +15,17 @@ import type { SipTarget } from '../sip-target.ts';
 import { dialogTargets, farEndOf } from './dialog-targets.ts';
 import { destinationOf, hostPortOf, listenerFor, looseRoute, nextHopOf } from './next-hop.ts';
 import { soleDestination } from '../transactions/table.ts';
+import type { Destination } from '../transactions/transaction.ts';
+import {
+  answersChallenges,
+  attemptId,
+  challengeStatuses,
+  nextChallenges,
+} from '../trunks/account/challenged-requests.ts';
+import type { Challenges } from '../trunks/account/challenges.ts';
+import { advertising } from '../trunks/advertised-names.ts';
+import { atLevel } from '../trunks/trunk-dialogs.ts';
+import type { Trunk } from '../trunks/trunks.ts';
 import { senderView, stampOf } from './leg.ts';
 import { sendOut, type Outgoing } from './to-target.ts';
 
@@ -49,17 +60,44 @@ export function sendToFlow(
   const final = writeForFlow(token, request, options);
   if (sendFinal(token, final, options)) {
     options.counters.count('sip_outgoing', 'flow');
-    const send = (own: SipRequest): void =>
-      void sendFinal(token, writeForFlow(token, own, options), options);
-    outgoing.table.track(request, soleDestination(transport !== 'UDP', send));
+    outgoing.table.track(request, flowDestination(request, token, options, outgoing));
     const destination = token.target === undefined ? token.peer : hostPortOf(token.target);
-    options.events.sent(request, destination, trunkOf(request, options));
+    options.events.sent(request, destination, trunkOf(request, options)?.name);
     if (!isOutside) copyToContact(request, token, final, options);
   } else if (!isOutside && mayReconnect(request.message, transport)) {
     sendOut(request, options, { ...outgoing, reject: () => reject(request, flowGone) });
   } else if (mayWaitForFlow(request, token, options)) {
     options.counters.count('sip_drops', 'instance-silent');
   } else reject(request, flowGone);
+}
+
+/** @param challenges the challenges of a trunk that the attempt answers */
+function flowDestination(
+  request: SipRequest,
+  token: FlowToken,
+  options: PipelineOptions,
+  outgoing: Outgoing,
+  challenges?: Challenges,
+): Destination {
+  const id = challenges === undefined ? '' : attemptId('', challenges);
+  const send = (own: SipRequest): void =>
+    void sendFinal(token, writeForFlow(token, own, options, challenges), options);
+  const sole = soleDestination(token.transport !== 'UDP', send);
+  const trunk = trunkOf(request, options);
+  if (!answersChallenges(request, trunk)) return sole;
+  return {
+    ...sole,
+    ...{ id, isPinned: true, failoverStatuses: challengeStatuses },
+    send: (own) => send({ ...own, attempt: id }),
+    failOver: (stored, _cause, response) => {
+      const next = response && nextChallenges(challenges, response, trunk, options);
+      if (next === undefined) return false;
+      const answering = flowDestination(stored, token, options, outgoing, next);
+      outgoing.table.track(stored, answering);
+      answering.send(stored);
+      return true;
+    },
+  };
 }
 
 /**
@@ -75,13 +113,20 @@ function mayWaitForFlow(
   return isOfCall && arrival.transport === 'UDP' && ports.isSilent(peer);
 }
 
-function writeForFlow(token: FlowToken, request: SipRequest, options: PipelineOptions): Buffer {
+function writeForFlow(
+  token: FlowToken,
+  request: SipRequest,
+  options: PipelineOptions,
+  challenges?: Challenges,
+): Buffer {
   const { names } = options;
+  const trunk = trunkOf(request, options);
   const { transport, target } = token;
-  const listener =
+  const own =
     target === undefined
       ? listenerOf(token, names)
       : listenerFor({ ...target, listener: withoutLocalAddress(token.flow) }, names);
+  const listener = own && advertising(own, trunk);
   // Responses return on the connection, so the address in the Via matters only over UDP.
   const address = listener?.advertised ?? names.publicAddress;
   const named = options.config.sip.useIpLoadBalancerAddressInViaHeaders
@@ -96,14 +141,14 @@ function writeForFlow(token: FlowToken, request: SipRequest, options: PipelineOp
   const user = isOutside
     ? token.text
     : dialogTokenOf(token, request.message.callId, options.stamper);
-  const trunk = trunkOf(request, options);
   const routeInterface = { scheme: schemeOf(request), user, address, transport };
   const leg = {
     transport,
     sentBy,
     routeInterface,
-    trunk: options.trunks?.named(trunk),
-    target: trunk === undefined ? undefined : { trunk },
+    trunk,
+    challenges,
+    target: trunk && { trunk: trunk.name },
   };
   return rewriteOutgoing(
     request,
@@ -114,9 +159,14 @@ function writeForFlow(token: FlowToken, request: SipRequest, options: PipelineOp
   );
 }
 
-/** Returns the trunk that a dialog remembers for the receiver of a request, whose header changes then apply. */
-function trunkOf(request: SipRequest, { trunks, stamper }: PipelineOptions): string | undefined {
-  return (trunks?.all.length ?? 0) > 0 ? farEndOf(request, stamper)?.trunk : undefined;
+/** Returns the trunk that a dialog remembers for the receiver of a request, whose settings then apply. */
+function trunkOf(
+  request: SipRequest,
+  { trunks, stamper, view }: PipelineOptions,
+): Trunk | undefined {
+  if (trunks === undefined || trunks.all.length === 0) return undefined;
+  const trunk = trunks.named(farEndOf(request, stamper)?.trunk);
+  return trunk && atLevel(trunk, view().level);
 }
 
 /**

@@ -1,5 +1,5 @@
 import { targetFailover, type FailoverPolicy } from '../../base/failover-policy.ts';
-import { hash64, type Rejection, type SipMessage } from '../../sip/index.ts';
+import { hash64, isChallenge, type Rejection, type SipMessage } from '../../sip/index.ts';
 import type { SipNames } from '../arrival.ts';
 import { forwardingLimits, pipelineLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
@@ -7,7 +7,16 @@ import type { SipRequest } from '../request.ts';
 import type { SipTarget } from '../sip-target.ts';
 import type { OtherPeers } from '../transactions/other-peers.ts';
 import { cancelAccepted, type TransactionTable } from '../transactions/table.ts';
-import type { Destination, FailoverCause } from '../transactions/transaction.ts';
+import { detached, type Destination, type FailoverCause } from '../transactions/transaction.ts';
+import {
+  answersChallenges,
+  attemptId,
+  challengeStatuses,
+  nextChallenges,
+} from '../trunks/account/challenged-requests.ts';
+import { accountLimits } from '../trunks/account/limits.ts';
+import { onRegisteredPath, registerAccepted } from '../trunks/account/registered-path.ts';
+import { advertising } from '../trunks/advertised-names.ts';
 import { trunkRejection } from '../trunks/dialled-trunk.ts';
 import { trunkDialogRejection, trunkOfTarget } from '../trunks/trunk-dialogs.ts';
 import type { Trunk } from '../trunks/trunks.ts';
@@ -63,7 +72,11 @@ function resolveAndSend(request: SipRequest, options: PipelineOptions, outgoing:
     if (outgoing.table.request(request) === undefined) return;
     const rejection = trunkDialogRejection(request, found, options);
     if (rejection !== undefined) return outgoing.reject(request, rejection);
-    const targets = outgoing.history.order(found, message, options.now());
+    const targets = outgoing.history.order(
+      onRegisteredPath(request, found, options),
+      message,
+      options.now(),
+    );
     const hops = targets.flatMap((target) => hopTo(request, target, targets.length, options) ?? []);
     if (hops.length === 0) outgoing.reject(request, unreachable);
     else if (message.method === 'CANCEL') cancelEverywhere(request, hops, options);
@@ -84,11 +97,12 @@ function hopTo(
 ): Hop | undefined {
   const listener = listenerFor(target, options.names);
   const id = targetCount === 1 ? '' : `.${hash64(keyOf(target)).slice(-6)}`;
-  return listener && { target, listener, id, trunk: trunkOfTarget(request, target, options) };
+  const trunk = trunkOfTarget(request, target, options);
+  return listener && { target, listener: advertising(listener, trunk), id, trunk };
 }
 
 /**
- * Sends a CANCEL whose INVITE was forwarded by a peer that has died. Nobody knows the target and the transport of the
+ * Sends a CANCEL whose INVITE was forwarded by a peer that has died. Nobody knows the target, the transport and the CSeq of the
  * running attempt, so each candidate gets the CANCEL. Those that do not have the INVITE respond 481.
  */
 function cancelEverywhere(
@@ -97,10 +111,20 @@ function cancelEverywhere(
   options: PipelineOptions,
 ): void {
   const byTcp = hops.flatMap((hop) => overTcp(hop, options.names) ?? []);
-  for (const hop of [...hops, ...byTcp]) {
+  for (const hop of [...hops, ...byTcp].flatMap((it) => withAnyAnswer(request, it))) {
     reportSent(request, hop, options);
     options.ports.send(hop.target, writeFor(hop, request, options), () => undefined);
   }
+}
+
+/** Lists a hop with each number of challenges that it may have answered. A CANCEL depends only on that number. */
+function withAnyAnswer(request: SipRequest, hop: Hop): Hop[] {
+  const rounds = hop.trunk?.credentials === undefined ? 0 : accountLimits.challengesMax;
+  const answered = Array.from({ length: rounds }, (_, at) => {
+    const challenges = Array.from({ length: at + 1 }, () => request.message);
+    return { ...hop, challenges, id: attemptId(hop.id, challenges) };
+  });
+  return [hop, ...answered];
 }
 
 function reportSent(request: SipRequest, { target }: Hop, { events }: PipelineOptions): void {
@@ -108,8 +132,10 @@ function reportSent(request: SipRequest, { target }: Hop, { events }: PipelineOp
 }
 
 /** Returns the TCP variant of a UDP hop, for a request that risks fragmentation (RFC 3261 section 18.1.1). */
-function overTcp(hop: Hop, { listeners }: SipNames): Hop | undefined {
-  const { trunk } = hop;
+function overTcp(hop: Hop, { listeners, self }: SipNames): Hop | undefined {
+  const { trunk, challenges } = hop;
+  // A nonce may be bound to the transport, and another peer could not fall back to UDP.
+  if (challenges !== undefined || (hop.target.sendingPeer ?? self) !== self) return undefined;
   if (hop.target.transport !== 'UDP' || trunk?.largeRequestsOverTcp === false) return undefined;
   const target = { ...hop.target, transport: 'TCP', isOptional: true } as const;
   // A carrier admits only the address of its trunk's listener.
@@ -164,7 +190,7 @@ function beginNext(request: SipRequest, plan: Plan): boolean {
   const hop = plan.hops[plan.triedCount];
   if (hop === undefined) return false;
   plan.options.counters.count('sip_outgoing', plan.triedCount++ === 0 ? 'resolved' : 'next-target');
-  new TargetDestination(hop, plan).begin(request);
+  new TargetDestination(hop, plan, request).begin(request);
   return true;
 }
 
@@ -179,15 +205,22 @@ class TargetDestination implements Destination {
   /** The hop that is used, which differs from the resolved one if the request goes over TCP because of its size. */
   readonly #hop: Hop;
   readonly #plan: Plan;
+  readonly #isLoggingIn: boolean;
+  /** The request, if it is a server's REGISTER at a trunk. The table must keep its transaction, so that its result is seen. */
+  readonly #register: SipRequest | undefined;
   readonly #options: PipelineOptions;
   readonly #outgoing: Outgoing;
 
-  constructor(hop: Hop, plan: Plan) {
+  constructor(hop: Hop, plan: Plan, request: SipRequest) {
     const { hops, policy, triedCount } = plan;
     this.id = hop.id;
     this.isReliable = hop.target.transport !== 'UDP';
     // The last target keeps the statuses too, because the table then tracks the responses of all attempts alike.
-    this.failoverStatuses = hops.length > 1 ? policy.statuses : [];
+    const isRegister = request.message.method === 'REGISTER' && hop.trunk !== undefined;
+    const statuses = hops.length > 1 || isRegister ? policy.statuses : [];
+    this.#isLoggingIn = answersChallenges(request, hop.trunk);
+    this.failoverStatuses = this.#isLoggingIn ? [...challengeStatuses, ...statuses] : statuses;
+    this.#register = isRegister ? detached(request) : undefined;
     this.silenceMs = (triedCount < hops.length && policy.responseMs) || Infinity;
     this.progressMs = policy.progressMs || Infinity;
     this.#hop = hop;
@@ -206,7 +239,7 @@ class TargetDestination implements Destination {
     const sendAsResolved = (): void =>
       this.#start(request, final, () => this.#unreachable(request));
     if (hop === undefined) return sendAsResolved();
-    const byTcp = new TargetDestination(hop, this.#plan);
+    const byTcp = new TargetDestination(hop, this.#plan, request);
     byTcp.#start(request, writeFor(hop, request, options), sendAsResolved);
   }
 
@@ -232,6 +265,8 @@ class TargetDestination implements Destination {
   }
 
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
+    if (this.#isLoggingIn && rejection !== undefined && isChallenge(rejection.status))
+      return this.#answer(request, rejection);
     // A rejection or a call without progress may be due to the callee, so the target keeps its place for other calls.
     const isTargetDown = rejection === undefined && cause !== 'no-progress';
     if (isTargetDown) this.#outgoing.history.failed(this.#hop.target, this.#options.now());
@@ -242,7 +277,22 @@ class TargetDestination implements Destination {
     return beginNext(request, this.#plan);
   }
 
+  #answer(request: SipRequest, challenge: SipMessage): boolean {
+    const challenges = nextChallenges(
+      this.#hop.challenges,
+      challenge,
+      this.#hop.trunk,
+      this.#options,
+    );
+    if (challenges === undefined) return false;
+    const hop = { ...this.#hop, challenges, id: attemptId(this.id, challenges) };
+    new TargetDestination(hop, this.#plan, request).begin(request);
+    return true;
+  }
+
   responded(response: SipMessage): void {
+    if (this.#register !== undefined && response.status >= 200 && response.status < 300)
+      registerAccepted(this.#register, response, this.#hop.target, this.#options);
     // Only a request with several targets has attempt IDs.
     if (this.id !== '') this.#outgoing.history.responded(this.#hop.target, response);
   }

@@ -19,6 +19,7 @@ import { stampParameters, type Stamp } from '../../routing/stamp.ts';
 import { shortReturnPath, returnPathParameters } from './return-path.ts';
 import { sourceParameter } from './source-parameter.ts';
 import type { SipTarget } from '../sip-target.ts';
+import { translationParameterIn } from '../trunks/translation/parameters.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { tagOfDigest } from '../../ring/index.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
@@ -79,7 +80,8 @@ function laterRouteChange(
   if (uri.hostPort === routeInterface.address) return undefined;
   const { bekey = noDigest, beroute = '', besig } = uri;
   const stamp = besig === undefined ? '' : stampParameters({ bekey, beroute }, besig);
-  const text = routeValue(routeInterface, stamp + farEndParameterIn(uri.parameters));
+  const kept = farEndParameterIn(uri.parameters) + translationParameterIn(uri.parameters);
+  const text = routeValue(routeInterface, stamp + kept);
   return { start: value.start, end: value.end, text };
 }
 
@@ -157,7 +159,8 @@ function rewrite(
   for (const edit of request.editors) edit(edits, request, outside);
   countHop(edits, message);
   if (transport !== 'UDP') stateLength(edits, message);
-  return edits.toBuffer();
+  const bytes = edits.toBuffer();
+  return request.translation?.finish(bytes, request, outside) ?? bytes;
 }
 
 /**

@@ -45,15 +45,20 @@ export class RingingCalls {
 
   /** Records an INVITE that is about to be forwarded. Returns a verdict if it must not be forwarded. */
   admit({ message, arrival }: SipRequest): Verdict | undefined {
-    if (message.method !== 'INVITE' || message.topVia === undefined) return undefined;
-    const name = transactionName(message.topVia, message.callId, 'INVITE');
-    if (this.#untilMs.has(name)) return undefined;
+    if (!this.record(message) || !this.#rejectsNew || message.toTag !== undefined) return undefined;
+    // The wait is often short, and the retransmission then reaches the peer that takes over the address.
+    const isEarly = this.#now() - this.#closedAtMs < shutdownLimits.silentMs;
+    return isEarly && arrival.transport === 'UDP' ? retransmissionWanted : shuttingDown;
+  }
+
+  /** Records an INVITE whose responses will pass this peer. Returns false for a known one, and for any other request. */
+  record({ method, topVia, callId }: SipMessage): boolean {
+    if (method !== 'INVITE' || topVia === undefined) return false;
+    const name = transactionName(topVia, callId, 'INVITE');
+    if (this.#untilMs.has(name)) return false;
     const nowMs = this.#now();
     if (nowMs < this.#closedAtMs) this.#untilMs.set(name, nowMs + transactionLimits.timeoutMs);
-    if (!this.#rejectsNew || message.toTag !== undefined) return undefined;
-    // The wait is often short, and the retransmission then reaches the peer that takes over the address.
-    const isEarly = nowMs - this.#closedAtMs < shutdownLimits.silentMs;
-    return isEarly && arrival.transport === 'UDP' ? retransmissionWanted : shuttingDown;
+    return true;
   }
 
   /** @param sender the top Via of the response as it is sent to the sender of the INVITE */

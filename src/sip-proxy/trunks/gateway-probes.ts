@@ -6,6 +6,7 @@ import { buildProbe, type SipMessage } from '../../sip/index.ts';
 import type { ListenerNames } from '../arrival.ts';
 import { trunkLimits } from '../limits.ts';
 import type { SipTarget } from '../sip-target.ts';
+import { advertising } from './advertised-names.ts';
 import { addressOf, carrierHost, resolveGateways, type GatewayTools } from './gateways.ts';
 import { outgoingLines } from './trunk-headers.ts';
 import { gatewayNames, type GatewayHealth, type Trunk, type Trunks } from './trunks.ts';
@@ -135,7 +136,7 @@ export class GatewayProbes {
     const callId = `${callIdPrefix}${id}@${names.self}`;
     const listener = listenerFor(target);
     if (listener === undefined) return this.#record(trunk, target, 'no listener can send to it');
-    const request = probeRequest(trunk, target, listener, id, callId);
+    const request = probeRequest(trunk, target, advertising(listener, trunk), id, callId);
     let delayMs: number = trunkLimits.probeRetransmitMs;
     const send = (): void => {
       // RFC 3261 section 17.1.2.2: only a request over UDP is retransmitted, at doubling intervals.

@@ -49,12 +49,12 @@ export function trunkDialogRejection(
 
 /**
  * Returns the trunk whose settings apply to a target. The caller behind a proxy chooses the Request-URI of its in-dialog
- * requests, so only a host that is known to be the carrier's gets the values of `outgoingHeaders`, which are secrets.
+ * requests, so only a host that is known to be the carrier's gets the credentials and the values of `outgoingHeaders`.
  */
 export function trunkOfTarget(
   request: SipRequest,
   target: SipTarget,
-  { trunks, stamper }: PipelineOptions,
+  { trunks, stamper, view }: PipelineOptions,
 ): Trunk | undefined {
   const trunk = trunks?.named(target.trunk);
   if (trunks === undefined || trunk === undefined) return undefined;
@@ -64,7 +64,17 @@ export function trunkOfTarget(
     !isRelayed(request) ||
     isGateway(target, trunks) ||
     farEndsOf(request, stamper).some(({ source }) => source?.address === target.address);
-  return isTrusted ? trunk : { ...trunk, outgoingHeaders: { ...trunk.outgoingHeaders, set: {} } };
+  if (isTrusted) return atLevel(trunk, view().level);
+  return { ...withoutCredentials(trunk), outgoingHeaders: { ...trunk.outgoingHeaders, set: {} } };
+}
+
+/** Returns a trunk without the settings that the cluster protocol level does not allow yet. */
+export function atLevel(trunk: Trunk, level: number): Trunk {
+  return level < featureLevels.trunkAccounts ? withoutCredentials(trunk) : trunk;
+}
+
+function withoutCredentials(trunk: Trunk): Trunk {
+  return { ...trunk, credentials: undefined };
 }
 
 /** Whether the server is a proxy that forwards the request of somebody else. */

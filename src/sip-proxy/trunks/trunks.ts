@@ -1,10 +1,13 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { FailoverPolicy } from '../../base/failover-policy.ts';
 import { NetworkMap, parseAddress, sourceNameOf } from '../../base/network.ts';
+import type { NumberPlan } from '../../base/number-formats.ts';
+import type { SipMessage } from '../../sip/index.ts';
 import type { Arrival } from '../arrival.ts';
 import { trunkLimits } from '../limits.ts';
 import type { GatewayPauses } from './gateway-pauses.ts';
 import type { TrunkLimitSettings } from './limits/settings.ts';
+import { addressedTrunk } from './advertised-names.ts';
 
 /*
  * Named trunks: the carriers and PBXs of the `trunks` configuration section.
@@ -15,6 +18,7 @@ import type { TrunkLimitSettings } from './limits/settings.ts';
  * naming a trunk (dialled-trunk.ts), and the request then goes to the trunk's gateways (gateways.ts). OPTIONS probes
  * (gateway-probes.ts) and Retry-After (gateway-pauses.ts) move a gateway to the end of that list (gateway-order.ts).
  * trunk-dialogs.ts keeps requests with an invented To tag away from the carrier.
+ * `account/` logs in and registers for the servers, and `translation/` converts numbers.
  * trunk-stage.ts is their stage in the pipeline, and trunk-monitor.ts counts and logs.
  */
 
@@ -39,6 +43,14 @@ export interface Trunk {
   readonly tls?: { readonly serverName?: string };
   readonly incomingHeaders: HeaderChanges;
   readonly outgoingHeaders: HeaderChanges;
+  readonly advertise?: string;
+  readonly credentials?: { readonly user: string; readonly password: Buffer } | undefined;
+  readonly register?: {
+    readonly user: string;
+    readonly contactUser: string;
+    readonly expiresMs: number;
+  };
+  readonly numbers?: NumberPlan & { readonly prefix?: string };
 }
 
 /** Returns the `host` or `host:port` of each gateway. */
@@ -64,6 +76,8 @@ export interface GatewayHealth {
 /** The configured trunks and the health of their gateways. */
 export class Trunks {
   readonly pauses: GatewayPauses | undefined;
+  /** Whether a trunk has been configured at any time, so that calls on it may still be running. */
+  hasBeenUsed = false;
   #all: readonly Trunk[] = [];
   #byName = new Map<string, Trunk>();
   #bySource = new NetworkMap<Trunk[]>();
@@ -87,6 +101,7 @@ export class Trunks {
   /** Replaces the trunks after a reload. A gateway that is still configured and probed keeps its health. */
   replace(all: readonly Trunk[]): void {
     this.#all = all;
+    this.hasBeenUsed ||= all.length > 0;
     this.#byName = new Map(all.map((trunk) => [trunk.name, trunk]));
     this.#bySource = indexOf(all, sourceNetworks);
     this.setResolvedSources(() => []);
@@ -108,13 +123,14 @@ export class Trunks {
   }
 
   /** Returns the trunk from which a request has arrived, or undefined if its source belongs to no trunk. */
-  from({ address, listener }: Arrival): Trunk | undefined {
+  from({ address, listener }: Arrival, request: SipMessage): Trunk | undefined {
     if (this.#all.length === 0 || listener.type === 'internal') return undefined;
-    return this.at(address).find((trunk) => (trunk.listener ?? listener.name) === listener.name);
+    const found = this.at(address).filter((it) => (it.listener ?? listener.name) === listener.name);
+    return found.length > 1 ? addressedTrunk(found, request) : found[0];
   }
 
   /**
-   * Returns the trunks whose sources contain an IP address. There are several only if their listeners differ. DNS can
+   * Returns the trunks whose sources contain an IP address. There are several only if their listeners or names differ. DNS can
    * cause an overlap, and then a configured network takes precedence over a name, and an earlier trunk over a later one.
    */
   at(address: string): readonly Trunk[] {

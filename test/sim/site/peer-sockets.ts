@@ -23,6 +23,7 @@ export function publicAddressOf(transport: ClientTransport): string {
 }
 
 export interface PeerSocketsOptions {
+  readonly sendsFromOwnAddress?: boolean | undefined;
   readonly wire: Wire;
   /** The `ip:port` of the server of each instance. */
   readonly servers: ReadonlyMap<string, string>;
@@ -36,6 +37,8 @@ export class PeerSockets {
   readonly outer: Endpoint;
   /** The endpoint that faces servers. */
   readonly inner: Endpoint;
+  /** The peer's own IP address towards clients and carriers. */
+  readonly host: string;
   readonly #peer: SimulatedPeer<unknown>;
   readonly #options: PeerSocketsOptions;
   readonly #listeners: readonly ListenerNames[];
@@ -50,8 +53,11 @@ export class PeerSockets {
     this.#options = options;
     this.outer = this.#endpoint((bytes, channel) => this.#fromOutside(bytes, channel));
     this.inner = this.#endpoint((bytes, channel) => this.#fromServer(bytes, channel));
-    // Messages to the outside leave from the public address, as with a floating address or source NAT.
-    this.#outerPool = new ChannelPool(wire, this.outer, publicAddress);
+    this.host = splitAddress(peer.address).address;
+    // By default, messages to the outside leave from the public address, as with a floating address or source NAT.
+    const source =
+      options.sendsFromOwnAddress === true ? `${this.host}:${listenerPorts.UDP}` : publicAddress;
+    this.#outerPool = new ChannelPool(wire, this.outer, source);
     this.#innerPool = new ChannelPool(wire, this.inner, peer.internal.own);
     this.#listeners = clientTransports.map((transport, index) => ({
       type: 'default',

@@ -30,6 +30,8 @@ export interface SiteOptions {
   /** Where remote servers send their initial requests. A sidecar server always uses its own peer. */
   readonly serverSpread: Spread | 'fixed';
   readonly weather?: Weather;
+  /** Whether each peer sends to the outside from its own address, instead of from the public one. */
+  readonly sendsFromOwnAddress?: boolean;
   /** Further configuration keys, for all peers or by the name of the peer. */
   readonly config?: ConfigKeys | ((peer: string) => ConfigKeys);
   readonly rules?: Rules;
@@ -94,7 +96,12 @@ export class Site {
     };
     const connect = (peer: SimulatedPeer<unknown>): PeerSockets => {
       wire ??= startServers(peer.environment);
-      const sockets = new PeerSockets(peer, { wire, servers: addresses, dns: this.#dns });
+      const sockets = new PeerSockets(peer, {
+        wire,
+        servers: addresses,
+        dns: this.#dns,
+        sendsFromOwnAddress: options.sendsFromOwnAddress,
+      });
       this.sockets.set(peer.name, sockets);
       return sockets;
     };

@@ -99,6 +99,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   readonly name: string;
   readonly address: string;
   readonly proxy: string;
+  /** The user in the From of its calls. By default it is its name. */
+  user: string | undefined;
   readonly transactions: StrictTransactions;
   /** The calls that this user agent has received, except those that it ignored or rejected as merged. */
   readonly received: Dialog[] = [];
@@ -169,7 +171,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const tag = challenge?.tag('from') ?? this.#newTag();
     const callId = `call-${tag}`;
     const headers = [
-      `From: <sip:${this.name}@${address}>;tag=${tag}`,
+      `From: <sip:${this.user ?? this.name}@${address}>;tag=${tag}`,
       `Call-ID: ${callId}`,
       this.#contact,
       ...(challenge === undefined ? [] : [`Authorization: Digest nonce=${challenge.tag('to')}`]),

@@ -1,0 +1,86 @@
+import { z } from 'zod';
+import { valueError, type ConfigError, type KeyPath } from '../problem.ts';
+import type { Resolver } from '../resolve.ts';
+import { dayMs, milliseconds, pattern, secret, type Parsed, type Resolved } from '../values.ts';
+
+/** The characters that need no escaping in the user part of a SIP URI (RFC 3261 section 25.1). */
+const uriUser = /^[\w.!~*'()&=+$%-]{1,128}$/u;
+const user = pattern(uriUser, 'is not the user part of a SIP URI; leave out "sip:" and the domain');
+
+const expiresMsDefault = 600_000;
+
+export const trunkCredentials = z.strictObject({
+  user: pattern(
+    /^[\x20-\x7e]{1,128}$/u,
+    'is not a user name; use 1 to 128 printable ASCII characters',
+  ).describe('User name for digest authentication.'),
+  password: secret.describe('Password for digest authentication.'),
+});
+
+const registration = z.strictObject({
+  user: user
+    .exactOptional()
+    .describe('User of the address of record. Defaults to `credentials.user` up to any `@`.'),
+  contactUser: user
+    .exactOptional()
+    .describe(
+      'User of the Contact, which many carriers put into the Request-URI of incoming calls. Defaults to `user`.',
+    ),
+  expiresMs: milliseconds(10_000, dayMs)
+    .default(expiresMsDefault)
+    .describe('Lifetime to request. The carrier may grant another one.'),
+});
+
+export const trunkRegister = z.union([z.boolean(), registration]);
+
+interface AccountSettings {
+  readonly credentials?: Parsed<typeof trunkCredentials> | undefined;
+  readonly register?: Parsed<typeof trunkRegister> | undefined;
+}
+
+export interface TrunkAccountConfig {
+  /** The password is bytes, because `shownConfig` masks all bytes. */
+  readonly credentials?: Resolved<Parsed<typeof trunkCredentials>, { password: Buffer }>;
+  readonly register?: Required<Parsed<typeof registration>>;
+}
+
+export function accountErrors(
+  one: AccountSettings & { readonly name: string; readonly gateways: readonly unknown[] },
+  path: KeyPath,
+): ConfigError[] {
+  const { name, gateways, register = false } = one;
+  if (register === false) return [];
+  const error = (message: string, remedy: string): ConfigError[] => [
+    valueError([...path, 'register'], `the trunk ${name} ${message}`, remedy),
+  ];
+  if (gateways.length === 0)
+    return error('has no gateway to register at', "add the carrier's registrar to gateways");
+  const named = recordUser(one);
+  if (named === undefined)
+    return error('has no user to register', 'add credentials, or set register.user');
+  return uriUser.test(named)
+    ? []
+    : error('has a user name that cannot be part of a SIP URI', 'set register.user');
+}
+
+/** Reads the password, and fills in the defaults of the registration. */
+export function resolveAccount(
+  one: AccountSettings,
+  path: KeyPath,
+  resolver: Resolver,
+): TrunkAccountConfig {
+  const { credentials, register = false } = one;
+  const password =
+    credentials && resolver.secret([...path, 'credentials', 'password'], credentials.password);
+  const named = recordUser(one) ?? '';
+  const defaults = { user: named, contactUser: named, expiresMs: expiresMsDefault };
+  return {
+    ...(credentials && { credentials: { ...credentials, password: password ?? Buffer.alloc(0) } }),
+    ...(register !== false && { register: { ...defaults, ...(register !== true && register) } }),
+  };
+}
+
+function recordUser({ credentials, register }: AccountSettings): string | undefined {
+  const own = typeof register === 'object' ? register.user : undefined;
+  return own ?? credentials?.user.replace(/@.*/u, '');
+}

@@ -1,0 +1,75 @@
+import { LimitedLog } from '../base/limited-log.ts';
+import { featureLevels } from '../cluster/features.ts';
+import { globalShard } from '../cluster/tables/index.ts';
+import { livingPeers } from '../cluster/view/index.ts';
+import { listenerFor } from '../sip-proxy/outgoing/next-hop.ts';
+import type { PipelineOptions, TrunkAccounts } from '../sip-proxy/ports.ts';
+import { advertising } from '../sip-proxy/trunks/advertised-names.ts';
+import { Bindings } from '../sip-proxy/trunks/account/bindings.ts';
+import { Registrant, type Candidate } from '../sip-proxy/trunks/account/registrant.ts';
+import { ReinviteRounds } from '../sip-proxy/trunks/translation/sequences.ts';
+import type { Trunks } from '../sip-proxy/trunks/trunks.ts';
+import type { ClusterNode } from './cluster-node.ts';
+
+/** Connects digest authentication and registration at carriers to the rest of the peer. */
+export class Accounts implements TrunkAccounts {
+  readonly bindings: Bindings;
+  readonly rounds: ReinviteRounds;
+  readonly registrant: Registrant;
+  readonly #node: ClusterNode;
+  readonly #log: LimitedLog;
+
+  constructor(node: ClusterNode, trunks: Trunks) {
+    const { tables, world } = node;
+    const { counters, log, clock } = world;
+    this.#node = node;
+    this.#log = new LimitedLog(log, clock.now);
+    this.bindings = new Bindings(tables, counters);
+    this.rounds = new ReinviteRounds(tables, counters);
+    this.registrant = new Registrant({
+      ...{ tables, trunks, counters, log, bindings: this.bindings },
+      candidates: () => this.#candidates(),
+    });
+  }
+
+  start({ names, ports }: Pick<PipelineOptions, 'names' | 'ports'>): void {
+    const { clock, random } = this.#node.world;
+    this.registrant.start({
+      ...{ names, ports, clock, random },
+      listenerFor: (target, trunk) => {
+        const listener = listenerFor(target, names);
+        return listener && advertising(listener, trunk);
+      },
+    });
+  }
+
+  isLinked(peer: string): boolean {
+    return this.#node.world.links.isUp(peer);
+  }
+
+  loginFailed(trunk: string, cause: 'rejected' | 'unsupported'): void {
+    this.#log.warn(
+      { trunk },
+      cause === 'rejected'
+        ? 'a trunk has rejected its credentials; check credentials.user and credentials.password'
+        : "a trunk's challenge cannot be answered; ask the carrier for digest authentication with MD5 or SHA-256",
+    );
+  }
+
+  /** A peer counts while either gossip or its link shows that it lives, so that one broken link moves no registration. */
+  #candidates(): Candidate[] {
+    const { config, life, membership, tables, view } = this.#node;
+    const isInformed = life.hasJoined && !life.isEnding && tables.isCaughtUp(globalShard);
+    if (!isInformed || view().level < featureLevels.trunkAccounts) return [];
+    const members = membership
+      .members()
+      .filter(
+        ({ name, state }) => name === config.name || state === 'alive' || this.isLinked(name),
+      );
+    return livingPeers(members).map(({ name, announced: { status, floatingSince } }) => ({
+      name,
+      isHolder: floatingSince !== undefined,
+      isDraining: status === 'draining',
+    }));
+  }
+}

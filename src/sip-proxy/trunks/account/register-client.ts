@@ -1,0 +1,189 @@
+import type { Clock } from '../../../base/clock.ts';
+import { Timer } from '../../../base/timer.ts';
+import { digestOf } from '../../../routing/routing-key.ts';
+import { buildRequest, isChallenge, type SipMessage } from '../../../sip/index.ts';
+import { sipTimers, transactionLimits } from '../../../sip/limits.ts';
+import type { ListenerNames, SipNames } from '../../arrival.ts';
+import type { SipTarget } from '../../sip-target.ts';
+import { messageOf } from '../../transactions/transaction.ts';
+import { carrierHost } from '../gateways.ts';
+import { contactAddress } from '../translation/advertised-contact.ts';
+import { gatewayNames, type Trunk } from '../trunks.ts';
+import { grantedMs, secondsOf } from './bindings.ts';
+import { answersOf, withChallenge, type Challenges } from './challenges.ts';
+import { accountLimits } from './limits.ts';
+
+export interface RegisterTools {
+  readonly names: SipNames;
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly ports: {
+    send(target: SipTarget, message: Buffer, failed: () => void): void;
+    relayResponse(peer: string, message: Buffer): boolean;
+  };
+  /** Returns the listener from which a request of a trunk leaves, under the name that the trunk advertises. */
+  readonly listenerFor: (target: SipTarget, trunk: Trunk) => ListenerNames | undefined;
+}
+
+/** One attempt to register at one machine. */
+export interface RegisterOrder {
+  readonly trunk: Trunk & Required<Pick<Trunk, 'register'>>;
+  readonly target: SipTarget;
+  /** The lifetime to request. 0 removes the registration. */
+  readonly lifetimeMs: number;
+  /** The Contact that another peer has registered, which is removed unless it equals ours. */
+  readonly formerContact?: string | undefined;
+  /** Whether no other machine is left to try, so that this one gets the full time to respond. */
+  readonly isLast: boolean;
+}
+
+export type RegisterResult =
+  | { readonly state: 'registered'; readonly contact: string; readonly lifetimeMs: number }
+  | {
+      /** `rejected` is an answer about the account, which another gateway would repeat. */
+      readonly state: 'rejected' | 'unreachable';
+      readonly cause: string;
+      readonly retryAfterMs?: number;
+    };
+
+interface Exchange {
+  readonly order: RegisterOrder;
+  readonly challenges: Challenges;
+  readonly request: SipMessage;
+  readonly contact: string;
+  readonly timer: Timer;
+  readonly done: (result: RegisterResult) => void;
+}
+
+const callIdPrefix = 'sailring-register-';
+
+/**
+ * Sends the cluster's own REGISTER requests (RFC 3261 section 10.2). A response may arrive at any process, so the Call-ID
+ * names the one to which it must be relayed. Each process has its own Call-ID, so the peers need not agree on a CSeq.
+ */
+export class RegisterClient {
+  readonly #tools: RegisterTools;
+  /** The digest hides the state of the random generator, so an outsider cannot predict a branch and forge a response. */
+  readonly #secret: string;
+  /** The transactions that wait for a response, by branch. */
+  readonly #pending = new Map<string, Exchange>();
+  readonly #sequences = new Map<string, number>();
+
+  constructor(tools: RegisterTools) {
+    this.#tools = tools;
+    this.#secret = digestOf(`${tools.random()} ${tools.random()} ${tools.clock.now()}`);
+  }
+
+  stop(): void {
+    for (const { timer } of this.#pending.values()) timer.stop();
+    this.#pending.clear();
+  }
+
+  register(order: RegisterOrder, done: Exchange['done'], challenges: Challenges = []): void {
+    const { clock, ports, listenerFor } = this.#tools;
+    const { target, trunk, isLast } = order;
+    const listener = listenerFor(target, trunk);
+    if (listener === undefined)
+      return done({ state: 'unreachable', cause: 'no listener can send to the gateway' });
+    const contact = `sip:${trunk.register.contactUser}@${contactAddress(listener)}`;
+    const request = this.#build(order, listener, contact, challenges);
+    const branch = request.topVia?.branch ?? '';
+    const endMs =
+      clock.now() + (isLast ? transactionLimits.timeoutMs : accountLimits.nextGatewayMs);
+    const fail = (cause: string): void => this.#take(branch)?.done({ state: 'unreachable', cause });
+    let delayMs: number = sipTimers.t1Ms;
+    const send = (): void => {
+      // RFC 3261 section 17.1.2.2: only a request over UDP is retransmitted, at doubling intervals.
+      timer.set(target.transport === 'UDP' ? Math.min(endMs, clock.now() + delayMs) : endMs);
+      delayMs = Math.min(2 * delayMs, sipTimers.t2Ms);
+      ports.send(target, request.bytes, () => fail('the gateway cannot be reached'));
+    };
+    const timer = new Timer(clock, () => (clock.now() < endMs ? send() : fail('no response')));
+    this.#pending.set(branch, { order, challenges, request, contact, timer, done });
+    send();
+  }
+
+  /** Handles the response to a REGISTER of any process of this cluster. Returns false for all other responses. */
+  takeResponse(response: SipMessage): boolean {
+    const { callId, status, topVia } = response;
+    if (!callId.startsWith(callIdPrefix)) return false;
+    const end = callId.indexOf('@');
+    // The REGISTER of another Sailring cluster passes through this one, and its response has our Via on top.
+    const branch = topVia?.branch ?? '';
+    if (!branch.startsWith(`z9hG4bK${callId.slice(callIdPrefix.length, end)}`)) return false;
+    const { names, ports } = this.#tools;
+    const sender = callId.slice(end + 1);
+    if (sender !== names.self) ports.relayResponse(sender, response.bytes);
+    const exchange = sender === names.self && status >= 200 ? this.#take(branch) : undefined;
+    if (exchange !== undefined) this.#finish(exchange, response);
+    return true;
+  }
+
+  #take(branch: string): Exchange | undefined {
+    const exchange = this.#pending.get(branch);
+    this.#pending.delete(branch);
+    exchange?.timer.stop();
+    return exchange;
+  }
+
+  #finish({ order, challenges, request, contact, done }: Exchange, response: SipMessage): void {
+    const { status } = response;
+    const { credentials } = order.trunk;
+    if (status < 300)
+      return done({ state: 'registered', contact, lifetimeMs: grantedMs(request, response) ?? 0 });
+    if (isChallenge(status)) {
+      const next = credentials ? withChallenge(challenges, response, credentials) : 'missing';
+      if (typeof next !== 'string') return this.register(order, done, next);
+      return done({ state: 'rejected', cause: `${status}: ${challengeCauses[next]}` });
+    }
+    // RFC 3261 section 10.2.8: the registrar names the shortest lifetime that it accepts.
+    const leastMs = (secondsOf(response.header('min-expires')) ?? 0) * 1_000;
+    if (status === 423 && leastMs > order.lifetimeMs && leastMs <= accountLimits.lifetimeMaxMs)
+      return this.register({ ...order, lifetimeMs: leastMs }, done);
+    const isTemporary = status === 408 || status === 480 || (status >= 500 && status < 600);
+    const retryAfterMs = (secondsOf(response.header('retry-after')) ?? 0) * 1_000;
+    done({ state: isTemporary ? 'unreachable' : 'rejected', cause: String(status), retryAfterMs });
+  }
+
+  #build(
+    { trunk, target, lifetimeMs, formerContact }: RegisterOrder,
+    listener: ListenerNames,
+    contact: string,
+    challenges: Challenges,
+  ): SipMessage {
+    const { name, credentials, register, outgoingHeaders } = trunk;
+    const sequence = (this.#sequences.get(name) ?? 0) + 1;
+    this.#sequences.set(name, sequence);
+    const id = digestOf(`${this.#secret} ${name}`);
+    const branch = `z9hG4bK${id}${digestOf(`${this.#secret} ${sequence}`)}`;
+    // The address of record must be the same at every gateway.
+    const domain = carrierHost(trunk, gatewayNames(trunk)[0] ?? '');
+    const uri = `sip:${domain}`;
+    const record = `<sip:${register.user}@${domain.replace(/:\d+$/u, '')}>`;
+    const answers = credentials
+      ? answersOf(challenges, { method: 'REGISTER', uri }, credentials, branch)
+      : [];
+    const isMoved = formerContact !== undefined && formerContact !== contact;
+    const bytes = buildRequest({
+      ...{ method: 'REGISTER', uri, sequence, branch, sentBy: '', routes: [] },
+      via: `SIP/2.0/${target.transport} ${listener.own};rport;branch=${branch}`,
+      from: `${record};tag=${id}`,
+      to: record,
+      callId: `${callIdPrefix}${id}@${this.#tools.names.self}`,
+      headers: [
+        ['Contact', `<${contact}>`],
+        ...(isMoved ? [['Contact', `<${formerContact}>;expires=0`] as const] : []),
+        ['Expires', String(Math.ceil(lifetimeMs / 1_000))],
+        ...answers.map((answer) => [answer.name, answer.value] as const),
+        ...Object.entries(outgoingHeaders.set).map(([key, value]) => [key, String(value)] as const),
+      ],
+    });
+    return messageOf(bytes);
+  }
+}
+
+const challengeCauses = {
+  missing: 'the trunk has no credentials',
+  rejected: 'wrong user or password',
+  unsupported: 'the challenge uses no supported digest algorithm',
+} as const;

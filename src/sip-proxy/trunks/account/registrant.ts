@@ -1,0 +1,291 @@
+import type { Counters } from '../../../base/counters.ts';
+import type { Log } from '../../../base/log.ts';
+import { Timer } from '../../../base/timer.ts';
+import { globalShard, type SharedTable, type SharedTables } from '../../../cluster/tables/index.ts';
+import { hash64, type SipMessage } from '../../../sip/index.ts';
+import type { SipTarget } from '../../sip-target.ts';
+import { addressOf, resolveGateways, type GatewayTools } from '../gateways.ts';
+import type { Trunk, Trunks } from '../trunks.ts';
+import { clusterOwner, type Bindings } from './bindings.ts';
+import { accountLimits } from './limits.ts';
+import {
+  RegisterClient,
+  type RegisterOrder,
+  type RegisterResult,
+  type RegisterTools,
+} from './register-client.ts';
+
+/*
+ * Keeps the cluster registered at each trunk with `register`.
+ *
+ * The latest attempt for each trunk is an entry of a shared table, which says who made it and when the next one is due.
+ * Every peer ranks the live peers alike from that entry. The first one acts when the attempt is due, or when the peer in
+ * the entry has gone. Each further one acts a little later, so a peer that lacks the trunk or has hung blocks nothing. If
+ * two peers register during a partition, the later entry wins afterwards, as the later REGISTER has at the carrier.
+ */
+
+/** A live process that could register. */
+export interface Candidate {
+  readonly name: string;
+  /** Whether its host has the floating addresses, from which connections to carriers must leave. */
+  readonly isHolder: boolean;
+  readonly isDraining: boolean;
+}
+
+/** The latest attempt to register at a trunk. */
+export interface Attempt {
+  readonly peer: string;
+  readonly state: 'registering' | RegisterResult['state'];
+  /** The reason of the latest failure, or an empty string after a success. */
+  readonly cause: string;
+  /** The number of failures since the last success. */
+  readonly failures: number;
+  /** The time from this attempt to the next one. */
+  readonly waitMs: number;
+}
+
+export interface RegistrantParts {
+  readonly tables: SharedTables;
+  readonly bindings: Bindings;
+  readonly trunks: Trunks;
+  readonly counters: Counters;
+  readonly log: Log<'info' | 'warn'>;
+  /** Returns the live processes, including this one; none while this process must not register. */
+  readonly candidates: () => readonly Candidate[];
+}
+
+type Registering = RegisterOrder['trunk'];
+type Tools = RegisterTools & GatewayTools;
+
+/** What this process has done for one trunk. */
+interface OwnWork {
+  isBusy: boolean;
+  /** The time since which this process has seen that an attempt is due. */
+  dueSinceMs: number;
+  /** The trunk's settings at the latest attempt of this process, and the machine that accepted them. */
+  used?: Registering;
+  target?: SipTarget;
+}
+
+export class Registrant {
+  readonly #parts: RegistrantParts;
+  readonly #attempts: SharedTable<Attempt>;
+  readonly #work = new Map<string, OwnWork>();
+  #running: { tools: Tools; client: RegisterClient; timer: Timer } | undefined;
+
+  constructor(parts: RegistrantParts) {
+    this.#parts = parts;
+    this.#attempts = parts.tables.define<Attempt>({
+      name: 'trunk-registrants',
+      entriesMax: accountLimits.bindingsMax,
+      onEvicted: () => parts.counters.count('trunk_logins', 'bindings-full'),
+      lifeMs: ({ waitMs }) => waitMs + accountLimits.rejectedMaxMs,
+    });
+  }
+
+  start(tools: Tools): void {
+    const timer = new Timer(tools.clock, () => this.check());
+    this.#running = { tools, client: new RegisterClient(tools), timer };
+    this.check();
+  }
+
+  /** The registration stays at the carrier, because another peer takes it over. */
+  stop(): void {
+    this.#running?.timer.stop();
+    this.#running?.client.stop();
+    this.#running = undefined;
+  }
+
+  takeResponse(response: SipMessage): boolean {
+    return this.#running?.client.takeResponse(response) === true;
+  }
+
+  attemptAt(trunk: string): Attempt | undefined {
+    return this.#attempts.get(globalShard, trunk);
+  }
+
+  /** Starts the attempts that are due. It repeats itself, and must also be called after a reload. */
+  check(): void {
+    if (this.#running === undefined) return;
+    const { tools, timer } = this.#running;
+    const registering = this.#parts.trunks.all.filter(registers);
+    if (registering.length + this.#work.size === 0) return;
+    timer.set(tools.clock.now() + accountLimits.checkMs);
+    for (const [name, work] of this.#work) if (!work.isBusy) this.#withdrawOutdated(name, work);
+    const candidates = this.#parts.candidates();
+    for (const trunk of registering) this.#checkTrunk(trunk, candidates, tools);
+  }
+
+  #checkTrunk(trunk: Registering, candidates: readonly Candidate[], tools: Tools): void {
+    const work = this.#work.get(trunk.name) ?? { isBusy: false, dueSinceMs: Infinity };
+    this.#work.set(trunk.name, work);
+    const attempt = this.attemptAt(trunk.name);
+    const order = ranked(trunk.name, candidates, attempt);
+    const rank = order.indexOf(tools.names.self);
+    const isDue = rank >= 0 && !work.isBusy && this.#isDue(trunk, work, order, tools.names.self);
+    const nowMs = tools.clock.now();
+    work.dueSinceMs = isDue ? Math.min(work.dueSinceMs, nowMs) : Infinity;
+    if (nowMs - work.dueSinceMs >= rank * accountLimits.standInMs) this.#begin(trunk, work, tools);
+  }
+
+  #isDue(trunk: Registering, work: OwnWork, order: readonly string[], self: string): boolean {
+    const attempt = this.attemptAt(trunk.name);
+    if (attempt === undefined) return true;
+    if (this.#attempts.ageMs(globalShard, trunk.name) >= attempt.waitMs) return true;
+    const isChanged = work.used !== undefined && settingsOf(work.used) !== settingsOf(trunk);
+    if (attempt.state === 'unreachable') return attempt.peer === self && isChanged;
+    const position = order.indexOf(attempt.peer);
+    if (attempt.peer !== self) return position < 0 || order.indexOf(self) < position;
+    // After a restart, the connection that the carrier knows is gone, and the password may have been corrected.
+    return work.used === undefined || isChanged || this.#isAtDeadGateway(trunk, work);
+  }
+
+  #isAtDeadGateway(trunk: Trunk, { target }: OwnWork): boolean {
+    const health = this.#parts.trunks.healthOf(trunk);
+    const isDown = health.some(
+      (it) => target && it.address === addressOf(target) && it.state === 'down',
+    );
+    return isDown && health.some(({ state }) => state === 'up');
+  }
+
+  #begin(trunk: Registering, work: OwnWork, tools: Tools): void {
+    const { trunks, bindings } = this.#parts;
+    const before = this.attemptAt(trunk.name);
+    const { cause = '', failures = 0 } = before ?? {};
+    const announce = (): void =>
+      this.#attempts.set(globalShard, trunk.name, {
+        ...{ peer: tools.names.self, state: 'registering', cause, failures },
+        waitMs: accountLimits.retryMaxMs,
+      });
+    Object.assign(work, { isBusy: true, dueSinceMs: Infinity, used: trunk });
+    announce();
+    const bound = bindings.of(trunk.name, clusterOwner);
+    // Some registrars reject a REGISTER with two Contacts, so the attempt after a failure has only ours.
+    const formerContact = failures === 0 ? bound?.contact : undefined;
+    const tryTargets = ([target, ...others]: readonly SipTarget[]): void => {
+      if (target === undefined)
+        return this.#end(trunk, work, before, {
+          state: 'unreachable',
+          cause: 'no gateway has an address in DNS',
+        });
+      const { expiresMs: lifetimeMs } = trunk.register;
+      const order = { trunk, target, lifetimeMs, formerContact, isLast: others.length === 0 };
+      this.#running?.client.register(order, (result) => {
+        if (result.state !== 'unreachable' || order.isLast)
+          return this.#end(trunk, work, before, result, order);
+        announce();
+        tryTargets(others);
+      });
+    };
+    // The same seed gives the same machine for each refresh, whichever peer sends it.
+    resolveGateways(trunk, trunk.name, tools, (targets) => {
+      const isDown = (it: SipTarget): number => Number(trunks.isDown(trunk.name, addressOf(it)));
+      tryTargets(targets.toSorted((one, other) => isDown(one) - isDown(other)));
+    });
+  }
+
+  #end(
+    { name: trunk }: Trunk,
+    work: OwnWork,
+    before: Attempt | undefined,
+    result: RegisterResult,
+    order?: RegisterOrder,
+  ): void {
+    const { bindings, counters, log } = this.#parts;
+    const peer = this.#running?.tools.names.self;
+    if (peer === undefined) return;
+    const { state } = result;
+    work.isBusy = false;
+    delete work.target;
+    counters.count('trunk_registrations', state);
+    const gateway = order && addressOf(order.target);
+    if (result.state === 'registered' && order !== undefined) {
+      const { contact, lifetimeMs } = result;
+      work.target = order.target;
+      bindings.set(trunk, clusterOwner, { peer, target: order.target, contact, lifetimeMs });
+      const waitMs = refreshMs(lifetimeMs);
+      this.#attempts.set(globalShard, trunk, { peer, state, cause: '', failures: 0, waitMs });
+      if (before?.state !== state || before.peer !== peer)
+        log.info({ trunk, gateway, lifetimeMs }, 'registered at a trunk');
+    } else if (result.state !== 'registered') {
+      const { cause } = result;
+      const failures = (before?.state === state ? before.failures : 0) + 1;
+      const waitMs = backOffMs(result, failures);
+      this.#attempts.set(globalShard, trunk, { peer, state, cause, failures, waitMs });
+      log.warn({ trunk, gateway, cause, retryMs: waitMs }, advice[result.state]);
+    }
+  }
+
+  /** Removes the registration of a trunk that no longer registers, or that now has another account or Contact. */
+  #withdrawOutdated(name: string, work: OwnWork): void {
+    const { trunks, bindings } = this.#parts;
+    const trunk = trunks.named(name);
+    const { used, target } = work;
+    if (trunk?.register === undefined) this.#work.delete(name);
+    else if (used === undefined || accountOf(used) === accountOf(trunk)) return;
+    const bound = bindings.of(name, clusterOwner);
+    if (used === undefined || target === undefined) return;
+    if (bound === undefined || bound.peer !== this.#running?.tools.names.self) return;
+    delete work.target;
+    work.isBusy = true;
+    bindings.set(name, clusterOwner, { ...bound, lifetimeMs: 0 });
+    this.#attempts.delete(globalShard, name);
+    const order = { trunk: used, target, lifetimeMs: 0, isLast: false };
+    this.#running.client.register(order, () => (work.isBusy = false));
+  }
+}
+
+const advice = {
+  rejected:
+    "a trunk has rejected the registration; check the trunk's credentials, register.user and domain",
+  unreachable:
+    "no gateway of a trunk has answered the registration; check the trunk's gateways and your firewall",
+} as const;
+
+function registers(trunk: Trunk): trunk is Registering {
+  return trunk.register !== undefined;
+}
+
+/**
+ * Orders the processes by their claim to a trunk's registration. It stays where it is for as long as it can. A peer that
+ * reaches no gateway passes it on, because the route to a carrier may fail for one host only.
+ */
+function ranked(trunk: string, candidates: readonly Candidate[], attempt?: Attempt): string[] {
+  const positionOf = (name: string): string => hash64(hash64(trunk, name));
+  const circle = candidates.toSorted((a, b) => (positionOf(a.name) < positionOf(b.name) ? -1 : 1));
+  const at = circle.findIndex(({ name }) => name === attempt?.peer);
+  const first = at < 0 ? 0 : at + Number(attempt?.state === 'unreachable');
+  const classOf = ({ isHolder, isDraining }: Candidate): number =>
+    2 * Number(isDraining) + Number(!isHolder);
+  return [...circle.slice(first), ...circle.slice(0, first)]
+    .sort((one, other) => classOf(one) - classOf(other))
+    .map(({ name }) => name);
+}
+
+/** Leaves time for a failed attempt and a retry before the registration expires. */
+function refreshMs(lifetimeMs: number): number {
+  const earlyMs = Math.max(lifetimeMs / 2, lifetimeMs - 2 * accountLimits.retryMaxMs);
+  return Math.max(accountLimits.retryMinMs, Math.round(earlyMs));
+}
+
+function backOffMs(
+  failure: Exclude<RegisterResult, { state: 'registered' }>,
+  count: number,
+): number {
+  const { retryMinMs, retryMaxMs, rejectedMinMs, rejectedMaxMs } = accountLimits;
+  const [leastMs, mostMs] =
+    failure.state === 'rejected' ? [rejectedMinMs, rejectedMaxMs] : [retryMinMs, retryMaxMs];
+  const askedMs = Math.min(failure.retryAfterMs ?? 0, rejectedMaxMs);
+  return Math.max(askedMs, Math.min(mostMs, leastMs * 2 ** (count - 1)));
+}
+
+/** Returns the settings that identify a binding at the carrier. */
+function accountOf({ register, domain, gateways, advertise, transport, listener }: Trunk): string {
+  const { user, contactUser } = register ?? {};
+  return JSON.stringify([user, contactUser, domain ?? gateways[0], advertise, transport, listener]);
+}
+
+function settingsOf(trunk: Trunk): string {
+  const { credentials, register, gateways, tls, outgoingHeaders } = trunk;
+  return JSON.stringify([accountOf(trunk), credentials, register, gateways, tls, outgoingHeaders]);
+}

@@ -1,0 +1,54 @@
+import {
+  HeaderId,
+  readRouteUri,
+  readUri,
+  splitHostPort,
+  type SipMessage,
+} from '../../sip/index.ts';
+import type { ListenerNames, SipNames } from '../arrival.ts';
+
+/*
+ * A trunk with `advertise` knows the cluster under a name of its own. The name replaces the listener's address in Via,
+ * Record-Route and Contact. Trunks with different names may share their sources, as the tenants of Microsoft Teams do.
+ */
+
+interface Advertising {
+  readonly advertise?: string;
+}
+
+/** Returns a listener under the name that a trunk advertises. A name without a port gets the listener's. */
+export function advertising(
+  listener: ListenerNames,
+  trunk: Advertising | undefined,
+): ListenerNames {
+  const name = trunk?.advertise;
+  if (name === undefined) return listener;
+  const port = /:\d+$/u.test(name) ? '' : (/:\d+$/u.exec(listener.advertised)?.[0] ?? '');
+  return { ...listener, advertised: name + port };
+}
+
+/** Makes the cluster recognise the names of its trunks. A name stays after a reload, because running calls still use it. */
+export function addOwnNames(names: SipNames, trunks: readonly Advertising[]): void {
+  for (const trunk of trunks.filter(({ advertise }) => advertise !== undefined)) {
+    for (const listener of names.listeners) {
+      const name = advertising(listener, trunk).advertised.toLowerCase();
+      names.own.add(name);
+      names.ofTrunks.add(name);
+    }
+  }
+}
+
+/** Selects, of the trunks that share a source, the one whose name is the host of the top Route or of the Request-URI. */
+export function addressedTrunk<Trunk extends Advertising>(
+  trunks: readonly Trunk[],
+  request: SipMessage,
+): Trunk | undefined {
+  const uris = [readRouteUri(request.first(HeaderId.route)), readUri(request.requestUri)];
+  const hosts = uris.map((uri) => hostOf(uri?.hostPort));
+  const named = trunks.find(({ advertise }) => advertise && hosts.includes(hostOf(advertise)));
+  return named ?? trunks.find(({ advertise }) => advertise === undefined);
+}
+
+function hostOf(hostPort = ''): string | undefined {
+  return splitHostPort(hostPort)?.host.toLowerCase();
+}

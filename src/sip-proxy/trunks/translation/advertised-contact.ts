@@ -1,0 +1,47 @@
+import {
+  HeaderId,
+  parseNameAddress,
+  readUri,
+  routeValues,
+  uriParameter,
+  type Edits,
+  type SipMessage,
+} from '../../../sip/index.ts';
+import type { ListenerNames } from '../../arrival.ts';
+import { withUri } from '../../flows/registered-contact.ts';
+
+/*
+ * Some carriers identify the customer by the host in the Contact, and reject an IP address there. On a trunk with
+ * `advertise`, the server's Contact therefore gets the trunk's name. The `tc` parameter keeps the server's own address,
+ * and brings it back in the Request-URI of the carrier's in-dialog requests.
+ */
+
+/** Returns the text that follows the user in an advertised Contact. */
+export function contactAddress({ advertised, transport }: ListenerNames): string {
+  return transport === 'UDP' ? advertised : `${advertised};transport=${transport.toLowerCase()}`;
+}
+
+/** @param address the result of {@link contactAddress}, or an empty string to leave the Contact as it is */
+export function advertiseContact(edits: Edits, message: SipMessage, address: string): void {
+  // In a REGISTER and in a redirection, the Contact is not the sender's address in a dialog.
+  if (address === '' || message.cseqMethod === 'REGISTER' || message.status >= 300) return;
+  const [value] = routeValues(message, HeaderId.contact);
+  const uri = readUri(parseNameAddress(value?.text ?? '')?.uri ?? '');
+  if (value === undefined || uri?.scheme.startsWith('sip') !== true) return;
+  if (uriParameter(uri.parameters, 'tc') !== undefined) return;
+  const own = Buffer.from(uri.hostPort + uri.parameters, 'latin1').toString('base64url');
+  const user = uri.user === '' ? '' : `${uri.user}@`;
+  const { start, end, text } = withUri(value, uri.uri, `${uri.scheme}:${user}${address};tc=${own}`);
+  edits.replace(start, end, text);
+}
+
+/** Puts the server's own address back into the Request-URI of an in-dialog request. */
+export function restoreTarget(edits: Edits, message: SipMessage): void {
+  const uri = readUri(message.text.slice(message.uriStart, message.uriEnd));
+  const encoded = uri && uriParameter(uri.parameters, 'tc');
+  if (uri === undefined || encoded === undefined) return;
+  const own = Buffer.from(encoded, 'base64url').toString('latin1');
+  if (!/^[\x21\x23-\x3b\x3d\x41-\x7e]+$/u.test(own)) return;
+  const user = uri.user === '' ? '' : `${uri.user}@`;
+  edits.replace(message.uriStart, message.uriEnd, `${uri.scheme}:${user}${own}`);
+}

@@ -1,0 +1,136 @@
+import {
+  hash64,
+  HeaderId,
+  routeValues,
+  uriParameter,
+  viaParameter,
+  type Edits,
+  type SipMessage,
+} from '../../../sip/index.ts';
+import type { SipRequest } from '../../request.ts';
+
+/*
+ * The `tr` parameters carry a translation to whichever peer handles the next message. They are not signed, because they
+ * only change values that the party who returns them could have written itself.
+ */
+
+/** The parameter of our Via: what to put back into the responses. An empty text stands for an unchanged value. */
+export interface SenderValues {
+  readonly sequence: string;
+  readonly from: string;
+  readonly to: string;
+  /** The address that replaces the one in the response's Contact; see `advertised-contact.ts`. */
+  readonly contact: string;
+}
+
+/** The user of one party as the servers and the carrier know it. Both are empty if they are the same. */
+export type Party = readonly [inside: string, outside: string];
+
+/** The parameter of our Record-Route: how the messages of one dialog differ on the carrier's side. */
+export interface DialogTranslation {
+  /** The {@link tagHash} of the caller, which shows the direction of a request. */
+  readonly callerTag: string;
+  readonly isCarrierCaller: boolean;
+  /** Whether the carrier gets spaced CSeq numbers; see `sequences.ts`. */
+  readonly isSpaced: boolean;
+  /** The server's CSeq number of the request that began the dialog, and the number of challenges that it has answered. */
+  readonly firstSequence: number;
+  readonly firstRound: number;
+  readonly caller: Party;
+  readonly callee: Party;
+  readonly contact: string;
+}
+
+const fieldPattern = /^[\w+%().*;=:[\]-]*$/u;
+
+export function tagHash({ fromTag = '' }: SipMessage): string {
+  return hash64(fromTag).slice(-5);
+}
+
+/** Whether an in-dialog request travels towards the carrier of a translation. */
+export function isToCarrier(dialog: DialogTranslation, request: SipMessage): boolean {
+  return (tagHash(request) === dialog.callerTag) !== dialog.isCarrierCaller;
+}
+
+/** Adds the parameter to our Via, which is the first header of a forwarded request. */
+export function addSenderValues(edits: Edits, message: SipMessage, values: SenderValues): void {
+  const text = pack([values.sequence, values.from, values.to, values.contact]);
+  if (text !== '') edits.insert(message.valueEnd(0), `;tr=${text}`);
+}
+
+export function readSenderValues({ topVia }: SipMessage): SenderValues | undefined {
+  if (topVia?.parameters.includes('tr=') !== true) return undefined;
+  const fields = unpack(viaParameter(topVia.parameters, 'tr') ?? '');
+  if (fields === undefined) return undefined;
+  const [sequence = '', from = '', to = '', contact = ''] = fields;
+  return /^\d{0,10}$/u.test(sequence) ? { sequence, from, to, contact } : undefined;
+}
+
+/**
+ * Adds the parameter to each Record-Route that the peer has just added, because some servers keep only one of them.
+ *
+ * @param received the request before the peer has added its headers
+ */
+export function addDialogTranslations(
+  edits: Edits,
+  message: SipMessage,
+  received: SipMessage,
+  dialogs: readonly DialogTranslation[],
+): void {
+  if (dialogs.length === 0) return;
+  const parameter = `;tr=${dialogs.map(packDialog).join('.')}`;
+  const values = routeValues(message, HeaderId.recordRoute);
+  const added = values.length - routeValues(received, HeaderId.recordRoute).length;
+  for (const { end } of values.slice(0, added)) edits.insert(end - 1, parameter);
+}
+
+/** Returns the parameter in a URI with its leading `;`, or an empty string. */
+export function translationParameterIn(text: string): string {
+  return /;tr=[\w.-]+/u.exec(text)?.[0] ?? '';
+}
+
+/** Reads the translations in the cluster's Routes of an in-dialog request. */
+export function readDialogTranslations({ message, recognised }: SipRequest): DialogTranslation[] {
+  if (message.toTag === undefined) return [];
+  // A strict router moves our Route into the Request-URI (RFC 3261 section 16.4).
+  const strict = recognised.requestUri === undefined ? [] : [message.requestUri];
+  const texts = [...strict, ...recognised.removed.map(({ text }) => text)].flatMap(
+    (text) => uriParameter(translationParameterIn(text), 'tr')?.split('.') ?? [],
+  );
+  return [...new Set(texts)].flatMap((text) => unpackDialog(text) ?? []);
+}
+
+function packDialog(dialog: DialogTranslation): string {
+  const { callerTag, isCarrierCaller, isSpaced, firstSequence, firstRound } = dialog;
+  const first = firstRound === 0 ? '' : `${firstRound}${firstSequence}`;
+  const head = `${callerTag}${isCarrierCaller ? 'i' : 'o'}${isSpaced ? 's' : ''}${first}`;
+  return pack([head, ...dialog.caller, ...dialog.callee, dialog.contact]);
+}
+
+function unpackDialog(text: string): DialogTranslation | undefined {
+  const [head = '', ...fields] = unpack(text) ?? [];
+  const [, callerTag, direction, spaced, round = '0', sequence = '0'] =
+    /^(\w{5})([io])(s?)(?:([12])(\d{1,10}))?$/u.exec(head) ?? [];
+  if (callerTag === undefined) return undefined;
+  const field = (at: number): string => fields[at] ?? '';
+  return {
+    callerTag,
+    isCarrierCaller: direction === 'i',
+    isSpaced: spaced === 's',
+    firstSequence: Number(sequence),
+    firstRound: Number(round),
+    caller: [field(0), field(1)],
+    callee: [field(2), field(3)],
+    contact: field(4),
+  };
+}
+
+/** Base64 keeps the value intact in SIP stacks that unescape and escape parameters. */
+function pack(fields: readonly string[]): string {
+  return Buffer.from(fields.join(' ').trimEnd(), 'latin1').toString('base64url');
+}
+
+function unpack(text: string): string[] | undefined {
+  const fields = Buffer.from(text, 'base64url').toString('latin1').split(' ');
+  return text !== '' && fields.every((field) => fieldPattern.test(field)) ? fields : undefined;
+}

@@ -1,0 +1,62 @@
+import { globalShard, type SharedTable, type SharedTables } from '../../../cluster/tables/index.ts';
+import type { Counters } from '../../../base/counters.ts';
+import { hash64, isHeaderNamed, type Edits, type SipMessage } from '../../../sip/index.ts';
+import { accountLimits } from '../account/limits.ts';
+
+/*
+ * A request that answers a challenge needs a higher CSeq number (RFC 3261 section 22.2), which the server does not know of.
+ * An offset would grow with each challenge, and every peer would have to know it. The numbers are spaced instead: the
+ * server's number n becomes 3n, and the answers to its challenges get 3n + 1 and 3n + 2. A receiver must accept such gaps
+ * (section 12.2.2). Any peer can thus forward any request of the dialog without state.
+ *
+ * Only an ACK and a PRACK must repeat the number of their INVITE. For the first INVITE, our Record-Route says how many
+ * challenges it has answered. For a re-INVITE that was challenged, a shared table does.
+ */
+
+/** The remainder keeps the result below 2^31 (RFC 3261 section 8.1.1.5). */
+export function spaced(sequence: number, round: number): number {
+  return (sequence % 2 ** 29) * (accountLimits.challengesMax + 1) + round;
+}
+
+/** Changes the CSeq number in the RAck of a PRACK (RFC 3262 section 7.2). */
+export function changeRack(
+  edits: Edits,
+  message: SipMessage,
+  change: (sequence: number) => number,
+): void {
+  for (let line = 0; line < message.lineCount; line++) {
+    if (!isHeaderNamed(message.text, message.lineStart(line), 'rack')) continue;
+    const [, before = '', sequence] = /^(\d+\s+)(\d{1,10})\s/u.exec(message.latin1(line)) ?? [];
+    if (sequence === undefined) continue;
+    const start = message.valueStart(line) + before.length;
+    edits.replace(start, start + sequence.length, String(change(Number(sequence))));
+  }
+}
+
+/** The number of challenges that each recent re-INVITE has answered. Unchallenged ones have no entry. */
+export class ReinviteRounds {
+  readonly #table: SharedTable<number>;
+
+  constructor(tables: SharedTables, counters: Counters) {
+    this.#table = tables.define<number>({
+      name: 'trunk-reinvites',
+      entriesMax: accountLimits.reinvitesMax,
+      onEvicted: () => counters.count('trunk_logins', 'reinvites-full'),
+      lifeMs: () => accountLimits.reinviteMs,
+      merge: Math.max,
+    });
+  }
+
+  /** @param request any request of the server in the re-INVITE's dialog */
+  of(request: SipMessage, sequence: number): number {
+    return this.#table.get(globalShard, keyOf(request, sequence)) ?? 0;
+  }
+
+  record(invite: SipMessage, round: number): void {
+    this.#table.merge(globalShard, keyOf(invite, invite.cseqNumber), round);
+  }
+}
+
+function keyOf({ callId, fromTag, toTag }: SipMessage, sequence: number): string {
+  return hash64(`${callId} ${fromTag} ${toTag} ${sequence}`);
+}

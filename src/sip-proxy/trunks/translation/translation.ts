@@ -1,0 +1,182 @@
+import { Edits, HeaderId, type SipMessage } from '../../../sip/index.ts';
+import type { OutsideReceiver, RequestTranslation, SipRequest } from '../../request.ts';
+import { messageOf } from '../../transactions/transaction.ts';
+import { withCredentials } from '../account/challenges.ts';
+import { advertiseContact, contactAddress } from './advertised-contact.ts';
+import { convertIdentities, convertNumbers } from './numbers.ts';
+import {
+  addDialogTranslations,
+  addSenderValues,
+  isToCarrier,
+  readDialogTranslations,
+  tagHash,
+  type DialogTranslation,
+  type Party,
+  type SenderValues,
+} from './parameters.ts';
+import { changeRack, spaced, type ReinviteRounds } from './sequences.ts';
+import { setSequence, setUser, userOf } from './user-parts.ts';
+
+export const noSenderValues: SenderValues = { sequence: '', from: '', to: '', contact: '' };
+
+/** What the stage has changed in a request from a carrier. */
+export interface Received {
+  readonly values: SenderValues;
+  /** The translation of the dialog that the request may create. */
+  readonly dialog?: DialogTranslation | undefined;
+}
+
+/** Completes the translation of one request in each copy that the peer forwards. `translation-stage.ts` has the overview. */
+export class Translation implements RequestTranslation {
+  readonly #rounds: ReinviteRounds | undefined;
+  readonly #received: Received;
+
+  constructor(rounds: ReinviteRounds | undefined, received: Received = { values: noSenderValues }) {
+    this.#rounds = rounds;
+    this.#received = received;
+  }
+
+  original(message: SipMessage): SipMessage {
+    return withSenderValues(message, { ...this.#received.values, contact: '' });
+  }
+
+  finish(bytes: Buffer, request: SipRequest, outside: OutsideReceiver | undefined): Buffer {
+    const known = readDialogTranslations(request);
+    const { values, dialog: incoming } = this.#received;
+    const isPlain = known.length === 0 && incoming === undefined && values === noSenderValues;
+    if (isPlain && !isTranslated(outside)) return bytes;
+    const message = messageOf(bytes);
+    const edits = new Edits(message);
+    const begun = isInitial(request) ? beginDialog(edits, message, outside) : undefined;
+    const running = known.findLast((each) => isToCarrier(each, message));
+    if (running !== undefined) continueDialog(edits, message, running, outside);
+    // The peer builds its own ACK and BYE from a response, which already has the carrier's values.
+    const sending = incoming ?? known.find((each) => !isToCarrier(each, message));
+    if (request.isOwn === true && sending !== undefined && (begun ?? running) === undefined)
+      fromCarrier(edits, message, sending);
+    const dialog = begun ?? running;
+    advertiseContact(edits, message, dialog?.contact ?? '');
+    const sequence = this.#sequence(edits, request, message, dialog, outside);
+    setSequence(edits, message, sequence);
+    const [from, to] = dialog === undefined ? [] : partiesOf(dialog, message);
+    addSenderValues(edits, message, {
+      sequence: sequence === message.cseqNumber ? '' : String(message.cseqNumber),
+      from: values.from || changedUser(message, HeaderId.from, from),
+      to: values.to || changedUser(message, HeaderId.to, to),
+      contact: values.contact,
+    });
+    const dialogs = [...known, incoming, begun].filter((each) => each !== undefined);
+    addDialogTranslations(edits, message, request.message, dialogs);
+    return withCredentials(edits.toBuffer(), outside);
+  }
+
+  /** Returns the CSeq number for the receiver, and edits the RAck. */
+  #sequence(
+    edits: Edits,
+    request: SipRequest,
+    message: SipMessage,
+    dialog: DialogTranslation | undefined,
+    outside: OutsideReceiver | undefined,
+  ): number {
+    const { method, cseqNumber } = message;
+    const round = outside?.challenges?.length ?? 0;
+    // No request follows a BYE, so its number may rise even in a dialog without spacing.
+    if (dialog?.isSpaced !== true) return cseqNumber + round;
+    const ofInvite = (sequence: number): number => {
+      const isFirst = dialog.firstRound > 0 && sequence === dialog.firstSequence;
+      return spaced(
+        sequence,
+        isFirst ? dialog.firstRound : (this.#rounds?.of(message, sequence) ?? 0),
+      );
+    };
+    if (method === 'PRACK') changeRack(edits, message, ofInvite);
+    if (method === 'INVITE' && round > 0 && !isInitial(request))
+      this.#rounds?.record(message, round);
+    const followsInvite = method === 'ACK' || method === 'CANCEL';
+    const isOfAttempt = round > 0 || request.isOwn === true || isInitial(request);
+    return followsInvite && !isOfAttempt ? ofInvite(cseqNumber) : spaced(cseqNumber, round);
+  }
+}
+
+/** Whether a request is outside any dialog. The ACK of a failure has a To tag, but only the Routes of its INVITE. */
+export function isInitial({ message, recognised }: SipRequest): boolean {
+  return (
+    message.toTag === undefined || (message.method === 'ACK' && recognised.stamp === undefined)
+  );
+}
+
+/** Returns the parties in the From and in the To of an in-dialog request. */
+function partiesOf(dialog: DialogTranslation, request: SipMessage): [Party, Party] {
+  const { caller, callee, callerTag } = dialog;
+  return tagHash(request) === callerTag ? [caller, callee] : [callee, caller];
+}
+
+/** Replaces a party's user. A party may have changed its identity during the call (RFC 4916), which then stays as it is. */
+function swapUser(edits: Edits, message: SipMessage, id: HeaderId, [old, text]: Party): void {
+  const user = userOf(message, id);
+  if (user?.text === old) setUser(edits, user, text);
+}
+
+/** Gives a request the server's From and To. Returns the users that it has replaced, or empty strings. */
+export function fromCarrier(
+  edits: Edits,
+  request: SipMessage,
+  dialog: DialogTranslation,
+): Pick<SenderValues, 'from' | 'to'> {
+  const [from, to] = partiesOf(dialog, request);
+  const swap = (id: HeaderId, [inside, outside]: Party): string => {
+    swapUser(edits, request, id, [outside, inside]);
+    return changedUser(request, id, [outside, inside]);
+  };
+  return { from: swap(HeaderId.from, from), to: swap(HeaderId.to, to) };
+}
+
+/** Gives a message the values that the sender of the request has written. Doing so twice changes nothing. */
+export function withSenderValues(message: SipMessage, values: SenderValues): SipMessage {
+  const edits = new Edits(message);
+  if (values.sequence !== '') setSequence(edits, message, Number(values.sequence));
+  setUser(edits, userOf(message, HeaderId.from), values.from);
+  setUser(edits, userOf(message, HeaderId.to), values.to);
+  advertiseContact(edits, message, values.contact);
+  return edits.isEmpty ? message : messageOf(edits.toBuffer());
+}
+
+function isTranslated(outside: OutsideReceiver | undefined): boolean {
+  const { credentials, numbers, advertise } = outside?.trunk ?? {};
+  return (credentials ?? numbers ?? advertise) !== undefined;
+}
+
+function beginDialog(
+  edits: Edits,
+  message: SipMessage,
+  outside: OutsideReceiver | undefined,
+): DialogTranslation | undefined {
+  if (outside?.trunk === undefined || !isTranslated(outside)) return undefined;
+  const { trunk, listener, challenges = [] } = outside;
+  return {
+    ...convertNumbers(edits, message, trunk, 'out'),
+    callerTag: tagHash(message),
+    isCarrierCaller: false,
+    isSpaced: trunk.credentials !== undefined,
+    firstSequence: message.cseqNumber,
+    firstRound: challenges.length,
+    contact: trunk.advertise !== undefined && listener ? contactAddress(listener) : '',
+  };
+}
+
+function continueDialog(
+  edits: Edits,
+  message: SipMessage,
+  dialog: DialogTranslation,
+  outside: OutsideReceiver | undefined,
+): void {
+  const [from, to] = partiesOf(dialog, message);
+  swapUser(edits, message, HeaderId.from, from);
+  swapUser(edits, message, HeaderId.to, to);
+  if (outside?.trunk !== undefined) convertIdentities(edits, message, outside.trunk, 'out');
+}
+
+/** Returns the user that the sender has written, if the receiver gets another one. */
+function changedUser(message: SipMessage, id: HeaderId, party: Party | undefined): string {
+  return party !== undefined && userOf(message, id)?.text === party[0] ? party[0] : '';
+}

@@ -1,0 +1,85 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import fc from 'fast-check';
+import { getExampleNumber, getCountries } from 'libphonenumber-js/max';
+import examples from 'libphonenumber-js/mobile/examples';
+import { fromE164, numberFormats, toE164 } from '../../src/base/number-formats.ts';
+
+describe('toE164', () => {
+  for (const [text, country, expected, result] of [
+    ['02079460123', 'GB', 'national', '+442079460123'],
+    ['020-7946.0123', 'GB', 'digits', '+442079460123'],
+    ['00442079460123', 'GB', 'e164', '+442079460123'],
+    ['442079460123', 'GB', 'national', '+442079460123'],
+    ['+44(0)2079460123', 'GB', 'e164', '+442079460123'],
+    ['07700900123', 'GB', 'digits', '+447700900123'],
+    ['447700900123', 'GB', 'digits', '+447700900123'],
+    ['12025550123', 'GB', 'national', '+12025550123'],
+    ['15555550123', 'GB', 'digits', '+15555550123'],
+    ['2025550123', 'US', 'digits', '+12025550123'],
+    ['5555550123', 'US', 'national', '+15555550123'],
+    ['011442079460123', 'US', 'national', '+442079460123'],
+    ['0612345678', 'IT', 'national', '+390612345678'],
+    ['+15550123', 'US', 'national', '+15550123'],
+    // These digits are a number in Florida and one in Singapore.
+    ['6562345678', 'US', 'national', '+16562345678'],
+    ['6562345678', 'US', 'digits', '+6562345678'],
+  ] as const)
+    it(`reads ${text} in ${country}, where ${expected} is expected`, () => {
+      assert.equal(toE164(text, country, expected), result);
+    });
+
+  it('leaves names, short numbers, emergency numbers and local numbers alone', () => {
+    const texts = [
+      'alice',
+      'anonymous',
+      '112',
+      '999',
+      '911',
+      '116117',
+      '1001',
+      '*98',
+      '555x0123456',
+    ];
+    for (const country of ['GB', 'DE', 'US'] as const)
+      for (const text of [...texts, '5550123', '79460123', '+112', ''])
+        assert.equal(toE164(text, country, 'national'), undefined, `${text} in ${country}`);
+  });
+
+  it('never throws, and returns only E.164', () => {
+    const countries = fc.constantFrom(...getCountries());
+    fc.assert(
+      fc.property(fc.stringMatching(/^[+\d(). -]{0,24}$/u), countries, (text, country) => {
+        assert.match(toE164(text, country, 'digits') ?? '+1', /^\+\d+$/u);
+      }),
+    );
+  });
+});
+
+describe('fromE164', () => {
+  it('writes each format, and a foreign number with the international prefix', () => {
+    const forms = (e164: string, country: 'GB' | 'US'): string =>
+      numberFormats.map((format) => fromE164(e164, country, format)).join(' ');
+    assert.equal(
+      forms('+442079460123', 'GB'),
+      '+442079460123 442079460123 02079460123 00442079460123',
+    );
+    assert.equal(
+      forms('+12025550123', 'GB'),
+      '+12025550123 12025550123 0012025550123 0012025550123',
+    );
+    assert.equal(forms('+12025550123', 'US'), '+12025550123 12025550123 2025550123 01112025550123');
+  });
+
+  it('is undone by toE164 for a mobile number of every country', () => {
+    // The library writes an international prefix for Hong Kong that it does not read.
+    for (const country of getCountries().filter((each) => each !== 'HK')) {
+      const { number } = getExampleNumber(country, examples)!;
+      for (const format of numberFormats) {
+        const text = fromE164(number, country, format);
+        if (text.replace('+', '').length >= 7)
+          assert.equal(toE164(text, country, format), number, `${text} in ${country}`);
+      }
+    }
+  });
+});
