@@ -135,6 +135,8 @@ tests:
         values: 0x30
       - series: 'sailring_trunk_gateway_up{job="sailring", instance="a", trunk="half", gateway="2"}'
         values: 1x30
+      - series: 'sailring_trunk_registered{job="sailring", instance="a", trunk="half"}'
+        values: 0x30
     promql_expr_test:
       - expr: count by (alertname, severity, subject, trunk) (ALERTS{alertstate="firing"})
         eval_time: 20m
@@ -142,6 +144,8 @@ tests:
           - labels: '{alertname="SailringFloatingAddressFails", severity="page", subject="192.0.2.10"}'
             value: 1
           - labels: '{alertname="SailringTrunkDown", severity="page", trunk="dead"}'
+            value: 1
+          - labels: '{alertname="SailringTrunkNotRegistered", severity="page", trunk="half"}'
             value: 1
           - labels: '{alertname="SailringInstanceCritical", severity="page", subject="x"}'
             value: 1

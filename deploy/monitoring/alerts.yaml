@@ -33,6 +33,15 @@ groups:
             Outgoing calls through it fail. Check the carrier and its DNS records, and that it allows the addresses of
             all peers.
 
+      - alert: SailringTrunkNotRegistered
+        expr: max by (job, trunk) (sailring_trunk_registered) < 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: 'The cluster is not registered at the trunk {{ $labels.trunk }}'
+          description: >-
+            The carrier delivers no calls. `sailring status` shows its response; check the trunk's credentials and gateways.
+
       - alert: SailringInstanceCritical
         expr: max by (job, kind, subject) (sailring_problems{severity="critical", kind=~"instance|pool"}) > 0
         for: 5m

@@ -108,7 +108,7 @@ export class Core extends ClusterNode {
     this.sip.pipeline?.stop();
     this.sip.bans.stop();
     this.sip.trunks.sources.stop();
-    this.sip.accounts.registrant.stop();
+    this.sip.trunks.accounts.registrant.stop();
     this.http.issuerReplicas.stop();
     this.http.stop();
     this.sip.windows?.stop();

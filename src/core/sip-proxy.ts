@@ -41,7 +41,6 @@ import { poolHealth } from '../config/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { Detours } from './detours.ts';
 import { throughHolder } from './floating.ts';
-import { Accounts } from './trunk-accounts.ts';
 import { TrunkService } from './trunk-service.ts';
 import type { World } from './world.ts';
 
@@ -58,7 +57,6 @@ export class SipProxy implements ApplicationOutlet {
   options: PipelineOptions | undefined;
   windows: InstanceWindows | undefined;
   readonly trunks: TrunkService;
-  readonly accounts: Accounts;
   readonly bans: Bans;
   readonly detours: Detours;
   readonly #node: ClusterNode;
@@ -78,7 +76,6 @@ export class SipProxy implements ApplicationOutlet {
     this.traceBuffer = config.trace ? new SipTraceBuffer(world.clock.unixMs) : undefined;
     this.trunks = new TrunkService(node);
     this.bans = new Bans(node, this.trunks.table);
-    this.accounts = new Accounts(node, this.trunks.table);
     const { counters, clock } = world;
     const { messenger, view } = node;
     this.detours = new Detours({
@@ -153,10 +150,10 @@ export class SipProxy implements ApplicationOutlet {
       trunks: this.trunks.table,
       trunkAdmission: this.trunks.limiter,
       bans: this.bans,
-      accounts: this.accounts,
+      accounts: this.trunks.accounts,
       takesProbeResponse: (response) =>
         this.trunks.probes?.takeResponse(response) === true ||
-        this.accounts.registrant.takeResponse(response),
+        this.trunks.accounts.registrant.takeResponse(response),
       callCounts: calls.counts,
       hasCall: (call) => dialogs.has(call),
       callsAtServers: new BoundedCache(dialogLimits.callsMax),
@@ -182,7 +179,7 @@ export class SipProxy implements ApplicationOutlet {
     };
     addOwnNames(this.options.names, config.trunks);
     this.pipeline = new Pipeline(this.options);
-    this.accounts.start(this.options);
+    this.trunks.accounts.start(this.options);
   }
 
   /**
@@ -196,7 +193,6 @@ export class SipProxy implements ApplicationOutlet {
     }
     if (this.options !== undefined) addOwnNames(this.options.names, this.#node.config.trunks);
     this.pipeline?.reload();
-    this.accounts.registrant.check();
   }
 
   /**

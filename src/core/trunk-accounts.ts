@@ -5,10 +5,16 @@ import { livingPeers } from '../cluster/view/index.ts';
 import { listenerFor } from '../sip-proxy/outgoing/next-hop.ts';
 import type { PipelineOptions, TrunkAccounts } from '../sip-proxy/ports.ts';
 import { advertising } from '../sip-proxy/trunks/advertised-names.ts';
-import { Bindings } from '../sip-proxy/trunks/account/bindings.ts';
+import type {
+  AccountStatus,
+  RegistrationStatus,
+} from '../sip-proxy/trunks/account/account-status.ts';
+import { Bindings, clusterOwner } from '../sip-proxy/trunks/account/bindings.ts';
+import { accountLimits } from '../sip-proxy/trunks/account/limits.ts';
+import { addressOf } from '../sip-proxy/trunks/gateways.ts';
 import { Registrant, type Candidate } from '../sip-proxy/trunks/account/registrant.ts';
 import { ReinviteRounds } from '../sip-proxy/trunks/translation/sequences.ts';
-import type { Trunks } from '../sip-proxy/trunks/trunks.ts';
+import type { Trunk, Trunks } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
 
 /** Connects digest authentication and registration at carriers to the rest of the peer. */
@@ -18,6 +24,7 @@ export class Accounts implements TrunkAccounts {
   readonly registrant: Registrant;
   readonly #node: ClusterNode;
   readonly #log: LimitedLog;
+  readonly #loginFailures = new Map<string, { cause: 'rejected' | 'unsupported'; atMs: number }>();
 
   constructor(node: ClusterNode, trunks: Trunks) {
     const { tables, world } = node;
@@ -48,12 +55,34 @@ export class Accounts implements TrunkAccounts {
   }
 
   loginFailed(trunk: string, cause: 'rejected' | 'unsupported'): void {
+    this.#loginFailures.set(trunk, { cause, atMs: this.#node.world.clock.now() });
     this.#log.warn(
       { trunk },
       cause === 'rejected'
         ? 'a trunk has rejected its credentials; check credentials.user and credentials.password'
         : "a trunk's challenge cannot be answered; ask the carrier for digest authentication with MD5 or SHA-256",
     );
+  }
+
+  statusOf({ name, register }: Trunk): AccountStatus {
+    const failure = this.#loginFailures.get(name);
+    const ageMs = this.#node.world.clock.now() - (failure?.atMs ?? -Infinity);
+    return {
+      ...(register && { registration: this.#registrationAt(name) }),
+      ...(failure && ageMs < accountLimits.loginFailureMs && { loginFailure: failure.cause }),
+    };
+  }
+
+  #registrationAt(trunk: string): RegistrationStatus {
+    const { state = 'waiting', peer, cause } = this.registrant.attemptAt(trunk) ?? {};
+    const binding = this.bindings.of(trunk, clusterOwner);
+    return {
+      state,
+      leftMs: Math.round(this.bindings.leftMs(trunk, clusterOwner)),
+      ...(peer && { peer }),
+      ...(binding && { address: addressOf(binding.target) }),
+      ...(cause && { cause }),
+    };
   }
 
   /** A peer counts while either gossip or its link shows that it lives, so that one broken link moves no registration. */

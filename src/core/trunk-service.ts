@@ -12,12 +12,14 @@ import { SourceNames } from '../sip-proxy/trunks/source-names.ts';
 import { TrunkMonitor } from '../sip-proxy/trunks/trunk-monitor.ts';
 import { Trunks } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import { Accounts } from './trunk-accounts.ts';
 
 /** Connects the named trunks to the rest of the peer: to the configuration, the clock and the other worker processes. */
 export class TrunkService {
   readonly table: Trunks;
   readonly limiter: TrunkLimiter;
   readonly sources: SourceNames;
+  readonly accounts: Accounts;
   readonly monitor: TrunkMonitor;
   /** The gateway probes; undefined unless they are running. */
   probes: GatewayProbes | undefined;
@@ -41,7 +43,9 @@ export class TrunkService {
     const { clock, counters } = world;
     this.sources = new SourceNames({ trunks: this.table, tables, clock, counters, log: world.log });
     const log = new LimitedLog(world.log, world.clock.now);
-    this.monitor = new TrunkMonitor(this.table, log, this.limiter, this.sources);
+    this.accounts = new Accounts(node, this.table);
+    const { limiter: admission, sources, accounts } = this;
+    this.monitor = new TrunkMonitor(this.table, log, { admission, sources, accounts });
   }
 
   /** Starts the gateway probes, which send through the pipeline's ports. */
@@ -88,5 +92,6 @@ export class TrunkService {
     this.table.replace(this.#node.config.trunks);
     this.sources.reload(before);
     this.probes?.start();
+    this.accounts.registrant.check();
   }
 }

@@ -26,8 +26,8 @@ export interface SipEvents {
   /** The peer rejects a request that another peer has relayed. The ingress peer then reports the response. */
   failed(request: SipMessage, rejection: Rejection): void;
   dropped(request: SipRequest, reason: string): void;
-  /** A request has come from a trunk, or a server has named a trunk in a request. */
-  trunkUsed(trunk: string, direction: 'requestsIn' | 'requestsOut'): void;
+  /** A request has come from a trunk, a server has named a trunk in a request, or a request's numbers were converted. */
+  trunkUsed(trunk: string, count: TrunkCount): void;
   /** A REGISTER has got a 2xx. Its Via has not been verified yet. */
   registered(response: SipMessage): void;
   /** A BYE did not go to the instance that its stamp names, for example because that server is down. */
@@ -114,3 +114,5 @@ export function combineEvents(
     Object.assign(events, { [name]: combine(name) });
   return events;
 }
+
+export type TrunkCount = 'requestsIn' | 'requestsOut' | 'numbersIn' | 'numbersOut';

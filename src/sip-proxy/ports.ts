@@ -20,9 +20,10 @@ import type { KeyState, Messenger } from '../cluster/messages/index.ts';
 import type { PipelineWindows } from '../overload/sip-windows.ts';
 import type { FlowId } from './flows/flow-id.ts';
 import type { TrunkAdmission } from './trunks/limits/settings.ts';
+import type { AccountStatus } from './trunks/account/account-status.ts';
 import type { Bindings } from './trunks/account/bindings.ts';
 import type { ReinviteRounds } from './trunks/translation/sequences.ts';
-import type { Trunks } from './trunks/trunks.ts';
+import type { Trunk, Trunks } from './trunks/trunks.ts';
 
 /** The store for the session values that an application attaches to its messages. */
 export interface SessionValues {
@@ -163,6 +164,7 @@ export interface PipelineOptions {
 export interface TrunkAccounts {
   readonly bindings: Bindings;
   readonly rounds: ReinviteRounds;
+  statusOf(trunk: Trunk): AccountStatus;
   isLinked(peer: string): boolean;
   /** Reports that the peer could not answer a trunk's challenge. */
   loginFailed(trunk: string, cause: 'rejected' | 'unsupported'): void;

@@ -1,4 +1,9 @@
-import { rejectedText, usageText } from '../../diagnostics/overview/trunk-usage-text.ts';
+import {
+  numbersText,
+  rejectedText,
+  usageText,
+} from '../../diagnostics/overview/trunk-usage-text.ts';
+import { registrationText } from '../../sip-proxy/trunks/account/account-status.ts';
 import type {
   FloatingOverview,
   InstanceOverview,
@@ -120,6 +125,14 @@ function trunksTable({ trunks }: Overview): Html | undefined {
   return table('Trunks', 'carriers and their gateways', figures, [body]);
 }
 
+function accountDetails({ registration, numbers }: TrunkOverview): string[] {
+  const isRegistered = registration !== undefined && registration.cause === undefined;
+  return [
+    ...(isRegistered ? [`registration ${registrationText(registration)}`] : []),
+    ...(numbers ? [`numbers ${numbersText(numbers)}`] : []),
+  ];
+}
+
 function trunkRow(trunk: TrunkOverview): Html {
   const { name, severity, state, gateways } = trunk;
   const up = gateways.filter((gateway) => gateway.state === 'up').length;
@@ -128,7 +141,7 @@ function trunkRow(trunk: TrunkOverview): Html {
     .map(({ gateway, downAt }) => `${gateway} fails the probes of ${downAt.join(', ')}`);
   return markup`<tr class="${severity}">
     <th scope="row">${name}<small>${gateways.map(({ gateway }) => gateway).join(', ')}</small></th>
-    ${stateCell(trunk, state === 'unknown' ? ['it has no probe results'] : failures)}
+    ${stateCell(trunk, [...(state === 'unknown' ? ['it has no probe results'] : failures), ...accountDetails(trunk)])}
     ${cell('Gateways up', state === 'unknown' ? '–' : `${up} / ${gateways.length}`)}
     ${cell('Calls in', usageText(trunk.incoming))}${cell('Calls out', usageText(trunk.outgoing))}
     ${cell('Rejected', rejectedText(trunk))}

@@ -252,6 +252,24 @@ export function trunkMetrics({ trunks = [] }: Pick<PeerStatus, 'trunks'>): strin
     ),
     metricText(
       'gauge',
+      'trunk_registered',
+      '1 if the cluster is registered at a trunk that has register. Every process reports the same value.',
+      trunks.flatMap(({ name: trunk, registration }) =>
+        registration ? { labels: { trunk }, value: Number(registration.leftMs > 0) } : [],
+      ),
+    ),
+    metricText(
+      'counter',
+      'trunk_numbers_total',
+      'Requests from or to a trunk whose numbers were converted, including retransmissions.',
+      trunks.flatMap(({ name: trunk, numbers }) =>
+        (['in', 'out'] as const).flatMap((direction) =>
+          numbers ? { labels: { trunk, direction }, value: numbers[direction] } : [],
+        ),
+      ),
+    ),
+    metricText(
+      'gauge',
       'trunk_source_addresses',
       "Addresses that are recognised for a DNS name in a trunk's sources.",
       sources.map(({ labels, addresses }) => ({ labels, value: addresses.length })),

@@ -8,7 +8,7 @@ import type {
   SeenFlow,
   SeenStamp,
 } from '../../diagnostics/explain/index.ts';
-import { trunkUsage } from '../overview/shape.ts';
+import { trunkRegistration, trunkUsage } from '../overview/shape.ts';
 
 const text = z.string();
 const texts = z.array(text);
@@ -97,6 +97,11 @@ export const explanation: z.ZodType<Explanation> = z.object({
     .extend({ trunk: text, direction: z.enum(['incoming', 'outgoing']) })
     .exactOptional()
     .describe('the calls and limits of the trunk, if the request begins a call on one'),
+  trunkRegistration,
+  numbers: z
+    .array(z.object({ field: text, before: text, after: text }))
+    .exactOptional()
+    .describe("the values that the trunk's numbers change"),
   delivered: z.object({ by: text, to: text.exactOptional() }).exactOptional(),
   flow,
   stamp,

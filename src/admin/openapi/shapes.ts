@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { algorithms, httpAlgorithms } from '../../base/algorithm.ts';
 import { logLevels } from '../../base/log-level.ts';
 import { differenceKinds } from '../../cluster/state/index.ts';
-import { overview, trunkUsage } from '../overview/shape.ts';
+import { overview, trunkNumbers, trunkRegistration, trunkUsage } from '../overview/shape.ts';
 import { explanation, locatedKey } from './explanation-shapes.ts';
 import { tracedPeer } from './trace-shapes.ts';
 
@@ -154,6 +154,12 @@ const peerStatus = z.object({
         requestsOut: count,
         incoming: trunkUsage.exactOptional(),
         outgoing: trunkUsage.exactOptional(),
+        registration: trunkRegistration,
+        numbers: trunkNumbers,
+        loginFailure: z
+          .enum(['rejected', 'unsupported'])
+          .exactOptional()
+          .describe("why a login for a server's request has failed in the last minute"),
         gateways: z.array(
           z.object({
             gateway: text,

@@ -125,6 +125,24 @@ export const trunkUsage = z.object({
   rejected: z.object({ callsMax: z.int().min(0), callsPerSecond: z.int().min(0) }),
 });
 
+export const trunkRegistration = z
+  .object({
+    state: z
+      .enum(['waiting', 'registering', 'registered', 'rejected', 'unreachable'])
+      .describe('the result of the latest attempt'),
+    leftMs: z.int().min(0).describe('the time until the registration expires; 0 without one'),
+    peer: text.exactOptional().describe('the process that has made the latest attempt'),
+    address: text.exactOptional().describe('the gateway that has accepted the registration'),
+    cause: text.exactOptional().describe('why the latest attempt has failed'),
+  })
+  .exactOptional()
+  .describe("the cluster's registration; omitted unless the trunk has register");
+
+export const trunkNumbers = z
+  .object({ format: text, in: z.int().min(0), out: z.int().min(0) })
+  .exactOptional()
+  .describe('the country and format, and the requests with converted numbers since the start');
+
 const recentUsage = trunkUsage
   .exactOptional()
   .describe('calls, limits and recent rejections; omitted if all peers are of 0.3.0');
@@ -137,6 +155,8 @@ const trunk = z.object({
   requestsOutPerSecond: z.number().min(0),
   incoming: recentUsage,
   outgoing: recentUsage,
+  registration: trunkRegistration,
+  numbers: trunkNumbers,
   gateways: z.array(
     z.object({
       gateway: text,

@@ -15,13 +15,21 @@ export function judgeTrunks(peers: readonly JudgedPeer[]): {
   const all = peers.flatMap(({ row, reports }) =>
     reports.flatMap(({ trunks }) => trunks.map((trunk) => ({ ...trunk, peer: row.name }))),
   );
+  const withAccountProblem = new Set<string>();
   const rows = [...Map.groupBy(all, ({ name }) => name)]
     .sort(([one], [other]) => byName(one, other))
     .map(([name, reported]): TrunkOverview => {
       const gateways = gatewaysOf(reported);
+      const registration = registrationOf(reported);
+      const ofAccount = accountFinding(registration, reported);
+      const ofGateways = trunkFinding(gateways, reported);
+      const isAccountWorse = ofAccount !== undefined && ofGateways.severity !== 'critical';
+      if (isAccountWorse && registration?.state !== 'unreachable') withAccountProblem.add(name);
       return {
         name,
-        ...conditionOf(trunkFinding(gateways, reported)),
+        ...conditionOf(isAccountWorse ? ofAccount : ofGateways),
+        ...(registration && { registration }),
+        ...numbersOf(reported),
         requestsInPerSecond: reported.reduce((sum, { inPerSecond }) => sum + inPerSecond, 0),
         requestsOutPerSecond: reported.reduce((sum, { outPerSecond }) => sum + outPerSecond, 0),
         gateways,
@@ -29,11 +37,12 @@ export function judgeTrunks(peers: readonly JudgedPeer[]): {
         ...usageOf(reported, 'outgoing'),
       };
     });
-  const advice =
-    'Check the carrier and its DNS records, and that it allows the addresses of all peers.';
   const problems = rows.flatMap((row): Problem[] => {
     const { severity, name: subject } = row;
     const text = findingText(`trunk ${subject}`, row);
+    const advice = withAccountProblem.has(subject)
+      ? "Compare the trunk's credentials, register.user and domain with your account at the carrier, and reload."
+      : 'Check the carrier and its DNS records, and that it allows the addresses of all peers.';
     return severity === 'ok' ? [] : [{ severity, kind: 'trunk', subject, text, advice }];
   });
   return { rows, problems };
@@ -54,6 +63,44 @@ function usageOf(
     all.reduce((total, { rejected }) => total + rejected[limit], 0);
   const rejected = { callsMax: sum('callsMax'), callsPerSecond: sum('callsPerSecond') };
   return { [direction]: { ...median, rejected } };
+}
+
+/** All processes share the registration. One that has just started, or is cut off, may not know it yet. */
+function registrationOf(reported: readonly Reported[]): TrunkOverview['registration'] {
+  const all = reported.flatMap(({ registration }) => registration ?? []);
+  const known = all.filter(({ state }) => state !== 'waiting');
+  return known.toSorted((one, other) => other.leftMs - one.leftMs)[0] ?? all[0];
+}
+
+function numbersOf(reported: readonly Reported[]): Pick<TrunkOverview, 'numbers'> {
+  const all = reported.flatMap(({ numbers }) => numbers ?? []);
+  const sum = (direction: 'in' | 'out'): number =>
+    all.reduce((total, it) => total + it[direction], 0);
+  return all[0] === undefined ? {} : { numbers: { ...all[0], in: sum('in'), out: sum('out') } };
+}
+
+/** Without a registration the carrier delivers no calls, although its gateways answer the probes. */
+function accountFinding(
+  registration: TrunkOverview['registration'],
+  reported: readonly Reported[],
+): Finding<TrunkOverview['state']> | undefined {
+  if (registration?.cause !== undefined) {
+    const { cause, leftMs } = registration;
+    return leftMs > 0
+      ? {
+          state: 'degraded',
+          severity: 'warning',
+          cause: `the registration cannot be refreshed (${cause})`,
+        }
+      : { state: 'down', severity: 'critical', cause: `not registered (${cause})` };
+  }
+  const failure = reported.find(({ loginFailure }) => loginFailure !== undefined)?.loginFailure;
+  if (failure === undefined) return undefined;
+  const cause =
+    failure === 'rejected'
+      ? 'the carrier rejects the credentials'
+      : "the carrier's challenge is not supported";
+  return { state: 'degraded', severity: 'warning', cause };
 }
 
 function gatewaysOf(reported: readonly Reported[]): Gateway[] {

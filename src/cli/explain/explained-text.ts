@@ -12,6 +12,7 @@ import {
   type SeenStamp,
 } from '../../diagnostics/explain/index.ts';
 import { usageText } from '../../diagnostics/overview/trunk-usage-text.ts';
+import { registrationText } from '../../sip-proxy/trunks/account/account-status.ts';
 import { formatStep, visible } from '../dcr/explanation.ts';
 
 /** One line of output: a label and its value. */
@@ -32,6 +33,7 @@ export function explainedText(explained: Explanation, file?: string): string {
     ['from', sourceText(source)],
     ...(delivered === undefined ? [] : [copyRow(delivered)]),
     ...usageRows(explained),
+    ...accountRows(explained),
     ...(protocol === 'sip' ? [['flow', flowText(flow)] as const] : []),
     ['stamp', stampText(stamp)],
     ...poolRows(explained.pool),
@@ -92,6 +94,15 @@ function usageRows({ trunkUsage }: Explanation): readonly Row[] {
   if (trunkUsage === undefined) return [];
   const { trunk, direction } = trunkUsage;
   return [['usage', `${direction} calls on the trunk ${trunk}: ${usageText(trunkUsage)}`]];
+}
+
+function accountRows({ trunkRegistration, numbers = [] }: Explanation): readonly Row[] {
+  const converted = numbers.map(({ field, before, after }): Row => [
+    'number',
+    visible(`${field} ${before} becomes ${after}`),
+  ]);
+  if (trunkRegistration === undefined) return converted;
+  return [['account', `registration ${registrationText(trunkRegistration)}`], ...converted];
 }
 
 function copyRow({ by, to }: NonNullable<Explanation['delivered']>): Row {

@@ -8,7 +8,12 @@ import type {
 import { durationText, responseTimeText } from '../../base/time-text.ts';
 import { namesText, probesText } from '../../admin/overview/words.ts';
 import { defaultPool } from '../../base/pool.ts';
-import { rejectedText, usageText } from '../../diagnostics/overview/trunk-usage-text.ts';
+import {
+  accountHeader,
+  accountRows,
+  rejectedText,
+  usageText,
+} from '../../diagnostics/overview/trunk-usage-text.ts';
 import { visible } from '../dcr/explanation.ts';
 import { table } from '../table.ts';
 
@@ -133,7 +138,9 @@ function trunkTable({ trunks }: Overview): readonly string[] {
   ]);
   const calls = ['calls in', 'calls out', 'rejected'];
   const header = ['trunk', 'state', ...calls, 'in/s', 'out/s', 'gateways'];
-  return rows.length === 0 ? [] : table(header, rows);
+  const accounts = accountRows(trunks);
+  const further = accounts.length === 0 ? [] : ['', ...table(accountHeader, accounts)];
+  return rows.length === 0 ? [] : [...table(header, rows), ...further];
 }
 
 function footer({ totals, windowMs, peer, peers, instances }: Overview): readonly string[] {

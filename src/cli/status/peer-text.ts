@@ -1,7 +1,12 @@
 import type { ApiBody, LinkStatus, MemberStatus, PeerStatus } from '../../admin/index.ts';
 import { byName } from '../../admin/overview/words.ts';
 import { healthWords } from '../../admin/status.ts';
-import { rejectedText, usageText } from '../../diagnostics/overview/trunk-usage-text.ts';
+import {
+  accountHeader,
+  accountRows,
+  rejectedText,
+  usageText,
+} from '../../diagnostics/overview/trunk-usage-text.ts';
 import { visible } from '../dcr/explanation.ts';
 import { table } from '../table.ts';
 
@@ -70,8 +75,13 @@ function trunkLines({ trunks = [] }: PeerStatus): string[] {
       failure ?? '-',
     ]),
   );
-  const sourceLines = ['', ...table(['trunk', 'source', 'addresses', 'DNS failure'], sources)];
-  return ['', ...table(header, rows), ...(sources.length > 0 ? sourceLines : [])];
+  const lines = (head: readonly string[], cells: readonly string[][]): string[] =>
+    cells.length === 0 ? [] : ['', ...table(head, cells)];
+  return [
+    ...lines(header, rows),
+    ...lines(accountHeader, accountRows(trunks)),
+    ...lines(['trunk', 'source', 'addresses', 'DNS failure'], sources),
+  ];
 }
 
 /** Summarises the peer in one line. */

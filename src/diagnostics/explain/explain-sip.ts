@@ -23,7 +23,13 @@ import {
   ReadOnlyMemory,
   readOnlyWindows,
 } from './read-only-overlays.ts';
-import { dryAdmission, explainedUsage, sourceTrunk, withDialledTrunk } from './explained-trunks.ts';
+import {
+  dryAdmission,
+  explainedAccount,
+  explainedUsage,
+  sourceTrunk,
+  withDialledTrunk,
+} from './explained-trunks.ts';
 import type { Explanation, Source } from './explanation.ts';
 import { locationOfKey, ringOf } from './key-location.ts';
 import { RecordingPorts, type Surroundings } from './recording-ports.ts';
@@ -90,6 +96,7 @@ export async function explainSip(
     },
     ...(delivered === undefined ? {} : { delivered }),
     ...explainedUsage({ message, recognised, sender }, arrival, options),
+    ...explainedAccount({ message, recognised, sender }, arrival, options),
     flow: seenFlow(recognised),
     stamp: seenStamp(message, recognised, stampKeys),
     ...explainedPool(latest, view),
@@ -101,7 +108,7 @@ export async function explainSip(
     ring: ringOf(view.ring),
     asks: first.queried,
     ...(first.overloaded === undefined ? {} : { overloaded: first.overloaded }),
-    outcome: withDialledTrunk(first.outcome, { message, recognised, sender }, options.trunks),
+    outcome: withDialledTrunk(first.outcome, { message, recognised, sender }, options),
     ...(await whatIfOutcomes(first.outcome, view, (changed) =>
       run(message, arrival, { ...options, view: () => changed }, scene),
     )),

@@ -1,10 +1,12 @@
-import type { SipMessage } from '../../sip/index.ts';
+import { Edits, type SipMessage } from '../../sip/index.ts';
 import type { Arrival } from '../../sip-proxy/arrival.ts';
 import type { PipelineOptions } from '../../sip-proxy/ports.ts';
 import { dialledTrunk, type Dialling } from '../../sip-proxy/trunks/dialled-trunk.ts';
 import { orderGateways } from '../../sip-proxy/trunks/gateway-order.ts';
 import { trunkOfNewCall } from '../../sip-proxy/trunks/limits/limit-stage.ts';
 import type { TrunkAdmission } from '../../sip-proxy/trunks/limits/settings.ts';
+import { messageOf } from '../../sip-proxy/transactions/transaction.ts';
+import { convertNumbers } from '../../sip-proxy/trunks/translation/numbers.ts';
 import type { GatewayHealth, Trunks } from '../../sip-proxy/trunks/trunks.ts';
 import type { Explanation, Outcome } from './explanation.ts';
 
@@ -25,7 +27,7 @@ export function sourceTrunk(
 export function withDialledTrunk(
   outcome: Outcome,
   request: Dialling,
-  trunks: Trunks | undefined,
+  { trunks, accounts }: Pick<PipelineOptions, 'trunks' | 'accounts'>,
 ): Outcome {
   const trunk = trunks?.named(dialledTrunk(request));
   if (outcome.kind !== 'outside' || trunks === undefined || trunk === undefined) return outcome;
@@ -34,7 +36,15 @@ export function withDialledTrunk(
     // A gateway that has not been probed is assumed to be written as `ip:port`.
     address: state === 'unknown' ? (address ?? gateway) : address,
   });
-  const order = orderGateways(trunks.healthOf(trunk), placeOf, request.message, trunk, trunks);
+  const registrar =
+    request.message.method === 'REGISTER'
+      ? undefined
+      : accounts?.bindings.forCallsOf(trunk.name, request.sender ?? '')?.target.gateway;
+  const rankOf = ({ gateway, state }: GatewayHealth): number =>
+    Number(gateway !== registrar || state === 'down');
+  const order = orderGateways(trunks.healthOf(trunk), placeOf, request.message, trunk, trunks).sort(
+    (one, other) => rankOf(one) - rankOf(other),
+  );
   const tried = order.slice(0, trunk.failover.attemptsMax).map(({ gateway }) => gateway);
   const [host = outcome.host, ...failover] = new Set(tried);
   return { kind: 'outside', host, trunk: trunk.name, ...(failover.length > 0 && { failover }) };
@@ -52,6 +62,31 @@ export function explainedUsage(
   const { trunk, direction } = found;
   const usage = trunkAdmission.usageOf(trunk, direction);
   return { trunkUsage: { trunk: trunk.name, direction, ...usage } };
+}
+
+/** Returns the members of an explanation that show the registration of an initial request's trunk, and its numbers. */
+export function explainedAccount(
+  request: Dialling,
+  arrival: Arrival,
+  { trunks, accounts }: Pick<PipelineOptions, 'trunks' | 'accounts'>,
+): Pick<Explanation, 'trunkRegistration' | 'numbers'> {
+  const { message, sender } = request;
+  const trunk =
+    sender === undefined ? trunks?.from(arrival, message) : trunks?.named(dialledTrunk(request));
+  if (trunk === undefined || message.toTag !== undefined) return {};
+  const { registration } = accounts?.statusOf(trunk) ?? {};
+  const edits = new Edits(message);
+  convertNumbers(edits, message, trunk, sender === undefined ? 'in' : 'out');
+  const converted = messageOf(edits.toBuffer());
+  const valueOf = (each: SipMessage, field: string): string =>
+    field === 'Request-URI' ? each.requestUri : each.headers(field).join(', ');
+  const numbers = ['Request-URI', 'From', 'To', 'P-Asserted-Identity']
+    .map((field) => ({ field, before: valueOf(message, field), after: valueOf(converted, field) }))
+    .filter(({ before, after }) => before !== after);
+  return {
+    ...(registration && { trunkRegistration: registration }),
+    ...(numbers.length > 0 && { numbers }),
+  };
 }
 
 /** Returns an admission that records nothing. It ignores `callsPerSecond`, whose verdict changes within a second. */

@@ -1,4 +1,5 @@
 import type { TrunkDirection } from '../../calls/trunk-legs.ts';
+import type { RegistrationStatus } from '../../sip-proxy/trunks/account/account-status.ts';
 import type { TrunkUsage } from '../../sip-proxy/trunks/limits/settings.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { TraceStep } from '../../dcr/index.ts';
@@ -110,6 +111,14 @@ export interface Explanation {
   };
   /** The calls and limits of the trunk, if the request begins a call on one. */
   readonly trunkUsage?: TrunkUsage & { readonly trunk: string; readonly direction: TrunkDirection };
+  /** The cluster's registration at the trunk of an initial request, if that trunk has `register`. */
+  readonly trunkRegistration?: RegistrationStatus;
+  /** The values that the trunk's `numbers` change. */
+  readonly numbers?: readonly {
+    readonly field: string;
+    readonly before: string;
+    readonly after: string;
+  }[];
   /** Present if the request was captured after a peer (`by`) had forwarded it to an instance (`to`). */
   readonly delivered?: { readonly by: string; readonly to?: string };
   readonly flow: SeenFlow;

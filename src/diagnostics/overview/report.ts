@@ -5,6 +5,7 @@ import { PeerRequest } from '../../cluster/messages/index.ts';
 import type { AnnouncedMember, ClusterView } from '../../cluster/view/index.ts';
 import type { Ban } from '../../sip-proxy/bans/ban-list.ts';
 import type { TrunkUsage } from '../../sip-proxy/trunks/limits/settings.ts';
+import type { TrunkStatus } from '../../sip-proxy/trunks/trunk-monitor.ts';
 import type { GatewayHealth } from '../../sip-proxy/trunks/trunks.ts';
 import type { FloatingReport } from './floating-log.ts';
 import { overviewLimits } from './limits.ts';
@@ -62,6 +63,10 @@ export interface TrunkReport {
   /** The rejections are those of the window. Peers of 0.3.0 omit both directions. */
   readonly incoming?: TrunkUsage | undefined;
   readonly outgoing?: TrunkUsage | undefined;
+  readonly registration?: TrunkStatus['registration'];
+  readonly loginFailure?: TrunkStatus['loginFailure'];
+  /** The counts are those since the process has started. */
+  readonly numbers?: TrunkStatus['numbers'];
   readonly gateways: readonly (GatewayHealth & { readonly forMs?: number | undefined })[];
 }
 

@@ -1,14 +1,15 @@
 import type { Log } from '../../base/log.ts';
 import type { Rejection } from '../../sip/index.ts';
-import type { SipEvents } from '../events.ts';
+import type { SipEvents, TrunkCount } from '../events.ts';
 import type { SipRequest } from '../request.ts';
+import type { AccountStatus } from './account/account-status.ts';
 import { dialledTrunk } from './dialled-trunk.ts';
 import type { TrunkAdmission, TrunkUsage } from './limits/settings.ts';
 import type { SourceNames, SourceStatus } from './source-names.ts';
 import type { GatewayHealth, Trunk, Trunks } from './trunks.ts';
 
 /** The state of one trunk, as `status` and the metrics show it. */
-export interface TrunkStatus {
+export interface TrunkStatus extends AccountStatus {
   readonly name: string;
   /** The number of requests that this process has received from the trunk, including retransmissions. */
   readonly requestsIn: number;
@@ -20,46 +21,67 @@ export interface TrunkStatus {
   readonly outgoing?: TrunkUsage;
   /** The DNS names in `sources`; omitted if there are none. */
   readonly sourceNames?: SourceStatus[];
+  /** The trunk's number format, and the requests whose numbers this process has converted; omitted without `numbers`. */
+  readonly numbers?: { readonly format: string; readonly in: number; readonly out: number };
 }
+
+/** The parts of the peer that know more about a trunk. */
+export interface TrunkInformants {
+  readonly admission?: TrunkAdmission;
+  readonly sources?: SourceNames;
+  readonly accounts?: { statusOf(trunk: Trunk): AccountStatus };
+}
+
+const noCounts: Record<TrunkCount, number> = {
+  requestsIn: 0,
+  requestsOut: 0,
+  numbersIn: 0,
+  numbersOut: 0,
+};
 
 /** Counts the requests of each trunk, and logs the requests that are rejected because of the trunk settings. */
 export class TrunkMonitor implements Partial<SipEvents> {
   readonly #trunks: Trunks;
-  readonly #admission: TrunkAdmission | undefined;
-  readonly #sources: SourceNames | undefined;
+  readonly #informants: TrunkInformants;
   readonly #log: Log<'warn'>;
-  readonly #counts = new Map<string, { requestsIn: number; requestsOut: number }>();
+  readonly #counts = new Map<string, typeof noCounts>();
 
   /** @param log must be rate-limited, because strangers can cause its lines */
-  constructor(trunks: Trunks, log: Log<'warn'>, admission?: TrunkAdmission, sources?: SourceNames) {
-    this.#sources = sources;
+  constructor(trunks: Trunks, log: Log<'warn'>, informants: TrunkInformants = {}) {
     this.#trunks = trunks;
     this.#log = log;
-    this.#admission = admission;
+    this.#informants = informants;
   }
 
   get status(): TrunkStatus[] {
-    return this.#trunks.all.map((trunk) => ({
-      name: trunk.name,
-      ...(this.#counts.get(trunk.name) ?? { requestsIn: 0, requestsOut: 0 }),
+    return this.#trunks.all.map((trunk) => this.#statusOf(trunk));
+  }
+
+  #statusOf(trunk: Trunk): TrunkStatus {
+    const { admission, sources, accounts } = this.#informants;
+    const { name, numbers } = trunk;
+    const { numbersIn, numbersOut, ...requests } = this.#counts.get(name) ?? noCounts;
+    const sourceNames = sources?.statusOf(trunk) ?? [];
+    return {
+      name,
+      ...requests,
       gateways: this.#trunks.healthOf(trunk),
-      ...(this.#admission && {
-        incoming: this.#admission.usageOf(trunk, 'incoming'),
-        outgoing: this.#admission.usageOf(trunk, 'outgoing'),
+      ...(admission && {
+        incoming: admission.usageOf(trunk, 'incoming'),
+        outgoing: admission.usageOf(trunk, 'outgoing'),
       }),
-      ...this.#sourceNamesOf(trunk),
-    }));
+      ...(sourceNames.length > 0 && { sourceNames }),
+      ...(numbers && {
+        numbers: { format: `${numbers.country} ${numbers.format}`, in: numbersIn, out: numbersOut },
+      }),
+      ...accounts?.statusOf(trunk),
+    };
   }
 
-  #sourceNamesOf(trunk: Trunk): Pick<TrunkStatus, 'sourceNames'> {
-    const sourceNames = this.#sources?.statusOf(trunk) ?? [];
-    return sourceNames.length === 0 ? {} : { sourceNames };
-  }
-
-  trunkUsed(trunk: string, direction: 'requestsIn' | 'requestsOut'): void {
+  trunkUsed(trunk: string, count: TrunkCount): void {
     let counts = this.#counts.get(trunk);
-    if (counts === undefined) this.#counts.set(trunk, (counts = { requestsIn: 0, requestsOut: 0 }));
-    counts[direction]++;
+    if (counts === undefined) this.#counts.set(trunk, (counts = { ...noCounts }));
+    counts[count]++;
   }
 
   rejected(request: SipRequest, { cause, reason }: Rejection): void {

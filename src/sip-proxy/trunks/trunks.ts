@@ -139,8 +139,9 @@ export class Trunks {
     const groups = parseAddress(address) ?? [];
     const found = [...new Set(this.#bySource.containing(groups).flat())];
     for (const trunk of this.#byResolvedSource.containing(groups).flat()) {
-      const isApart = ({ listener }: Trunk): boolean =>
-        listener !== undefined && (trunk.listener ?? listener) !== listener;
+      const isApart = ({ listener, advertise }: Trunk): boolean =>
+        (listener !== undefined && (trunk.listener ?? listener) !== listener) ||
+        advertise !== trunk.advertise;
       if (found.every(isApart)) found.push(trunk);
     }
     this.#byAddress.set(address, found);

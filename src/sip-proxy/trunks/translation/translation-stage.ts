@@ -29,8 +29,7 @@ import {
 export function translationStage(options: PipelineOptions): SipStage | undefined {
   // The calls of a trunk outlive its removal.
   if (options.trunks?.hasBeenUsed !== true) return undefined;
-  const rounds = options.accounts?.rounds;
-  const plain = new Translation(rounds);
+  const plain = new Translation(options);
   return {
     name: 'translation',
     request: (request) => {
@@ -46,7 +45,7 @@ export function translationStage(options: PipelineOptions): SipStage | undefined
         ? receiveInitial(edits, { ...request, arrival }, options)
         : receiveInDialog(edits, request);
       if (received === undefined) return request;
-      const translated = { ...request, arrival, translation: new Translation(rounds, received) };
+      const translated = { ...request, arrival, translation: new Translation(options, received) };
       if (edits.isEmpty) return translated;
       return withMessage(translated, messageOf(edits.toBuffer()), options);
     },
@@ -62,10 +61,11 @@ export function translationStage(options: PipelineOptions): SipStage | undefined
 function receiveInitial(
   edits: Edits,
   { message, trunk, arrival }: SipRequest,
-  { view }: PipelineOptions,
+  { view, events }: PipelineOptions,
 ): Received | undefined {
   if (trunk === undefined) return undefined;
   const { caller, callee } = convertNumbers(edits, message, trunk, 'in');
+  if (!edits.isEmpty) events.trunkUsed(trunk.name, 'numbersIn');
   const isSpaced = trunk.credentials !== undefined && view().level >= featureLevels.trunkAccounts;
   const contact = trunk.advertise === undefined ? '' : contactAddress(arrival.listener);
   if (edits.isEmpty && !isSpaced && contact === '') return undefined;

@@ -1,4 +1,6 @@
 import { Edits, HeaderId, type SipMessage } from '../../../sip/index.ts';
+import type { SipEvents } from '../../events.ts';
+import type { PipelineOptions } from '../../ports.ts';
 import type { OutsideReceiver, RequestTranslation, SipRequest } from '../../request.ts';
 import { messageOf } from '../../transactions/transaction.ts';
 import { withCredentials } from '../account/challenges.ts';
@@ -29,10 +31,15 @@ export interface Received {
 /** Completes the translation of one request in each copy that the peer forwards. `translation-stage.ts` has the overview. */
 export class Translation implements RequestTranslation {
   readonly #rounds: ReinviteRounds | undefined;
+  readonly #events: SipEvents;
   readonly #received: Received;
 
-  constructor(rounds: ReinviteRounds | undefined, received: Received = { values: noSenderValues }) {
-    this.#rounds = rounds;
+  constructor(
+    { accounts, events }: PipelineOptions,
+    received: Received = { values: noSenderValues },
+  ) {
+    this.#rounds = accounts?.rounds;
+    this.#events = events;
     this.#received = received;
   }
 
@@ -48,6 +55,9 @@ export class Translation implements RequestTranslation {
     const message = messageOf(bytes);
     const edits = new Edits(message);
     const begun = isInitial(request) ? beginDialog(edits, message, outside) : undefined;
+    const isFirstCopy = outside?.challenges === undefined && message.toTag === undefined;
+    if (outside?.trunk !== undefined && isFirstCopy && !edits.isEmpty)
+      this.#events.trunkUsed(outside.trunk.name, 'numbersOut');
     const running = known.findLast((each) => isToCarrier(each, message));
     if (running !== undefined) continueDialog(edits, message, running, outside);
     // The peer builds its own ACK and BYE from a response, which already has the carrier's values.

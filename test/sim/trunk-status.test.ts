@@ -1,0 +1,85 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { trunkMetrics } from '../../src/admin/metrics/status-metrics.ts';
+import { overviewSource } from '../../src/admin/overview/cluster-overview.ts';
+import { overview as shape, type Overview } from '../../src/admin/overview/shape.ts';
+import { explainedText } from '../../src/cli/explain/explained-text.ts';
+import { overviewTables, problemLines } from '../../src/cli/status/overview-text.ts';
+import { explainSip } from '../../src/diagnostics/explain/explain-sip.ts';
+import type { Explanation } from '../../src/diagnostics/explain/index.ts';
+import type { SavedRequest } from '../../src/diagnostics/explain/saved-request.ts';
+import { account } from './site/account-carrier.ts';
+import { serialize } from './site/text-message.ts';
+import { registering, TrunkSite } from './site/trunk-site.ts';
+
+const numbers = { country: 'GB', format: 'national' };
+
+function watchedSite(trunk: object): TrunkSite {
+  const rig = new TrunkSite({ trunk, countsRequests: true });
+  for (const { core } of rig.site.cluster.running)
+    core.monitor.start({ version: '1.2.3', notices: () => [], fileError: () => undefined });
+  return rig;
+}
+
+async function look(rig: TrunkSite): Promise<Overview> {
+  const { world, monitor } = rig.site.cluster.peer('p2').core;
+  const gathered = overviewSource({ ...world, monitor })({ hasHistory: false });
+  rig.run(100);
+  return shape.parse(await gathered);
+}
+
+const problemOf = async (rig: TrunkSite): Promise<string> => problemLines(await look(rig))[0] ?? '';
+
+describe('the status of a trunk with an account', () => {
+  it('shows the registration and the converted numbers, also in the metrics and in explain', async () => {
+    const rig = watchedSite({ ...registering, numbers });
+    rig.establish(rig.callOut());
+    const overview = await look(rig);
+    assert.deepEqual(overview.problems, []);
+    assert.match(
+      overviewTables(overview).join('\n'),
+      /^acme +by p\d at 203\.0\.113\.1:5060 +GB national: 0 in, 1 out$/mu,
+    );
+    const { core } = rig.site.cluster.peer('p2');
+    const metrics = trunkMetrics({ trunks: core.sip.trunks.monitor.status }).join('');
+    assert.match(metrics, /^sailring_trunk_registered\{trunk="acme"\} 1$/mu);
+
+    const bytes = serialize([
+      'INVITE sip:02079460123@example.com SIP/2.0',
+      'Via: SIP/2.0/UDP 203.0.113.1;branch=z9hG4bK1',
+      'From: <sip:anonymous@example.com>;tag=1',
+      'To: <sip:02079460123@example.com>',
+      'Call-ID: 1',
+      'CSeq: 1 INVITE',
+    ]);
+    const { sip: options, surroundings } = core.explainable()!;
+    const source = { address: '203.0.113.1', port: 5060 };
+    const scene = { options, surroundings, stampKeys: [] };
+    const explained = await explainSip({ bytes } as SavedRequest, source, scene);
+    assert.match(
+      explainedText(explained as Explanation),
+      /registration by p\d.*Request-URI sip:02079460123@example\.com becomes sip:\+442079460123@/su,
+    );
+  });
+
+  it('warns of a refresh that fails, and is critical once the registration has expired', async () => {
+    const rig = watchedSite(registering);
+    rig.carrier.password = 'changed';
+    rig.run(70_000);
+    assert.match(await problemOf(rig), /^WARNING: trunk acme .*cannot be refreshed \(401: wrong/u);
+    rig.run(60_000);
+    assert.match(await problemOf(rig), /^CRITICAL: trunk acme DOWN.*not registered \(401: wrong/u);
+    rig.configure({ ...registering, credentials: { ...account, password: 'changed' } });
+    rig.run(2_000);
+    assert.equal(await problemOf(rig), '');
+  });
+
+  it('warns for a minute after the carrier has rejected the credentials of a call', async () => {
+    const rig = watchedSite({ credentials: { ...account, password: 'wrong' } });
+    rig.callOut();
+    rig.run(2_000);
+    assert.match(await problemOf(rig), /^WARNING: trunk acme .*rejects the credentials/u);
+    rig.run(60_000);
+    assert.equal(await problemOf(rig), '');
+  });
+});
