@@ -48,6 +48,7 @@ function nestedRows(path: string, schema: JsonSchema, reloadable: boolean): stri
   if (named && isGroup(named)) return rowsBelow(`${path}.NAME.`, named, reloadable);
   // A key that takes one group or a list of groups has its members listed once.
   if (anyOf?.[1]?.items !== undefined) return rowsBelow(`${path}.`, anyOf[0]!, reloadable);
+  if (anyOf?.[0]?.type === 'boolean') return rowsBelow(`${path}.`, anyOf[1]!, reloadable);
   if (schema.items === undefined) return rowsBelow(`${path}.`, schema, reloadable);
   const branches = schema.items.anyOf ?? [];
   const group = isSecret(branches) ? undefined : branches.find(isGroup);

@@ -30,12 +30,12 @@ export function shapeErrors(issues: readonly ShapeIssue[]): ConfigError[] {
   });
 }
 
-/** For a key that takes one group or a list of groups, or a text or a group, returns the issues of the form that the file uses. */
+/** For a key that takes one group or a list of groups, or a plain value or a group, returns the issues of the form that the file uses. */
 function issuesOfGroupOrList(path: KeyPath, issue: ShapeIssue): ShapeIssue[] | undefined {
   if (issue.code !== 'invalid_union') return undefined;
   const branches = schemasAt(path);
   const forms = branches.map(({ type }) => type).join(' ');
-  if (forms === 'string object' && isRecord(issue.input) && !isSecret(branches))
+  if (/^(?:string|boolean) object$/u.test(forms) && isRecord(issue.input) && !isSecret(branches))
     return below(issue, issue.errors[1] ?? []);
   if (!forms.startsWith('object array')) return undefined;
   return below(issue, issue.errors[Array.isArray(issue.input) ? 1 : 0] ?? []);

@@ -41,6 +41,19 @@ describe('the trunks section', () => {
   const other = { name: 'other', sources: ['198.51.100.128/25'] };
   const set = (headers: object): object => ({ ...acme, outgoingHeaders: { set: headers } });
   const mistakes: readonly (readonly [object[], RegExp])[] = [
+    [[{ ...acme, register: true }], /has no user to register; add credentials/],
+    [[{ ...acme, gateways: [], register: { user: 'a' } }], /has no gateway to register at/],
+    [[{ ...acme, register: { contactUser: 442079460000 } }], /contactUser must be text.*quotes/],
+    [
+      [{ ...acme, register: true, credentials: { user: 'a b', password: 'hunter2' } }],
+      /cannot be part of a SIP URI/,
+    ],
+    [[{ ...acme, credentials: { user: 'a', password: '' } }], /password is empty/],
+    [[{ ...acme, numbers: { country: 'UK' } }], /"UK" is not a country; write GB/],
+    [
+      [{ ...acme, numbers: { country: 'BR', format: 'international' } }],
+      /several international prefixes/,
+    ],
     [[acme, other], /198.51.100.128\/25 overlaps 198.51.100.0\/24 of the trunk acme/],
     [[acme, { name: 'acme', gateways: ['192.0.2.1'] }], /two trunks are named acme/],
     [[{ ...acme, gateways: [{ address: 'gw.example', weight: 2 }] }], /add balance: round-robin/],
@@ -88,6 +101,22 @@ describe('the trunks section', () => {
 
   it('lets trunks on different listeners share a network', () => {
     assert.ok(load({ ...acme, listener: 'one' }, { ...other, listener: 'two' }).ok);
+  });
+
+  it('lets trunks with different advertised names share their sources', () => {
+    assert.ok(load({ ...acme, advertise: 'a.example' }, { ...other, advertise: 'b.example' }).ok);
+    assert.ok(
+      !load({ ...acme, advertise: 'a.example' }, { ...other, advertise: 'A.example:5061' }).ok,
+    );
+  });
+
+  it('derives the registration from the credentials, and masks the password', () => {
+    const credentials = { user: 'alice@acme.example', password: { env: 'TOKEN' } };
+    const result = load({ ...acme, credentials, register: { expiresMs: '5m' } });
+    assert.ok(result.ok);
+    const { register } = result.config.trunks[0];
+    assert.deepEqual(register, { user: 'alice', contactUser: 'alice', expiresMs: 300_000 });
+    assert.doesNotMatch(JSON.stringify(shownConfig(result.config)), /hunter2|Buffer/);
   });
 
   it('is reloadable, and masks every header value', () => {

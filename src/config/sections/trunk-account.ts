@@ -70,8 +70,14 @@ export function resolveAccount(
   resolver: Resolver,
 ): TrunkAccountConfig {
   const { credentials, register = false } = one;
-  const password =
-    credentials && resolver.secret([...path, 'credentials', 'password'], credentials.password);
+  const passwordPath = [...path, 'credentials', 'password'];
+  const password = credentials && resolver.secret(passwordPath, credentials.password);
+  if (password?.length === 0)
+    resolver.reject(
+      passwordPath,
+      "the trunk's password is empty",
+      'check its file or environment variable',
+    );
   const named = recordUser(one) ?? '';
   const defaults = { user: named, contactUser: named, expiresMs: expiresMsDefault };
   return {

@@ -113,6 +113,16 @@ describe('requests from a trunk', () => {
     assert.doesNotMatch(message.text, /forged|compact/);
   });
 
+  it('belong to the trunk whose advertised name they address, if several share the source', () => {
+    const { peer, trunks } = setUp();
+    trunks.replace(['a', 'b'].map((name) => ({ ...acme, name, advertise: `${name}.sbc.example` })));
+    const names = ['b', 'A', 'c'].map((host) => {
+      peer.route({ uri: `sip:100@${host}.sbc.example:5060`, callId: host }, carrier);
+      return peer.last.message.header('X-Sailring-Trunk');
+    });
+    assert.deepEqual(names, ['b', 'a', undefined]);
+  });
+
   it('cannot be imitated by a stranger, or on another listener', () => {
     for (const [trunk, from] of [
       [acme, arrivalOf()],
