@@ -291,7 +291,7 @@ describe('requests through a trunk', () => {
       const dialling = { message: parsed(request(options)), recognised: noRoutes, sender: 'a' };
       const host = peer.sent.at(-1)!.target.gateway;
       const failover = acme.gateways.filter((gateway) => gateway !== host);
-      const outcome = withDialledTrunk({ kind: 'outside', host: '' }, dialling, trunks);
+      const outcome = withDialledTrunk({ kind: 'outside', host: '' }, dialling, { trunks });
       assert.deepEqual(outcome, { kind: 'outside', host, trunk: 'acme', failover });
     }
   });
