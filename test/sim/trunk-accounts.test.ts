@@ -130,6 +130,37 @@ describe('digest authentication for a trunk', () => {
     assert.equal(rig.carrier.of('PRACK').at(-1)!.message.first('rack'), `7 ${accepted} INVITE`);
   });
 
+  it('carries the call of a server that ignores Record-Route', () => {
+    const rig = unregistered(undefined, { serverSpread: 'fixed' });
+    const { transactions, proxy } = rig.servers[0]!;
+    const uri = 'sip:100@acme.trunk.invalid';
+    const headers = ['From: <sip:a@b>;tag=1', 'Call-ID: plain', 'Contact: <sip:a@10.0.2.1:5080>'];
+    const invite = {
+      method: 'INVITE',
+      uri,
+      cseq: 1,
+      to: `<${uri}>`,
+      headers,
+      destination: ['UDP', proxy] as const,
+    };
+    let to = '';
+    transactions.request(invite, transactions.newBranch(), (status, response) => {
+      to = response!.first('to');
+      if (status === 200)
+        transactions.transmit({ ...invite, method: 'ACK', to }, transactions.newBranch());
+    });
+    rig.run(2_000);
+    const [callee] = rig.gateways[0]!.received;
+    assert.equal(callee?.state, 'established');
+    transactions.request(
+      { ...invite, method: 'BYE', cseq: 2, to },
+      transactions.newBranch(),
+      () => undefined,
+    );
+    rig.run(2_000);
+    assert.equal(callee.endedBy, 'remote-bye');
+  });
+
   it('logs in at the next gateway after a failover', () => {
     const rig = unregistered();
     rig.gateways[0]!.behaviour = () => ({ rejection: 503 });

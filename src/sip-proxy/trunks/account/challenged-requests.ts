@@ -1,7 +1,7 @@
 import type { SipMessage } from '../../../sip/index.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { SipRequest } from '../../request.ts';
-import { isToCarrier, readDialogTranslations } from '../translation/parameters.ts';
+import { isToCarrier, isUnrecorded, readDialogTranslations } from '../translation/parameters.ts';
 import type { Trunk } from '../trunks.ts';
 import { withChallenge, type Challenges } from './challenges.ts';
 
@@ -17,7 +17,7 @@ export const challengeStatuses: readonly number[] = [401, 407];
 export function answersChallenges(request: SipRequest, trunk: Trunk | undefined): boolean {
   const { message, translation } = request;
   if (trunk?.credentials === undefined || translation === undefined) return false;
-  if (message.toTag === undefined || message.method === 'BYE') return true;
+  if (isUnrecorded(request) || message.method === 'BYE') return true;
   return readDialogTranslations(request).some((it) => it.isSpaced && isToCarrier(it, message));
 }
 

@@ -3,6 +3,7 @@ import {
   answerChallenges,
   Edits,
   HeaderId,
+  parseSipMessage,
   type RequestParts,
   type SipMessage,
 } from '../../../sip/index.ts';
@@ -67,7 +68,9 @@ export function answersOf(
 export function withCredentials(bytes: Buffer, outside: OutsideReceiver | undefined): Buffer {
   const { challenges, trunk } = outside ?? {};
   if (challenges === undefined || trunk?.credentials === undefined) return bytes;
-  const message = messageOf(bytes);
+  const parsed = parseSipMessage(bytes);
+  if (!parsed.ok) return bytes;
+  const { message } = parsed;
   const { method, requestUri: uri, body } = message;
   // RFC 3261 section 22.1: neither can be challenged.
   if (method === 'ACK' || method === 'CANCEL') return bytes;

@@ -23,7 +23,7 @@ export interface Parties {
 export const unchangedParties: Parties = { caller: ['', ''], callee: ['', ''] };
 
 /** Other methods address an account or a resource, whose name must stay as it is. */
-const dialling: ReadonlySet<string> = new Set(['INVITE', 'MESSAGE', 'CANCEL', 'ACK']);
+const dialling: ReadonlySet<string> = new Set(['INVITE', 'MESSAGE', 'CANCEL', 'ACK', 'BYE']);
 
 /** Converts the numbers of an initial request, or of its CANCEL or ACK: the Request-URI, From, To and P-Asserted-Identity. */
 export function convertNumbers(

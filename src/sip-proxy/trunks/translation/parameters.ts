@@ -16,6 +16,7 @@ import type { SipRequest } from '../../request.ts';
 
 /** The parameter of our Via: what to put back into the responses. An empty text stands for an unchanged value. */
 export interface SenderValues {
+  /** The CSeq number, followed by a dot and the number of answered challenges if there are any. */
   readonly sequence: string;
   readonly from: string;
   readonly to: string;
@@ -41,7 +42,7 @@ export interface DialogTranslation {
   readonly contact: string;
 }
 
-const fieldPattern = /^[\w+%().*;=:[\]-]*$/u;
+const fieldPattern = /^[\w+%().*;=:[\]-]{0,300}$/u;
 
 export function tagHash({ fromTag = '' }: SipMessage): string {
   return hash64(fromTag).slice(-5);
@@ -63,7 +64,7 @@ export function readSenderValues({ topVia }: SipMessage): SenderValues | undefin
   const fields = unpack(viaParameter(topVia.parameters, 'tr') ?? '');
   if (fields === undefined) return undefined;
   const [sequence = '', from = '', to = '', contact = ''] = fields;
-  return /^\d{0,10}$/u.test(sequence) ? { sequence, from, to, contact } : undefined;
+  return /^(?:\d{1,10}(?:\.[12])?)?$/u.test(sequence) ? { sequence, from, to, contact } : undefined;
 }
 
 /**
@@ -98,6 +99,15 @@ export function readDialogTranslations({ message, recognised }: SipRequest): Dia
     (text) => uriParameter(translationParameterIn(text), 'tr')?.split('.') ?? [],
   );
   return [...new Set(texts)].flatMap((text) => unpackDialog(text) ?? []);
+}
+
+/**
+ * Whether a request is translated by its trunk's settings, because no Route of a dialog says how. That applies to initial
+ * requests, to the ACK of a failure, and to the in-dialog requests of a sender that ignores Record-Route.
+ */
+export function isUnrecorded(request: SipRequest): boolean {
+  if (request.message.toTag === undefined) return true;
+  return request.recognised.stamp === undefined && readDialogTranslations(request).length === 0;
 }
 
 function packDialog(dialog: DialogTranslation): string {

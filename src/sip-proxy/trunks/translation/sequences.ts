@@ -1,6 +1,8 @@
 import { globalShard, type SharedTable, type SharedTables } from '../../../cluster/tables/index.ts';
+import { BoundedCache } from '../../../base/bounded-cache.ts';
 import type { Counters } from '../../../base/counters.ts';
 import { hash64, isHeaderNamed, type Edits, type SipMessage } from '../../../sip/index.ts';
+import { forwardingLimits } from '../../limits.ts';
 import { accountLimits } from '../account/limits.ts';
 
 /*
@@ -10,7 +12,8 @@ import { accountLimits } from '../account/limits.ts';
  * (section 12.2.2). Any peer can thus forward any request of the dialog without state.
  *
  * Only an ACK and a PRACK must repeat the number of their INVITE. For the first INVITE, our Record-Route says how many
- * challenges it has answered. For a re-INVITE that was challenged, a shared table does.
+ * challenges it has answered. For a re-INVITE that was challenged, a shared table does. Some servers ignore
+ * Record-Route and send all requests to one peer, which therefore also remembers the responses that it has forwarded.
  */
 
 /** The remainder keeps the result below 2^31 (RFC 3261 section 8.1.1.5). */
@@ -33,9 +36,10 @@ export function changeRack(
   }
 }
 
-/** The number of challenges that each recent re-INVITE has answered. Unchallenged ones have no entry. */
+/** The number of challenges that each recent INVITE has answered. Unchallenged ones have no entry. */
 export class ReinviteRounds {
   readonly #table: SharedTable<number>;
+  readonly #responded = new BoundedCache<number>(forwardingLimits.callsRemembered);
 
   constructor(tables: SharedTables, counters: Counters) {
     this.#table = tables.define<number>({
@@ -47,9 +51,15 @@ export class ReinviteRounds {
     });
   }
 
-  /** @param request any request of the server in the re-INVITE's dialog */
+  /** @param request any request of the server in the INVITE's dialog */
   of(request: SipMessage, sequence: number): number {
-    return this.#table.get(globalShard, keyOf(request, sequence)) ?? 0;
+    const key = keyOf(request, sequence);
+    return this.#responded.peek(key) ?? this.#table.get(globalShard, key) ?? 0;
+  }
+
+  /** @param response a response to an INVITE, with the server's CSeq */
+  responded(response: SipMessage, round: number): void {
+    this.#responded.set(keyOf(response, response.cseqNumber), round);
   }
 
   record(invite: SipMessage, round: number): void {

@@ -3,14 +3,19 @@ import { Edits } from '../../../sip/index.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import { withMessage, type SipRequest } from '../../request.ts';
 import type { SipStage } from '../../stage.ts';
-import { messageOf } from '../../transactions/transaction.ts';
 import { advertising } from '../advertised-names.ts';
 import { contactAddress, restoreTarget } from './advertised-contact.ts';
 import { convertIdentities, convertNumbers } from './numbers.ts';
-import { isToCarrier, readDialogTranslations, readSenderValues, tagHash } from './parameters.ts';
+import {
+  isToCarrier,
+  isUnrecorded,
+  readDialogTranslations,
+  readSenderValues,
+  tagHash,
+} from './parameters.ts';
 import {
   fromCarrier,
-  isInitial,
+  edited,
   Translation,
   withSenderValues,
   type Received,
@@ -41,24 +46,28 @@ export function translationStage(options: PipelineOptions): SipStage | undefined
         listener: advertising(request.arrival.listener, trunk),
       };
       const edits = new Edits(message);
-      const received = isInitial(request)
-        ? receiveInitial(edits, { ...request, arrival }, options)
+      const received = isUnrecorded(request)
+        ? receiveUnrecorded(edits, { ...request, arrival }, options)
         : receiveInDialog(edits, request);
       if (received === undefined) return request;
       const translated = { ...request, arrival, translation: new Translation(options, received) };
       if (edits.isEmpty) return translated;
-      return withMessage(translated, messageOf(edits.toBuffer()), options);
+      return withMessage(translated, edited(message, edits), options);
     },
     response: (response) => {
       const values = readSenderValues(response.message);
-      return values
-        ? { ...response, message: withSenderValues(response.message, values) }
-        : response;
+      if (values === undefined) return response;
+      const message = withSenderValues(response.message, values);
+      const [, round] = values.sequence.split('.');
+      const mayBeAcknowledged = message.cseqMethod === 'INVITE' && message.status < 300;
+      if (round !== undefined && mayBeAcknowledged)
+        options.accounts?.rounds.responded(message, Number(round));
+      return { ...response, message };
     },
   };
 }
 
-function receiveInitial(
+function receiveUnrecorded(
   edits: Edits,
   { message, trunk, arrival }: SipRequest,
   { view, events }: PipelineOptions,

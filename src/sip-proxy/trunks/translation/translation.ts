@@ -1,8 +1,7 @@
-import { Edits, HeaderId, type SipMessage } from '../../../sip/index.ts';
+import { Edits, HeaderId, parseSipMessage, type SipMessage } from '../../../sip/index.ts';
 import type { SipEvents } from '../../events.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { OutsideReceiver, RequestTranslation, SipRequest } from '../../request.ts';
-import { messageOf } from '../../transactions/transaction.ts';
 import { withCredentials } from '../account/challenges.ts';
 import { advertiseContact, contactAddress } from './advertised-contact.ts';
 import { convertIdentities, convertNumbers } from './numbers.ts';
@@ -10,6 +9,7 @@ import {
   addDialogTranslations,
   addSenderValues,
   isToCarrier,
+  isUnrecorded,
   readDialogTranslations,
   tagHash,
   type DialogTranslation,
@@ -52,9 +52,12 @@ export class Translation implements RequestTranslation {
     const { values, dialog: incoming } = this.#received;
     const isPlain = known.length === 0 && incoming === undefined && values === noSenderValues;
     if (isPlain && !isTranslated(outside)) return bytes;
-    const message = messageOf(bytes);
+    const parsed = parseSipMessage(bytes);
+    // Our headers have taken the request beyond the parser's limits.
+    if (!parsed.ok) return bytes;
+    const { message } = parsed;
     const edits = new Edits(message);
-    const begun = isInitial(request) ? beginDialog(edits, message, outside) : undefined;
+    const begun = isUnrecorded(request) ? beginDialog(edits, message, outside) : undefined;
     const isFirstCopy = outside?.challenges === undefined && message.toTag === undefined;
     if (outside?.trunk !== undefined && isFirstCopy && !edits.isEmpty)
       this.#events.trunkUsed(outside.trunk.name, 'numbersOut');
@@ -69,8 +72,9 @@ export class Translation implements RequestTranslation {
     const sequence = this.#sequence(edits, request, message, dialog, outside);
     setSequence(edits, message, sequence);
     const [from, to] = dialog === undefined ? [] : partiesOf(dialog, message);
+    const roundText = outside?.challenges === undefined ? '' : `.${outside.challenges.length}`;
     addSenderValues(edits, message, {
-      sequence: sequence === message.cseqNumber ? '' : String(message.cseqNumber),
+      sequence: sequence === message.cseqNumber ? '' : message.cseqNumber + roundText,
       from: values.from || changedUser(message, HeaderId.from, from),
       to: values.to || changedUser(message, HeaderId.to, to),
       contact: values.contact,
@@ -100,19 +104,12 @@ export class Translation implements RequestTranslation {
       );
     };
     if (method === 'PRACK') changeRack(edits, message, ofInvite);
-    if (method === 'INVITE' && round > 0 && !isInitial(request))
+    if (method === 'INVITE' && round > 0 && message.toTag !== undefined)
       this.#rounds?.record(message, round);
     const followsInvite = method === 'ACK' || method === 'CANCEL';
-    const isOfAttempt = round > 0 || request.isOwn === true || isInitial(request);
+    const isOfAttempt = round > 0 || request.isOwn === true;
     return followsInvite && !isOfAttempt ? ofInvite(cseqNumber) : spaced(cseqNumber, round);
   }
-}
-
-/** Whether a request is outside any dialog. The ACK of a failure has a To tag, but only the Routes of its INVITE. */
-export function isInitial({ message, recognised }: SipRequest): boolean {
-  return (
-    message.toTag === undefined || (message.method === 'ACK' && recognised.stamp === undefined)
-  );
 }
 
 /** Returns the parties in the From and in the To of an in-dialog request. */
@@ -144,11 +141,17 @@ export function fromCarrier(
 /** Gives a message the values that the sender of the request has written. Doing so twice changes nothing. */
 export function withSenderValues(message: SipMessage, values: SenderValues): SipMessage {
   const edits = new Edits(message);
-  if (values.sequence !== '') setSequence(edits, message, Number(values.sequence));
+  if (values.sequence !== '') setSequence(edits, message, parseInt(values.sequence, 10));
   setUser(edits, userOf(message, HeaderId.from), values.from);
   setUser(edits, userOf(message, HeaderId.to), values.to);
   advertiseContact(edits, message, values.contact);
-  return edits.isEmpty ? message : messageOf(edits.toBuffer());
+  return edited(message, edits);
+}
+
+/** Applies edits, unless they would take the message beyond the parser's limits. */
+export function edited(message: SipMessage, edits: Edits): SipMessage {
+  const parsed = edits.isEmpty ? undefined : parseSipMessage(edits.toBuffer());
+  return parsed?.ok === true ? parsed.message : message;
 }
 
 function isTranslated(outside: OutsideReceiver | undefined): boolean {
