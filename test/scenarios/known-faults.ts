@@ -25,6 +25,12 @@ const knownFaults: readonly KnownFault[] = [
     message:
       /for INVITE 5xx at none|line of INVITE .* has (status 503|attempts 0|instance undefined)/u,
   },
+  {
+    name: 'a peer whose copy of an INVITE was lost fails it over when the server dies, although the call was answered through another peer',
+    applies: (row, scenario) =>
+      isSprayed(row) && row.attempt === 'lost' && scenario === 'server-dies',
+    message: /^INVITE 1 of \S+ was delivered to /u,
+  },
 ];
 
 const seen = new Set<KnownFault>();

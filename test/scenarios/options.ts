@@ -127,6 +127,30 @@ const table = {
       // A call with a routing key from a rule does not fail over after a 503.
       excludes: [{ key: 'rule' }],
     },
+    /** The first server that gets a call sends only 100 Trying for all calls, and so does the first gateway of a trunk. */
+    stalled: {
+      plan: ({ config }) => {
+        const failover = { progressMs: 1_000 };
+        Object.assign((config.sip ??= {}), { failover });
+        for (const trunk of (config['trunks'] ?? []) as object[])
+          Object.assign(trunk, { failover, balance: 'round-robin' });
+      },
+      prepare: ({ stalls, deployment, plan }) => {
+        let stalled: Party | undefined;
+        stalls.push((party) =>
+          party.role === 'server'
+            ? party === (stalled ??= party)
+            : party === deployment.gateways[0] && plan.trunk !== undefined,
+        );
+      },
+      // The simulated modules always ring at once. To save time, TCP stands for all connections.
+      excludes: [
+        { key: 'rule' },
+        { instances: 'embedded' },
+        { transport: 'tls' },
+        { transport: 'ws' },
+      ],
+    },
     /**
      * Each party loses the first datagram of each Call-ID, so that the retransmission may take another path. The losses
      * end after a few Call-IDs, because a server that is always 500 ms late is rightly treated as overloaded.

@@ -42,7 +42,7 @@ const busy: User = { behaviour: () => ({ rejection: 486 }) };
 /** The values that change only SIP, and that a scenario without SIP therefore leaves out. */
 const sipOnly: readonly Partial<Row>[] = [
   ...(['tcp', 'tls', 'ws'] as const).map((transport) => ({ transport })),
-  ...(['rejected', 'lost'] as const).map((attempt) => ({ attempt })),
+  ...(['rejected', 'stalled', 'lost'] as const).map((attempt) => ({ attempt })),
   { caller: 'trunk' },
 ];
 /** To save time, a costly scenario lets TCP stand for TLS, and `only-named` for both kinds of named pool. */
@@ -208,7 +208,7 @@ scenario('ban', async (rig) => {
   await rig.hangUp([...answered, ...later]);
   for (const { status } of dropped)
     rig.expect(status === undefined, `a banned REGISTER got ${status}`);
-}).without(...similar, { caller: 'trunk' }, { attempt: 'rejected' });
+}).without(...similar, { caller: 'trunk' }, { attempt: 'rejected' }, { attempt: 'stalled' });
 
 async function exchangeMessages(rig: Rig, count: number, user: User): Promise<void> {
   const routes = [];
@@ -286,7 +286,13 @@ scenario('frozen-server', async (rig) => {
   rig.expect(frozen.agent.received.length > 0, `the frozen ${frozen.name} got no call`);
   await rig.expectCallCounts(conversations);
   await rig.hangUp(conversations);
-}).without(...similar, { key: 'rule' }, { instances: 'embedded' }, { attempt: 'rejected' });
+}).without(
+  ...similar,
+  { key: 'rule' },
+  { instances: 'embedded' },
+  { attempt: 'rejected' },
+  { attempt: 'stalled' },
+);
 
 scenario('drain', async (rig) => {
   const isEmbedded = rig.plan.instances === 'embedded';
@@ -365,6 +371,7 @@ scenario('burst', async (rig) => {
   { instances: 'embedded' },
   { attempt: 'lost' },
   { attempt: 'rejected' },
+  { attempt: 'stalled' },
 );
 
 // A module has no queue that could overload. To save time, TCP stands for all transports with connections.

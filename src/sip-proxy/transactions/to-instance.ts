@@ -258,7 +258,7 @@ class InstanceDestination implements Destination {
     const ranked = selectInstances(consistentHash, options.view(), located.keyDigest, count);
     const known = directory.recall(transaction)?.instance ?? this.#instance;
     const untried = [...new Set([known, ...ranked])].filter((name) => !rejectedBy.includes(name));
-    if (cause === 'status') return untried;
+    if (cause !== 'silence') return untried;
     // A server with a long queue seems to hang too, so a second copy of the call goes only to one that responds in time.
     const isTimely = (name: string): boolean =>
       (options.windows?.sizeOf(name) ?? Infinity) === Infinity;

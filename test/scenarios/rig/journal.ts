@@ -82,6 +82,8 @@ export class Journal implements Observer {
   readonly replaced = new Set<Party>();
   /** The servers that were made to fail or were overloaded. */
   readonly unhealthy = new Set<Party>();
+  /** The parties that send nothing but 100 Trying for new calls. */
+  readonly stalled = new Set<Party>();
   /** The servers that were frozen for a while. */
   readonly frozen = new Set<Party>();
   /** The phones whose requests a ban is meant to drop. */
@@ -123,9 +125,9 @@ export class Journal implements Observer {
     return (sent ?? invite?.sent)?.party;
   }
 
-  /** Whether a request has left a frozen server, whose late response must then not reach the sender. */
+  /** Whether a request has left a frozen or stalled party, whose late response must then not reach the sender. */
   hasLeft({ receivers }: Exchange, party: Party): boolean {
-    return this.frozen.has(party) && receivers.at(-1) !== party;
+    return (this.frozen.has(party) || this.stalled.has(party)) && receivers.at(-1) !== party;
   }
 
   /** Returns the party that served a request. A CANCEL may later also reach a frozen server that its INVITE has left. */

@@ -72,6 +72,8 @@ export class Rig {
   readonly servers: readonly Party[];
   /** Each function can make a party reject a request outside a dialog, by returning a status. */
   readonly rejections: ((party: Party, request: TextMessage) => number | undefined)[] = [];
+  /** Each function can make a party send nothing but 100 Trying for a new call, by returning true. */
+  readonly stalls: ((party: Party) => boolean)[] = [];
   /** Each function can make a party lose a datagram, by returning true. */
   readonly losses: ((party: Party, message: TextMessage) => boolean)[] = [];
   readonly #users = new Map<string, User>();
@@ -381,6 +383,8 @@ export class Rig {
       if (request.method !== 'INVITE') return {};
       const rejection = rejectionOf(request);
       if (rejection !== undefined) return { rejection };
+      if (this.stalls.some((stalls) => stalls(party))) journal.stalled.add(party);
+      if (journal.stalled.has(party)) return { delayMs: 600_000 };
       return userOf(request)?.behaviour?.(request, party) ?? { ringMs: 50 };
     };
     agent.reply = (request) => {
