@@ -14,20 +14,16 @@
  * assert.equal(await ann.hangUp(), 200);
  * await bob.reaches('idle');
  */
-import { spawn } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { TestContext } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 import { Counters } from '../../src/base/counters.ts';
 import { Sprayer } from '../../src/io/sprayer/sprayer.ts';
 import { Baresip } from './baresip.ts';
 import { freeSipPorts } from './free-port.ts';
 import { Linphone } from './linphone.ts';
-import type { SiteProcess } from './namespace-site.ts';
+import { LoopbackSite } from './loopback-site.ts';
 import { endPeerProcess, startPeerProcess, type PeerProcess } from './peers.ts';
-import type { PhoneSite } from './softphone.ts';
 
 type Keys = Readonly<Record<string, unknown>>;
 
@@ -58,7 +54,6 @@ interface Status {
 
 const address = '127.0.0.1';
 const names = ['peer-1', 'peer-2', 'peer-3'];
-const pollIntervalMs = 100;
 
 /** Reserves a port for a phone. The next port is reserved too, because baresip listens there for TLS. */
 export async function freePhonePort(): Promise<number> {
@@ -72,8 +67,7 @@ export async function freePhonePort(): Promise<number> {
 
 let lastSearch = Promise.resolve(0);
 
-export class ModuleSite implements PhoneSite {
-  readonly folder = mkdtempSync(join(tmpdir(), 'sailring-module-site-'));
+export class ModuleSite extends LoopbackSite {
   /** The running peers by name. */
   readonly peers = new Map<string, PeerProcess>();
   /** The sprayer's `host:port` for SIP. */
@@ -84,10 +78,10 @@ export class ModuleSite implements PhoneSite {
   readonly #options: ModuleSiteOptions;
   /** The ports for SIP, HTTP and gossip by peer name. A restarted peer keeps them. */
   readonly #ports: ReadonlyMap<string, readonly number[]>;
-  readonly #programs: SiteProcess[] = [];
   #log = '';
 
   private constructor(t: TestContext, options: ModuleSiteOptions, ports: readonly number[]) {
+    super(t);
     this.#t = t;
     this.#options = options;
     this.sip = `${address}:${ports.at(-1)}`;
@@ -96,12 +90,10 @@ export class ModuleSite implements PhoneSite {
     const { env = {} } = options;
     Object.assign(process.env, env);
     t.after(async () => {
-      for (const { child } of this.#programs) child.kill('SIGKILL');
       // A clean stop would wait for the calls that a failed test has left behind.
       const running = [...this.peers.values()].filter(isRunning);
       await Promise.all(running.map((peer) => endPeerProcess(peer, 'SIGKILL')));
       for (const name of Object.keys(env)) Reflect.deleteProperty(process.env, name);
-      rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 });
     });
   }
 
@@ -180,37 +172,8 @@ export class ModuleSite implements PhoneSite {
   }
 
   /** Returns what all peers have logged so far, including the module's lines and the peers that have ended. */
-  log(): string {
+  override log(): string {
     return this.#log;
-  }
-
-  /** Starts a program that ends with the test. */
-  start(_machine: string, program: string, args: readonly string[]): SiteProcess {
-    const child = spawn(program, args, { cwd: this.folder });
-    let output = '';
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', (chunk: Buffer) => (output += chunk.toString()));
-    }
-    const started = { child, output: () => output };
-    this.#programs.push(started);
-    return started;
-  }
-
-  async until(
-    what: string,
-    holds: () => boolean | Promise<boolean>,
-    timeoutMs = 60_000,
-  ): Promise<void> {
-    const endMs = performance.now() + timeoutMs;
-    while (!(await holds())) {
-      if (performance.now() > endMs) {
-        const outputs = [this.#log, ...this.#programs.map((program) => program.output())];
-        throw new Error(
-          `timed out until ${what}\n${outputs.map((text) => text.slice(-2_500)).join('\n---\n')}`,
-        );
-      }
-      await pause(pollIntervalMs);
-    }
   }
 
   async #account(user: string, options: PhoneOptions) {
