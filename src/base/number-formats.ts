@@ -39,16 +39,23 @@ export function toE164(
   const digits = text.replaceAll(/[-.() ]/gu, '');
   if (!fullNumber.test(digits)) return undefined;
   if (digits.startsWith('+')) return parse(digits)?.number ?? digits;
+  return withoutPlus(digits, country, expected === 'digits' || expected === 'e164')?.number;
+}
+
+/** Reads digits as a national number, or as an international one that lacks its "+". */
+function withoutPlus(
+  digits: string,
+  country: CountryCode,
+  isInternational: boolean,
+): PhoneNumber | undefined {
   const national = parse(digits, country);
   const international = parse(`+${digits}`);
-  const isInternational = expected === 'digits' || expected === 'e164';
   const readings = isInternational ? [international, national] : [national, international];
   const valid = readings.find((number) => number?.isValid() === true && isFull(number));
-  if (valid !== undefined) return valid.number;
+  if (valid !== undefined) return valid;
   // The library does not know the ranges that were opened after its release, or those that are reserved for tests.
-  if (national?.isPossible() === true && isDialledAs(digits, national, country))
-    return national.number;
-  return isInternational && international?.isPossible() === true ? international.number : undefined;
+  if (national?.isPossible() === true && isDialledAs(digits, national, country)) return national;
+  return isInternational && international?.isPossible() === true ? international : undefined;
 
   function isFull(number: PhoneNumber): boolean {
     // Where area codes vary in length, a local number or a long extension may look like a number without its trunk prefix.

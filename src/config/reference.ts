@@ -44,11 +44,11 @@ function rowsBelow(prefix: string, schema: JsonSchema, inReloadable: boolean): s
 }
 
 function nestedRows(path: string, schema: JsonSchema, reloadable: boolean): string[] {
-  const { additionalProperties: named, anyOf } = schema;
+  const { additionalProperties: named, anyOf = [] } = schema;
   if (named && isGroup(named)) return rowsBelow(`${path}.NAME.`, named, reloadable);
-  // A key that takes one group or a list of groups has its members listed once.
-  if (anyOf?.[1]?.items !== undefined) return rowsBelow(`${path}.`, anyOf[0]!, reloadable);
-  if (anyOf?.[0]?.type === 'boolean') return rowsBelow(`${path}.`, anyOf[1]!, reloadable);
+  // A key that takes a group, or else a list of groups or a switch, has its members listed once.
+  const sole = isSecret(anyOf) ? undefined : anyOf.find(isGroup);
+  if (sole !== undefined) return rowsBelow(`${path}.`, sole, reloadable);
   if (schema.items === undefined) return rowsBelow(`${path}.`, schema, reloadable);
   const branches = schema.items.anyOf ?? [];
   const group = isSecret(branches) ? undefined : branches.find(isGroup);

@@ -13,14 +13,14 @@ import { Bindings, clusterOwner } from '../sip-proxy/trunks/account/bindings.ts'
 import { accountLimits } from '../sip-proxy/trunks/account/limits.ts';
 import { addressOf } from '../sip-proxy/trunks/gateways.ts';
 import { Registrant, type Candidate } from '../sip-proxy/trunks/account/registrant.ts';
-import { ReinviteRounds } from '../sip-proxy/trunks/translation/sequences.ts';
+import { InviteRounds } from '../sip-proxy/trunks/translation/sequences.ts';
 import type { Trunk, Trunks } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
 
 /** Connects digest authentication and registration at carriers to the rest of the peer. */
 export class Accounts implements TrunkAccounts {
   readonly bindings: Bindings;
-  readonly rounds: ReinviteRounds;
+  readonly rounds: InviteRounds;
   readonly registrant: Registrant;
   readonly #node: ClusterNode;
   readonly #log: LimitedLog;
@@ -32,7 +32,7 @@ export class Accounts implements TrunkAccounts {
     this.#node = node;
     this.#log = new LimitedLog(log, clock.now);
     this.bindings = new Bindings(tables, counters);
-    this.rounds = new ReinviteRounds(tables, counters);
+    this.rounds = new InviteRounds(tables, counters);
     this.registrant = new Registrant({
       ...{ tables, trunks, counters, log, bindings: this.bindings },
       candidates: () => this.#candidates(),

@@ -8,7 +8,7 @@ import type { WaitingRequests } from './directory/waiting-requests.ts';
 import { HeldRequests } from './held-requests.ts';
 import { pipelineLimits } from './limits.ts';
 import { RecentRequests, type RecentRequest } from './recent-requests.ts';
-import type { SipRequest, SipRoute } from './request.ts';
+import { asReceived, type SipRequest, type SipRoute } from './request.ts';
 import type { Outcome, SipResponse, Verdict } from './stage.ts';
 import type { DivertedInvites } from './transactions/diverted-invites.ts';
 import { StrayCancels } from './transactions/stray-cancels.ts';
@@ -178,8 +178,7 @@ export class InstanceRouter {
       trackSpillOver(request, decision, acceptedBy, tools);
     }
     if (isInvite && decision.located.isNew) options.callCounts.assigned(acceptedBy);
-    const { bytes } = request.translation?.original(message) ?? message;
-    if (message.method !== 'ACK') this.#recent.keep(bytes, arrival);
+    if (message.method !== 'ACK') this.#recent.keep(asReceived(request).bytes, arrival);
   }
 
   /** Reports a BYE that failed over or found no instance, because the stamped instance would keep counting its call. */

@@ -12,7 +12,7 @@ import { isOwn, type Arrival, type SipNames } from './arrival.ts';
 import { listeningPort } from './flows/client-address.ts';
 import { isApplicationFlow } from './flows/flow-id.ts';
 import type { PipelineOptions } from './ports.ts';
-import type { SipRequest } from './request.ts';
+import { asReceived, type SipRequest } from './request.ts';
 import { recordSource } from './rewrite/received-parameter.ts';
 import { sha256Of16 } from '../routing/sha256.ts';
 import type { ResponseTarget } from './sip-target.ts';
@@ -52,11 +52,7 @@ export function sendOwnResponse(
   if (message.method === 'ACK') return `ack-${rejection.cause}`;
   counters.count('sip_refusals', rejection.cause);
   events.rejected(request, rejection);
-  const answer = answerTarget(
-    request.translation?.original(message) ?? message,
-    arrival,
-    rejection,
-  );
+  const answer = answerTarget(asReceived(request), arrival, rejection);
   if (answer === undefined) return 'unanswerable';
   // A UDP source address may be forged, so the response may not be much larger than the request.
   const isUnverified = arrival.transport === 'UDP' && !isApplicationFlow(arrival.flow);

@@ -22,7 +22,7 @@ import type { FlowId } from './flows/flow-id.ts';
 import type { TrunkAdmission } from './trunks/limits/settings.ts';
 import type { AccountStatus } from './trunks/account/account-status.ts';
 import type { Bindings } from './trunks/account/bindings.ts';
-import type { ReinviteRounds } from './trunks/translation/sequences.ts';
+import type { InviteRounds } from './trunks/translation/sequences.ts';
 import type { Trunk, Trunks } from './trunks/trunks.ts';
 
 /** The store for the session values that an application attaches to its messages. */
@@ -163,7 +163,7 @@ export interface PipelineOptions {
 /** The shared state of digest authentication and registration at carriers. */
 export interface TrunkAccounts {
   readonly bindings: Bindings;
-  readonly rounds: ReinviteRounds;
+  readonly rounds: InviteRounds;
   statusOf(trunk: Trunk): AccountStatus;
   isLinked(peer: string): boolean;
   /** Reports that the peer could not answer a trunk's challenge. */

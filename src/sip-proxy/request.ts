@@ -72,6 +72,11 @@ export interface OutsideReceiver {
   readonly challenges?: readonly SipMessage[] | undefined;
 }
 
+/** Returns a request's message with the From and To that its sender has written. */
+export function asReceived({ message, translation }: SipRequest): SipMessage {
+  return translation?.original(message) ?? message;
+}
+
 /** Returns the address that a `SourceQuota` charges for a request. The cluster's own servers are trusted. */
 export function chargedAddress({ sender, arrival }: RequestContext): string | undefined {
   return sender === undefined ? arrival.address : undefined;

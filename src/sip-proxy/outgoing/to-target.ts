@@ -267,14 +267,18 @@ class TargetDestination implements Destination {
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
     if (this.#isLoggingIn && rejection !== undefined && isChallenge(rejection.status))
       return this.#answer(request, rejection);
-    // A rejection or a call without progress may be due to the callee, so the target keeps its place for other calls.
-    const isTargetDown = rejection === undefined && cause !== 'no-progress';
-    if (isTargetDown) this.#outgoing.history.failed(this.#hop.target, this.#options.now());
-    const { target, trunk } = this.#hop;
-    if (rejection !== undefined && trunk !== undefined && target.gateway !== undefined)
-      this.#options.trunks?.pauses?.rejected(trunk.name, hostPortOf(target), rejection);
+    this.#recordFailure(cause, rejection);
     if (cause === 'silence' && !isRepeatable(request.message)) return false;
     return beginNext(request, this.#plan);
+  }
+
+  #recordFailure(cause: FailoverCause, rejection: SipMessage | undefined): void {
+    const { target, trunk } = this.#hop;
+    // A rejection or a call without progress may be due to the callee, so the target keeps its place for other calls.
+    const isTargetDown = rejection === undefined && cause !== 'no-progress';
+    if (isTargetDown) this.#outgoing.history.failed(target, this.#options.now());
+    if (rejection !== undefined && trunk !== undefined && target.gateway !== undefined)
+      this.#options.trunks?.pauses?.rejected(trunk.name, hostPortOf(target), rejection);
   }
 
   #answer(request: SipRequest, challenge: SipMessage): boolean {

@@ -65,7 +65,7 @@ export class AccountCarrier {
     const { address: source } = splitAddress(channel.remote);
     const isChecked = method !== 'ACK' && method !== 'CANCEL';
     const [status = 0, ...headers] =
-      (isChecked && this.#judge(gateway.name, source, message)) || [];
+      (isChecked ? this.#judge(gateway.name, source, message) : undefined) ?? [];
     this.requests.push({ gateway: gateway.name, source, message, status });
     if (status === 0) return false;
     transactions.respond(transactions.accept(message, channel), status, 'carrier', headers);

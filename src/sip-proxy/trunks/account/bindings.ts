@@ -90,7 +90,7 @@ export function grantedMs(request: SipMessage, response: SipMessage): number | u
   if (asked === 0) return 0;
   const listed = contactsOf(response).filter(({ seconds }) => seconds !== 0);
   const same = listed.find(({ address }) => address === own.address);
-  const common = secondsOf(response.header('expires')) || undefined;
+  const common = [secondsOf(response.header('expires'))].find((seconds) => seconds !== 0);
   const others = listed.flatMap(({ seconds }) => seconds ?? []);
   const seconds = same?.seconds ?? common ?? Math.min(asked ?? 3_600, ...others);
   return Math.min(seconds * 1_000, accountLimits.lifetimeMaxMs);

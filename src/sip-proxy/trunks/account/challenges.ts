@@ -77,17 +77,20 @@ export function withCredentials(bytes: Buffer, outside: OutsideReceiver | undefi
   const seed = message.topVia?.branch ?? '';
   const answers = answersOf(challenges, { method, uri, body }, trunk.credentials, seed);
   const edits = new Edits(message);
-  for (const id of [HeaderId.authorization, HeaderId.proxyAuthorization]) {
-    for (let line = message.line(id); line >= 0; line = message.line(id, line + 1)) {
-      const isReplaced = answers.some(({ realm }) =>
-        message.latin1(line).includes(`realm="${realm}"`),
-      );
-      if (isReplaced) edits.remove(message.lineStart(line), message.lineEnd(line));
-    }
-  }
+  removeCredentials(edits, message, answers);
   const lines = answers.map(({ name, value }) => `${name}: ${value}\r\n`).join('');
   edits.insert(message.bodyStart - 2, Buffer.from(lines).toString('latin1'));
   return edits.toBuffer();
+}
+
+function removeCredentials(edits: Edits, message: SipMessage, answers: readonly Answer[]): void {
+  for (const id of [HeaderId.authorization, HeaderId.proxyAuthorization]) {
+    for (let line = message.line(id); line >= 0; line = message.line(id, line + 1)) {
+      const value = message.latin1(line);
+      if (answers.some(({ realm }) => value.includes(`realm="${realm}"`)))
+        edits.remove(message.lineStart(line), message.lineEnd(line));
+    }
+  }
 }
 
 function answersTo(

@@ -140,9 +140,7 @@ export class RegisterClient {
     const leastMs = (secondsOf(response.header('min-expires')) ?? 0) * 1_000;
     if (status === 423 && leastMs > order.lifetimeMs && leastMs <= accountLimits.lifetimeMaxMs)
       return this.register({ ...order, lifetimeMs: leastMs }, done);
-    const isTemporary = status === 408 || status === 480 || (status >= 500 && status < 600);
-    const retryAfterMs = (secondsOf(response.header('retry-after')) ?? 0) * 1_000;
-    done({ state: isTemporary ? 'unreachable' : 'rejected', cause: String(status), retryAfterMs });
+    done(failureOf(response));
   }
 
   #build(
@@ -180,6 +178,13 @@ export class RegisterClient {
     });
     return messageOf(bytes);
   }
+}
+
+function failureOf(response: SipMessage): RegisterResult {
+  const { status } = response;
+  const isTemporary = status === 408 || status === 480 || (status >= 500 && status < 600);
+  const retryAfterMs = (secondsOf(response.header('retry-after')) ?? 0) * 1_000;
+  return { state: isTemporary ? 'unreachable' : 'rejected', cause: String(status), retryAfterMs };
 }
 
 const challengeCauses = {

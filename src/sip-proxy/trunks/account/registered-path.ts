@@ -4,7 +4,7 @@ import type { PipelineOptions, PipelinePorts } from '../../ports.ts';
 import type { SipRequest } from '../../request.ts';
 import type { SipTarget } from '../../sip-target.ts';
 import { addressOf } from '../gateways.ts';
-import { gatewayNames } from '../trunks.ts';
+import { gatewayNames, type Trunks } from '../trunks.ts';
 import { grantedMs, type Binding } from './bindings.ts';
 
 /*
@@ -18,27 +18,35 @@ export function onRegisteredPath(
   targets: readonly SipTarget[],
   options: PipelineOptions,
 ): readonly SipTarget[] {
-  const { accounts, trunks, view } = options;
-  const { message, sender } = request;
+  const { trunks } = options;
   const [first] = targets;
   const trunk = trunks?.named(first?.trunk);
-  if (first === undefined || trunk === undefined || sender === undefined) return targets;
-  if (view().level < featureLevels.trunkAccounts) return targets;
-  const isRegister = message.method === 'REGISTER';
-  const bindings = accounts?.bindings;
-  const binding = isRegister
-    ? bindings?.of(trunk.name, sender)
-    : bindings?.forCallsOf(trunk.name, sender);
+  if (first === undefined || trunks === undefined || trunk === undefined) return targets;
+  const binding = bindingOf(request, trunk.name, options);
   if (binding === undefined) return targets;
   // A refresh follows the order of the gateways, so the registration returns to a preferred one that has recovered.
-  const isFree = isRegister || message.toTag !== undefined;
-  const address = addressOf(binding.target);
-  const isDown =
-    trunks?.isDown(trunk.name, address) === true ||
-    trunks?.pauses?.has(trunk.name, address) === true;
-  const ordered =
-    isFree || isDown ? targets : withFirst(binding, first, targets, gatewayNames(trunk));
+  const isFree = request.message.method === 'REGISTER' || request.message.toTag !== undefined;
+  const isKept = isFree || isAvoided(trunk.name, addressOf(binding.target), trunks);
+  const ordered = isKept ? targets : withFirst(binding, first, targets, gatewayNames(trunk));
   return ordered.map((it) => (it.trunk === trunk.name ? { ...it, sendingPeer: binding.peer } : it));
+}
+
+/** A server's REGISTER follows only its own registration, because each server may have its own account. */
+function bindingOf(
+  { message, sender }: SipRequest,
+  trunk: string,
+  { accounts, view }: PipelineOptions,
+): Binding | undefined {
+  if (accounts === undefined || sender === undefined) return undefined;
+  if (view().level < featureLevels.trunkAccounts) return undefined;
+  const { bindings } = accounts;
+  return message.method === 'REGISTER'
+    ? bindings.of(trunk, sender)
+    : bindings.forCallsOf(trunk, sender);
+}
+
+function isAvoided(trunk: string, address: string, trunks: Trunks): boolean {
+  return trunks.isDown(trunk, address) || trunks.pauses?.has(trunk, address) === true;
 }
 
 function withFirst(

@@ -26,8 +26,9 @@ export function advertiseContact(edits: Edits, message: SipMessage, address: str
   // In a REGISTER and in a redirection, the Contact is not the sender's address in a dialog.
   if (address === '' || message.cseqMethod === 'REGISTER' || message.status >= 300) return;
   const [value] = routeValues(message, HeaderId.contact);
-  const uri = readUri(parseNameAddress(value?.text ?? '')?.uri ?? '');
-  if (value === undefined || uri?.scheme.startsWith('sip') !== true) return;
+  if (value === undefined) return;
+  const uri = readUri(parseNameAddress(value.text)?.uri ?? '');
+  if (uri?.scheme.startsWith('sip') !== true) return;
   if (uriParameter(uri.parameters, 'tc') !== undefined) return;
   const own = Buffer.from(uri.hostPort + uri.parameters, 'latin1').toString('base64url');
   const user = uri.user === '' ? '' : `${uri.user}@`;

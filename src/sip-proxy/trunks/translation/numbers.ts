@@ -77,18 +77,28 @@ export function convertIdentities(
 /** Returns the new text of a user, or an empty string if the user is not a full telephone number. */
 function converted(
   user: UserPart | undefined,
-  { numbers, credentials, register }: Trunk,
+  trunk: Trunk,
   direction: NumberDirection,
   format: NumberFormat,
 ): string {
+  const { numbers } = trunk;
   if (user === undefined || numbers === undefined) return '';
-  // Many accounts have a name that consists of digits, which the carrier expects unchanged in the From of a call.
-  const isAccount = user.text === credentials?.user || user.text === register?.user;
-  const [number = '', context = ''] = percentDecoded(user.text).split(/;phone-context=/iu);
-  const full = context.startsWith('+') && !number.startsWith('+') ? context + number : number;
-  if ((isAccount && direction === 'out') || number.length < 7) return '';
-  const e164 = toE164(full, numbers.country, direction === 'in' ? format : 'national');
+  if (direction === 'in') return toE164(numberIn(user), numbers.country, format) ?? '';
+  const e164 = isAccount(user, trunk)
+    ? undefined
+    : toE164(numberIn(user), numbers.country, 'national');
   // A tel URI without a context must have a global number (RFC 3966 section 5.1.5).
-  if (e164 === undefined || direction === 'in' || user.isTel) return e164 ?? '';
-  return fromE164(e164, numbers.country, format);
+  return e164 === undefined || user.isTel ? (e164 ?? '') : fromE164(e164, numbers.country, format);
+}
+
+/** Many accounts have a name that consists of digits, which the carrier expects unchanged in the From of a call. */
+function isAccount({ text }: UserPart, { credentials, register }: Trunk): boolean {
+  return text === credentials?.user || text === register?.user;
+}
+
+/** Returns the unescaped number, after the country code of its `phone-context`. A short number has no global form. */
+function numberIn({ text }: UserPart): string {
+  const [number = '', context = ''] = percentDecoded(text).split(/;phone-context=/iu);
+  const isLocal = context.startsWith('+') && !number.startsWith('+') && number.length >= 7;
+  return isLocal ? context + number : number;
 }

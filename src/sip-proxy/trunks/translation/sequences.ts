@@ -2,8 +2,11 @@ import { globalShard, type SharedTable, type SharedTables } from '../../../clust
 import { BoundedCache } from '../../../base/bounded-cache.ts';
 import type { Counters } from '../../../base/counters.ts';
 import { hash64, isHeaderNamed, type Edits, type SipMessage } from '../../../sip/index.ts';
+import { followsAnother } from '../../classify.ts';
 import { forwardingLimits } from '../../limits.ts';
+import type { OutsideReceiver, SipRequest } from '../../request.ts';
 import { accountLimits } from '../account/limits.ts';
+import type { DialogTranslation } from './parameters.ts';
 
 /*
  * A request that answers a challenge needs a higher CSeq number (RFC 3261 section 22.2), which the server does not know of.
@@ -16,17 +19,43 @@ import { accountLimits } from '../account/limits.ts';
  * Record-Route and send all requests to one peer, which therefore also remembers the responses that it has forwarded.
  */
 
+/** One copy of a request, as it is about to be sent. */
+export interface Copy {
+  /** The request before the peer has added its headers. */
+  readonly request: SipRequest;
+  readonly outside: OutsideReceiver | undefined;
+  readonly message: SipMessage;
+  readonly edits: Edits;
+}
+
+/** Returns the CSeq number that the receiver of a copy gets, and edits its RAck. */
+export function sequenceFor(
+  { request, outside, message, edits }: Copy,
+  dialog: DialogTranslation | undefined,
+  rounds: InviteRounds | undefined,
+): number {
+  const { method, cseqNumber } = message;
+  const { length: round } = outside?.challenges ?? [];
+  // No request follows a BYE, so its number may rise even in a dialog without spacing.
+  if (dialog?.isSpaced !== true) return cseqNumber + round;
+  const ofInvite = (sequence: number): number => {
+    const isFirst = dialog.firstRound > 0 && sequence === dialog.firstSequence;
+    return spaced(sequence, isFirst ? dialog.firstRound : (rounds?.of(message, sequence) ?? 0));
+  };
+  if (method === 'PRACK') changeRack(edits, message, ofInvite);
+  if (round > 0) rounds?.record(message, round);
+  // A request that belongs to an attempt has that attempt's number.
+  const isOfAttempt = round > 0 || request.isOwn === true;
+  return followsAnother(message) && !isOfAttempt ? ofInvite(cseqNumber) : spaced(cseqNumber, round);
+}
+
 /** The remainder keeps the result below 2^31 (RFC 3261 section 8.1.1.5). */
-export function spaced(sequence: number, round: number): number {
+function spaced(sequence: number, round: number): number {
   return (sequence % 2 ** 29) * (accountLimits.challengesMax + 1) + round;
 }
 
 /** Changes the CSeq number in the RAck of a PRACK (RFC 3262 section 7.2). */
-export function changeRack(
-  edits: Edits,
-  message: SipMessage,
-  change: (sequence: number) => number,
-): void {
+function changeRack(edits: Edits, message: SipMessage, change: (sequence: number) => number): void {
   for (let line = 0; line < message.lineCount; line++) {
     if (!isHeaderNamed(message.text, message.lineStart(line), 'rack')) continue;
     const [, before = '', sequence] = /^(\d+\s+)(\d{1,10})\s/u.exec(message.latin1(line)) ?? [];
@@ -37,7 +66,7 @@ export function changeRack(
 }
 
 /** The number of challenges that each recent INVITE has answered. Unchallenged ones have no entry. */
-export class ReinviteRounds {
+export class InviteRounds {
   readonly #table: SharedTable<number>;
   readonly #responded = new BoundedCache<number>(forwardingLimits.callsRemembered);
 
@@ -62,8 +91,10 @@ export class ReinviteRounds {
     this.#responded.set(keyOf(response, response.cseqNumber), round);
   }
 
-  record(invite: SipMessage, round: number): void {
-    this.#table.merge(globalShard, keyOf(invite, invite.cseqNumber), round);
+  /** Shares the round of a request that answers a challenge, if it is a re-INVITE. */
+  record(request: SipMessage, round: number): void {
+    if (request.method === 'INVITE' && request.toTag !== undefined)
+      this.#table.merge(globalShard, keyOf(request, request.cseqNumber), round);
   }
 }
 

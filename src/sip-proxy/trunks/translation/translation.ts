@@ -16,7 +16,7 @@ import {
   type Party,
   type SenderValues,
 } from './parameters.ts';
-import { changeRack, spaced, type ReinviteRounds } from './sequences.ts';
+import { sequenceFor, type Copy, type InviteRounds } from './sequences.ts';
 import { setSequence, setUser, userOf } from './user-parts.ts';
 
 export const noSenderValues: SenderValues = { sequence: '', from: '', to: '', contact: '' };
@@ -30,7 +30,7 @@ export interface Received {
 
 /** Completes the translation of one request in each copy that the peer forwards. `translation-stage.ts` has the overview. */
 export class Translation implements RequestTranslation {
-  readonly #rounds: ReinviteRounds | undefined;
+  readonly #rounds: InviteRounds | undefined;
   readonly #events: SipEvents;
   readonly #received: Received;
 
@@ -49,67 +49,80 @@ export class Translation implements RequestTranslation {
 
   finish(bytes: Buffer, request: SipRequest, outside: OutsideReceiver | undefined): Buffer {
     const known = readDialogTranslations(request);
-    const { values, dialog: incoming } = this.#received;
-    const isPlain = known.length === 0 && incoming === undefined && values === noSenderValues;
+    const isPlain = known.length === 0 && this.#received.values === noSenderValues;
     if (isPlain && !isTranslated(outside)) return bytes;
     const parsed = parseSipMessage(bytes);
     // Our headers have taken the request beyond the parser's limits.
     if (!parsed.ok) return bytes;
     const { message } = parsed;
-    const edits = new Edits(message);
-    const begun = isUnrecorded(request) ? beginDialog(edits, message, outside) : undefined;
-    const isFirstCopy = outside?.challenges === undefined && message.toTag === undefined;
-    if (outside?.trunk !== undefined && isFirstCopy && !edits.isEmpty)
-      this.#events.trunkUsed(outside.trunk.name, 'numbersOut');
-    const running = known.findLast((each) => isToCarrier(each, message));
-    if (running !== undefined) continueDialog(edits, message, running, outside);
-    // The peer builds its own ACK and BYE from a response, which already has the carrier's values.
-    const sending = incoming ?? known.find((each) => !isToCarrier(each, message));
-    if (request.isOwn === true && sending !== undefined && (begun ?? running) === undefined)
-      fromCarrier(edits, message, sending);
-    const dialog = begun ?? running;
-    advertiseContact(edits, message, dialog?.contact ?? '');
-    const sequence = this.#sequence(edits, request, message, dialog, outside);
-    setSequence(edits, message, sequence);
+    const copy = { request, outside, message, edits: new Edits(message) };
+    const begun = isUnrecorded(request) ? this.#begin(copy) : undefined;
+    const dialogs = [...known, this.#received.dialog, begun].filter((each) => each !== undefined);
+    const dialog = begun ?? continueDialog(copy, known);
+    if (dialog === undefined) completeOwnRequest(copy, dialogs);
+    else advertiseContact(copy.edits, message, dialog.contact);
+    const sequence = sequenceFor(copy, dialog, this.#rounds);
+    setSequence(copy.edits, message, sequence);
+    addSenderValues(copy.edits, message, this.#senderValues(copy, dialog, sequence));
+    addDialogTranslations(copy.edits, message, request.message, dialogs);
+    return withCredentials(copy.edits.toBuffer(), outside);
+  }
+
+  /** Translates a request by the settings of the trunk that receives it. */
+  #begin({ edits, message, outside }: Copy): DialogTranslation | undefined {
+    if (outside?.trunk === undefined || !isTranslated(outside)) return undefined;
+    const { trunk, listener, challenges = [] } = outside;
+    const parties = convertNumbers(edits, message, trunk, 'out');
+    const isFirstCopy = challenges.length === 0 && message.toTag === undefined;
+    if (isFirstCopy && !edits.isEmpty) this.#events.trunkUsed(trunk.name, 'numbersOut');
+    return {
+      ...parties,
+      callerTag: tagHash(message),
+      isCarrierCaller: false,
+      isSpaced: trunk.credentials !== undefined,
+      firstSequence: message.cseqNumber,
+      firstRound: challenges.length,
+      contact: trunk.advertise !== undefined && listener ? contactAddress(listener) : '',
+    };
+  }
+
+  #senderValues(
+    { message, outside }: Copy,
+    dialog: DialogTranslation | undefined,
+    sequence: number,
+  ): SenderValues {
+    const { values } = this.#received;
     const [from, to] = dialog === undefined ? [] : partiesOf(dialog, message);
-    const roundText = outside?.challenges === undefined ? '' : `.${outside.challenges.length}`;
-    addSenderValues(edits, message, {
-      sequence: sequence === message.cseqNumber ? '' : message.cseqNumber + roundText,
+    const round = outside?.challenges === undefined ? '' : `.${outside.challenges.length}`;
+    return {
+      sequence: sequence === message.cseqNumber ? '' : `${message.cseqNumber}${round}`,
       from: values.from || changedUser(message, HeaderId.from, from),
       to: values.to || changedUser(message, HeaderId.to, to),
       contact: values.contact,
-    });
-    const dialogs = [...known, incoming, begun].filter((each) => each !== undefined);
-    addDialogTranslations(edits, message, request.message, dialogs);
-    return withCredentials(edits.toBuffer(), outside);
-  }
-
-  /** Returns the CSeq number for the receiver, and edits the RAck. */
-  #sequence(
-    edits: Edits,
-    request: SipRequest,
-    message: SipMessage,
-    dialog: DialogTranslation | undefined,
-    outside: OutsideReceiver | undefined,
-  ): number {
-    const { method, cseqNumber } = message;
-    const round = outside?.challenges?.length ?? 0;
-    // No request follows a BYE, so its number may rise even in a dialog without spacing.
-    if (dialog?.isSpaced !== true) return cseqNumber + round;
-    const ofInvite = (sequence: number): number => {
-      const isFirst = dialog.firstRound > 0 && sequence === dialog.firstSequence;
-      return spaced(
-        sequence,
-        isFirst ? dialog.firstRound : (this.#rounds?.of(message, sequence) ?? 0),
-      );
     };
-    if (method === 'PRACK') changeRack(edits, message, ofInvite);
-    if (method === 'INVITE' && round > 0 && message.toTag !== undefined)
-      this.#rounds?.record(message, round);
-    const followsInvite = method === 'ACK' || method === 'CANCEL';
-    const isOfAttempt = round > 0 || request.isOwn === true;
-    return followsInvite && !isOfAttempt ? ofInvite(cseqNumber) : spaced(cseqNumber, round);
   }
+}
+
+/** Translates an in-dialog request if it travels towards a carrier, and returns that translation. */
+function continueDialog(
+  { edits, message, outside }: Copy,
+  known: readonly DialogTranslation[],
+): DialogTranslation | undefined {
+  const dialog = known.findLast((each) => isToCarrier(each, message));
+  if (dialog === undefined) return undefined;
+  const [from, to] = partiesOf(dialog, message);
+  swapUser(edits, message, HeaderId.from, from);
+  swapUser(edits, message, HeaderId.to, to);
+  if (outside?.trunk !== undefined) convertIdentities(edits, message, outside.trunk, 'out');
+  return dialog;
+}
+
+/** The peer builds its own ACK and BYE for a server from a response, which already has the carrier's values. */
+function completeOwnRequest(
+  { edits, message, request }: Copy,
+  [dialog]: readonly DialogTranslation[],
+): void {
+  if (request.isOwn === true && dialog !== undefined) fromCarrier(edits, message, dialog);
 }
 
 /** Returns the parties in the From and in the To of an in-dialog request. */
@@ -157,36 +170,6 @@ export function edited(message: SipMessage, edits: Edits): SipMessage {
 function isTranslated(outside: OutsideReceiver | undefined): boolean {
   const { credentials, numbers, advertise } = outside?.trunk ?? {};
   return (credentials ?? numbers ?? advertise) !== undefined;
-}
-
-function beginDialog(
-  edits: Edits,
-  message: SipMessage,
-  outside: OutsideReceiver | undefined,
-): DialogTranslation | undefined {
-  if (outside?.trunk === undefined || !isTranslated(outside)) return undefined;
-  const { trunk, listener, challenges = [] } = outside;
-  return {
-    ...convertNumbers(edits, message, trunk, 'out'),
-    callerTag: tagHash(message),
-    isCarrierCaller: false,
-    isSpaced: trunk.credentials !== undefined,
-    firstSequence: message.cseqNumber,
-    firstRound: challenges.length,
-    contact: trunk.advertise !== undefined && listener ? contactAddress(listener) : '',
-  };
-}
-
-function continueDialog(
-  edits: Edits,
-  message: SipMessage,
-  dialog: DialogTranslation,
-  outside: OutsideReceiver | undefined,
-): void {
-  const [from, to] = partiesOf(dialog, message);
-  swapUser(edits, message, HeaderId.from, from);
-  swapUser(edits, message, HeaderId.to, to);
-  if (outside?.trunk !== undefined) convertIdentities(edits, message, outside.trunk, 'out');
 }
 
 /** Returns the user that the sender has written, if the receiver gets another one. */
