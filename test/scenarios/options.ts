@@ -131,7 +131,7 @@ const table = {
     stalled: {
       plan: ({ config }) => {
         const failover = { progressMs: 1_000 };
-        Object.assign((config.sip ??= {}), { failover });
+        Object.assign(config.sip, { failover });
         for (const trunk of (config['trunks'] ?? []) as object[])
           Object.assign(trunk, { failover, balance: 'round-robin' });
       },
