@@ -401,6 +401,15 @@ describe("A trunk's failover policy", () => {
     });
   }
 
+  it('lets a call ring whose 180 another peer has forwarded in place of this one', () => {
+    const { a, b, run } = dial({ progressMs: 1_000 });
+    respond(a, sent(a, 0), 100);
+    b.unreachable.add('a');
+    respond(b, sent(a, 0), 180);
+    run(5_000);
+    assert.equal(a.sent.length, 1);
+  });
+
   it('lets an emergency call wait at the last gateway', () => {
     const { a, run } = dial(
       { progressMs: 1_000, attemptsMax: 1 },

@@ -17,7 +17,7 @@ import type { TransactionTable } from './table.ts';
  * peers therefore query each other in three rare situations, and never for an ordinary call:
  *
  * - A CANCEL arrives for an INVITE that another peer has forwarded to a target of its own choice.
- * - A peer is about to give up a silent target, whose responses may be going to another peer.
+ * - A peer is about to give up a silent or stalled target, whose responses may be going to another peer.
  * - A call has failed over to another instance. A CANCEL that crossed the rejection has reached only the old instance,
  *   so a peer that has seen such a CANCEL says so in its reply.
  */

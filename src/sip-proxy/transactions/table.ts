@@ -488,6 +488,7 @@ export class TransactionTable {
   #watchProgress(transaction: Transaction, response: SipMessage): void {
     const { destination, hasResponded } = transaction.running;
     if (response.status === 100 && hasResponded) return;
+    transaction.running.hasProgressed = response.status > 100;
     transaction.progressAt = Infinity;
     if (destination.progressMs === Infinity) return;
     if (transaction.timeoutText === '') {
@@ -500,13 +501,29 @@ export class TransactionTable {
   }
 
   /**
+   * Confirms that an attempt has exceeded `progressMs`. While this peer is paused or cut off, other peers forward the
+   * responses in its place, so the call may be ringing or over. In doubt, the call keeps waiting.
+   */
+  #checkProgress(transaction: Transaction, nowMs: number): void {
+    const { name, running, progressAt } = transaction;
+    transaction.progressAt = Infinity;
+    this.#schedule(transaction);
+    const wasPaused = nowMs - progressAt > t1Ms;
+    if (wasPaused || transaction.isCancelled) return;
+    this.#host.takeOver(name, (isOurs) => {
+      const isUnchanged = this.#byName.get(name) === transaction && transaction.running === running;
+      const isWaiting = transaction.status === 0 && transaction.progressAt === Infinity;
+      if (isOurs && isUnchanged && isWaiting && !running.hasProgressed)
+        this.#leaveStalled(transaction);
+    });
+  }
+
+  /**
    * Cancels an attempt that has exceeded `progressMs`, and tries the next destination. Without one, the peer acts as if
    * it had received a 408 (RFC 3261 section 16.8), except that an emergency call keeps waiting.
    */
   #leaveStalled(transaction: Transaction): void {
     const { running } = transaction;
-    transaction.progressAt = Infinity;
-    this.#schedule(transaction);
     if (transaction.isCancelled) return;
     const request = transaction.request(this.#options);
     const hasMoved =
@@ -580,7 +597,7 @@ export class TransactionTable {
   }
 
   #timeOut(transaction: Transaction, nowMs: number): void {
-    if (nowMs >= transaction.progressAt) return this.#leaveStalled(transaction);
+    if (nowMs >= transaction.progressAt) return this.#checkProgress(transaction, nowMs);
     // The sender has its own timeout, so the peer sends no 408 (RFC 4320 section 4.1).
     if (nowMs >= transaction.endAt) return this.#delete(transaction);
     if (nowMs >= transaction.probeAt) return this.#probeAbandoned(transaction, nowMs);

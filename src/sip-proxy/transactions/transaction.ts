@@ -50,6 +50,8 @@ export interface Attempt {
   hasResponded: boolean;
   /** Whether the peer has cancelled the attempt itself. Responses to a CANCEL are then not meant for the sender. */
   isCancelled: boolean;
+  /** Whether the destination has sent a provisional response other than 100 Trying. */
+  hasProgressed: boolean;
   /** Whether the attempt has exceeded `progressMs`. Its responses are then not meant for the sender. */
   hasTimedOut: boolean;
   /** The client transaction that cancels or acknowledges the attempt, once the peer has to do that itself. */
@@ -164,6 +166,7 @@ export function attemptAt(destination: Destination): Attempt {
     destination,
     hasResponded: false,
     isCancelled: false,
+    hasProgressed: false,
     hasTimedOut: false,
     client: undefined,
     endedTags: undefined,
