@@ -13,7 +13,7 @@ import { Bindings, clusterOwner } from '../sip-proxy/trunks/account/bindings.ts'
 import { accountLimits } from '../sip-proxy/trunks/account/limits.ts';
 import { addressOf } from '../sip-proxy/trunks/gateways.ts';
 import { Registrant, type Candidate } from '../sip-proxy/trunks/account/registrant.ts';
-import { InviteRounds } from '../sip-proxy/trunks/translation/sequences.ts';
+import { InviteRounds } from '../sip-proxy/trunks/translation/invite-rounds.ts';
 import type { Trunk, Trunks } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
 

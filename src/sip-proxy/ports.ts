@@ -22,7 +22,7 @@ import type { FlowId } from './flows/flow-id.ts';
 import type { TrunkAdmission } from './trunks/limits/settings.ts';
 import type { AccountStatus } from './trunks/account/account-status.ts';
 import type { Bindings } from './trunks/account/bindings.ts';
-import type { InviteRounds } from './trunks/translation/sequences.ts';
+import type { InviteRounds } from './trunks/translation/invite-rounds.ts';
 import type { Trunk, Trunks } from './trunks/trunks.ts';
 
 /** The store for the session values that an application attaches to its messages. */

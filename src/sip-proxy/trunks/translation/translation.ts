@@ -16,7 +16,8 @@ import {
   type Party,
   type SenderValues,
 } from './parameters.ts';
-import { sequenceFor, type Copy, type InviteRounds } from './sequences.ts';
+import type { InviteRounds } from './invite-rounds.ts';
+import { sequenceFor, type Copy } from './sequences.ts';
 import { setSequence, setUser, userOf } from './user-parts.ts';
 
 export const noSenderValues: SenderValues = { sequence: '', from: '', to: '', contact: '' };
