@@ -74,6 +74,25 @@ describe('the status of a trunk with an account', () => {
     assert.equal(await problemOf(rig), '');
   });
 
+  it('warns of a source name only while it has no address', async () => {
+    const rig = watchedSite({ sources: ['sip.acme.example'] });
+    let addresses: string[] = [];
+    for (const { core } of rig.site.cluster.running)
+      core.sip.trunks.sources.start(
+        (_, found) => found({ addresses }),
+        () => undefined,
+      );
+    assert.match(
+      await problemOf(rig),
+      /^WARNING: trunk acme .*no address in DNS for source sip\.acme/u,
+    );
+    addresses = ['203.0.113.1'];
+    rig.run(6_000);
+    addresses = [];
+    rig.run(6_000);
+    assert.equal(await problemOf(rig), '');
+  });
+
   it('warns for a minute after the carrier has rejected the credentials of a call', async () => {
     const rig = watchedSite({ credentials: { ...account, password: 'wrong' } });
     rig.callOut();

@@ -15,37 +15,43 @@ export function judgeTrunks(peers: readonly JudgedPeer[]): {
   const all = peers.flatMap(({ row, reports }) =>
     reports.flatMap(({ trunks }) => trunks.map((trunk) => ({ ...trunk, peer: row.name }))),
   );
-  const withAccountProblem = new Set<string>();
-  const rows = [...Map.groupBy(all, ({ name }) => name)]
+  const judged = [...Map.groupBy(all, ({ name }) => name)]
     .sort(([one], [other]) => byName(one, other))
-    .map(([name, reported]): TrunkOverview => {
-      const gateways = gatewaysOf(reported);
-      const registration = registrationOf(reported);
-      const ofAccount = accountFinding(registration, reported);
-      const ofGateways = trunkFinding(gateways, reported);
-      const isAccountWorse = ofAccount !== undefined && ofGateways.severity !== 'critical';
-      if (isAccountWorse && registration?.state !== 'unreachable') withAccountProblem.add(name);
-      return {
-        name,
-        ...conditionOf(isAccountWorse ? ofAccount : ofGateways),
-        ...(registration && { registration }),
-        ...numbersOf(reported),
-        requestsInPerSecond: reported.reduce((sum, { inPerSecond }) => sum + inPerSecond, 0),
-        requestsOutPerSecond: reported.reduce((sum, { outPerSecond }) => sum + outPerSecond, 0),
-        gateways,
-        ...usageOf(reported, 'incoming'),
-        ...usageOf(reported, 'outgoing'),
-      };
-    });
-  const problems = rows.flatMap((row): Problem[] => {
+    .map(([name, reported]) => judgeTrunk(name, reported));
+  const problems = judged.flatMap(({ row, advice }): Problem[] => {
     const { severity, name: subject } = row;
     const text = findingText(`trunk ${subject}`, row);
-    const advice = withAccountProblem.has(subject)
-      ? "Compare the trunk's credentials, register.user and domain with your account at the carrier, and reload."
-      : 'Check the carrier and its DNS records, and that it allows the addresses of all peers.';
     return severity === 'ok' ? [] : [{ severity, kind: 'trunk', subject, text, advice }];
   });
-  return { rows, problems };
+  return { rows: judged.map(({ row }) => row), problems };
+}
+
+const carrierAdvice =
+  'Check the carrier and its DNS records, and that it allows the addresses of all peers.';
+const accountAdvice =
+  "Compare the trunk's credentials, register.user and domain with your account at the carrier, and reload.";
+
+function judgeTrunk(
+  name: string,
+  reported: readonly Reported[],
+): { row: TrunkOverview; advice: string } {
+  const gateways = gatewaysOf(reported);
+  const registration = registrationOf(reported);
+  const ofGateways = trunkFinding(gateways, reported);
+  const other = accountFinding(registration, reported) ?? sourceFinding(reported);
+  const finding = ofGateways.severity === 'critical' ? ofGateways : (other ?? ofGateways);
+  const row = {
+    name,
+    ...conditionOf(finding),
+    requestsInPerSecond: reported.reduce((sum, { inPerSecond }) => sum + inPerSecond, 0),
+    requestsOutPerSecond: reported.reduce((sum, { outPerSecond }) => sum + outPerSecond, 0),
+    gateways,
+    ...usageOf(reported, 'incoming'),
+    ...usageOf(reported, 'outgoing'),
+    ...(registration && { registration }),
+    ...numbersOf(reported),
+  };
+  return { row, advice: finding.advice ?? carrierAdvice };
 }
 
 /**
@@ -84,23 +90,29 @@ function accountFinding(
   registration: TrunkOverview['registration'],
   reported: readonly Reported[],
 ): Finding<TrunkOverview['state']> | undefined {
+  const warning = { state: 'degraded', severity: 'warning', advice: accountAdvice } as const;
   if (registration?.cause !== undefined) {
-    const { cause, leftMs } = registration;
+    const { cause, leftMs, state } = registration;
+    const advice = state === 'unreachable' ? carrierAdvice : accountAdvice;
     return leftMs > 0
-      ? {
-          state: 'degraded',
-          severity: 'warning',
-          cause: `the registration cannot be refreshed (${cause})`,
-        }
-      : { state: 'down', severity: 'critical', cause: `not registered (${cause})` };
+      ? { ...warning, advice, cause: `the registration cannot be refreshed (${cause})` }
+      : { state: 'down', severity: 'critical', advice, cause: `not registered (${cause})` };
   }
   const failure = reported.find(({ loginFailure }) => loginFailure !== undefined)?.loginFailure;
   if (failure === undefined) return undefined;
-  const cause =
-    failure === 'rejected'
-      ? 'the carrier rejects the credentials'
-      : "the carrier's challenge is not supported";
-  return { state: 'degraded', severity: 'warning', cause };
+  return failure === 'rejected'
+    ? { ...warning, cause: 'the carrier rejects the credentials' }
+    : { ...warning, cause: "the carrier's challenge is not supported" };
+}
+
+/** A name that keeps its known addresses while DNS fails is no problem, because its calls are still recognised. */
+function sourceFinding(reported: readonly Reported[]): Finding<TrunkOverview['state']> | undefined {
+  const names = reported.flatMap(({ unresolvedSources = [] }) => unresolvedSources);
+  if (names.length === 0) return undefined;
+  const cause = `no address in DNS for source ${namesText(names)}`;
+  const advice =
+    "The trunk's calls are not recognised. Check the name in sources, and sip.dns.servers.";
+  return { state: 'degraded', severity: 'warning', cause, advice };
 }
 
 function gatewaysOf(reported: readonly Reported[]): Gateway[] {

@@ -65,6 +65,8 @@ export interface TrunkReport {
   readonly outgoing?: TrunkUsage | undefined;
   readonly registration?: TrunkStatus['registration'];
   readonly loginFailure?: TrunkStatus['loginFailure'];
+  /** The DNS names in `sources` for which no address is known. */
+  readonly unresolvedSources?: readonly string[] | undefined;
   /** The counts are those since the process has started. */
   readonly numbers?: TrunkStatus['numbers'];
   readonly gateways: readonly (GatewayHealth & { readonly forMs?: number | undefined })[];
