@@ -9,6 +9,7 @@ import {
   type SipMessage,
 } from '../sip/index.ts';
 import { isOwn, type SipNames } from './arrival.ts';
+import { readFarEnd } from './flows/far-end.ts';
 import { readFlowToken, type FlowToken } from './flows/flow-token.ts';
 import { readRegisteredUri } from './flows/registered-uri.ts';
 import { stampText, type Stamp, type Stamper } from '../routing/stamp.ts';
@@ -167,13 +168,22 @@ class OwnUris {
     const isStamped = besig !== '' || uri.beroute !== undefined;
     const stamp = stampIn(uri);
     const isSigned = isStamped && this.#isSigned(stamp, besig);
-    if (!isSigned && !isOwn(names, uri)) return false;
+    if (!isSigned && !isOwn(names, uri) && !this.#hasFarEnd(uri)) return false;
     if (!isStamped && this.#isBehindPair()) return false;
     this.#ofPair = (this.#ofPair % 2) + 1;
     if (isSigned) this.#keep(stamp, besig);
     else if (isStamped) this.#isForged = true;
     if (user !== '') this.#takeToken(user, isFirst);
     return true;
+  }
+
+  /**
+   * Whether a URI has a `fe` parameter that the cluster has signed for this call. It identifies our unstamped Route after
+   * the far end has replaced its host with the source of our request, as Asterisk does with `rewrite_contact`.
+   */
+  #hasFarEnd({ uri }: RouteUri): boolean {
+    const { callId, toTag = '' } = this.#message;
+    return ['', toTag].some((tag) => readFarEnd(uri, { callId, tag }, this.#stamper) !== undefined);
   }
 
   /**

@@ -61,6 +61,25 @@ for (const [title, options] of Object.entries(variants))
       assert.deepEqual(statusesOf(rig, 'BYE'), [407, 0]);
     });
 
+    it("delivers the server's BYE if the carrier has replaced our Record-Route with our source address", () => {
+      const rig = new TrunkSite(options);
+      for (const gateway of rig.gateways) {
+        const receive = gateway.receive.bind(gateway);
+        gateway.receive = (bytes, channel) => {
+          const text = bytes
+            .toString()
+            .replace(/(?<=^Record-Route: <sip:)[^;>]+/mu, channel.remote);
+          receive(Buffer.from(text), channel);
+        };
+      }
+      for (const server of [0, 1, 2]) {
+        const [caller, callee] = rig.establish(rig.callOut(server));
+        caller.hangUp();
+        rig.run(9_000);
+        assert.deepEqual([caller.byeStatus, callee.endedBy], [200, 'remote-bye']);
+      }
+    });
+
     it('cancels a call that rings after its challenge', () => {
       const rig = new TrunkSite(options);
       for (const gateway of rig.gateways) gateway.behaviour = () => ({});
