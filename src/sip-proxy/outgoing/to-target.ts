@@ -79,7 +79,7 @@ function resolveAndSend(request: SipRequest, options: PipelineOptions, outgoing:
     );
     const hops = targets.flatMap((target) => hopTo(request, target, targets.length, options) ?? []);
     if (hops.length === 0) outgoing.reject(request, unreachable);
-    else if (message.method === 'CANCEL') cancelEverywhere(request, hops, options);
+    else if (outgoing.table.isForLostInvite(message)) sendEverywhere(request, hops, options);
     else beginNext(request, planOf(message, hops, options, outgoing));
   });
   if (!isRoutable) outgoing.reject(request, notRoutable);
@@ -103,13 +103,10 @@ function hopTo(
 
 /**
  * Sends a CANCEL whose INVITE was forwarded by a peer that has died. Nobody knows the target, the transport and the CSeq of the
- * running attempt, so each candidate gets the CANCEL. Those that do not have the INVITE respond 481.
+ * running attempt, so each candidate gets the CANCEL. Those that do not have the INVITE respond 481. The ACK of the 487
+ * takes the same ways, and those candidates ignore it.
  */
-function cancelEverywhere(
-  request: SipRequest,
-  hops: readonly Hop[],
-  options: PipelineOptions,
-): void {
+function sendEverywhere(request: SipRequest, hops: readonly Hop[], options: PipelineOptions): void {
   const byTcp = hops.flatMap((hop) => overTcp(hop, options.names) ?? []);
   for (const hop of [...hops, ...byTcp].flatMap((it) => withAnyAnswer(request, it))) {
     reportSent(request, hop, options);

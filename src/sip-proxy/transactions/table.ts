@@ -84,6 +84,7 @@ export class TransactionTable {
     forwardingLimits.callsRemembered,
   );
   readonly #quota = new SourceQuota(forwardingLimits.transactionsMax, forwardingLimits.bytesMax);
+  #hasCancelledWithoutState = false;
 
   constructor(options: PipelineOptions, host: TableHost) {
     this.#options = options;
@@ -246,7 +247,15 @@ export class TransactionTable {
 
   /** Records that a CANCEL is sent to all targets, because no live peer has the state of its INVITE. */
   cancelledWithoutState({ message }: SipRequest): void {
+    this.#hasCancelledWithoutState = true;
     this.#inherited.set(branchOf(message, usableVia(message)), 'cancelled');
+  }
+
+  /** Whether a request that the table has not handled is a CANCEL, or the ACK that follows {@link cancelledWithoutState}. */
+  isForLostInvite(message: SipMessage): boolean {
+    if (message.method !== 'ACK') return message.method === 'CANCEL';
+    if (!this.#hasCancelledWithoutState) return false;
+    return this.#inherited.peek(branchOf(message, usableVia(message))) === 'cancelled';
   }
 
   /** Ends the work on a request to which the peer has responded itself. */
