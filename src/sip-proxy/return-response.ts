@@ -20,6 +20,7 @@ import {
 } from './rewrite/return-path.ts';
 import { withoutRetryAfter } from './transactions/retry-after.ts';
 import type { TransactionTable } from './transactions/table.ts';
+import { isChallengeForPeer } from './trunks/account/challenged-requests.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { isApplicationFlow, isWebSocketFlow } from './flows/flow-id.ts';
 import { readCallingServer } from './rewrite/calling-server.ts';
@@ -99,6 +100,7 @@ function returnForOtherPeer(
   if (message.topVia !== undefined) table?.ringing.responded(message.topVia, message);
   const isHandled = table?.responseOfOtherPeer(message, lost === undefined) === true;
   if (isHandled || lost === undefined) return undefined;
+  if (isChallengeForPeer(message)) return 'unanswered-challenge';
   const popped = popOwnVia(message);
   return popped === undefined ? 'response-without-via' : answerForLostPeer(popped, lost, options);
 }

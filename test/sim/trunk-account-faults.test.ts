@@ -6,6 +6,25 @@ describe('a trunk with an account', () => {
   /** Returns the index of a server whose outbound proxy is not the registrant. */
   const otherServer = (rig: TrunkSite): number => Number(rig.registrant.slice(1)) % 3;
 
+  it('ends a call although the challenge to its BYE arrives at a peer that is cut off', () => {
+    const rig = new TrunkSite({ serverSpread: 'fixed', sendsFromOwnAddress: false });
+    const calls = Array.from({ length: 6 }, () => rig.establish(rig.callOut(0)));
+    rig.site.cluster.divide(['p1'], 5_000, 3_000);
+    for (const [caller] of calls) caller.hangUp();
+    rig.run(20_000);
+    for (const [caller, callee] of calls)
+      assert.deepEqual([caller.byeStatus, callee.endedBy], [200, 'remote-bye']);
+  });
+
+  it('keeps the challenge to an INVITE from the server if it arrives at a peer that is cut off', () => {
+    const rig = new TrunkSite({ serverSpread: 'fixed', sendsFromOwnAddress: false });
+    rig.site.cluster.divide(['p1'], 5_000, 3_000);
+    for (let count = 0; count < 6; count++) rig.callOut(0);
+    rig.run(20_000);
+    assert.ok(rig.atServers.some(({ status }) => status === 200));
+    assert.ok(rig.atServers.every(({ status }) => status !== 407));
+  });
+
   it('acknowledges the 487 of a call whose ingress peer has restarted', () => {
     const rig = new TrunkSite({ serverSpread: 'fixed' });
     const server = otherServer(rig);

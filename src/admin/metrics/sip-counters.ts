@@ -30,7 +30,7 @@ export const sipCounters: CounterTexts = {
     ack-missing answer-missing handler-error not-a-request retransmission merged-request transaction-limit
     sdp-timeout early-response-limit ringing-copy-limit
     call-vanished callee-silent prack-missing retry-limit registration-limit
-    credentials-wrong nonce-stale transaction-evicted cancel-unknown ack-absorbed unanswerable ${badMessages}`,
+    credentials-wrong nonce-stale transaction-evicted cancel-unknown ack-absorbed unanswerable unanswered-challenge ${badMessages}`,
   hep_packets: `HEP copies of SIP messages that were sent to the capture server or dropped.
     sent slow too-large unreachable`,
   sip_admission_queue: `New sessions that waited at this peer for room at an overloaded instance, or found that queue full.

@@ -1,7 +1,12 @@
 import type { SipMessage } from '../../../sip/index.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { SipRequest } from '../../request.ts';
-import { isToCarrier, isUnrecorded, readDialogTranslations } from '../translation/parameters.ts';
+import {
+  isToCarrier,
+  isUnrecorded,
+  readDialogTranslations,
+  readSenderValues,
+} from '../translation/parameters.ts';
 import type { Trunk } from '../trunks.ts';
 import { withChallenge, type Challenges } from './challenges.ts';
 
@@ -19,6 +24,16 @@ export function answersChallenges(request: SipRequest, trunk: Trunk | undefined)
   if (trunk?.credentials === undefined || translation === undefined) return false;
   if (isUnrecorded(request) || message.method === 'BYE') return true;
   return readDialogTranslations(request).some((it) => it.isSpaced && isToCarrier(it, message));
+}
+
+/**
+ * Whether a response is a challenge that only the ingress peer of its request can answer. If that peer is out of reach, the
+ * server would give up its request, even a BYE. A retransmission may bring the challenge to that peer instead
+ * (RFC 3261 section 17.2).
+ */
+export function isChallengeForPeer(response: SipMessage): boolean {
+  if (!challengeStatuses.includes(response.status)) return false;
+  return (readSenderValues(response)?.sequence ?? '') !== '';
 }
 
 /** Returns the challenges that the next attempt answers, or undefined if the response is to be forwarded. */
