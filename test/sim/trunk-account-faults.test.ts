@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { TrunkSite } from './site/trunk-site.ts';
+import { publicAddressOf } from './site/peer-sockets.ts';
+import { registering, TrunkSite } from './site/trunk-site.ts';
 
 describe('a trunk with an account', () => {
   /** Returns the index of a server whose outbound proxy is not the registrant. */
@@ -37,5 +38,20 @@ describe('a trunk with an account', () => {
     call.cancel();
     rig.run(10_000);
     assert.equal(rig.atServers.filter(({ status }) => status === 487).length, 1);
+  });
+
+  it("ends a stalled server's late answer at the server's own Contact", () => {
+    const rig = new TrunkSite({ trunk: { ...registering, advertise: 'sbc.example.com' } });
+    const [stalled] = rig.servers;
+    stalled!.capacity = { serviceMs: 6_000, queuedMax: Infinity, weigh: (_, waitMs) => +!waitMs };
+    stalled!.behaviour = () => ({ ringMs: 0 });
+    for (let count = 0; count < 9; count++)
+      rig.gateways[0]!.call(`sip:100@${publicAddressOf('UDP')}`);
+    rig.run(20_000);
+    const byes = rig.atServers.filter(({ method, status }) => method === 'BYE' && status === 0);
+    assert.deepEqual(
+      new Set(byes.map(({ uri }) => uri)),
+      new Set([`sip:s1-app@${stalled!.address};transport=udp`]),
+    );
   });
 });

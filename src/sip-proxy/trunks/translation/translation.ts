@@ -3,7 +3,7 @@ import type { SipEvents } from '../../events.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { OutsideReceiver, RequestTranslation, SipRequest } from '../../request.ts';
 import { withCredentials } from '../account/challenges.ts';
-import { advertiseContact, contactAddress } from './advertised-contact.ts';
+import { advertiseContact, contactAddress, restoreTarget } from './advertised-contact.ts';
 import { convertIdentities, convertNumbers } from './numbers.ts';
 import {
   addDialogTranslations,
@@ -123,7 +123,9 @@ function completeOwnRequest(
   { edits, message, request }: Copy,
   [dialog]: readonly DialogTranslation[],
 ): void {
-  if (request.isOwn === true && dialog !== undefined) fromCarrier(edits, message, dialog);
+  if (request.isOwn !== true || dialog === undefined) return;
+  fromCarrier(edits, message, dialog);
+  if (dialog.contact !== '') restoreTarget(edits, message);
 }
 
 /** Returns the parties in the From and in the To of an in-dialog request. */
