@@ -98,7 +98,7 @@ export class RelayedRequests {
     const failed = (): void => this.#host.guard(() => this.#reject(bytes, gatewayUnreachable));
     const parsed = parseSipMessage(bytes);
     if (!parsed.ok) return this.#drop(parsed.fault);
-    this.#parts.transactions.ringing.record(parsed.message);
+    this.#parts.transactions.ringing.relayed(parsed.message);
     this.#options.ports.send(target, bytes, failed);
   }
 

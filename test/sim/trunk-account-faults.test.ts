@@ -54,4 +54,12 @@ describe('a trunk with an account', () => {
       new Set([`sip:s1-app@${stalled!.address};transport=udp`]),
     );
   });
+
+  it('lets the registrant shut down at once after calls whose responses arrived at other peers', () => {
+    const rig = new TrunkSite({ serverSpread: 'fixed', sendsFromOwnAddress: false });
+    for (let count = 0; count < 9; count++) rig.callOut(count % 3);
+    rig.run(9_000);
+    for (const { core } of rig.site.cluster.running)
+      assert.equal(core.sip.pipeline!.transactions.ringing.size, 0);
+  });
 });

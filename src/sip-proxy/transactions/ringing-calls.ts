@@ -1,8 +1,9 @@
+import { BoundedCache } from '../../base/bounded-cache.ts';
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { transactionName, type ClientVia } from '../../base/open-requests.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
-import { shutdownLimits } from '../limits.ts';
+import { forwardingLimits, shutdownLimits } from '../limits.ts';
 import type { SipRequest } from '../request.ts';
 import type { Verdict } from '../stage.ts';
 
@@ -22,6 +23,8 @@ export class RingingCalls {
   readonly #now: () => number;
   /** The time at which each INVITE is given up, by {@link transactionName}. */
   readonly #untilMs = new OldestFirstMap<number, number>(shutdownLimits.invitesMax);
+  /** The names of the INVITEs that this peer has sent for other peers, by branch, and by Call-ID and CSeq number. */
+  readonly #relayed = new BoundedCache<number>(forwardingLimits.callsRemembered);
   #answeredUntilMs = -Infinity;
   #closedAtMs = Infinity;
   #rejectsNew = false;
@@ -45,14 +48,33 @@ export class RingingCalls {
 
   /** Records an INVITE that is about to be forwarded. Returns a verdict if it must not be forwarded. */
   admit({ message, arrival }: SipRequest): Verdict | undefined {
-    if (!this.record(message) || !this.#rejectsNew || message.toTag !== undefined) return undefined;
+    if (!this.#record(message) || !this.#rejectsNew || message.toTag !== undefined)
+      return undefined;
     // The wait is often short, and the retransmission then reaches the peer that takes over the address.
     const isEarly = this.#now() - this.#closedAtMs < shutdownLimits.silentMs;
     return isEarly && arrival.transport === 'UDP' ? retransmissionWanted : shuttingDown;
   }
 
+  /**
+   * Records a request that this peer sends to a trunk for its ingress peer. The final response to an INVITE may arrive at
+   * another process that shares the source address, so the ACK also ends the wait.
+   */
+  relayed(request: SipMessage): void {
+    const { method, topVia, callId, cseqNumber } = request;
+    if (topVia === undefined) return;
+    // Only the ACK of a failure has the branch of its attempt (RFC 3261 section 17.1.1.3).
+    const [branch, sequence] = [topVia.branch ?? '', `${callId} ${cseqNumber}`];
+    if (this.#record(request)) {
+      const name = transactionName(topVia, callId, 'INVITE');
+      for (const key of [branch, sequence]) this.#relayed.set(key, name);
+    } else if (method === 'ACK') {
+      const name = this.#relayed.peek(branch) ?? this.#relayed.peek(sequence);
+      if (name !== undefined) this.#untilMs.delete(name);
+    }
+  }
+
   /** Records an INVITE whose responses will pass this peer. Returns false for a known one, and for any other request. */
-  record({ method, topVia, callId }: SipMessage): boolean {
+  #record({ method, topVia, callId }: SipMessage): boolean {
     if (method !== 'INVITE' || topVia === undefined) return false;
     const name = transactionName(topVia, callId, 'INVITE');
     if (this.#untilMs.has(name)) return false;
