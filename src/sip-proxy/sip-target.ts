@@ -32,6 +32,8 @@ export interface SipTarget {
   readonly listener?: string | undefined;
   /** The process that must send the request, because the carrier accepts it only from the address that has registered. */
   readonly sendingPeer?: string;
+  /** Whether the target has the trunk's registration. The other gateways may reject a call, so only probes demote it. */
+  readonly isRegistrar?: true;
   /**
    * Set if the request can fall back to UDP when the connection to this target fails. The connection attempt then times
    * out early and is not repeated for a while.

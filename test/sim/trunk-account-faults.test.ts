@@ -26,6 +26,15 @@ describe('a trunk with an account', () => {
     assert.ok(rig.atServers.every(({ status }) => status !== 407));
   });
 
+  it('keeps calling the gateway that has the registration after one call to it was lost', () => {
+    const rig = new TrunkSite({ serverSpread: 'fixed' });
+    rig.gateways[0]!.admits = () => false;
+    rig.callOut(0);
+    rig.run(2_500);
+    rig.gateways[0]!.admits = () => true;
+    rig.establish(rig.callOut(0));
+  });
+
   it('acknowledges the 487 of a call whose ingress peer has restarted', () => {
     const rig = new TrunkSite({ serverSpread: 'fixed' });
     const server = otherServer(rig);

@@ -21,7 +21,8 @@ export class TargetHistory {
     const known = isInDialog || hasCredentials(request) ? this.#ofCalls.get(request.callId) : '';
     const rankOf = (target: SipTarget): number => {
       const key = keyOf(target);
-      if (!isInDialog && (this.#avoidedUntilMs.peek(key) ?? 0) > nowMs) return 2;
+      const isMovable = !isInDialog && target.isRegistrar !== true;
+      if (isMovable && (this.#avoidedUntilMs.peek(key) ?? 0) > nowMs) return 2;
       return key === known ? 0 : 1;
     };
     return targets.toSorted((one, other) => rankOf(one) - rankOf(other));

@@ -56,11 +56,12 @@ function withFirst(
   gateways: readonly string[],
 ): readonly SipTarget[] {
   const same = targets.find((target) => addressOf(target) === addressOf(registrar));
-  if (same !== undefined) return [same, ...targets.filter((target) => target !== same)];
+  if (same !== undefined)
+    return [{ ...same, isRegistrar: true }, ...targets.filter((target) => target !== same)];
   // DNS may return only some of a gateway's machines at a time.
   const isConfigured = first.gateway !== undefined && gateways.includes(registrar.gateway ?? '');
   return isConfigured
-    ? [{ ...first, ...registrar, transport: first.transport }, ...targets]
+    ? [{ ...first, ...registrar, transport: first.transport, isRegistrar: true }, ...targets]
     : targets;
 }
 
