@@ -141,7 +141,9 @@ export class PeerSockets {
   }
 
   #flowOf(connection: Channel, nameOf: (number: number) => string): string {
-    const flow = this.#flows.get(connection) ?? nameOf(this.#flows.size + 1);
+    // As at a real peer, a flow from before a restart must match no new connection.
+    const number = 100_000 * this.#peer.core.world.epoch + this.#flows.size;
+    const flow = this.#flows.get(connection) ?? nameOf(number);
     this.#flows.set(connection, flow);
     this.#connections.set(flow, connection);
     return flow;
