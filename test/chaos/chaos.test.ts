@@ -5,11 +5,21 @@ import { describeSite, historyOf, type Fault, type History } from './history.ts'
 import { report, seedsOf, selectedHistory, shrink, simulate, simulatedChoices } from './play.ts';
 
 /** These histories are rare: keepers restart while one is paused, reports of a closed port meet late, workers stop slowly. */
-const rareSeeds = 'SAILRING_CHAOS_SEEDS' in process.env ? [] : [177, 293, 799, 1005, 1953];
+const rareRows = new Map([
+  [177, 'instances=remote,pool=only-named,key=rule,caller=trunk,attempt=lost'],
+  [293, 'instances=remote,key=rule,attempt=lost,logs=on'],
+  [799, 'workers=2,transport=tls,sprayer=per-packet,caller=trunk,attempt=rejected'],
+  [1005, 'instances=remote,workers=2,sprayer=per-packet,pool=named,caller=trunk,logs=on'],
+  [1953, 'workers=2,transport=ws,sprayer=per-packet,pool=named,key=rule'],
+]);
+const rare = 'SAILRING_CHAOS_SEEDS' in process.env ? [] : [...rareRows];
 
 describe('the guarantees hold ten seconds after overlapping faults', () => {
-  for (const seed of [...seedsOf(12), ...rareSeeds]) {
-    const history = selectedHistory(seed, simulatedChoices);
+  const histories = [
+    ...seedsOf(12).map((seed) => selectedHistory(seed, simulatedChoices)),
+    ...rare.map(([seed, row]) => selectedHistory(seed, simulatedChoices, row)),
+  ];
+  for (const history of histories) {
     it(describeSite(history), async () => {
       const outcome = await simulate(history);
       const [first] = outcome.violations;

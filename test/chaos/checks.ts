@@ -1,5 +1,6 @@
 import type { Overview } from '../../src/admin/overview/shape.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
+import { accountTraffic, registeredCalls } from './account-checks.ts';
 import type { Evidence, Suspect, Violation } from './evidence.ts';
 import { serverEnds } from './faults.ts';
 import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
@@ -29,6 +30,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* connections(evidence);
   yield* webSessions(evidence);
   yield* rightBans(evidence);
+  yield* registeredCalls(evidence);
 
   // The ring may lead new callers to their conference by chance. During a drain, only the tables can.
   const drained = busiest(evidence);
@@ -42,9 +44,10 @@ export async function* check(evidence: Evidence): Violations {
   await endCalls(evidence);
   yield* rightTrunkCounts(evidence);
   yield* drainsEnd(evidence, drained);
-  yield* sameTables(evidence);
+  yield* sameTables(evidence, longestDelayMs(evidence));
   for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
   yield* bannedRequests(evidence);
+  yield* accountTraffic(evidence);
   for (const text of rig.deployment.defects()) yield { kind: 'defect', text };
 }
 
@@ -202,11 +205,17 @@ async function* webSessions({ workload }: Evidence): Violations {
 
 // --- tables and counts
 
-async function* sameTables({ rig, insight }: Evidence): Violations {
+/** A peer that was paused or got a late frame stores an entry late, so its copy expires that much later. */
+function longestDelayMs({ nemesis }: Evidence): number {
+  const delays = nemesis.during(['pause', 'bad-frames'], 0, Infinity);
+  return Math.max(0, ...delays.map(({ fromMs, toMs }) => toMs - fromMs));
+}
+
+async function* sameTables({ rig, insight }: Evidence, delayMs = 0): Violations {
   // An entry that is just expiring, or on its way, differs only until the next sweep.
   const before = new Set(insight.tableDifferences());
   if (before.size === 0) return;
-  await rig.pass(tableLimits.sweepMs + tableLimits.batchMs);
+  await rig.pass(tableLimits.sweepMs + tableLimits.batchMs + delayMs);
   for (const text of insight.tableDifferences())
     if (before.has(text)) yield { kind: 'tables-differ', text };
 }

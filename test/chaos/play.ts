@@ -1,4 +1,6 @@
-import { planOf, rowsWithout } from '../scenarios/options.ts';
+import assert from 'node:assert/strict';
+import { includes, type Choice } from '../scenarios/covering.ts';
+import { nameOf, planOf, rowNamed, rowsWithout } from '../scenarios/options.ts';
 import { rigOf } from '../scenarios/play.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
 import { SimulatedDeployment, simulatedPremises } from '../scenarios/rig/simulated-deployment.ts';
@@ -57,9 +59,23 @@ export function seedsOf(countByDefault: number): number[] {
   return Array.from({ length: Number(count) }, (_, at) => Number(first) + at);
 }
 
-/** Returns the history of a seed, with only the faults that `SAILRING_CHAOS_FAULTS` lists if it is set. */
-export function selectedHistory(seed: number, choices: Choices): History {
-  const history = historyOf(seed, choices);
+/**
+ * Returns the history of a seed. `SAILRING_CHAOS_FAULTS` keeps only the faults that it lists, `SAILRING_ROW` replaces
+ * the row, and `SAILRING_CHAOS_WITH` draws it from the rows that have certain values, such as `caller=account`.
+ */
+export function selectedHistory(
+  seed: number,
+  choices: Choices,
+  rowName = process.env['SAILRING_ROW'],
+): History {
+  const values = process.env['SAILRING_CHAOS_WITH']?.split(',').map((it) => it.split('=')) ?? [];
+  const wanted = Object.fromEntries(values) as Choice;
+  const rows =
+    rowName === undefined
+      ? choices.rows.filter((row) => includes(row, wanted))
+      : [rowNamed(rowName)];
+  assert.ok(rows.length > 0, `no row has ${JSON.stringify(wanted)}; see test/scenarios/options.ts`);
+  const history = historyOf(seed, { ...choices, rows });
   const kept = process.env['SAILRING_CHAOS_FAULTS']?.split(',');
   const faults = history.faults.filter(({ index }) => kept?.includes(String(index)) ?? true);
   return { ...history, faults };
@@ -72,6 +88,7 @@ export async function play(
   insight: Insight,
 ): Promise<Outcome> {
   const workload = new Workload(rig, history, nemesis);
+  await rig.untilRegistered();
   await workload.prepare();
   await Promise.all([workload.run(), nemesis.run(), rig.pass(history.busyMs)]);
   // An operator whose command was lost with a peer, or conflicted with one from across a partition, repeats it.
@@ -79,6 +96,7 @@ export async function play(
   for (const { server } of nemesis.during(['drain'], 0, Infinity))
     await rig.deployment.enable(server!.name);
   await rig.pass(recoveryMs - recoveryMs / 5);
+  rig.journal.registeredAtMs = rig.deployment.nowMs;
   const evidence: Evidence = { rig, workload, nemesis, insight };
   const [violations, excuses] = [[] as Violation[], new Set<string>()];
   for await (const violation of check(evidence)) {
@@ -98,6 +116,8 @@ export async function simulate(history: History): Promise<Outcome> {
   // With the default quiet period, every shutdown would end with the second signal.
   Object.assign(plan.config, { shutdown, drainQuietMs: 1_000 });
   const deployment = new SimulatedDeployment(plan, seed, true);
+  // Faults strike the refreshes of a short registration, whereas a long one shows whether a takeover is missed.
+  if (deployment.carrier) deployment.carrier.grantedSeconds = seed % 4 < 2 ? 10 : 600;
   const rig = rigOf(row, deployment);
   const nemesis = new Nemesis(rig, history);
   const { trace, links } = deployment.site.cluster.running[0]!.environment;
@@ -124,7 +144,7 @@ export async function shrink(failed: Outcome, kind: ViolationKind): Promise<Outc
 /** Describes a failure, with the command that repeats it. */
 export function report({ history, outages, violations, trace }: Outcome, file: string): string {
   const faults = history.faults.map(({ index }) => index).join() || 'none';
-  const variables = `SAILRING_CHAOS_FIRST=${history.seed} SAILRING_CHAOS_SEEDS=1 SAILRING_CHAOS_FAULTS=${faults}`;
+  const variables = `SAILRING_CHAOS_FIRST=${history.seed} SAILRING_CHAOS_SEEDS=1 SAILRING_ROW=${nameOf(history.row)} SAILRING_CHAOS_FAULTS=${faults}`;
   const { callId } = violations[0] ?? {};
   return [
     describeSite(history),

@@ -58,6 +58,7 @@ const rooms = {
 const callsPerSecond = 1.5;
 /** The number of tries of the guesser and of the mistyped phone. Their bans begin about halfway through the workload. */
 const wrongPasswordCount = 24;
+const accountCallCount = 10;
 const refreshesPerPhone = 4;
 /** A short call ends this long after its INVITE at the latest, which is before the checks. */
 const shortCallMsMax = 7_000;
@@ -126,6 +127,11 @@ export class Workload {
     for (let count = 0; count < (callsPerSecond * busyMs) / 1_000; count++)
       plan(anyTime(), this.#anyCall());
     if (this.#history.hasOffice) await this.#prepareOffice();
+    // Only the requests of servers are challenged, and follow the registration.
+    for (let count = 0; rig.plan.hasAccount && count < accountCallCount; count++) {
+      const [route, plot] = [dice.pick(this.#outgoing), this.#anyPlot()];
+      plan(anyTime(), () => this.#play(...route, plot, false));
+    }
   }
 
   /** Resolves when the last action has begun. */
@@ -142,6 +148,12 @@ export class Workload {
   call(key: string): TrackedCall {
     const from = this.#callers[this.#turn++ % this.#callers.length]!;
     return this.#dial(from, this.#rig.addressOf(key), lasting, true);
+  }
+
+  /** Makes each server call the carrier. The calls last until they are ended. */
+  callOut(): TrackedCall[] {
+    const [, target] = this.#outgoing.find(([, { headers }]) => headers === undefined)!;
+    return this.#rig.servers.map((server) => this.#dial(server, target, lasting, false));
   }
 
   join(room: number): Member {
@@ -215,14 +227,19 @@ export class Workload {
     return () => this.#play(from, this.#rooms[room]!, plot, true);
   }
 
-  #anyCall(): () => Promise<void> {
+  #anyPlot(): Plot {
     const dice = this.#dice;
-    const plot: Plot = {
+    return {
       ringMs: dice.chance(0.25) ? Infinity : dice.between(0, 2_500),
       forMs: dice.chance(0.15) ? Infinity : dice.between(200, shortCallMsMax),
       actor: dice.pick(['caller', 'callee'] as const),
       hasReInvite: dice.chance(0.3),
     };
+  }
+
+  #anyCall(): () => Promise<void> {
+    const dice = this.#dice;
+    const plot = this.#anyPlot();
     const [from, subscriber] = [dice.pick(this.#callers), dice.pick(this.subscribers)];
     const [outgoing, single] = [dice.pick(this.#outgoing), this.#rig.inside(callee)];
     const toRoom = this.#roomCall(dice.pick(rooms.all), plot);

@@ -3,17 +3,17 @@ import { readPrefixes, withPrefixTable, type Rules } from '../../src/dcr/index.t
 import type { ReadPrefixes } from '../../src/dcr/prefix-reader.ts';
 import { uriReader } from '../../src/routing/rule-subjects.ts';
 
-/** Reads a table that may name the pools `a` and `b`. */
-export function prefixesOf(text: string): ReadPrefixes {
-  const reader = readPrefixes(text, 'n.csv', new Set(['a', 'b', 'default']));
+/** Reads a table that may name these pools. */
+export function prefixesOf(text: string, pools = ['a', 'b']): ReadPrefixes {
+  const reader = readPrefixes(text, 'n.csv', new Set([...pools, 'default']));
   for (;;) {
     const { done, value } = reader.next();
     if (done === true) return value;
   }
 }
 
-export function withPrefixes(text: string, rules?: Rules): Rules {
-  const read = prefixesOf(text);
+export function withPrefixes(text: string, rules?: Rules, pools?: string[]): Rules {
+  const read = prefixesOf(text, pools);
   assert.ok(read.ok, JSON.stringify(read));
   return withPrefixTable(rules, read.table, uriReader);
 }

@@ -33,6 +33,11 @@ const knownFaults: readonly KnownFault[] = [
   },
 ];
 
+/** The rows that show a known fault which the covering rows of a scenario may miss. */
+export const rareRows: Readonly<Record<string, readonly string[]>> = {
+  'server-dies': ['sprayer=per-packet,attempt=lost'],
+};
+
 const seen = new Set<KnownFault>();
 
 /** Returns the violations that no known fault explains. */

@@ -1,10 +1,20 @@
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { coveringRows, includes } from './covering.ts';
+import { accountInvariants } from './invariants/account.ts';
 import { requestHeaders, type Invariant } from './invariants/invariant.ts';
 import { accessLog, callRecords, noRecords } from './invariants/logs.ts';
 import type { Party } from './rig/deployment.ts';
-import { basePlan, carrierDomain, forged, type Plan, type Premises } from './rig/plan.ts';
+import { dialPrefix, userPrefix } from './rig/numbers.ts';
+import {
+  advertisedName,
+  basePlan,
+  carrierDomain,
+  forged,
+  type Plan,
+  type Premises,
+} from './rig/plan.ts';
 import type { Rig } from './rig/rig.ts';
+import { account } from '../sim/site/account-carrier.ts';
 import { listenerPorts } from '../sim/site/peer-sockets.ts';
 
 /** The effects of one value of an option. */
@@ -24,15 +34,54 @@ interface Value {
 const set = (parts: Partial<Plan>): Value => ({ plan: (plan) => Object.assign(plan, parts) });
 
 /** The pool comes from a header, because a CANCEL and the requests in a dialog then lack it. */
-const namedPool = (otherPool: string): Value => ({
+const namedPool = (otherPool: string, prefixes?: string): Value => ({
   plan: (plan) => {
     const rule = '<header name="X-Tenant" return="request.X-Tenant"><exist/></header>';
-    Object.assign(plan, { pool: 'blue', otherPool });
+    Object.assign(plan, { pool: 'blue', otherPool, prefixes });
     Object.assign(plan.rules, { 'sip-pools': rule, 'http-pools': rule });
     plan.headers.initial['X-Tenant'] = 'blue';
   },
   behavesLike: 'default',
 });
+
+const accountKeys = {
+  credentials: account,
+  register: true,
+  numbers: { country: 'GB', format: 'national', prefix: dialPrefix },
+  advertise: advertisedName,
+  // Without the registration, half of the calls would go to the other gateway.
+  balance: 'round-robin',
+};
+
+const trunk = {
+  plan: (plan) => {
+    const { gatewayHosts, transport, headers } = plan;
+    plan.trunk = 'acme';
+    plan.config['trunks'] = [
+      {
+        name: plan.trunk,
+        sources: [gatewayHosts[0], carrierDomain],
+        gateways: gatewayHosts.map((host) => `${host}:${listenerPorts[transport]}`),
+        transport: transport.toLowerCase(),
+        domain: carrierDomain,
+        // Every call passes the limits, but only the scenario `trunk-limit` lowers and reaches them.
+        limits: { callsMax: 1_000, callsPerSecond: 1_000 },
+        incomingHeaders: { set: { 'X-Carrier': 'acme' }, remove: ['X-Billing'] },
+        outgoingHeaders: { set: { 'X-Account': '4711' }, remove: ['X-Internal'] },
+        ...(plan.hasAccount && accountKeys),
+      },
+    ];
+    Object.assign(headers.outside, { 'X-Carrier': forged, 'X-Billing': forged });
+    Object.assign(headers.servers, { 'X-Account': forged, 'X-Internal': 'secret' });
+  },
+  excludes: [{ transport: 'ws' }],
+  invariants: [
+    requestHeaders((from, to) => {
+      if (to === 'gateway') return { 'X-Account': '4711', 'X-Internal': undefined };
+      return from?.role === 'gateway' ? { 'X-Carrier': 'acme', 'X-Billing': undefined } : {};
+    }),
+  ],
+} satisfies Value;
 
 /** The options and their values. The first value of each is the simplest. */
 const table = {
@@ -60,8 +109,8 @@ const table = {
   pool: {
     default: {},
     named: namedPool('default'),
-    /** The default pool has no instance. */
-    'only-named': namedPool('green'),
+    /** The default pool has no instance. Requests for a number have no header, and the longest prefix selects their pool. */
+    'only-named': namedPool('green', `+44,green\n${userPrefix},blue\n`),
   },
   key: {
     none: {
@@ -82,33 +131,15 @@ const table = {
   },
   caller: {
     phone: {},
-    trunk: {
+    trunk,
+    /** The carrier challenges every request, and takes calls only on the path of the registration. */
+    account: {
+      ...trunk,
       plan: (plan) => {
-        const { gatewayHosts, transport, headers } = plan;
-        plan.trunk = 'acme';
-        plan.config['trunks'] = [
-          {
-            name: plan.trunk,
-            sources: [gatewayHosts[0], carrierDomain],
-            gateways: gatewayHosts.map((host) => `${host}:${listenerPorts[transport]}`),
-            transport: transport.toLowerCase(),
-            domain: carrierDomain,
-            // Every call passes the limits, but only the scenario `trunk-limit` lowers and reaches them.
-            limits: { callsMax: 1_000, callsPerSecond: 1_000 },
-            incomingHeaders: { set: { 'X-Carrier': 'acme' }, remove: ['X-Billing'] },
-            outgoingHeaders: { set: { 'X-Account': '4711' }, remove: ['X-Internal'] },
-          },
-        ];
-        Object.assign(headers.outside, { 'X-Carrier': forged, 'X-Billing': forged });
-        Object.assign(headers.servers, { 'X-Account': forged, 'X-Internal': 'secret' });
+        plan.hasAccount = true;
+        trunk.plan(plan);
       },
-      excludes: [{ transport: 'ws' }],
-      invariants: [
-        requestHeaders((from, to) => {
-          if (to === 'gateway') return { 'X-Account': '4711', 'X-Internal': undefined };
-          return from?.role === 'gateway' ? { 'X-Carrier': 'acme', 'X-Billing': undefined } : {};
-        }),
-      ],
+      invariants: [...trunk.invariants, accountInvariants],
     },
   },
   attempt: {
@@ -117,6 +148,8 @@ const table = {
     rejected: {
       prepare: ({ rejections, journal, deployment }) => {
         let failing: Party | undefined;
+        // The first gateway still registers the cluster, so the second one must take calls without a registration.
+        if (deployment.carrier) deployment.carrier.needsRegistration = false;
         rejections.push((party, { method }) => {
           if (party === deployment.gateways[0]) return method === 'OPTIONS' ? undefined : 503;
           if (party.role !== 'server' || method !== 'INVITE') return undefined;
@@ -137,6 +170,7 @@ const table = {
       },
       prepare: ({ stalls, deployment, plan }) => {
         let stalled: Party | undefined;
+        if (deployment.carrier) deployment.carrier.needsRegistration = false;
         stalls.push((party) =>
           party.role === 'server'
             ? party === (stalled ??= party)

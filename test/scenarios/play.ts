@@ -32,11 +32,12 @@ export async function checkInvariants(
   overviews: readonly Overview[],
 ): Promise<string[]> {
   const { plan, journal, deployment } = rig;
-  const { servers, browserHost } = deployment;
+  const { servers, carrier, browserHost } = deployment;
   const evidence = {
-    ...{ plan, journal, servers, browserHost, overviews },
+    ...{ plan, journal, servers, carrier, browserHost, overviews },
     metrics: await deployment.metrics(),
     records: deployment.records(),
+    logs: deployment.logs(),
     defects: deployment.defects(),
   };
   const ofOptions = valuesOf(row).flatMap(({ invariants = [] }) => invariants);
@@ -87,5 +88,6 @@ async function start(
   const rig = rigOf(row, deployment);
   // The modules start, and the gateways get their first probes.
   await rig.pass(1_000);
+  await rig.untilRegistered();
   return { rig, deployment };
 }

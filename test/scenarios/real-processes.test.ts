@@ -24,7 +24,7 @@ const common = [
 
 /** The last scenario of each row. It leaves the site drained or damaged. */
 const lastScenarios: Readonly<Record<string, string>> = {
-  'workers=2,sprayer=per-packet,key=rule,caller=trunk,logs=on': 'drain',
+  'workers=2,sprayer=per-packet,key=rule,caller=account,logs=on': 'drain',
   'instances=remote,transport=tls,pool=named,attempt=rejected,logs=on': 'peer-dies',
   'transport=ws,pool=only-named,key=rule,attempt=lost': 'cookie-session',
 };
@@ -37,6 +37,7 @@ async function playAll(t: TestContext, name: string, names: readonly string[]): 
   const deployment = new RealDeployment(t, planOf(row, loopbackPremises()));
   await deployment.start(t);
   const rig = rigOf(row, deployment);
+  await rig.untilRegistered();
   const played: string[] = [];
   // The evidence of earlier scenarios stays, and with it their known faults.
   const unknown = (violations: string[]): string[] =>

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { fnv1aText } from '../../src/base/fnv1a.ts';
 import { includes } from './covering.ts';
-import { unexplained, unseenFaults } from './known-faults.ts';
+import { rareRows, unexplained, unseenFaults } from './known-faults.ts';
 import { nameOf, rowNamed, rowsWithout } from './options.ts';
 import { simulate } from './play.ts';
 import { scenarioNamed, scenarios } from './scenarios.ts';
@@ -22,7 +22,10 @@ for (const scenario of names?.split(',').map(scenarioNamed) ?? scenarios) {
   // Each scenario has its own rows, so that together they also cover most combinations of three options.
   const rows =
     rowName === undefined
-      ? rowsWithout(without, Number(strength ?? 2), fnv1aText(name) + seed)
+      ? [
+          ...rowsWithout(without, Number(strength ?? 2), fnv1aText(name) + seed),
+          ...(rareRows[name] ?? []).map(rowNamed),
+        ]
       : [rowNamed(rowName)].filter((row) => !without.some((it) => includes(row, it)));
   describe(name, () => {
     for (const row of rows) {

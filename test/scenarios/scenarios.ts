@@ -43,10 +43,14 @@ const busy: User = { behaviour: () => ({ rejection: 486 }) };
 const sipOnly: readonly Partial<Row>[] = [
   ...(['tcp', 'tls', 'ws'] as const).map((transport) => ({ transport })),
   ...(['rejected', 'stalled', 'lost'] as const).map((attempt) => ({ attempt })),
+  ...(['trunk', 'account'] as const).map((caller) => ({ caller })),
+];
+/** To save time, a costly scenario lets TCP stand for TLS, `only-named` for `named`, and `account` for `trunk`. */
+const similar: readonly Partial<Row>[] = [
+  { transport: 'tls' },
+  { pool: 'named' },
   { caller: 'trunk' },
 ];
-/** To save time, a costly scenario lets TCP stand for TLS, and `only-named` for both kinds of named pool. */
-const similar: readonly Partial<Row>[] = [{ transport: 'tls' }, { pool: 'named' }];
 
 const callsOf = (placed: readonly PlacedCall[]): PlacedCall['call'][] =>
   placed.map(({ call }) => call);
@@ -80,6 +84,22 @@ scenario('trunk-limit', async (rig) => {
   await rig.hangUp(conversations);
   await rig.hangUp(await rig.establish([...rig.dialIn(2), ...(await rig.dialOut(2))]));
 }).without(...similar, { caller: 'phone' }, { transport: 'ws' }, { key: 'rule' });
+
+// The peers log a rejected password, which is where it could leak.
+scenario('wrong-password', async (rig) => {
+  const carrier = rig.deployment.carrier!;
+  const { password } = carrier;
+  carrier.password = 'changed';
+  await rig.finish('a call with a wrong password', callsOf(await rig.dialOut(2)), 407);
+  carrier.password = password;
+  const isLogged = (): boolean => rig.deployment.logs().join().includes('rejected its credentials');
+  await rig.until('the rejection is logged', isLogged);
+  await rig.hangUp(await rig.establish(await rig.dialOut(2)));
+}).without(
+  ...similar,
+  { caller: 'phone' },
+  ...(['lost', 'rejected', 'stalled'] as const).map((attempt) => ({ attempt })),
+);
 
 async function cancel(rig: Rig, placed: readonly PlacedCall[]): Promise<void> {
   const calls = callsOf(placed);
@@ -208,7 +228,7 @@ scenario('ban', async (rig) => {
   await rig.hangUp([...answered, ...later]);
   for (const { status } of dropped)
     rig.expect(status === undefined, `a banned REGISTER got ${status}`);
-}).without(...similar, { caller: 'trunk' }, { attempt: 'rejected' }, { attempt: 'stalled' });
+}).without(...similar, { caller: 'account' }, { attempt: 'rejected' }, { attempt: 'stalled' });
 
 async function exchangeMessages(rig: Rig, count: number, user: User): Promise<void> {
   const routes = [];
@@ -223,6 +243,15 @@ scenario('message', (rig) => exchangeMessages(rig, several, {}));
 // The far end may send no provisional response during these 3 s (RFC 4320 section 4.1).
 scenario('slow-message', (rig) => exchangeMessages(rig, 3, { reply: { delayMs: 3_000 } }));
 
+/** Places an outgoing call from a server whose outbound proxy is still running. */
+async function callOutAfterDeath(rig: Rig): Promise<void> {
+  const { deadPeers } = rig.journal;
+  const [from, target] = await rig.outside();
+  const isCutOff = rig.plan.instances === 'remote' && deadPeers.has(from.name.replace('s', 'p'));
+  if (isCutOff) return callOutAfterDeath(rig);
+  await rig.hangUp(await rig.establish([rig.dial(from, target)]));
+}
+
 /** Kills something under calls and web sessions, and expects what docs/concepts/failures.md promises. */
 async function failOver(rig: Rig, kill: (server: Party) => void): Promise<void> {
   const conversations = await rig.establish(rig.dialIn(several));
@@ -232,6 +261,7 @@ async function failOver(rig: Rig, kill: (server: Party) => void): Promise<void> 
   await rig.pass(1_000);
   kill(conversations.at(-1)!.to);
   await rig.pass(spreadMs);
+  await rig.untilRegistered();
 
   const dead = [...rig.journal.deadServers].map(({ name }) => name);
   for (const [at, browser] of browsers.entries()) {
@@ -242,6 +272,7 @@ async function failOver(rig: Rig, kill: (server: Party) => void): Promise<void> 
     );
   }
   await rig.hangUp(await rig.establish(rig.dialIn(several / 2)), 'caller');
+  if (rig.plan.hasAccount) await callOutAfterDeath(rig);
   for (const { caller } of conversations) caller.hangUp();
   await rig.until('the BYEs have a response', () =>
     conversations.every((it) => it.caller.byeStatus),
@@ -400,7 +431,13 @@ scenario('hot-key', async (rig) => {
     value: ofOthers,
     tolerance: 10,
   });
-}).without({ key: 'none' }, { instances: 'embedded' }, { transport: 'tls' }, { transport: 'ws' });
+}).without(
+  { key: 'none' },
+  { instances: 'embedded' },
+  { transport: 'tls' },
+  { transport: 'ws' },
+  { caller: 'account' },
+);
 
 scenario('cookie-session', async (rig) => {
   const browsers = Array.from({ length: several }, () => rig.browser());

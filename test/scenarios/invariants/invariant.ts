@@ -1,4 +1,5 @@
 import type { Overview } from '../../../src/admin/overview/shape.ts';
+import type { AccountCarrier } from '../../sim/site/account-carrier.ts';
 import type { Party } from '../rig/deployment.ts';
 import type { Exchange, Journal } from '../rig/journal.ts';
 import type { Plan } from '../rig/plan.ts';
@@ -8,11 +9,13 @@ export interface Evidence {
   readonly plan: Plan;
   readonly journal: Journal;
   readonly servers: readonly Party[];
+  readonly carrier: AccountCarrier | undefined;
   readonly browserHost: string;
   /** The cluster overview at several times since the end of the scenario. The last one is current. */
   readonly overviews: readonly Overview[];
   readonly metrics: string;
   readonly records: readonly Readonly<Record<string, unknown>>[];
+  readonly logs: readonly string[];
   readonly defects: readonly string[];
 }
 

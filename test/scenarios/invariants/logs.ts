@@ -57,8 +57,8 @@ function* sipLines(evidence: Evidence): Iterable<string> {
     evidence.records.filter(({ type }) => type === 'sip'),
     ({ method, cseq, callId, from }) => keyOf(method, cseq, callId, from),
   );
-  const takeLines = ({ method, message, callId }: Exchange): Line[] => {
-    const key = keyOf(method, message.cseq, callId, shortUri(message.first('from')));
+  const takeLines = ({ method, sent, sequence, callId }: Exchange): Line[] => {
+    const key = keyOf(method, sequence, callId, shortUri(sent!.message.first('from')));
     const found = lines.get(key) ?? [];
     lines.delete(key);
     return found;

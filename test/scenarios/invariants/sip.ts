@@ -50,13 +50,16 @@ function* oneFinalResponse({ journal }: Evidence): Iterable<string> {
   }
 }
 
-/** A request starts one server transaction, and a further one only after a 503 or silence (RFC 3261 section 17.2.3). */
+/** A request starts one server transaction, and a further one only after a 503, a 407 or silence (RFC 3261 section 17.2.3). */
 function* deliveredOnce({ journal }: Evidence): Iterable<string> {
   for (const exchange of journal.exchanges) {
     if (exchange.method === 'ACK' || exchange.method === 'CANCEL') continue;
     const transactions = new Map(
       exchange.copies
-        .filter(({ party, isLost }) => !isLost && exchange.replyOf(party)?.status !== 503)
+        .filter(
+          ({ party, isLost }) =>
+            !isLost && ![407, 503].includes(exchange.replyOf(party)?.status ?? 0),
+        )
         .filter(({ party }) => !journal.hasLeft(exchange, party))
         .map(({ party, message: { via } }) => [
           `${party.name} ${via.sentBy} ${via.branch}`,

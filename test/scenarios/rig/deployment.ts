@@ -2,6 +2,7 @@ import type { Overview } from '../../../src/admin/overview/shape.ts';
 import type { SipSubject } from '../../../src/dcr/index.ts';
 import type { Ban } from '../../../src/sip-proxy/bans/ban-list.ts';
 import type { Death } from '../../../src/testing/simulated-cluster.ts';
+import type { AccountCarrier } from '../../sim/site/account-carrier.ts';
 import type { StrictAgent } from '../../sim/site/strict-agent.ts';
 import type { StrictTransactions } from '../../sim/site/strict-transactions.ts';
 import type { Plan } from './plan.ts';
@@ -9,7 +10,7 @@ import type { Plan } from './plan.ts';
 /** A SIP user agent: a {@link StrictAgent}, or an embedded module that behaves like one. */
 export interface Agent extends Pick<
   StrictAgent,
-  'name' | 'received' | 'call' | 'send' | 'behaviour' | 'reply' | 'admits' | 'capacity'
+  'name' | 'user' | 'received' | 'call' | 'send' | 'behaviour' | 'reply' | 'admits' | 'capacity'
 > {
   readonly transactions: Pick<StrictTransactions, 'headers' | 'onSend'>;
 }
@@ -61,6 +62,8 @@ export interface Deployment {
   readonly peers: readonly string[];
   readonly servers: readonly Party[];
   readonly gateways: readonly Party[];
+  /** The account checks of the gateways, if the plan has an account. */
+  readonly carrier: AccountCarrier | undefined;
   /** The IP address from which browsers connect. */
   readonly browserHost: string;
   observer: Observer | undefined;
@@ -104,6 +107,8 @@ export interface Deployment {
   metrics(): Promise<string>;
   /** Returns the lines of the access logs and the call records of all processes. */
   records(): Readonly<Record<string, unknown>>[];
+  /** Returns the lines that the peers have logged at any level. */
+  logs(): string[];
   /** Returns the errors that peers and modules have logged. */
   defects(): string[];
 }

@@ -23,8 +23,11 @@ export class Exchange {
   readonly responses: Packet[] = [];
   /** The first message that was seen. All others have the same Call-ID, From tag and CSeq. */
   readonly message: TextMessage;
+  /** The CSeq number as the sender wrote it. */
+  readonly sequence: string;
 
-  constructor(message: TextMessage) {
+  constructor(message: TextMessage, sequence: string) {
+    this.sequence = sequence;
     this.message = message;
   }
 
@@ -52,7 +55,7 @@ export class Exchange {
   }
 
   toString(): string {
-    return `${this.method} ${this.message.cseq} of ${this.callId}`;
+    return `${this.method} ${this.sequence} of ${this.callId}`;
   }
 }
 
@@ -88,7 +91,14 @@ export class Journal implements Observer {
   readonly frozen = new Set<Party>();
   /** The phones whose requests a ban is meant to drop. */
   readonly banned = new Set<Party>();
+  /** The time since which the cluster's registration at the carrier is expected to stay where it is. */
+  registeredAtMs = 0;
   readonly #exchanges = new Map<string, Exchange>();
+  readonly #hasAccount: boolean;
+
+  constructor(hasAccount: boolean) {
+    this.#hasAccount = hasAccount;
+  }
 
   /** All requests except those in {@link dropped}. */
   get exchanges(): Exchange[] {
@@ -101,19 +111,19 @@ export class Journal implements Observer {
   }
 
   sent(packet: Packet): void {
-    const exchange = this.#exchangeOf(packet.message);
+    const exchange = this.#exchangeOf(packet, packet.message.status > 0);
     if (packet.message.status === 0) exchange.sent ??= packet;
     else exchange.replies.push(packet);
   }
 
   received(packet: Packet): void {
-    const { copies, responses } = this.#exchangeOf(packet.message);
+    const { copies, responses } = this.#exchangeOf(packet, packet.message.status === 0);
     (packet.message.status === 0 ? copies : responses).push(packet);
   }
 
   /** Returns the exchange with another method that has the same CSeq number, such as the INVITE of a CANCEL. */
-  sibling({ message }: Exchange, method: string): Exchange | undefined {
-    return this.#exchanges.get(keyOf((name) => message.first(name), method));
+  sibling({ message, sequence }: Exchange, method: string): Exchange | undefined {
+    return this.#exchanges.get(keyOf((name) => message.first(name), sequence, method));
   }
 
   /** Returns the party on whose behalf a request was sent, or undefined for a probe. */
@@ -160,7 +170,9 @@ export class Journal implements Observer {
 
   ruleEvaluated(subject: SipSubject): void {
     const first = (name: string): string => subject.header(name) ?? '';
-    const exchange = this.#exchanges.get(keyOf(first, subject.method));
+    const exchange = this.#exchanges.get(
+      keyOf(first, String(parseInt(first('cseq'), 10)), subject.method),
+    );
     if (exchange !== undefined)
       this.ruleInputs.push({ exchange, all: (it) => subject.headers(it) });
   }
@@ -171,17 +183,26 @@ export class Journal implements Observer {
     );
   }
 
-  #exchangeOf(message: TextMessage): Exchange {
-    const key = keyOf((name) => message.first(name), message.method);
-    const exchange = this.#exchanges.get(key) ?? new Exchange(message);
+  /**
+   * A carrier with an account sees the server's CSeq n as 3n, and always challenges that request, which is an exchange of
+   * its own between the peers and the carrier. The answer to the challenge belongs to the server's exchange.
+   */
+  #exchangeOf({ party, message }: Packet, isAtReceiver: boolean): Exchange {
+    const { cseq, method } = message;
+    const isOwn = method === 'OPTIONS' || method === 'REGISTER';
+    const isSpaced = this.#hasAccount && party.role === 'gateway' && isAtReceiver && !isOwn;
+    const spaced = `${Math.floor(cseq / 3)}${cseq % 3 === 0 ? ' without credentials' : ''}`;
+    const sequence = isSpaced ? spaced : String(cseq);
+    const key = keyOf((name) => message.first(name), sequence, method);
+    const exchange = this.#exchanges.get(key) ?? new Exchange(message, sequence);
     this.#exchanges.set(key, exchange);
     return exchange;
   }
 }
 
-function keyOf(header: (name: string) => string, method: string): string {
+function keyOf(header: (name: string) => string, sequence: string, method: string): string {
   const [, fromTag] = header('from').split(';tag=');
   // A peer ends the unwanted dialog of a late 200 with a BYE that has the same CSeq as the caller's.
   const toTag = method === 'BYE' ? header('to').split(';tag=')[1] : '';
-  return `${header('call-id')} ${fromTag} ${toTag} ${parseInt(header('cseq'), 10)} ${method}`;
+  return `${header('call-id')} ${fromTag} ${toTag} ${sequence} ${method}`;
 }

@@ -4,6 +4,7 @@ import type { Call, Dialog, RequestOptions } from '../../sim/site/strict-agent.t
 import type { Responded } from '../../sim/site/strict-transactions.ts';
 import { TextMessage } from '../../sim/site/text-message.ts';
 import { pageHeaders, type Agent, type Observer } from './deployment.ts';
+import { domain } from './plan.ts';
 
 /** A call of a module. The agent and the handle change when another instance takes the session over. */
 interface Leg {
@@ -18,6 +19,7 @@ export type Legs = Map<string, Leg>;
 /** An embedded module that does what a strict user agent would, so that the scenarios need not know the difference. */
 export class ModuleAgent implements Agent {
   readonly name: string;
+  user: string | undefined;
   readonly received: Dialog[] = [];
   readonly transactions: Agent['transactions'] = { headers: [], onSend: undefined };
   behaviour: Agent['behaviour'] = () => ({});
@@ -74,7 +76,14 @@ export class ModuleAgent implements Agent {
     const cancel = (): void => this.#peer.run(() => abort.abort());
     const call: Call = { callId: '', hasSentCancel: false, dialogs: new Map(), cancel };
     const progress = (): void => void (call.hasRung = true);
-    const outgoing = { uri, to, headers: this.#pairs(headers), signal: abort.signal, progress };
+    const outgoing = {
+      ...this.#from,
+      uri,
+      to,
+      headers: this.#pairs(headers),
+      signal: abort.signal,
+      progress,
+    };
     this.#peer.run(() => {
       void this.#context!.call(outgoing).then(({ status, dialog }) => {
         Object.assign(call, { status, callId: dialog?.callId ?? '' });
@@ -87,9 +96,13 @@ export class ModuleAgent implements Agent {
 
   send(method: string, uri: string, { headers }: RequestOptions, responded: Responded): void {
     this.#peer.run(() => {
-      const request = { method, uri, headers: this.#pairs(headers) };
+      const request = { ...this.#from, method, uri, headers: this.#pairs(headers) };
       void this.#context!.send(request).then(({ status }) => responded(status));
     });
+  }
+
+  get #from(): { from?: string } {
+    return this.user === undefined ? {} : { from: `sip:${this.user}@${domain}` };
   }
 
   #pairs(lines: readonly string[] = []): [string, string][] {

@@ -3,6 +3,8 @@ import type { ClientTransport } from '../../sim/site/peer-sockets.ts';
 /** The SIP domain of the site, and the DNS name of the two gateways. */
 export const domain = 'example.com';
 export const carrierDomain = 'carrier.example';
+/** The name under which a carrier with an account knows the cluster. */
+export const advertisedName = 'sbc.example.com';
 
 /** The properties of a site that depend on where it runs, and not on its options. */
 export interface Premises {
@@ -27,6 +29,10 @@ export interface Plan extends Premises {
   otherPool?: string;
   /** The name of the trunk to which the gateways belong. With a trunk, incoming calls come from the gateways. */
   trunk?: string;
+  /** Whether the carrier demands an account, national numbers and the advertised name. */
+  hasAccount: boolean;
+  /** The CSV text of `rules.prefixes`. It selects the pool of the users that are telephone numbers. */
+  prefixes?: string;
   /** Whether a rule makes the user in To, and the room of a web request, the routing key. */
   hasKeyRule: boolean;
   /** The configuration keys of all peers. A deployment adds those for addresses and instances. */
@@ -62,6 +68,7 @@ export function basePlan(premises: Premises): Plan {
     transport: 'UDP',
     sprayer: 'per-flow',
     pool: 'default',
+    hasAccount: false,
     hasKeyRule: false,
     config: { sip: { aliases: [domain], sourceHeader: 'X-Real-IP', protection: { ban: {} } } },
     rules: {},

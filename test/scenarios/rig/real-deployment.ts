@@ -16,6 +16,7 @@ import type { PeerStatus } from '../../../src/admin/status.ts';
 import { processLimits } from '../../../src/config/limits.ts';
 import type { Ban } from '../../../src/sip-proxy/bans/ban-list.ts';
 import { run } from '../../cli/recorded-output.ts';
+import { AccountCarrier } from '../../sim/site/account-carrier.ts';
 import { listenerPorts } from '../../sim/site/peer-sockets.ts';
 import { StrictAgent } from '../../sim/site/strict-agent.ts';
 import { makeCertificate } from '../../support/certificate.ts';
@@ -30,7 +31,14 @@ import {
   type Page,
   type Party,
 } from './deployment.ts';
-import { carrierDomain, hostPools, ruleFile, type Plan, type Premises } from './plan.ts';
+import {
+  advertisedName,
+  carrierDomain,
+  hostPools,
+  ruleFile,
+  type Plan,
+  type Premises,
+} from './plan.ts';
 import { SocketWire } from './socket-wire.ts';
 
 const main = join(import.meta.dirname, '../../../src/main.ts');
@@ -64,6 +72,7 @@ export class RealDeployment implements Deployment {
   readonly servers: Party[] = [];
   readonly gateways: Party[] = [];
   readonly browserHost: string;
+  carrier: AccountCarrier | undefined;
   observer: Observer | undefined;
   readonly #folder = mkdtempSync(join(tmpdir(), 'sailring-scenarios-'));
   readonly #processes = new Map<string, ChildProcess>();
@@ -99,6 +108,8 @@ export class RealDeployment implements Deployment {
     dns.addresses(carrierDomain, 'A', gatewayHosts);
     for (const [at, host] of gatewayHosts.entries())
       this.gateways.push(this.#outsider(`gateway${at + 1}`, 'gateway', host));
+    const gateways = this.gateways.map(({ name }) => this.#agents.get(name)!);
+    if (this.plan.hasAccount) this.carrier = new AccountCarrier(gateways, this);
     await Promise.all(hostPools(this.plan).map((pool, at) => this.#startServer(at + 1, pool)));
     await this.#wire.listening();
     const secure = ['--tls-certificate', files.certificate, '--tls-key', files.key];
@@ -293,6 +304,10 @@ export class RealDeployment implements Deployment {
     return this.#records;
   }
 
+  logs(): string[] {
+    return this.#log;
+  }
+
   defects(): string[] {
     return this.#log.filter((line) => !/^\{"level":[234]0,/u.test(line));
   }
@@ -330,7 +345,8 @@ export class RealDeployment implements Deployment {
     return this.#hostOf(running[turn % running.length] ?? 'p1');
   }
 
-  #spray(remote: string, local: string): string {
+  #spray(named: string, local: string): string {
+    const remote = named.replace(advertisedName, this.#publicHost);
     if (!remote.startsWith(`${this.#publicHost}:`)) return remote;
     const isSticky = this.plan.sprayer === 'per-flow';
     const host = isSticky ? this.#nextHost(parseInt(local.split('.')[3]!, 10)) : this.#nextHost();
@@ -392,9 +408,9 @@ export class RealDeployment implements Deployment {
     await once(server.listen(ports.httpServer, host), 'listening');
   }
 
-  /** Runs `sailring init`, and edits only what it has no option for: pools, remote servers and the WebSocket port. */
+  /** Runs `sailring init`, and edits only what it has no option for: pools, prefixes, remote servers and the WebSocket port. */
   async #init(sip: object, options: readonly string[]): Promise<void> {
-    const { config, workers, instances, transport } = this.plan;
+    const { config, workers, instances, transport, prefixes } = this.plan;
     const write = (name: string, text: string): string => {
       writeFileSync(join(this.#folder, name), text);
       return join(this.#folder, name);
@@ -424,6 +440,10 @@ export class RealDeployment implements Deployment {
       else {
         file.delete('application');
         file.setIn(['instances', 'list'], list);
+      }
+      if (prefixes !== undefined) {
+        file.setIn(['rules', 'prefixes'], write('numbers.csv', prefixes));
+        file.set('pools', Object.fromEntries(hostPools(this.plan).map((pool) => [pool, {}])));
       }
       // The generated port of the `wss` listener is 443, which only root may bind.
       if (transport === 'TLS') file.setIn(['sip', 'listeners', 3, 'port'], 8443);

@@ -9,6 +9,7 @@ import type {
 import { TextMessage, uriOf } from '../../sim/site/text-message.ts';
 import type { Deployment, Member, Party } from './deployment.ts';
 import { Journal } from './journal.ts';
+import { callerNumbers, e164, national, userIn, userPrefix, withUser } from './numbers.ts';
 import { carrierDomain, domain, headerLines, type Plan } from './plan.ts';
 
 /** The time for which the rig waits for anything. It exceeds the timeout of a SIP transaction. */
@@ -63,7 +64,7 @@ export interface Browser {
 export class Rig {
   readonly deployment: Deployment;
   readonly plan: Plan;
-  readonly journal = new Journal();
+  readonly journal: Journal;
   /** The expectations of the scenario that were not met. */
   readonly violations: string[] = [];
   /** The measurements that must not depend on certain options. */
@@ -86,6 +87,7 @@ export class Rig {
   constructor(deployment: Deployment) {
     this.deployment = deployment;
     this.plan = deployment.plan;
+    this.journal = new Journal(this.plan.hasAccount);
     this.servers = deployment.servers.filter(({ pool }) => pool === this.plan.pool);
     deployment.observer = this.journal;
     for (const party of [...deployment.servers, ...deployment.gateways]) this.attach(party);
@@ -106,6 +108,15 @@ export class Rig {
 
   async pass(durationMs: number): Promise<void> {
     await this.deployment.until(() => false, durationMs);
+  }
+
+  /** Waits until the carrier has accepted the cluster's registration, if it demands one, and until all peers know that. */
+  async untilRegistered(): Promise<void> {
+    const { carrier } = this.deployment;
+    if (carrier === undefined) return;
+    await this.until('the cluster has registered', () => carrier.live.length > 0);
+    await this.pass(200);
+    this.journal.registeredAtMs = this.deployment.nowMs;
   }
 
   /** Waits for the final responses of some requests, and expects them to have a status. */
@@ -160,7 +171,13 @@ export class Rig {
   }
 
   addressOf(user: string): Target {
-    return { user, uri: `sip:${user}@${domain}`, headers: headerLines(this.plan.headers.initial) };
+    const { prefixes, headers } = this.plan;
+    const hasPrefix = prefixes !== undefined && user.startsWith(userPrefix);
+    return {
+      user,
+      uri: `sip:${user}@${domain}`,
+      headers: hasPrefix ? [] : headerLines(headers.initial),
+    };
   }
 
   /**
@@ -188,7 +205,7 @@ export class Rig {
   // --- SIP
 
   dial(from: Party, target: Target, challenge?: TextMessage): PlacedCall {
-    const call = from.agent.call(target.uri, challenge, target);
+    const call = from.agent.call(this.#dialled(from, target), challenge, target);
     this.#calls.push(call);
     return { from, target, call };
   }
@@ -236,7 +253,7 @@ export class Rig {
   /** Sends a request outside a dialog. */
   send(from: Party, method: string, target: Target): Pending {
     const pending: Pending = {};
-    from.agent.send(method, target.uri, target, finalOf(pending));
+    from.agent.send(method, this.#dialled(from, target), target, finalOf(pending));
     return pending;
   }
 
@@ -255,7 +272,14 @@ export class Rig {
   }
 
   sendRegister(phone: Party, address: Target): Pending {
-    return this.send(phone, 'REGISTER', { ...address, uri: `sip:${domain}`, to: address.uri });
+    // The Request-URI of a REGISTER has no number that could select the pool.
+    const headers = headerLines(this.plan.headers.initial);
+    return this.send(phone, 'REGISTER', {
+      ...address,
+      headers,
+      uri: `sip:${domain}`,
+      to: address.uri,
+    });
   }
 
   /** Returns the binding that a phone's latest REGISTER has created. That request must have been accepted. */
@@ -349,7 +373,19 @@ export class Rig {
     for (const set of [deadServers, replaced, unhealthy]) set.add(server);
   }
 
-  #newUser(user: User, name = `user${this.#users.size + 1}`): string {
+  #dialled({ role }: Party, { uri }: Target): string {
+    return this.plan.hasAccount && role === 'gateway' ? withUser(uri, national) : uri;
+  }
+
+  /** Where numbers matter, two of three users have a number in place of a name. */
+  #newName(): string {
+    const { hasAccount, prefixes } = this.plan;
+    const serial = this.#users.size + 1;
+    const isNumber = (hasAccount || prefixes !== undefined) && serial % 3 !== 0;
+    return isNumber ? `${userPrefix}${1_000 + serial}` : `user${serial}`;
+  }
+
+  #newUser(user: User, name = this.#newName()): string {
     this.#users.set(name, user);
     return name;
   }
@@ -359,11 +395,13 @@ export class Rig {
     const { agent, role } = party;
     const { journal, deployment } = this;
     const userOf = (request: TextMessage): User | undefined =>
-      this.#users.get(/sip:([^@]*)@/u.exec(request.first('to'))?.[1] ?? '');
+      this.#users.get(e164(userIn(request, 'to')));
     const rejectionOf = (request: TextMessage): number | undefined =>
       request.tag('to') === undefined
         ? this.rejections.map((reject) => reject(party, request)).find(Boolean)
         : undefined;
+    if (this.plan.hasAccount && role !== 'phone')
+      agent.user = role === 'server' ? callerNumbers.server : national(callerNumbers.gateway);
     agent.transactions.headers = headerLines(
       this.plan.headers[role === 'server' ? 'servers' : 'outside'],
     );

@@ -14,6 +14,8 @@ import type { Death } from '../../../src/testing/simulated-cluster.ts';
 import type { Hop } from '../../../src/testing/trace.ts';
 import { VirtualTime } from '../../../src/testing/virtual-time.ts';
 import { WebEntry } from '../../../src/testing/web-entry.ts';
+import { withPrefixes } from '../../dcr/prefixes.ts';
+import { AccountCarrier } from '../../sim/site/account-carrier.ts';
 import { peerOf, Site } from '../../sim/site/site.ts';
 import type { StrictAgent } from '../../sim/site/strict-agent.ts';
 import { splitAddress } from '../../sim/site/wire.ts';
@@ -30,6 +32,7 @@ import {
 } from './deployment.ts';
 import { ModuleAgent, type Legs } from './module-agent.ts';
 import {
+  advertisedName,
   carrierDomain,
   headerLines,
   hostPools,
@@ -55,6 +58,7 @@ export class SimulatedDeployment implements Deployment {
   readonly peers: string[];
   readonly servers: Party[];
   readonly gateways: readonly Party[];
+  readonly carrier: AccountCarrier | undefined;
   readonly browserHost = '198.51.100.200';
   observer: Observer | undefined;
   readonly #time: VirtualTime;
@@ -69,6 +73,7 @@ export class SimulatedDeployment implements Deployment {
   readonly #legs: Legs = new Map();
   readonly #deadServers = new Set<string>();
   readonly #moduleErrors: string[] = [];
+  readonly #logs: string[] = [];
   #visitCount = 0;
 
   /** @param isConcurrent whether several callers will wait at the same time, and peers will stop or start */
@@ -86,10 +91,13 @@ export class SimulatedDeployment implements Deployment {
       serverTransport: 'UDP',
       publicSpread: plan.sprayer === 'per-packet' ? 'random' : 'by-source',
       serverSpread: 'fixed',
+      // With the public address as their source, the carrier's responses arrive at any peer.
+      sendsFromOwnAddress: plan.hasAccount && plan.sprayer === 'per-flow',
+      publicName: advertisedName,
       countsRequests: true,
       config: (peer) => configOf(plan, peer, this.#weights),
       host: (peer) => this.#host(peer),
-      ...(rules !== undefined && { rules: this.#observed(rulesOf(rules)) }),
+      ...(rules !== undefined && { rules: this.#rulesOf(rules) }),
     });
     const { cluster, servers } = this.site;
     // Only modules need their promises settled after each step, which is several times slower.
@@ -99,9 +107,10 @@ export class SimulatedDeployment implements Deployment {
     this.servers = [...servers, ...this.#modules].map(([name, agent]) =>
       this.#partyOf(name, agent),
     );
-    this.gateways = this.site
-      .carrier(carrierDomain, plan.transport, ['gateway1', 'gateway2'], plan.gatewayHosts)
-      .map((agent) => partyOf(agent, 'gateway'));
+    const names = ['gateway1', 'gateway2'];
+    const gateways = this.site.carrier(carrierDomain, plan.transport, names, plan.gatewayHosts);
+    this.gateways = gateways.map((agent) => partyOf(agent, 'gateway'));
+    this.carrier = plan.hasAccount ? new AccountCarrier(gateways, cluster.clock) : undefined;
     cluster.trace.onHop = (hop) => this.#passToModule(hop);
     for (const process of cluster.running) startMonitors(process, plan);
   }
@@ -157,7 +166,7 @@ export class SimulatedDeployment implements Deployment {
   }
 
   setRules(xml: string): Promise<void> {
-    this.site.cluster.replaceRules(this.#observed(rulesOf(xml)));
+    this.site.cluster.replaceRules(this.#rulesOf(xml));
     return Promise.resolve();
   }
 
@@ -252,6 +261,10 @@ export class SimulatedDeployment implements Deployment {
     return this.#processes.flatMap(({ records }) => records);
   }
 
+  logs(): string[] {
+    return [...this.#logs, ...this.defects()];
+  }
+
   defects(): string[] {
     const defects = this.#processes.flatMap(({ name, defects: all }) =>
       all.map((defect) => `${name}: ${inspect(defect)}`),
@@ -312,6 +325,8 @@ export class SimulatedDeployment implements Deployment {
 
   #host(peer: SimulatedPeer<unknown>): Hosted<unknown> {
     this.#processes.push(peer);
+    const write = (...line: unknown[]): void => void this.#logs.push(JSON.stringify(line));
+    Object.assign(peer.core.world.log, { info: write, warn: write });
     if (this.plan.instances !== 'embedded') {
       const http = this.#webServers(peer);
       return { application: undefined, take: () => false, stop: () => undefined, http };
@@ -350,6 +365,14 @@ export class SimulatedDeployment implements Deployment {
       peer.environment.clock.after(1, () => peer.run(respond));
       return discardBody;
     };
+  }
+
+  #rulesOf(xml: string): Rules {
+    const { prefixes, pool, otherPool = pool } = this.plan;
+    const rules = rulesOf(xml);
+    return this.#observed(
+      prefixes === undefined ? rules : withPrefixes(prefixes, rules, [pool, otherPool]),
+    );
   }
 
   #observed(rules: Rules): Rules {

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import type { StrictAgent } from './strict-agent.ts';
-import { TextMessage, uriOf } from './text-message.ts';
+import { uriOf, type TextMessage } from './text-message.ts';
 import { splitAddress, type Channel } from './wire.ts';
 
 export const account = { user: 'account', password: 'correct horse' };
@@ -20,8 +20,13 @@ export class AccountCarrier {
   /** The registrations by Contact URI. */
   readonly registrations = new Map<string, Registration>();
   /** The first copy of each request but OPTIONS, with the status if the carrier has rejected it. */
-  readonly requests: { gateway: string; source: string; message: TextMessage; status: number }[] =
-    [];
+  readonly requests: {
+    gateway: string;
+    source: string;
+    message: TextMessage;
+    status: number;
+    atMs: number;
+  }[] = [];
   password = account.password;
   needsRegistration = true;
   needsPassword = true;
@@ -36,12 +41,8 @@ export class AccountCarrier {
 
   constructor(gateways: readonly StrictAgent[], clock: { readonly nowMs: number }) {
     this.#clock = clock;
-    for (const gateway of gateways) {
-      const receive = gateway.receive.bind(gateway);
-      gateway.receive = (bytes, channel) => {
-        if (!this.#intercepts(gateway, new TextMessage(bytes), channel)) receive(bytes, channel);
-      };
-    }
+    for (const gateway of gateways)
+      gateway.intercepts = (message, channel) => this.#intercepts(gateway, message, channel);
   }
 
   /** The registrations that have not expired. */
@@ -66,7 +67,7 @@ export class AccountCarrier {
     const isChecked = method !== 'ACK' && method !== 'CANCEL';
     const [status = 0, ...headers] =
       (isChecked ? this.#judge(gateway.name, source, message) : undefined) ?? [];
-    this.requests.push({ gateway: gateway.name, source, message, status });
+    this.requests.push({ gateway: gateway.name, source, message, status, atMs: this.#clock.nowMs });
     if (status === 0) return false;
     transactions.respond(transactions.accept(message, channel), status, 'carrier', headers);
     return true;

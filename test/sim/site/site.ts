@@ -32,6 +32,8 @@ export interface SiteOptions {
   readonly weather?: Weather;
   /** Whether each peer sends to the outside from its own address, instead of from the public one. */
   readonly sendsFromOwnAddress?: boolean;
+  /** A DNS name that leads to the public address. */
+  readonly publicName?: string;
   /** Further configuration keys, for all peers or by the name of the peer. */
   readonly config?: ConfigKeys | ((peer: string) => ConfigKeys);
   readonly rules?: Rules;
@@ -242,7 +244,7 @@ export class Site {
     return this.processesOf(peer).map((name) => this.sockets.get(name)!);
   }
 
-  #shareAddresses({ publicSpread, serverSpread }: SiteOptions): void {
+  #shareAddresses({ publicSpread, serverSpread, publicName }: SiteOptions): void {
     const choosePeer = (spread: string, source: string): PeerSockets[] => {
       const count = this.#reached.length;
       if (spread === 'random') return this.#reached[Math.floor(this.cluster.random() * count)]!;
@@ -255,11 +257,9 @@ export class Site {
       return processes[(fnv1aText(source) >>> 16) % processes.length]!;
     };
     for (const transport of clientTransports) {
-      this.wire.listen(
-        transport,
-        publicAddressOf(transport),
-        (source) => choose(publicSpread, source).outer,
-      );
+      const named = publicName === undefined ? [] : [`${publicName}:${listenerPorts[transport]}`];
+      for (const address of [publicAddressOf(transport), ...named])
+        this.wire.listen(transport, address, (source) => choose(publicSpread, source).outer);
     }
     this.wire.listen('UDP', internalAddress, (source) => choose(serverSpread, source).inner);
     this.wire.listen('TCP', internalAddress, (source) => choose(serverSpread, source).inner);

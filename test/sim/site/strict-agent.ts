@@ -99,7 +99,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   readonly name: string;
   readonly address: string;
   readonly proxy: string;
-  /** The user in the From of its calls. By default it is its name. */
+  /** The user in the From of its requests. By default it is its name. */
   user: string | undefined;
   readonly transactions: StrictTransactions;
   /** The calls that this user agent has received, except those that it ignored or rejected as merged. */
@@ -108,6 +108,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   reply: (request: TextMessage) => Reply = () => ({});
   /** Sees every message as it arrives, and returns false to lose it. */
   admits: (message: TextMessage, transport: SipTransport) => boolean = () => true;
+  /** Sees every message that is not lost, and returns true if it has handled it. */
+  intercepts: ((message: TextMessage, channel: Channel) => boolean) | undefined;
   /** Without a capacity, the user agent serves each request at once. */
   capacity: Capacity | undefined;
   readonly #options: StrictAgentOptions;
@@ -153,6 +155,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   #receive(bytes: Buffer, channel: Channel): void {
     const message = new TextMessage(bytes);
     if (!this.admits(message, channel.transport)) return;
+    if (this.intercepts?.(message, channel) === true) return;
     if (message.status > 0) return this.transactions.receiveResponse(message);
     if (this.capacity === undefined) return this.#serve(message, channel);
     const { serviceMs, queuedMax, weigh } = this.capacity;
@@ -233,7 +236,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const tag = this.#newTag();
     const isRegister = method === 'REGISTER';
     const headers = [
-      `From: ${isRegister ? to : `<sip:${this.name}@${address}>`};tag=${tag}`,
+      `From: ${isRegister ? to : `<sip:${this.user ?? this.name}@${address}>`};tag=${tag}`,
       `Call-ID: ${method.toLowerCase()}-${tag}`,
       ...(isRegister ? [this.#contact] : []),
       ...(options.headers ?? []),

@@ -1,0 +1,80 @@
+import {
+  oneRegistration,
+  ownNumbers,
+  ownSequences,
+  secretPassword,
+  type Finding,
+} from '../scenarios/invariants/account.ts';
+import type { Evidence, Violation, ViolationKind } from './evidence.ts';
+import { serverEnds } from './faults.ts';
+
+/* The guarantees for a trunk at which the cluster logs in and registers. `checks.ts` runs them. */
+
+const answerMsMax = 5_000;
+/** This time includes a refresh of a short registration, and the moment at which any other peer would stand in. */
+const refreshMs = 6_000;
+
+function violationsOf(kind: ViolationKind, findings: Iterable<Finding>): Violation[] {
+  return [...findings].map(([text, callId]) => ({ kind, text, ...(callId !== '' && { callId }) }));
+}
+
+/** Every server can call the carrier on the path of the only registration. The servers then end every second call on the trunk, and the carrier ends the rest later. */
+export async function* registeredCalls({ rig, workload }: Evidence): AsyncIterable<Violation> {
+  if (!rig.plan.hasAccount) return;
+  const calls = workload.callOut();
+  await rig.deployment.until(() => calls.every(({ call }) => call.status), answerMsMax);
+  for (const { callId, call } of calls.filter((it) => it.call.status !== 200))
+    yield { kind: 'new-call-fails', text: `${callId} to the carrier got ${call.status}`, callId };
+  const legs = workload.calls
+    .filter(({ from }, at) => from.role === 'gateway' && at % 2 === 0)
+    .flatMap((call) => workload.legsOf(call));
+  for (const { dialog } of legs) if (dialog.state === 'established') dialog.hangUp();
+  for (const call of calls) workload.end(call);
+  await rig.pass(refreshMs);
+  const traffic = { journal: rig.journal, carrier: rig.deployment.carrier };
+  yield* violationsOf('wrong-registration', oneRegistration(traffic));
+}
+
+/** Checks everything that the carrier and the servers have received, once all calls have ended. */
+export async function* accountTraffic(evidence: Evidence): AsyncIterable<Violation> {
+  const { journal, deployment, plan } = evidence.rig;
+  if (!plan.hasAccount) return;
+  const traffic = { journal, carrier: deployment.carrier };
+  const written = {
+    logs: deployment.logs(),
+    records: deployment.records(),
+    metrics: await deployment.metrics(),
+    overviews: [await deployment.overview()],
+  };
+  yield* violationsOf('wrong-number', ownNumbers(traffic));
+  yield* violationsOf('wrong-cseq', ownSequences(traffic));
+  yield* violationsOf('password-leaks', secretPassword({ ...traffic, ...written }));
+  yield* byesToCarrier(evidence);
+}
+
+/** The BYE of a server ends the call at the carrier, unless the server crashes before it has a response. */
+function* byesToCarrier({ rig, workload, nemesis }: Evidence): Iterable<Violation> {
+  const exchanges = Map.groupBy(rig.journal.exchanges, ({ callId }) => callId);
+  for (const call of workload.calls) {
+    const { callId, from } = call;
+    const all = exchanges.get(callId) ?? [];
+    for (const { method, message, sent, replies, final } of all) {
+      if (method !== 'BYE' || sent?.party.role !== 'server') continue;
+      const answer = all[0]!.replies.find((it) => it.message.tag('to') === message.tag('to'));
+      const gateway = answer?.party ?? from;
+      if (gateway.role !== 'gateway') continue;
+      if (replies.some((it) => it.party === gateway && it.message.status === 200)) continue;
+      const [fromMs, toMs] = [sent.atMs, final?.atMs ?? Infinity];
+      if (nemesis.during(serverEnds, fromMs, toMs).some((it) => it.server === sent.party)) continue;
+      // The two parties may have hung up at the same time.
+      const isCrossed = all.some(
+        (it) =>
+          it.method === 'BYE' && it.sent?.party === gateway && it.sent.atMs <= (final ?? sent).atMs,
+      );
+      if (isCrossed) continue;
+      const text = `the BYE of ${callId} got ${final?.message.status} and did not end it at ${gateway.name}`;
+      const suspects = [{ instance: sent.party.name, fromMs, toMs, call, method }];
+      yield { kind: 'bye-misses-carrier', text, suspects, callId };
+    }
+  }
+}
