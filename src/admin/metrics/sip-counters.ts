@@ -30,7 +30,7 @@ export const sipCounters: CounterTexts = {
     ack-missing answer-missing handler-error not-a-request retransmission merged-request transaction-limit
     sdp-timeout early-response-limit ringing-copy-limit
     call-vanished callee-silent prack-missing retry-limit registration-limit
-    credentials-wrong nonce-stale transaction-evicted cancel-unknown ack-absorbed unanswerable unanswered-challenge ${badMessages}`,
+    credentials-wrong nonce-stale transaction-evicted cancel-unknown ack-absorbed unanswerable ${badMessages}`,
   hep_packets: `HEP copies of SIP messages that were sent to the capture server or dropped.
     sent slow too-large unreachable`,
   sip_admission_queue: `New sessions that waited at this peer for room at an overloaded instance, or found that queue full.
@@ -57,7 +57,7 @@ export const sipCounters: CounterTexts = {
     abandoned-attempt duplicate-invite flow-lost instance-silent keep-alive no-listener-for-target not-a-response not-serving not-the-application
     own-ack pong response-not-ours response-without-via retransmitted-while-asking source-port-0 source-rate
     still-queued banned-account banned-manually banned-source
-    stale stale-relayed stood-still too-many-asks unanswerable unknown-destination unknown-flow user-agent waiting-for-enum ${badMessages}
+    stale stale-relayed stood-still too-many-asks unanswerable unanswered-challenge unknown-destination unknown-flow user-agent waiting-for-enum ${badMessages}
     ${badStreams} ${rejectedAcks}`,
   sip_failovers: `SIP requests that failed over to another instance, by cause or original routing reason.
     given-back untaken rejected silent window-full ${decisions}`,
