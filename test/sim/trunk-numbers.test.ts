@@ -157,4 +157,27 @@ describe('a trunk with an advertised name', () => {
         const bye = rig.atServers.find(({ method }) => method === 'BYE')!;
         assert.match(bye.uri, /^sip:s\d-app@10\.0\.2\.\d:5080;transport=udp$/u);
       });
+
+  for (const kind of ['is a strict router', 'ignores Record-Route'])
+    it(`restores the server's Contact in the BYE of a carrier that ${kind}`, () => {
+      const rig = advertisedSite('UDP');
+      const call = rig.gateways[0]!.call(`sip:100@${name}`);
+      rig.establish(call);
+      const response = call.response!;
+      const target = uriOf(response.first('contact'));
+      const uris = [...response.all('record-route').map(uriOf).toReversed(), target];
+      const [uri = '', ...routes] = kind === 'is a strict router' ? uris : [target];
+      const headers = [
+        `From: ${response.first('from')}`,
+        `Call-ID: ${call.callId}`,
+        ...routes.map((route) => `Route: <${route}>`),
+      ];
+      const destination = ['UDP', `${name}:5060`] as const;
+      const bye = { method: 'BYE', uri, cseq: 2, to: response.first('to'), headers, destination };
+      const { transactions } = rig.gateways[0]!;
+      transactions.request(bye, transactions.newBranch(), () => undefined);
+      rig.run(2_000);
+      const received = rig.atServers.find(({ method }) => method === 'BYE')!;
+      assert.match(received.uri, /^sip:s\d-app@10\.0\.2\.\d:5080;transport=udp$/u);
+    });
 });

@@ -36,13 +36,25 @@ export function advertiseContact(edits: Edits, message: SipMessage, address: str
   edits.replace(start, end, text);
 }
 
-/** Puts the server's own address back into the Request-URI of an in-dialog request. */
+/**
+ * Puts the server's own address back into the target of an in-dialog request. The target is the Request-URI, or the last
+ * Route after a strict router (RFC 3261 section 12.2.1.1).
+ */
 export function restoreTarget(edits: Edits, message: SipMessage): void {
-  const uri = readUri(message.text.slice(message.uriStart, message.uriEnd));
+  const last = routeValues(message, HeaderId.route).at(-1);
+  const text = last && parseNameAddress(last.text)?.uri;
+  restoreAddress(edits, message.uriStart, message.text.slice(message.uriStart, message.uriEnd));
+  if (last !== undefined && text !== undefined && last.text.includes(text))
+    restoreAddress(edits, last.start + last.text.indexOf(text), text);
+}
+
+/** Edits only the text that follows the user, because the user may be converted as a number. */
+function restoreAddress(edits: Edits, start: number, text: string): void {
+  const uri = readUri(text);
   const encoded = uri && uriParameter(uri.parameters, 'tc');
-  if (uri === undefined || encoded === undefined) return;
+  if (encoded === undefined) return;
   const own = Buffer.from(encoded, 'base64url').toString('latin1');
   if (!/^[\x21\x23-\x3b\x3d\x41-\x7e]+$/u.test(own)) return;
-  const user = uri.user === '' ? '' : `${uri.user}@`;
-  edits.replace(message.uriStart, message.uriEnd, `${uri.scheme}:${user}${own}`);
+  const hostStart = Math.max(text.lastIndexOf('@'), text.indexOf(':')) + 1;
+  edits.replace(start + hostStart, start + text.length, own);
 }

@@ -50,6 +50,8 @@ export function translationStage(options: PipelineOptions): SipStage | undefined
         ? receiveUnrecorded(edits, { ...request, arrival }, options)
         : receiveInDialog(edits, request);
       if (received === undefined) return request;
+      if (received.values.contact !== '' && message.toTag !== undefined)
+        restoreTarget(edits, message);
       const translated = { ...request, arrival, translation: new Translation(options, received) };
       if (edits.isEmpty) return translated;
       return withMessage(translated, edited(message, edits), options);
@@ -93,6 +95,5 @@ function receiveInDialog(edits: Edits, request: SipRequest): Received | undefine
   const values = { sequence: '', from: '', to: '', contact: dialog?.contact ?? '' };
   if (dialog === undefined) return { values };
   if (trunk !== undefined) convertIdentities(edits, message, trunk, 'in');
-  if (dialog.contact !== '') restoreTarget(edits, message);
   return { values: { ...values, ...fromCarrier(edits, message, dialog) } };
 }
