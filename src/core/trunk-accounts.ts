@@ -98,7 +98,8 @@ export class Accounts implements TrunkAccounts {
     return livingPeers(members).map(({ name, announced: { status, floatingSince } }) => ({
       name,
       isHolder: floatingSince !== undefined,
-      isDraining: status === 'draining',
+      // A peer without an application always announces `disabled`, so only that peer knows of its drain.
+      isDraining: status === 'draining' || (name === config.name && life.status === 'draining'),
     }));
   }
 }

@@ -290,6 +290,17 @@ describe("the cluster's registration at a trunk", () => {
     assert.deepEqual(rig.carrier.live, []);
   });
 
+  it('leaves a draining peer that has no server of its own', () => {
+    const rig = new TrunkSite();
+    const leaving = rig.registrant;
+    rig.site.cluster.peer(leaving).core.life.drain();
+    rig.run(3_000);
+    assert.notEqual(rig.registrant, leaving);
+    for (const peer of ['p1', 'p2', 'p3']) rig.site.cluster.peer(peer).core.life.drain();
+    rig.run(20_000);
+    assert.deepEqual(statusesOf(rig, 'REGISTER'), [401, 200, 401, 200]);
+  });
+
   it('leaves a peer that shuts down, which waits for the calls that ring through it', async () => {
     const rig = new TrunkSite({ serverSpread: 'fixed' });
     const leaving = rig.registrant;

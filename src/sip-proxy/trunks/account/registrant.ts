@@ -42,6 +42,8 @@ export interface Attempt {
   readonly failures: number;
   /** The time from this attempt to the next one. */
   readonly waitMs: number;
+  /** Set once the peer drains, so that the next one takes the registration over. */
+  readonly isPassedOn?: true;
 }
 
 export interface RegistrantParts {
@@ -113,7 +115,21 @@ export class Registrant {
     timer.set(tools.clock.now() + accountLimits.checkMs);
     for (const [name, work] of this.#work) if (!work.isBusy) this.#withdrawOutdated(name, work);
     const candidates = this.#parts.candidates();
-    for (const trunk of registering) this.#checkTrunk(trunk, candidates, tools);
+    const isDraining = candidates.some((it) => it.name === tools.names.self && it.isDraining);
+    for (const trunk of registering) {
+      if (isDraining) this.#passOn(trunk.name, tools.names.self);
+      this.#checkTrunk(trunk, candidates, tools);
+    }
+  }
+
+  #passOn(trunk: string, self: string): void {
+    const attempt = this.attemptAt(trunk);
+    if (attempt?.peer !== self || attempt.state !== 'registered' || attempt.isPassedOn) return;
+    const waitMs = Math.max(
+      0,
+      Math.round(attempt.waitMs - this.#attempts.ageMs(globalShard, trunk)),
+    );
+    this.#attempts.set(globalShard, trunk, { ...attempt, waitMs, isPassedOn: true });
   }
 
   #checkTrunk(trunk: Registering, candidates: readonly Candidate[], tools: Tools): void {
@@ -254,7 +270,8 @@ function ranked(trunk: string, candidates: readonly Candidate[], attempt?: Attem
   const positionOf = (name: string): string => hash64(hash64(trunk, name));
   const circle = candidates.toSorted((a, b) => (positionOf(a.name) < positionOf(b.name) ? -1 : 1));
   const at = circle.findIndex(({ name }) => name === attempt?.peer);
-  const first = at < 0 ? 0 : at + Number(attempt?.state === 'unreachable');
+  const isPassedOn = attempt?.state === 'unreachable' || attempt?.isPassedOn === true;
+  const first = at < 0 ? 0 : at + Number(isPassedOn);
   const classOf = ({ isHolder, isDraining }: Candidate): number =>
     2 * Number(isDraining) + Number(!isHolder);
   return [...circle.slice(first), ...circle.slice(0, first)]
