@@ -316,6 +316,19 @@ describe("the cluster's registration at a trunk", () => {
 });
 
 describe("a server's registration at a trunk", () => {
+  it("loses no other server's BYE over TCP when the host of its peer dies", () => {
+    const transports = { transport: 'TCP', serverTransport: 'TCP' } as const;
+    const rig = new TrunkSite({ trunk: {}, serverSpread: 'fixed', ...transports });
+    rig.carrier.needsPassword = false;
+    rig.servers[0]!.send('REGISTER', 'sip:acme.trunk.invalid', {}, () => undefined);
+    rig.run(1_000);
+    const [caller, callee] = rig.establish(rig.callOut(1));
+    rig.site.killPeer('p1', 'host');
+    caller.hangUp();
+    rig.run(10_000);
+    assert.deepEqual([caller.byeStatus, callee.endedBy], [200, 'remote-bye']);
+  });
+
   for (const transport of ['UDP', 'TCP'] as const)
     it(`leads the calls of all servers to its gateway and through its peer, over ${transport}`, () => {
       const rig = new TrunkSite({ trunk: {}, transport, serverSpread: 'fixed' });

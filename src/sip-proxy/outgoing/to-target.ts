@@ -15,7 +15,11 @@ import {
   nextChallenges,
 } from '../trunks/account/challenged-requests.ts';
 import { accountLimits } from '../trunks/account/limits.ts';
-import { onRegisteredPath, registerAccepted } from '../trunks/account/registered-path.ts';
+import {
+  onRegisteredPath,
+  registerAccepted,
+  watchRelay,
+} from '../trunks/account/registered-path.ts';
 import { advertising } from '../trunks/advertised-names.ts';
 import { trunkRejection } from '../trunks/dialled-trunk.ts';
 import { trunkDialogRejection, trunkOfTarget } from '../trunks/trunk-dialogs.ts';
@@ -199,6 +203,7 @@ class TargetDestination implements Destination {
   readonly failoverStatuses: readonly number[];
   readonly silenceMs: number;
   readonly progressMs: number;
+  readonly isRelayLost: Destination['isRelayLost'];
   /** The hop that is used, which differs from the resolved one if the request goes over TCP because of its size. */
   readonly #hop: Hop;
   readonly #plan: Plan;
@@ -220,6 +225,7 @@ class TargetDestination implements Destination {
     this.#register = isRegister ? detached(request) : undefined;
     this.silenceMs = (triedCount < hops.length && policy.responseMs) || Infinity;
     this.progressMs = policy.progressMs || Infinity;
+    this.isRelayLost = watchRelay(hop.target, plan.options);
     this.#hop = hop;
     this.#plan = plan;
     this.#options = plan.options;

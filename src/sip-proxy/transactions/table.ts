@@ -157,6 +157,7 @@ export class TransactionTable {
     const isNeeded =
       destination.isReliable === (arrival.transport === 'UDP') ||
       mayBeLeft(destination) ||
+      destination.isRelayLost !== undefined ||
       (destination.isPinned && message.method === 'INVITE');
     if (!isNeeded && this.#byName.size === 0) return;
     const name = nameOf(message);
@@ -356,10 +357,11 @@ export class TransactionTable {
   /** Starts Timers A and B, or E and F, of the running attempt (RFC 3261 section 17.1). */
   #startTimers(transaction: Transaction): void {
     const nowMs = this.#options.now();
-    const { isReliable, silenceMs, progressMs } = transaction.running.destination;
+    const { isReliable, isRelayLost, silenceMs, progressMs } = transaction.running.destination;
     // A UDP sender retransmits by itself, but its intervals have grown during the earlier attempts.
     const retransmits =
-      !isReliable && (transaction.isSenderReliable || transaction.attempts.length > 1);
+      isRelayLost !== undefined ||
+      (!isReliable && (transaction.isSenderReliable || transaction.attempts.length > 1));
     transaction.intervalMs = t1Ms;
     transaction.retransmitAt = retransmits ? nowMs + t1Ms : Infinity;
     transaction.failOverAt = nowMs + silenceMs;
@@ -641,6 +643,9 @@ export class TransactionTable {
   }
 
   #retransmit(transaction: Transaction): void {
+    const { destination, hasResponded } = transaction.running;
+    if (destination.isRelayLost !== undefined && (hasResponded || !destination.isRelayLost()))
+      return;
     this.#options.counters.count('sip_transactions', 'request-retransmitted');
     const request = transaction.request(this.#options);
     if (!sendIfPinned(transaction, request)) this.#host.route(request);

@@ -92,5 +92,21 @@ export function throughRegistrant(ports: PipelinePorts, self: string): PipelineP
   };
 }
 
+/** Returns the `isRelayLost` of a target that gets its requests on another peer's connection. */
+export function watchRelay(
+  { transport, sendingPeer }: SipTarget,
+  { accounts, names }: PipelineOptions,
+): (() => boolean) | undefined {
+  if (transport === 'UDP' || sendingPeer === undefined || sendingPeer === names.self)
+    return undefined;
+  if (accounts?.isLinked(sendingPeer) !== true) return undefined;
+  let isReported = false;
+  return () => {
+    if (isReported) return false;
+    isReported = !accounts.isLinked(sendingPeer);
+    return isReported;
+  };
+}
+
 /** The flow in a relayed request whose trunk names no listener. */
 const anyListener = 'any';
