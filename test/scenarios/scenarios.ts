@@ -331,6 +331,8 @@ scenario('drain', async (rig) => {
   const { to: draining, target } = earlier.at(-1)!;
   await rig.drain(draining);
   await rig.pass(spreadMs);
+  // The registration leaves a draining peer.
+  await rig.untilRegistered();
   const later = await rig.establish(rig.dialIn(several));
   rig.expect(
     later.every(({ to }) => to !== draining),
