@@ -64,14 +64,13 @@ const callIdPrefix = 'sailring-register-';
 export class RegisterClient {
   readonly #tools: RegisterTools;
   /** The digest hides the state of the random generator, so an outsider cannot predict a branch and forge a response. */
-  readonly #secret: string;
+  #secret: string | undefined;
   /** The transactions that wait for a response, by branch. */
   readonly #pending = new Map<string, Exchange>();
   readonly #sequences = new Map<string, number>();
 
   constructor(tools: RegisterTools) {
     this.#tools = tools;
-    this.#secret = digestOf(`${tools.random()} ${tools.random()} ${tools.clock.now()}`);
   }
 
   stop(): void {
@@ -152,6 +151,8 @@ export class RegisterClient {
     const { name, credentials, register, outgoingHeaders } = trunk;
     const sequence = (this.#sequences.get(name) ?? 0) + 1;
     this.#sequences.set(name, sequence);
+    const { random, clock } = this.#tools;
+    this.#secret ??= digestOf(`${random()} ${random()} ${clock.now()}`);
     const id = digestOf(`${this.#secret} ${name}`);
     const branch = `z9hG4bK${id}${digestOf(`${this.#secret} ${sequence}`)}`;
     // The address of record must be the same at every gateway.
