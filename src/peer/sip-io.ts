@@ -102,7 +102,7 @@ export class SipIo {
     };
   }
 
-  /** Looks up the DNS names in the sources of trunks, without which a carrier's first call would count as a stranger's. */
+  /** Looks up the DNS names in the sources of trunks, without which a carrier's first call would have an unknown source. */
   resolveSources(): Promise<void> {
     const { sources } = this.#core.sip.trunks;
     return new Promise((done) => sources.start(this.#resolver.lookUpSource, done));

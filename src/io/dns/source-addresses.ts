@@ -10,7 +10,7 @@ const services = ['_sip._udp', '_sip._tcp', '_sips._tcp'];
  * Finds the addresses of a name and of all its SRV targets.
  *
  * @param names the name with each search domain. A failed lookup ends the search, because a later domain could give the
- *   addresses of a stranger.
+ *   addresses of an unrelated host.
  */
 export async function findSourceAddresses(
   names: readonly string[],
