@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { publicAddressOf } from './site/peer-sockets.ts';
+import { uriOf } from './site/text-message.ts';
 import { registering, TrunkSite } from './site/trunk-site.ts';
 
 describe('a trunk with an account', () => {
@@ -70,5 +71,112 @@ describe('a trunk with an account', () => {
     rig.run(9_000);
     for (const { core } of rig.site.cluster.running)
       assert.equal(core.sip.pipeline!.transactions.ringing.size, 0);
+  });
+
+  it('responds 487 if the challenge crosses a CANCEL', () => {
+    const rig = new TrunkSite();
+    const { transactions } = rig.gateways[0]!;
+    const respond = transactions.respond.bind(transactions);
+    transactions.respond = (transaction, status, ...rest) => {
+      if (status !== 407) return respond(transaction, status, ...rest);
+      respond(transaction, 100, '');
+      transactions.after(300, () => respond(transaction, status, ...rest));
+    };
+    const calls = [0, 1, 2, 0, 1, 2].map((server) => rig.callOut(server));
+    for (const call of calls) call.cancel();
+    rig.run(9_000);
+    for (const { status, response, callId } of calls) {
+      assert.deepEqual([status, response?.cseq], [487, 1]);
+      assert.equal(rig.carrier.of('INVITE', callId).length, 1);
+    }
+  });
+
+  it('repairs the ACK of a challenged re-INVITE that has overtaken its shared entry', () => {
+    const weather = { latencyMsMin: 0, latencyMsMax: 0, loss: 0, duplicates: 0 };
+    const rig = new TrunkSite({ trunk: { credentials: registering.credentials }, weather });
+    rig.carrier.needsRegistration = false;
+    const [caller] = rig.establish(rig.callOut());
+    const { transactions } = rig.servers[0]!;
+    const transmit = transactions.transmit.bind(transactions);
+    transactions.transmit = (request, ...rest) => {
+      const peer = request.method === 'ACK' ? 2 : 1;
+      transmit({ ...request, destination: ['UDP', `10.0.1.${peer}:5070`] }, ...rest);
+    };
+    rig.send(caller, 'INVITE');
+    const accepted = rig.carrier.of('INVITE').at(-1)!.message.cseq;
+    const acks = rig.carrier.of('ACK');
+    assert.deepEqual(
+      acks.slice(-2).map(({ message }) => message.cseq),
+      [accepted - 1, accepted],
+    );
+  });
+
+  it('translates once if a proxy without Record-Route sends in-dialog requests through a peer', () => {
+    const rig = new TrunkSite({ remoteServers: 1, serverSpread: 'fixed' });
+    const proxy = rig.servers[0]!;
+    const receive = proxy.receive.bind(proxy);
+    proxy.receive = (bytes, channel) => {
+      const text = bytes.toString('latin1');
+      if (text.startsWith('OPTIONS')) return receive(bytes, channel);
+      const via = `Via: SIP/2.0/UDP ${proxy.address};${/branch=\w+/u.exec(text)![0]}p\r\n`;
+      const relayed = text.startsWith('SIP/')
+        ? text.replace(/^Via:.*\r\n/mu, '')
+        : text
+            .replace(/^INVITE \S+/u, 'INVITE sip:100@acme.trunk.invalid')
+            .replace('\r\n', `\r\n${via}`);
+      proxy.transactions.pool.to('UDP', proxy.proxy).send(Buffer.from(relayed, 'latin1'));
+    };
+    const phone = rig.site.client('phone', 'UDP');
+    const [caller, callee] = rig.establish(phone.call(`sip:100@${publicAddressOf('UDP')}`));
+    caller.hangUp();
+    rig.run(3_000);
+    assert.deepEqual([caller.byeStatus, callee.endedBy], [200, 'remote-bye']);
+  });
+
+  for (const remoteServers of [0, 3])
+    it(`finds the server for a BYE without Routes on an advertised trunk, with ${remoteServers} remote servers`, () => {
+      const rig = new TrunkSite({
+        trunk: { ...registering, advertise: 'sbc.example.com' },
+        remoteServers,
+      });
+      const { transactions, proxy } = rig.gateways[0]!;
+      const transmit = transactions.transmit.bind(transactions);
+      transactions.transmit = (request, ...rest) => {
+        const headers = request.headers.filter((line) => !line.startsWith('Route:'));
+        transmit({ ...request, headers, destination: ['UDP', proxy] }, ...rest);
+      };
+      for (const server of [0, 1, 2, 0, 1, 2]) {
+        const incoming = rig.establish(rig.gateways[0]!.call('sip:100@sbc.example.com'));
+        for (const [carrier, own] of [incoming, rig.establish(rig.callOut(server)).toReversed()]) {
+          carrier!.hangUp();
+          rig.run(2_000);
+          assert.deepEqual([carrier!.byeStatus, own!.endedBy], [200, 'remote-bye']);
+        }
+      }
+    });
+
+  for (const seconds of [1, 2, 3])
+    it(`stays registered if the carrier grants only ${seconds} s`, () => {
+      const rig = new TrunkSite({ trunk: {} });
+      rig.carrier.grantedSeconds = seconds;
+      rig.configure(registering);
+      rig.run(1_000);
+      for (let step = 0; step < 500; step++) {
+        rig.run(20);
+        assert.equal(rig.carrier.live.length, 1);
+      }
+    });
+
+  it('is not registered if the 200 lists its Contact as expired', () => {
+    const rig = new TrunkSite({ trunk: {} });
+    rig.carrier.registerReply = (request) => [
+      200,
+      `Contact: <${uriOf(request.first('contact'))}>;expires=0`,
+    ];
+    rig.configure(registering);
+    rig.run(30_000);
+    const { registrant } = rig.site.cluster.peer('p1').core.sip.trunks.accounts;
+    assert.equal(registrant.attemptAt('acme')?.state, 'rejected');
+    assert.equal(rig.carrier.of('REGISTER').length, 2);
   });
 });

@@ -3,6 +3,7 @@ import { SourceQuota } from '../../base/source-quota.ts';
 import { Timer } from '../../base/timer.ts';
 import {
   buildResponse,
+  isChallenge,
   viaParameter,
   type Rejection,
   type SipMessage,
@@ -472,9 +473,24 @@ export class TransactionTable {
       this.#own.response(transaction, running, response);
     }
     if (isRepeated || isFailedOver) return isSuperfluous || isFailedOver;
-    if (status < 200) this.#proceed(transaction, response);
-    else this.#finish(transaction, response);
+    if (status >= 200) return this.#ofFinal(transaction, response);
+    this.#proceed(transaction, response);
     return false;
+  }
+
+  /**
+   * A challenge that the peer would have answered, but for a CANCEL, becomes a 487 (RFC 3261 section 9.2). The sender has no
+   * credentials, and would report a failed login.
+   */
+  #ofFinal(transaction: Transaction, response: SipMessage): boolean {
+    const { isCancelled, running } = transaction;
+    const { status } = response;
+    const isReplaced =
+      isCancelled && isChallenge(status) && running.destination.failoverStatuses.includes(status);
+    const final = isReplaced ? messageOf(buildResponse(response, { status: 487 })) : response;
+    this.#finish(transaction, final);
+    if (isReplaced) this.#host.respond(final);
+    return isReplaced;
   }
 
   #failsOverOn(transaction: Transaction, response: SipMessage): boolean {

@@ -88,8 +88,9 @@ export function grantedMs(request: SipMessage, response: SipMessage): number | u
   if (own === undefined) return undefined;
   const asked = own.seconds ?? secondsOf(request.header('expires'));
   if (asked === 0) return 0;
-  const listed = contactsOf(response).filter(({ seconds }) => seconds !== 0);
-  const same = listed.find(({ address }) => address === own.address);
+  const all = contactsOf(response);
+  const listed = all.filter(({ seconds }) => seconds !== 0);
+  const same = [...listed, ...all].find(({ address }) => address === own.address);
   const common = [secondsOf(response.header('expires'))].find((seconds) => seconds !== 0);
   const others = listed.flatMap(({ seconds }) => seconds ?? []);
   const seconds = same?.seconds ?? common ?? Math.min(asked ?? 3_600, ...others);

@@ -128,8 +128,7 @@ export class RegisterClient {
   #finish({ order, challenges, request, contact, done }: Exchange, response: SipMessage): void {
     const { status } = response;
     const { credentials } = order.trunk;
-    if (status < 300)
-      return done({ state: 'registered', contact, lifetimeMs: grantedMs(request, response) ?? 0 });
+    if (status < 300) return done(successOf(contact, grantedMs(request, response)));
     if (isChallenge(status)) {
       const next = credentials ? withChallenge(challenges, response, credentials) : 'missing';
       if (typeof next !== 'string') return this.register(order, done, next);
@@ -179,6 +178,12 @@ export class RegisterClient {
     });
     return messageOf(bytes);
   }
+}
+
+function successOf(contact: string, lifetimeMs = 0): RegisterResult {
+  return lifetimeMs > 0
+    ? { state: 'registered', contact, lifetimeMs }
+    : { state: 'rejected', cause: '200 with expires=0' };
 }
 
 function failureOf(response: SipMessage): RegisterResult {

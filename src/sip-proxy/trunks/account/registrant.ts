@@ -282,7 +282,8 @@ function ranked(trunk: string, candidates: readonly Candidate[], attempt?: Attem
 /** Leaves time for a failed attempt and a retry before the registration expires. */
 function refreshMs(lifetimeMs: number): number {
   const earlyMs = Math.max(lifetimeMs / 2, lifetimeMs - 2 * accountLimits.retryMaxMs);
-  return Math.max(accountLimits.retryMinMs, Math.round(earlyMs));
+  // The refresh begins at the first check after this time.
+  return Math.round(Math.min(earlyMs, lifetimeMs - 2 * accountLimits.checkMs));
 }
 
 function backOffMs(

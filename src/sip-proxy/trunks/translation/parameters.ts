@@ -60,8 +60,13 @@ export function addSenderValues(edits: Edits, message: SipMessage, values: Sende
 }
 
 export function readSenderValues({ topVia }: SipMessage): SenderValues | undefined {
-  if (topVia?.parameters.includes('tr=') !== true) return undefined;
-  const fields = unpack(viaParameter(topVia.parameters, 'tr') ?? '');
+  return topVia?.parameters.includes('tr=') === true
+    ? senderValuesIn(topVia.parameters)
+    : undefined;
+}
+
+function senderValuesIn(parameters: string): SenderValues | undefined {
+  const fields = unpack(viaParameter(parameters, 'tr') ?? '');
   if (fields === undefined) return undefined;
   const [sequence = '', from = '', to = '', contact = ''] = fields;
   return /^(?:\d{1,10}(?:\.[12])?)?$/u.test(sequence) ? { sequence, from, to, contact } : undefined;
@@ -107,7 +112,17 @@ export function readDialogTranslations({ message, recognised }: SipRequest): Dia
  */
 export function isUnrecorded(request: SipRequest): boolean {
   if (request.message.toTag === undefined) return true;
-  return request.recognised.stamp === undefined && readDialogTranslations(request).length === 0;
+  if (request.recognised.stamp !== undefined || hasCarrierSequence(request)) return false;
+  return readDialogTranslations(request).length === 0;
+}
+
+/**
+ * Whether a request has been translated on its way to the proxy that now sends it. If that proxy does not record-route,
+ * all our Routes are adjacent, and the first peer removes them together.
+ */
+function hasCarrierSequence({ message, sender }: SipRequest): boolean {
+  const ours = sender === undefined ? '' : (message.headers('via')[1] ?? '');
+  return (senderValuesIn(ours.slice(ours.indexOf(';')))?.sequence ?? '') !== '';
 }
 
 function packDialog(dialog: DialogTranslation): string {
