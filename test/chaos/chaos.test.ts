@@ -9,7 +9,7 @@ const rareRows = new Map([
   [177, 'instances=remote,pool=only-named,key=rule,caller=trunk,attempt=lost'],
   [293, 'instances=remote,key=rule,attempt=lost,logs=on'],
   [799, 'workers=2,transport=tls,sprayer=per-packet,caller=trunk,attempt=rejected'],
-  [1005, 'instances=remote,workers=2,sprayer=per-packet,pool=named,caller=trunk,logs=on'],
+  [1005, 'instances=remote,workers=2,sprayer=per-packet,pool=named,caller=trunk,attempt=lost,logs=on'],
   [1953, 'workers=2,transport=ws,sprayer=per-packet,pool=named,key=rule'],
 ]);
 const rare = 'SAILRING_CHAOS_SEEDS' in process.env ? [] : [...rareRows];

@@ -25,15 +25,9 @@ const knownFaults: readonly KnownFault[] = [
     message:
       /for INVITE 5xx at none|line of INVITE .* has (status 503|attempts 0|instance undefined)/u,
   },
-  {
-    name: 'a peer whose copy of an INVITE was lost fails it over when the server dies, although the call was answered through another peer',
-    applies: (row, scenario) =>
-      isSprayed(row) && row.attempt === 'lost' && scenario === 'server-dies',
-    message: /^INVITE 1 of \S+ was delivered to /u,
-  },
 ];
 
-/** The rows that show a known fault which the covering rows of a scenario may miss. */
+/** The rows with a rare race, which the covering rows of a scenario may miss. */
 export const rareRows: Readonly<Record<string, readonly string[]>> = {
   'server-dies': ['sprayer=per-packet,attempt=lost'],
 };

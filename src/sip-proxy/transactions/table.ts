@@ -84,6 +84,8 @@ export class TransactionTable {
   readonly #inherited = new BoundedCache<'responded' | 'cancelled'>(
     forwardingLimits.callsRemembered,
   );
+  /** The recent INVITEs over UDP whose transactions have ended with a response. */
+  readonly #settled = new BoundedCache<true>(forwardingLimits.callsRemembered);
   readonly #quota = new SourceQuota(forwardingLimits.transactionsMax, forwardingLimits.bytesMax);
   #hasCancelledWithoutState = false;
 
@@ -296,7 +298,7 @@ export class TransactionTable {
    */
   retains(name: string, otherPeer: string): boolean {
     const transaction = this.#byName.get(name);
-    if (this.#inherited.peek(name) !== undefined) return true;
+    if ((this.#inherited.peek(name) ?? this.#settled.peek(name)) !== undefined) return true;
     if (transaction === undefined) return false;
     const { running, attempts, isTakingOver } = transaction;
     const isAhead = running.hasResponded || attempts.length > 1;
@@ -433,7 +435,7 @@ export class TransactionTable {
     running.destination.responded?.(response);
     running.hasResponded = transaction.isProceeding = true;
     transaction.failOverAt = Infinity;
-    if (status > 100) this.#delete(transaction);
+    if (status > 100) this.#settle(transaction);
     return true;
   }
 
@@ -576,7 +578,7 @@ export class TransactionTable {
     // keeps the transaction and so absorbs the retransmissions (RFC 3261 section 17.2.2).
     const mustRepeat =
       !isSenderReliable && !isAccepted && (isInvite || running.destination.isReliable || hasOthers);
-    if (!mustRepeat && !hasOthers && (isAccepted || !isInvite)) return this.#delete(transaction);
+    if (!mustRepeat && !hasOthers && (isAccepted || !isInvite)) return this.#settle(transaction);
     this.#complete(transaction, response.status);
     if (mustRepeat) this.#keepFinal(transaction, response);
   }
@@ -702,6 +704,13 @@ export class TransactionTable {
     const dueAt = Math.min(retransmitAt, failOverAt, progressAt, probeAt, endAt);
     this.#timers.schedule(transaction, dueAt);
     this.#timer.noLaterThan(dueAt);
+  }
+
+  /** Ends a transaction after its response. Another peer may still wait with a copy that was lost, and must not fail it over. */
+  #settle(transaction: Transaction): void {
+    const { name, isInvite, isSenderReliable } = transaction;
+    if (isInvite && !isSenderReliable) this.#settled.set(name, true);
+    this.#delete(transaction);
   }
 
   #delete(transaction: Transaction): void {
