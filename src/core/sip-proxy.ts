@@ -151,9 +151,9 @@ export class SipProxy implements ApplicationOutlet {
       trunkAdmission: this.trunks.limiter,
       bans: this.bans,
       accounts: this.trunks.accounts,
-      takesProbeResponse: (response) =>
+      takesProbeResponse: (response, arrival) =>
         this.trunks.probes?.takeResponse(response) === true ||
-        this.trunks.accounts.registrant.takeResponse(response),
+        this.trunks.accounts.registrant.takeResponse(response, arrival),
       callCounts: calls.counts,
       hasCall: (call) => dialogs.has(call),
       callsAtServers: new BoundedCache(dialogLimits.callsMax),

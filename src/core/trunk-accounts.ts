@@ -36,6 +36,8 @@ export class Accounts implements TrunkAccounts {
     this.registrant = new Registrant({
       ...{ tables, trunks, counters, log, bindings: this.bindings },
       candidates: () => this.#candidates(),
+      isHolder: () => node.floating?.heldSince !== undefined,
+      isClosed: (connection) => world.sip.isClosed?.(connection) === true,
     });
   }
 

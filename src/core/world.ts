@@ -109,6 +109,8 @@ export interface Gossip {
 /** The SIP sockets that face clients and carriers. Their messages go to `SipProxy.receive`. */
 export interface SipSockets extends Pick<PipelinePorts, 'sendOnFlow' | 'send' | 'resolve'> {
   answer(flow: string, target: ResponseTarget): void;
+  /** Whether the connection with this flow name has closed. Sockets without connections leave it out. */
+  isClosed?(flow: string): boolean;
   /** Whether a message on an internal listener comes from the address of a known application. */
   isApplication(arrival: Arrival): boolean;
   /** Undefined unless `sip.floating` is set. */

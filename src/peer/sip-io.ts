@@ -82,6 +82,7 @@ export class SipIo {
       answer: listeners.answer.bind(listeners),
       sendOnFlow: listeners.sendOnFlow.bind(listeners),
       send: listeners.send.bind(listeners),
+      isClosed: listeners.isClosed.bind(listeners),
       resolve: (destination, seed, found) =>
         this.#resolver.resolve(destination, seed, (targets) =>
           found(targets.map((target) => listeners.withListener(target))),

@@ -155,7 +155,7 @@ export interface PipelineOptions {
   readonly bans?: BanScreen | undefined;
   readonly accounts?: TrunkAccounts | undefined;
   /** Handles the response to a gateway probe or to the cluster's own REGISTER, and returns false for any other response. */
-  readonly takesProbeResponse?: (response: SipMessage) => boolean;
+  readonly takesProbeResponse?: (response: SipMessage, arrival: Arrival | undefined) => boolean;
   readonly sessionValues?: SessionValues | undefined;
   readonly flowRegistry?: FlowRegistry | undefined;
 }

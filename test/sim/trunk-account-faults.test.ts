@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { accountLimits } from '../../src/sip-proxy/trunks/account/limits.ts';
 import { publicAddressOf } from './site/peer-sockets.ts';
 import { uriOf } from './site/text-message.ts';
 import { registering, TrunkSite } from './site/trunk-site.ts';
@@ -165,18 +166,43 @@ describe('a trunk with an account', () => {
         rig.run(20);
         assert.equal(rig.carrier.live.length, 1);
       }
+      assert.equal(new Set(rig.carrier.of('REGISTER').map(({ source }) => source)).size, 1);
     });
 
-  it('is not registered if the 200 lists its Contact as expired', () => {
-    const rig = new TrunkSite({ trunk: {} });
-    rig.carrier.registerReply = (request) => [
-      200,
-      `Contact: <${uriOf(request.first('contact'))}>;expires=0`,
-    ];
+  it('registers again when the carrier closes its connection, but not at every close', () => {
+    const rig = new TrunkSite({ trunk: {}, transport: 'TCP' });
+    rig.carrier.grantedSeconds = 600;
     rig.configure(registering);
-    rig.run(30_000);
-    const { registrant } = rig.site.cluster.peer('p1').core.sip.trunks.accounts;
-    assert.equal(registrant.attemptAt('acme')?.state, 'rejected');
-    assert.equal(rig.carrier.of('REGISTER').length, 2);
+    rig.run(3_000);
+    const countAfterClose = (waitMs: number): number => {
+      rig.gateways[0]!.isRunning = false;
+      rig.site.wire.resetConnections();
+      rig.gateways[0]!.isRunning = true;
+      rig.run(waitMs);
+      return rig.carrier.of('REGISTER').filter(({ status }) => status === 200).length;
+    };
+    assert.deepEqual([1_000, 5_000, accountLimits.reconnectMs].map(countAfterClose), [2, 2, 3]);
   });
+
+  it('registers again when the host of the registrant gets the floating addresses', () => {
+    const rig = new TrunkSite();
+    const floating = { heldSince: 1, membersChanged: () => undefined };
+    Object.assign(rig.site.cluster.peer(rig.registrant).core, { floating });
+    rig.run(5_000);
+    assert.equal(rig.carrier.of('REGISTER').length, 4);
+  });
+
+  for (const header of ['Contact: <URI>;expires=0', 'Expires: 0'])
+    it(`is not registered after a 200 with ${header}`, () => {
+      const rig = new TrunkSite({ trunk: {} });
+      rig.carrier.registerReply = (request) => [
+        200,
+        header.replace('URI', uriOf(request.first('contact'))),
+      ];
+      rig.configure(registering);
+      rig.run(30_000);
+      const { registrant } = rig.site.cluster.peer('p1').core.sip.trunks.accounts;
+      assert.equal(registrant.attemptAt('acme')?.state, 'rejected');
+      assert.equal(rig.carrier.of('REGISTER').length, 2);
+    });
 });

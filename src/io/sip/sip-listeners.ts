@@ -203,6 +203,10 @@ export class SipListeners {
     return this.#outboundListener(target)?.names;
   }
 
+  isClosed(flow: string): boolean {
+    return this.#table.get(flow)?.isOpen !== true;
+  }
+
   /** See {@link UdpListener.floatingFlow}. */
   floatingFlow(flow: string, destination: string): string | undefined {
     return this.#udpOf(flow, destination)?.floatingFlow(flow, destination);

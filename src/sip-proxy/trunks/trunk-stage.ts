@@ -27,7 +27,8 @@ export function trunkStage(options: PipelineOptions): SipStage | undefined {
       const isStranger = (trunk ?? sender) === undefined && arrival.listener.trunksOnly === true;
       return isStranger ? screenStranger(request, options) : request;
     },
-    response: (response) => (takesProbeResponse?.(response.message) === true ? handled : response),
+    response: (response) =>
+      takesProbeResponse?.(response.message, response.arrival) === true ? handled : response,
     edit: (edits, request, outside) => {
       const changes = outside ? outside.trunk?.outgoingHeaders : request.trunk?.incomingHeaders;
       if (changes !== undefined) applyHeaderChanges(edits, request.message, changes);

@@ -104,6 +104,7 @@ export class PeerSockets {
           this.#connection(flow) ?? (transport === 'WS' ? undefined : to(transport, target));
         channel?.send(target.message);
       },
+      isClosed: (flow) => this.#connection(flow) === undefined,
       sendOnFlow: (flow, target, message) => {
         const channel = isClientUdpFlow(flow)
           ? target && to('UDP', target)

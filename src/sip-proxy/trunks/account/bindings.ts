@@ -84,14 +84,16 @@ export class Bindings {
  * @returns undefined if the request has no Contact, and so has only queried the bindings
  */
 export function grantedMs(request: SipMessage, response: SipMessage): number | undefined {
-  const [own] = contactsOf(request);
+  const [own, former] = contactsOf(request);
   if (own === undefined) return undefined;
   const asked = own.seconds ?? secondsOf(request.header('expires'));
   if (asked === 0) return 0;
   const all = contactsOf(response);
   const listed = all.filter(({ seconds }) => seconds !== 0);
   const same = [...listed, ...all].find(({ address }) => address === own.address);
-  const common = [secondsOf(response.header('expires'))].find((seconds) => seconds !== 0);
+  // `Expires: 0` may concern a further Contact that has been removed.
+  const isAboutOwn = former === undefined && listed.length === 0;
+  const common = [secondsOf(response.header('expires'))].find((it) => it !== 0 || isAboutOwn);
   const others = listed.flatMap(({ seconds }) => seconds ?? []);
   const seconds = same?.seconds ?? common ?? Math.min(asked ?? 3_600, ...others);
   return Math.min(seconds * 1_000, accountLimits.lifetimeMaxMs);

@@ -20,6 +20,8 @@ export const accountLimits = {
   /** The same after a rejection. Carriers lock an account that keeps sending a wrong password. */
   rejectedMinMs: 60_000,
   rejectedMaxMs: 1_800_000,
+  /** The shortest time between two registrations because of a closed connection (RFC 5626 section 4.5). */
+  reconnectMs: 30_000,
   /** The time for which `status` shows that a login for a server's request has failed. */
   loginFailureMs: 60_000,
   /** The longest lifetime that is accepted from a registrar. */

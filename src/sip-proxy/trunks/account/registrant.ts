@@ -3,6 +3,8 @@ import type { Log } from '../../../base/log.ts';
 import { Timer } from '../../../base/timer.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../../../cluster/tables/index.ts';
 import { hash64, type SipMessage } from '../../../sip/index.ts';
+import type { Arrival } from '../../arrival.ts';
+import type { FlowId } from '../../flows/flow-id.ts';
 import type { SipTarget } from '../../sip-target.ts';
 import { addressOf, resolveGateways, type GatewayTools } from '../gateways.ts';
 import type { Trunk, Trunks } from '../trunks.ts';
@@ -54,6 +56,9 @@ export interface RegistrantParts {
   readonly log: Log<'info' | 'warn'>;
   /** Returns the live processes, including this one; none while this process must not register. */
   readonly candidates: () => readonly Candidate[];
+  /** Whether this host has the floating addresses. */
+  readonly isHolder: () => boolean;
+  readonly isClosed: (connection: FlowId) => boolean;
 }
 
 type Registering = RegisterOrder['trunk'];
@@ -67,6 +72,11 @@ interface OwnWork {
   /** The trunk's settings at the latest attempt of this process, and the machine that accepted them. */
   used?: Registering;
   target?: SipTarget;
+  /** Whether the host had the floating addresses at that attempt, and the connection on which it was accepted. */
+  wasHolder?: boolean;
+  connection?: FlowId | undefined;
+  /** Whether a closed connection has caused that attempt. */
+  wasReconnect?: boolean;
 }
 
 export class Registrant {
@@ -98,8 +108,8 @@ export class Registrant {
     this.#running = undefined;
   }
 
-  takeResponse(response: SipMessage): boolean {
-    return this.#running?.client.takeResponse(response) === true;
+  takeResponse(response: SipMessage, arrival: Arrival | undefined): boolean {
+    return this.#running?.client.takeResponse(response, arrival) === true;
   }
 
   attemptAt(trunk: string): Attempt | undefined {
@@ -140,6 +150,9 @@ export class Registrant {
     const rank = order.indexOf(tools.names.self);
     const isDue = rank >= 0 && !work.isBusy && this.#isDue(trunk, work, order, tools.names.self);
     const nowMs = tools.clock.now();
+    // A grant of one second would expire between two checks.
+    const leftMs = (attempt?.waitMs ?? 0) - this.#attempts.ageMs(globalShard, trunk.name);
+    if (rank === 0 && leftMs > 0) this.#running?.timer.noLaterThan(nowMs + Math.ceil(leftMs));
     work.dueSinceMs = isDue ? Math.min(work.dueSinceMs, nowMs) : Infinity;
     if (nowMs - work.dueSinceMs >= rank * accountLimits.standInMs) this.#begin(trunk, work, tools);
   }
@@ -153,7 +166,19 @@ export class Registrant {
     const position = order.indexOf(attempt.peer);
     if (attempt.peer !== self) return position < 0 || order.indexOf(self) < position;
     // After a restart, the connection that the carrier knows is gone, and the password may have been corrected.
-    return work.used === undefined || isChanged || this.#isAtDeadGateway(trunk, work);
+    return work.used === undefined || isChanged || this.#hasLostPath(trunk, work);
+  }
+
+  /** Whether calls can no longer take the path of the REGISTER, which a carrier may insist on (RFC 5626 section 4.4). */
+  #hasLostPath(trunk: Trunk, work: OwnWork): boolean {
+    const { isHolder } = this.#parts;
+    if ((isHolder() && work.wasHolder === false) || this.#isAtDeadGateway(trunk, work)) return true;
+    const waitMs = work.wasReconnect === true ? accountLimits.reconnectMs : 0;
+    return this.#isDisconnected(work) && this.#attempts.ageMs(globalShard, trunk.name) >= waitMs;
+  }
+
+  #isDisconnected({ connection }: OwnWork): boolean {
+    return connection !== undefined && this.#parts.isClosed(connection);
   }
 
   #isAtDeadGateway(trunk: Trunk, { target }: OwnWork): boolean {
@@ -173,7 +198,9 @@ export class Registrant {
         ...{ peer: tools.names.self, state: 'registering', cause, failures },
         waitMs: accountLimits.retryMaxMs,
       });
-    Object.assign(work, { isBusy: true, dueSinceMs: Infinity, used: trunk });
+    work.wasReconnect = this.#isDisconnected(work);
+    Object.assign(work, { isBusy: true, dueSinceMs: Infinity, used: trunk, connection: undefined });
+    work.wasHolder = this.#parts.isHolder();
     announce();
     const bound = bindings.of(trunk.name, clusterOwner);
     // Some registrars reject a REGISTER with two Contacts, so the attempt after a failure has only ours.
@@ -218,6 +245,7 @@ export class Registrant {
     if (result.state === 'registered' && order !== undefined) {
       const { contact, lifetimeMs } = result;
       work.target = order.target;
+      work.connection = result.connection;
       bindings.set(trunk, clusterOwner, { peer, target: order.target, contact, lifetimeMs });
       const waitMs = refreshMs(lifetimeMs);
       this.#attempts.set(globalShard, trunk, { peer, state, cause: '', failures: 0, waitMs });
@@ -281,9 +309,7 @@ function ranked(trunk: string, candidates: readonly Candidate[], attempt?: Attem
 
 /** Leaves time for a failed attempt and a retry before the registration expires. */
 function refreshMs(lifetimeMs: number): number {
-  const earlyMs = Math.max(lifetimeMs / 2, lifetimeMs - 2 * accountLimits.retryMaxMs);
-  // The refresh begins at the first check after this time.
-  return Math.round(Math.min(earlyMs, lifetimeMs - 2 * accountLimits.checkMs));
+  return Math.round(Math.max(lifetimeMs / 2, lifetimeMs - 2 * accountLimits.retryMaxMs));
 }
 
 function backOffMs(
