@@ -68,6 +68,11 @@ export function formatPath(path: KeyPath): string {
     .replace(/^\./u, '');
 }
 
+/** Prepares a name for quoting. The text after a colon is a misplaced value, which may be a secret. */
+export function upToColon(name: string): string {
+  return name.replace(/:.+/su, ':…');
+}
+
 function oneLine(text: string): string {
   return text.replaceAll(/\s+/gu, ' ').trim();
 }

@@ -1,7 +1,7 @@
 import { configLimits } from './limits.ts';
 import { isRecord } from '../base/is-record.ts';
 import { isDuration, isSecret, schemasBelow, type JsonSchema } from './json-schema.ts';
-import { type ConfigError, type KeyPath, formatPath } from './problem.ts';
+import { type ConfigError, type KeyPath, formatPath, upToColon } from './problem.ts';
 import { type ShapeIssue, plainJsonSchema } from './schema.ts';
 import { suggest } from '../base/suggest.ts';
 
@@ -14,6 +14,12 @@ const kinds: Readonly<Record<string, { noun: string; remedy: string }>> = {
   record: { noun: 'a group of keys', remedy: 'write its keys on the lines below, indented' },
   object: { noun: 'a group of keys', remedy: 'write its keys on the lines below, indented' },
 };
+
+/** The keys whose values other products write as `name:secret`, such as Asterisk's `register`. */
+const accountKeys: ReadonlySet<unknown> = new Set(['register', 'user', 'contactUser', 'id']);
+
+/** YAML reads the end of `{ password: ab,cd }` and of `{ password:abcd }` as a key without a value, so no error quotes such a key. */
+const valuelessRemedy = 'write a space after each colon, and put a value with a comma in quotes';
 
 /** Converts zod's issues into errors for the operator. Each unknown key gets its own error. */
 export function shapeErrors(issues: readonly ShapeIssue[]): ConfigError[] {
@@ -54,6 +60,14 @@ function explain(path: KeyPath, issue: ShapeIssue): ConfigError {
     remedy,
   });
   if (issue.input === undefined) return { ...error('is missing', missingRemedy(path)), at: 'key' };
+  if (issue.input === null && isFreeKey(path)) {
+    const message = `a key in ${formatPath(path.slice(0, -1))} has no value`;
+    return { path, at: 'key', message, remedy: valuelessRemedy };
+  }
+  const input =
+    accountKeys.has(path.at(-1)) && typeof issue.input === 'string'
+      ? upToColon(issue.input)
+      : issue.input;
   switch (issue.code) {
     case 'invalid_type':
       return error(...wrongType(path, issue));
@@ -61,7 +75,7 @@ function explain(path: KeyPath, issue: ShapeIssue): ConfigError {
       return oneOf(error, issue.values.map(String), issue.input);
     case 'invalid_union':
       if (issue.discriminator !== undefined) return wrongKind(path, issue);
-      return error(...noAlternative(schemasAt(path), issue.input));
+      return error(...noAlternative(schemasAt(path), input));
     case 'too_small':
       return error(
         `must be at least ${String(issue.minimum)}`,
@@ -71,7 +85,7 @@ function explain(path: KeyPath, issue: ShapeIssue): ConfigError {
       return error(...tooBig(issue));
     default: {
       const [message, remedy] = split(issue.message);
-      return error(`${shown(issue.input)}${message}`, remedy);
+      return error(`${shown(input)}${message}`, remedy);
     }
   }
 }
@@ -140,12 +154,20 @@ function unknownKey(path: KeyPath, key: string, input: unknown): ConfigError {
   const known = Object.keys(propertiesAt(path, input));
   const near = suggest(key, known);
   const where = path.length === 0 ? '' : ` in ${formatPath(path)}`;
-  return {
-    path: [...path, key],
-    at: 'key',
-    message: `unknown key "${cut(key)}"${where}`,
-    remedy: near === undefined ? `valid keys here: ${known.join(', ')}` : `did you mean "${near}"?`,
-  };
+  const hint =
+    near === undefined ? `valid keys here: ${known.join(', ')}` : `did you mean "${near}"?`;
+  const [name, remedy] =
+    isRecord(input) && input[key] === null
+      ? ['without a value', `${valuelessRemedy}; ${hint}`]
+      : [`"${cut(upToColon(key))}"`, hint];
+  return { path: [...path, key], at: 'key', message: `unknown key ${name}${where}`, remedy };
+}
+
+/** Returns whether the operator chooses the last key of the path, as with a header name. */
+function isFreeKey(path: KeyPath): boolean {
+  return schemasAt(path.slice(0, -1)).some(({ additionalProperties }) =>
+    isRecord(additionalProperties),
+  );
 }
 
 function missingRemedy(path: KeyPath): string {
@@ -187,7 +209,11 @@ function shown(input: unknown): string {
   return typeof input === 'string' ? `"${cut(input)}" ` : '';
 }
 
-function cut(text: string): string {
+/** Shortens a text for quoting, and omits the secret of `user:secret@host` and of a misplaced `password:secret`. */
+function cut(whole: string): string {
+  const text = whole
+    .replace(/((?:secret|password|token)[:=]).+/isu, '$1…')
+    .replace(/^([^:]*:\/{0,2}).*@/su, '$1…@');
   return text.length > 60 ? `${text.slice(0, 60)}…` : text;
 }
 

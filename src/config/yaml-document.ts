@@ -3,7 +3,7 @@
  * key of a map with every other key, searches the whole document for each alias, and overflows the stack on deep
  * nesting.
  */
-import type { Document, LineCounter, Node, SchemaOptions } from 'yaml';
+import type { Document, LineCounter, Node, SchemaOptions, YAMLError } from 'yaml';
 import {
   CST,
   Composer,
@@ -34,6 +34,12 @@ export interface ParsedYaml {
 
 const syntaxRemedy = 'correct the YAML';
 
+const quotesRemedy = 'correct the YAML, or put the value in single quotes if it is text';
+
+/** Matches the start of each message of the `yaml` library that goes on to quote the file. */
+const beforeQuotation =
+  /^(?:Invalid escape sequence|Unknown directive|Unsupported YAML version|.*?\w(?=: ))/u;
+
 const layoutTokens: ReadonlySet<string | null> = new Set(['space', 'newline', 'comment', 'scalar']);
 
 export function parseYaml(
@@ -46,9 +52,7 @@ export function parseYaml(
   const [first, second] = compose(tokens, text.length, options);
   const document = first!;
   if (error !== undefined) return { document, errors: [error] };
-  const errors: YamlError[] = [...document.errors, ...document.warnings].map(
-    ({ pos, message }) => ({ offset: pos[0], message, remedy: syntaxRemedy }),
-  );
+  const errors: YamlError[] = [...document.errors, ...document.warnings].map(libraryError);
   if (second !== undefined)
     errors.push({
       offset: second.range[0],
@@ -57,6 +61,18 @@ export function parseYaml(
     });
   if (errors.length === 0) new TreeCheck(errors).visit(document.contents);
   return { document, errors };
+}
+
+/** Converts an error of the `yaml` library without the text that it quotes, which may be a secret with punctuation. */
+function libraryError({ code, message, pos: [offset] }: YAMLError): YamlError {
+  if (code === 'TAG_RESOLVE_FAILED')
+    return {
+      offset,
+      message: 'the YAML tag that "!" begins here cannot be resolved',
+      remedy: quotesRemedy,
+    };
+  const start = beforeQuotation.exec(message)?.[0];
+  return { offset, message: start ?? message, remedy: start ? quotesRemedy : syntaxRemedy };
 }
 
 function compose(
@@ -154,8 +170,8 @@ class TreeCheck {
     if (anchor === undefined)
       this.#error(
         offset,
-        `the alias *${name} does not refer to a complete anchor earlier in the file`,
-        remedy,
+        'the alias that "*" begins here does not refer to a complete anchor earlier in the file',
+        quotesRemedy,
       );
     this.#expandedLength += anchor?.length ?? 0;
     if (this.#expandedLength > aliasCharactersMax)

@@ -38,7 +38,7 @@ describe('the configuration of HTTP', () => {
 
   for (const [given, expected] of [
     ['requestHeaders: { set: { "X-A:": b } }', '"X-A:" is not a valid header name'],
-    ['responseHeaders: { remove: ["X-A: b"] }', '"X-A: b" is not a valid header name'],
+    ['responseHeaders: { remove: ["X-A: b"] }', '"X-A:…" is not a valid header name'],
     [
       'responseHeaders: { add: { X-A: "b\\nc" } }',
       'the value of X-A has a line break or another control character',

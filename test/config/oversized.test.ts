@@ -69,7 +69,10 @@ describe('pathological YAML', () => {
   });
 
   it('with an alias inside its own anchor is rejected', () => {
-    assert.match(problemsOfText('group: &a [*a]').join(), /:1:12: error: the alias \*a /u);
+    assert.match(
+      problemsOfText('group: &a [*a]').join(),
+      /:1:12: error: the alias .* complete anchor/u,
+    );
   });
 
   it('with a long text behind many aliases is rejected', () => {

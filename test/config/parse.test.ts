@@ -481,12 +481,12 @@ const faults: readonly (readonly [name: string, text: string, line: string])[] =
   [
     'an unknown tag',
     'name: !secret x',
-    'peer.yaml:1:7: error: Unresolved tag: !secret; correct the YAML',
+    'peer.yaml:1:7: error: the YAML tag that "!" begins here cannot be resolved; correct the YAML, or put the value in single quotes if it is text',
   ],
   [
     'an alias of nothing',
     'name: *x',
-    'peer.yaml:1:7: error: the alias *x does not refer to a complete anchor earlier in the file; correct or remove the aliases',
+    'peer.yaml:1:7: error: the alias that "*" begins here does not refer to a complete anchor earlier in the file; correct the YAML, or put the value in single quotes if it is text',
   ],
   [
     'a mistyped key at the top',

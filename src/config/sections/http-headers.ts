@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { valueError, type ConfigError, type KeyPath } from '../problem.ts';
+import { upToColon, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { literal, type Parsed } from '../values.ts';
 
 export const headerTexts = z.exactOptional(z.record(z.string(), z.string()));
@@ -79,7 +79,7 @@ function nameErrors(name: string, path: KeyPath, at: ConfigError['at']): ConfigE
       {
         path,
         at,
-        message: `"${name}" is not a valid header name`,
+        message: `"${upToColon(name)}" is not a valid header name`,
         remedy: 'write only the name, without a colon or a value',
       },
     ];
