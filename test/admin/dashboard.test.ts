@@ -149,6 +149,25 @@ describe('the dashboard', () => {
     }
   });
 
+  it("shows a trunk's registration, and its rate limit on a second line", async (t) => {
+    const { ask, serve } = await start(t);
+    const rejected = { callsMax: 0, callsPerSecond: 0 };
+    const trunk = {
+      name: 'acme',
+      severity: 'ok',
+      state: 'up',
+      gateways: [],
+      requestsInPerSecond: 0,
+      requestsOutPerSecond: 0,
+      incoming: { calls: 3, callsMax: 100, callsPerSecond: 50, rejected },
+      registration: { state: 'registered', leftMs: 1, peer: 'peer-2', address: '192.0.2.1:5060' },
+    } as const;
+    serve(() => overviewWith({ trunks: [trunk] }));
+    const text = await (await ask()).text();
+    assert.match(text, />registered by peer-2 at 192\.0\.2\.1:5060</);
+    assert.match(text, />3 of 100<small>max 50\/s</);
+  });
+
   it('locates a routing key', async (t) => {
     const { ask } = await start(t);
     const text = await (await ask({}, `/?key=${encodeURIComponent(nasty)}`)).text();

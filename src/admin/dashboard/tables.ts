@@ -126,11 +126,19 @@ function trunksTable({ trunks }: Overview): Html | undefined {
 }
 
 function accountDetails({ registration, numbers }: TrunkOverview): string[] {
-  const isRegistered = registration !== undefined && registration.cause === undefined;
+  const isShown = registration !== undefined && registration.cause === undefined;
+  const label = isShown && registration.leftMs > 0 ? 'registered' : 'registration';
   return [
-    ...(isRegistered ? [`registration ${registrationText(registration)}`] : []),
+    ...(isShown ? [`${label} ${registrationText(registration)}`] : []),
     ...(numbers ? [`numbers ${numbersText(numbers)}`] : []),
   ];
+}
+
+/** Puts the rate limit on a second line, which leaves room for the State column. */
+function usageLines(usage: TrunkOverview['incoming']): Html | string {
+  if (usage?.callsPerSecond === undefined) return usageText(usage);
+  const { callsPerSecond, ...calls } = usage;
+  return markup`${usageText(calls)}<small>max ${callsPerSecond}/s</small>`;
 }
 
 function trunkRow(trunk: TrunkOverview): Html {
@@ -143,7 +151,7 @@ function trunkRow(trunk: TrunkOverview): Html {
     <th scope="row">${name}<small>${gateways.map(({ gateway }) => gateway).join(', ')}</small></th>
     ${stateCell(trunk, [...(state === 'unknown' ? ['it has no probe results'] : failures), ...accountDetails(trunk)])}
     ${cell('Gateways up', state === 'unknown' ? '–' : `${up} / ${gateways.length}`)}
-    ${cell('Calls in', usageText(trunk.incoming))}${cell('Calls out', usageText(trunk.outgoing))}
+    ${cell('Calls in', usageLines(trunk.incoming))}${cell('Calls out', usageLines(trunk.outgoing))}
     ${cell('Rejected', rejectedText(trunk))}
     ${cell('In/s', amount(trunk.requestsInPerSecond))}${cell('Out/s', amount(trunk.requestsOutPerSecond))}
   </tr>`;
