@@ -66,12 +66,18 @@ export class Accounts implements TrunkAccounts {
     );
   }
 
-  statusOf({ name, register }: Trunk): AccountStatus {
+  statusOf(trunk: Trunk): AccountStatus {
+    const { name, register } = trunk;
+    const hasOlderPeers = this.#node.view().level < featureLevels.trunkAccounts;
+    const keys = (['credentials', 'register', 'numbers', 'advertise'] as const).filter(
+      (key) => trunk[key] !== undefined,
+    );
     const failure = this.#loginFailures.get(name);
     const ageMs = this.#node.world.clock.now() - (failure?.atMs ?? -Infinity);
     return {
       ...(register && { registration: this.#registrationAt(name) }),
       ...(failure && ageMs < accountLimits.loginFailureMs && { loginFailure: failure.cause }),
+      ...(hasOlderPeers && keys.length > 0 && { unsupportedKeys: keys }),
     };
   }
 

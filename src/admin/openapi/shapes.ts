@@ -160,6 +160,9 @@ const peerStatus = z.object({
           .enum(['rejected', 'unsupported'])
           .exactOptional()
           .describe("why a login for a server's request has failed in the last minute"),
+        unsupportedKeys: texts
+          .exactOptional()
+          .describe("the trunk's configuration keys that an older peer does not support"),
         gateways: z.array(
           z.object({
             gateway: text,

@@ -38,7 +38,10 @@ function judgeTrunk(
   const gateways = gatewaysOf(reported);
   const registration = registrationOf(reported);
   const ofGateways = trunkFinding(gateways, reported);
-  const other = accountFinding(registration, reported) ?? sourceFinding(reported);
+  const other =
+    accountFinding(registration, reported) ??
+    sourceFinding(reported) ??
+    (ofGateways.severity === 'ok' ? upgradeFinding(reported) : undefined);
   const finding = ofGateways.severity === 'critical' ? ofGateways : (other ?? ofGateways);
   const row = {
     name,
@@ -112,6 +115,18 @@ function sourceFinding(reported: readonly Reported[]): Finding<TrunkOverview['st
   const cause = `no address in DNS for source ${namesText(names)}`;
   const advice =
     "The trunk's calls are not recognised. Check the name in sources, and sip.dns.servers.";
+  return { state: 'degraded', severity: 'warning', cause, advice };
+}
+
+/** This warning lasts for the whole upgrade, so every other finding takes precedence. */
+function upgradeFinding(
+  reported: readonly Reported[],
+): Finding<TrunkOverview['state']> | undefined {
+  const keys = new Set(reported.flatMap(({ unsupportedKeys = [] }) => unsupportedKeys));
+  if (keys.size === 0) return undefined;
+  const cause = `peers older than 0.4.0 do not support ${[...keys].join(', ')}`;
+  const advice =
+    'Upgrade the older peers. Until then, credentials and register are inactive, and the older peers do not apply numbers or advertise.';
   return { state: 'degraded', severity: 'warning', cause, advice };
 }
 

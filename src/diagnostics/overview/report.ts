@@ -65,6 +65,7 @@ export interface TrunkReport {
   readonly outgoing?: TrunkUsage | undefined;
   readonly registration?: TrunkStatus['registration'];
   readonly loginFailure?: TrunkStatus['loginFailure'];
+  readonly unsupportedKeys?: TrunkStatus['unsupportedKeys'];
   /** The DNS names in `sources` for which no address is known. */
   readonly unresolvedSources?: readonly string[] | undefined;
   /** The counts are those since the process has started. */

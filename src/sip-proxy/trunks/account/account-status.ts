@@ -18,6 +18,8 @@ export interface AccountStatus {
   readonly registration?: RegistrationStatus;
   /** Set if this process has recently been unable to log in for a server's request. */
   readonly loginFailure?: 'rejected' | 'unsupported';
+  /** The trunk's configuration keys that an older peer in the cluster does not support. */
+  readonly unsupportedKeys?: readonly string[];
 }
 
 /** Formats a registration, such as `by peer-2 at 192.0.2.1:5060` or `NONE: 403`. */
