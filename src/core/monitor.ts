@@ -327,7 +327,7 @@ export class Monitor {
     const { atMs, trunks } = this.#trunkCounts[0]!;
     const seconds = Math.max(tickMs, nowMs - atMs) / 1_000;
     return this.#trunks.status.map(({ name, requestsIn, requestsOut, gateways, ...usage }) => {
-      const { registration, loginFailure, numbers, sourceNames } = usage;
+      const { registration, loginFailure, unsupportedKeys, numbers, sourceNames } = usage;
       const unresolvedSources = sourceNames
         ?.filter(({ addresses, failure }) => addresses.length === 0 && failure !== undefined)
         .map((source) => source.name);
@@ -338,7 +338,7 @@ export class Monitor {
         outPerSecond: (requestsOut - (before?.requestsOut ?? 0)) / seconds,
         incoming: usageSince(usage.incoming, before?.incoming),
         outgoing: usageSince(usage.outgoing, before?.outgoing),
-        ...{ registration, loginFailure, numbers, unresolvedSources },
+        ...{ registration, loginFailure, unsupportedKeys, numbers, unresolvedSources },
         gateways: gateways.map((gateway) => ({
           ...gateway,
           forMs: this.#states.forMs('gateway', gatewayName(name, gateway), nowMs),

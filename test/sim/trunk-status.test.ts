@@ -5,9 +5,11 @@ import { overviewSource } from '../../src/admin/overview/cluster-overview.ts';
 import { overview as shape, type Overview } from '../../src/admin/overview/shape.ts';
 import { explainedText } from '../../src/cli/explain/explained-text.ts';
 import { overviewTables, problemLines } from '../../src/cli/status/overview-text.ts';
+import { ownLevel } from '../../src/cluster/features.ts';
 import { explainSip } from '../../src/diagnostics/explain/explain-sip.ts';
 import type { Explanation } from '../../src/diagnostics/explain/index.ts';
 import type { SavedRequest } from '../../src/diagnostics/explain/saved-request.ts';
+import { announceLevel } from './announce-level.ts';
 import { account } from './site/account-carrier.ts';
 import { serialize } from './site/text-message.ts';
 import { registering, TrunkSite } from './site/trunk-site.ts';
@@ -73,6 +75,28 @@ describe('the status of a trunk with an account', () => {
     rig.run(2_000);
     assert.equal(await problemOf(rig), '');
   });
+
+  for (const [key, value] of Object.entries({
+    credentials: account,
+    register: { user: 'a' },
+    numbers,
+    advertise: 'tenant.example.com',
+  }))
+    it(`warns of ${key} while the cluster has a peer of 0.3.0`, async () => {
+      const rig = watchedSite({});
+      announceLevel(rig.site.cluster, 'p3', 4);
+      rig.run(2_000);
+      assert.equal(await problemOf(rig), '');
+      rig.configure({ [key]: value });
+      rig.run(2_000);
+      assert.match(
+        problemLines(await look(rig)).join(' '),
+        new RegExp(`^WARNING: trunk acme .*do not support ${key}.*Upgrade the older peers`, 'u'),
+      );
+      announceLevel(rig.site.cluster, 'p3', ownLevel);
+      rig.run(2_000);
+      assert.doesNotMatch(await problemOf(rig), /do not support/u);
+    });
 
   it('warns of a source name only while it has no address', async () => {
     const rig = watchedSite({ sources: ['sip.acme.example'] });

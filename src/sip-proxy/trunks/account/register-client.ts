@@ -3,7 +3,8 @@ import { Timer } from '../../../base/timer.ts';
 import { digestOf } from '../../../routing/routing-key.ts';
 import { buildRequest, isChallenge, type SipMessage } from '../../../sip/index.ts';
 import { sipTimers, transactionLimits } from '../../../sip/limits.ts';
-import type { ListenerNames, SipNames } from '../../arrival.ts';
+import type { Arrival, ListenerNames, SipNames } from '../../arrival.ts';
+import type { FlowId } from '../../flows/flow-id.ts';
 import type { SipTarget } from '../../sip-target.ts';
 import { messageOf } from '../../transactions/transaction.ts';
 import { carrierHost } from '../gateways.ts';
@@ -38,7 +39,12 @@ export interface RegisterOrder {
 }
 
 export type RegisterResult =
-  | { readonly state: 'registered'; readonly contact: string; readonly lifetimeMs: number }
+  | {
+      readonly state: 'registered';
+      readonly contact: string;
+      readonly lifetimeMs: number;
+      readonly connection: FlowId | undefined;
+    }
   | {
       /** `rejected` is an answer about the account, which another gateway would repeat. */
       readonly state: 'rejected' | 'unreachable';
@@ -103,7 +109,7 @@ export class RegisterClient {
   }
 
   /** Handles the response to a REGISTER of any process of this cluster. Returns false for all other responses. */
-  takeResponse(response: SipMessage): boolean {
+  takeResponse(response: SipMessage, arrival: Arrival | undefined): boolean {
     const { callId, status, topVia } = response;
     if (!callId.startsWith(callIdPrefix)) return false;
     const end = callId.indexOf('@');
@@ -114,7 +120,7 @@ export class RegisterClient {
     const sender = callId.slice(end + 1);
     if (sender !== names.self) ports.relayResponse(sender, response.bytes);
     const exchange = sender === names.self && status >= 200 ? this.#take(branch) : undefined;
-    if (exchange !== undefined) this.#finish(exchange, response);
+    if (exchange !== undefined) this.#finish(exchange, response, arrival);
     return true;
   }
 
@@ -125,10 +131,14 @@ export class RegisterClient {
     return exchange;
   }
 
-  #finish({ order, challenges, request, contact, done }: Exchange, response: SipMessage): void {
+  #finish(
+    { order, challenges, request, contact, done }: Exchange,
+    response: SipMessage,
+    arrival: Arrival | undefined,
+  ): void {
     const { status } = response;
     const { credentials } = order.trunk;
-    if (status < 300) return done(successOf(contact, grantedMs(request, response)));
+    if (status < 300) return done(successOf(contact, arrival, grantedMs(request, response)));
     if (isChallenge(status)) {
       const next = credentials ? withChallenge(challenges, response, credentials) : 'missing';
       if (typeof next !== 'string') return this.register(order, done, next);
@@ -180,9 +190,10 @@ export class RegisterClient {
   }
 }
 
-function successOf(contact: string, lifetimeMs = 0): RegisterResult {
+function successOf(contact: string, arrival: Arrival | undefined, lifetimeMs = 0): RegisterResult {
+  const connection = arrival?.transport === 'UDP' ? undefined : arrival?.flow;
   return lifetimeMs > 0
-    ? { state: 'registered', contact, lifetimeMs }
+    ? { state: 'registered', contact, lifetimeMs, connection }
     : { state: 'rejected', cause: '200 with expires=0' };
 }
 
