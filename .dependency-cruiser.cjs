@@ -11,6 +11,7 @@ const features = [
   'sip-proxy',
   'http-proxy',
   'calls',
+  'media',
   'affinity',
   'legacy',
   'replication',

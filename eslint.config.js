@@ -15,6 +15,7 @@ const pure = [
   'sip-proxy',
   'http-proxy',
   'calls',
+  'media',
   'affinity',
   'replication',
   'module',

@@ -137,4 +137,6 @@ export const featureLevels = {
    * older peer would forward a request with the wrong CSeq.
    */
   trunkAccounts: 5,
+  /** Peers anchor the media of new calls. An older peer would forward the SDP of a later message unchanged. */
+  media: 5,
 } as const;

@@ -28,6 +28,7 @@ import {
   type InstancesConfig,
 } from './sections/instances.ts';
 import { link, linkErrors, resolveLink } from './sections/link.ts';
+import { media, mediaErrors } from './sections/media.ts';
 import {
   drainKeys,
   log,
@@ -70,6 +71,7 @@ const schema = z.strictObject({
     .describe('Signing of stamps: the affinity tokens in Record-Route, Path and cookies.'),
   sip: sip.prefault({}).describe('The SIP proxy.'),
   trunks,
+  media,
   http: http.prefault({}).describe('The HTTP proxy.'),
   rules: rules.prefault({}).describe('Routing rules (Data Centric Rules).'),
   application: application.exactOptional(),
@@ -142,6 +144,7 @@ export function checkRelations(settings: Settings): ConfigError[] {
     ...stampErrors(settings.stamps, sockets, hasSeeds(settings.gossip)),
     ...sipErrors(settings.sip, hasSipServers),
     ...trunkErrors(settings.trunks, settings.sip),
+    ...mediaErrors(settings),
     ...httpErrors(settings.http),
     ...noListenerErrors(settings),
     ...applicationErrors(settings),

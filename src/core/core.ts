@@ -96,7 +96,7 @@ export class Core extends ClusterNode {
   async finishRelaying(): Promise<void> {
     if (this.life.leftMs === 0) return;
     const count = this.sip.pipeline?.transactions.close(!this.membership.isCovered);
-    if (count !== undefined) await this.life.relayed(count);
+    if (count !== undefined) await this.life.relayed(() => count() + this.sip.media.pending);
   }
 
   override peerUp(peer: string): void {
@@ -106,6 +106,7 @@ export class Core extends ClusterNode {
 
   override stop(): void {
     this.sip.pipeline?.stop();
+    this.sip.media.stop();
     this.sip.bans.stop();
     this.sip.trunks.sources.stop();
     this.sip.trunks.accounts.registrant.stop();

@@ -9,6 +9,9 @@ export function subscribeSip(dispatcher: MessageDispatcher, sip: SipProxy): void
   dispatcher.on('detour', (offer) => sip.detours.learn(offer));
   dispatcher.on('gateway-health', (report) => sip.trunks.receiveHealth(report));
   dispatcher.answer('admit-trunk-call', (query) => sip.trunks.limiter.answer(query));
+  dispatcher.answer('find-offer', ({ offer }) =>
+    answerOf(sip.media.anchoring?.unanswered.engineOf(offer)),
+  );
   dispatcher.on('window-gate', (gate) => sip.windows?.receive(gate));
   dispatcher.on('window-report', (report) => sip.windows?.receive(report));
 }

@@ -41,6 +41,7 @@ import { poolHealth } from '../config/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { Detours } from './detours.ts';
 import { throughHolder } from './floating.ts';
+import { MediaService } from './media.ts';
 import { TrunkService } from './trunk-service.ts';
 import type { World } from './world.ts';
 
@@ -57,6 +58,7 @@ export class SipProxy implements ApplicationOutlet {
   options: PipelineOptions | undefined;
   windows: InstanceWindows | undefined;
   readonly trunks: TrunkService;
+  readonly media: MediaService;
   readonly bans: Bans;
   readonly detours: Detours;
   readonly #node: ClusterNode;
@@ -75,6 +77,7 @@ export class SipProxy implements ApplicationOutlet {
     this.#world = world;
     this.traceBuffer = config.trace ? new SipTraceBuffer(world.clock.unixMs) : undefined;
     this.trunks = new TrunkService(node);
+    this.media = new MediaService(node);
     this.bans = new Bans(node, this.trunks.table);
     const { counters, clock } = world;
     const { messenger, view } = node;
@@ -149,6 +152,7 @@ export class SipProxy implements ApplicationOutlet {
         ),
       trunks: this.trunks.table,
       trunkAdmission: this.trunks.limiter,
+      media: undefined,
       bans: this.bans,
       accounts: this.trunks.accounts,
       takesProbeResponse: (response, arrival) =>
@@ -178,6 +182,7 @@ export class SipProxy implements ApplicationOutlet {
       ports: node.floating === undefined ? ports : throughHolder(ports, node.floating, listeners),
     };
     addOwnNames(this.options.names, config.trunks);
+    this.media.configure(this.options);
     this.pipeline = new Pipeline(this.options);
     this.trunks.accounts.start(this.options);
   }
@@ -191,7 +196,9 @@ export class SipProxy implements ApplicationOutlet {
     if (keys.some((key) => key === 'trunks' || key.startsWith('sip.protection.'))) {
       this.#admission = this.#createAdmission();
     }
-    if (this.options !== undefined) addOwnNames(this.options.names, this.#node.config.trunks);
+    if (this.options === undefined) return;
+    addOwnNames(this.options.names, this.#node.config.trunks);
+    this.media.configure(this.options);
     this.pipeline?.reload();
   }
 

@@ -7,6 +7,7 @@ import { MonitoredSipServers, sipServerOptionsOf } from '../core/sip-servers.ts'
 import type { SipSockets } from '../core/world.ts';
 import type { DescriptorBudget } from '../io/descriptor-budget.ts';
 import { createOutgoingResolver, type SipResolver } from '../io/dns/index.ts';
+import { EngineSockets } from '../io/engine-sockets.ts';
 import { HepMirror } from '../io/hep/index.ts';
 import { FloatingAddresses } from '../io/sip/floating-addresses.ts';
 import { SipListeners } from '../io/sip/index.ts';
@@ -26,6 +27,7 @@ export class SipIo {
   readonly mirror: HepMirror;
   readonly #core: Core;
   readonly #resolver: SipResolver;
+  readonly #engines: EngineSockets;
   readonly #load: Backlog;
   #stopSampling: (() => void) | undefined;
 
@@ -78,7 +80,9 @@ export class SipIo {
     }
     const lookupsMax = descriptors.dnsLookupsMax;
     this.#resolver = createOutgoingResolver({ config, counters, log, now, lookupsMax });
+    this.#engines = new EngineSockets(proxy.media.engines, now);
     this.sockets = {
+      sendToEngine: (address, datagram) => this.#engines.send(address, datagram),
       answer: listeners.answer.bind(listeners),
       sendOnFlow: listeners.sendOnFlow.bind(listeners),
       send: listeners.send.bind(listeners),
@@ -136,6 +140,7 @@ export class SipIo {
     this.#resolver.close();
     if (this.#core.config.application.kind === 'embedded') await this.upstream?.stop();
     await this.listeners.stop();
+    this.#engines.stop();
     this.mirror.stop();
   }
 }

@@ -28,7 +28,7 @@ export interface Stamp {
 /**
  * The purpose of a signature. A signature made for one purpose is not valid for another.
  *
- * - `dialog` (Record-Route), `via` (our Via) and `flow-dialog` (a Record-Route's flow token) are valid for one Call-ID
+ * - `dialog` (Record-Route), `via` (our Via), `media` (the `ma` parameter) and `flow-dialog` (a Record-Route's flow token) are valid for one Call-ID
  * - `far-end` (the `fe` parameter of Record-Route) is valid for one party of one dialog
  * - `contact` (the Contact of a server's REGISTER), `path` (Path), `flow` (a Path's flow token), `nonce` (a module's digest challenge), `bekey` and `beroute` (the cookies) do not depend on a Call-ID
  */
@@ -39,6 +39,7 @@ export type StampKind =
   | 'flow'
   | 'flow-dialog'
   | 'far-end'
+  | 'media'
   | 'contact'
   | 'nonce'
   | 'bekey'

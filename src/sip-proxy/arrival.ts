@@ -1,3 +1,4 @@
+import type { MediaSetting } from '../base/media-profile.ts';
 import { uriParameter, type RouteUri } from '../sip/index.ts';
 import type { FlowId, SipTransport } from './flows/flow-id.ts';
 
@@ -27,6 +28,7 @@ export interface ListenerNames {
   readonly name?: string;
   /** Whether the listener rejects requests that come from neither a trunk nor a server. */
   readonly trunksOnly?: boolean;
+  readonly media?: MediaSetting;
   /** Whether the socket uses IPv6. */
   readonly isV6: boolean;
   /** The prefix of the listener's flow IDs; omitted for the sockets that face applications. */

@@ -1,4 +1,5 @@
 import type { RequestCounts } from '../base/request-counts.ts';
+import type { Found } from '../media/sessions.ts';
 import type { Located } from '../routing/locate.ts';
 import { hash64, HeaderId, type Rejection, type SipMessage, type Via } from '../sip/index.ts';
 import type { FlowId } from './flows/flow-id.ts';
@@ -28,6 +29,8 @@ export interface SipEvents {
   dropped(request: SipRequest, reason: string): void;
   /** A request has come from a trunk, a server has named a trunk in a request, or a request's numbers were converted. */
   trunkUsed(trunk: string, count: TrunkCount): void;
+  /** A BYE has released a media session, whose last state the engine has reported. */
+  mediaEnded(bye: SipMessage, session: Found): void;
   /** A REGISTER has got a 2xx. Its Via has not been verified yet. */
   registered(response: SipMessage): void;
   /** A BYE did not go to the instance that its stamp names, for example because that server is down. */
@@ -54,6 +57,7 @@ export const noEvents: SipEvents = {
   failed: ignore,
   dropped: ignore,
   trunkUsed: ignore,
+  mediaEnded: ignore,
   registered: ignore,
   missedBye: ignore,
   requestReturnedBy: ignore,

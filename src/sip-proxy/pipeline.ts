@@ -237,6 +237,7 @@ export class Pipeline {
 
   #answer(request: SipRequest, rejection: Rejection): void {
     this.transactions.ringing.rejected(request.message);
+    request.media?.rejected(request.message, rejection.status);
     const reason = sendOwnResponse(request, rejection, this.#options);
     if (reason !== undefined) this.#drop(reason);
   }

@@ -13,6 +13,8 @@ import type { Envelope } from '../routing/envelope.ts';
 import type { BoundedCache } from '../base/bounded-cache.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { ResponseTarget, SipDestination, SipTarget } from './sip-target.ts';
+import type { SipRequest } from './request.ts';
+import type { Outcome } from './stage.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import type { Shedding } from '../overload/shedding.ts';
 import type { SipEvents } from './events.ts';
@@ -158,6 +160,15 @@ export interface PipelineOptions {
   readonly takesProbeResponse?: (response: SipMessage, arrival: Arrival | undefined) => boolean;
   readonly sessionValues?: SessionValues | undefined;
   readonly flowRegistry?: FlowRegistry | undefined;
+  /** A reload sets this when it adds the first media engine. */
+  media?: MediaAnchoring | undefined;
+}
+
+/** See `media/anchoring.ts`. */
+export interface MediaAnchoring {
+  request(request: SipRequest): Outcome<SipRequest>;
+  /** Handles a verified response that is about to leave the cluster's path. `forward` is called at once or later. */
+  response(response: SipMessage, forward: (response: SipMessage) => void): void;
 }
 
 /** The shared state of digest authentication and registration at carriers. */

@@ -22,6 +22,17 @@ export interface RequestContext {
   readonly attempt: string;
   /** Set if the request may have to be translated for a carrier, or has been translated from one. */
   readonly translation?: RequestTranslation | undefined;
+  /** Set if the request negotiates media that an engine relays. */
+  readonly media?: RequestMedia | undefined;
+}
+
+/** See `media/anchoring.ts`. `received` is the request before the peer has added its headers. */
+export interface RequestMedia {
+  readonly engine: string;
+  /** Gives a copy that is about to be sent the engine's SDP. */
+  finish(bytes: Buffer, received: SipMessage): Buffer;
+  /** Must be called if the peer responds to the request itself. */
+  rejected(received: SipMessage, status: number): void;
 }
 
 /** See `trunks/translation/translation-stage.ts`. */

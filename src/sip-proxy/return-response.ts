@@ -47,7 +47,7 @@ export function returnResponse(
   if (isBadResponse(message)) return 'bad-response';
   const path = readReturnPath(message, options.stamper);
   if (path === undefined) return passUnread(message, options) ? undefined : 'response-not-ours';
-  if (path.ingressPeer === options.names.self) return returnHere(message, path, options, table);
+  if (path.ingressPeer === options.names.self) return leave(message, path, options, table);
   const relayed = isFromApplication ? message : forIngressPeer(response, options);
   const isRelayed = peer === undefined && relayVerified(relayed, path, options);
   return returnForOtherPeer(message, isRelayed ? undefined : path, options, table);
@@ -76,7 +76,22 @@ function verifyingPeer(
   return table?.hasTransactionOf(message) === true ? undefined : peer;
 }
 
-function returnHere(
+/** Sends a response to the sender of its request, after a media engine has seen its SDP. */
+function leave(
+  message: SipMessage,
+  path: ReturnPath,
+  options: PipelineOptions,
+  table: ResponseTable | undefined,
+): string | undefined {
+  if (options.media === undefined) return popAndSend(message, path, options, table);
+  options.media.response(message, (anchored) => {
+    const reason = popAndSend(anchored, path, options, table);
+    if (reason !== undefined) options.counters.count('sip_drops', reason);
+  });
+  return undefined;
+}
+
+function popAndSend(
   message: SipMessage,
   path: ReturnPath,
   options: PipelineOptions,
@@ -84,6 +99,7 @@ function returnHere(
 ): string | undefined {
   const popped = popOwnVia(message);
   if (popped === undefined) return 'response-without-via';
+  if (path.ingressPeer !== options.names.self) return answerForLostPeer(popped, path, options);
   table?.ringing.responded(popped.next, message);
   answerHere(popped, path, options);
   return undefined;
@@ -101,8 +117,7 @@ function returnForOtherPeer(
   const isHandled = table?.responseOfOtherPeer(message, lost === undefined) === true;
   if (isHandled || lost === undefined) return undefined;
   if (isChallengeForPeer(message)) return 'unanswered-challenge';
-  const popped = popOwnVia(message);
-  return popped === undefined ? 'response-without-via' : answerForLostPeer(popped, lost, options);
+  return leave(message, lost, options, table);
 }
 
 /** Forwards the response to a request that entered the cluster at this peer. */

@@ -1,5 +1,6 @@
 import type { FailoverPolicy } from '../base/failover-policy.ts';
 import type { FallbackKey } from '../base/fallback-key.ts';
+import type { MediaSetting } from '../base/media-profile.ts';
 
 /**
  * The configuration keys that the SIP pipeline reads. The pipeline receives the peer's running `Config` object, so it
@@ -25,7 +26,13 @@ export interface PipelineConfig {
     readonly floating?: { readonly internal?: string };
   };
   readonly pools?: Readonly<
-    Record<string, { readonly sip?: { readonly failover?: Partial<FailoverPolicy> } }>
+    Record<
+      string,
+      {
+        readonly media?: MediaSetting;
+        readonly sip?: { readonly failover?: Partial<FailoverPolicy> };
+      }
+    >
   >;
   readonly stamps: {
     /** The treatment of a stamp that this cluster did not sign. */

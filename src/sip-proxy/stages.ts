@@ -39,7 +39,7 @@ export const forwardingStage = 'flows';
  */
 export function listStages(options: PipelineOptions, parts: StageParts): SipStage[] {
   const { directory, transactions, divertedInvites, movedFlows, registeredFlows, router } = parts;
-  const { windows, events } = options;
+  const { windows, events, media } = options;
   const stages: (SipStage | undefined)[] = [
     // These stages check a message, and read our values in it.
     scannerStage(options),
@@ -56,6 +56,8 @@ export function listStages(options: PipelineOptions, parts: StageParts): SipStag
     trunkStage(options),
     translationStage(options),
     trunkLimitStage(options),
+    // Responses are anchored on their return path, once it is certain that they are forwarded.
+    media && { name: 'media', request: (request) => media.request(request) },
 
     // These stages match a message with the state of its transaction.
     {

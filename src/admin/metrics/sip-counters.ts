@@ -13,7 +13,7 @@ const rejections =
   'cseq-method uri content-length max-forwards version uri-too-long header-too-large body-too-large ' +
   'datagram-too-large loop stamp flow-token flow-gone no-instance not-the-application overload ' +
   'window-full unknown-pool pool-undecided instance-silent not-a-trunk trunk-dialog trunk-unknown trunk-unusable ' +
-  'outgoing-scheme outgoing-unreachable untaken';
+  'outgoing-scheme outgoing-unreachable untaken media-queue';
 
 const rejectedAcks = rejections.replaceAll(/[^ ]+/gu, 'ack-$&');
 
@@ -33,6 +33,14 @@ export const sipCounters: CounterTexts = {
     credentials-wrong nonce-stale transaction-evicted cancel-unknown ack-absorbed unanswerable ${badMessages}`,
   hep_packets: `HEP copies of SIP messages that were sent to the capture server or dropped.
     sent slow too-large unreachable`,
+  media_commands: `Commands to media engines, including health checks, by result.
+    replied timeout refused malformed too-many`,
+  media_limits: `Limits of media anchoring that were reached.
+    waiting unanswered fork-body drains`,
+  media_sessions: `Offers that created a media session, moved a running call or went to the next engine, and sessions that were released for lack of a response.
+    created moved next-engine abandoned`,
+  media_unrelayed: `Messages that were forwarded without passing a media engine, so that their call may have no audio.
+    older-peer no-session timeout refused too-many too-large bad-sdp error`,
   sip_admission_queue: `New sessions that waited at this peer for room at an overloaded instance, or found that queue full.
     waited full`,
   sip_auth_failures: `Requests with credentials that a server challenged again without stale=true, or rejected with 403.
@@ -57,7 +65,7 @@ export const sipCounters: CounterTexts = {
     abandoned-attempt duplicate-invite flow-lost instance-silent keep-alive no-listener-for-target not-a-response not-serving not-the-application
     own-ack pong response-not-ours response-without-via retransmitted-while-asking source-port-0 source-rate
     still-queued banned-account banned-manually banned-source
-    stale stale-relayed stood-still too-many-asks unanswerable unanswered-challenge unknown-destination unknown-flow user-agent waiting-for-enum ${badMessages}
+    stale stale-relayed stood-still too-many-asks unanswerable unanswered-challenge unknown-destination unknown-flow user-agent waiting-for-enum waiting-for-media ${badMessages}
     ${badStreams} ${rejectedAcks}`,
   sip_failovers: `SIP requests that failed over to another instance, by cause or original routing reason.
     given-back untaken rejected silent window-full ${decisions}`,
@@ -72,7 +80,7 @@ export const sipCounters: CounterTexts = {
   sip_received: `SIP messages received by transport, and keep-alives.
     udp tcp tls ws wss keep-alive pong stun`,
   sip_refusals: `SIP requests to which the peer responded itself, by cause.
-    options options-not-ready shutting-down heartbeat cancel trunk-limit trunk-limit-queue ${rejections}`,
+    options options-not-ready shutting-down heartbeat cancel trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
   sip_resends: `Requests on a broken outgoing connection that were resent or failed again, or were not kept for resending.
     resent failed limit`,
   sip_requests: `SIP requests routed to an instance, by routing reason.

@@ -327,7 +327,15 @@ export interface TrunkCallQuery {
   readonly hasWaited: boolean;
 }
 
+/** Queries whether the receiver has forwarded a provisional response to an offer. The result names its media engine. */
+export interface OfferQuery {
+  readonly kind: 'find-offer';
+  /** A hash of the offer's session and transaction. */
+  readonly offer: string;
+}
+
 export type Query =
+  | OfferQuery
   | TrunkCallQuery
   | TransactionQuery
   | CallQuery

@@ -85,6 +85,12 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
       };
     },
   },
+  'find-offer': {
+    prefix: 'o',
+    level: featureLevels.media,
+    encode: ({ offer }) => bare(offer),
+    decode: (offer) => (/^[0-9a-v]{13}$/.test(offer) ? { kind: 'find-offer', offer } : undefined),
+  },
   'cancel-forwarded': {
     prefix: 'x',
     level: featureLevels.transactionState,

@@ -9,6 +9,7 @@ import { poolName, type Parsed } from '../values.ts';
 import { poolFailover } from './failover.ts';
 import { health, type HealthConfig } from './health.ts';
 import { dnsNamesOf, type InstancesConfig } from './instances.ts';
+import { mediaSetting } from './media.ts';
 import { layerOf } from './server-settings.ts';
 
 const pool = z.strictObject({
@@ -24,6 +25,7 @@ const pool = z.strictObject({
     })
     .exactOptional()
     .describe('SIP settings of the pool.'),
+  media: mediaSetting("the pool's servers", '`rtp`'),
   http: z
     .strictObject({
       algorithm: z

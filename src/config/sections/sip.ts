@@ -38,6 +38,7 @@ import {
 } from '../values.ts';
 import { sipFailover } from './failover.ts';
 import { floating, floatingErrors } from './floating.ts';
+import { mediaSetting } from './media.ts';
 import { resolveListeners, serverTls, serverTlsErrors } from './tls.ts';
 
 /** The default port of each transport (RFC 3261 section 19.1.2, RFC 7118 section 7). */
@@ -91,6 +92,10 @@ const listener = z
       .describe(
         '`host:port` that Record-Route and Path show for this listener. Defaults to the host of `sip.publicAddress`, or else the listen address. Write `tls:host:port` or `wss:host:port` when TLS is terminated in front of the peer.',
       ),
+    media: mediaSetting(
+      "this listener's clients",
+      '`webrtc` for `ws` and `wss`, and otherwise to `rtp`',
+    ),
     proxyProtocol: proxySources,
     tls: z
       .exactOptional(serverTls)

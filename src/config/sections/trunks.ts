@@ -18,6 +18,7 @@ import {
   type Resolved,
 } from '../values.ts';
 import { trunkFailover } from './failover.ts';
+import { mediaSetting } from './media.ts';
 import { isOwn, type SipConfig } from './sip.ts';
 import { trunkCallLimits } from './trunk-limits.ts';
 import {
@@ -156,6 +157,7 @@ const trunk = z.strictObject({
   numbers: trunkNumbers
     .exactOptional()
     .describe("Converts incoming numbers to E.164, and outgoing ones to the carrier's format."),
+  media: mediaSetting('the carrier', 'that of the listener'),
   tls: tls.exactOptional().describe('Certificates for `transport: tls`.'),
   incomingHeaders: headerChanges
     .prefault({})

@@ -132,6 +132,7 @@ async function run(
     events: noEvents,
     schedule: () => () => undefined,
     sessionValues: undefined,
+    media: undefined,
     trunkAdmission: options.trunkAdmission && dryAdmission(options.trunkAdmission),
     ports,
     counters,

@@ -47,6 +47,7 @@ export function listenerNames(
     own: isHidden ? advertised : bound,
     isV6: address.includes(':'),
     ...(listener.name === undefined ? {} : { name: listener.name }),
+    ...(listener.media === undefined ? {} : { media: listener.media }),
     ...(listener.trunksOnly === true ? { trunksOnly: true } : {}),
   };
 }

@@ -1,6 +1,7 @@
 import type { RouteUri } from '../../sip/index.ts';
 import { addressOf } from '../addressed.ts';
 import { isOwn } from '../arrival.ts';
+import type { FlowToken } from '../flows/flow-token.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { staysInside } from '../sender.ts';
@@ -33,21 +34,30 @@ export function sendIfOutgoing(
   options: PipelineOptions,
   outgoing: Outgoing,
 ): boolean {
+  const exit = exitOf(request, options);
+  if (exit === undefined) return false;
+  if (exit !== 'target') sendToFlow(request, exit, options, outgoing);
+  else {
+    sendOut(request, options, outgoing);
+    if (request.message.method === 'ACK') copyToSource(request, options);
+  }
+  return true;
+}
+
+/** Returns the flow on which a request leaves the cluster, `target` if its next hop is resolved, or undefined if it stays. */
+export function exitOf(
+  request: SipRequest,
+  options: PipelineOptions,
+): FlowToken | 'target' | undefined {
   const { recognised, sender } = request;
   const { flow, isFlowOnward } = recognised;
   const isForOther = flow?.isPath === true || isFlowOnward || sender !== undefined;
-  if (flow !== undefined && isForOther && !isFlowOf(flow, request, options)) {
-    sendToFlow(request, flow, options, outgoing);
-    return true;
-  }
-  if (sender === undefined) return false;
+  if (flow !== undefined && isForOther && !isFlowOf(flow, request, options)) return flow;
+  if (sender === undefined) return undefined;
   const hop = nextHopOf(request);
   const stays =
     hop !== undefined && isInside(hop, request, options) && dialledTrunk(request) === undefined;
-  if (stays) return false;
-  sendOut(request, options, outgoing);
-  if (request.message.method === 'ACK') copyToSource(request, options);
-  return true;
+  return stays ? undefined : 'target';
 }
 
 /**

@@ -122,10 +122,7 @@ function writeForFlow(
   const { names } = options;
   const trunk = trunkOf(request, options);
   const { transport, target } = token;
-  const own =
-    target === undefined
-      ? listenerOf(token, names)
-      : listenerFor({ ...target, listener: withoutLocalAddress(token.flow) }, names);
+  const own = listenerOfFlow(token, names);
   const listener = own && advertising(own, trunk);
   // Responses return on the connection, so the address in the Via matters only over UDP.
   const address = listener?.advertised ?? names.publicAddress;
@@ -225,11 +222,13 @@ export function mayReconnect({ toTag }: SipMessage, transport: string): boolean 
   return toTag !== undefined && (transport === 'TCP' || transport === 'TLS');
 }
 
-/** Returns the listener that accepted a flow's connection, or else a local listener with the same transport. */
-function listenerOf(
-  { flow, transport }: FlowToken,
+/** Returns the listener of a flow, or else a local listener with the same transport. */
+export function listenerOfFlow(
+  { flow, transport, target }: FlowToken,
   { listeners }: SipNames,
 ): ListenerNames | undefined {
+  if (target !== undefined)
+    return listenerFor({ ...target, listener: withoutLocalAddress(flow) }, { listeners });
   const name = listenerOfConnection(flow);
   return (
     listeners.find((each) => each.flow === name) ??

@@ -1,5 +1,11 @@
 import { noDigest } from '../../base/key-digest.ts';
-import { HeaderId, readRouteUri, routeValues, type SipMessage } from '../../sip/index.ts';
+import {
+  HeaderId,
+  readRouteUri,
+  routeValues,
+  type Edits,
+  type SipMessage,
+} from '../../sip/index.ts';
 import type { ClusterView, InstanceView } from '../../cluster/view/index.ts';
 import { addressOf } from '../addressed.ts';
 import type { SipNames } from '../arrival.ts';
@@ -55,6 +61,22 @@ function isRecorded({ method, toTag }: SipMessage): boolean {
  */
 function recordRoute(routeInterface: RouteInterface, parameters: string): string {
   return `Record-Route: ${routeValue(routeInterface, parameters)}\r\n`;
+}
+
+/**
+ * Adds a parameter to each Record-Route that the peer has just added, because some servers keep only one of them.
+ *
+ * @param received the request before the peer has added its headers
+ */
+export function addToOwnRecordRoutes(
+  edits: Edits,
+  message: SipMessage,
+  received: SipMessage,
+  parameter: string,
+): void {
+  const values = routeValues(message, HeaderId.recordRoute);
+  const added = values.length - routeValues(received, HeaderId.recordRoute).length;
+  for (const { end } of values.slice(0, added)) edits.insert(end - 1, parameter);
 }
 
 /** Returns the Record-Route lines for a request to an instance, or the Path for a REGISTER (RFC 3327 section 5.2). */

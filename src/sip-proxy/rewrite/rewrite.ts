@@ -10,6 +10,7 @@ import { registeredContacts } from '../flows/registered-contact.ts';
 import { editRouting } from './edit-routing.ts';
 import { innerInterface, routeValue, type RouteInterface } from './route-uri.ts';
 import { digestOf } from '../../routing/routing-key.ts';
+import { anchorParameterIn } from '../media/anchor.ts';
 import { moduleFlow, sessionKeyOf } from '../module-flow.ts';
 import { recordSource } from './received-parameter.ts';
 import type { LaterRoute } from '../recognise.ts';
@@ -80,7 +81,10 @@ function laterRouteChange(
   if (uri.hostPort === routeInterface.address) return undefined;
   const { bekey = noDigest, beroute = '', besig } = uri;
   const stamp = besig === undefined ? '' : stampParameters({ bekey, beroute }, besig);
-  const kept = farEndParameterIn(uri.parameters) + translationParameterIn(uri.parameters);
+  const kept =
+    farEndParameterIn(uri.parameters) +
+    anchorParameterIn(uri.parameters) +
+    translationParameterIn(uri.parameters);
   const text = routeValue(routeInterface, stamp + kept);
   return { start: value.start, end: value.end, text };
 }
@@ -159,7 +163,8 @@ function rewrite(
   for (const edit of request.editors) edit(edits, request, outside);
   countHop(edits, message);
   if (transport !== 'UDP') stateLength(edits, message);
-  const bytes = edits.toBuffer();
+  const edited = edits.toBuffer();
+  const bytes = request.media?.finish(edited, message) ?? edited;
   return request.translation?.finish(bytes, request, outside) ?? bytes;
 }
 

@@ -157,7 +157,11 @@ export class Transaction implements Timed {
     const { message, recognised, arrival } = request;
     // A callee sees the Via that names the transaction, and must not gain the caller's trunk by copying it.
     const context = arrival.address === this.context.arrival.address ? this.context : request;
-    return { ...context, message, recognised, arrival, attempt: this.#attempt };
+    const adopted = { ...context, message, recognised, arrival, attempt: this.#attempt };
+    // An RFC 2543 client gives the ACK of a 2xx the branch of its INVITE, and that ACK may have an SDP of its own.
+    return message.method === 'ACK' && request.media
+      ? { ...adopted, media: request.media }
+      : adopted;
   }
 
   /** A CANCEL has only one attempt, which repeats the Via of its INVITE (RFC 3261 section 9.1). */

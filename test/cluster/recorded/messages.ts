@@ -296,6 +296,7 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
     },
     '0a2b5a290801121d6c6f3135696e7262396b39326b636c73303132333435363738396162631a060a0461636d65',
   ],
+  [{ kind: 'find-offer', offer: '0123456789abc' }, '0a145a120801120e6f30313233343536373839616263'],
   [
     { kind: 'find-primary', digest, unreachable: undefined },
     '0a1d5a1b08011217684d3370596f7066314f5f385541656f765f6765693041',

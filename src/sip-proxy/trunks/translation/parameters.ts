@@ -1,13 +1,12 @@
 import {
   hash64,
-  HeaderId,
-  routeValues,
   uriParameter,
   viaParameter,
   type Edits,
   type SipMessage,
 } from '../../../sip/index.ts';
 import type { SipRequest } from '../../request.ts';
+import { addToOwnRecordRoutes } from '../../rewrite/record-route.ts';
 
 /*
  * The `tr` parameters carry a translation to whichever peer handles the next message. They are not signed, because they
@@ -72,11 +71,7 @@ function senderValuesIn(parameters: string): SenderValues | undefined {
   return /^(?:\d{1,10}(?:\.[12])?)?$/u.test(sequence) ? { sequence, from, to, contact } : undefined;
 }
 
-/**
- * Adds the parameter to each Record-Route that the peer has just added, because some servers keep only one of them.
- *
- * @param received the request before the peer has added its headers
- */
+/** @param received the request before the peer has added its headers */
 export function addDialogTranslations(
   edits: Edits,
   message: SipMessage,
@@ -84,10 +79,7 @@ export function addDialogTranslations(
   dialogs: readonly DialogTranslation[],
 ): void {
   if (dialogs.length === 0) return;
-  const parameter = `;tr=${dialogs.map(packDialog).join('.')}`;
-  const values = routeValues(message, HeaderId.recordRoute);
-  const added = values.length - routeValues(received, HeaderId.recordRoute).length;
-  for (const { end } of values.slice(0, added)) edits.insert(end - 1, parameter);
+  addToOwnRecordRoutes(edits, message, received, `;tr=${dialogs.map(packDialog).join('.')}`);
 }
 
 /** Returns the parameter in a URI with its leading `;`, or an empty string. */

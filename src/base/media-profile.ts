@@ -1,0 +1,7 @@
+/** The values of the `media` key of a trunk, listener or pool. `none` leaves its calls unanchored. */
+export const mediaSettings = ['none', 'rtp', 'srtp', 'webrtc'] as const;
+
+export type MediaSetting = (typeof mediaSettings)[number];
+
+/** The kind of media that a party speaks: plain RTP, SRTP with SDES (RFC 4568), or DTLS-SRTP with ICE (RFC 8827). */
+export type MediaProfile = Exclude<MediaSetting, 'none'>;

@@ -1,0 +1,97 @@
+import { LimitedLog } from '../base/limited-log.ts';
+import { featureLevels } from '../cluster/features.ts';
+import { Engines, type EngineStatus } from '../media/engines.ts';
+import { Sessions } from '../media/sessions.ts';
+import { Anchoring } from '../sip-proxy/media/anchoring.ts';
+import type { PipelineOptions } from '../sip-proxy/ports.ts';
+import type { ClusterNode } from './cluster-node.ts';
+
+export interface MediaStatus {
+  /** Whether new calls pass unanchored, because the cluster has a peer older than 0.4.0. */
+  readonly hasOlderPeers: boolean;
+  readonly engines: readonly EngineStatus[];
+}
+
+/** Connects media anchoring to the rest of the peer. */
+export class MediaService {
+  readonly engines: Engines;
+  /** Undefined until engines are configured. It outlasts their removal, because their calls go on. */
+  anchoring: Anchoring | undefined;
+  readonly #node: ClusterNode;
+  readonly #log: LimitedLog;
+  #cookieSeed: string | undefined;
+  #cookieCount = 0;
+
+  constructor(node: ClusterNode) {
+    const { world, tables } = node;
+    const { clock, counters } = world;
+    this.#node = node;
+    this.#log = new LimitedLog(world.log, clock.now);
+    this.engines = new Engines({
+      ...{ clock, counters, tables, log: this.#log, guard: this.#guard },
+      send: (address, datagram) => world.sip.sendToEngine?.(address, datagram),
+      newCookie: () => this.#newCookie(),
+    });
+  }
+
+  /** Undefined without `media`. */
+  get status(): MediaStatus | undefined {
+    if (!this.engines.isConfigured) return undefined;
+    return {
+      hasOlderPeers: this.#node.view().level < featureLevels.media,
+      engines: this.engines.status,
+    };
+  }
+
+  /** The number of messages and commands that a shutdown waits for. */
+  get pending(): number {
+    const responding = this.engines.all.filter(({ state }) => state === 'up');
+    return responding.reduce(
+      (sum, { client }) => sum + client.size,
+      this.anchoring?.queues.size ?? 0,
+    );
+  }
+
+  /** Applies the configuration, at the start and after a reload. */
+  configure(options: PipelineOptions): void {
+    const { engines } = this;
+    const { config, world } = this.#node;
+    engines.configure(config.media);
+    if (!engines.isConfigured || this.anchoring !== undefined) return;
+    const sessions = new Sessions({
+      engines,
+      counters: world.counters,
+      log: this.#log,
+      unixMs: world.clock.unixMs,
+    });
+    options.media = this.anchoring = new Anchoring(
+      { options, engines, sessions },
+      this.#log,
+      this.#guard,
+    );
+  }
+
+  stop(): void {
+    this.engines.stop();
+    this.anchoring?.unanswered.stop();
+  }
+
+  /** An engine has one cache for the cookies of all its clients, so they must differ between processes and their runs. */
+  #newCookie(): string {
+    const { stamper, config, world } = this.#node;
+    this.#cookieSeed ??= stamper.sign('media', `${config.name} ${world.epoch} ${world.random()}`);
+    return `${this.#cookieSeed}.${++this.#cookieCount}`;
+  }
+
+  readonly #guard = (step: () => void): void => {
+    try {
+      step();
+    } catch (err) {
+      this.#node.world.counters.count('sip_drops', 'defect');
+      this.#log.error(
+        { err },
+        'internal error while anchoring the media of a SIP message; the message was dropped',
+      );
+    }
+  };
+}

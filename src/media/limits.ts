@@ -1,0 +1,44 @@
+/** Limits of media anchoring. */
+export const mediaLimits = {
+  enginesMax: 64,
+  weightMax: 1_000,
+  /** The size of an SDP that is relayed. The engine's reply is larger, and must fit in one datagram. */
+  sdpBytesMax: 32_768,
+  /** The number of commands that may wait for one engine. A further one fails as if the engine were silent. */
+  commandsMax: 8_192,
+  /** The resolution of the timeouts, and the time after which a command is first sent again. */
+  tickMs: 100,
+  /** The time after which a new call moves to the next engine. */
+  nextEngineMs: 500,
+  /** The number of engines that get the offer of one call. */
+  attemptsMax: 3,
+  /** The wait for the last engine that may take an offer, and for the engine of a running call before the call moves. */
+  offerMs: 2_000,
+  /** The wait for an answer, which no other engine can take. */
+  answerMs: 4_000,
+  /** The time for which a silent engine is asked to release a session. */
+  releaseMs: 32_000,
+  /** The time for which a session outlasts a challenge or a CANCEL, in seconds. */
+  lingerSeconds: 3,
+  /** The number of times that a UDP caller sends one INVITE (RFC 3261 section 17.1.1.2). */
+  copiesMax: 7,
+  /** The interval of the pings, which is also their timeout. */
+  pingMs: 1_000,
+  /** The interval at which an engine is queried for its sessions and interfaces. */
+  statisticsMs: 2_000,
+  /** The time for which a drain by command lasts. */
+  drainMs: 365 * 86_400_000,
+  /** The time without a reply after which the name of an engine is resolved again. */
+  reconnectMs: 10_000,
+  /** The SIP messages that may wait for the engines: their number, their size, and their number in one call. */
+  waitingMax: 8_192,
+  waitingBytesMax: 32 * 2 ** 20,
+  waitingPerCallMax: 256,
+  /** The time after which the session of a request without any response is released. It exceeds Timer B. */
+  unansweredMs: 34_000,
+  /** The number of such requests that a peer watches. Further sessions are left to the engine's timeouts. */
+  unansweredMax: 65_536,
+  /** The number and the size of the SDP bodies that a peer remembers for forked calls. */
+  forkBodiesMax: 4_096,
+  forkBodyBytesMax: 8_192,
+} as const;

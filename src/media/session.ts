@@ -1,0 +1,100 @@
+import type { MediaProfile } from '../base/media-profile.ts';
+import { dictionaryOf, listOf, textOf, type Dictionary } from './ng-codec.ts';
+
+/** The side of a party: clients and carriers are outside, and the cluster's servers are inside. */
+export type Side = 'outside' | 'inside';
+
+export const otherSide = { outside: 'inside', inside: 'outside' } as const;
+
+/**
+ * The media path that one INVITE opens between the two sides. The engine knows it by the Call-ID and two tags of our own,
+ * which contain all these members. The branches of a forking server thus get separate ports, and ending one cannot end another.
+ */
+export interface Session extends Readonly<Record<Side, MediaProfile>> {
+  /** A hash of the INVITE's transaction. */
+  readonly id: string;
+  /** The caller's party, which is a hash of its From tag, and its side. */
+  readonly caller: string;
+  readonly callerSide: Side;
+  readonly isV6: Readonly<Record<Side, boolean>>;
+}
+
+/** What the peers have recorded about the party on one side, in the label of its tag. */
+export interface Label {
+  /** A hash of the party's SIP tag. It is empty until the party has sent an SDP. */
+  readonly party: string;
+  /** Whether the party has accepted the session with a 2xx. */
+  readonly isFinal: boolean;
+  /** The RSeq and CSeq of the reliable provisional response that has carried the party's latest offer, if one has. */
+  readonly offeredIn: string;
+}
+
+/** A session as an engine reports it. */
+export interface SessionState {
+  readonly session: Session;
+  readonly labels: Readonly<Record<Side, Label>>;
+  /** The engine's description of the media streams of each side. */
+  readonly medias: Readonly<Record<Side, readonly Dictionary[]>>;
+  readonly reply: Dictionary;
+}
+
+const profiles: Readonly<Record<string, MediaProfile>> = { r: 'rtp', s: 'srtp', w: 'webrtc' };
+
+export function sessionName({ id, caller, callerSide, outside, inside, isV6 }: Session): string {
+  const families = Number(isV6.outside) + 2 * Number(isV6.inside);
+  return `${id}${caller}${callerSide[0]}${outside[0]}${inside[0]}${families}`;
+}
+
+export function readSessionName(name: string): Session | undefined {
+  if (!/^[0-9a-v]{14}[io][rsw]{2}[0-3]$/u.test(name)) return undefined;
+  return {
+    id: name.slice(0, 8),
+    caller: name.slice(8, 14),
+    callerSide: name[14] === 'i' ? 'inside' : 'outside',
+    outside: profiles[name[15]!]!,
+    inside: profiles[name[16]!]!,
+    isV6: { outside: Number(name[17]) % 2 === 1, inside: Number(name[17]) >= 2 },
+  };
+}
+
+export function engineTag(session: Session, side: Side): string {
+  return `${sessionName(session)}-${side}`;
+}
+
+export function labelText({ party, isFinal, offeredIn }: Label): string {
+  return `${party}/${isFinal ? 'final' : 'early'}/${offeredIn}`;
+}
+
+/** Returns our sessions in the reply to a `query`. */
+export function sessionsIn(reply: Dictionary): SessionState[] {
+  const tags = dictionaryOf(reply['tags']);
+  return Object.keys(tags).flatMap((tag) => {
+    const session = readSessionName(tag.replace(/-outside$/u, ''));
+    if (session === undefined) return [];
+    const bySide = <Value>(read: (party: Dictionary) => Value): Record<Side, Value> => ({
+      outside: read(dictionaryOf(tags[tag])),
+      inside: read(dictionaryOf(tags[engineTag(session, 'inside')])),
+    });
+    const labels = bySide(({ label }) => readLabel(textOf(label)));
+    return {
+      session,
+      labels,
+      medias: bySide(({ medias }) => listOf(medias).map(dictionaryOf)),
+      reply,
+    };
+  });
+}
+
+function readLabel(text: string): Label {
+  const [party = '', stage, offeredIn = ''] = text.split('/');
+  return { party, isFinal: stage === 'final', offeredIn };
+}
+
+export function isConfirmed({ labels }: SessionState): boolean {
+  return labels.outside.isFinal || labels.inside.isFinal;
+}
+
+/** Returns the party of the callee whose media the session carries, or an empty string if none has sent an SDP. */
+export function calleeOf({ labels, session }: SessionState): string {
+  return labels[otherSide[session.callerSide]].party;
+}

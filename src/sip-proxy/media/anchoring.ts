@@ -1,0 +1,200 @@
+import type { Log } from '../../base/log.ts';
+import { featureLevels } from '../../cluster/features.ts';
+import { sdpOf, withSdp } from '../../media/sdp-body.ts';
+import { Edits, parseSipMessage, type Rejection, type SipMessage } from '../../sip/index.ts';
+import { peersOf } from '../directory/entry-holders.ts';
+import type { MediaAnchoring } from '../ports.ts';
+import { chargedAddress, type RequestMedia, type SipRequest } from '../request.ts';
+import { addToOwnRecordRoutes } from '../rewrite/record-route.ts';
+import type { Outcome } from '../stage.ts';
+import { anchorParameter, anchorsOfRoutes, readAnchors, type Anchor } from './anchor.ts';
+import { CallQueues, type Work } from './call-queues.ts';
+import { ForkMemory } from './fork-memory.ts';
+import type { AnchoringParts } from './parts.ts';
+import {
+  anchorCall,
+  anchorInDialog,
+  releaseOnBye,
+  releaseOnCancel,
+  searchesOf,
+  type Anchored,
+} from './requests.ts';
+import { anchorResponse, confirmEarlyAnswer, releaseOnFailure } from './responses.ts';
+import { UnansweredOffers } from './unanswered-offers.ts';
+
+/*
+ * Anchors the media of calls at rtpengine, so that clients and servers need no route to each other.
+ *
+ * A call gets a session where it enters or leaves the cluster (plan.ts). Our Record-Route and Via name that session and
+ * its engine (anchor.ts), so any peer can handle any later message. The ingress peer passes the SDP of a request
+ * through the engine (requests.ts), and the peer that removes our Via does so for a response (responses.ts).
+ * `src/media/` talks to the engines.
+ *
+ * A request keeps its own SDP in the pipeline, so rules see what the caller has sent. Each copy that is forwarded gets the
+ * engine's SDP, and all failover attempts therefore share one session.
+ */
+
+/** The methods that carry offers and answers (RFC 6337 section 2.2). */
+const negotiating: ReadonlySet<string> = new Set(['INVITE', 'ACK', 'PRACK', 'UPDATE']);
+
+const queueFull: Rejection = { status: 503, reason: 'Service Unavailable', cause: 'media-queue' };
+
+type Anchorer = (done: (result: Anchored | Rejection) => void) => void;
+
+export class Anchoring implements MediaAnchoring {
+  readonly queues: CallQueues;
+  readonly unanswered: UnansweredOffers;
+  readonly #parts: AnchoringParts;
+  readonly #log: Log<'warn'>;
+
+  /** @param guard runs a step, and catches its exceptions */
+  constructor(
+    parts: Omit<AnchoringParts, 'unanswered' | 'forks'>,
+    log: Log<'warn'>,
+    guard: (step: () => void) => void,
+  ) {
+    const { options, sessions } = parts;
+    this.queues = new CallQueues(options.counters, guard);
+    this.unanswered = new UnansweredOffers(options, sessions);
+    this.#parts = {
+      ...parts,
+      unanswered: this.unanswered,
+      forks: new ForkMemory(options.counters),
+    };
+    this.#log = log;
+  }
+
+  request(request: SipRequest): Outcome<SipRequest> {
+    const { message } = request;
+    const anchorer = this.#anchorerOf(request);
+    if (anchorer === undefined && !this.queues.has(message)) return this.#pass(request);
+    const start = (resume: (outcome: Outcome<SipRequest>) => void): void => {
+      const work: Work = (done) => {
+        if (anchorer === undefined) done(() => resume(this.#pass(request)));
+        else anchorer((result) => done(() => resume(this.#outcomeOf(request, result))));
+      };
+      if (this.queues.add(message, chargedAddress(request), work)) return;
+      resume(anchorer === undefined ? this.#pass(request) : { kind: 'answer', answer: queueFull });
+    };
+    return { kind: 'wait', start };
+  }
+
+  response(response: SipMessage, forward: (response: SipMessage) => void): void {
+    const { stamper, counters } = this.#parts.options;
+    const via = negotiating.has(response.cseqMethod) ? (response.topVia?.parameters ?? '') : '';
+    const anchors = readAnchors([via], response.callId, stamper);
+    if (anchors.length === 0 && !this.queues.has(response)) return forward(response);
+    const work: Work = (done) =>
+      this.#anchorResponse(response, anchors, (result) => done(() => forward(result)));
+    if (this.queues.add(response, undefined, work)) return;
+    // The callee retransmits a 2xx, whereas an unchanged SDP would leave the call without audio.
+    if (anchors.length > 0 && sdpOf(response) !== undefined)
+      counters.count('sip_drops', 'waiting-for-media');
+    else work((passOn) => passOn());
+  }
+
+  /** Returns the work for a request that has an offer or an answer, or whose response may have an offer. */
+  #anchorerOf(request: SipRequest): Anchorer | undefined {
+    const { method, toTag } = request.message;
+    if (!negotiating.has(method)) return undefined;
+    const sdp = sdpOf(request.message);
+    if (toTag === undefined)
+      return method === 'INVITE' && this.#takesNewCalls()
+        ? (done) => anchorCall(request, sdp, this.#parts, done)
+        : undefined;
+    const searches =
+      sdp === undefined && method !== 'INVITE' ? [] : searchesOf(request, this.#parts);
+    if (searches.length === 0) return undefined;
+    return (done) => anchorInDialog(request, searches, { sdp, anchors: [] }, this.#parts, done);
+  }
+
+  #takesNewCalls(): boolean {
+    const { engines, options } = this.#parts;
+    if (!engines.isConfigured) return false;
+    if (options.view().level >= featureLevels.media) return true;
+    options.counters.count('media_unrelayed', 'older-peer');
+    this.#log.warn(
+      {},
+      'the media of a call is not anchored, because the cluster has a peer older than 0.4.0; upgrade all peers',
+    );
+    return false;
+  }
+
+  #pass(request: SipRequest): SipRequest {
+    const { method, toTag } = request.message;
+    if (method === 'BYE') releaseOnBye(request, this.#parts);
+    else if (method === 'CANCEL' && toTag === undefined) releaseOnCancel(request, this.#parts);
+    return request;
+  }
+
+  #outcomeOf(request: SipRequest, result: Anchored | Rejection): Outcome<SipRequest> {
+    const { peer, view } = this.#parts.options;
+    const { message, arrival, sender } = request;
+    // After a pause of this process, a retransmission may have begun and ended the call at another peer.
+    const mayHaveCopies =
+      arrival.transport === 'UDP' && sender === undefined && message.toTag === undefined;
+    if (mayHaveCopies && peer.isResuming() && peersOf(view()).length > 1)
+      return { kind: 'drop', reason: 'stood-still' };
+    if ('status' in result) return { kind: 'answer', answer: result };
+    const [first] = result.anchors;
+    if (first === undefined) return request;
+    return { ...request, media: this.#mediaOf(request, result, first) };
+  }
+
+  /** The result outlives the request in its transaction, so it must not refer to the receive buffer. */
+  #mediaOf(
+    request: SipRequest,
+    { sdp, anchors }: Anchored,
+    { engine, session }: Anchor,
+  ): RequestMedia {
+    const parts = this.#parts;
+    const { stamper } = parts.options;
+    const { callId, method, toTag } = request.message;
+    const recorded =
+      toTag === undefined ? [{ engine, session }] : anchorsOfRoutes(request, stamper);
+    const inVia = anchorParameter(anchors, callId, stamper);
+    const inRecordRoute = anchorParameter(recorded, callId, stamper);
+    return {
+      engine,
+      finish(bytes, received) {
+        const parsed = parseSipMessage(bytes);
+        // Our headers have taken the request beyond the parser's limits.
+        if (!parsed.ok) return bytes;
+        const edits = new Edits(parsed.message);
+        edits.insert(parsed.message.valueEnd(0), inVia);
+        addToOwnRecordRoutes(edits, parsed.message, received, inRecordRoute);
+        // The CANCEL and the ACK of an INVITE share its context.
+        return sdp === undefined || received.method !== method
+          ? edits.toBuffer()
+          : withSdp(parsed.message, sdp, edits);
+      },
+      rejected(received, status) {
+        if (received.method === method)
+          for (const anchor of anchors) releaseOnFailure(received, status, anchor, parts);
+      },
+    };
+  }
+
+  #anchorResponse(
+    response: SipMessage,
+    anchors: readonly Anchor[],
+    done: (response: SipMessage) => void,
+  ): void {
+    const { status, cseqMethod } = response;
+    for (const anchor of anchors) {
+      if (anchor.isInitial || anchor.hasMoved) this.unanswered.responded(response, anchor);
+      if (status >= 300) releaseOnFailure(response, status, anchor, this.#parts);
+    }
+    const [first] = anchors;
+    if (first === undefined || status >= 300 || (cseqMethod !== 'INVITE' && !first.hasOffer))
+      return done(response);
+    const sdp = sdpOf(response);
+    if (sdp !== undefined)
+      return anchorResponse(response, sdp, anchors, this.#parts, (relayed) => {
+        const parsed = parseSipMessage(withSdp(response, relayed));
+        done(parsed.ok ? parsed.message : response);
+      });
+    if (status >= 200) confirmEarlyAnswer(response, first, this.#parts, () => done(response));
+    else done(response);
+  }
+}

@@ -1,0 +1,112 @@
+import { BoundedCache, own } from '../../base/bounded-cache.ts';
+import { Timer } from '../../base/timer.ts';
+import type { Engine } from '../../media/engine.ts';
+import { mediaLimits } from '../../media/limits.ts';
+import { isConfirmed, type Session } from '../../media/session.ts';
+import type { Sessions } from '../../media/sessions.ts';
+import { hash64, type SipMessage } from '../../sip/index.ts';
+import { peersOf } from '../directory/entry-holders.ts';
+import type { PipelineOptions } from '../ports.ts';
+import type { Anchor } from './anchor.ts';
+
+interface Offer {
+  readonly callId: string;
+  readonly session: Session;
+  /** The engines that have got the offer from this peer. */
+  readonly engines: Set<Engine>;
+  readonly dueMs: number;
+}
+
+/**
+ * Releases the sessions that no SIP message will end: that of a request which gets no response, and that at an engine
+ * which was given up but has executed the offer after all. If this peer dies, the engine's own timeouts apply.
+ */
+export class UnansweredOffers {
+  readonly #options: PipelineOptions;
+  readonly #sessions: Sessions;
+  /** The offers by {@link nameOf}, oldest first. */
+  readonly #offers = new Map<string, Offer>();
+  /** The engine in the Via of the responses to each recent offer. */
+  readonly #responded = new BoundedCache<string | false>(mediaLimits.unansweredMax);
+  readonly #timer: Timer;
+
+  constructor(options: PipelineOptions, sessions: Sessions) {
+    this.#options = options;
+    this.#sessions = sessions;
+    this.#timer = new Timer(options, () => this.#expire());
+  }
+
+  offered(request: SipMessage, session: Session, engine: Engine): void {
+    const { now, counters } = this.#options;
+    const name = nameOf(request, session);
+    const known = this.#offers.get(name);
+    if (known !== undefined) return void known.engines.add(engine);
+    if (this.#offers.size >= mediaLimits.unansweredMax)
+      return counters.count('media_limits', 'unanswered');
+    const dueMs = now() + mediaLimits.unansweredMs;
+    this.#offers.set(name, {
+      callId: own(request.callId),
+      session,
+      engines: new Set([engine]),
+      dueMs,
+    });
+    this.#timer.noLaterThan(dueMs);
+  }
+
+  /** Observes a response. After a final one, a late copy of the request may create the session again, and is watched anew. */
+  responded(response: SipMessage, { session, engine }: Anchor): void {
+    const name = nameOf(response, session);
+    // A 2xx without SDP leaves no mark at the engine, so its session must count as in use.
+    const isInUse = response.status < 200 || (response.status < 300 && response.body.length === 0);
+    this.#responded.set(name, isInUse && own(engine));
+    const offer = this.#offers.get(name);
+    if (offer === undefined || response.status < 200) return;
+    this.#offers.delete(name);
+    this.#release(offer, engine);
+  }
+
+  /** Answers another peer's query for the engine at which an offer rings. */
+  engineOf(name: string): string | undefined {
+    const engine = this.#responded.peek(name);
+    return engine === false ? undefined : engine;
+  }
+
+  stop(): void {
+    this.#timer.stop();
+  }
+
+  #expire(): void {
+    for (const [name, offer] of this.#offers) {
+      if (offer.dueMs > this.#options.now()) return this.#timer.set(offer.dueMs);
+      this.#offers.delete(name);
+      this.#check(name, offer);
+    }
+  }
+
+  /** The responses may pass another peer, which has forwarded an earlier copy. In doubt, the session stays. */
+  #check(name: string, offer: Offer): void {
+    const { view, ports } = this.#options;
+    const others = peersOf(view()).filter((peer) => peer !== view().self);
+    const engine = this.engineOf(name);
+    if (engine !== undefined || others.length === 0) return this.#release(offer, engine);
+    ports.query(others, { kind: 'find-offer', offer: name }, (found, unanswered = []) => {
+      if (unanswered.length === 0) this.#release(offer, found?.instance);
+    });
+  }
+
+  #release({ callId, session, engines }: Offer, inUse: string | undefined): void {
+    const released = (): void => this.#options.counters.count('media_sessions', 'abandoned');
+    for (const engine of engines)
+      if (engine.name !== inUse)
+        this.#sessions.releaseAt(
+          engine,
+          { callId, session },
+          { isDue: (state) => !isConfirmed(state), released },
+        );
+  }
+}
+
+/** Returns a name that a request and its responses share. */
+function nameOf({ callId, cseqNumber, fromTag = '' }: SipMessage, { id }: Session): string {
+  return hash64(`${id} ${cseqNumber} ${fromTag} ${callId}`);
+}
