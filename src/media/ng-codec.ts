@@ -40,6 +40,10 @@ export function textOf(value: unknown): string {
   return value instanceof Uint8Array ? Buffer.from(value).toString('latin1') : '';
 }
 
+export function bytesOf(latin1: string): Buffer {
+  return Buffer.from(latin1, 'latin1');
+}
+
 /** rtpengine sends some numbers as strings. */
 export function numberOf(value: unknown): number | undefined {
   const number = typeof value === 'number' ? value : Number.parseFloat(textOf(value));

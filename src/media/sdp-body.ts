@@ -62,11 +62,3 @@ function isSessionPart(head: string): boolean {
     /^(?:content-type|c)[ \t]*:\s*application\/sdp\b/imu.test(head) && !/early-session/iu.test(head)
   );
 }
-
-/** Raises the version in the origin line (RFC 3264 section 8). */
-export function withLaterVersion(sdp: string, step: number): string {
-  return sdp.replace(
-    /^(o=\S+ \S+ )(\d{1,19}) /mu,
-    (_, before: string, version: string) => `${before}${BigInt(version) + BigInt(step)} `,
-  );
-}

@@ -68,11 +68,12 @@ export function labelText({ party, isFinal, offeredIn }: Label): string {
 /** Returns our sessions in the reply to a `query`. */
 export function sessionsIn(reply: Dictionary): SessionState[] {
   const tags = dictionaryOf(reply['tags']);
-  return Object.keys(tags).flatMap((tag) => {
-    const session = readSessionName(tag.replace(/-outside$/u, ''));
+  const names = new Set(Object.keys(tags).map((tag) => tag.replace(/-(?:out|in)side$/u, '')));
+  return [...names].flatMap((name) => {
+    const session = readSessionName(name);
     if (session === undefined) return [];
     const bySide = <Value>(read: (party: Dictionary) => Value): Record<Side, Value> => ({
-      outside: read(dictionaryOf(tags[tag])),
+      outside: read(dictionaryOf(tags[engineTag(session, 'outside')])),
       inside: read(dictionaryOf(tags[engineTag(session, 'inside')])),
     });
     const labels = bySide(({ label }) => readLabel(textOf(label)));

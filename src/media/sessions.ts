@@ -1,22 +1,12 @@
 import type { Counters } from '../base/counters.ts';
 import type { Log } from '../base/log.ts';
+import { commandOf, sdpIn, type Description } from './commands.ts';
 import type { Engine } from './engine.ts';
 import type { Engines } from './engines.ts';
-import { commonFlags, offerFlags } from './flags.ts';
 import { mediaLimits } from './limits.ts';
-import type { NgFailure } from './ng-client.ts';
-import { textOf, type Dictionary } from './ng-codec.ts';
-import { withLaterVersion } from './sdp-body.ts';
-import {
-  engineTag,
-  labelText,
-  otherSide,
-  sessionsIn,
-  type Label,
-  type Session,
-  type SessionState,
-  type Side,
-} from './session.ts';
+import type { NgFailure, NgResult } from './ng-client.ts';
+import { bytesOf, textOf, type Dictionary } from './ng-codec.ts';
+import { engineTag, otherSide, sessionsIn, type Session, type SessionState } from './session.ts';
 
 /*
  * Finds, creates, changes and releases the sessions at the engines.
@@ -46,19 +36,6 @@ export interface Search {
 
 export interface Found extends SessionState {
   readonly engine: Engine;
-}
-
-/** An SDP on its way through a session. */
-export interface Description {
-  readonly type: 'offer' | 'answer';
-  readonly callId: string;
-  readonly session: Session;
-  readonly sdp: string;
-  readonly from: Side;
-  readonly label: Label;
-  readonly cookie: string;
-  /** Whether the receiver may have had an earlier SDP. */
-  readonly isLater: boolean;
 }
 
 /** The SDP for the receiver, or the reason why there is none. */
@@ -91,18 +68,22 @@ export class Sessions {
     const matches = isTest
       ? session
       : (state: SessionState): boolean => state.session.id === session.id;
-    const tag = isTest ? undefined : engineTag(session, 'outside');
-    const command = { command: 'query', 'call-id': bytesOf(callId), 'from-tag': tag };
-    const read = (reply: Dictionary): Found | 'absent' => {
-      const state = sessionsIn(reply).findLast(matches);
-      return state === undefined ? 'absent' : { ...state, engine };
+    // Recent engines learn the answerer's tag only with the answer, so both tags are tried.
+    const tags = isTest
+      ? []
+      : [session.callerSide, otherSide[session.callerSide]].map((side) => engineTag(session, side));
+    const query = ([tag, ...others]: readonly string[]): void => {
+      const read = (result: NgResult): void => {
+        if (typeof result === 'string') return done(result);
+        const state = sessionsIn(result).findLast(matches);
+        if (state !== undefined) done({ ...state, engine });
+        else if (others.length > 0 && textOf(result['result']) === 'ok') query(others);
+        else done('absent');
+      };
+      const command = { command: 'query', 'call-id': bytesOf(callId), 'from-tag': tag };
+      engine.send(command, timeoutMs, read, cookie && `${cookie}q${others.length}`);
     };
-    engine.send(
-      command,
-      timeoutMs,
-      (result) => done(typeof result === 'string' ? result : read(result)),
-      cookie && `${cookie}q`,
-    );
+    query(tags);
   }
 
   /** Finds a session that may have moved. Other engines are queried only if the expected one does not have it. */
@@ -126,15 +107,8 @@ export class Sessions {
   /** Passes an SDP through a session that exists. */
   update(found: Found, description: Description, done: (result: Relayed) => void): void {
     if (description.sdp.length > mediaLimits.sdpBytesMax) return done('too-large');
-    const to = otherSide[description.from];
-    const medias = found.labels[to].party === '' ? [] : found.medias[to];
-    this.#send(
-      found.engine,
-      this.#commandOf(description, medias),
-      description.cookie,
-      mediaLimits.answerMs,
-      done,
-    );
+    const command = this.#commandOf(description, found);
+    this.#send(found.engine, command, description.cookie, mediaLimits.answerMs, done);
   }
 
   /**
@@ -225,7 +199,7 @@ export class Sessions {
     done: (result: Relayed) => void,
   ): void {
     const { callId, session, cookie, from } = offer;
-    this.#send(engine, this.#commandOf(offer, []), `${cookie}${copy}`, timeoutMs, (result) => {
+    this.#send(engine, this.#commandOf(offer), `${cookie}${copy}`, timeoutMs, (result) => {
       const isInInvite = !offer.isLater && from === session.callerSide;
       if (typeof result === 'string' || !isInInvite) return done(result);
       this.findAt(engine, { callId, session }, mediaLimits.nextEngineMs, (found) => {
@@ -236,29 +210,9 @@ export class Sessions {
     });
   }
 
-  #commandOf(
-    { type, callId, session, sdp, from, label, isLater }: Description,
-    medias: readonly Dictionary[],
-  ): Dictionary {
-    const {
-      engines: { interfaces },
-      unixMs,
-    } = this.#parts;
-    const to = otherSide[from];
-    const offerer = type === 'offer' ? from : to;
-    // An engine counts the versions from the first SDP that it sees. After a move, that version must exceed those of the
-    // former engine, or the receiver would ignore the new address (RFC 3264 section 8).
-    const text = isLater ? withLaterVersion(sdp, Math.floor(unixMs() / 1_000) % 2 ** 24) : sdp;
-    return {
-      command: type,
-      'call-id': bytesOf(callId),
-      'from-tag': engineTag(session, offerer),
-      'to-tag': engineTag(session, otherSide[offerer]),
-      label: labelText(label),
-      sdp: bytesOf(text),
-      ...(type === 'offer' ? offerFlags(session[to], session.isV6[to], medias) : commonFlags),
-      direction: type === 'offer' && interfaces ? [interfaces[from], interfaces[to]] : undefined,
-    };
+  #commandOf(description: Description, state?: SessionState): Dictionary {
+    const { engines, unixMs } = this.#parts;
+    return commandOf(description, state, engines.interfaces, unixMs());
   }
 
   #send(
@@ -269,7 +223,7 @@ export class Sessions {
     done: (result: Relayed) => void,
   ): void {
     const read = (reply: Dictionary): Relayed => {
-      const sdp = textOf(reply['sdp']);
+      const sdp = sdpIn(reply);
       if (sdp !== '') return { engine, sdp };
       const reason = textOf(reply['error-reason']).slice(0, 200);
       this.#parts.log.warn(
@@ -291,14 +245,13 @@ export class Sessions {
     const command = {
       command: 'delete',
       'call-id': bytesOf(callId),
-      'from-tag': engineTag(found.session, found.session.callerSide),
+      'from-tag': engineTag(
+        found.session,
+        found.labels.outside.party === '' ? 'inside' : 'outside',
+      ),
       'delete-delay': lingers ? mediaLimits.lingerSeconds : 0,
     };
     found.engine.send(command, mediaLimits.releaseMs, () => undefined);
     released?.(found);
   }
-}
-
-function bytesOf(latin1: string): Buffer {
-  return Buffer.from(latin1, 'latin1');
 }

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { calleeOf, type Session, type SessionState } from '../../media/session.ts';
-import type { Description } from '../../media/sessions.ts';
+import type { Description } from '../../media/commands.ts';
 import type { Stamper } from '../../routing/stamp.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import { partyOf, sideOf } from './anchor.ts';
