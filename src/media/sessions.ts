@@ -5,7 +5,7 @@ import type { Engine } from './engine.ts';
 import type { Engines } from './engines.ts';
 import { mediaLimits } from './limits.ts';
 import type { NgFailure, NgResult } from './ng-client.ts';
-import { bytesOf, textOf, type Dictionary } from './ng-codec.ts';
+import { bytesOf, dictionaryOf, textOf, type Dictionary } from './ng-codec.ts';
 import { engineTag, otherSide, sessionsIn, type Session, type SessionState } from './session.ts';
 
 /*
@@ -200,6 +200,7 @@ export class Sessions {
   ): void {
     const { callId, session, cookie, from } = offer;
     this.#send(engine, this.#commandOf(offer), `${cookie}${copy}`, timeoutMs, (result) => {
+      if (result === 'bad-sdp') deleteIfEmpty(engine, callId);
       const isInInvite = !offer.isLater && from === session.callerSide;
       if (typeof result === 'string' || !isInInvite) return done(result);
       this.findAt(engine, { callId, session }, mediaLimits.nextEngineMs, (found) => {
@@ -254,4 +255,16 @@ export class Sessions {
     found.engine.send(command, mediaLimits.releaseMs, () => undefined);
     released?.(found);
   }
+}
+
+/** Recent engines create the call before they parse its offer, and never time out a call without parties. */
+function deleteIfEmpty(engine: Engine, callId: string): void {
+  const call = { 'call-id': bytesOf(callId) };
+  engine.send({ command: 'query', ...call }, mediaLimits.nextEngineMs, (result) => {
+    if (typeof result === 'string' || textOf(result['result']) !== 'ok') return;
+    if (Object.keys(dictionaryOf(result['tags'])).length > 0) return;
+    // A corrected offer that arrives meanwhile cancels a delayed deletion.
+    const command = { command: 'delete', ...call, 'delete-delay': mediaLimits.lingerSeconds };
+    engine.send(command, mediaLimits.tickMs, () => undefined);
+  });
 }

@@ -27,6 +27,7 @@ import { hepLimits } from '../../src/io/hep/limits.ts';
 import { http2Limits } from '../../src/io/http/limits.ts';
 import { descriptorLimits } from '../../src/io/limits.ts';
 import { softLimits } from '../../src/io/upstream-http/limits.ts';
+import { mediaLimits } from '../../src/media/limits.ts';
 import { applicationLimits } from '../../src/module/limits.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import { banLimits } from '../../src/sip-proxy/bans/limits.ts';
@@ -131,6 +132,12 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Calls on a trunk', 'none by default', `A call waits for up to ${time(trunkCallLimits.pacingMsMax)} at \`callsPerSecond\` and ${time(trunkCallLimits.recheckMs)} at \`callsMax\`, and is then rejected.`, 'sip_refusals{trunk-limit}'],
     ['New calls that wait for the limits of their trunk, in one process', `${count(trunkCallLimits.waitingMax)}, shared`, 'Further calls are rejected, except emergency calls.', 'sip_refusals{trunk-limit-queue}'],
     ['Calls of the last 32 s on trunks with limits, at one peer', count(trunkCallLimits.rememberedMax), 'A repeated INVITE of the oldest call may count as a new call.', 'sip_trunk_limits{table-full}'],
+    ['SDP that a media engine relays', bytes(mediaLimits.sdpBytesMax), 'An offer in a request gets 413. Any other SDP passes unchanged.', 'sip_refusals{media-sdp-too-large} media_unrelayed{too-large}'],
+    ['SIP messages that wait for media engines, in one process', `${count(mediaLimits.waitingMax)} or ${bytes(mediaLimits.waitingBytesMax)}, shared, and ${mediaLimits.waitingPerCallMax} of one call`, 'A request that needs the engine gets 503, and such a response is dropped. Other messages pass at once.', 'media_limits{waiting}'],
+    ['Commands that wait for one media engine', count(mediaLimits.commandsMax), 'The engine counts as silent.', 'media_commands{too-many}'],
+    ['Media engines tried for one call', count(mediaLimits.attemptsMax), 'The request gets 500 No media engine available.', 'sip_refusals{no-media-engine}'],
+    ['Offers without a response that a peer watches', `${count(mediaLimits.unansweredMax)}, for ${time(mediaLimits.unansweredMs)}`, "Further sessions are left to rtpengine's timeouts.", 'media_limits{unanswered}'],
+    ['SDP remembered for forked calls', `${count(mediaLimits.forkBodiesMax)} bodies of ${bytes(mediaLimits.forkBodyBytesMax)}`, 'A further callee has no audio if it chooses another codec, or answers without SDP.', 'media_limits{fork-body}'],
     ['Calls tracked at one peer, for all instances', count(dialogLimits.callsMax), 'The oldest call of the busiest instance is no longer counted, and a drain does not wait for it.', 'dialogs_forgotten{calls-full}'],
     ['Ringing call without a final response', time(dialogLimits.earlyMs), 'The call is no longer counted.'],
     ['Answered call without a BYE', time(dialogLimits.confirmedMs), 'The call is no longer counted.'],

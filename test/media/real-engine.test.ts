@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { mediaLimits } from '../../src/media/limits.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import { requireTool } from '../support/tools.ts';
 import { EngineSite } from './rig/engine-site.ts';
@@ -279,9 +280,11 @@ const cases: Record<string, Case> = {
     await site.released(invite.callId);
   },
 
-  async 'an invalid SDP'(site) {
+  async 'no SDP that is invalid or too large'(site) {
     const { phone } = site;
     await phone.take(phone.request(phone.newLeg(site.uri), 'INVITE', 'v=0\r\nm=audio\r\n'), 488);
+    const large = phone.sdp(await phone.stream()).padEnd(mediaLimits.sdpBytesMax + 1, 'a=x\r\n');
+    await phone.take(phone.request(phone.newLeg(site.uri), 'INVITE', large), 413);
   },
 
   async 'a server that forks, and cancels the branch that loses'(site) {

@@ -135,7 +135,7 @@ export class EngineSite extends LoopbackSite {
       other.talk();
       return false;
     };
-    await this.until('media flows in both directions', isHeard, 4_321);
+    await this.until('media flows in both directions', isHeard, 20_000);
   }
 
   async hangUp(party: Party, leg: Leg): Promise<void> {

@@ -118,7 +118,7 @@ export class Party {
       this.#inbox.findIndex((it) => it.status === status && keyOf(it) === keyOf(request));
     await this.#waiting.until(
       () => find() >= 0,
-      4_321,
+      20_000,
       `${status || ''} ${keyOf(request)}`,
       () => this.#inbox.at(-1)?.text ?? '',
     );

@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { parseConfig } from '../../src/config/index.ts';
+
+const engine = { name: 'rtp-1', address: '192.0.2.41:2223' };
+const media = { engines: [engine] };
+
+function problemsOf(keys: object): string {
+  const base = {
+    sip: { listeners: [{ transport: 'udp' }] },
+    application: { kind: 'embedded', module: 'demo' },
+  };
+  const parsed = parseConfig(JSON.stringify({ ...base, ...keys }), 'peer.yaml');
+  return parsed.ok
+    ? ''
+    : parsed.problems.map(({ message, remedy }) => `${message}; ${remedy}`).join('\n');
+}
+
+describe('the media settings', () => {
+  const cases: [keys: object, problem: RegExp][] = [
+    [
+      { media: { engines: [engine, { name: 'b', address: 'rtp.example.com:2223', weight: 0 }] } },
+      /^$/u,
+    ],
+    [{ media: { engines: [] }, pools: { a: { media: 'srtp' } } }, /^$/u],
+    [{ media: { engines: [{ ...engine, address: 'udp:192.0.2.41:2223' }] } }, /without "udp:"/u],
+    [{ media: { engines: [engine, engine] } }, /the name rtp-1.*\n.*the address 192/u],
+    [
+      { media: { ...media, interfaces: { outside: 'public/203.0.113.1', inside: 'b' } } },
+      /write public/u,
+    ],
+    [{ trunks: [{ name: 'a', sources: ['192.0.2.1'], media: 'srtp' }] }, /add media\.engines/u],
+    [{ media, pools: { a: { media: 'srtp', fallback: 'default' } } }, /both pools the same media/u],
+    [
+      { media, sip: { listeners: [{ transport: 'udp', type: 'internal', media: 'rtp' }] } },
+      /pools\.default\.media/u,
+    ],
+  ];
+  for (const [keys, problem] of cases)
+    it(`give ${problem.source} for ${JSON.stringify(keys)}`, () =>
+      assert.match(problemsOf(keys), problem));
+});
