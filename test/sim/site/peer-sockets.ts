@@ -11,6 +11,7 @@ import {
 import { publicAddress } from '../../../src/testing/configs.ts';
 import type { SimulatedPeer, SipIo } from '../../../src/testing/peer.ts';
 import type { ServerNetwork } from '../../../src/testing/server-sockets.ts';
+import type { SimulatedEngine } from './simulated-engine.ts';
 import { ChannelPool, splitAddress, type Channel, type Endpoint, type Wire } from './wire.ts';
 
 /** The port of each listener, on the public address and on each peer's own address. */
@@ -25,6 +26,7 @@ export function publicAddressOf(transport: ClientTransport): string {
 export interface PeerSocketsOptions {
   readonly sendsFromOwnAddress?: boolean | undefined;
   readonly wire: Wire;
+  readonly engines: readonly SimulatedEngine[];
   /** The `ip:port` of the server of each instance. */
   readonly servers: ReadonlyMap<string, string>;
   /** The IP addresses of each DNS name, in the order in which they are tried. */
@@ -103,6 +105,17 @@ export class PeerSockets {
         const channel =
           this.#connection(flow) ?? (transport === 'WS' ? undefined : to(transport, target));
         channel?.send(target.message);
+      },
+      sendToEngine: (address, datagram) => {
+        const peer = this.#peer;
+        const { engines } = peer.core.sip.media;
+        this.#options.engines
+          .find((it) => it.address === address)
+          ?.receive(
+            datagram,
+            (reply) => peer.run(() => engines.receive(address, reply)),
+            () => peer.run(() => engines.refused(address)),
+          );
       },
       isClosed: (flow) => this.#connection(flow) === undefined,
       sendOnFlow: (flow, target, message) => {

@@ -11,6 +11,7 @@ import {
   publicAddressOf,
   type ClientTransport,
 } from './peer-sockets.ts';
+import { mediaKeys, SimulatedEngine } from './simulated-engine.ts';
 import { StrictAgent } from './strict-agent.ts';
 import { Wire } from './wire.ts';
 
@@ -36,6 +37,8 @@ export interface SiteOptions {
   readonly publicName?: string;
   /** Further configuration keys, for all peers or by the name of the peer. */
   readonly config?: ConfigKeys | ((peer: string) => ConfigKeys);
+  /** The number of media engines, which the peers use unless `config` has `media`. With engines, all user agents send SDP. */
+  readonly engines?: number;
   readonly rules?: Rules;
   /** The number of worker processes of each peer. Default: 1. */
   readonly workers?: number;
@@ -59,6 +62,7 @@ const suspectedMs = 700;
 export class Site {
   readonly cluster: SimulatedCluster<unknown>;
   readonly wire: Wire;
+  readonly engines: SimulatedEngine[] = [];
   /** The servers by instance name. */
   readonly servers = new Map<string, StrictAgent>();
   /** The sockets of each process, by its name. */
@@ -88,7 +92,14 @@ export class Site {
     // The servers must run before the cluster settles, because the peers probe them from the start.
     const startServers = (environment: Environment): Wire => {
       const wire = new Wire(environment, options.weather ?? fairWeather);
-      const common = { transport: serverTransport, wire, clock: environment.clock };
+      for (let number = 1; number <= (options.engines ?? 0); number++)
+        this.engines.push(new SimulatedEngine(number, environment));
+      const common = {
+        transport: serverTransport,
+        wire,
+        clock: environment.clock,
+        hasSdp: this.#hasSdp,
+      };
       for (const [index, [name, address]] of [...addresses].entries()) {
         const isFixed = isSidecar || options.serverSpread === 'fixed';
         const proxy = isFixed ? `10.0.1.${(index % peers) + 1}:5070` : internalAddress;
@@ -100,6 +111,7 @@ export class Site {
       wire ??= startServers(peer.environment);
       const sockets = new PeerSockets(peer, {
         wire,
+        engines: this.engines,
         servers: addresses,
         dns: this.#dns,
         sendsFromOwnAddress: options.sendsFromOwnAddress,
@@ -216,7 +228,12 @@ export class Site {
         string,
         string,
       ];
-      const common = { transport, wire: this.wire, clock: this.cluster.clock };
+      const common = {
+        transport,
+        wire: this.wire,
+        clock: this.cluster.clock,
+        hasSdp: this.#hasSdp,
+      };
       this.#addresses.set(peer, address);
       this.servers.set(peer, new StrictAgent({ ...common, name: `${peer}-app`, address, proxy }));
     }
@@ -234,6 +251,10 @@ export class Site {
       return isRunning && !isStill && core.life.hasJoined && core.life.leftMs === 0;
     });
     if (healthy.length > 0) this.#reached = healthy.map((peer) => this.#socketsOf(peer));
+  }
+
+  get #hasSdp(): boolean {
+    return this.engines.length > 0;
   }
 
   get #peers(): string[] {
@@ -278,6 +299,7 @@ export class Site {
       proxy,
       wire: this.wire,
       clock: this.cluster.clock,
+      hasSdp: this.#hasSdp,
     });
   }
 }
@@ -301,5 +323,6 @@ function configOf(
       : { application: undefined, instances: { list } };
   const keys = typeof options.config === 'function' ? options.config(peer) : options.config;
   const sip = { internal: { address: host, port: 5070 }, ...keys?.sip };
-  return { ...instances, ...keys, sip };
+  const media = options.engines ? { media: mediaKeys(options.engines) } : {};
+  return { ...instances, ...media, ...keys, sip };
 }

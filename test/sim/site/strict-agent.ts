@@ -1,5 +1,6 @@
 import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
 import { SimulatedProcess } from '../../../src/testing/simulated-process.ts';
+import { protocolOf, sdpAt } from './sdp.ts';
 import {
   StrictTransactions,
   timeoutMs,
@@ -9,7 +10,7 @@ import {
   type Timers,
 } from './strict-transactions.ts';
 import { destinationOf, TextMessage, uriOf } from './text-message.ts';
-import type { Channel, Endpoint, Transports } from './wire.ts';
+import { splitAddress, type Channel, type Endpoint, type Transports } from './wire.ts';
 
 /** The reaction of a user agent to a new call. By default it sends 100 and 180, and never answers. */
 export interface Behaviour {
@@ -58,6 +59,8 @@ export interface StrictAgentOptions {
   readonly clock: Timers;
   /** The `ip:port` to which initial requests are sent. */
   readonly proxy: string;
+  /** Whether each INVITE has an offer, and its 200 an answer. */
+  readonly hasSdp?: boolean;
 }
 
 /** One side of a dialog, from the INVITE that creates it. */
@@ -69,6 +72,9 @@ export interface Dialog {
   endedBy?: 'rejection' | 'cancel' | 'own-bye' | 'remote-bye' | 'missing-ack' | 'crash';
   /** The final status of this side's BYE. */
   byeStatus?: number;
+  /** The SDP that this side sends, and the latest one that it has received. */
+  localSdp?: string | undefined;
+  remoteSdp?: string;
   hangUp(): void;
   /** Sends an in-dialog request other than BYE, and acknowledges the 2xx to a re-INVITE. */
   send(method: string, headers: readonly string[], responded: Responded): void;
@@ -120,6 +126,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   readonly #origins = new Map<string, ServerTransaction>();
   #busyUntilMs = 0;
   #serial = 0;
+  #mediaPort = 10_000;
 
   constructor(options: StrictAgentOptions) {
     super();
@@ -187,6 +194,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       cseq: (challenge?.cseq ?? 0) + 1,
       to: `<${to}>`,
       headers: [...headers, ...further],
+      sdp: this.#newSdp(transport === 'WS' ? 'UDP/TLS/RTP/SAVPF' : undefined),
       destination,
     };
     const repeated = [...headers, ...further.filter((line) => line.startsWith('Route:'))];
@@ -218,7 +226,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       const isUnwanted = call.status !== undefined || cancelling !== undefined;
       const isFirst = call.status === undefined;
       if (isFirst) Object.assign(call, { status, response });
-      if (status < 300) this.#answered(call, response!, isUnwanted);
+      if (status < 300) this.#answered(call, response!, isUnwanted, invite.sdp);
       if (isFirst) call.onFinal?.();
     });
     return call;
@@ -251,12 +259,17 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     return `Contact: <sip:${this.name}@${address};transport=${transport.toLowerCase()}>`;
   }
 
+  #newSdp(protocol?: string): string | undefined {
+    if (this.#options.hasSdp !== true) return undefined;
+    return sdpAt(`${splitAddress(this.address).address}:${(this.#mediaPort += 2)}`, protocol);
+  }
+
   #newTag(): string {
     return `${this.name}-${++this.#serial}`;
   }
 
   /** Acknowledges a 2xx, and ends its dialog if the caller does not want it (RFC 3261 section 13.2.2.4). */
-  #answered(call: Call, response: TextMessage, isUnwanted: boolean): void {
+  #answered(call: Call, response: TextMessage, isUnwanted: boolean, localSdp?: string): void {
     const { transactions } = this;
     const routes = response.all('record-route').toReversed();
     const request = inDialog(response, response.first('from'), response.first('to'), routes);
@@ -265,7 +278,12 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const remoteTag = response.tag('to')!;
     if (call.dialogs.has(remoteTag)) return;
     const dialog = this.#createDialog(call.callId, { ...request, cseq: cseq + 1 });
-    Object.assign(dialog, { state: 'established', wasAnswered: true });
+    Object.assign(dialog, {
+      state: 'established',
+      wasAnswered: true,
+      localSdp,
+      remoteSdp: response.body,
+    });
     call.dialogs.set(remoteTag, dialog);
     this.#dialogs.set(`${call.callId} ${response.tag('from')} ${remoteTag}`, { dialog });
     if (isUnwanted) dialog.hangUp();
@@ -277,9 +295,10 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const send: Dialog['send'] = (method, further, responded) => {
       const contact = method === 'BYE' ? [] : [this.#contact];
       const headers = [...bye.headers, ...contact, ...further];
-      const request = { ...bye, method, cseq: nextCseq++, headers };
+      const request = { ...bye, method, cseq: nextCseq++, headers, sdp: dialog.localSdp };
       transactions.request(request, transactions.newBranch(), (status, response) => {
         if (method === 'INVITE' && status >= 200 && status < 300) {
+          dialog.remoteSdp = response!.body;
           const ack = { ...bye, method: 'ACK', cseq: request.cseq };
           transactions.transmit(ack, transactions.newBranch());
         }
@@ -313,7 +332,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     if (method !== 'INVITE') return this.#replyTo(transaction, known?.dialog);
     if (known === undefined) return this.#invited(transaction);
     known.invite = transaction;
-    transactions.respond(transaction, 200, '', [this.#contact]);
+    known.dialog.remoteSdp = request.body;
+    transactions.respond(transaction, 200, '', [this.#contact], known.dialog.localSdp);
   }
 
   #replyTo(transaction: ServerTransaction, dialog: Dialog | undefined): void {
@@ -359,6 +379,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const local = `${request.first('to')};tag=${tag}`;
     const bye = inDialog(request, local, request.first('from'), request.all('record-route'));
     const dialog = this.#createDialog(callId, bye);
+    dialog.localSdp = this.#newSdp(protocolOf(request.body));
+    dialog.remoteSdp = request.body;
     this.received.push(dialog);
     this.#invites.set(invite, { dialog, tag });
     this.#dialogs.set(`${callId} ${tag} ${request.tag('from')}`, { dialog, invite });
@@ -387,7 +409,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     transactions.after(ringMs, () => {
       if (dialog.state !== 'ringing') return;
       Object.assign(dialog, { state: 'unacknowledged', wasAnswered: true });
-      transactions.respond(invite, 200, tag, [...routes, this.#contact]);
+      transactions.respond(invite, 200, tag, [...routes, this.#contact], dialog.localSdp);
       transactions.after(timeoutMs, () => {
         if (!invite.isAcknowledged) dialog.hangUp();
       });

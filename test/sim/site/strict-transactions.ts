@@ -25,6 +25,8 @@ export interface Request {
   readonly to: string;
   /** The headers other than Via, To, CSeq and Max-Forwards. */
   readonly headers: readonly string[];
+  /** The offer of an INVITE, which its CANCEL and ACK leave out. */
+  readonly sdp?: string | undefined;
   readonly destination: readonly [SipTransport, string];
 }
 
@@ -83,15 +85,18 @@ export class StrictTransactions {
   /** Sends a request once, without a transaction. */
   transmit(request: Request, branch: string, failed?: () => void): void {
     const { method, uri, cseq, to, headers, destination } = request;
-    const bytes = serialize([
-      `${method} ${uri} SIP/2.0`,
-      `Via: SIP/2.0/${destination[0]} ${this.#address};branch=${branch}`,
-      'Max-Forwards: 70',
-      `To: ${to}`,
-      `CSeq: ${cseq} ${method}`,
-      ...headers,
-      ...this.headers,
-    ]);
+    const bytes = serialize(
+      [
+        `${method} ${uri} SIP/2.0`,
+        `Via: SIP/2.0/${destination[0]} ${this.#address};branch=${branch}`,
+        'Max-Forwards: 70',
+        `To: ${to}`,
+        `CSeq: ${cseq} ${method}`,
+        ...headers,
+        ...this.headers,
+      ],
+      method === 'INVITE' ? request.sdp : undefined,
+    );
     this.onSend?.(bytes);
     this.pool.to(...destination).send(bytes, failed);
   }
@@ -140,17 +145,23 @@ export class StrictTransactions {
     status: number,
     tag: string,
     headers: readonly string[] = [],
+    sdp?: string,
   ): void {
     const { request, channel } = transaction;
     const isTagged = status === 100 || request.tag('to') !== undefined;
     transaction.status = status;
-    transaction.response = serialize([
-      `SIP/2.0 ${status} Status`,
-      ...request.all('via').map((via) => `Via: ${via}`),
-      ...['From', 'Call-ID', 'CSeq'].map((name) => `${name}: ${request.first(name.toLowerCase())}`),
-      `To: ${request.first('to')}${isTagged ? '' : `;tag=${tag}`}`,
-      ...headers,
-    ]);
+    transaction.response = serialize(
+      [
+        `SIP/2.0 ${status} Status`,
+        ...request.all('via').map((via) => `Via: ${via}`),
+        ...['From', 'Call-ID', 'CSeq'].map(
+          (name) => `${name}: ${request.first(name.toLowerCase())}`,
+        ),
+        `To: ${request.first('to')}${isTagged ? '' : `;tag=${tag}`}`,
+        ...headers,
+      ],
+      sdp,
+    );
     this.resend(transaction);
     if (status < 200) return;
     this.after(timeoutMs, () => this.#servers.delete(keyOf(request, request.method)));

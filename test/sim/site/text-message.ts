@@ -1,6 +1,6 @@
 import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
 
-/** The headers of a SIP message. The strict user agent does not share the product's parser, nor its mistakes. */
+/** A SIP message. The strict user agent does not share the product's parser, nor its mistakes. */
 export class TextMessage {
   /** The method of a request, or the method in the CSeq of a response. */
   readonly method: string;
@@ -8,10 +8,11 @@ export class TextMessage {
   readonly status: number;
   /** The Request-URI, or an empty string for a response. */
   readonly uri: string;
+  readonly body: string;
   readonly #headers = new Map<string, string[]>();
 
   constructor(bytes: Buffer) {
-    const [head = ''] = bytes.toString('latin1').split('\r\n\r\n');
+    const [head = '', body = ''] = bytes.toString('latin1').split('\r\n\r\n');
     const [start = '', ...lines] = head.split('\r\n');
     for (const line of lines) {
       const colon = line.indexOf(':');
@@ -20,6 +21,7 @@ export class TextMessage {
       this.#headers.set(name, [...this.all(name), ...values.map((value) => value.trim())]);
     }
     this.status = start.startsWith('SIP/') ? Number(start.slice(8, 11)) : 0;
+    this.body = body;
     this.uri = this.status === 0 ? start.split(' ')[1]! : '';
     this.method = this.first('cseq').split(' ')[1] ?? '';
   }
@@ -69,6 +71,10 @@ export function destinationOf(uri: string): [SipTransport, string] {
   return [transport, `${host}:${port ?? (transport === 'TLS' ? 5061 : 5060)}`];
 }
 
-export function serialize(lines: readonly string[]): Buffer {
-  return Buffer.from(`${lines.join('\r\n')}\r\nContent-Length: 0\r\n\r\n`, 'latin1');
+export function serialize(lines: readonly string[], sdp = ''): Buffer {
+  const type = sdp && 'Content-Type: application/sdp\r\n';
+  return Buffer.from(
+    `${lines.join('\r\n')}\r\n${type}Content-Length: ${sdp.length}\r\n\r\n${sdp}`,
+    'latin1',
+  );
 }
