@@ -73,6 +73,7 @@ export class MediaService {
 
   stop(): void {
     this.engines.stop();
+    this.anchoring?.queues.stop();
     this.anchoring?.unanswered.stop();
   }
 

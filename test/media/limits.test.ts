@@ -20,7 +20,7 @@ const never = (): void => undefined;
 describe('media anchoring', () => {
   it('bounds the waiting messages of one call, and those of one source', () => {
     const counters = new Counters();
-    const queues = new CallQueues(counters, (step) => step());
+    const queues = new CallQueues(new Clock(), counters, (step) => step());
     while (queues.add(invite(0, queues.size), '192.0.2.1', never));
     assert.equal(queues.size, mediaLimits.waitingPerCallMax);
     while (queues.add(invite(queues.size), '192.0.2.1', never));
@@ -31,7 +31,8 @@ describe('media anchoring', () => {
 
   it("passes a call's next message on after an exception", () => {
     const seen: string[] = [];
-    const queues = new CallQueues(new Counters(), (step) => {
+    const clock = new Clock();
+    const queues = new CallQueues(clock, new Counters(), (step) => {
       try {
         step();
       } catch (error) {
@@ -40,6 +41,7 @@ describe('media anchoring', () => {
     });
     queues.add(invite(1), undefined, () => assert.fail('defect'));
     queues.add(invite(1, 2), undefined, (done) => done(() => void seen.push('next')));
+    clock.run(2 * mediaLimits.sweepMs);
     assert.deepEqual([seen, queues.size], [['defect', 'next'], 0]);
   });
 

@@ -54,7 +54,7 @@ export class Anchoring implements MediaAnchoring {
     guard: (step: () => void) => void,
   ) {
     const { options, sessions } = parts;
-    this.queues = new CallQueues(options.counters, guard);
+    this.queues = new CallQueues(options, options.counters, guard);
     this.unanswered = new UnansweredOffers(options, sessions);
     this.#parts = {
       ...parts,

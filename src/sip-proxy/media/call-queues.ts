@@ -1,5 +1,7 @@
+import type { Clock } from '../../base/clock.ts';
 import type { Counters } from '../../base/counters.ts';
 import { SourceQuota, type Reservation } from '../../base/source-quota.ts';
+import { Timer } from '../../base/timer.ts';
 import { mediaLimits } from '../../media/limits.ts';
 import type { SipMessage } from '../../sip/index.ts';
 
@@ -10,6 +12,8 @@ interface Waiting {
   readonly message: SipMessage;
   readonly room: Reservation;
   readonly work: Work;
+  /** Whether the work was already running at the previous sweep. */
+  isOld?: boolean;
 }
 
 /** Keeps the messages of each call in order while one of them waits for an engine. Other calls do not wait. */
@@ -17,11 +21,15 @@ export class CallQueues {
   readonly #queues = new Map<string, Waiting[]>();
   readonly #quota = new SourceQuota(mediaLimits.waitingMax, mediaLimits.waitingBytesMax);
   readonly #counters: Counters;
+  readonly #now: () => number;
+  readonly #timer: Timer;
   readonly #guard: (step: () => void) => void;
 
   /** @param guard runs a step, and catches its exceptions */
-  constructor(counters: Counters, guard: (step: () => void) => void) {
+  constructor(clock: Clock, counters: Counters, guard: (step: () => void) => void) {
     this.#counters = counters;
+    this.#now = clock.now;
+    this.#timer = new Timer(clock, () => this.#sweep());
     this.#guard = guard;
   }
 
@@ -54,8 +62,31 @@ export class CallQueues {
       return false;
     }
     this.#queues.set(message.callId, queue);
+    this.#timer.noLaterThan(this.#now() + mediaLimits.sweepMs);
     if (queue.push({ message, room, work }) === 1) this.#runFirst(queue);
     return true;
+  }
+
+  stop(): void {
+    this.#timer.stop();
+  }
+
+  /** Every command has a timeout, so only an exception leaves work unfinished. That must not hold back the call's BYE. */
+  #sweep(): void {
+    for (const queue of [...this.#queues.values()]) {
+      if (queue[0]!.isOld === true) {
+        this.#counters.count('sip_drops', 'waiting-for-media');
+        this.#advance(queue);
+      } else queue[0]!.isOld = true;
+    }
+    if (this.size > 0) this.#timer.noLaterThan(this.#now() + mediaLimits.sweepMs);
+  }
+
+  #advance(queue: Waiting[]): void {
+    const { room, message } = queue.shift()!;
+    this.#quota.release(room);
+    if (queue.length === 0) this.#queues.delete(message.callId);
+    else this.#runFirst(queue);
   }
 
   #runFirst(queue: Waiting[]): void {
@@ -63,17 +94,8 @@ export class CallQueues {
     const done = (passOn: () => void): void => {
       if (queue[0] !== first) return;
       this.#guard(passOn);
-      this.#quota.release(queue.shift()!.room);
-      if (queue.length === 0) this.#queues.delete(first.message.callId);
-      else this.#runFirst(queue);
+      this.#advance(queue);
     };
-    try {
-      first.work(done);
-    } catch (error) {
-      // The exception costs only this message.
-      done(() => {
-        throw error;
-      });
-    }
+    this.#guard(() => first.work(done));
   }
 }

@@ -60,11 +60,11 @@ export function searchesOf(request: SipRequest, { options }: AnchoringParts): Se
   const anchors = anchorsOfRoutes(request, options.stamper);
   if (anchors.length > 0 || recognised.stamp !== undefined)
     return anchors.map((it) => ({ ...it, callId }));
-  // On its way to a proxy that does not record-route, the request has passed all its sessions.
+  // On its way to a proxy that does not record-route, the request may have passed the session already.
   const passed = sender === undefined ? '' : anchorParameterIn(message.headers('via')[1] ?? '');
-  if (passed.includes('!')) return [];
   const side = sender === undefined ? 'outside' : 'inside';
   const matches = (state: SessionState): boolean =>
+    !passed.includes(state.session.id) &&
     calleeOf(state) !== '' &&
     !isOfOtherFork(message, state) &&
     sideOf(message, state.session) === side;
