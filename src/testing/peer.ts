@@ -68,7 +68,7 @@ export interface SipIo extends Pick<World, 'sip'> {
 }
 
 /** Replaces the default sockets, which have only UDP. It is called before the peer's core exists. */
-export type CreateSipIo = (peer: SimulatedPeer<unknown>, defaults: World) => SipIo;
+export type CreateSipIo = (peer: SimulatedPeer<unknown>, defaults: World, config: Config) => SipIo;
 
 export interface PeerOptions<Handle> {
   readonly createSipIo?: CreateSipIo | undefined;
@@ -145,7 +145,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     const numberKnown = (): Promise<void> => Promise.reject(new Error('a simulation has no ENUM'));
     this.#rules = { ...stubs.rules, keys: new KeyDeriver(rules), numberKnown };
     const world = this.#createWorld(config, number);
-    const io = createSipIo?.(this, world);
+    const io = createSipIo?.(this, world, config);
     const complete = { ...world, sip: io?.sip ?? world.sip };
     this.core = new Core(config, complete);
     this.serverSockets = new SimulatedServerSockets(this, io?.servers ?? this.#hostedServers());

@@ -1,4 +1,5 @@
 import { viaTransports } from '../../../src/base/server.ts';
+import type { Config } from '../../../src/config/index.ts';
 import type { World } from '../../../src/core/world.ts';
 import type { ListenerNames, SipTransport } from '../../../src/sip-proxy/arrival.ts';
 import {
@@ -26,6 +27,8 @@ export function publicAddressOf(transport: ClientTransport): string {
 export interface PeerSocketsOptions {
   readonly sendsFromOwnAddress?: boolean | undefined;
   readonly wire: Wire;
+  /** The configured listeners, of which only the key `media` applies. */
+  readonly listeners: Config['sip']['listeners'];
   readonly engines: readonly SimulatedEngine[];
   /** The `ip:port` of the server of each instance. */
   readonly servers: ReadonlyMap<string, string>;
@@ -67,6 +70,7 @@ export class PeerSockets {
       advertised: publicAddressOf(transport),
       own: `${splitAddress(peer.address).address}:${listenerPorts[transport]}`,
       isV6: false,
+      media: options.listeners.find((it) => it.transport === transport.toLowerCase())?.media,
       flow: `${flowLetters[transport]}${index}`,
     }));
     for (const { transport, own } of this.#listeners) wire.listen(transport, own, () => this.outer);

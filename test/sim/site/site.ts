@@ -1,4 +1,5 @@
 import { fnv1aText } from '../../../src/base/fnv1a.ts';
+import type { Config } from '../../../src/config/index.ts';
 import type { Rules } from '../../../src/dcr/index.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { fairWeather, type Weather } from '../../../src/testing/network.ts';
@@ -107,10 +108,11 @@ export class Site {
       }
       return wire;
     };
-    const connect = (peer: SimulatedPeer<unknown>): PeerSockets => {
+    const connect = (peer: SimulatedPeer<unknown>, { sip }: Config): PeerSockets => {
       wire ??= startServers(peer.environment);
       const sockets = new PeerSockets(peer, {
         wire,
+        listeners: sip.listeners,
         engines: this.engines,
         servers: addresses,
         dns: this.#dns,
@@ -128,7 +130,7 @@ export class Site {
         sprayer: options.publicSpread === 'by-source' ? 'flow-sticky' : 'per-packet',
         ...(options.rules && { rules: options.rules }),
         config: (name) => configOf(name, addresses, options),
-        createSipIo: (peer, defaults) => connect(peer).io(defaults),
+        createSipIo: (peer, defaults, config) => connect(peer, config).io(defaults),
       },
       options.host ??
         (() => ({ application: undefined, take: () => false, stop: () => undefined })),

@@ -1,0 +1,166 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { ownLevel } from '../../src/cluster/features.ts';
+import type { ConfigKeys } from '../../src/testing/configs.ts';
+import { announceLevel } from './announce-level.ts';
+import { MediaSite } from './site/media-site.ts';
+import { engineKeys, type SimulatedEngine } from './site/simulated-engine.ts';
+
+/* Tests the choice of a media engine: faults, weights, drains and reloads. */
+
+const both = 'rtp-1,rtp-2';
+
+function weighted(...weights: number[]): ConfigKeys {
+  return { media: { engines: weights.map((weight, at) => ({ ...engineKeys(at + 1), weight })) } };
+}
+
+const faults: Record<string, (engine: SimulatedEngine) => unknown> = {
+  'has crashed': (engine) => engine.crash(),
+  'has lost its host': (engine) => engine.crash('host'),
+  'is frozen': (engine) => engine.freeze(10_000),
+  'is slow': (engine) => (engine.delayMs = 3_000),
+  'has no free ports': (engine) => (engine.portsMax = 0),
+};
+
+for (const [name, strike] of Object.entries(faults)) {
+  it(`new calls move within a second from an engine that ${name}`, () => {
+    const media = new MediaSite();
+    strike(media.engines[0]);
+    const calls = media.calls();
+    media.run(900);
+    assert.equal(media.pathsOf(calls), 'rtp-2');
+    assert.ok(media.count('media_sessions', 'next-engine') > 0);
+    media.run(1_500);
+    const later = media.calls();
+    assert.equal(media.pathsOf(later), 'rtp-2');
+    media.finish([...calls, ...later], 45_000);
+  });
+
+  it(`new calls get 500 if every engine ${name}`, () => {
+    const media = new MediaSite();
+    media.engines.forEach(strike);
+    const calls = media.calls();
+    media.run(3_000);
+    assert.deepEqual(new Set(calls.map(({ status }) => status)), new Set([500]));
+    media.finish([], 45_000);
+    assert.deepEqual(
+      media.atServers.map(({ method }) => method),
+      [],
+    );
+  });
+}
+
+describe('running calls', () => {
+  it('wait for a slow engine only if it is their own', () => {
+    const media = new MediaSite();
+    const calls = media.calls();
+    const paths = calls.map((call) => media.pathOf(call));
+    const statuses = calls.map(() => 0);
+    media.engines[0].delayMs = 700;
+    calls.forEach((call, at) =>
+      media.dialogsOf(call)[0].send('INVITE', [], (status) => (statuses[at] = status)),
+    );
+    media.run();
+    assert.deepEqual(
+      statuses.map((status) => (status === 200 ? 'rtp-2' : 'rtp-1')),
+      paths,
+    );
+    media.run(5_000);
+    assert.deepEqual(new Set(statuses), new Set([200]));
+    assert.deepEqual(
+      calls.map((call) => media.pathOf(call)),
+      paths,
+    );
+    assert.equal(media.pathsOf(calls), both);
+  });
+
+  for (const death of ['process', 'host'] as const) {
+    it(`move with a re-INVITE when the ${death} of their engine has died, and stay when it returns`, () => {
+      const media = new MediaSite();
+      const calls = media.calls();
+      media.engines[0].crash(death);
+      assert.equal(media.pathsOf(calls), 'rtp-2,silent');
+      media.reInvite(calls, 3_000);
+      assert.equal(media.pathsOf(calls), 'rtp-2');
+      media.engines[0].start();
+      media.run(2_000);
+      media.reInvite(calls);
+      assert.equal(media.pathsOf(calls), 'rtp-2');
+      media.finish(calls);
+      assert.equal(media.pathsOf(media.calls()), both);
+    });
+  }
+});
+
+it('new calls are shared by weight', () => {
+  const media = new MediaSite(weighted(1, 3));
+  media.calls(200);
+  const { length } = media.engines[0].sessions;
+  assert.equal(media.sessionCount, 200);
+  assert.ok(length > 35 && length < 65, `${length} of 200`);
+});
+
+function setDraining({ site }: MediaSite, engine: string, isDraining: boolean): void {
+  site.cluster.peer('p1').core.sip.media.engines.setDraining(engine, isDraining);
+}
+
+describe('running calls keep their path, and new calls follow', () => {
+  const changes: Record<string, [path: string, change: (media: MediaSite, isOn: boolean) => void]> =
+    {
+      'a drain by command': ['rtp-1', (media, isOn) => setDraining(media, 'rtp-2', isOn)],
+      'a drain by weight': ['rtp-1', (media, isOn) => media.reload(weighted(1, isOn ? 0 : 1))],
+      'the removal of an engine': ['rtp-1', (media, isOn) => media.reload(isOn ? weighted(1) : {})],
+      'the removal of the section': [
+        'direct',
+        (media, isOn) => media.reload(isOn ? { media: undefined } : {}),
+      ],
+      'the arrival of an older peer': [
+        'direct',
+        ({ site }, isOn) => announceLevel(site.cluster, 'p3', isOn ? 4 : ownLevel),
+      ],
+    };
+  for (const [name, [path, change]] of Object.entries(changes)) {
+    it(`${name}, and its reversal`, () => {
+      const media = new MediaSite();
+      const before = media.calls();
+      change(media, true);
+      media.run(1_000);
+      const during = media.calls();
+      assert.equal(
+        media.count('media_unrelayed', 'older-peer'),
+        name.includes('older') ? during.length : 0,
+      );
+      media.reInvite(before);
+      assert.deepEqual([media.pathsOf(before), media.pathsOf(during)], [both, path]);
+      for (const call of before) media.dialogsOf(call)[0].hangUp();
+      media.run();
+      change(media, false);
+      media.run(1_000);
+      const after = media.calls();
+      media.reInvite(during);
+      assert.deepEqual([media.pathsOf(during), media.pathsOf(after)], [path, both]);
+      media.finish([...during, ...after]);
+    });
+  }
+
+  it('the addition of the section, and then of an engine', () => {
+    const media = new MediaSite({ media: undefined });
+    const groups = [{ media: undefined }, weighted(1), weighted(1, 1)].map((keys) => {
+      media.reload(keys);
+      return media.calls();
+    });
+    media.reInvite(groups.flat());
+    assert.deepEqual(
+      groups.map((calls) => media.pathsOf(calls)),
+      ['direct', 'rtp-1', both],
+    );
+    media.finish(groups.flat());
+  });
+});
+
+it('new calls get 500 if all engines drain', () => {
+  const media = new MediaSite(weighted(1, 0));
+  setDraining(media, 'rtp-1', true);
+  media.run(1_000);
+  assert.equal(media.call().status, 500);
+});
