@@ -22,7 +22,7 @@ export interface Anchored {
 
 type Done = (result: Anchored | Rejection) => void;
 
-const noEngine: Rejection = {
+export const noEngine: Rejection = {
   ...noInstance,
   reason: 'No media engine available',
   cause: 'no-media-engine',
