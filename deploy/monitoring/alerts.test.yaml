@@ -135,6 +135,10 @@ tests:
         values: 0x30
       - series: 'sailring_trunk_gateway_up{job="sailring", instance="a", trunk="half", gateway="2"}'
         values: 1x30
+      - series: 'sailring_problems{job="sailring", instance="a", severity="critical", kind="media"}'
+        values: 1x30
+      - series: 'sailring_problems{job="sailring", instance="a", severity="warning", kind="media", subject="rtp-1"}'
+        values: 1x30
       - series: 'sailring_trunk_registered{job="sailring", instance="a", trunk="half"}'
         values: 0x30
     promql_expr_test:
@@ -142,6 +146,10 @@ tests:
         eval_time: 20m
         exp_samples:
           - labels: '{alertname="SailringFloatingAddressFails", severity="page", subject="192.0.2.10"}'
+            value: 1
+          - labels: '{alertname="SailringNoMediaEngine", severity="page"}'
+            value: 1
+          - labels: '{alertname="SailringMediaProblem", severity="ticket", subject="rtp-1"}'
             value: 1
           - labels: '{alertname="SailringTrunkDown", severity="page", trunk="dead"}'
             value: 1

@@ -42,6 +42,24 @@ groups:
           description: >-
             The carrier delivers no calls. `sailring status` shows its response; check the trunk's credentials and gateways.
 
+      - alert: SailringNoMediaEngine
+        expr: max by (job) (sailring_problems{kind="media", severity="critical"}) > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: A peer has no usable media engine
+          description: New calls are rejected. Start rtpengine, or run "sailring engine enable NAME".
+
+      - alert: SailringMediaProblem
+        expr: max by (job, subject) (sailring_problems{kind="media", severity="warning"}) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'Media anchoring has a problem {{ $labels.subject }}'
+          description: >-
+            An engine is down, lacks an interface or has few free ports, or an older peer prevents anchoring. Run
+            "sailring status" to see the cause and the remedy.
+
       - alert: SailringInstanceCritical
         expr: max by (job, kind, subject) (sailring_problems{severity="critical", kind=~"instance|pool"}) > 0
         for: 5m

@@ -218,14 +218,18 @@ function fateText(hop: Hop): string {
   const { kind, answer, instead } = hop;
   switch (kind) {
     case 'given':
-      return `${reasonText(hop)}${instead === '' ? '' : `; failed over from ${instead}`}`;
+      return `${reasonText(hop)}${engineText(hop)}${instead === '' ? '' : `; failed over from ${instead}`}`;
     case 'answered':
       return `this peer responded ${answer?.status ?? ''}${instead === '' ? '' : `: ${instead}`}`;
     case 'dropped':
       return `dropped: ${instead}`;
     case 'sent':
-      return 'sent out of the cluster';
+      return `sent out of the cluster${engineText(hop)}`;
   }
+}
+
+function engineText({ engine }: Hop): string {
+  return engine === undefined ? '' : `, media engine ${engine}`;
 }
 
 function reasonText({ reason, protocol, keyDigest, pool }: Hop): string {

@@ -21,6 +21,7 @@ import { exitProcess, processOutput } from './start/process-output.ts';
 import type { StartOptions } from './start/start.ts';
 import { addInstance } from './commands/instance-command.ts';
 import { addDoctor } from './commands/doctor-command.ts';
+import { addEngine } from './commands/engine-command.ts';
 import { addHandover } from './commands/handover-command.ts';
 import { addReload } from './commands/reload-command.ts';
 import { addRules } from './commands/rules-command.ts';
@@ -99,6 +100,7 @@ function createProgram(out: CliOutput, done: Done): Command {
   addLog(program, out, done);
   program.commandsGroup('Change the whole cluster:');
   addInstance(program, out, done);
+  addEngine(program, out, done);
   addRules(program, out, done);
   addPolicy(program, out, done);
   addPin(program, out, done);

@@ -47,7 +47,7 @@ export class Core extends ClusterNode {
     const sip = (this.sip = new SipProxy(this));
     const http = (this.http = new HttpProxy(this, sip.detours));
     this.trace = traceResultOf(sip.traceBuffer, http.options.traceBuffer, clock.unixMs);
-    this.monitor = new Monitor(this, sip.trunks.monitor, () => this.bans());
+    this.monitor = new Monitor(this, sip.trunks.monitor, () => this.bans(), sip.media);
     const { dispatcher } = this;
     subscribeSip(dispatcher, sip);
     dispatcher.serve(traceRequest, (query) => answerTo(query, this.trace));
@@ -121,6 +121,7 @@ export class Core extends ClusterNode {
   explainable(): KnownPeer | undefined {
     const { config, world, view, http } = this;
     const { options } = this.sip;
+    const { engines } = this.sip.media;
     if (options === undefined) return undefined;
     const isDirect = (instance: string): boolean =>
       instance === view().instance || view().instances.get(instance)?.isServer === true;
@@ -130,6 +131,7 @@ export class Core extends ClusterNode {
         isReached: (instance) => isDirect(instance) || world.links.isUp(instance),
         isSilent: (instance) => !isDirect(instance) && world.links.isSilent(instance),
         numberKnown: (number) => world.rules.numberKnown(number),
+        ...(engines.isConfigured && { engines }),
       },
       stampKeys: config.stamps.keys,
       sip: {

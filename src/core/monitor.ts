@@ -24,6 +24,7 @@ import type { TrunkUsage } from '../sip-proxy/trunks/limits/settings.ts';
 import type { TrunkMonitor, TrunkStatus } from '../sip-proxy/trunks/trunk-monitor.ts';
 import type { GatewayHealth } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import type { MediaService } from './media.ts';
 import { SiteMonitor } from './site-monitor.ts';
 
 const { tickMs, sampleMs, windowMs, historyStepMs, linkDownMs, listedCallsMax } = overviewLimits;
@@ -46,6 +47,7 @@ const secondHandCauses: ReadonlySet<string> = new Set([
 export class Monitor {
   readonly #node: ClusterNode;
   readonly #trunks: Pick<TrunkMonitor, 'status'>;
+  readonly #media: Pick<MediaService, 'status'>;
   readonly #bans: () => readonly Ban[];
   readonly #site: SiteMonitor;
   readonly #traffic: TrafficLog;
@@ -61,10 +63,16 @@ export class Monitor {
   #trunkCounts: readonly { readonly atMs: number; readonly trunks: readonly TrunkStatus[] }[];
   #seenView: ClusterView | undefined;
 
-  constructor(node: ClusterNode, trunks: Pick<TrunkMonitor, 'status'>, bans: () => readonly Ban[]) {
+  constructor(
+    node: ClusterNode,
+    trunks: Pick<TrunkMonitor, 'status'>,
+    bans: () => readonly Ban[],
+    media: Pick<MediaService, 'status'>,
+  ) {
     const { clock } = node.world;
     this.#node = node;
     this.#trunks = trunks;
+    this.#media = media;
     this.#bans = bans;
     this.#site = new SiteMonitor(node);
     this.#startedMs = clock.now();
@@ -109,6 +117,8 @@ export class Monitor {
     const { world } = this.#node;
     const nowMs = world.clock.now();
     const fileError = this.#facts.fileError?.();
+    // The time in a state must not be that of an engine's previous state.
+    if (this.#media.status !== undefined) this.#watchStates();
     this.#traffic.read(world.counters.requests.all(nowMs));
     return {
       version: this.#facts.version,
@@ -125,6 +135,7 @@ export class Monitor {
       ...(fileError === undefined ? {} : { fileError }),
       ...this.#links(),
       trunks: this.#trunkReports(nowMs),
+      ...this.#mediaReport(nowMs),
       notices: this.#facts.notices(),
       ...(hasHistory
         ? { history: this.#traffic.history, trafficChanges: this.#trafficStates.changes }
@@ -211,6 +222,11 @@ export class Monitor {
         .map((gateway) => [gatewayName(name, gateway), gateway.state] as const),
     );
     update('gateway', gateways);
+    const engines = this.#media.status?.engines.filter(({ state }) => state !== 'unknown') ?? [];
+    update(
+      'media engine',
+      engines.map(({ name, state, isDraining }) => [name, isDraining ? 'draining' : state]),
+    );
     update('rules', [[world.rules.digest, 'up']]);
     const { linksUp, linksDown } = this.#links();
     update('link', [
@@ -321,6 +337,16 @@ export class Monitor {
       if (oneWayMs !== undefined) missingInbound.push([to, Math.round(oneWayMs)]);
     }
     return { linksUp, linksDown, missingInbound };
+  }
+
+  #mediaReport(nowMs: number): Pick<PeerReport, 'media'> {
+    const { status } = this.#media;
+    if (status === undefined) return {};
+    const engines = status.engines.map((engine) => ({
+      ...engine,
+      forMs: this.#states.forMs('media engine', engine.name, nowMs),
+    }));
+    return { media: { ...status, engines } };
   }
 
   #trunkReports(nowMs: number): TrunkReport[] {

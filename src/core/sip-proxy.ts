@@ -8,6 +8,7 @@ import { formatHostPort } from '../config/address.ts';
 import { applicationSources } from '../config/index.ts';
 import { SipTraceBuffer } from '../diagnostics/trace/index.ts';
 import { StoredValueMessages } from '../replication/stored-value-messages.ts';
+import { countSilence } from '../media/quality.ts';
 import { returnedEnvelope, type Envelope } from '../routing/envelope.ts';
 import {
   isAnswerable,
@@ -332,6 +333,7 @@ export class SipProxy implements ApplicationOutlet {
     const peer: Partial<SipEvents> = {
       sentBy: (instance, message) => this.#observe(instance, message, 'from'),
       missedBye: (instance, bye) => tracking.missedBye(instance, bye),
+      mediaEnded: (_bye, found) => countSilence(found, clock.unixMs(), counters),
       registered: (response) => {
         if (readReturnPath(response, stamper)?.ingressPeer === config.name)
           affinity.registrations.accepted(response);

@@ -3,6 +3,7 @@ import {
   AdminServer,
   banPages,
   configPages,
+  enginePages,
   explainPages,
   instancesPages,
   keyPages,
@@ -105,6 +106,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
       ...policyPages(state, audit),
       ...pinsPages(state, view, audit),
       ...banPages(core.sip.bans, audit),
+      ...enginePages(core.sip.media, overview, audit),
       ...statePages(state),
       ...explainPages(explainer),
       ...tracePages(new ClusterTrace(trace)),
@@ -192,6 +194,7 @@ function statusOf(peer: AdministeredPeer): PeerStatus {
   const sessions = core.sessions?.store.status;
   const drain = life.progress();
   const { monitor } = core.sip.trunks;
+  const media = core.sip.media.status;
   return {
     name: config.name,
     state: life.status,
@@ -215,6 +218,7 @@ function statusOf(peer: AdministeredPeer): PeerStatus {
     clusterState: core.state.status,
     rules: rules.status(),
     trunks: monitor.status,
+    ...(media && { media }),
     certificates: certificates.status(),
     // Most readers, such as the health check of a sprayer, do not need the warnings.
     get warnings(): string[] {

@@ -19,9 +19,19 @@ const severitySymbols: Readonly<Record<Severity, string>> = {
 
 /** Renders the state of the whole cluster: the worst problem in large type, what to do, and the other problems. */
 export function banner(overview: Overview): Html {
-  const { severity, summary, problems, notes = [], instances, peers, trunks } = overview;
+  const {
+    severity,
+    summary,
+    problems,
+    notes = [],
+    instances,
+    peers,
+    trunks,
+    engines = [],
+  } = overview;
   const [worst, ...others] = problems;
   const collapsed = others.slice(problemsListed);
+  const enginesUp = engines.map(({ state }) => state === 'up' || state === 'degraded');
   return markup`<section class="banner ${severity}">
     <svg viewBox="0 0 24 24" aria-hidden="true"><circle cx="12" cy="12" r="11" /><path d="${severitySymbols[severity]}" /></svg>
     <div>
@@ -35,6 +45,7 @@ export function banner(overview: Overview): Html {
       ${tally('Instances up', instances.map(isServing))}
       ${tally('Peers up', peers.filter(({ state }) => state !== 'left').map(isWorking))}
       ${tally('Trunks up', trunks.filter(({ state }) => state !== 'unknown').map(isWorking))}
+      ${tally('Engines up', enginesUp)}
     </dl>
   </section>`;
 }

@@ -20,7 +20,7 @@ import { amount, colourOf, duration, percent, responseTime } from './format.ts';
 import { markup, type Html } from './html.ts';
 
 /*
- * The tables of floating addresses, instances, peers and trunks. Every row has the colour of its severity and states its cause. The worst
+ * The tables of floating addresses, instances, peers, trunks and media engines. Every row has the colour of its severity and states its cause. The worst
  * rows come first, so that a failure is on the first screen of a large cluster too.
  */
 
@@ -47,6 +47,7 @@ export function tables(overview: Overview, mayChange: boolean): readonly Html[] 
     { rank: rankOf(floating), html: floatingTable(floating) },
     { rank: rankOf(overview.peers), html: peersTable(overview) },
     { rank: rankOf(overview.trunks), html: trunksTable(overview) },
+    { rank: rankOf(overview.engines ?? []), html: enginesTable(overview) },
   ]
     .sort((one, other) => one.rank - other.rank)
     .flatMap(({ html }) => html ?? []);
@@ -116,6 +117,23 @@ function trafficCells(traffic: Traffic & Condition): readonly Html[] {
     ),
     cell('Response', responseTime(traffic.responseMs)),
   ];
+}
+
+function enginesTable({ engines }: Overview): Html | undefined {
+  if (engines === undefined) return undefined;
+  const rows = worstFirst(engines).map(
+    (row) => markup`<tr class="${row.severity}">
+      <th scope="row">${row.name}<small>${row.address}</small></th>
+      ${stateCell(row)}
+      ${cell('Calls', amount(row.calls))}${cell('Free ports', amount(row.freePorts))}${cell('Weight', amount(row.weight))}
+    </tr>`,
+  );
+  return table(
+    'Media engines',
+    'the relays for audio and video',
+    ['Calls', 'Free ports', 'Weight'],
+    [markup`<tbody>${rows}</tbody>`],
+  );
 }
 
 function trunksTable({ trunks }: Overview): Html | undefined {

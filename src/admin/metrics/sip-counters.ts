@@ -39,6 +39,8 @@ export const sipCounters: CounterTexts = {
     waiting unanswered fork-body drains`,
   media_sessions: `Offers that created a media session, moved a running call or went to the next engine, and sessions that were released for lack of a response.
     created moved next-engine abandoned`,
+  media_silent: `Media sessions that ended with one-way audio or none, by the side that sent nothing. A call through a SIP proxy has two sessions.
+    outside inside both`,
   media_unrelayed: `Messages that were forwarded without passing a media engine, so that their call may have no audio.
     older-peer no-session timeout refused too-many too-large bad-sdp error`,
   sip_admission_queue: `New sessions that waited at this peer for room at an overloaded instance, or found that queue full.

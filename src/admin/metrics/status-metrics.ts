@@ -2,6 +2,7 @@ import { ringShares } from '../pool-status.ts';
 import { differenceKinds } from '../../cluster/state/index.ts';
 import type { Split } from '../../diagnostics/overview/split-keys.ts';
 import { unreadyReasons, type MemberStatus, type PeerStatus } from '../status.ts';
+import type { ApiBody } from '../openapi/shapes.ts';
 import { metricText, type Sample } from './text.ts';
 
 /** Renders the peer's status as gauges. `nowMs` is Unix time in milliseconds. */
@@ -12,6 +13,7 @@ export function statusMetrics(status: PeerStatus, nowMs: number): string {
     ...memberMetrics(status),
     ...poolMetrics(status),
     ...trunkMetrics(status),
+    ...engineMetrics(status),
   ].join('');
 }
 
@@ -212,6 +214,45 @@ function poolMetrics({ pools }: PeerStatus): string[] {
       'pool_instances_available',
       'Ready instances of a pool that accept new sessions. Absent in a cluster without pools.',
       perPool('available'),
+    ),
+  ];
+}
+
+function engineMetrics({ media }: PeerStatus): string[] {
+  const gauge = (
+    name: string,
+    help: string,
+    read: (engine: ApiBody<'EngineStatus'>) => number | undefined,
+  ): string =>
+    metricText(
+      'gauge',
+      name,
+      help,
+      (media?.engines ?? []).flatMap((engine) => {
+        const value = read(engine);
+        return value === undefined ? [] : { labels: { engine: engine.name }, value };
+      }),
+    );
+  return [
+    gauge(
+      'media_engine_up',
+      '1 if a media engine replies to this process. Absent until a health check has ended.',
+      ({ state }) => (state === 'unknown' ? undefined : Number(state === 'up')),
+    ),
+    gauge(
+      'media_engine_draining',
+      '1 if a media engine is drained by command or has weight 0.',
+      ({ isDraining }) => Number(isDraining),
+    ),
+    gauge(
+      'media_engine_calls',
+      'Calls that a media engine reports. Every process reports the same number, so aggregate with max.',
+      ({ calls }) => calls,
+    ),
+    gauge(
+      'media_engine_free_ports',
+      'Free ports on the fullest interface of a media engine. Absent while the engine is down.',
+      ({ freePorts }) => freePorts,
     ),
   ];
 }

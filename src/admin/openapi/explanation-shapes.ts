@@ -103,6 +103,13 @@ export const explanation: z.ZodType<Explanation> = z.object({
     .exactOptional()
     .describe("the values that the trunk's numbers change"),
   delivered: z.object({ by: text, to: text.exactOptional() }).exactOptional(),
+  media: z
+    .discriminatedUnion('state', [
+      z.object({ state: z.literal('none'), why: text }),
+      z.object({ state: z.literal('anchored'), engine: text, outside: text, inside: text }),
+    ])
+    .exactOptional()
+    .describe('the media engine of the call, and the profile of each side'),
   flow,
   stamp,
   pool,

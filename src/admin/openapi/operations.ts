@@ -169,6 +169,17 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
     query: { 'address!': 'the IP address or network' },
     answers: { 200: 'BansRemoved', 400: 'Fault', 404: 'Fault' },
   },
+  'GET /engines/': {
+    id: 'getEngine',
+    summary: 'Get the state of a media engine, and query it for its calls',
+    answers: { 200: 'Engine', 404: 'Fault' },
+  },
+  'PUT /engines/': {
+    id: 'changeEngine',
+    summary: 'Drain or enable a media engine on all peers',
+    body: 'EngineChange',
+    answers: { 200: 'EngineStatus', 400: 'Fault', 404: 'Fault', 409: 'Fault' },
+  },
   'GET /state': {
     id: 'getClusterState',
     summary: 'List the entries of the cluster state with their versions',

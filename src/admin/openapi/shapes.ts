@@ -2,7 +2,13 @@ import { z } from 'zod';
 import { algorithms, httpAlgorithms } from '../../base/algorithm.ts';
 import { logLevels } from '../../base/log-level.ts';
 import { differenceKinds } from '../../cluster/state/index.ts';
-import { overview, trunkNumbers, trunkRegistration, trunkUsage } from '../overview/shape.ts';
+import {
+  engine,
+  overview,
+  trunkNumbers,
+  trunkRegistration,
+  trunkUsage,
+} from '../overview/shape.ts';
 import { explanation, locatedKey } from './explanation-shapes.ts';
 import { tracedPeer } from './trace-shapes.ts';
 
@@ -66,6 +72,18 @@ const member = z.object({
     .enum(['up', 'down', 'self'])
     .exactOptional()
     .describe('state of the outbound link to the member; omitted unless it is a live peer'),
+});
+
+const engineStatus = z.object({
+  name: text,
+  address: text,
+  weight: count,
+  state: z.enum(['unknown', 'up', 'down']),
+  cause: text.exactOptional().describe('why it is down'),
+  isDraining: z.boolean().describe('by command, or because its weight is 0'),
+  calls: count.exactOptional(),
+  freePorts: count.exactOptional(),
+  missingInterfaces: texts.exactOptional().describe('the names in media.interfaces that it lacks'),
 });
 
 const rules = z.object({
@@ -180,6 +198,13 @@ const peerStatus = z.object({
     )
     .exactOptional()
     .describe('request counts, calls, limits, rejections and gateway health of each named trunk'),
+  media: z
+    .object({
+      hasOlderPeers: z.boolean().describe('whether a peer older than 0.4.0 prevents anchoring'),
+      engines: z.array(engineStatus),
+    })
+    .exactOptional()
+    .describe('the media engines as this process sees them; omitted without media'),
   certificates: z
     .array(z.object({ use: text, file: text, ends: z.iso.datetime() }))
     .exactOptional()
@@ -296,6 +321,9 @@ export const shapes = {
   Pins: z.object({ pins: z.array(pin) }),
   Pin: pin,
   PinChanged: z.object({ key: text, instance: text.exactOptional(), pool, ...changed }),
+  Engine: engine,
+  EngineStatus: engineStatus,
+  EngineChange: z.object({ status: z.enum(['draining', 'enabled']) }),
   Bans: z.object({ bans: z.array(ban), isAutomatic: z.boolean() }),
   Ban: ban,
   NewBan: z.object({

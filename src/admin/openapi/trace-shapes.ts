@@ -30,6 +30,9 @@ const hop: z.ZodType<Hop> = z.object({
   reason: z.enum(reasons).exactOptional(),
   keyDigest,
   pool: text.exactOptional().describe('omitted in a cluster without pools, or if it is unknown'),
+  engine: text
+    .exactOptional()
+    .describe('the media engine, if the request negotiates anchored media'),
   instead: text.describe(
     'the instance that it failed over or spilled over from, or the reason why it was not forwarded',
   ),

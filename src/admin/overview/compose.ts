@@ -2,6 +2,7 @@ import { durationText } from '../../base/time-text.ts';
 import { overviewLimits } from '../../diagnostics/overview/limits.ts';
 import type { LocalKnowledge } from '../../diagnostics/overview/report.ts';
 import type { Split } from '../../diagnostics/overview/split-keys.ts';
+import { judgeEngines } from './engines.ts';
 import { judgeFloating } from './floating.ts';
 import { judgeGuessers } from './guessers.ts';
 import { absentHostProblems, fileProblems } from './hosts.ts';
@@ -23,11 +24,13 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
   const total = Load.sum(reports.loads.values());
   const pools = judgePools(known.view, judged, total);
   const trunks = judgeTrunks(peers);
+  const engines = judgeEngines(peers);
   const { floating, problems: ofFloating } = judgeFloating(peers);
   const { notes, problems: ofGuessers } = judgeGuessers(known.bans());
   const found = [
     ...ofFloating,
     ...peers.flatMap(({ problems }) => problems),
+    ...engines.problems,
     ...requestProblems(total, reports.of('none'), instances),
     ...judged.flatMap(({ problems }) => problems),
     ...rejectionProblems(peers),
@@ -58,6 +61,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     pools: pools.rows,
     instances,
     trunks: trunks.rows,
+    ...(engines.rows.length > 0 && { engines: engines.rows }),
     peers: peers.map(({ row }) => row),
     ...(floating && { floating }),
   };

@@ -38,13 +38,14 @@ const problem = z.object({
     'peer',
     'link',
     'trunk',
+    'media',
     'requests',
     'file',
     'guessing',
     'other',
   ]),
   subject: text.describe(
-    'name of the instance, pool, peer or trunk, or the floating address; empty for the whole cluster',
+    'name of the instance, pool, peer, trunk or media engine, or the floating address; empty for the whole cluster',
   ),
   text: text.describe('what is wrong, such as "peer-1 DOWN for 16 s: connection refused"'),
   advice: text.exactOptional().describe('what to do next'),
@@ -167,6 +168,19 @@ const trunk = z.object({
   ),
 });
 
+export const engine = z.object({
+  name: text,
+  address: text,
+  weight: count,
+  state: z
+    .enum(['up', 'degraded', 'down', 'draining', 'unknown'])
+    .describe('unknown: no health check has ended yet'),
+  ...condition,
+  calls: count.nullable().describe("the engine's own count; null if it does not reply"),
+  freePorts: count.nullable().describe('on its fullest interface'),
+  usedBy: z.array(text).describe('the peers that have not reported it as draining'),
+});
+
 const peer = z.object({
   name: text,
   state: z.enum(['up', 'overloaded', 'unreachable', 'down', 'joining', 'draining', 'left']),
@@ -230,6 +244,7 @@ export const overview = z.object({
   pools: z.array(pool).describe('includes the pool "default" if it has instances'),
   instances: z.array(instance).describe('sorted by pool and name'),
   trunks: z.array(trunk),
+  engines: z.array(engine).exactOptional().describe('the media engines; omitted without media'),
   peers: z.array(peer).describe('one for each peer, whatever its number of worker processes'),
   floating: floating.exactOptional().describe('omitted if no peer has sip.floating'),
   history: z
@@ -249,6 +264,7 @@ export type Traffic = Overview['totals'];
 export type PoolOverview = Overview['pools'][number];
 export type InstanceOverview = Overview['instances'][number];
 export type TrunkOverview = Overview['trunks'][number];
+export type EngineOverview = NonNullable<Overview['engines']>[number];
 export type FloatingOverview = NonNullable<Overview['floating']>;
 export type PeerOverview = Overview['peers'][number];
 export type HistoryPoint = NonNullable<Overview['history']>['points'][number];

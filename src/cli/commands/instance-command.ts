@@ -11,8 +11,11 @@ import { table } from '../table.ts';
 type InstanceRow = ApiBody<'Instances'>['instances'][number];
 type Override = NonNullable<InstanceRow['decided']>;
 
-interface ChangeOptions extends AdminOptions {
+interface ChangeOptions extends AdminOptions, WaitOptions {
   readonly create?: boolean;
+}
+
+export interface WaitOptions {
   readonly wait?: boolean;
   readonly timeout?: number;
 }
@@ -97,21 +100,32 @@ function addDrain(instance: Command, out: CliOutput, done: Done): void {
     .description(
       'Routes new sessions to other instances. Active sessions and routing keys in use stay. After a timeout the command exits with code 1, and the instance goes on draining.',
     )
-    .argument('<name>', 'name of the instance')
-    .option('--wait', 'show the progress until the instance has no calls and connections')
+    .argument('<name>', 'name of the instance');
+  withWait(command, 'the instance has no calls and connections');
+  withAdminOptions(withCreate(command)).action(async (name: string, options: ChangeOptions) => {
+    const timeoutMs = timeoutOf(options);
+    const exitCode = await change(name, { status: 'draining' }, options, out);
+    if (exitCode !== 0 || timeoutMs === undefined) return done(exitCode);
+    const client = new AdminClient(options, out);
+    done(await waitForDrain({ name, timeoutMs, isJson: options.json === true, client, out }));
+  });
+}
+
+/** Adds the options with which a drain waits until `goal` is reached. */
+export function withWait(command: Command, goal: string): Command {
+  return command
+    .option('--wait', `show the progress until ${goal}`)
     .option(
       '--timeout <seconds>',
       `wait at most this long (default with --wait: ${cliLimits.drainWaitMs / 1_000})`,
       seconds,
     );
-  withAdminOptions(withCreate(command)).action(async (name: string, options: ChangeOptions) => {
-    const { wait = false, timeout, json = false } = options;
-    const exitCode = await change(name, { status: 'draining' }, options, out);
-    if (exitCode !== 0 || (!wait && timeout === undefined)) return done(exitCode);
-    const timeoutMs = timeout === undefined ? cliLimits.drainWaitMs : timeout * 1_000;
-    const client = new AdminClient(options, out);
-    done(await waitForDrain({ name, timeoutMs, isJson: json, client, out }));
-  });
+}
+
+/** Returns the longest wait in ms, or undefined if the drain does not wait. */
+export function timeoutOf({ wait = false, timeout }: WaitOptions): number | undefined {
+  if (timeout !== undefined) return timeout * 1_000;
+  return wait ? cliLimits.drainWaitMs : undefined;
 }
 
 /** Adds the name argument, options and action to a subcommand that changes the runtime override of one instance. */

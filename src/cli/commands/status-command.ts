@@ -9,7 +9,7 @@ export function addStatus(program: Command, out: CliOutput, done: Done): void {
     .command('status')
     .summary('show the health and traffic of the whole cluster')
     .description(
-      'Shows the problems of the whole cluster, and the state and traffic of each peer, pool, instance and trunk. You can run it against any peer.',
+      'Shows the problems of the whole cluster, and the state and traffic of each peer, pool, instance, trunk and media engine. You can run it against any peer.',
     )
     .option('--watch', 'refresh every 2 seconds, until Ctrl-C')
     .addOption(

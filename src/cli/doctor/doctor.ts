@@ -22,7 +22,7 @@ import { errorsInto, queryOtherPeer, queryOwnPeer } from './cluster.ts';
 import type { OtherPeer, OwnPeer } from './cluster.ts';
 import { finding, type Finding } from './finding.ts';
 import { certificateFinding, dnsFinding, probeFinding } from './network-findings.ts';
-import { gossipFindings, settingsFinding } from './peer-findings.ts';
+import { engineFindings, gossipFindings, settingsFinding } from './peer-findings.ts';
 import { probe } from './probe.ts';
 import { floatingTargets, listenerTargets, publicNames, publicTargets } from './targets.ts';
 import type { Settings, Target } from './targets.ts';
@@ -95,7 +95,7 @@ async function ownPeerFindings(
   const { severity, summary } = overview;
   const result = severity === 'critical' ? 'failed' : severity;
   const remedy = result === 'ok' ? undefined : 'run "sailring status"';
-  return [...found, finding(result, 'status', summary, remedy)];
+  return [...found, finding(result, 'status', summary, remedy), ...engineFindings(overview)];
 }
 
 async function siteFindings(

@@ -1,3 +1,4 @@
+import type { Overview } from '../../admin/overview/shape.ts';
 import type { PeerStatus } from '../../admin/status.ts';
 import { isRecord } from '../../base/is-record.ts';
 import { finding, type Finding } from './finding.ts';
@@ -28,6 +29,40 @@ function valueText(key: string, settings: Settings): string {
   );
 }
 
+/** Neither the order of the engines nor the addresses of the listeners affect the media of a call. */
+function mediaDifferences(own: Settings, running: Settings): string[] {
+  const values: Record<string, (settings: Settings) => string[]> = {
+    'media.engines': ({ media }) =>
+      media?.engines.map(({ name, address, weight }) => `${name} ${address} ${weight}`) ?? [],
+    'media.interfaces': (settings) => [valueText('media.interfaces', settings)],
+    'pools.*.media': ({ pools = {} }) =>
+      Object.entries(pools).flatMap(([name, { media = 'rtp' }]) =>
+        media === 'rtp' ? [] : `${name} ${media}`,
+      ),
+    'sip.listeners[].media': ({ sip }) =>
+      sip.listeners.flatMap(({ transport, media }) =>
+        media === undefined ? [] : `${transport} ${media}`,
+      ),
+  };
+  return Object.entries(values)
+    .filter(([, read]) => read(own).sort().join() !== read(running).sort().join())
+    .map(([key]) => key);
+}
+
+/** Reports each media engine as the running peers see it. */
+export function engineFindings({ engines = [], problems }: Overview): Finding[] {
+  return engines.map(({ name, address, state, cause }) => {
+    const check = `media engine ${name}`;
+    const problem = problems.find(({ kind, subject }) => kind === 'media' && subject === name);
+    const remedy = problem?.advice?.replace(/^./u, (first) => first.toLowerCase());
+    if (problem !== undefined)
+      return finding(state === 'down' ? 'failed' : 'warning', check, cause ?? state, remedy);
+    return state === 'unknown'
+      ? finding('skipped', check, 'no health check has ended yet')
+      : finding('ok', check, `${address} is ${state}`);
+  });
+}
+
 /** Compares the settings of this host with those that a peer runs, which may be the peer of this host. */
 export function settingsFinding(own: Settings, running: Settings): Finding {
   const check = `settings ${running.name}`;
@@ -35,6 +70,8 @@ export function settingsFinding(own: Settings, running: Settings): Finding {
     (key) =>
       isUsed(key, own) && isUsed(key, running) && valueText(key, own) !== valueText(key, running),
   );
+  if (isUsed('media', own) && isUsed('media', running))
+    keys.push(...mediaDifferences(own, running));
   if (keys.length === 0)
     return finding('ok', check, 'the shared settings equal those of this host');
   const text = `it runs with other values than the file of this host: ${keys.join(', ')}`;

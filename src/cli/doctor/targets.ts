@@ -12,7 +12,7 @@ import { listenerNames } from '../../io/sip/listener-names.ts';
 
 /** A configuration as `GET /config` shows it, where `advertise` still has its transport prefix. */
 export type Settings = Pick<Config, 'name' | 'sip' | 'http' | 'admin' | 'rules' | 'trunks'> &
-  Partial<Pick<Config, 'application'>>;
+  Partial<Pick<Config, 'application' | 'media' | 'pools'>>;
 
 /** A socket to which the doctor sends one probe. */
 export interface Target {

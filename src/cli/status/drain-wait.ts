@@ -19,7 +19,10 @@ export interface DrainWait {
   readonly clock?: { now(): number; wait(ms: number): Promise<unknown> };
 }
 
-const ownClock = { now: () => performance.now(), wait: sleep };
+export const ownClock: NonNullable<DrainWait['clock']> = {
+  now: () => performance.now(),
+  wait: sleep,
+};
 
 /** One overview, and the row of the draining instance in it. */
 interface Seen {
@@ -149,7 +152,7 @@ function workOf({ state, calls, connections, uncertainty }: InstanceOverview): s
   return state === 'draining' || state === 'disabled' ? '' : `is ${state}, not draining`;
 }
 
-function counted(count: number, noun: string): string {
+export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 

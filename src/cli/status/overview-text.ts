@@ -38,7 +38,7 @@ export function problemLines({ problems, notes = [] }: Overview): string[] {
   return [...lines, ...rest, ...ofNotes].map(visible);
 }
 
-/** Formats the tables of floating addresses, peers, pools, instances and trunks, each after an empty line. */
+/** Formats the tables of floating addresses, peers, pools, instances, trunks and media engines, each after an empty line. */
 export function overviewTables(overview: Overview): string[] {
   const hasPools = overview.pools.some(({ name }) => name !== defaultPool);
   return [
@@ -47,6 +47,7 @@ export function overviewTables(overview: Overview): string[] {
     hasPools ? poolTable(overview) : [],
     instanceTable(overview, hasPools),
     trunkTable(overview),
+    engineTable(overview),
     footer(overview),
   ].flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines]));
 }
@@ -141,6 +142,17 @@ function trunkTable({ trunks }: Overview): readonly string[] {
   const accounts = accountRows(trunks);
   const further = accounts.length === 0 ? [] : ['', ...table(accountHeader, accounts)];
   return rows.length === 0 ? [] : [...table(header, rows), ...further];
+}
+
+function engineTable({ engines }: Overview): readonly string[] {
+  if (engines === undefined) return [];
+  const rows = engines.map((row) => [
+    row.name,
+    stateText(row),
+    ...[row.calls, row.freePorts, row.weight].map((figure) => String(figure ?? '-')),
+    row.address,
+  ]);
+  return table(['media engine', 'state', 'calls', 'free ports', 'weight', 'address'], rows);
 }
 
 function footer({ totals, windowMs, peer, peers, instances }: Overview): readonly string[] {

@@ -30,6 +30,7 @@ import {
   sourceTrunk,
   withDialledTrunk,
 } from './explained-trunks.ts';
+import { DryAnchoring } from './explained-media.ts';
 import type { Explanation, Source } from './explanation.ts';
 import { locationOfKey, ringOf } from './key-location.ts';
 import { RecordingPorts, type Surroundings } from './recording-ports.ts';
@@ -97,6 +98,7 @@ export async function explainSip(
     ...(delivered === undefined ? {} : { delivered }),
     ...explainedUsage({ message, recognised, sender }, arrival, options),
     ...explainedAccount({ message, recognised, sender }, arrival, options),
+    ...first.anchoring,
     flow: seenFlow(recognised),
     stamp: seenStamp(message, recognised, stampKeys),
     ...explainedPool(latest, view),
@@ -121,18 +123,33 @@ async function run(
   arrival: Arrival,
   options: SilentOptions,
   { surroundings }: SipScene,
-): Promise<TracedRun & { readonly overloaded: string | undefined }> {
+): Promise<
+  TracedRun & {
+    readonly overloaded: string | undefined;
+    readonly anchoring: Pick<Explanation, 'media'> | undefined;
+  }
+> {
   const ports = new RecordingPorts(surroundings);
   const counters = new Counters();
   const keys = new TracedKeys(options.keys());
   const { memory, callCounts, callsAtServers } = options;
   let overloaded: string | undefined;
+  const { engines } = surroundings;
+  const media =
+    engines &&
+    new DryAnchoring(engines, {
+      ...options,
+      ports,
+      counters,
+      events: noEvents,
+      keys: () => new TracedKeys(options.keys()),
+    });
   const pipeline = new Pipeline({
     ...options,
     events: noEvents,
     schedule: () => () => undefined,
     sessionValues: undefined,
-    media: undefined,
+    media,
     trunkAdmission: options.trunkAdmission && dryAdmission(options.trunkAdmission),
     ports,
     counters,
@@ -148,7 +165,12 @@ async function run(
   const isQueued = counters.get('sip_admission_queue', 'waited') > 0;
   const outcome = ports.outcome ?? { kind: 'drop', cause: isQueued ? 'queued' : cause };
   const traced = { outcome, digest: ports.digest, keys, queried: ports.queried };
-  return { ...traced, outcome: widenRoundRobin(traced, options.view()), overloaded };
+  return {
+    ...traced,
+    outcome: widenRoundRobin(traced, options.view()),
+    overloaded,
+    anchoring: media?.seen && { media: media.seen },
+  };
 }
 
 function isRemembered({ outcome }: TracedRun): boolean {

@@ -49,6 +49,16 @@ export type SeenFlow =
   | { readonly state: 'valid'; readonly peer: string; readonly flow: string }
   | { readonly state: 'invalid' };
 
+/** Whether the media of a call is anchored, and with which profile on each side. */
+export type SeenMedia =
+  | { readonly state: 'none'; readonly why: string }
+  | {
+      readonly state: 'anchored';
+      readonly engine: string;
+      readonly outside: string;
+      readonly inside: string;
+    };
+
 /** A routing key and the instances that serve it. */
 export interface KeyLocation {
   /** The routing key. It is omitted if only the digest is known. */
@@ -121,6 +131,8 @@ export interface Explanation {
   }[];
   /** Present if the request was captured after a peer (`by`) had forwarded it to an instance (`to`). */
   readonly delivered?: { readonly by: string; readonly to?: string };
+  /** Present with `media`, for an initial INVITE and for a request whose Route names an engine. */
+  readonly media?: SeenMedia;
   readonly flow: SeenFlow;
   readonly stamp: SeenStamp;
   /** It is omitted in a cluster without pools, and if the request needs no instance. */

@@ -1,4 +1,5 @@
 import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
+import type { Engines } from '../../media/engines.ts';
 import { hostPortOf } from '../../sip-proxy/outgoing/next-hop.ts';
 import type { Assignment } from '../../sip/index.ts';
 import type { Envelope } from '../../routing/envelope.ts';
@@ -16,6 +17,8 @@ export interface Surroundings {
   readonly isSilent: (instance: string) => boolean;
   /** Resolves when the lookup of a phone number for the rules has succeeded or failed. */
   readonly numberKnown: (number: string) => Promise<void>;
+  /** Omitted without `media`. */
+  readonly engines?: Pick<Engines, 'ranked'>;
 }
 
 /** Pipeline ports that send nothing and record where the request would have gone. */

@@ -1,13 +1,20 @@
-import type { Explanation, Outcome, SeenPool } from './explanation.ts';
+import type { Explanation, Outcome, SeenMedia, SeenPool } from './explanation.ts';
 
 type Explained = Omit<Explanation, 'summary'>;
 type Delivery = Extract<Outcome, { readonly kind: 'instance' }>;
 
 /** Summarises an explanation in a few sentences. */
 export function summaryOf(explained: Explained): string {
-  const { pool } = explained;
+  const { pool, media } = explained;
   const route = routeText(explained);
-  return pool === undefined ? route : `${route} It belongs to ${poolText(pool)}.`;
+  const text = pool === undefined ? route : `${route} It belongs to ${poolText(pool)}.`;
+  return media === undefined ? text : `${text} Its media is ${mediaText(media)}.`;
+}
+
+function mediaText(media: SeenMedia): string {
+  return media.state === 'none'
+    ? `not anchored: ${media.why}`
+    : `anchored at ${media.engine}, with ${media.outside} outside and ${media.inside} inside`;
 }
 
 /** Names a pool, and says why it cannot serve a request itself if that is the case. */

@@ -1,4 +1,5 @@
 import { dialogLimits } from '../../calls/limits.ts';
+import { worstOf } from '../../media/quality.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { recordLimits } from './limits.ts';
 import { elapsedMs, isoTime } from './line.ts';
@@ -11,6 +12,7 @@ import {
   type Report,
   type SeenRequest,
   type SeenResponse,
+  type SeenSession,
 } from './report.ts';
 
 /*
@@ -60,7 +62,7 @@ export const callRecord: RecordKind = {
     // A phone may ask its user for the password before it repeats the INVITE (RFC 3261 section 22.2).
     if (!isSuccess(final)) return isChallenge(final) ? timeoutMs : recordLimits.retryMs;
     if (bye === undefined) return dialogLimits.confirmedMs;
-    return bye.responses === undefined ? timeoutMs : recordLimits.settleMs;
+    return bye.responses === undefined ? timeoutMs : settleMsOf(call, reports);
   },
 
   recordOf(reports, cutShort) {
@@ -87,12 +89,45 @@ export const callRecord: RecordKind = {
       durationMs: answeredMs === undefined ? 0 : elapsedMs(answeredMs, endedMs),
       end: endedMs === undefined ? (cutShort ?? end) : end,
       endedBy,
+      ...mediaOf(call, reports),
     };
   },
 
   beginsAnother: (report, written) =>
     isInitialInvite(report) && !written.some(({ id }) => id === report.id),
 };
+
+function settleMsOf({ invite, bye }: Call, reports: readonly Report[]): number {
+  const lacksFigures = engineOf(invite) !== undefined && sessionsOf(bye, reports).length === 0;
+  return lacksFigures ? recordLimits.mediaMs : recordLimits.settleMs;
+}
+
+function engineOf({ routes }: Report): string | undefined {
+  return routes?.at(-1)?.engine;
+}
+
+/** A call that a server proxies back through the cluster has two media sessions, and its BYE passes twice. */
+function sessionsOf(bye: Requested | undefined, reports: readonly Report[]): SeenSession[] {
+  return reports.flatMap(({ request, sessions = [] }) =>
+    bye !== undefined && request?.dialog === bye.request.dialog ? sessions : [],
+  );
+}
+
+function sessionMembers(sessions: readonly SeenSession[]): object | undefined {
+  if (sessions.length === 0) return undefined;
+  return {
+    engines: [...new Set(sessions.map(({ engine }) => engine))].sort(),
+    ...worstOf(sessions),
+  };
+}
+
+function mediaOf({ invite, bye }: Call, reports: readonly Report[]): object | undefined {
+  const engine = engineOf(invite);
+  return (
+    sessionMembers(sessionsOf(bye, reports)) ??
+    (engine === undefined ? undefined : { engines: [engine] })
+  );
+}
 
 interface Ending {
   readonly end: string;
@@ -191,6 +226,7 @@ function partialRecord(reports: readonly Report[]): object | undefined {
     endTime: time,
     end: 'bye',
     partial: true,
+    ...sessionMembers(sessionsOf(bye, reports)),
   };
 }
 

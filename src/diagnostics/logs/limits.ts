@@ -22,6 +22,8 @@ export const recordLimits = {
   handoverMs: 2_000,
   /** The time after a BYE in which the reports of other peers can still complete the record. */
   settleMs: 500,
+  /** That time for an anchored call whose figures are missing. After a move, a peer first waits for the former engine. */
+  mediaMs: 2_000,
   /** The time after a rejection in which another INVITE belongs to the same call, as after a redirect. */
   retryMs: 4_000,
   /** The time after which a ringing call counts as timed out. A queue may play early media for much longer than Timer C. */

@@ -1,3 +1,4 @@
+import type { Quality } from '../../media/quality.ts';
 import { recordLimits } from './limits.ts';
 
 /** A request as it entered the cluster. */
@@ -28,6 +29,7 @@ export interface SeenRoute {
   readonly instance?: string;
   readonly reason?: string;
   readonly destination?: string;
+  readonly engine?: string | undefined;
   readonly trunk?: string | undefined;
 }
 
@@ -38,6 +40,13 @@ export interface SeenResponse {
   readonly dialog: string;
   /** Why the peer responded itself; undefined for a forwarded response. */
   readonly cause?: string;
+}
+
+/** A media session that a BYE has released. */
+export interface SeenSession extends Quality {
+  readonly atMs: number;
+  readonly id: string;
+  readonly engine: string;
 }
 
 /** The facts about a transaction, each of which a different peer may see. */
@@ -54,6 +63,7 @@ export interface Facts {
   answeredBy?: string | undefined;
   /** Why a peer dropped the request. */
   dropCause?: string | undefined;
+  sessions?: readonly SeenSession[] | undefined;
 }
 
 /** What is known about one SIP transaction. Reports can be merged in any order and any number of times. */
@@ -83,6 +93,8 @@ function mergeMarks(known: Facts, added: Facts): void {
   known.isProceeding ??= added.isProceeding;
   known.answeredBy ??= added.answeredBy;
   known.dropCause ??= added.dropCause;
+  if (added.sessions !== undefined)
+    known.sessions = union(known.sessions, added.sessions, (one, other) => one.id === other.id);
 }
 
 function union<Seen extends { readonly atMs: number }>(

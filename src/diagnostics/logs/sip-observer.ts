@@ -1,4 +1,6 @@
 import { callName, dialogOf, inviteOf } from '../../calls/call-names.ts';
+import { qualityOf } from '../../media/quality.ts';
+import type { Found } from '../../media/sessions.ts';
 import type { Located } from '../../routing/locate.ts';
 import {
   hash64,
@@ -52,12 +54,23 @@ export class SipObserver implements Partial<SipEvents> {
     this.#report(message, { request });
   }
 
-  delivering({ message }: SipRequest, { reason }: Located, instance: string): void {
-    this.#report(message, { routes: [{ atMs: this.#parts.unixMs(), instance, reason }] });
+  delivering({ message, media }: SipRequest, { reason }: Located, instance: string): void {
+    this.#report(message, {
+      routes: [{ atMs: this.#parts.unixMs(), instance, reason, engine: media?.engine }],
+    });
   }
 
-  sent({ message }: SipRequest, destination: string, trunk: string | undefined): void {
-    this.#report(message, { routes: [{ atMs: this.#parts.unixMs(), destination, trunk }] });
+  sent({ message, media }: SipRequest, destination: string, trunk: string | undefined): void {
+    this.#report(message, {
+      routes: [{ atMs: this.#parts.unixMs(), destination, trunk, engine: media?.engine }],
+    });
+  }
+
+  mediaEnded(bye: SipMessage, found: Found): void {
+    if (this.#parts.calls === undefined) return;
+    const atMs = this.#parts.unixMs();
+    const session = { atMs, id: found.session.id, engine: found.engine.name };
+    this.#report(bye, { sessions: [{ ...session, ...qualityOf(found, atMs) }] });
   }
 
   dropped({ message }: SipRequest, dropCause: string): void {

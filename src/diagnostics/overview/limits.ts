@@ -51,4 +51,6 @@ export const overviewLimits = {
   seedNamesMax: 1_024,
   /** The number of peers that export the problems of the cluster as metrics. Each of their scrapes queries all peers. */
   problemExportersMax: 3,
+  /** A media engine with fewer free ports on an interface is a problem. An audio call takes two on each side. */
+  freeMediaPortsMin: 100,
 } as const;

@@ -3,6 +3,7 @@ import type { Server } from '../../base/server.ts';
 import type { ListedCall } from '../../calls/dialogs.ts';
 import { PeerRequest } from '../../cluster/messages/index.ts';
 import type { AnnouncedMember, ClusterView } from '../../cluster/view/index.ts';
+import type { EngineStatus } from '../../media/engines.ts';
 import type { Ban } from '../../sip-proxy/bans/ban-list.ts';
 import type { TrunkUsage } from '../../sip-proxy/trunks/limits/settings.ts';
 import type { TrunkStatus } from '../../sip-proxy/trunks/trunk-monitor.ts';
@@ -73,6 +74,8 @@ export interface TrunkReport {
   readonly gateways: readonly (GatewayHealth & { readonly forMs?: number | undefined })[];
 }
 
+export type EngineReport = EngineStatus & { readonly forMs?: number | undefined };
+
 /** What one keeper has in the shard of an instance; see `cluster/tables/`. */
 export interface ShardReport {
   readonly instance: string;
@@ -139,6 +142,8 @@ export interface PeerReport {
   /** The peers that this process can reach, but that have been unable to open a link to it. */
   readonly missingInbound: readonly (readonly [peer: string, forMs: number])[];
   readonly trunks: readonly TrunkReport[];
+  /** Omitted without `media`. */
+  readonly media?: { readonly hasOlderPeers: boolean; readonly engines: readonly EngineReport[] };
   /** The problems that the other members of the report do not express, such as an expiring certificate. */
   readonly notices: readonly string[];
   readonly history?: readonly HistoryRow[];

@@ -1,7 +1,7 @@
 import { overviewLimits } from './limits.ts';
 import type { RecordedEvent } from './report.ts';
 
-export type Subject = 'peer' | 'instance' | 'gateway' | 'link' | 'rules';
+export type Subject = 'peer' | 'instance' | 'gateway' | 'media engine' | 'link' | 'rules';
 
 type Meaning = readonly [RecordedEvent['kind'], RecordedEvent['severity'], text: string];
 
@@ -25,6 +25,11 @@ const meanings: Readonly<Record<Subject, Readonly<Record<string, Meaning>>>> = {
   gateway: {
     up: ['recovery', 'ok', 'responds to probes'],
     down: ['failure', 'critical', 'is down'],
+  },
+  'media engine': {
+    up: ['recovery', 'ok', 'is up'],
+    down: ['failure', 'warning', 'is down'],
+    draining: ['drain', 'ok', 'is draining'],
   },
   link: {
     up: ['recovery', 'ok', 'is up again'],

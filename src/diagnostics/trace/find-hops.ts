@@ -100,6 +100,7 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
   const kind = kinds[table.kind[slot]!]!;
   const [ringing, status] = [table.ringing[slot]!, table.status[slot]!];
   const failure = failures[table.failure[slot]! - 1];
+  const engine = table.engine(slot);
   return {
     id: `${protocol}-${slot}-${table.at[slot]!}`,
     atMs: table.at[slot]!,
@@ -115,6 +116,7 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
     taker: text('taker'),
     ...(kind === 'given' ? { reason: reasons[table.reason[slot]!]! } : {}),
     keyDigest: text('keyDigest') as KeyDigest,
+    ...(engine === undefined ? {} : { engine }),
     instead: text('instead'),
     repeats: table.repeats[slot]!,
     ...(ringing === 0 ? {} : { ringing: { status: ringing, afterMs: table.ringingMs[slot]! } }),

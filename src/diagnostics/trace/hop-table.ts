@@ -1,3 +1,4 @@
+import { own } from '../../base/bounded-cache.ts';
 import { traceLimits } from './limits.ts';
 
 const { textBytes } = traceLimits;
@@ -43,6 +44,8 @@ export class HopTable {
   readonly status: Uint16Array;
   readonly statusMs: Uint32Array;
   readonly #texts: Uint8Array;
+  /** The media engines by slot. An entry names its request, so that requests without an engine need not clear it. */
+  readonly #engines = new Map<number, readonly [engine: string, atMs: number, identity: number]>();
   /**
    * The offset at which the next text field is written (`#next`), and the offset at which the text space of the current
    * slot ends (`#end`).
@@ -97,6 +100,15 @@ export class HopTable {
       this.status[slot] = status;
       this.statusMs[slot] = afterMs;
     }
+  }
+
+  setEngine(slot: number, engine: string): void {
+    this.#engines.set(slot, [own(engine), this.at[slot]!, this.identity[slot]!]);
+  }
+
+  engine(slot: number): string | undefined {
+    const [engine, atMs, identity] = this.#engines.get(slot) ?? [];
+    return atMs === this.at[slot] && identity === this.identity[slot] ? engine : undefined;
   }
 
   /** Appends a text of Latin-1 characters to the current slot. */

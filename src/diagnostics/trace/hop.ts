@@ -50,6 +50,8 @@ export interface Hop {
   readonly keyDigest: KeyDigest;
   /** The pool of the request. It is omitted in a cluster without pools, and if it is not known. */
   readonly pool?: string;
+  /** The media engine of a request that negotiates anchored media. */
+  readonly engine?: string;
   /**
    * If the request failed over, the instance that was the first choice. If the request was not forwarded, the cause.
    */

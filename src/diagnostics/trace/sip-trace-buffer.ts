@@ -50,7 +50,7 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     return this.table.at[this.#calls % this.#callsKept]! || this.#startedAt;
   }
 
-  delivering({ message, arrival }: SipRequest, located: Located, receiver: string): void {
+  delivering({ message, arrival, media }: SipRequest, located: Located, receiver: string): void {
     const { keyDigest, reason } = located;
     const instance = located.spilledFrom ?? located.instance ?? '';
     // The routing reason `memory` marks a possible retransmission, because a retransmission without a stamp is routed
@@ -59,6 +59,7 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     const slot = (this.#delivering = this.#begin(message, arrival, 'given', receiver, mayRepeat));
     if (slot < 0) return;
     this.table.reason[slot] = reasons.indexOf(reason);
+    if (media !== undefined) this.table.setEngine(slot, media.engine);
     this.#describe(message, arrival, keyDigest, instance === receiver ? '' : instance);
   }
 
@@ -82,9 +83,11 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     if (slot >= 0) this.#describe(message, arrival, noDigest, cause);
   }
 
-  sent({ message, arrival }: SipRequest, to: string): void {
+  sent({ message, arrival, media }: SipRequest, to: string): void {
     const slot = this.#begin(message, arrival, 'sent', to, true);
-    if (slot >= 0) this.#describe(message, arrival, noDigest, '');
+    if (slot < 0) return;
+    if (media !== undefined) this.table.setEngine(slot, media.engine);
+    this.#describe(message, arrival, noDigest, '');
   }
 
   responded(response: SipMessage, _sender: unknown, flow: string): void {

@@ -191,6 +191,20 @@ describe('the finding of settings', () => {
     assert.match(`${found.result} ${found.text}`, /^failed .*: sip\.sourceHeader$/u);
   });
 
+  it('compares the media settings, but not the order of the engines', () => {
+    const engines = [1, 2].map((port) => ({ name: `rtp-${port}`, address: `127.0.0.1:${port}` }));
+    const one = settingsOf({ sip: { listeners }, media: { engines } });
+    const other = settingsOf({
+      sip: { listeners: [{ transport: 'udp', media: 'srtp' }] },
+      pools: { default: { media: 'none' } },
+      media: { engines: engines.toReversed() },
+    });
+    assert.match(
+      settingsFinding(one, other).text,
+      /: pools\.\*\.media, sip\.listeners\[\]\.media$/u,
+    );
+  });
+
   it('ignores the SIP keys of a peer that serves only HTTP', () => {
     assert.equal(settingsFinding(own, settingsOf({ http: { listeners: [{}] } })).result, 'ok');
   });

@@ -48,7 +48,7 @@ function rig(reports: readonly Report[], entriesMax?: number) {
     for (let tick = 0; tick <= ms / recordLimits.tickMs; tick++) table.tick();
     return records.map(({ status, end, durationMs }) => [status, end, durationMs]);
   };
-  return { table, counters, after };
+  return { table, counters, after, records };
 }
 
 const answered = transaction('INVITE', 1, 200);
@@ -58,6 +58,29 @@ describe('the table of call records', () => {
     assert.deepEqual(rig([transaction('BYE', 5, 200), answered]).after(1_000), [
       [200, 'bye', 4_000],
     ]);
+  });
+
+  it('waits for the media sessions of a proxied call, and ignores that of another fork', () => {
+    const byes = [{}, { vias: 3 }, { vias: 5, dialog: 'other' }].map((own) =>
+      transaction('BYE', 5, 200, own),
+    );
+    const { table, after, records } = rig([
+      { ...answered, routes: [{ atMs: 0, engine: 'former' }] },
+      ...byes,
+    ]);
+    assert.deepEqual(after(1_000), []);
+    for (const [at, bye] of byes.entries()) {
+      const quality = {
+        mos: 4 - at,
+        jitterMs: 9 - at,
+        packetLossPercent: 0,
+        silent: 'callee',
+      } as const;
+      table.add({ ...bye, sessions: [{ atMs: 0, id: `s${at}`, engine: `e${at}`, ...quality }] });
+    }
+    after(1_000);
+    const { engines, mos, jitterMs, silent } = records[0]!;
+    assert.deepEqual([engines, mos, jitterMs, silent], [['e0', 'e1'], 3, 9, 'callee']);
   });
 
   it('ignores a challenged BYE, a BYE of another dialog, and a rejected leg of a proxying server', () => {

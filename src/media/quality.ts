@@ -1,0 +1,106 @@
+import type { Counters } from '../base/counters.ts';
+import { dictionaryOf, listOf, numberOf, textOf, type Dictionary } from './ng-codec.ts';
+import { isConfirmed, otherSide, type SessionState, type Side } from './session.ts';
+
+/* Reads the audio quality of a session from the engine's reply to `query`. */
+
+/** The figures are averages of the parties' RTCP reports, and each is that of the worse direction. */
+export interface Quality {
+  readonly packetLossPercent: number | undefined;
+  readonly jitterMs: number | undefined;
+  readonly mos: number | undefined;
+  /** The party from which the engine has never received audio. */
+  readonly silent: 'caller' | 'callee' | 'both' | undefined;
+}
+
+/** The time after the last SDP that the parties get to start their audio. */
+const startSeconds = 5;
+
+/** A party that sends more packets than this is not only sending RTCP. */
+const rtcpPerSecondMax = 2;
+
+const sides = ['outside', 'inside'] as const;
+
+export function qualityOf(state: SessionState, unixMs: number): Quality {
+  const sources = dictionaryOf(state.reply['SSRC']);
+  const streams = sides.flatMap((side) => audioOf(state, side)).flatMap(streamsOf);
+  const figures = streams.map(({ SSRC }) => {
+    const average = dictionaryOf(dictionaryOf(sources[String(SSRC)])['average MOS']);
+    const tenths = numberOf(average['MOS']) ?? 0;
+    return {
+      packetLossPercent: numberOf(average['packet loss']),
+      jitterMs: numberOf(average['jitter']),
+      mos: tenths > 0 ? tenths / 10 : undefined,
+    };
+  });
+  const parties = {
+    [state.session.callerSide]: 'caller',
+    [otherSide[state.session.callerSide]]: 'callee',
+  } as const;
+  return worstOf([
+    ...figures,
+    ...silentSides(state, unixMs).map((side) => ({ silent: parties[side] })),
+  ]);
+}
+
+/** Combines the directions of a session, or the sessions of a call. */
+export function worstOf(all: readonly Partial<Quality>[]): Quality {
+  const sorted = (figure: Exclude<keyof Quality, 'silent'>): number[] =>
+    all.flatMap((it) => it[figure] ?? []).sort((one, other) => one - other);
+  const [silent, further] = new Set(all.flatMap((it) => it.silent ?? []));
+  return {
+    packetLossPercent: sorted('packetLossPercent').at(-1),
+    jitterMs: sorted('jitterMs').at(-1),
+    mos: sorted('mos')[0],
+    silent: further === undefined ? silent : 'both',
+  };
+}
+
+export function countSilence(state: SessionState, unixMs: number, counters: Counters): void {
+  const [side, further] = silentSides(state, unixMs);
+  if (side !== undefined) counters.count('media_silent', further === undefined ? side : 'both');
+}
+
+/** Lists the sides that have sent no audio, although both have agreed to send and have had the time. */
+function silentSides(state: SessionState, unixMs: number): Side[] {
+  const audio = sides.flatMap((side) => audioOf(state, side));
+  if (!isConfirmed(state) || audio.length < sides.length || !audio.every(isTwoWay)) return [];
+  // While audio flows, its last packet gives the time on the engine's own clock.
+  const nowSeconds = audio.some(hasCodec)
+    ? Math.max(...audio.flatMap(streamsOf).map((it) => numberOf(it['last packet']) ?? 0))
+    : unixMs / 1_000;
+  const secondsSince = (member: string): number =>
+    nowSeconds - (numberOf(state.reply[member]) ?? Infinity);
+  if (secondsSince('last signal') < startSeconds) return [];
+  const hasSent = (media: Dictionary): boolean => {
+    const packets = numberOf(dictionaryOf(streamsOf(media)[0]?.['stats'])['packets']) ?? 0;
+    return hasCodec(media) || packets > rtcpPerSecondMax * secondsSince('created');
+  };
+  return sides.filter((side) => !audioOf(state, side).some(hasSent));
+}
+
+/**
+ * The packet count includes multiplexed RTCP, whereas the engine names a codec only after RTP. It omits the name again
+ * if a later offer removes that codec.
+ */
+function hasCodec({ codec }: Dictionary): boolean {
+  return codec !== undefined;
+}
+
+/** A rejected stream has no port, and older phones put a call on hold with the address 0.0.0.0 (RFC 3264 section 8.4). */
+function isTwoWay(media: Dictionary): boolean {
+  const flags = listOf(media['flags']).map(textOf);
+  const [stream = {}] = streamsOf(media);
+  const isHeld =
+    textOf(dictionaryOf(stream['advertised endpoint'])['address']) === '0.0.0.0' &&
+    !flags.includes('ICE');
+  return flags.includes('send') && flags.includes('recv') && 'local port' in stream && !isHeld;
+}
+
+function audioOf({ medias }: SessionState, side: Side): Dictionary[] {
+  return medias[side].filter(({ type }) => textOf(type) === 'audio');
+}
+
+function streamsOf({ streams }: Dictionary): Dictionary[] {
+  return listOf(streams).map(dictionaryOf);
+}

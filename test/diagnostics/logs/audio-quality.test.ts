@@ -1,0 +1,64 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { describe, it } from 'node:test';
+import { Counters } from '../../../src/base/counters.ts';
+import { decodeDatagram } from '../../../src/media/ng-codec.ts';
+import { countSilence, qualityOf } from '../../../src/media/quality.ts';
+import { sessionsIn, type SessionState } from '../../../src/media/session.ts';
+
+/*
+ * The files are replies of rtpengine after calls of 7 seconds with multiplexed RTCP. The caller reported 10 % loss and
+ * 30 ms jitter. In `silent` and `hold` it sent only RTCP, and in `hold` the answer had `a=sendonly`.
+ */
+
+for (const [version, mos] of [
+  ['10.5', 3.4],
+  ['26', 2.6],
+] as const) {
+  const read = (name: string): SessionState =>
+    sessionsIn(
+      decodeDatagram(readFileSync(`${import.meta.dirname}/engine-replies/${version}-${name}.ng`))!,
+    )[0]!;
+  const silent = read('silent');
+  const start = Number(silent.reply['last signal']);
+  const silentIn = (changes: Partial<SessionState>, seconds = 7): unknown =>
+    qualityOf({ ...silent, ...changes }, (start + seconds) * 1_000).silent;
+
+  describe(`the audio quality that rtpengine ${version} reports`, () => {
+    it('has the figures of the worse direction', () => {
+      assert.deepEqual(qualityOf(read('both'), 0), {
+        packetLossPercent: 10,
+        jitterMs: 30,
+        mos,
+        silent: undefined,
+      });
+    });
+
+    it("names the silent party, whatever the peer's clock shows", () => {
+      assert.equal(silentIn({}, -100), 'caller');
+      assert.equal(silentIn({ session: { ...silent.session, callerSide: 'inside' } }), 'callee');
+      const counters = new Counters();
+      for (const state of [silent, read('both')]) countSilence(state, 0, counters);
+      assert.equal(counters.get('media_silent', 'outside'), 1);
+    });
+
+    it('marks a call without any audio, unless it is short', () => {
+      const medias = { ...silent.medias, inside: silent.medias.outside };
+      assert.deepEqual([silentIn({ medias }), silentIn({ medias }, 4)], ['both', undefined]);
+    });
+
+    it('does not mark a call that is on hold, unanswered or just answered, or that has changed its codec', () => {
+      assert.equal(silentIn(read('hold')), undefined);
+      assert.equal(
+        silentIn({ labels: { ...silent.labels, inside: silent.labels.outside } }),
+        undefined,
+      );
+      assert.equal(silentIn({ reply: { ...silent.reply, 'last signal': start + 4 } }), undefined);
+      const { inside } = silent.medias;
+      assert.equal(
+        silentIn({ medias: { inside, outside: [{ ...inside[0], codec: undefined }] } }),
+        undefined,
+      );
+    });
+  });
+}
