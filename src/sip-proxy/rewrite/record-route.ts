@@ -10,7 +10,13 @@ import type { ClusterView, InstanceView } from '../../cluster/view/index.ts';
 import { addressOf } from '../addressed.ts';
 import type { SipNames } from '../arrival.ts';
 import { flowOf, isFirstHop, isNamedElsewhere, usableVia } from '../flows/client-address.ts';
-import { innerInterface, outerInterface, routeValue, type RouteInterface } from './route-uri.ts';
+import {
+  callerInterface,
+  innerInterface,
+  outerInterface,
+  routeValue,
+  type RouteInterface,
+} from './route-uri.ts';
 import { callerFarEnd } from '../flows/caller-far-end.ts';
 import { farEndParameter } from '../flows/far-end.ts';
 import { dialogToken, pathToken } from '../flows/flow-token.ts';
@@ -98,7 +104,11 @@ export function routeBack(
   // has two lines even if the receiver is an embedded module, whose BYE would otherwise be routed back to itself.
   const facingInstance = signed + callerParameter(request, tools);
   const first = recordRoute(inner ?? outer, facingInstance);
-  if (home !== stamp) return first + recordRoute(outer, signedDialog(home, message, tools));
+  if (home !== stamp)
+    return (
+      first +
+      recordRoute(callerInterface(request, tools.config), signedDialog(home, message, tools))
+    );
   if (inner === undefined) return first;
   const isBare = isKnownToAll(outer, tools);
   return first + (isBare ? recordRoute({ ...outer, user: '' }, '') : recordRoute(outer, signed));

@@ -1,5 +1,7 @@
 import type { InstanceView } from '../../cluster/view/index.ts';
 import type { SipTransport } from '../arrival.ts';
+import { isApplicationFlow } from '../flows/flow-id.ts';
+import { moduleFlow } from '../module-flow.ts';
 import type { SipRequest } from '../request.ts';
 import type { PipelineConfig } from '../settings.ts';
 
@@ -58,6 +60,15 @@ export function innerInterface(
   // A route set never changes (RFC 3261 section 12.2), so only a floating address lets it outlive a peer.
   const address = sip.floating?.internal ?? instance.sipInternal;
   return { scheme: 'sip', user, address, transport: instance.sipTransport };
+}
+
+/** Returns the interface that faces an application which calls another one. */
+export function callerInterface(request: SipRequest, { sip }: PipelineConfig): RouteInterface {
+  const received = outerInterface(request, '');
+  const { flow } = request.arrival;
+  const address =
+    isApplicationFlow(flow) && flow !== moduleFlow ? sip.floating?.internal : undefined;
+  return address === undefined ? received : { ...received, address };
 }
 
 /** Returns `sips` if the Request-URI or the next Route is a SIPS URI (RFC 3261 section 16.6 step 4). */
