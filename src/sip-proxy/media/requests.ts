@@ -171,10 +171,16 @@ export function releaseOnBye(request: SipRequest, parts: AnchoringParts): void {
 }
 
 /** The 487 releases the session at once. The CANCEL covers a callee that sends none, and leaves time for a 2xx that crosses it. */
-export function releaseOnCancel({ message }: SipRequest, { sessions }: AnchoringParts): void {
+export function releaseOnCancel(
+  { message }: SipRequest,
+  { engines, sessions }: AnchoringParts,
+): void {
   const id = sessionIdOf(message);
-  sessions.release(
-    { callId: message.callId, session: (state) => state.session.id === id },
-    { isDue: (state) => !isConfirmed(state), lingers: true },
-  );
+  // A CANCEL does not name its engine, and a slow engine that was given up may have a session with the same ID.
+  for (const engine of engines.all)
+    sessions.releaseAt(
+      engine,
+      { callId: message.callId, session: (state) => state.session.id === id },
+      { isDue: (state) => !isConfirmed(state), lingers: true },
+    );
 }
