@@ -61,7 +61,7 @@ export function commandOf(
     'from-tag': senderTag,
     // An engine that has not learned this tag yet would open a further branch for it.
     'to-tag': isUnanswered ? undefined : receiverTag,
-    sdp: bytesOf(hidden),
+    sdp: bytesOf(session[to] === 'webrtc' ? withStreamIds(hidden) : hidden),
     direction: interfaces && [interfaces[from], interfaces[to]],
   };
 }
@@ -77,6 +77,19 @@ export function sdpIn(reply: Dictionary): string {
  */
 function withHiddenDirections(sdp: string): string {
   return sdp.replaceAll(/^a=(?=(?:sendonly|recvonly|inactive)$)/gmu, 'a=x-offered-');
+}
+
+/**
+ * A browser rejects an offer that changes the `a=mid` of a stream, and a new engine does not know the former ones. Browsers
+ * number their streams from 0 and the engine from 1, so the peer numbers them as a browser does.
+ */
+function withStreamIds(sdp: string): string {
+  if (/^a=mid:/mu.test(sdp)) return sdp;
+  let index = 0;
+  return sdp.replaceAll(
+    /^m=.*\r?\n(?:[icbk]=.*\r?\n)*/gmu,
+    (head) => `${head}a=mid:${index++}\r\n`,
+  );
 }
 
 /**
