@@ -82,7 +82,8 @@ export async function startAsteriskSite(t: TestContext): Promise<AsteriskSite> {
   return { site, servers, carrier, plugIn };
 }
 
-function filesOf(host: number): Record<string, string> {
+/** Returns the files of `examples/asterisk/asterisk/` for a host. */
+export function filesOf(host: number): Record<string, string> {
   const folder = 'examples/asterisk/asterisk';
   const names = readdirSync(join(import.meta.dirname, '../..', folder));
   return Object.fromEntries(

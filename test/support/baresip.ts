@@ -11,16 +11,22 @@ export interface BaresipOptions {
   readonly certificate?: string;
   /** The phone's port and its outbound proxy, if it runs on loopback instead of in a namespace. */
   readonly loopback?: { readonly port: number; readonly proxy: string };
+  /** The address of a phone that stands in for a carrier's gateway, on port 5060. */
+  readonly gateway?: string;
+  /** Whether the phone offers and requires SRTP with SDES keys. */
+  readonly hasSrtp?: boolean;
   readonly password?: string;
   /** 0 means that the phone does not register. */
   readonly registerSeconds?: number;
 }
 
+type ToneSource = Pick<Baresip, 'user' | 'hertz'>;
+
 const ports = { udp: 5060, tcp: 5060, tls: 5061 };
 let phoneCount = 0;
 
 /** Returns the settings that depend on where the phone runs. */
-function networkOf({ loopback, isBehindNat, transport }: BaresipOptions, number: number) {
+function networkOf({ loopback, gateway, isBehindNat, transport }: BaresipOptions, number: number) {
   if (loopback !== undefined) {
     const address = '127.0.0.1';
     const lines = [`dns_server ${address}:${loopback.port}`, 'rtp_ports 2000-9999'];
@@ -28,8 +34,8 @@ function networkOf({ loopback, isBehindNat, transport }: BaresipOptions, number:
   }
   const domain = 'sip.example.com';
   return {
-    address: isBehindNat === true ? '192.168.7.20' : '203.0.113.2',
-    port: 5100 + 10 * number,
+    address: gateway ?? (isBehindNat === true ? '192.168.7.20' : '203.0.113.2'),
+    port: gateway !== undefined ? ports.udp : 5100 + 10 * number,
     domain,
     proxy: `${domain}:${ports[transport]}`,
     lines: [
@@ -77,7 +83,7 @@ export class Baresip extends Softphone {
       ausrc_srate 8000
       auplay_srate 8000
       snd_path ${folder}
-      ${['stdio', 'g711', 'aubridge', 'aufile', 'sndfile'].map((name) => `module ${name}.so`).join('\n')}
+      ${['stdio', 'g711', 'aubridge', 'aufile', 'sndfile', 'srtp'].map((name) => `module ${name}.so`).join('\n')}
       module_tmp uuid.so
       module_tmp account.so
       module_app menu.so
@@ -88,6 +94,7 @@ export class Baresip extends Softphone {
       `outbound="sip:${proxy}${parameters}"`,
       `regint=${registerSeconds}`,
       'audio_codecs=pcmu',
+      ...(options.hasSrtp === true ? ['mediaenc=srtp-mand'] : []),
     ];
     mkdirSync(folder);
     writeFileSync(join(folder, 'config'), config.replaceAll(/^ +/gm, ''));
@@ -107,17 +114,32 @@ export class Baresip extends Softphone {
 
   /** Waits until the tones of all these phones arrive in audio that is received from now on. */
   async hears(...others: readonly Baresip[]): Promise<void> {
-    const before = this.#recordings();
+    await this.#records('dec.wav', others);
+  }
+
+  /**
+   * Like `hears`, but also works after a hold, at which baresip 1.0 stops recording the audio that it receives. The phone
+   * connects its speaker to its microphone, which it still records, and sends no tone of its own in the meantime.
+   */
+  async listensTo(other: ToneSource): Promise<void> {
+    await this.reaches('established');
+    this.type('/auplay aubridge,speaker\n/ausrc aubridge,speaker\n');
+    await this.#records('enc.wav', [other]);
+    this.type(`/ausrc aufile,${this.#folder}/tone.wav\n`);
+  }
+
+  async #records(suffix: string, others: readonly ToneSource[]): Promise<void> {
+    const before = this.#recordings(suffix);
     const hasAll = ([name, bytes]: [string, Buffer]): boolean => {
       const samples = bytes.subarray(Math.max(wavHeaderBytes, before.get(name)?.length ?? 0));
       return others.every(({ hertz }) => hasTone(samples, hertz));
     };
     const what = `${this.user} hears ${others.map(({ user }) => user).join(' and ')}`;
-    await this.until(what, () => [...this.#recordings()].some(hasAll));
+    await this.until(what, () => [...this.#recordings(suffix)].some(hasAll));
   }
 
-  #recordings(): Map<string, Buffer> {
-    const names = readdirSync(this.#folder).filter((name) => name.endsWith('dec.wav'));
+  #recordings(suffix: string): Map<string, Buffer> {
+    const names = readdirSync(this.#folder).filter((name) => name.endsWith(suffix));
     return new Map(names.map((name) => [name, readFileSync(join(this.#folder, name))]));
   }
 }

@@ -114,6 +114,19 @@ export class NamespaceSite {
     return (await promisify(execFile)(ipPath(), line, { cwd: this.folderOf(machine) })).stdout;
   }
 
+  /** Gives the host 192.0.2.N a second interface, with the address 203.0.113.N and the default route. */
+  addPublicAddress(host: number): void {
+    this.#ip('router', [
+      `link add wan${host} type veth peer name eth1 netns ${this.namespaceOf(host)}`,
+      `link set wan${host} master wan up`,
+    ]);
+    this.#ip(host, [
+      `address add 203.0.113.${host}/24 dev eth1`,
+      'link set eth1 up',
+      'route replace default via 203.0.113.1',
+    ]);
+  }
+
   /** Loads nftables rules on a machine. */
   nft(machine: Machine, rules: string): void {
     ip(this.#inside(machine, findTool('nft') ?? 'nft', ['-f', '-']), rules);
