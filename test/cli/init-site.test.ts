@@ -358,6 +358,68 @@ log: { calls: /srv/cdr/calls.log, access: /var/log/sailring/access.log }
   });
 });
 
+describe('sailring init --rtpengine', () => {
+  const mediaOf = (output: Output, host: string): unknown =>
+    (parse(output.read(`${host}/peer.yaml`)) as { media?: unknown }).media;
+  const engine = (n: number): object => ({ name: `peer-${n}`, address: `192.0.2.1${n}:2223` });
+  const interfaces = { outside: 'public', inside: 'private' };
+
+  it('writes the settings of examples/rtpengine, and prints their ports', async () => {
+    const output = new Output();
+    const printed = await output.init(
+      `--rtpengine-public rtp-1=203.0.113.41 rtp-1=192.0.2.41 rtp-2=192.0.2.42 ${floating}`,
+    );
+    const conf = withoutComments(output.read('rtp-1/rtpengine.conf'));
+    assert.equal(conf, withoutComments(shippedFile('examples/rtpengine/rtpengine.conf')));
+    const example = parse(shippedFile('examples/rtpengine/peer.yaml')) as { media: unknown };
+    assert.deepEqual(mediaOf(output, 'rtp-2'), example.media);
+    const range = conf.match(/(?<=port-m.. = )\d+/gu)!.join('-');
+    assert.match(printed, new RegExp(`rtpengine-daemon.*2223/udp only.*${range}/udp`, 'su'));
+    assert.match(printed, /warning: .*--rtpengine-public rtp-2=ADDRESS/u);
+  });
+
+  it('extends an existing site, follows its hosts, and keeps edits', async () => {
+    const output = await generated(`${hosts} ${floating}`);
+    assert.doesNotMatch(
+      output.read('peer-1/install.sh') + output.read('peer-1/peer.yaml'),
+      /rtpengine/u,
+    );
+    await output.init('--rtpengine');
+    assert.match(output.read('peer-1/install.sh'), /systemctl start rtpengine-daemon/u);
+    assert.doesNotMatch(await output.init('peer-4=192.0.2.14'), /warning/u);
+    for (const host of ['peer-1', 'peer-4'])
+      assert.deepEqual(mediaOf(output, host), { engines: [1, 2, 3, 4].map(engine), interfaces });
+    assert.doesNotMatch(await output.init('--rtpengine'), /written/u);
+
+    const edited = output.read('peer-1/peer.yaml').replace('name: peer-3,', '$& weight: 0,');
+    writeFileSync(output.path('peer-1/peer.yaml'), edited);
+    assert.match(await output.init('--remove peer-2'), /peer-2: deleted\n.*engine drain peer-2/su);
+    const engines = [engine(1), { ...engine(3), weight: 0 }, engine(4)];
+    assert.deepEqual(mediaOf(output, 'peer-1'), { engines, interfaces });
+    assert.equal((await run(['check', '-c', output.path('peer-1/peer.yaml')])).exitCode, 0);
+
+    await output.init('--rtpengine-nat peer-1=203.0.113.11');
+    await output.init('peer-1=192.0.2.11 --overwrite');
+    assert.match(output.read('peer-1/rtpengine.conf'), /public\/192\.0\.2\.11!203\.0\.113\.11;/u);
+  });
+
+  const site = `a=192.0.2.11 b=192.0.2.12 ${floating} --rtpengine-nat`;
+  for (const [line, error] of [
+    ['a=192.0.2.11 --http-server 80', /add --sip-server/u],
+    ['a=a.example --public sip.example --demo', /cannot use a\.example/u],
+    [`${site} a=0.0.0.0`, /cannot use 0\.0\.0\.0/u],
+    [`${site} c=203.0.113.1`, /unknown host "c"/u],
+    [`${site} a=192.0.2.10`, /is a floating address/u],
+    [`${site} a=203.0.113.1 --rtpengine-nat b=203.0.113.1`, /belongs to another host/u],
+    [`${site} a=203.0.113.1 --rtpengine-public a=203.0.113.2`, /two media addresses/u],
+  ] as const)
+    it(`rejects ${line}`, async () => {
+      const output = new Output();
+      await output.init(`${line} --rtpengine`, error);
+      assert.deepEqual(readdirSync(output.folder), []);
+    });
+});
+
 describe('sailring init on an existing site', () => {
   for (const [frontEnd, name, added] of [
     ['haproxy', 'haproxy.cfg', /server peer-4 192\.0\.2\.14:443/u],

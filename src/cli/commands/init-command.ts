@@ -2,6 +2,8 @@ import { Option, type Command } from 'commander';
 import type { InitOptions } from '../init/request.ts';
 import type { CliOutput, Done } from '../output.ts';
 
+const collect = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
+
 /** Adds `sailring init`, which generates all files of a site. */
 export function addInit(program: Command, out: CliOutput, done: Done): void {
   program
@@ -39,6 +41,17 @@ export function addInit(program: Command, out: CliOutput, done: Done): void {
         'write the files for a sprayer on a separate machine',
       ).choices(['haproxy', 'nftables', 'nginx']),
     )
+    .option('--rtpengine', 'relay the media of calls through an rtpengine on each host')
+    .option(
+      '--rtpengine-public <name=address>',
+      'second IP address of a host, to which clients send media; repeat it for each host',
+      collect,
+    )
+    .option(
+      '--rtpengine-nat <name=address>',
+      'public IP address of a host behind one-to-one NAT, to which clients send media; repeat it for each host',
+      collect,
+    )
     .option('--rules <file>', 'XML rule file for all hosts')
     .option(
       '--tls-certificate <file>',
@@ -62,6 +75,9 @@ export function addInit(program: Command, out: CliOutput, done: Done): void {
         'floatingInternal',
         'interface',
         'frontEnd',
+        'rtpengine',
+        'rtpenginePublic',
+        'rtpengineNat',
         'rules',
         'tlsCertificate',
         'tlsKey',
@@ -83,6 +99,7 @@ Examples:
   sailring init peer-4=192.0.2.14      # add a host later
   sailring init                        # update the other files after you edit a peer.yaml
   sailring init --remove peer-4        # remove it
+  sailring init --rtpengine            # add media anchoring
   sailring init --renew                # certificates expire after two years
   sailring init a=127.0.0.1 b=127.0.0.2 --public 127.0.0.1 --demo -o try    # on this machine`,
     )

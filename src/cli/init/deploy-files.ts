@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { parseHostPort } from '../../config/address.ts';
 import { packageFile } from '../package.ts';
+import { engineConf, engineInstallation } from './engine-files.ts';
 import { frontEndFiles } from './front-end-files.ts';
 import { hostFiles } from './peer-yaml.ts';
 import { floatingAddresses, isDemo, isRemote, type SetUp } from './set-up.ts';
@@ -26,8 +27,10 @@ export function hostDeployFiles(host: ResolvedHost, { setUp, inputs, demoRules }
     );
   for (const name of ['rules', 'tlsCertificate', 'tlsKey'] as const)
     if (inputs[name] !== undefined) files.set(hostFiles[name], inputs[name]);
+  if (setUp.hasEngines) files.set(hostFiles.engine, engineConf(host));
   if (!isRemote(host)) return files;
-  files.set(hostFiles.unit, unit(host)).set(hostFiles.installer, shipped(hostFiles.installer));
+  const installer = shipped(hostFiles.installer, ...(setUp.hasEngines ? [engineInstallation] : []));
+  files.set(hostFiles.unit, unit(host)).set(hostFiles.installer, installer);
   if (floatingAddresses(setUp).length > 0) files.set(hostFiles.keepalived, keepalived(host, setUp));
   return files;
 }

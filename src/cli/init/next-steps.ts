@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { isLoopback } from '../../config/address.ts';
 import { listenAddresses } from '../../config/sockets.ts';
 import { prometheusToken } from './deploy-files.ts';
+import { enginePorts } from './engine-files.ts';
 import { frontEndFiles } from './front-end-files.ts';
 import { hostFiles } from './peer-yaml.ts';
 import { type Host, authorityFolder, isRemote } from './set-up.ts';
@@ -11,11 +12,16 @@ import { openedFolders } from './unit.ts';
 /* The instructions that `sailring init` prints after it has written the files. */
 
 /** Returns the commands that bring new or changed folders to their hosts. */
-export function stepsToInstall(output: string, hosts: readonly ResolvedHost[]): string[] {
+export function stepsToInstall(
+  output: string,
+  hosts: readonly ResolvedHost[],
+  { setUp }: Site,
+): string[] {
   const remote = hosts.filter(isRemote);
   const local = hosts.filter((host) => !isRemote(host));
   return [
     ...paragraph('Open these ports in the firewall of each host:', portLines(remote)),
+    ...(setUp.hasEngines ? stepsForEngines(output, remote, local) : []),
     ...paragraph(
       'Copy each folder to its host:',
       remote.map(
@@ -36,6 +42,33 @@ export function stepsToInstall(output: string, hosts: readonly ResolvedHost[]): 
     ...paragraph(
       'Start each peer in a terminal of its own:',
       local.map((host) => `sailring start -c ${configurationOf(output, host)}`),
+    ),
+  ];
+}
+
+function stepsForEngines(
+  output: string,
+  remote: readonly Host[],
+  local: readonly Host[],
+): string[] {
+  const addresses = remote.map(({ address, media }) => media?.address ?? address);
+  const steps = [
+    'sudo apt install rtpengine-daemon',
+    `open ${enginePorts.control}/udp only to the other hosts, because it has no authentication`,
+    `open ${enginePorts.media}/udp to your servers and to clients, which must reach ${addresses.join(', ')} (otherwise add --rtpengine-public or --rtpengine-nat)`,
+    "let the SIP server use plain RTP on other ports, at the host's own address and not on loopback",
+  ];
+  return [
+    ...paragraph(
+      'Prepare each host for rtpengine, as docs/guides/media.md describes:',
+      remote.length === 0 ? [] : steps,
+    ),
+    ...paragraph(
+      'Install the package rtpengine-daemon, stop its service, and start each engine in a terminal of its own:',
+      local.map(
+        ({ name }) =>
+          `rtpengine -f -E --config-file ${quoted(join(output, name, hostFiles.engine))}`,
+      ),
     ),
   ];
 }
@@ -92,9 +125,14 @@ export function stepsToConnect(output: string, site: Site): string[] {
 }
 
 /** Points to the procedure that retires a host without losing calls, and says which of its secrets stay valid. */
-export function stepsToRemove({ name, address }: Host): string[] {
+export function stepsToRemove({ name, address }: Host, { setUp }: Site): string[] {
   return [
     '',
+    ...(setUp.hasEngines
+      ? [
+          `First run "sailring engine drain ${name} --wait", because its rtpengine relays calls of all hosts.`,
+        ]
+      : []),
     `Retire ${name} as "Remove a host" in docs/operate/runbook.md describes: drain and stop it before you install the new files on the other hosts, and then run "sailring instance forget ${name}" on one of them.`,
     `The link certificate of ${name}, and its copies of the keys and tokens, stay valid. Erase the disk of ${address}, or replace these secrets as docs/operate/security.md describes.`,
   ];

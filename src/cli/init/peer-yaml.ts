@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { formatHostPort, isLoopback, parseHostPort } from '../../config/address.ts';
 import { defaultPorts } from '../../config/ports.ts';
 import { type Line, comment, line } from '../import/lines.ts';
+import { mediaLines } from './engine-files.ts';
 import type { Inputs } from './inputs.ts';
 import {
   type Host,
@@ -31,6 +32,7 @@ export const hostFiles = {
   unit: 'sailring.service',
   installer: 'install.sh',
   keepalived: 'keepalived.conf',
+  engine: 'rtpengine.conf',
 } as const;
 
 /** Generates the configuration file for one host. */
@@ -62,6 +64,7 @@ export function peerYaml(
     line`stamps: # signs the affinity tokens in Record-Route and cookies; must be the same on all hosts`,
     line`  keys: [{ id: k1, secret: { file: ${hostFiles.stampKey} } }]`,
     ...sipLines(host, setUp, listen, inputs, ports),
+    ...mediaLines(setUp),
     ...httpLines(setUp, clientAddress(setUp, listen)),
     ...applicationLines(host, setUp, inputs, ports),
     dataDirLine(host),

@@ -3,7 +3,7 @@ import { formatHostPort, isHost, parseHostPort } from '../../config/address.ts';
 import { defaultPorts } from '../../config/ports.ts';
 import { nameText } from '../../config/values.ts';
 import { authorityFolder, interfaceName } from './set-up.ts';
-import type { FrontEnd, Host, RequestedSetUp, Servers } from './set-up.ts';
+import type { FrontEnd, Host, MediaAddress, RequestedSetUp, Servers } from './set-up.ts';
 
 /** The options of `sailring init`. */
 export interface InitOptions {
@@ -16,6 +16,9 @@ export interface InitOptions {
   readonly floatingInternal?: string;
   readonly interface?: string;
   readonly frontEnd?: FrontEnd;
+  readonly rtpengine?: true;
+  readonly rtpenginePublic?: readonly string[];
+  readonly rtpengineNat?: readonly string[];
   readonly rules?: string;
   readonly tlsCertificate?: string;
   readonly tlsKey?: string;
@@ -31,6 +34,7 @@ export function requestedSetUp(hosts: readonly string[], options: InitOptions): 
     throw new Error(
       `--interface "${options.interface}" is not the name of a network interface, such as eth0`,
     );
+  const mediaAddresses = parseMediaAddresses(options);
   return {
     hosts: hosts.map(parseHost),
     removed: options.remove ?? [],
@@ -40,7 +44,25 @@ export function requestedSetUp(hosts: readonly string[], options: InitOptions): 
     floatingInternal: parseFloating('--floating-internal', options.floatingInternal),
     interface: options.interface,
     frontEnd: options.frontEnd,
+    hasEngines: mediaAddresses.size > 0 || options.rtpengine,
+    mediaAddresses,
   };
+}
+
+function parseMediaAddresses({
+  rtpenginePublic = [],
+  rtpengineNat = [],
+}: InitOptions): Map<string, MediaAddress> {
+  const addresses = new Map<string, MediaAddress>();
+  for (const text of [...rtpenginePublic, ...rtpengineNat]) {
+    const { name, address } = parseHost(text);
+    if (addresses.has(name))
+      throw new Error(
+        `${name} has two media addresses; pass one, and edit its rtpengine.conf if you need more`,
+      );
+    addresses.set(name, { address, isNat: rtpengineNat.includes(text) });
+  }
+  return addresses;
 }
 
 function parseServers({ sipServer, httpServer, demo }: InitOptions): Servers | undefined {

@@ -10,6 +10,14 @@ export interface Host {
   readonly name: string;
   /** The IP address or DNS name at which the other hosts reach this host. */
   readonly address: string;
+  /** The address at which clients reach the host's rtpengine, if it is not `address`. */
+  readonly media?: MediaAddress | undefined;
+}
+
+export interface MediaAddress {
+  readonly address: string;
+  /** Whether a router translates this address one-to-one to that of the host. Otherwise the host has both. */
+  readonly isNat: boolean;
 }
 
 /**
@@ -40,6 +48,8 @@ interface SiteOptions {
   /** The network interface that gets the floating addresses. */
   readonly interface?: string | undefined;
   readonly frontEnd?: FrontEnd | undefined;
+  /** Whether each host runs rtpengine. */
+  readonly hasEngines?: boolean | undefined;
 }
 
 /** The description of a cluster that `sailring init` saves for its next run. */
@@ -64,6 +74,8 @@ export interface RequestedSetUp extends SiteOptions {
   readonly hosts: readonly Host[];
   /** The names of the hosts to remove. */
   readonly removed: readonly string[];
+  /** The media addresses by host name. */
+  readonly mediaAddresses: ReadonlyMap<string, MediaAddress>;
 }
 
 const setUp: z.ZodType<SetUp> = z.strictObject({
@@ -73,7 +85,14 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
   interface: z.string().regex(interfaceName).optional(),
   frontEnd: z.enum(['haproxy', 'nftables', 'nginx']).optional(),
   servers: z.strictObject({ sip: hostPort.optional(), http: hostPort.optional() }),
-  hosts: z.array(z.strictObject({ name: nameText, address: host })),
+  hosts: z.array(
+    z.strictObject({
+      name: nameText,
+      address: host,
+      media: z.strictObject({ address: host, isNat: z.boolean() }).optional(),
+    }),
+  ),
+  hasEngines: z.boolean().optional(),
   isAdminOpen: z.boolean().optional(),
   hasBans: z.boolean().optional(),
 });
@@ -148,6 +167,7 @@ export function extendSetUp(
   if (known !== undefined && !isOverwriting) rejectChanges(known, extended);
   rejectDuplicates(hosts);
   checkFloating(extended);
+  checkEngines(extended);
   return extended;
 }
 
@@ -177,6 +197,7 @@ function mergedOptions(known: SiteOptions, requested: SiteOptions): SiteOptions 
     floatingInternal: merged('floatingInternal'),
     interface: merged('interface'),
     frontEnd: merged('frontEnd'),
+    hasEngines: merged('hasEngines'),
   };
 }
 
@@ -193,7 +214,35 @@ function mergedHosts(known: readonly Host[], requested: RequestedSetUp): Host[] 
   }
   if (hosts.size === 0)
     throw new Error('cannot remove the last host; to retire the cluster, delete the output folder');
-  return [...hosts.values()];
+  const unknown = [...requested.mediaAddresses.keys()].find((name) => !hosts.has(name));
+  if (unknown !== undefined)
+    throw new Error(
+      `cannot set the media address of unknown host "${unknown}"; the hosts are ${[...hosts.keys()].join(', ')}`,
+    );
+  return [...hosts.values()].map((each) => ({
+    ...each,
+    media:
+      requested.mediaAddresses.get(each.name) ??
+      known.find(({ name }) => name === each.name)?.media,
+  }));
+}
+
+function checkEngines(setUp: SetUp): void {
+  if (setUp.hasEngines !== true) return;
+  if (!serves(setUp, 'sip'))
+    throw new Error('--rtpengine relays the media of SIP calls; add --sip-server');
+  const used = new Set(floatingAddresses(setUp).map(withoutLength).map(canonicalHost));
+  for (const { name, address, media } of setUp.hosts) {
+    const outside = canonicalHost(media?.address ?? address);
+    const unfit = [address, outside].find((each) => isIP(each) === 0 || /^[0.:]+$/u.test(each));
+    if (unfit !== undefined)
+      throw new Error(`rtpengine cannot use ${unfit}; give an IP address of ${name}`);
+    if (used.has(outside))
+      throw new Error(
+        `the media address ${outside} of ${name} is a floating address or belongs to another host; give each host its own`,
+      );
+    used.add(outside);
+  }
 }
 
 /** Checks what keepalived needs: VRRP carries the addresses of one family, between hosts with known IP addresses. */

@@ -3,6 +3,7 @@ import { parse } from 'yaml';
 import { formatPath } from '../../config/index.ts';
 import type { AuthorityFolder } from './authority-folder.ts';
 import { hostDeployFiles, prometheusToken, siteDeployFiles } from './deploy-files.ts';
+import { engineWarnings, withEngines } from './engine-files.ts';
 import { type NewFile, readText } from './files.ts';
 import { GeneratedRecord } from './generated-record.ts';
 import { certificateForProcesses, hostFolder, isSecretFile } from './host-folder.ts';
@@ -59,6 +60,7 @@ export class SitePlan {
       before && siteDeployFiles(before, saved.readToken),
     );
     this.files.push(this.#record.file());
+    this.warnings.push(...engineWarnings(after.setUp));
     for (const [text, [path, ...others]] of this.#misfits)
       this.warnings.push(
         `${path} ${text}${others.length === 0 ? '' : ` (also ${others.join(', ')})`}`,
@@ -96,10 +98,10 @@ export class SitePlan {
 
   /** The seeds must list exactly the hosts of the site, because `sailring status` reports a stopped host only if it is a seed. */
   #keepConfiguration(path: string, text: string, host: ResolvedHost): void {
-    const { removed, before, generated } = this.#change;
+    const { removed, before, after, generated } = this.#change;
     const added = generated.filter(({ name }) => !before?.hosts.some((old) => old.name === name));
     const content = withSeeds(
-      text,
+      withEngines(text, before?.setUp, after.setUp),
       added.map(({ seed }) => seed),
       removed.map(({ address }) => address),
     );
@@ -108,7 +110,7 @@ export class SitePlan {
       this.#warnOf(path, `is invalid, so the other files ignore your edits: ${host.keptError}`);
       return;
     }
-    const edited = keysNotIn(parse(text), parse(host.generatedText))
+    const edited = keysNotIn(parse(content), parse(host.generatedText))
       .map(formatPath)
       .filter((key) => !['gossip.seeds', 'dataDir'].includes(key));
     if (added.length > 0 && edited.length > 0)
