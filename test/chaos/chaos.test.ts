@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { rowNamed } from '../scenarios/options.ts';
+import { engineFaults, faultKinds } from './faults.ts';
 import { describeSite, historyOf, type Fault, type History } from './history.ts';
 import { report, seedsOf, selectedHistory, shrink, simulate, simulatedChoices } from './play.ts';
 
@@ -9,7 +10,10 @@ const rareRows = new Map([
   [177, 'instances=remote,pool=only-named,key=rule,caller=trunk,attempt=lost'],
   [293, 'instances=remote,key=rule,attempt=lost,logs=on'],
   [799, 'workers=2,transport=tls,sprayer=per-packet,caller=trunk,attempt=rejected'],
-  [1005, 'instances=remote,workers=2,sprayer=per-packet,pool=named,caller=trunk,attempt=lost,logs=on'],
+  [
+    1005,
+    'instances=remote,workers=2,sprayer=per-packet,pool=named,caller=trunk,attempt=lost,logs=on',
+  ],
   [1953, 'workers=2,transport=ws,sprayer=per-packet,pool=named,key=rule'],
 ]);
 const rare = 'SAILRING_CHAOS_SEEDS' in process.env ? [] : [...rareRows];
@@ -58,7 +62,7 @@ describe('the chaos test', { skip: 'SAILRING_CHAOS_SEEDS' in process.env }, () =
   it('plans every kind of fault, and ends the last fault of a history with its workload', () => {
     const histories = Array.from({ length: 100 }, (_, seed) => historyOf(seed, simulatedChoices));
     const kinds = histories.flatMap((it) => it.faults.map(({ kind }) => kind));
-    assert.deepEqual(new Set(kinds), new Set(simulatedChoices.kinds));
+    assert.deepEqual(new Set(kinds), new Set([...faultKinds, ...engineFaults]));
     for (const { faults: planned, busyMs } of histories)
       assert.equal(Math.max(...planned.map(({ atMs, forMs }) => atMs + forMs)), busyMs);
   });

@@ -3,6 +3,7 @@ import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { accountTraffic, registeredCalls } from './account-checks.ts';
 import type { Evidence, Suspect, Violation } from './evidence.ts';
 import { serverEnds } from './faults.ts';
+import { anchoredMedia, refreshMedia } from './media-checks.ts';
 import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
 import type { TrackedCall } from './workload.ts';
 
@@ -38,6 +39,7 @@ export async function* check(evidence: Evidence): Violations {
   await rig.pass(spreadMs);
   yield* newCallers(evidence);
 
+  await refreshMedia(evidence);
   await endCalls(evidence);
   yield* rightCounts(evidence, drained);
   yield* freeKeys(evidence, drained);
@@ -48,6 +50,7 @@ export async function* check(evidence: Evidence): Violations {
   for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
   yield* bannedRequests(evidence);
   yield* accountTraffic(evidence);
+  yield* anchoredMedia(evidence);
   for (const text of rig.deployment.defects()) yield { kind: 'defect', text };
 }
 

@@ -1,3 +1,4 @@
+import type { MediaViolation } from '../scenarios/invariants/media.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
 import type { Nemesis } from './faults.ts';
 import type { Insight } from './insight.ts';
@@ -35,6 +36,7 @@ export type ViolationKind =
   | 'drain-never-ends'
   | 'wrong-bans'
   | 'honest-request-banned'
+  | MediaViolation['kind']
   | 'defect';
 
 /** A possible cause of a violation: something that happened at an instance in a period. */

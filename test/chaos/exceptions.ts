@@ -1,6 +1,8 @@
+import { mediaLimits } from '../../src/media/limits.ts';
 import { transactionLimits } from '../../src/sip/limits.ts';
+import { cookieMs } from '../sim/site/simulated-engine.ts';
 import type { Evidence, Suspect, Violation, ViolationKind } from './evidence.ts';
-import { peerEnds, serverEnds, type FaultKind, type Outage } from './faults.ts';
+import { engineFaults, peerEnds, serverEnds, type FaultKind, type Outage } from './faults.ts';
 
 /*
  * The exceptions to the guarantees in `checks.ts`. docs/concepts/failures.md must state each of them, so add one only for a
@@ -29,6 +31,8 @@ const keyMoves: readonly FaultKind[] = [
   'drain',
   'reload',
 ];
+
+const engineEnds: readonly FaultKind[] = ['engine-crash', 'engine-power-cut'];
 
 /** The violations that follow if the peers have a wrong record of a call. */
 const ofWrongRecord: readonly ViolationKind[] = [
@@ -194,6 +198,21 @@ const exceptions: readonly Exception[] = [
         .some(({ fromMs, toMs }) => nemesis.during([...peerEnds, 'join'], fromMs, toMs).length > 0),
   },
   {
+    // A peer that had just started lost its test of the shared Via address, with the same effects.
+    name: 'started-during-packet-loss',
+    kinds: ['left-ringing'],
+    covers: ({ call, method, toMs }, { rig, nemesis, insight }) =>
+      rig.plan.instances === 'remote' &&
+      (call!.call.status === 482 || method === 'CANCEL') &&
+      nemesis
+        .during([...peerEnds, 'join'], 0, toMs)
+        .some(
+          ({ peers: [peer = rig.deployment.peers.at(-1)!], toMs: startedMs }) =>
+            nemesis.during(['packet-loss'], startedMs - noticeMs, startedMs).length > 0 &&
+            insight.hasHandled(peer, call!.callId, 0, toMs),
+        ),
+  },
+  {
     // The TCP, TLS or WebSocket connection of the call ended with its peer, and with it the requests in flight.
     name: 'connection-lost',
     kinds: ['bye-missed', 'left-ringing'],
@@ -247,7 +266,121 @@ const exceptions: readonly Exception[] = [
       workload.legsOf(call!).length > 1 &&
       nemesis.during(['partition', 'cut', 'one-way-cut'], call!.atMs, toMs).length > 0,
   },
+  {
+    // The engine ended after it had got the offer. A later answer passes unchanged, and the next offer moves the call.
+    name: 'engine-ended',
+    kinds: ['no-audio', 'answer-not-relayed', 'answer-differs'],
+    covers: (suspect, evidence) =>
+      engineFaultsAt(suspect, evidence, engineEnds).some(({ fromMs }) => fromMs >= suspect.fromMs),
+  },
+  {
+    // The engine was silent for as long as an answer may wait, so the answer passed unchanged.
+    name: 'engine-silent-for-answer',
+    kinds: ['no-audio', 'answer-not-relayed', 'answer-differs'],
+    covers: (suspect, evidence) =>
+      engineFaultsAt(suspect, evidence, ['engine-pause']).some(
+        ({ fromMs, toMs }) =>
+          toMs - fromMs >= mediaLimits.answerMs - mediaLimits.tickMs &&
+          suspect.toMs <= toMs + noticeMs,
+      ),
+  },
+  {
+    // A 200 arrived after a BYE, a final failure or a CANCEL had released the session, or after another callee's 200.
+    name: 'answer-after-end',
+    kinds: ['answer-not-relayed', 'answer-differs'],
+    covers: ({ call, toMs }, { rig }) =>
+      rig.journal.exchanges.some(({ callId, method, message, sent, responses }) => {
+        if (callId !== call!.callId || sent === undefined) return false;
+        if (method === 'BYE') return sent.atMs < toMs;
+        if (method === 'CANCEL') return sent.atMs + 1_000 * mediaLimits.lingerSeconds < toMs;
+        const finals = responses.filter((it) => it.message.status >= 200 && it.atMs <= toMs);
+        return (
+          message.tag('to') === undefined &&
+          new Set(finals.map((it) => it.message.tag('to'))).size > 1
+        );
+      }),
+  },
+  {
+    // The engine had forgotten its reply when the last copy of an unacknowledged 200 arrived, so the version may differ.
+    name: 'copy-after-cached-reply',
+    kinds: ['answer-differs'],
+    covers: ({ fromMs, toMs }) => toMs - fromMs >= cookieMs,
+  },
+  {
+    // An engine failed or recovered between two copies of an offer, so they got different sessions. The receiver uses
+    // its first copy, and the other session is released.
+    name: 'copies-at-two-engines',
+    kinds: ['offer-differs'],
+    covers: ({ fromMs, toMs }, { nemesis }) =>
+      nemesis.during(engineFaults, fromMs - noticeMs, toMs).length > 0,
+  },
+  {
+    // A peer rejected an outgoing call because no engine responded. The rejection was lost and a retransmission was
+    // admitted, but the call counts again only when it is answered.
+    name: 'admitted-after-lost-rejection',
+    kinds: ['count-too-low'],
+    covers: ({ call }, { rig, nemesis }) =>
+      call?.from.role === 'server' &&
+      call.call.status === undefined &&
+      nemesis.during(engineFaults, call.atMs).length > 0 &&
+      rig.journal.exchanges
+        .find(({ callId }) => callId === call.callId)!
+        .responses.some(({ message }) => message.status === 500),
+  },
+  {
+    // The call still rings, because its caller has crashed or because of one of the exceptions above.
+    name: 'session-of-ringing-call',
+    kinds: ['session-left'],
+    covers: ({ call }, { workload }) =>
+      workload.legsOf(call!).some(({ dialog }) => dialog.state === 'ringing'),
+  },
+  {
+    // The server crashed with the call, and the other party's BYE was lost with its connection.
+    name: 'no-bye-arrived',
+    kinds: ['session-left'],
+    covers: ({ call }, { rig, nemesis, workload }) =>
+      rig.plan.transport !== 'UDP' &&
+      nemesis.during(peerEnds, call!.atMs, Infinity).length > 0 &&
+      (workload.isOrphan(call!) ||
+        workload.legsOf(call!).some(({ dialog }) => dialog.endedBy === 'crash')) &&
+      !rig.journal.exchanges.some(
+        ({ callId, method, copies, responses }) =>
+          callId === call!.callId && method === 'BYE' && copies.length + responses.length > 0,
+      ),
+  },
+  {
+    // A peer ended before it had released a session: the engine was not responding, or the INVITE had no final response yet.
+    name: 'release-lost-with-peer',
+    kinds: ['session-left'],
+    covers: ({ instance, call }, evidence) =>
+      evidence.nemesis
+        .during(peerEnds, call!.atMs, Infinity)
+        .some(({ peers: [peer = ''], stoppedMs }) => {
+          const faults = engineFaultsAt(
+            { instance, fromMs: call!.atMs, toMs: stoppedMs },
+            evidence,
+            engineFaults,
+          );
+          const { final } = evidence.rig.journal.exchanges.find(
+            ({ callId }) => callId === call!.callId,
+          )!;
+          const sinceMs =
+            (final?.atMs ?? Infinity) > stoppedMs
+              ? 0
+              : Math.min(stoppedMs, ...faults.map(({ fromMs }) => fromMs)) - passOnMs;
+          return evidence.insight.hasHandled(peer, call!.callId, sinceMs, stoppedMs);
+        }),
+  },
 ];
+
+/** Returns the faults that struck the engine of a suspect in its period. */
+function engineFaultsAt(
+  { instance, fromMs, toMs }: Suspect,
+  { nemesis }: Evidence,
+  kinds: readonly FaultKind[],
+): Outage[] {
+  return nemesis.during(kinds, fromMs, toMs).filter(({ engine }) => engine?.name === instance);
+}
 
 /** Returns the faults that struck the server of an instance or its sidecar peer, or that divided the peers. */
 function faultsAt(

@@ -3,6 +3,7 @@ import type { Deployment, Party } from '../scenarios/rig/deployment.ts';
 import { ruleFile } from '../scenarios/rig/plan.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
 import { SimulatedDeployment } from '../scenarios/rig/simulated-deployment.ts';
+import type { SimulatedEngine } from '../sim/site/simulated-engine.ts';
 import { Dice, type Fault, type History } from './history.ts';
 
 /** A fault as it happened. */
@@ -11,6 +12,7 @@ export interface Outage {
   readonly kind: FaultKind;
   readonly peers: readonly string[];
   readonly server: Party | undefined;
+  readonly engine: SimulatedEngine | undefined;
   readonly fromMs: number;
   /** The time at which the processes of a peer ended, which for SIGTERM is later than `fromMs`. */
   stoppedMs: number;
@@ -31,7 +33,7 @@ interface Stage {
 
 interface Definition {
   /** `host` is a peer with its sidecar server, and `side` is one peer or, in a larger cluster, two. */
-  readonly strikes: 'peer' | 'host' | 'pair' | 'side' | 'server' | 'cluster';
+  readonly strikes: 'peer' | 'host' | 'pair' | 'side' | 'server' | 'engine' | 'cluster';
   /** Injects the fault, and resolves when it has ended. */
   readonly inject: (stage: Stage) => Promise<void>;
 }
@@ -64,6 +66,21 @@ async function cut(stage: Stage, isOneWay: boolean): Promise<void> {
   }
   await stage.rig.pass(stage.forMs);
   for (const pair of pairs) links.join(...pair);
+}
+
+/** Defines a fault of a media engine by the steps that begin and end it. */
+function ofEngine(
+  begin: (engine: SimulatedEngine) => void,
+  end: (engine: SimulatedEngine) => void,
+): Definition {
+  return {
+    strikes: 'engine',
+    async inject({ rig, outage, forMs }) {
+      begin(outage.engine!);
+      await rig.pass(forMs);
+      end(outage.engine!);
+    },
+  };
 }
 
 const definitions = {
@@ -173,10 +190,37 @@ const definitions = {
       await deployment.setRules(ruleFile({ ...plan, rules })!);
     },
   },
+  'engine-crash': ofEngine(
+    (it) => it.crash('process'),
+    (it) => it.start(),
+  ),
+  'engine-power-cut': ofEngine(
+    (it) => it.crash('host'),
+    (it) => it.start(),
+  ),
+  'engine-pause': ofEngine(
+    (it) => it.standStill(),
+    (it) => it.goOn(),
+  ),
+  'engine-slow': ofEngine(
+    (it) => (it.delayMs = 700),
+    (it) => (it.delayMs = 0),
+  ),
+  'engine-loss': ofEngine(
+    (it) => (it.loss = lostPacketShare),
+    (it) => (it.loss = 0),
+  ),
+  'engine-full': ofEngine(
+    (it) => (it.portsMax = 0),
+    (it) => (it.portsMax = 10_000),
+  ),
 } satisfies Record<string, Definition>;
 
 export type FaultKind = keyof typeof definitions;
-export const faultKinds = Object.keys(definitions) as FaultKind[];
+const allKinds = Object.keys(definitions) as FaultKind[];
+export const engineFaults = allKinds.filter((kind) => definitions[kind].strikes === 'engine');
+/** The faults that every site can have. */
+export const faultKinds = allKinds.filter((kind) => !engineFaults.includes(kind));
 /** The faults in which the processes of a peer end. */
 export const peerEnds: readonly FaultKind[] = ['kill', 'restart', 'power-cut', 'sigterm'];
 /** The faults in which a server loses its state. */
@@ -227,10 +271,19 @@ export class Nemesis {
     const [peer, server] = [deployment.peers[target]!, rig.servers[target]!];
     const isPair = strikes === 'pair' || (strikes === 'side' && this.#history.hostCount > 3);
     const pair = isPair ? [peer, deployment.peers[other]!] : [peer];
-    const peers = strikes === 'server' || strikes === 'cluster' ? [] : pair;
+    const peers = ['server', 'engine', 'cluster'].includes(strikes) ? [] : pair;
+    const engine =
+      strikes === 'engine' ? deployment.engines[target % rig.plan.engineCount] : undefined;
     const hasServer = strikes === 'server' || (strikes === 'host' && server.peer === peer);
     const times = { fromMs: deployment.nowMs, stoppedMs: deployment.nowMs, toMs: Infinity };
-    const outage: Outage = { fault, kind, peers, server: hasServer ? server : undefined, ...times };
+    const outage: Outage = {
+      fault,
+      kind,
+      peers,
+      server: hasServer ? server : undefined,
+      engine,
+      ...times,
+    };
     if (!this.#isPossible(outage)) return;
     this.outages.push(outage);
     await inject({ rig, deployment, peer, peers, server, forMs, outage });
@@ -238,7 +291,8 @@ export class Nemesis {
   }
 
   /** A fault is skipped if its target is not there, or if no peer would be left to serve. */
-  #isPossible({ kind, peers: [peer], server }: Outage): boolean {
+  #isPossible({ kind, peers: [peer], server, engine }: Outage): boolean {
+    if (engine !== undefined) return this.during(engineFaults).every((it) => it.engine !== engine);
     const serverStops = [...serverEnds, 'server-pause'] as const;
     const isServerStopped = this.during(serverStops).some((it) => it.server === server);
     if (server !== undefined && serverStops.includes(kind) && isServerStopped) return false;
@@ -253,8 +307,8 @@ export class Nemesis {
   }
 }
 
-export function describeOutage({ kind, peers, server, fromMs, toMs }: Outage): string {
-  const names = new Set([...peers, server?.name ?? '']);
+export function describeOutage({ kind, peers, server, engine, fromMs, toMs }: Outage): string {
+  const names = new Set([...peers, (server ?? engine)?.name ?? '']);
   const subject = [kind, ...names].join(' ').trim();
   return `${subject} from ${Math.round(fromMs)} to ${Math.round(toMs)} ms`;
 }

@@ -9,7 +9,7 @@ export interface Fault {
   readonly kind: FaultKind;
   readonly atMs: number;
   readonly forMs: number;
-  /** The peer or server that the fault strikes. */
+  /** The peer, server or engine that the fault strikes. */
   readonly target: number;
   /** Another peer, for the faults that involve two. */
   readonly other: number;
@@ -35,6 +35,8 @@ export interface Choices {
   readonly rows: readonly Row[];
   readonly hostCounts: readonly number[];
   readonly kinds: readonly FaultKind[];
+  /** A row with anchoring gets up to two of these faults in addition. */
+  readonly engineKinds?: readonly FaultKind[];
   readonly busyMs: number;
 }
 
@@ -64,15 +66,19 @@ export class Dice {
   }
 }
 
-export function historyOf(seed: number, { rows, hostCounts, kinds, busyMs }: Choices): History {
+export function historyOf(
+  seed: number,
+  { rows, hostCounts, kinds, engineKinds = [], busyMs }: Choices,
+): History {
   const dice = new Dice(seed, 'history');
   const [drawnRow, hostCount] = [dice.pick(rows), dice.pick(hostCounts)];
   // Twenty processes would take as long as all other histories together.
   const row: Row = hostCount > 5 ? { ...drawnRow, workers: '1' } : drawnRow;
   const shutdown = dice.pick(['drain', 'handover'] as const);
   const count = Math.min(faultsMax, dice.between(2, 2 * faultsMax));
-  const drawn = Array.from({ length: count }, () => {
-    const kind = dice.pick(kinds);
+  const engineCount = row.media === 'anchored' ? dice.between(0, 3) : 0;
+  const drawn = Array.from({ length: count + engineCount }, (_, at) => {
+    const kind = dice.pick(at < count ? kinds : engineKinds);
     const isShort = kind === 'restart' || dice.chance(0.25);
     const forMs = isShort ? dice.between(100, 2_000) : dice.between(2_000, 0.6 * busyMs);
     const target = dice.between(0, hostCount);

@@ -7,7 +7,7 @@ import { SimulatedDeployment, simulatedPremises } from '../scenarios/rig/simulat
 import { check } from './checks.ts';
 import type { Evidence, Violation, ViolationKind } from './evidence.ts';
 import { excuse } from './exceptions.ts';
-import { describeOutage, faultKinds, Nemesis, type Outage } from './faults.ts';
+import { describeOutage, engineFaults, faultKinds, Nemesis, type Outage } from './faults.ts';
 import { describeSite, historyOf, type Choices, type History } from './history.ts';
 import { SimulatorInsight, type Insight } from './insight.ts';
 import { Workload } from './workload.ts';
@@ -49,6 +49,7 @@ export const simulatedChoices: Choices = {
   // Above eight peers, only some peers store each table.
   hostCounts: [...Array<number>(10).fill(3), ...Array<number>(5).fill(4), 5, 5, 5, 5, 10],
   kinds: [...faultKinds, 'kill', 'pause', 'cut', 'partition', 'server-crash'],
+  engineKinds: engineFaults,
   busyMs: 20_000,
 };
 

@@ -13,7 +13,12 @@ import { play, report, seedsOf, selectedHistory } from './play.ts';
 
 const choices: Choices = {
   // A signal would reach only the supervisor of worker processes.
-  rows: rowsWithout([{ instances: 'embedded' }, { workers: '2' }, { key: 'none' }]),
+  rows: rowsWithout([
+    { instances: 'embedded' },
+    { workers: '2' },
+    { key: 'none' },
+    { media: 'anchored' },
+  ]),
   hostCounts: [3],
   kinds: [
     ...(['kill', 'restart', 'power-cut', 'sigterm', 'pause'] as const),

@@ -3,6 +3,7 @@ import { coveringRows, includes } from './covering.ts';
 import { accountInvariants } from './invariants/account.ts';
 import { requestHeaders, type Invariant } from './invariants/invariant.ts';
 import { accessLog, callRecords, noRecords } from './invariants/logs.ts';
+import { mediaInvariants } from './invariants/media.ts';
 import type { Party } from './rig/deployment.ts';
 import { dialPrefix, userPrefix } from './rig/numbers.ts';
 import {
@@ -213,6 +214,7 @@ const table = {
       invariants: [callRecords, accessLog],
     },
   },
+  media: { direct: {}, anchored: { ...set({ engineCount: 2 }), invariants: [mediaInvariants] } },
 } as const satisfies Record<string, Record<string, Value>>;
 
 /** One value for each option. */

@@ -32,9 +32,9 @@ export async function checkInvariants(
   overviews: readonly Overview[],
 ): Promise<string[]> {
   const { plan, journal, deployment } = rig;
-  const { servers, carrier, browserHost } = deployment;
+  const { servers, carrier, engines, browserHost } = deployment;
   const evidence = {
-    ...{ plan, journal, servers, carrier, browserHost, overviews },
+    ...{ plan, journal, servers, carrier, engines, browserHost, overviews },
     metrics: await deployment.metrics(),
     records: deployment.records(),
     logs: deployment.logs(),

@@ -44,6 +44,7 @@ const sipOnly: readonly Partial<Row>[] = [
   ...(['tcp', 'tls', 'ws'] as const).map((transport) => ({ transport })),
   ...(['rejected', 'stalled', 'lost'] as const).map((attempt) => ({ attempt })),
   ...(['trunk', 'account'] as const).map((caller) => ({ caller })),
+  { media: 'anchored' },
 ];
 /** To save time, a costly scenario lets TCP stand for TLS, `only-named` for `named`, and `account` for `trunk`. */
 const similar: readonly Partial<Row>[] = [

@@ -60,6 +60,26 @@ describe('the invariants find', () => {
       /^the overview still counts 1 calls[^]*^the call record of \S+ was written 0 times/mu,
     ],
     'a hold that is left': [(rig) => rig.deployment.joinRoom(1, {}), /still has holds/u],
+    'a call without audio': [
+      async (rig) => {
+        await rig.establish(rig.dialIn(1));
+        for (const engine of rig.deployment.engines) engine.crash();
+      },
+      /the media of phone1 does not reach/u,
+    ],
+    "a server's address at a phone": [
+      async (rig) => {
+        const placed = rig.dialIn(1);
+        await rig.until('the call rings', () => placed[0]!.call.hasRung === true);
+        for (const engine of rig.deployment.engines) engine.crash();
+        await rig.establish(placed);
+      },
+      /^phone1 got 10\.0\.1\.\S+ in the answer/mu,
+    ],
+    'a media session that is left': [
+      (rig) => rig.phone().agent.call('sip:user@example.com'),
+      /still has a session/u,
+    ],
     'an error in a peer': [
       ({ deployment }) =>
         deployment instanceof SimulatedDeployment &&
@@ -72,7 +92,11 @@ describe('the invariants find', () => {
       const play = async (rig: Rig): Promise<void> => {
         await plant(rig);
       };
-      const { violations } = await simulate(rowNamed('pool=named,logs=on'), { play }, 1);
+      const { violations } = await simulate(
+        rowNamed('pool=named,logs=on,media=anchored'),
+        { play },
+        1,
+      );
       assert.match(violations.join('\n'), violation);
     });
   }

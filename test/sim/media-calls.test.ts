@@ -162,11 +162,26 @@ describe('the session of an INVITE', () => {
       if (!isLost) return assert.ok(calls.every(({ status }) => status === 500));
       await setServers('enabled');
       media.phone.admits = () => true;
-      media.run(40_000);
+      media.run(4_000);
       assert.match(media.pathsOf(calls), anchored);
       media.finish(calls);
     });
   }
+
+  it('ends after a CANCEL without a 487, even if a slow engine has a copy of it', () => {
+    const media = new MediaSite();
+    media.behaviour = () => ({});
+    media.engines[0].freeze(1_000);
+    const calls = media.calls();
+    media.run(3_000);
+    assert.ok(media.sessionCount > calls.length);
+    for (const server of media.servers) {
+      server.crash();
+      server.start();
+    }
+    for (const call of calls) call.cancel();
+    media.finish([], 40_000);
+  });
 
   it('ends if no response ever arrives', () => {
     const media = new MediaSite();

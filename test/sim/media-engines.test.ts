@@ -14,7 +14,7 @@ function weighted(...weights: number[]): ConfigKeys {
   return { media: { engines: weights.map((weight, at) => ({ ...engineKeys(at + 1), weight })) } };
 }
 
-const faults: Record<string, (engine: SimulatedEngine) => unknown> = {
+const faults: Record<string, (engine: SimulatedEngine) => void> = {
   'has crashed': (engine) => engine.crash(),
   'has lost its host': (engine) => engine.crash('host'),
   'is frozen': (engine) => engine.freeze(10_000),

@@ -1,5 +1,6 @@
 import type { Overview } from '../../../src/admin/overview/shape.ts';
 import type { AccountCarrier } from '../../sim/site/account-carrier.ts';
+import type { SimulatedEngine } from '../../sim/site/simulated-engine.ts';
 import type { Party } from '../rig/deployment.ts';
 import type { Exchange, Journal } from '../rig/journal.ts';
 import type { Plan } from '../rig/plan.ts';
@@ -10,6 +11,7 @@ export interface Evidence {
   readonly journal: Journal;
   readonly servers: readonly Party[];
   readonly carrier: AccountCarrier | undefined;
+  readonly engines: readonly SimulatedEngine[];
   readonly browserHost: string;
   /** The cluster overview at several times since the end of the scenario. The last one is current. */
   readonly overviews: readonly Overview[];

@@ -3,6 +3,7 @@ import type { SipSubject } from '../../../src/dcr/index.ts';
 import type { Ban } from '../../../src/sip-proxy/bans/ban-list.ts';
 import type { Death } from '../../../src/testing/simulated-cluster.ts';
 import type { AccountCarrier } from '../../sim/site/account-carrier.ts';
+import type { SimulatedEngine } from '../../sim/site/simulated-engine.ts';
 import type { StrictAgent } from '../../sim/site/strict-agent.ts';
 import type { StrictTransactions } from '../../sim/site/strict-transactions.ts';
 import type { Plan } from './plan.ts';
@@ -64,6 +65,7 @@ export interface Deployment {
   readonly gateways: readonly Party[];
   /** The account checks of the gateways, if the plan has an account. */
   readonly carrier: AccountCarrier | undefined;
+  readonly engines: readonly SimulatedEngine[];
   /** The IP address from which browsers connect. */
   readonly browserHost: string;
   observer: Observer | undefined;

@@ -1,5 +1,6 @@
 import type * as embedded from '../../../src/module/interface.ts';
 import type { SimulatedPeer } from '../../../src/testing/peer.ts';
+import { sdpAt } from '../../sim/site/sdp.ts';
 import type { Call, Dialog, RequestOptions } from '../../sim/site/strict-agent.ts';
 import type { Responded } from '../../sim/site/strict-transactions.ts';
 import { TextMessage } from '../../sim/site/text-message.ts';
@@ -32,12 +33,20 @@ export class ModuleAgent implements Agent {
   readonly #observer: () => Observer | undefined;
   /** The latest request of each Call-ID and CSeq, because a module's handler does not get the bytes. */
   readonly #requests = new Map<string, TextMessage>();
+  readonly #hasSdp: boolean;
+  #mediaPort = 10_000;
   #context: embedded.ApplicationContext | undefined;
 
-  constructor(peer: SimulatedPeer<unknown>, legs: Legs, observer: () => Observer | undefined) {
+  constructor(
+    peer: SimulatedPeer<unknown>,
+    legs: Legs,
+    observer: () => Observer | undefined,
+    hasSdp: boolean,
+  ) {
     this.name = peer.appName;
     this.#peer = peer;
     this.#legs = legs;
+    this.#hasSdp = hasSdp;
     this.#observer = observer;
   }
 
@@ -80,7 +89,7 @@ export class ModuleAgent implements Agent {
       ...this.#from,
       uri,
       to,
-      headers: this.#pairs(headers),
+      ...this.#withSdp(this.#pairs(headers)),
       signal: abort.signal,
       progress,
     };
@@ -109,6 +118,13 @@ export class ModuleAgent implements Agent {
     return [...lines, ...this.transactions.headers].map(pairOf);
   }
 
+  /** Unlike a strict user agent, a module changes its port with each offer and answer. */
+  #withSdp(headers: [string, string][] = []): embedded.Content {
+    if (!this.#hasSdp) return { headers };
+    const body = sdpAt(this.#peer.internal.own.replace(/\d+$/u, String((this.#mediaPort += 2))));
+    return { headers: [...headers, ['Content-Type', 'application/sdp']], body };
+  }
+
   #after(delayMs: number, action: () => void): void {
     this.#peer.environment.clock.after(delayMs, () => this.#peer.run(action));
   }
@@ -124,7 +140,8 @@ export class ModuleAgent implements Agent {
       },
       send: (method, lines, responded) =>
         leg.agent.#peer.run(() => {
-          const request = { method, headers: this.#pairs(lines) };
+          const headers = this.#pairs(lines);
+          const request = { method, headers, ...(method === 'INVITE' && this.#withSdp(headers)) };
           void leg.handle.send(request).then(({ status }) => responded(status));
         }),
     };
@@ -142,7 +159,7 @@ export class ModuleAgent implements Agent {
       const { status = 200, delayMs = 0, headers = [] } = this.reply(message);
       return this.#after(delayMs, () => request.respond({ status, headers: headers.map(pairOf) }));
     }
-    if (dialog !== undefined) return void request.accept();
+    if (dialog !== undefined) return void request.accept(this.#withSdp());
     const { rejection, ringMs } = this.behaviour(callId, message);
     if (rejection !== undefined) {
       const headers = rejection === 503 ? [pairOf('Retry-After: 60')] : [];
@@ -154,7 +171,9 @@ export class ModuleAgent implements Agent {
     }
     request.respond({ status: 180 });
     if (ringMs !== undefined)
-      this.#after(ringMs, () => this.received.push(this.#dialogOf(request.accept())));
+      this.#after(ringMs, () =>
+        this.received.push(this.#dialogOf(request.accept(this.#withSdp()))),
+      );
   }
 }
 

@@ -31,6 +31,8 @@ export interface Plan extends Premises {
   trunk?: string;
   /** Whether the carrier demands an account, national numbers and the advertised name. */
   hasAccount: boolean;
+  /** The number of media engines. Only the simulator has them. */
+  engineCount: number;
   /** The CSV text of `rules.prefixes`. It selects the pool of the users that are telephone numbers. */
   prefixes?: string;
   /** Whether a rule makes the user in To, and the room of a web request, the routing key. */
@@ -69,6 +71,7 @@ export function basePlan(premises: Premises): Plan {
     sprayer: 'per-flow',
     pool: 'default',
     hasAccount: false,
+    engineCount: 0,
     hasKeyRule: false,
     config: { sip: { aliases: [domain], sourceHeader: 'X-Real-IP', protection: { ban: {} } } },
     rules: {},

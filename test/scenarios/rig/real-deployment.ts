@@ -71,6 +71,7 @@ export class RealDeployment implements Deployment {
   readonly peers: readonly string[];
   readonly servers: Party[] = [];
   readonly gateways: Party[] = [];
+  readonly engines = [];
   readonly browserHost: string;
   carrier: AccountCarrier | undefined;
   observer: Observer | undefined;

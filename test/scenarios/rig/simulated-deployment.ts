@@ -59,6 +59,7 @@ export class SimulatedDeployment implements Deployment {
   readonly servers: Party[];
   readonly gateways: readonly Party[];
   readonly carrier: AccountCarrier | undefined;
+  readonly engines: Deployment['engines'];
   readonly browserHost = '198.51.100.200';
   observer: Observer | undefined;
   readonly #time: VirtualTime;
@@ -87,6 +88,7 @@ export class SimulatedDeployment implements Deployment {
       peers: isRemote ? plan.hostCount : pools.length,
       remoteServers: isRemote ? pools.length : 0,
       isEmbedded: plan.instances === 'embedded',
+      engines: plan.engineCount,
       workers: plan.workers,
       serverTransport: 'UDP',
       publicSpread: plan.sprayer === 'per-packet' ? 'random' : 'by-source',
@@ -103,6 +105,7 @@ export class SimulatedDeployment implements Deployment {
     // Only modules need their promises settled after each step, which is several times slower.
     this.#time = new VirtualTime(cluster.clock, this.#modules.size > 0 ? 0 : promiseDelayMsMax);
     this.#settlesPromises = isConcurrent || this.#modules.size > 0;
+    this.engines = this.site.engines;
     this.peers = [...new Set([...cluster.peers.keys()].map(peerOf))];
     this.servers = [...servers, ...this.#modules].map(([name, agent]) =>
       this.#partyOf(name, agent),
@@ -331,7 +334,7 @@ export class SimulatedDeployment implements Deployment {
       const http = this.#webServers(peer);
       return { application: undefined, take: () => false, stop: () => undefined, http };
     }
-    const agent = new ModuleAgent(peer, this.#legs, () => this.observer);
+    const agent = new ModuleAgent(peer, this.#legs, () => this.observer, this.plan.engineCount > 0);
     this.#modules.set(peer.name, agent);
     return hostModule(agent.module, (instance, level, text) => {
       if (level === 'error') this.#moduleErrors.push(`${instance}: ${text}`);

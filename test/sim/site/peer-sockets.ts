@@ -64,13 +64,18 @@ export class PeerSockets {
       options.sendsFromOwnAddress === true ? `${this.host}:${listenerPorts.UDP}` : publicAddress;
     this.#outerPool = new ChannelPool(wire, this.outer, source);
     this.#innerPool = new ChannelPool(wire, this.inner, peer.internal.own);
+    const mediaOf = (transport: string): Pick<ListenerNames, 'media'> => {
+      const { media } =
+        options.listeners.find((it) => it.transport === transport.toLowerCase()) ?? {};
+      return media === undefined ? {} : { media };
+    };
     this.#listeners = clientTransports.map((transport, index) => ({
       type: 'default',
       transport,
       advertised: publicAddressOf(transport),
       own: `${splitAddress(peer.address).address}:${listenerPorts[transport]}`,
       isV6: false,
-      media: options.listeners.find((it) => it.transport === transport.toLowerCase())?.media,
+      ...mediaOf(transport),
       flow: `${flowLetters[transport]}${index}`,
     }));
     for (const { transport, own } of this.#listeners) wire.listen(transport, own, () => this.outer);

@@ -36,7 +36,7 @@ export interface EngineSession {
 
 const latencyMs = 0.2;
 /** rtpengine keeps a reply for between 30 and 60 s. */
-const cookieMs = 30_000;
+export const cookieMs = 30_000;
 const portsPerSession = 2;
 
 /**

@@ -331,6 +331,9 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       return transactions.respond(transaction, 481, this.#newTag());
     if (method !== 'INVITE') return this.#replyTo(transaction, known?.dialog);
     if (known === undefined) return this.#invited(transaction);
+    // An offer that the BYE has overtaken must not revive the media (RFC 3261 section 12.2.2).
+    if (known.dialog.state === 'ended' && request.body !== '')
+      return transactions.respond(transaction, 481, '');
     known.invite = transaction;
     known.dialog.remoteSdp = request.body;
     transactions.respond(transaction, 200, '', [this.#contact], known.dialog.localSdp);

@@ -1,0 +1,33 @@
+import { mediaLimits } from '../../src/media/limits.ts';
+import { mediaViolations } from '../scenarios/invariants/media.ts';
+import type { Evidence, Violation } from './evidence.ts';
+
+/** Sends a re-INVITE in each running call, which must bring back the audio that a fault has taken. */
+export async function refreshMedia({ rig, workload }: Evidence): Promise<void> {
+  if (rig.plan.engineCount === 0) return;
+  const requests = workload.calls
+    .filter((tracked) =>
+      workload.legsOf(tracked).some(({ dialog }) => dialog.state === 'established'),
+    )
+    .flatMap(({ call }) =>
+      [...call.dialogs.values()].filter(({ state }) => state === 'established'),
+    )
+    .map((dialog) => rig.sendInDialog(dialog, 'INVITE'));
+  await rig.deployment.until(() => requests.every(({ status }) => status), 2_000);
+  await rig.pass(100);
+}
+
+/** The invariants of the scenario suite hold. The suspect's instance is the engine. */
+export async function* anchoredMedia({ rig, workload }: Evidence): AsyncIterable<Violation> {
+  const { deployment, journal } = rig;
+  const { engines } = deployment;
+  if (engines.length === 0) return;
+  await deployment.until(
+    () => engines.every(({ sessions }) => sessions.length === 0),
+    mediaLimits.unansweredMs,
+  );
+  for (const { kind, text, callId, engine = '', ...period } of mediaViolations(journal, engines)) {
+    const call = workload.calls.find((it) => it.callId === callId)!;
+    yield { kind, text, callId, suspects: [{ instance: engine, ...period, call }] };
+  }
+}

@@ -1,0 +1,155 @@
+import { endpointOf } from '../../sim/site/sdp.ts';
+import { relayedTo, type SimulatedEngine } from '../../sim/site/simulated-engine.ts';
+import type { TextMessage } from '../../sim/site/text-message.ts';
+import type { Exchange, Journal, Packet } from '../rig/journal.ts';
+import type { Invariant } from './invariant.ts';
+
+/* The guarantees of docs/guides/media.md. The chaos test checks them too, and needs the period of each violation. */
+
+type SdpError = 'not-relayed' | 'differs' | 'wrongly-relayed';
+
+export interface MediaViolation {
+  readonly kind: 'no-audio' | `${'offer' | 'answer'}-${SdpError}` | 'session-left';
+  readonly text: string;
+  readonly callId: string;
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** The engine that has or had the session. */
+  readonly engine?: string | undefined;
+}
+
+type Engines = readonly SimulatedEngine[];
+
+export const mediaInvariants: Invariant = ({ journal, engines }) =>
+  [...mediaViolations(journal, engines)].map(({ text }) => text);
+
+/** Checks a site whose calls have ended. */
+export function* mediaViolations(journal: Journal, engines: Engines): Iterable<MediaViolation> {
+  for (const ofCall of Map.groupBy(journal.exchanges, ({ callId }) => callId).values()) {
+    for (const invite of ofCall.filter(({ method }) => method === 'INVITE')) {
+      const { sent, copies } = invite;
+      const isInternal = [sent, ...copies].every((packet) => packet?.party.role === 'server');
+      const violations = isInternal
+        ? unchanged(invite)
+        : [...ownSideOnly(invite, engines), ...audio(invite, ofCall, engines)];
+      for (const violation of [...sameCopies(invite), ...violations])
+        yield { ...violation, engine: engineOf(invite, engines) };
+    }
+  }
+  for (const { name: engine, sessions } of engines)
+    for (const { callId, createdAtMs: fromMs } of sessions)
+      yield {
+        kind: 'session-left',
+        text: `${engine} still has a session of ${callId}`,
+        callId,
+        fromMs,
+        toMs: Infinity,
+        engine,
+      };
+}
+
+/** Returns the copies of an INVITE and of its 200 that the peers have delivered. */
+function delivered({ copies, responses }: Exchange): Packet[] {
+  return [...copies, ...responses.filter(({ message }) => message.status === 200)];
+}
+
+/** Returns the engine in the offer that was answered. */
+function engineOf(invite: Exchange, engines: Engines): string | undefined {
+  const offer = invite.copies.find(
+    ({ party, isLost }) => !isLost && invite.replyOf(party)?.status === 200,
+  );
+  return engines.find(({ interfaces }) =>
+    Object.values(interfaces).some((it) => offer?.message.body.includes(it)),
+  )?.name;
+}
+
+function about(
+  invite: Exchange,
+  { party, message, atMs }: Packet,
+  error: SdpError,
+): MediaViolation {
+  const type = message.status === 0 ? 'offer' : 'answer';
+  const text = `${party.name} got ${endpointOf(message.body)} in the ${type} of ${invite.toString()}`;
+  return {
+    kind: `${type}-${error}`,
+    text,
+    callId: invite.callId,
+    fromMs: (invite.sent ?? invite.copies[0]!).atMs,
+    toMs: atMs,
+  };
+}
+
+/** A party gets the same SDP in each copy of a message, whichever peer has forwarded it. */
+function* sameCopies(invite: Exchange): Iterable<MediaViolation> {
+  const byMessage = Map.groupBy(
+    delivered(invite),
+    ({ party, message }) => `${party.name} ${message.status} ${message.tag('to')}`,
+  );
+  for (const [first, ...later] of byMessage.values()) {
+    const other = later.find(({ message }) => message.body !== first!.message.body);
+    if (other === undefined) continue;
+    const violation = about(invite, other, 'differs');
+    yield {
+      ...violation,
+      text: `${violation.text}, after another SDP with ${endpointOf(first!.message.body)}`,
+    };
+  }
+}
+
+/** A call between two servers is not anchored. */
+function* unchanged(invite: Exchange): Iterable<MediaViolation> {
+  const written = [invite.sent!, ...invite.replies].map(({ message }) => message.body);
+  for (const packet of delivered(invite))
+    if (!written.includes(packet.message.body)) yield about(invite, packet, 'wrongly-relayed');
+}
+
+/** An SDP has only the address of an engine's interface on its receiver's side. */
+function* ownSideOnly(invite: Exchange, engines: Engines): Iterable<MediaViolation> {
+  for (const packet of delivered(invite)) {
+    const allowed = engines.map(
+      ({ interfaces }) => interfaces[packet.party.role === 'server' ? 'private' : 'public'],
+    );
+    const addresses = packet.message.body.match(/(?<=IN IP4 )\S+/gu);
+    if (addresses?.every((address) => allowed.includes(address)) !== true)
+      yield about(invite, packet, 'not-relayed');
+  }
+}
+
+/** From an answer until the next offer or the BYE, the SDP that each party holds leads to the other party. */
+function* audio(
+  invite: Exchange,
+  ofCall: readonly Exchange[],
+  engines: Engines,
+): Iterable<MediaViolation> {
+  const { sent, copies, replies, final, callId } = invite;
+  if (sent === undefined || final?.message.status !== 200 || final.party !== sent.party) return;
+  const isInDialog = (message: TextMessage): boolean =>
+    dialogOf(message) === dialogOf(final.message);
+  const answer = replies.find(({ message }) => message.status === 200 && isInDialog(message))!;
+  const offer = copies.find(({ party, isLost }) => party === answer.party && !isLost)!;
+  const endMs = Math.min(
+    ...ofCall.flatMap(({ method, message, sent: { atMs } = { atMs: Infinity } }) =>
+      isInDialog(message) && (method === 'BYE' || (method === 'INVITE' && atMs > sent.atMs))
+        ? atMs
+        : [],
+    ),
+  );
+  if (endMs <= final.atMs) return;
+  for (const [held, written] of [
+    [offer, sent],
+    [final, answer],
+  ] as const) {
+    const toMs = [final.atMs, endMs]
+      .filter(Number.isFinite)
+      .find(
+        (atMs) => relayedTo(engines, held.message.body, atMs) !== endpointOf(written.message.body),
+      );
+    if (toMs === undefined) continue;
+    const text = `at ${Math.round(toMs)} ms, the media of ${held.party.name} does not reach ${written.party.name} after ${invite.toString()}`;
+    yield { kind: 'no-audio', text, callId, fromMs: sent.atMs, toMs };
+  }
+}
+
+function dialogOf(message: TextMessage): string {
+  return [message.tag('from'), message.tag('to')].toSorted().join();
+}
