@@ -31,7 +31,7 @@ export interface Description {
 export function commandOf(
   description: Description,
   state: SessionState | undefined,
-  interfaces: MediaSettings['interfaces'],
+  { interfaces, followSource }: MediaSettings,
   unixMs: number,
 ): Dictionary {
   const { type, callId, session, from, label, isLater } = description;
@@ -42,7 +42,7 @@ export function commandOf(
   if (type === 'answer')
     return {
       ...common,
-      ...commonFlags,
+      ...commonFlags(followSource),
       'from-tag': receiverTag,
       'to-tag': senderTag,
       sdp: bytesOf(sdp),
@@ -52,6 +52,7 @@ export function commandOf(
     session[to],
     session.isV6[to],
     state === undefined || isUnanswered ? [] : state.medias[to],
+    followSource,
   );
   const hidden = state !== undefined && isLater ? withHiddenDirections(sdp) : sdp;
   return {

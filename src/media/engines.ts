@@ -12,6 +12,7 @@ export interface MediaSettings {
     readonly weight: number;
   }[];
   readonly interfaces?: { readonly outside: string; readonly inside: string };
+  readonly followSource?: boolean;
 }
 
 /** One engine as this process sees it. */
@@ -38,8 +39,8 @@ export interface EnginesParts extends Omit<EngineParts, 'send'> {
 
 /** The configured engines: their health checks, their drains, and the order in which a call tries them. */
 export class Engines {
-  /** The interfaces of the latest configuration that had engines. */
-  interfaces: MediaSettings['interfaces'];
+  /** The latest configuration that had engines. */
+  settings: MediaSettings = { engines: [] };
   readonly #parts: EnginesParts;
   /** The engines by name. One that a reload has removed stays, because its calls go on. */
   readonly #byName = new Map<string, Engine>();
@@ -72,7 +73,7 @@ export class Engines {
     return this.#configured.map(({ name, address, weight }) => {
       const { state, cause, statistics } = this.#byName.get(name)!;
       const { calls, freePorts, interfaces = [] } = statistics ?? {};
-      const missing = missingInterfaces(this.interfaces, interfaces);
+      const missing = missingInterfaces(this.settings.interfaces, interfaces);
       return {
         ...{ name, address, weight, state, isDraining: weight === 0 || this.#isDrained(name) },
         ...(cause !== undefined && { cause }),
@@ -84,9 +85,10 @@ export class Engines {
   }
 
   /** Applies the configuration, at the start and after a reload. */
-  configure({ engines, interfaces }: MediaSettings = { engines: [] }): void {
+  configure(settings: MediaSettings = { engines: [] }): void {
+    const { engines } = settings;
     this.#configured = engines;
-    if (engines.length > 0) this.interfaces = interfaces;
+    if (engines.length > 0) this.settings = settings;
     for (const { name, address } of engines) {
       const known = this.#byName.get(name);
       const send = (datagram: Buffer): void => this.#parts.send(address, datagram);

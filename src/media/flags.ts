@@ -32,12 +32,16 @@ const keyFlags = { none: {}, sdes: { DTLS: 'off', SDES: unwantedSuites }, dtls: 
 
 /**
  * With `port-latching`, a party keeps its port when another fork answers or when its re-INVITE is rejected.
+ * `allow-asymmetric-codecs` keeps a codec that the answer gives another payload type (RFC 3264 section 6.1).
  * `strict-source` keeps a third party from injecting media once the engine has learned the party's address.
  */
-export const commonFlags = {
-  replace: ['origin', 'session-connection', 'sdp-version'],
-  flags: ['trust-address', 'port-latching', 'strict-source'],
-} as const;
+export function commonFlags(followSource = false): { replace: string[]; flags: string[] } {
+  const source = followSource ? 'media-handover' : 'strict-source';
+  return {
+    replace: ['origin', 'session-connection', 'sdp-version'],
+    flags: ['trust-address', 'port-latching', 'allow-asymmetric-codecs', source],
+  };
+}
 
 /**
  * @param medias the receiver's streams, if it has sent an SDP. A later offer keeps what they have negotiated, because a
@@ -47,20 +51,28 @@ export function offerFlags(
   profile: MediaProfile,
   isV6: boolean,
   medias: readonly Dictionary[],
+  followSource: boolean | undefined,
 ): Dictionary {
-  const media = medias.find(({ protocol }) => textOf(protocol).includes('RTP/'));
+  const common = commonFlags(followSource);
+  const streams = medias.filter(({ protocol }) => textOf(protocol).includes('RTP/'));
+  // A phone may have offered RTP and SRTP as two streams, of which one was rejected.
+  const media = streams.find(hasPort) ?? streams[0];
   const { protocol, keys, hasIce, hasRtcpMux } = media ? transportOf(media) : transports[profile];
   const family = textOf(dictionaryOf(listOf(media?.['streams'])[0])['family']);
   return {
-    ...commonFlags,
+    ...common,
     ...keyFlags[keys],
     // A browser rejects a stream without an identifier (RFC 8829 section 5.2.1).
-    ...(keys === 'dtls' && { flags: [...commonFlags.flags, 'generate-mid'] }),
+    ...(keys === 'dtls' && { flags: [...common.flags, 'generate-mid'] }),
     'transport-protocol': protocol,
     ICE: hasIce ? 'force' : 'remove',
     'rtcp-mux': hasRtcpMux ? ['require', 'accept'] : ['demux'],
     'address-family': (family === '' ? isV6 : family === 'IPv6') ? 'IP6' : 'IP4',
   };
+}
+
+function hasPort({ streams }: Dictionary): boolean {
+  return Boolean(dictionaryOf(listOf(streams)[0])['local port']);
 }
 
 function transportOf(media: Dictionary): Transport {

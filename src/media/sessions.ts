@@ -213,7 +213,7 @@ export class Sessions {
 
   #commandOf(description: Description, state?: SessionState): Dictionary {
     const { engines, unixMs } = this.#parts;
-    return commandOf(description, state, engines.interfaces, unixMs());
+    return commandOf(description, state, engines.settings, unixMs());
   }
 
   #send(

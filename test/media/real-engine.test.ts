@@ -90,6 +90,24 @@ const casesOfEachProfile: Record<string, Case> = {
     await site.hangUp(server, serverLeg);
   },
 
+  async 'an answer with another codec than its early media'(site, media) {
+    const { phone, server } = site;
+    const [near, far] = [await phone.stream(media), await server.stream()];
+    const invite = await site.send(phone, phone.newLeg(site.uri), 'INVITE', phone.sdp(near));
+    far.connect(bodyOf(invite));
+    const answer = async (status: number, codec: number): Promise<SipMessage> => {
+      far.options = { codecs: [codec] };
+      near.options = { ...media, codecs: [codec] };
+      const response = await site.respond(server, invite, status, server.sdp(far));
+      assert.match(bodyOf(response), new RegExp(`^m=audio \\d+ \\S+ ${codec}\\r`, 'mu'));
+      near.connect(bodyOf(response));
+      await site.hear(near, far);
+      return response;
+    };
+    await answer(183, 0);
+    await site.hangUp(phone, legOf(await answer(200, 8)));
+  },
+
   async 'retransmissions through both peers'(site, media) {
     const { phone, server } = site;
     const [near, far] = [await phone.stream(media), await server.stream()];
@@ -244,6 +262,17 @@ const casesOfEachProfile: Record<string, Case> = {
 };
 
 const cases: Record<string, Case> = {
+  async 'a phone that has offered RTP and SRTP as two streams'(site) {
+    const { phone, server } = site;
+    const offer = phone.sdp(await phone.stream(), await phone.stream({ protocol: 'RTP/SAVP' }));
+    const invite = await site.send(phone, phone.newLeg(site.uri), 'INVITE', offer);
+    const second = server.sdp(await server.stream()).replace('m=', 'm=audio 0 RTP/AVP 0\r\nm=');
+    const ok = await site.respond(server, invite, 200, second);
+    const refresh = await site.send(server, legOf(invite), 'INVITE', second);
+    assert.equal(protocolsOf(refresh)[1], 'RTP/SAVP');
+    await site.hangUp(phone, legOf(ok));
+  },
+
   async 'a late offer of a phone that ignores Record-Route'(site) {
     const { phone, server } = site;
     const [near, far] = [await phone.stream(), await server.stream()];
@@ -356,3 +385,24 @@ it('rtpengine relays', async (t) => {
     for (const [title, play] of Object.entries(casesOfEachProfile))
       await t.test(`${title}, with ${protocol}`, () => play(site, { protocol }));
 });
+
+for (const followSource of [false, true])
+  it(`a new source of media ${followSource ? 'is followed with media.followSource' : 'is ignored by default'}`, async (t) => {
+    if (!requireTool('rtpengine', t)) return;
+    const site = new EngineSite(t);
+    await site.open(t, followSource ? { followSource } : {});
+    const { phone, near, far, ok } = await incomingCall(site, {});
+    await site.talkUntilConfirmed(ok.callId, near, far);
+    const moved = await phone.stream();
+    moved.connect(bodyOf(ok));
+    if (followSource) return site.hear(moved, far);
+    for (let round = 0; round < 5; round++) {
+      near.heard = '';
+      moved.talk();
+      await site.until('the first source still gets the media', () => {
+        far.talk();
+        return near.heard === far.said;
+      });
+    }
+    assert.deepEqual([moved.heard, far.heard], ['', near.said]);
+  });

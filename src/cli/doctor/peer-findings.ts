@@ -35,6 +35,7 @@ function mediaDifferences(own: Settings, running: Settings): string[] {
     'media.engines': ({ media }) =>
       media?.engines.map(({ name, address, weight }) => `${name} ${address} ${weight}`) ?? [],
     'media.interfaces': (settings) => [valueText('media.interfaces', settings)],
+    'media.followSource': ({ media }) => [String(media?.followSource ?? false)],
     'pools.*.media': ({ pools = {} }) =>
       Object.entries(pools).flatMap(([name, { media = 'rtp' }]) =>
         media === 'rtp' ? [] : `${name} ${media}`,

@@ -42,6 +42,13 @@ export const media = z
       })
       .exactOptional()
       .describe('Interfaces of the engines. By default, both sides use the first one.'),
+    followSource: z
+      .boolean()
+      .default(false)
+      .describe(
+        "Whether the engines follow a party whose media comes from a new address or port. Anybody who finds a call's port can then take its stream over.",
+      )
+      .meta({ reloadable: true }),
   })
   .exactOptional()
   .describe('Media anchoring: relays the audio and video of calls through rtpengine.');

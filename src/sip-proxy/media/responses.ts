@@ -24,10 +24,10 @@ export function anchorResponse(
   const { options, forks } = parts;
   const { session, isInitial = false, hasOffer = false } = anchor;
   const { status } = response;
-  if (isInitial && status < 200) forks.keep('early', response, session, sdp);
   // A 2xx must reach the engine even if it repeats an early answer, because another fork may have answered in between.
   const carried = carriedBy(response, sdp, `${session.id} ${status >= 200}`, options.stamper);
   (hasOffer ? answer : offer)(carried, anchor, parts, (result) => {
+    if (isInitial && status < 200) forks.keep('early', response, session, sdp);
     if (typeof result === 'string') options.counters.count('media_unrelayed', result);
     else if (isInitial) forks.keep('sent', response, session, result.sdp);
     anchorResponse(
@@ -76,10 +76,18 @@ function answer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: D
           describe(carried, { type: 'answer', isLater: !isInitial, isFinal }, session, found),
           done,
         );
-      if (isInitial && isOfOtherFork(message, found)) repeatOffer(carried, found, parts, send);
+      if (isInitial && (isOfOtherFork(message, found) || changesCodecs(carried, found, parts)))
+        repeatOffer(carried, found, parts, send);
       else send();
     },
   );
+}
+
+/** A gateway may play its early media with one codec, and answer with another one under the same tag. */
+function changesCodecs({ message, sdp }: Carried, found: Found, parts: AnchoringParts): boolean {
+  const codecsOf = (text: string): string => String(text.match(/(?<=^m=\S+ \S+ ).*/gmu));
+  const early = parts.forks.recall('early', message, found.session);
+  return early !== undefined && !isConfirmed(found) && codecsOf(early) !== codecsOf(sdp);
 }
 
 /** The first answer has narrowed the engine's codecs down, and the next fork may choose another one of the offer. */

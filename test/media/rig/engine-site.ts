@@ -21,7 +21,7 @@ export class EngineSite extends LoopbackSite {
   readonly #network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;
   readonly #engines = new Map<number, SiteProcess>();
 
-  async open(t: TestContext): Promise<void> {
+  async open(t: TestContext, media = {}): Promise<void> {
     const ports = await freeSipPorts(4);
     const [address, network] = ['127.0.0.1', this.#network];
     this.phone = new Party(await bind(`${network}.10`), ports.slice(0, 2));
@@ -48,6 +48,7 @@ export class EngineSite extends LoopbackSite {
             address: `${network}.2${number}:2223`,
           })),
           interfaces: { outside: 'public', inside: 'private' },
+          ...media,
         },
       });
       seeds.push(gossip);
@@ -138,6 +139,17 @@ export class EngineSite extends LoopbackSite {
     await this.until('media flows in both directions', isHeard, 20_000);
   }
 
+  /** Sends media until the engine has stopped learning the sources of both parties. */
+  async talkUntilConfirmed(callId: string, one: Stream, other: Stream): Promise<void> {
+    await this.until('the engine has confirmed both sources', async () => {
+      await this.hear(one, other);
+      const query = { command: 'query', 'call-id': callId };
+      const replies = await Promise.all([1, 2].map((number) => this.#command(number, query)));
+      const text = replies.map((reply) => encodeDatagram('', reply ?? {}).toString()).join();
+      return text.split('9:confirmed').length > 2;
+    });
+  }
+
   async hangUp(party: Party, leg: Leg): Promise<void> {
     await this.respond(this.other(party), await this.send(party, leg, 'BYE'), 200);
     await this.released(leg.callId);
@@ -153,16 +165,17 @@ export class EngineSite extends LoopbackSite {
   }
 
   async #callsAt(number: number): Promise<string[] | undefined> {
+    const reply = await this.#command(number, { command: 'list' });
+    return reply && listOf(reply['calls']).map(textOf);
+  }
+
+  async #command(number: number, command: Record<string, string>) {
     const socket = await bind('127.0.0.1');
-    socket.send(
-      encodeDatagram(randomUUID(), { command: 'list' }),
-      2223,
-      `${this.#network}.2${number}`,
-    );
+    socket.send(encodeDatagram(randomUUID(), command), 2223, `${this.#network}.2${number}`);
     const [reply] = (await once(socket, 'message', { signal: AbortSignal.timeout(500) }).catch(
       () => [],
     )) as [Buffer?];
     socket.close();
-    return reply && listOf(decodeDatagram(reply)?.['calls']).map(textOf);
+    return reply && decodeDatagram(reply);
   }
 }
