@@ -109,6 +109,7 @@ const casesOfEachProfile: Record<string, Case> = {
   },
 
   async 'retransmissions through both peers'(site, media) {
+    await site.enginesAreUp();
     const { phone, server } = site;
     const [near, far] = [await phone.stream(media), await server.stream()];
     const sent = phone.request(phone.newLeg(site.uri), 'INVITE', phone.sdp(near));

@@ -20,6 +20,7 @@ export class EngineSite extends LoopbackSite {
   uri = '';
   readonly #network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;
   readonly #engines = new Map<number, SiteProcess>();
+  readonly #admins: string[] = [];
 
   async open(t: TestContext, media = {}): Promise<void> {
     const ports = await freeSipPorts(4);
@@ -52,6 +53,7 @@ export class EngineSite extends LoopbackSite {
         },
       });
       seeds.push(gossip);
+      this.#admins.push(admin);
       await this.until('the peer is ready', async () => (await fetch(`${admin}/readyz`)).ok);
     }
   }
@@ -69,6 +71,15 @@ export class EngineSite extends LoopbackSite {
     ]);
     this.#engines.set(number, engine);
     await this.until('rtpengine replies', async () => (await this.#callsAt(number)) !== undefined);
+  }
+
+  /** Each peer notices a recovered engine by its own ping. Until then, the peers may choose different engines for one offer. */
+  async enginesAreUp(): Promise<void> {
+    for (const admin of this.#admins)
+      await this.until('the peer uses both engines', async () => {
+        const metrics = await (await fetch(`${admin}/metrics`)).text();
+        return metrics.match(/^sailring_media_engine_up\{.*\} 1$/gmu)?.length === 2;
+      });
   }
 
   /** Kills the engine whose address is in an SDP, and returns its number. */
