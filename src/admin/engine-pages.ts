@@ -26,7 +26,7 @@ export function enginePages(
       error: `unknown media engine ${JSON.stringify(name.slice(0, 100))}; media.engines has ${names}`,
     });
   };
-  // The count of the last health check may predate a call, so the engine is queried anew.
+  // The count of the last health check may predate a call, so the engine is queried again.
   const get = async ({ rest: name }: AdminRequest): Promise<Answer> => {
     const row = (await overview({ hasHistory: false })).engines?.find((it) => it.name === name);
     const engine = engines.named(name);

@@ -21,7 +21,7 @@ export interface Anchor {
   /** The following members occur only in a Via, and describe its request. */
   readonly isInitial?: boolean;
   readonly hasOffer?: boolean;
-  /** Whether an in-dialog request has created the session anew, because its engine had lost it. */
+  /** Whether an in-dialog request has re-created the session, because its engine had lost it. */
   readonly hasMoved?: boolean;
 }
 

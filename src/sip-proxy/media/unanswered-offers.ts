@@ -53,7 +53,7 @@ export class UnansweredOffers {
     this.#timer.noLaterThan(dueMs);
   }
 
-  /** Observes a response. After a final one, a late copy of the request may create the session again, and is watched anew. */
+  /** Observes a response. After a final one, a late copy of the request may create the session again, and gets a new timeout. */
   responded(response: SipMessage, { session, engine }: Anchor): void {
     const name = nameOf(response, session);
     // A 2xx without SDP leaves no mark at the engine, so its session must count as in use.
