@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import { LimitedLog } from '../base/limited-log.ts';
-import { NetworkSet } from '../base/network.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { Server } from '../base/server.ts';
 import { acceptsNewSessions, livingPeers, ringsFor } from '../cluster/view/index.ts';
@@ -13,16 +12,14 @@ import { inheritedResponseMs } from '../config/sections/server-settings.ts';
 import type { Core } from '../core/core.ts';
 import type { HttpServers } from '../core/world.ts';
 import { httpTimeouts } from '../http/limits.ts';
-import { listenerRulesOf } from '../http-proxy/listener-rules.ts';
-import { SourceConnectionLimit } from '../io/accept/index.ts';
 import { createUpstreamHttp } from '../io/application/upstream.ts';
 import type { ShownCertificate } from '../io/certificate-files.ts';
 import type { DescriptorBudget } from '../io/descriptor-budget.ts';
-import { HttpListener, openHttp2, type ServeElsewhere } from '../io/http/index.ts';
+import type { HttpListener } from '../io/http/index.ts';
 import type { UpstreamHttpOptions, UpstreamHttpPool } from '../io/upstream-http/pool.ts';
 import { UpstreamTls } from '../io/upstream-tls/upstream-tls.ts';
 import { digestOfPool } from '../ring/index.ts';
-import { emptyEnvelope } from '../routing/envelope.ts';
+import { createHttpListeners } from './http-listeners.ts';
 
 interface ServerSettings {
   readonly config: UpstreamHttpConfig;
@@ -63,7 +60,7 @@ export class HttpIo implements HttpServers {
         }),
       );
     }
-    this.#listeners = this.#createListeners(onBodyBytes);
+    this.#listeners = createHttpListeners(core, descriptors, this.#fallback, onBodyBytes);
   }
 
   /** Binds the listeners. The pools connect on demand. */
@@ -137,48 +134,6 @@ export class HttpIo implements HttpServers {
     this.#tls.stop();
     await this.#fallback?.stop();
     await Promise.all([...this.#servers.values()].map(({ pool }) => pool.stop()));
-  }
-
-  #createListeners(onBodyBytes: (bytes: number) => void): HttpListener[] {
-    const { config, world, http } = this.#core;
-    const { listeners, connections, timeouts, trustedProxies } = config.http;
-    // If any listener asks for client certificates, applications trust the Client-Cert header. A proxy in front of the
-    // peer is then not allowed to supply that header.
-    const trustsProxyCertificates = listeners.every(
-      ({ tls }) => (tls?.clientCertificates ?? 'none') === 'none',
-    );
-    // Trusted proxies are exempt, because a proxy carries the connections of many clients.
-    const sources = new SourceConnectionLimit(
-      connections.perSourceMax,
-      new NetworkSet(trustedProxies),
-    );
-    const fallback = this.#fallback;
-    const serveElsewhere: ServeElsewhere | undefined =
-      fallback && ((request, response) => fallback.serve(request, emptyEnvelope, response));
-    return listeners.map((listen) => {
-      const { tls, http2, proxyProtocol, redirectToHttpsPort } = listen;
-      return new HttpListener({
-        ...http.forListeners,
-        ...(tls && { tls }),
-        ...(http2 ? { openHttp2 } : {}),
-        ...(redirectToHttpsPort === undefined ? {} : { redirectToHttpsPort }),
-        ...(serveElsewhere && { serveElsewhere }),
-        listen,
-        proxyProtocol,
-        counters: world.counters,
-        log: world.log,
-        onBodyBytes,
-        connectionsMax: connections.max,
-        descriptors: this.#descriptors,
-        sources,
-        streamsMax: connections.streamsMax,
-        timeouts,
-        contextRoots: config.http.contextRoots,
-        trustedProxies,
-        trustsProxyCertificates,
-        rules: listenerRulesOf(listen),
-      });
-    });
   }
 
   /**

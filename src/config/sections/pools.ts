@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { algorithms, httpAlgorithms } from '../../base/algorithm.ts';
+import { algorithms } from '../../base/algorithm.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Server } from '../../base/server.ts';
 import { suggest } from '../../base/suggest.ts';
@@ -8,6 +8,7 @@ import { valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { poolName, type Parsed } from '../values.ts';
 import { poolFailover } from './failover.ts';
 import { health, type HealthConfig } from './health.ts';
+import { poolHttp } from './http-applications.ts';
 import { dnsNamesOf, type InstancesConfig } from './instances.ts';
 import { mediaSetting } from './media.ts';
 import { layerOf } from './server-settings.ts';
@@ -26,15 +27,7 @@ const pool = z.strictObject({
     .exactOptional()
     .describe('SIP settings of the pool.'),
   media: mediaSetting("the pool's servers", '`rtp`'),
-  http: z
-    .strictObject({
-      algorithm: z
-        .enum([...httpAlgorithms, 'client-address'])
-        .exactOptional()
-        .describe('Algorithm for requests without a session or routing key.'),
-    })
-    .exactOptional()
-    .describe('HTTP settings of the pool.'),
+  http: poolHttp,
   health: layerOf(health)
     .exactOptional()
     .describe(
