@@ -62,6 +62,11 @@ export interface Envelope {
   readonly client?: string;
   /** HTTP only: the pool that the rules selected; omitted for the default pool. */
   readonly pool?: string;
+  /**
+   * HTTP only: the path of the request's context root, or `/` if it has none. It is set only if the ingress peer has
+   * rewritten the path prefix, so that the request target no longer shows the context root.
+   */
+  readonly contextRoot?: string;
   /** SIP only: the token of the client's new flow, if the client has reconnected during the call. */
   readonly flow?: string;
 }

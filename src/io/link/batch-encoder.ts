@@ -305,7 +305,8 @@ export class BatchEncoder {
       uintSize(envelope.isLastAttempt === true ? 1 : 0) +
       bytesSize(envelope.client?.length ?? 0) +
       bytesSize(envelope.flow?.length ?? 0) +
-      (envelope.pool === undefined ? 0 : bytesSize(envelope.pool.length))
+      (envelope.pool === undefined ? 0 : bytesSize(envelope.pool.length)) +
+      (envelope.contextRoot === undefined ? 0 : bytesSize(envelope.contextRoot.length))
     );
   }
 
@@ -320,6 +321,7 @@ export class BatchEncoder {
     if (envelope.client !== undefined) this.#out.ascii(0x3a, envelope.client);
     if (envelope.flow !== undefined) this.#out.ascii(0x42, envelope.flow);
     if (envelope.pool !== undefined) this.#out.ascii(0x4a, envelope.pool);
+    if (envelope.contextRoot !== undefined) this.#out.ascii(0x52, envelope.contextRoot);
   }
 
   #assignment(fieldTag: number, assignment: Assignment | undefined, size: number): void {

@@ -234,7 +234,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
       return discardBody;
     }
     const exchange = new UpstreamExchange(request, envelope, response, admission, this.#judge);
-    if (this.#timeoutsOf !== undefined) exchange.timeouts = this.#timeoutsOf(request.target);
+    if (this.#timeoutsOf !== undefined)
+      exchange.timeouts = this.#timeoutsOf(envelope.contextRoot ?? request.target);
     const overload = this.#overload;
     const nowMs = (exchange.sentAtMs = performance.now());
     if (overload === undefined || overload.size === Infinity || isLongLived(request))

@@ -14,6 +14,7 @@ import {
 import type { Envelope, RoutingReason } from '../../../src/routing/envelope.ts';
 import type { SipTarget } from '../../../src/sip-proxy/sip-target.ts';
 import type { Assignment } from '../../../src/sip/index.ts';
+import { envelopes } from '../../cluster/recorded/envelopes.ts';
 import { BatchDecoder } from '../../../src/io/link/batch-decoder.ts';
 import { BatchEncoder } from '../../../src/io/link/batch-encoder.ts';
 import { relayMethod } from '../../../src/io/link/service.ts';
@@ -99,10 +100,12 @@ const envelope: fc.Arbitrary<Envelope> = fc
     client: fc.oneof(fc.constant(''), fc.stringMatching(/^[\w-]{22}$/)),
     flow: fc.oneof(fc.constant(''), fc.stringMatching(/^fl~[\w~.!-]{30,180}$/)),
     pool: fc.oneof(fc.constant(''), fc.stringMatching(/^[a-z0-9._-]{1,128}$/)),
+    contextRoot: fc.oneof(fc.constant(''), fc.stringMatching(/^\/[!-~]{0,300}$/)),
   })
-  .map(({ isLastAttempt, client, flow, pool, ...given }) => ({
+  .map(({ isLastAttempt, client, flow, pool, contextRoot, ...given }) => ({
     ...given,
     ...(pool === '' ? {} : { pool }),
+    ...(contextRoot === '' ? {} : { contextRoot }),
     ...(isLastAttempt ? { isLastAttempt } : {}),
     ...(client === '' ? {} : { client }),
     ...(flow === '' ? {} : { flow }),
@@ -278,6 +281,7 @@ function envelopeMessage(given: Envelope): Message {
     client: given.client ?? '',
     flow: given.flow ?? '',
     pool: given.pool ?? '',
+    contextRoot: given.contextRoot ?? '',
   };
 }
 
@@ -478,6 +482,20 @@ describe('the codec of a link', () => {
         responseStream: relayMethod.responseStream,
       },
     );
+  });
+
+  it('writes the recorded envelopes', () => {
+    for (const [envelope, bytes] of envelopes) {
+      const request: RequestHead = {
+        method: 'GET',
+        target: '/',
+        headers: HeaderBlock.empty,
+        framing: { kind: 'none' },
+      };
+      const body = { data: Buffer.alloc(0), end: true, trailers: [] };
+      const [batch] = encode([{ kind: 'open', exchange: 1, request, envelope, ...body }]);
+      assert.ok(batch!.includes(bytes, 0, 'latin1'));
+    }
   });
 
   it('passes over fields and frames of a later version', () => {
