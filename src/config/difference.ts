@@ -1,11 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isRecord } from '../base/is-record.ts';
 import type { Config } from './config.ts';
+import { mergeLayers } from './sections/server-settings.ts';
 
 /** A configuration whose sections can be replaced. */
 export type ReplaceableConfig = { -readonly [Section in keyof Config]: Config[Section] };
 
 type Section = Readonly<Record<string, unknown>>;
+
+const sidecarLimit = /^application\.http\.(?:timeouts\.|connectionsMax|queueMax)/u;
 
 /**
  * Returns the keys, such as `sip.listeners`, whose values differ between two configurations. A list counts as one
@@ -14,7 +17,12 @@ type Section = Readonly<Record<string, unknown>>;
 export function differentKeys(one: Config, other: Config): readonly string[] {
   const [before, after] = [valuesOf(one), valuesOf(other)];
   const keys = [...new Set([...before.keys(), ...after.keys()])];
-  return keys.filter((key) => !isDeepStrictEqual(before.get(key), after.get(key))).sort();
+  // A sidecar server is added or removed only by a restart, so a reload must not copy its limits alone.
+  const hasServer = [before, after].every((values) => values.has('application.http.host'));
+  return keys
+    .filter((key) => hasServer || !sidecarLimit.test(key))
+    .filter((key) => !isDeepStrictEqual(before.get(key), after.get(key)))
+    .sort();
 }
 
 /**
@@ -24,9 +32,13 @@ export function differentKeys(one: Config, other: Config): readonly string[] {
 export function copyKey(key: string, from: Config, to: ReplaceableConfig): void {
   const path = key.split('.');
   const [section = ''] = path;
+  // An absent group is deleted as a whole, but these groups also hold keys that need a restart, such as `tls`.
+  const kept = key.startsWith('instances.defaults.http.')
+    ? { instances: { defaults: { http: {} } } }
+    : {};
   // An absent section is deleted, because an absent key differs from a key whose value is undefined.
   if (!(section in from)) Reflect.deleteProperty(to, section);
-  else Object.assign(to, withKey(path, from as unknown as Section, to as unknown as Section));
+  else Object.assign(to, withKey(path, mergeLayers(kept, from), to as unknown as Section));
 }
 
 function withKey([name = '', ...rest]: readonly string[], from: Section, to: Section): Section {
