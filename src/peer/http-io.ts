@@ -4,7 +4,7 @@ import { defaultPool } from '../base/pool.ts';
 import type { Server } from '../base/server.ts';
 import { acceptsNewSessions, livingPeers, ringsFor } from '../cluster/view/index.ts';
 import { formatHostPort, parseHostPort } from '../config/address.ts';
-import type { HealthConfig, UpstreamHttpConfig } from '../config/index.ts';
+import type { Config, HealthConfig, UpstreamHttpConfig } from '../config/index.ts';
 import { upstreamHttp } from '../config/sections/application.ts';
 import { poolHealth } from '../config/sections/pools.ts';
 import { remoteHttpSettings } from '../config/sections/remote-settings.ts';
@@ -16,7 +16,11 @@ import { createUpstreamHttp } from '../io/application/upstream.ts';
 import type { ShownCertificate } from '../io/certificate-files.ts';
 import type { DescriptorBudget } from '../io/descriptor-budget.ts';
 import type { HttpListener } from '../io/http/index.ts';
-import type { UpstreamHttpOptions, UpstreamHttpPool } from '../io/upstream-http/pool.ts';
+import {
+  differsOnlyInLimits,
+  type UpstreamHttpOptions,
+  type UpstreamHttpPool,
+} from '../io/upstream-http/pool.ts';
 import { UpstreamTls } from '../io/upstream-tls/upstream-tls.ts';
 import { digestOfPool } from '../ring/index.ts';
 import { createHttpListeners } from './http-listeners.ts';
@@ -24,6 +28,19 @@ import { createHttpListeners } from './http-listeners.ts';
 interface ServerSettings {
   readonly config: UpstreamHttpConfig;
   readonly health: HealthConfig;
+}
+
+/** Returns the settings of `http.unavailableHost`, if requests are proxied to it. */
+function fallbackSettings({
+  unavailableHost,
+  timeouts,
+}: Config['http']): UpstreamHttpConfig | undefined {
+  if (unavailableHost?.mode !== 'proxy') return undefined;
+  return upstreamHttp.parse({
+    ...parseHostPort(unavailableHost.host),
+    ejection: { failures: 0 },
+    timeouts: { responseMs: inheritedResponseMs(timeouts) },
+  });
 }
 
 /** The HTTP listeners of a peer, and its connection pools to upstream servers. */
@@ -49,17 +66,8 @@ export class HttpIo implements HttpServers {
     this.#tls = new UpstreamTls({ counters, log, now: clock.now });
     const own = application.kind === 'upstream' ? application.http : undefined;
     this.upstream = own && this.#createPool(own, name, poolHealth(core.config, core.config.pool));
-    if (http.unavailableHost?.mode === 'proxy') {
-      const { host, port } = parseHostPort(http.unavailableHost.host)!;
-      this.#fallback = this.#createPool(
-        upstreamHttp.parse({
-          host,
-          port,
-          ejection: { failures: 0 },
-          timeouts: { responseMs: inheritedResponseMs(http.timeouts) },
-        }),
-      );
-    }
+    const fallback = fallbackSettings(http);
+    this.#fallback = fallback && this.#createPool(fallback);
     this.#listeners = createHttpListeners(core, descriptors, this.#fallback, onBodyBytes);
   }
 
@@ -94,12 +102,13 @@ export class HttpIo implements HttpServers {
     }
     for (const [name, { settings, pool }] of this.#servers) {
       const next = wanted.get(name);
-      if (next === undefined || !isDeepStrictEqual(settings.config, next.config)) {
+      if (next === undefined || !differsOnlyInLimits(settings.config, next.config)) {
         this.#servers.delete(name);
         void pool.stop();
-      } else if (!isDeepStrictEqual(settings.health, next.health)) {
+      } else {
         this.#servers.set(name, { settings: next, pool });
-        pool.setHealth(next.health);
+        pool.setLimits(next.config, peer.http.contextRoots);
+        if (!isDeepStrictEqual(settings.health, next.health)) pool.setHealth(next.health);
       }
     }
     for (const [name, settings] of wanted) {
@@ -109,6 +118,16 @@ export class HttpIo implements HttpServers {
         pool: this.#createPool(settings.config, name, settings.health),
       });
     }
+  }
+
+  /** Applies the reloaded configuration to all connection pools. */
+  configChanged(): void {
+    const { application, http } = this.#core.config;
+    const own = application.kind === 'upstream' ? application.http : undefined;
+    if (own !== undefined) this.upstream?.setLimits(own, http.contextRoots);
+    const fallback = fallbackSettings(http);
+    if (fallback !== undefined) this.#fallback?.setLimits(fallback);
+    this.setServers(this.#core.servers.servers);
   }
 
   /** Starts or stops asking clients to reconnect. All requests are still served. */
@@ -175,8 +194,8 @@ export class HttpIo implements HttpServers {
       );
     };
     const { contextRoots } = peer.http;
-    const createPoolAt = (port: number): UpstreamHttpPool =>
-      this.#createPool({ ...config, port }, instance);
+    const createPoolAt = (port: number, current: UpstreamHttpConfig): UpstreamHttpPool =>
+      this.#createPool({ ...current, port }, instance);
     const checks = { health, healthChanged, hasAlternative, createPoolAt };
     const limitsOverload = peer.http.overload.enabled;
     return createUpstreamHttp({ ...options, ...checks, contextRoots, limitsOverload });

@@ -27,21 +27,26 @@ import { isOwn, reachErrors, type SipConfig } from './sip.ts';
 const upstreamTimeouts = z.strictObject({
   connectMs: milliseconds(10, dayMs)
     .default(httpTimeouts.upstreamConnectMs)
-    .describe('Connect timeout, including the TLS handshake.'),
+    .describe('Connect timeout, including the TLS handshake.')
+    .meta({ reloadable: true }),
   queueMs: milliseconds(250, dayMs)
     .default(httpTimeouts.upstreamQueueMs)
-    .describe('Time that a request may wait for a free connection. After it, the client gets 504.'),
+    .describe('Time that a request may wait for a free connection. After it, the client gets 504.')
+    .meta({ reloadable: true }),
   responseMs: milliseconds(250, dayMs)
     .default(httpTimeouts.upstreamResponseMs)
     .describe(
       'Time allowed from the end of the request to the response headers. After it, the client gets 504. If unset, it follows a raised `http.timeouts.responseMs`.',
-    ),
+    )
+    .meta({ reloadable: true }),
   bodyMs: milliseconds(250, dayMs)
     .default(httpTimeouts.upstreamBodyMs)
-    .describe('Time allowed between two chunks of the response body.'),
+    .describe('Time allowed between two chunks of the response body.')
+    .meta({ reloadable: true }),
   idleMs: milliseconds(250, dayMs)
     .default(httpTimeouts.upstreamIdleMs)
-    .describe("Idle timeout of a keep-alive connection. Keep it below the server's own timeout."),
+    .describe("Idle timeout of a keep-alive connection. Keep it below the server's own timeout.")
+    .meta({ reloadable: true }),
 });
 
 const ejection = z.strictObject({
@@ -86,7 +91,7 @@ export const upstreamHttp = z.strictObject({
     .describe(
       'Maximum number of connections to the server. Over HTTP/1.1, each event stream or long poll occupies one. Unless the file sets this key, a soft limit applies too, which starts at 256 and rises while the server accepts more.',
     )
-    .meta({ default: httpLimits.upstreamConnectionsMax }),
+    .meta({ default: httpLimits.upstreamConnectionsMax, reloadable: true }),
   queueMax: z
     .int()
     .min(0)
@@ -94,7 +99,8 @@ export const upstreamHttp = z.strictObject({
     .default(httpLimits.upstreamQueueMax)
     .describe(
       'Maximum number of requests that wait for a free connection. Further requests get 503.',
-    ),
+    )
+    .meta({ reloadable: true }),
   timeouts: upstreamTimeouts.prefault({}).describe('Timeouts on the server side.'),
   ejection: ejection
     .prefault({})

@@ -51,7 +51,9 @@ export function layerOf<Schema extends z.ZodObject>(
       key instanceof z.ZodExactOptional;
     const bare = isWrapped ? (key.unwrap() as z.ZodType) : key;
     const value: z.ZodType = bare instanceof z.ZodObject ? layerOf(bare) : bare;
-    return [name, value.exactOptional().describe(key.description ?? '')] as const;
+    const optional = value.exactOptional().describe(key.description ?? '');
+    const isReloadable = key.meta()?.['reloadable'] === true;
+    return [name, isReloadable ? optional.meta({ reloadable: true }) : optional] as const;
   });
   const layer: z.ZodType = z.strictObject(Object.fromEntries(shape));
   return layer as z.ZodType<Layer<z.output<Schema>>>;

@@ -1,3 +1,5 @@
+import type { UpstreamHttpConfig } from '../../config/config.ts';
+import type { ContextRoot } from '../../http-proxy/context-root.ts';
 import { httpLimits } from '../../http/limits.ts';
 import type { UpstreamExchange } from './exchange.ts';
 import { UpstreamHttpConnection } from './http1-connection.ts';
@@ -27,16 +29,28 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   /** The authenticated connection that is closing to free its slot. No other is closed until it has gone. */
   #evicted: UpstreamHttpConnection | undefined;
   /** Undefined if the configuration sets `connectionsMax`. */
-  readonly #softLimit: SoftLimit<UpstreamHttpConnection> | undefined;
+  #softLimit: SoftLimit<UpstreamHttpConnection> | undefined;
+  readonly #newSoftLimit: () => SoftLimit<UpstreamHttpConnection>;
 
   constructor(options: UpstreamHttp1Options) {
     super(options);
     this.#tunnelsMax = options.tunnelsMax ?? httpLimits.upstreamTunnelsMax;
-    if (options.config.connectionsMax === undefined)
-      this.#softLimit = this.#createSoftLimit(
+    this.#newSoftLimit = () =>
+      this.#createSoftLimit(
         { ...softLimits, ...(options.connectTls && tlsSoftLimits), ...options.softLimits },
         options.sharers ?? (() => 0),
       );
+    if (options.config.connectionsMax === undefined) this.#softLimit = this.#newSoftLimit();
+  }
+
+  override setLimits(config: UpstreamHttpConfig, contextRoots?: readonly ContextRoot[]): void {
+    if (config.connectionsMax === undefined) {
+      this.#softLimit ??= this.#newSoftLimit();
+    } else {
+      this.#softLimit?.cancel();
+      this.#softLimit = undefined;
+    }
+    super.setLimits(config, contextRoots);
   }
 
   /** The number of connections that carry a tunnel. */
@@ -54,6 +68,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     }
     if (client === undefined) this.#idle.push(connection);
     else this.#loggedIn.set(client, connection);
+    if (this.isShrinking) this.shrink();
     this.fill();
   }
 
@@ -109,6 +124,13 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     if (longest !== undefined) this.#evicted = this.#takeLoggedIn(longest);
     void this.#evicted?.close();
     return undefined;
+  }
+
+  protected override retireOne(): boolean {
+    const [client = ''] = this.#loggedIn.keys();
+    const idle = this.#idle.shift() ?? this.#takeLoggedIn(client);
+    if (idle !== undefined) this.discard(idle);
+    return idle !== undefined;
   }
 
   protected override enqueue(exchange: UpstreamExchange): void {

@@ -135,7 +135,7 @@ export class UpstreamHttp2Session implements PooledConnection {
       return;
     }
     // `node:http2` may have closed the session on its own.
-    if (!this.#isUsable) this.#leave();
+    if (!this.#isUsable) this.leave();
     if (this.#streams.size > 0) {
       for (const stream of this.#streams) stream.sweep();
       this.#probe(nowMs);
@@ -201,7 +201,7 @@ export class UpstreamHttp2Session implements PooledConnection {
     session.on('goaway', (_code: number, lastStreamId: number) => {
       this.#processedMax = lastStreamId;
       this.count('goaway');
-      this.#leave();
+      this.leave();
     });
     session.on('error', (error: Error) => {
       if (this.#state === 'opening') this.#error = error;
@@ -236,7 +236,7 @@ export class UpstreamHttp2Session implements PooledConnection {
     if (this.#streams.size === 0) this.#receivedAtMs = this.nowMs();
     const stream = new UpstreamHttp2Stream(raw, this, exchange, isHeadAlone);
     this.#streams.add(stream);
-    if (++this.#requests >= this.#limits.sessionRequestsMax) this.#leave();
+    if (++this.#requests >= this.#limits.sessionRequestsMax) this.leave();
     exchange.carriedBy(stream);
   }
 
@@ -255,7 +255,7 @@ export class UpstreamHttp2Session implements PooledConnection {
   }
 
   /** Permanently stops taking requests, for example after GOAWAY, at the request limit, or when idle. */
-  #leave(): void {
+  leave(): void {
     if (this.#state !== 'ready') return;
     this.#state = 'leaving';
     this.#pool.leaves(this);
@@ -265,7 +265,7 @@ export class UpstreamHttp2Session implements PooledConnection {
   #rest(nowMs: number): void {
     if (this.#state === 'leaving') return this.#destroy();
     this.#deadlineMs = nowMs + this.#limits.restMs;
-    this.#leave();
+    this.leave();
     this.#session.close();
   }
 

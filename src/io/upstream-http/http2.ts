@@ -1,3 +1,5 @@
+import type { UpstreamHttpConfig } from '../../config/config.ts';
+import type { ContextRoot } from '../../http-proxy/context-root.ts';
 import { upstreamHttp2Limits } from './limits.ts';
 import type { UpstreamExchange } from './exchange.ts';
 import { UpstreamHttp } from './http1.ts';
@@ -36,6 +38,11 @@ export class UpstreamHttp2 extends UpstreamHttpPool<UpstreamHttp2Session> {
     else super.dispatch(exchange);
   }
 
+  override setLimits(config: UpstreamHttpConfig, contextRoots?: readonly ContextRoot[]): void {
+    super.setLimits(config, contextRoots);
+    this.#upgrades?.setLimits(config);
+  }
+
   override async stop(): Promise<void> {
     await Promise.all([super.stop(), this.#upgrades?.stop()]);
   }
@@ -68,6 +75,12 @@ export class UpstreamHttp2 extends UpstreamHttpPool<UpstreamHttp2Session> {
     }
     if (opening !== undefined) return opening;
     return this.mayConnect() ? this.#connect() : undefined;
+  }
+
+  protected override retireOne(): boolean {
+    const newest = [...this.open].findLast(({ isReady }) => isReady);
+    newest?.leave();
+    return newest !== undefined;
   }
 
   #connect(): UpstreamHttp2Session {

@@ -1,6 +1,7 @@
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { performance } from 'node:perf_hooks';
+import { isDeepStrictEqual } from 'node:util';
 import type { Counters } from '../../base/counters.ts';
 import type { Health, HealthState, ProbeResult } from '../../base/health.ts';
 import { LimitWarning } from '../../base/limit-warning.ts';
@@ -56,7 +57,7 @@ export interface UpstreamHttpOptions {
    */
   readonly health?: HealthConfig;
   /** Creates a pool without health checks for another port of the server, which `health.port` needs. */
-  readonly createPoolAt?: (port: number) => UpstreamHttpPool;
+  readonly createPoolAt?: (port: number, config: UpstreamHttpConfig) => UpstreamHttpPool;
   /** Returns whether another instance is available. The last one gets its requests whatever statuses it returns. */
   readonly hasAlternative?: () => boolean;
   /** The context roots, whose `timeouts` take precedence over those of the server. */
@@ -101,7 +102,7 @@ export interface PooledConnection {
 
 /** A pool of keep-alive connections to an upstream HTTP server, with a bounded queue for waiting requests. */
 export abstract class UpstreamHttpPool<Connection extends PooledConnection = PooledConnection> {
-  protected readonly options: UpstreamHttpOptions;
+  protected options: UpstreamHttpOptions;
   /** The connections that accept requests, oldest first. */
   protected readonly open: Set<Connection> = new Set<Connection>();
   /** The connections that only finish their current requests or tunnel. */
@@ -111,12 +112,14 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   protected isProbing = false;
   /** The latest time at which the server accepted a connection or responded to a request. */
   protected aliveAtMs = -Infinity;
-  readonly #connectionsMax: number;
+  /** Whether more connections are open than a reloaded `connectionsMax` allows. */
+  protected isShrinking = false;
+  #connectionsMax: number;
   readonly #queue: UpstreamQueue<UpstreamExchange>;
   readonly #overload: OverloadQueue<UpstreamExchange> | undefined;
   readonly #ejection: Ejection;
   readonly #check: HttpHealth | undefined;
-  readonly #timeoutsOf: TimeoutsOf<UpstreamHttpConfig['timeouts']> | undefined;
+  #timeoutsOf: TimeoutsOf<UpstreamHttpConfig['timeouts']> | undefined;
   readonly #probe: UpstreamHttpProbe | undefined;
   /** The connections to `health.port`, if that is not the server's own port. */
   #probePool: UpstreamHttpPool | undefined;
@@ -140,7 +143,9 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   readonly #limitWarning: LimitWarning;
 
   constructor(options: UpstreamHttpOptions) {
-    this.options = options;
+    // All connections share this copy of the timeouts, which `setLimits` changes in place.
+    const timeouts = { ...options.config.timeouts };
+    this.options = { ...options, config: { ...options.config, timeouts } };
     this.#connectionsMax = options.config.connectionsMax ?? httpLimits.upstreamConnectionsMax;
     this.#limitWarning = new LimitWarning(options.log, () => this.#nowMs);
     this.#queue = new UpstreamQueue(options.config.queueMax);
@@ -190,6 +195,24 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     this.#probe?.cancel();
     void this.#probePool?.stop();
     this.#probePool = undefined;
+  }
+
+  /**
+   * Applies reloaded `timeouts`, `connectionsMax` and `queueMax`. Running and waiting requests continue, and a
+   * connection keeps its current deadline.
+   *
+   * @param config settings for which {@link differsOnlyInLimits} is true
+   */
+  setLimits(config: UpstreamHttpConfig, contextRoots: readonly ContextRoot[] = []): void {
+    const timeouts = Object.assign(this.options.config.timeouts, config.timeouts);
+    this.options = { ...this.options, config: { ...config, timeouts } };
+    this.#timeoutsOf = timeoutsByRoot(contextRoots, timeouts);
+    this.#queue.lengthMax = config.queueMax;
+    this.#probePool?.setLimits({ ...config, port: this.#probePool.options.config.port });
+    const before = this.#connectionsMax;
+    this.#connectionsMax = config.connectionsMax ?? httpLimits.upstreamConnectionsMax;
+    if (this.#connectionsMax < before) this.shrink();
+    this.fill();
   }
 
   /** The number of open connections: busy, idle and tunnelling. */
@@ -345,6 +368,21 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** Returns a connection with free capacity, opening a new one if the limits allow. */
   protected abstract connectionWithRoom(): Connection | undefined;
 
+  /** Takes one connection out of use without harm to its requests. Returns false if that is not possible yet. */
+  protected abstract retireOne(): boolean;
+
+  /** Retires the connections above `connectionsMax`, as far as that is possible yet. */
+  protected shrink(): void {
+    do this.isShrinking = this.open.size > this.#connectionsMax;
+    while (this.isShrinking && this.retireOne());
+  }
+
+  /** Closes an idle connection and frees its slot at once. */
+  protected discard(connection: Connection): void {
+    this.open.delete(connection);
+    void connection.close();
+  }
+
   /** Whether `connectionsMax` and the file descriptor limit allow another connection. */
   protected mayConnect(): boolean {
     return (
@@ -440,12 +478,17 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   }
 
   #createOverloadQueue(): OverloadQueue<UpstreamExchange> {
-    const { config, counters } = this.options;
-    const { queueMs, responseMs } = config.timeouts;
+    const { counters } = this.options;
+    const { timeouts } = this.options.config;
+    // Without the limit, this many requests could be at the server or wait for a connection.
+    const queueMax = (): number => this.#queue.lengthMax + this.#connectionsMax;
     return new OverloadQueue<UpstreamExchange>({
-      // Without the limit, this many requests could be at the server or wait for a connection.
-      queueMax: config.queueMax + this.#connectionsMax,
-      waitMsMax: Math.max(queueMs, responseMs * concurrencyLimits.waitShare),
+      get queueMax(): number {
+        return queueMax();
+      },
+      get waitMsMax(): number {
+        return Math.max(timeouts.queueMs, timeouts.responseMs * concurrencyLimits.waitShare);
+      },
       send: (exchange) => {
         exchange.sentAtMs = performance.now();
         if (this.isStopped) exchange.giveUp('refused');
@@ -488,7 +531,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
       ejection: this.#ejection,
       count: (reason) => this.count(reason),
       dispatch: (exchange, port) => {
-        if (port !== config.port) this.#probePool ??= createPoolAt?.(port);
+        if (port !== config.port) this.#probePool ??= createPoolAt?.(port, this.options.config);
         (this.#probePool ?? this).#dispatchProbe(exchange);
       },
     });
@@ -507,9 +550,16 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     this.#failOverHeld();
     this.#overload?.sweep(this.#nowMs);
     for (const connection of this.#all()) connection.sweep();
+    if (this.isShrinking) this.shrink();
     // Connections outside this pool may have freed file descriptors.
     this.fill();
   }
+}
+
+/** Returns whether {@link UpstreamHttpPool.setLimits} can take a pool from one configuration to the other. */
+export function differsOnlyInLimits(one: UpstreamHttpConfig, other: UpstreamHttpConfig): boolean {
+  const ignored = { timeouts: 0, connectionsMax: 0, queueMax: 0 };
+  return isDeepStrictEqual({ ...one, ...ignored }, { ...other, ...ignored });
 }
 
 /**

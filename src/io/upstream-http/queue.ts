@@ -31,14 +31,15 @@ class Entry<T extends Waiting> implements QueueEntry {
  * removed in constant time; otherwise each new request would have to search a full queue for cancelled ones.
  */
 export class UpstreamQueue<T extends Waiting> {
-  readonly #lengthMax: number;
+  /** The capacity. Lowering it removes no item. */
+  lengthMax: number;
   #first: Entry<T> | undefined;
   #last: Entry<T> | undefined;
   #length = 0;
 
   /** @param lengthMax the capacity; 0 disables queueing */
   constructor(lengthMax: number) {
-    this.#lengthMax = lengthMax;
+    this.lengthMax = lengthMax;
   }
 
   get length(): number {
@@ -60,7 +61,7 @@ export class UpstreamQueue<T extends Waiting> {
    * @param extraPlaces the number of items that may wait in addition to the capacity
    */
   push(item: T, nowMs: number, extraPlaces = 0): boolean {
-    if (this.#length >= this.#lengthMax + extraPlaces) return false;
+    if (this.#length >= this.lengthMax + extraPlaces) return false;
     const entry = new Entry(item, nowMs, this);
     entry.before = this.#last;
     if (this.#last === undefined) this.#first = entry;

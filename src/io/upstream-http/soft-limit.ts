@@ -113,8 +113,7 @@ export class SoftLimit<Connection extends TestedConnection> {
   closed(connection: Connection): void {
     const test = this.#test;
     if (test?.connections.includes(connection) !== true) return;
-    this.#test = undefined;
-    for (const other of test.connections) void other.close();
+    this.cancel();
     this.#stepMax = this.limits.stepMin;
     this.#pausedUntilMs = this.#pool.nowMs() + this.limits.pauseMs;
     this.#isServerFull = true;
@@ -122,6 +121,13 @@ export class SoftLimit<Connection extends TestedConnection> {
       this.#isServerFull = false;
       this.#pool.failed();
     }, this.limits.closingMs).unref();
+  }
+
+  /** Abandons the running test and closes its connections. */
+  cancel(): void {
+    const connections = this.#test?.connections ?? [];
+    this.#test = undefined;
+    for (const connection of connections) void connection.close();
   }
 
   #watchQueue(): void {
