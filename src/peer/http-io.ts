@@ -169,7 +169,8 @@ export class HttpIo implements HttpServers {
     const server = { ...config, instance: instance ?? config.host };
     const connectTls: UpstreamHttpOptions['connectTls'] =
       config.tls?.enabled === true
-        ? (protocol, socket) => this.#tls.connect(server, protocol, socket)
+        ? (protocol, socket, requestedName) =>
+            this.#tls.connect({ ...server, requestedName }, protocol, socket)
         : undefined;
     const options = {
       config,

@@ -79,6 +79,12 @@ export const upstreamHttp = z.strictObject({
         .boolean()
         .default(true)
         .describe('`false` connects without TLS despite the other keys.'),
+      serverNameFromHost: z
+        .boolean()
+        .exactOptional()
+        .describe(
+          "Sends the name in each request's Host header as SNI, and verifies the certificate against it. `serverName` remains the name for health checks, and for a Host that is not a DNS name. Defaults to `false`.",
+        ),
     })
     .exactOptional()
     .describe('Connects to the server with TLS. `{}` verifies the server against the public CAs.'),

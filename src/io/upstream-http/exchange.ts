@@ -57,6 +57,8 @@ export class UpstreamExchange implements RequestReceiver, SentRequest, Waiting {
   waiting: QueueEntry | undefined;
   /** The timeouts of the request's context root; undefined if those of the server apply. */
   timeouts: UpstreamHttpTimeoutsConfig | undefined;
+  /** The TLS server name that the connection must have. It is set only with `tls.serverNameFromHost`, and never for a probe. */
+  declare serverName?: string;
   readonly kind: number;
   /** The time at which the request passed the overload queue or, if that was later, at which its body ended. */
   sentAtMs = 0;
@@ -193,6 +195,14 @@ export class UpstreamExchange implements RequestReceiver, SentRequest, Waiting {
   /** Resets the exchange and counts the failure against the server's health. */
   fail(code: ResetCode): void {
     this.#end(verdictOfReset(code), code);
+  }
+
+  /**
+   * Lets the request fail over after a failed handshake for a server name that its client chose. A rejection reveals
+   * nothing about the server's health. A timeout makes the server suspect, so that a probe decides.
+   */
+  failHandshake(isTimeout: boolean): void {
+    this.#end(isTimeout ? 'silent' : 'unjudged', 'refused');
   }
 
   /** Resets the exchange without affecting the server's health. */

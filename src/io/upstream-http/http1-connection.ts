@@ -51,6 +51,8 @@ interface Http1Pool extends UpstreamHttpPool<UpstreamHttpConnection> {
 export class UpstreamHttpConnection implements PooledConnection, RequestCarrier, BodySink {
   /** Whether the pool has opened this connection only to find out if the server accepts it. See `soft-limit.ts`. */
   isUnderTest = false;
+  /** See {@link UpstreamExchange.serverName}. */
+  readonly serverName: string | undefined;
   readonly #socket: Socket;
   readonly #direct: DirectWriter;
   readonly #pool: Http1Pool;
@@ -75,7 +77,9 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
     open: (onread: OnReadOpts) => Socket,
     timeouts: UpstreamHttpTimeoutsConfig,
     pool: Http1Pool,
+    serverName: string | undefined,
   ) {
+    this.serverName = serverName;
     this.#socket = open({
       buffer: readBuffer,
       callback: (length) => {
@@ -96,7 +100,8 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
     this.#on('end', () => this.#ended());
     this.#on('close', () => this.#closed());
     this.#socket.on('error', (error) => {
-      if (!this.#isConnected && !this.isUnderTest) this.#pool.unreachable(error, true);
+      if (!this.#isConnected && !this.isUnderTest && !pool.mayFailByName(this.#socket))
+        this.#pool.unreachable(error, true);
       if (!isCertificateRejected(error)) return;
       // The server has not read the request, so it can fail over.
       this.#failure = 'refused';
@@ -222,7 +227,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   #connected(): void {
     if (rejectSelfConnection(this.#socket)) return;
     this.#isConnected = true;
-    this.#pool.reached();
+    this.#pool.reached(this.serverName);
     // If the request was cancelled while connecting, no byte has been sent and the connection can be reused.
     if (this.#exchange?.isOver === true) this.#exchange = undefined;
     if (this.#exchange === undefined) this.#rest();
@@ -382,7 +387,10 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
       this.#pool.gone(this);
     } else {
       this.#pool.gone(this);
-      exchange?.fail(this.#isConnected ? this.#failure : 'refused');
+      const code = this.#isConnected ? this.#failure : 'refused';
+      if (code === 'refused' && this.#pool.mayFailByName(this.#socket))
+        exchange?.failHandshake(this.#clock.isOver);
+      else exchange?.fail(code);
     }
   }
 

@@ -80,7 +80,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   override resend(exchange: UpstreamExchange): void {
     this.count('stale');
     if (this.isStopped) exchange.giveUp('refused');
-    else this.#connect().begin(exchange);
+    else this.#connect(exchange.serverName).begin(exchange);
   }
 
   override gone(connection: UpstreamHttpConnection): void {
@@ -95,7 +95,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
 
   override dispatch(exchange: UpstreamExchange): void {
     const { client } = exchange.envelope;
-    const own = client === undefined ? undefined : this.#takeLoggedIn(client);
+    const own = client === undefined ? undefined : this.#takeOwn(client, exchange.serverName);
     if (own?.isUsable === true) {
       own.begin(exchange);
     } else if (!exchange.asksForTunnel) {
@@ -106,17 +106,21 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     } else if (this.#mayConnectUntested()) {
       // Send an upgrade request on a new connection. An idle connection would be lost to the pool as a tunnel, and if
       // the server had already closed it, the upgrade could not be retried.
-      this.#connect().begin(exchange);
+      this.#connect(exchange.serverName).begin(exchange);
     } else {
       super.dispatch(exchange);
     }
   }
 
-  protected override connectionWithRoom(): UpstreamHttpConnection | undefined {
-    let idle = this.#idle.pop();
-    while (idle?.isUsable === false) idle = this.#idle.pop();
+  protected override connectionWithRoom(
+    serverName: string | undefined,
+  ): UpstreamHttpConnection | undefined {
+    let idle = this.#takeIdle(serverName);
+    while (idle?.isUsable === false) idle = this.#takeIdle(serverName);
     if (idle !== undefined) return idle;
-    if (this.#mayConnectUntested()) return this.#connect();
+    if (this.#mayConnectUntested()) return this.#connect(serverName);
+    // Any remaining idle connection has another server name, and gives up its slot.
+    if (this.#idle.length > 0 && this.retireOne()) return this.#connect(serverName);
     if (this.#evicted !== undefined || !this.#lacksOneSlot()) return undefined;
     // Close the authenticated connection that has been idle longest, to free its slot. Its client must authenticate
     // again.
@@ -171,7 +175,8 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
       waiting: () => this.waiting,
       size: () => this.open.size,
       sharers,
-      connect: () => (this.mayConnect() ? this.#connect() : undefined),
+      // The name of a waiting request may be unknown to the server, which would then seem to be full.
+      connect: () => (this.mayConnect() ? this.#connect(this.verifiedName) : undefined),
       passed: (connections) => {
         this.count('soft-limit-raised');
         this.#idle.push(...connections);
@@ -187,19 +192,34 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     return soft;
   }
 
+  #takeIdle(serverName: string | undefined): UpstreamHttpConnection | undefined {
+    if (!this.followsHost) return this.#idle.pop();
+    const at = this.#idle.findLastIndex((idle) => idle.serverName === serverName);
+    return at < 0 ? undefined : this.#idle.splice(at, 1)[0];
+  }
+
+  /** Takes a client's authenticated connection. A client has only one, so one with another server name is closed. */
+  #takeOwn(client: string, serverName: string | undefined): UpstreamHttpConnection | undefined {
+    const own = this.#takeLoggedIn(client);
+    if (own === undefined || own.serverName === serverName) return own;
+    this.discard(own);
+    return undefined;
+  }
+
   #takeLoggedIn(client: string): UpstreamHttpConnection | undefined {
     const connection = this.#loggedIn.get(client);
     this.#loggedIn.delete(client);
     return connection;
   }
 
-  #connect(): UpstreamHttpConnection {
+  #connect(serverName: string | undefined): UpstreamHttpConnection {
     this.count('connect');
     const { timeouts } = this.options.config;
     const connection = new UpstreamHttpConnection(
-      (onread) => this.openSocket('http/1.1', { allowHalfOpen: true, onread }),
+      (onread) => this.openSocket('http/1.1', serverName, { allowHalfOpen: true, onread }),
       timeouts,
       this,
+      serverName,
     );
     this.open.add(connection);
     return connection;

@@ -36,6 +36,8 @@ type State = 'opening' | 'ready' | 'leaving' | 'gone';
 /** One HTTP/2 connection to the upstream server, with its streams. */
 export class UpstreamHttp2Session implements PooledConnection {
   readonly timeouts: UpstreamHttpTimeoutsConfig;
+  /** See {@link UpstreamExchange.serverName}. */
+  readonly serverName: string | undefined;
   readonly #scheme: 'http' | 'https';
   readonly #authority: string;
   readonly #limits: UpstreamHttp2Limits;
@@ -62,15 +64,17 @@ export class UpstreamHttp2Session implements PooledConnection {
     config: UpstreamHttpConfig,
     limits: UpstreamHttp2Limits,
     pool: UpstreamHttpPool<UpstreamHttp2Session>,
+    serverName: string | undefined,
   ) {
     const { host, port, timeouts } = config;
     this.timeouts = timeouts;
+    this.serverName = serverName;
     this.#authority = formatHostPort(host, port);
     this.#limits = limits;
     this.#pool = pool;
     this.#waiting = new UpstreamQueue(limits.openingMax);
     this.#deadlineMs = pool.nowMs() + timeouts.connectMs;
-    this.#socket = pool.openSocket('h2');
+    this.#socket = pool.openSocket('h2', serverName);
     this.#scheme = this.#socket instanceof TLSSocket ? 'https' : 'http';
     // This listener must be registered before the HTTP/2 session takes over the socket.
     this.#socket.once(this.#scheme === 'https' ? 'secureConnect' : 'connect', () => {
@@ -214,7 +218,7 @@ export class UpstreamHttp2Session implements PooledConnection {
     this.#state = 'ready';
     this.#session.setLocalWindowSize(upstreamHttp2Limits.sessionWindowBytes);
     this.#deadlineMs = this.nowMs() + this.timeouts.idleMs;
-    this.#pool.reached();
+    this.#pool.reached(this.serverName);
     while (this.hasRoom) {
       const next = this.#waiting.shift();
       if (next === undefined) break;
@@ -308,8 +312,12 @@ export class UpstreamHttp2Session implements PooledConnection {
     const wasOpening = this.#state === 'opening';
     this.#state = 'gone';
     this.#pool.gone(this);
-    if (wasOpening) this.#pool.unreachable(this.#error, !this.#isConnected);
-    for (const exchange of this.#waitingNow()) exchange.fail('refused');
+    const mayBeName = this.#pool.mayFailByName(this.#socket);
+    if (wasOpening && !mayBeName) this.#pool.unreachable(this.#error, !this.#isConnected);
+    for (const exchange of this.#waitingNow()) {
+      if (mayBeName) exchange.failHandshake(this.nowMs() >= this.#deadlineMs);
+      else exchange.fail('refused');
+    }
     for (const stream of this.#streams) stream.lost();
   }
 

@@ -5,6 +5,7 @@ import type { UpstreamExchange } from './exchange.ts';
 import { UpstreamHttp } from './http1.ts';
 import { type UpstreamHttpOptions, UpstreamHttpPool } from './pool.ts';
 import { type UpstreamHttp2Limits, UpstreamHttp2Session } from './http2-session.ts';
+import type { UpstreamQueue } from './queue.ts';
 
 export interface UpstreamHttp2Options extends UpstreamHttpOptions {
   /** Overrides for the limits on HTTP/2 connections to the server. Default `upstreamHttp2Limits`. */
@@ -66,15 +67,43 @@ export class UpstreamHttp2 extends UpstreamHttpPool<UpstreamHttp2Session> {
    * Returns an HTTP/2 connection that can take a request. It prefers the oldest ready one, so that newer ones become
    * idle and close, and otherwise uses one that is still opening.
    */
-  protected override connectionWithRoom(): UpstreamHttp2Session | undefined {
+  protected override connectionWithRoom(
+    serverName: string | undefined,
+  ): UpstreamHttp2Session | undefined {
     let opening: UpstreamHttp2Session | undefined;
     for (const session of this.open) {
-      if (!session.hasRoom) continue;
+      if (session.serverName !== serverName || !session.hasRoom) continue;
       if (session.isReady) return session;
       opening ??= session;
     }
     if (opening !== undefined) return opening;
-    return this.mayConnect() ? this.#connect() : undefined;
+    return this.mayConnect() || this.#makeRoomFor(serverName)
+      ? this.#connect(serverName)
+      : undefined;
+  }
+
+  protected override overtake(queue: UpstreamQueue<UpstreamExchange>): void {
+    if (!this.followsHost) return;
+    const free = [...this.open].filter(({ hasRoom }) => hasRoom);
+    if (free.length === 0) return;
+    const byName = new Map(free.map((session) => [session.serverName, session]));
+    for (const exchange of queue.items()) {
+      const session = byName.get(exchange.serverName);
+      if (session?.hasRoom !== true || exchange.waiting === undefined) continue;
+      exchange.waiting.leave();
+      session.begin(exchange);
+    }
+  }
+
+  /** Closes idle HTTP/2 connections of other server names until a new one fits. Returns whether it does. */
+  #makeRoomFor(serverName: string | undefined): boolean {
+    if (!this.followsHost) return false;
+    for (const session of this.open) {
+      if (session.serverName === serverName || !session.isReady || session.exchanges > 0) continue;
+      this.discard(session);
+      if (this.mayConnect()) return true;
+    }
+    return false;
   }
 
   protected override retireOne(): boolean {
@@ -83,9 +112,9 @@ export class UpstreamHttp2 extends UpstreamHttpPool<UpstreamHttp2Session> {
     return newest !== undefined;
   }
 
-  #connect(): UpstreamHttp2Session {
+  #connect(serverName: string | undefined): UpstreamHttp2Session {
     this.count('connect');
-    const session = new UpstreamHttp2Session(this.options.config, this.#limits, this);
+    const session = new UpstreamHttp2Session(this.options.config, this.#limits, this, serverName);
     this.open.add(session);
     return session;
   }

@@ -22,6 +22,7 @@ import { HttpHealth, type Verdict } from '../../availability/http-health.ts';
 import type { ContextRoot } from '../../http-proxy/context-root.ts';
 import { asksForConnection } from '../../http-proxy/long-connection.ts';
 import { timeoutsByRoot, type TimeoutsOf } from '../../http-proxy/root-timeouts.ts';
+import { serverNameOfHost } from '../upstream-tls/server-name.ts';
 import { type Judge, UpstreamExchange } from './exchange.ts';
 import { type Outcome, OverloadQueue } from './overload-queue.ts';
 import { UpstreamHttpProbe } from './probe.ts';
@@ -39,6 +40,9 @@ import { UpstreamQueue } from './queue.ts';
  * While the server is ejected, requests are reset with `refused` without being sent, so that the ingress peer can
  * safely try the next instance. A probe or a trial request detects recovery.
  *
+ * With `tls.serverNameFromHost`, a connection carries only the requests of one server name. All names share the limits
+ * and the queue, and the pool keeps no state for a name, because clients choose the names.
+ *
  * A failure reaches the caller as a reset code on the response: see `serve`.
  */
 
@@ -48,7 +52,12 @@ export interface UpstreamHttpOptions {
   readonly instance?: string | undefined;
   /** Opens a TLS connection to the server. Without it, connections are in clear text. */
   readonly connectTls?:
-    ((protocol: 'http/1.1' | 'h2', options: Partial<TcpNetConnectOpts>) => TLSSocket) | undefined;
+    | ((
+        protocol: 'http/1.1' | 'h2',
+        options: Partial<TcpNetConnectOpts>,
+        serverName?: string,
+      ) => TLSSocket)
+    | undefined;
   readonly counters: Counters;
   readonly log: { warn(details: object, message: string): void };
   /**
@@ -107,6 +116,10 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   protected readonly open: Set<Connection> = new Set<Connection>();
   /** The connections that only finish their current requests or tunnel. */
   protected readonly leaving: Set<Connection> = new Set<Connection>();
+  /** Whether the Host header of a request selects the TLS server name. */
+  protected readonly followsHost: boolean;
+  /** The server name of the latest successful handshake. */
+  protected verifiedName: string | undefined;
   protected isStopped = false;
   /** Whether a probe is being dispatched, which may open one connection beyond the limits. */
   protected isProbing = false;
@@ -123,6 +136,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   readonly #probe: UpstreamHttpProbe | undefined;
   /** The connections to `health.port`, if that is not the server's own port. */
   #probePool: UpstreamHttpPool | undefined;
+  /** See {@link mayFailByName}. */
+  readonly #namedSockets = new WeakSet<Socket>();
   readonly #sweeper: NodeJS.Timeout;
   readonly #judge: Judge = (admission, outcome, status, exchange) => {
     const check = this.#check;
@@ -147,6 +162,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     const timeouts = { ...options.config.timeouts };
     this.options = { ...options, config: { ...options.config, timeouts } };
     this.#connectionsMax = options.config.connectionsMax ?? httpLimits.upstreamConnectionsMax;
+    this.followsHost =
+      options.connectTls !== undefined && options.config.tls?.serverNameFromHost === true;
     this.#limitWarning = new LimitWarning(options.log, () => this.#nowMs);
     this.#queue = new UpstreamQueue(options.config.queueMax);
     this.#overload = options.limitsOverload === true ? this.#createOverloadQueue() : undefined;
@@ -259,6 +276,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     const exchange = new UpstreamExchange(request, envelope, response, admission, this.#judge);
     if (this.#timeoutsOf !== undefined)
       exchange.timeouts = this.#timeoutsOf(envelope.contextRoot ?? request.target);
+    if (this.followsHost) exchange.serverName = this.#serverNameOf(request);
     const overload = this.#overload;
     const nowMs = (exchange.sentAtMs = performance.now());
     if (overload === undefined || overload.size === Infinity || isLongLived(request))
@@ -298,29 +316,45 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   }
 
   /** Opens the socket of a new connection, and counts it against the file descriptor limit. */
-  openSocket(protocol: 'http/1.1' | 'h2', options: Partial<TcpNetConnectOpts> = {}): Socket {
+  openSocket(
+    protocol: 'http/1.1' | 'h2',
+    serverName: string | undefined,
+    options: Partial<TcpNetConnectOpts> = {},
+  ): Socket {
     const { config, connectTls } = this.options;
     const { host, port } = config;
     const socket =
-      connectTls?.(protocol, options) ?? connect({ ...options, host, port, noDelay: true });
+      connectTls?.(protocol, options, serverName) ??
+      connect({ ...options, host, port, noDelay: true });
     this.options.descriptors?.track('outgoing', socket);
+    if (serverName !== undefined) socket.once('connect', () => this.#namedSockets.add(socket));
     return socket;
+  }
+
+  /**
+   * Returns whether the server has accepted the TCP connection of a socket whose server name a client chose. Any failure
+   * of the handshake may then be due to the name: servers send an alert, present a default certificate, or just close.
+   */
+  mayFailByName(socket: Socket): boolean {
+    return this.#namedSockets.has(socket);
   }
 
   /** Dispatches queued requests while connections have free capacity. */
   fill(): void {
     while (!this.isStopped && this.#queue.length > 0) {
-      const connection = this.connectionWithRoom();
-      const next = connection && this.#queue.shift();
-      if (next === undefined) return;
-      connection?.begin(next);
+      const connection = this.connectionWithRoom(this.#queue.oldest!.serverName);
+      if (connection === undefined) return this.overtake?.(this.#queue);
+      connection.begin(this.#queue.shift()!);
     }
   }
+
+  /** Dispatches the queued requests that can use a connection although the oldest one cannot. */
+  protected overtake?(queue: UpstreamQueue<UpstreamExchange>): void;
 
   /** Dispatches up to `count` queued requests ahead of their turn, the newest first. */
   protected fillWithNewest(count: number): void {
     for (let left = count; left > 0 && !this.isStopped && this.#queue.length > 0; left--)
-      this.connectionWithRoom()?.begin(this.#queue.pop()!);
+      this.connectionWithRoom(this.#queue.newest!.serverName)?.begin(this.#queue.pop()!);
   }
 
   /** Stops giving requests to a connection. Its current requests continue. */
@@ -337,7 +371,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     this.fill();
   }
 
-  reached(): void {
+  reached(serverName: string | undefined): void {
+    this.verifiedName = serverName;
     this.#isReachable = true;
     this.aliveAtMs = this.#nowMs;
   }
@@ -366,7 +401,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   }
 
   /** Returns a connection with free capacity, opening a new one if the limits allow. */
-  protected abstract connectionWithRoom(): Connection | undefined;
+  protected abstract connectionWithRoom(serverName: string | undefined): Connection | undefined;
 
   /** Takes one connection out of use without harm to its requests. Returns false if that is not possible yet. */
   protected abstract retireOne(): boolean;
@@ -413,7 +448,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
 
   /** Sends an admitted request on a connection with free capacity, or queues it. */
   dispatch(exchange: UpstreamExchange): void {
-    const connection = this.connectionWithRoom();
+    const connection = this.connectionWithRoom(exchange.serverName);
     if (connection === undefined) this.enqueue(exchange);
     else connection.begin(exchange);
   }
@@ -450,6 +485,11 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     }
   }
 
+  #serverNameOf({ headers }: RequestHead): string {
+    const { tls, host } = this.options.config;
+    return serverNameOfHost(headers.get('host')) ?? tls?.serverName ?? host;
+  }
+
   #mustStay(request: RequestHead, envelope: Envelope): boolean {
     return (
       envelope.isLastAttempt === true ||
@@ -471,7 +511,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** Sends a probe even if the pool is full, as the pool of a hung server soon is. */
   #dispatchProbe(exchange: UpstreamExchange): void {
     this.isProbing = true;
-    const connection = this.connectionWithRoom();
+    const connection = this.connectionWithRoom(exchange.serverName);
     this.isProbing = false;
     if (connection === undefined) this.dispatch(exchange);
     else connection.begin(exchange);
@@ -564,10 +604,12 @@ export function differsOnlyInLimits(one: UpstreamHttpConfig, other: UpstreamHttp
 
 /**
  * Returns the address of the client of a failed request. An upgrade request is no evidence, because after a deployment
- * every stale browser tab may ask for a WebSocket path that the server drops.
+ * every stale browser tab may ask for a WebSocket path that the server drops. Neither is a handshake for a server name
+ * that the client chose.
  */
 function witnessOf(exchange: UpstreamExchange): string | undefined {
-  return exchange.asksForTunnel ? undefined : exchange.client;
+  const isHandshake = exchange.serverName !== undefined && !exchange.wasSent;
+  return exchange.asksForTunnel || isHandshake ? undefined : exchange.client;
 }
 
 /** Returns whether the client decides how long a request lasts: a WebSocket, an event stream or a large upload. */

@@ -25,6 +25,8 @@ export interface TlsServer {
   readonly host: string;
   readonly port: number;
   readonly tls?: UpstreamTlsConfig | undefined;
+  /** The name that a client's request has selected. It takes precedence over `tls.serverName`. */
+  readonly requestedName?: string | undefined;
 }
 
 const rejection = /ALERT.*(CERTIFICATE|UNKNOWN_CA)/;
@@ -40,6 +42,10 @@ const remedies: readonly (readonly [RegExp, string])[] = [
     "add the server's CA and any intermediate certificates to tls.ca",
   ],
 ];
+
+const unknownName = /ALTNAME|UNRECOGNIZED_NAME/;
+const unknownNameRemedy =
+  "the name comes from a request's Host header; if it is one of your sites, give the server a certificate for it";
 
 const generalRemedy =
   'check that the port serves TLS 1.2 or later, and whether the server requires a client certificate';
@@ -73,7 +79,7 @@ export class UpstreamTls {
     options: Partial<TcpNetConnectOpts> = {},
   ): TLSSocket {
     const { host, port, tls = {} } = server;
-    const name = (tls.serverName ?? host).replace(/\.$/, '');
+    const name = (server.requestedName ?? tls.serverName ?? host).replace(/\.$/, '');
     const socket = connect({
       ...options,
       host,
@@ -133,17 +139,24 @@ export class UpstreamTls {
   }
 
   #failed(
-    { instance, host, port, tls }: TlsServer,
+    { instance, host, port, tls, requestedName }: TlsServer,
     direction: 'outgoing' | 'incoming',
     { code = '', message }: NodeJS.ErrnoException,
   ): void {
     this.#options.counters.count('upstream_tls_failures', direction);
-    const remedy = remedies.find(([codes]) => codes.test(code))?.[1] ?? generalRemedy;
+    const configuredName = tls?.serverName ?? host;
+    const serverName = requestedName ?? configuredName;
+    const isFromHost = serverName !== configuredName;
+    const remedy =
+      isFromHost && unknownName.test(code)
+        ? unknownNameRemedy
+        : (remedies.find(([codes]) => codes.test(code))?.[1] ?? generalRemedy);
     // The message can quote a certificate's names, whose length the server controls.
     const error = message.slice(0, 512).trim();
     this.#warn(
-      `${instance} ${port} ${direction} ${code}`,
-      { instance, host, port, serverName: tls?.serverName ?? host, direction, code, error, remedy },
+      // Clients choose the names, so all of them share one log line. That line must not hide a failed health check.
+      `${instance} ${port} ${direction} ${code} ${isFromHost}`,
+      { instance, host, port, serverName, direction, code, error, remedy },
       'TLS handshake with an upstream server failed',
     );
   }
