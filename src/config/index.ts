@@ -4,7 +4,13 @@ export { differentKeys, copyKey, type ReplaceableConfig } from './difference.ts'
 export { findsOthers } from './sections/discovery.ts';
 export { configuredPools } from './configured-pools.ts';
 export { dnsNamesOf } from './sections/instances.ts';
-export { declaredPools, poolFallbacksOf, poolHealth, poolSettings } from './sections/pools.ts';
+export {
+  declaredPools,
+  optionalPoolsOf,
+  poolFallbacksOf,
+  poolHealth,
+  poolSettings,
+} from './sections/pools.ts';
 export type { ConfigError, KeyPath, Problem } from './problem.ts';
 export { formatPath, formatProblem, formatWarning, valueError } from './problem.ts';
 export { type ConfigResult, loadConfig, parseConfig } from './parse.ts';

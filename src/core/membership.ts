@@ -25,6 +25,7 @@ import {
   findsOthers,
   instanceOf,
   leadsToCluster,
+  optionalPoolsOf,
   poolFallbacksOf,
   sharesPorts,
   type Config,
@@ -106,7 +107,12 @@ export class Membership {
     const { now } = clock;
     this.#options = options;
     this.#now = now;
-    this.#keeper = new ViewKeeper(config.name, now(), poolFallbacksOf(config));
+    this.#keeper = new ViewKeeper(
+      config.name,
+      now(),
+      poolFallbacksOf(config),
+      optionalPoolsOf(config),
+    );
     this.#rampUp = new RampUp(config.rampUp);
     this.differences = new Differences({
       name: config.name,
@@ -300,7 +306,8 @@ export class Membership {
 
   /** Applies the `pools` section of a reloaded configuration. */
   poolsChanged(): void {
-    this.#keeper.poolsChanged(poolFallbacksOf(this.#options.config), this.#now());
+    const { config } = this.#options;
+    this.#keeper.poolsChanged(poolFallbacksOf(config), this.#now(), optionalPoolsOf(config));
   }
 
   peerUp(): void {

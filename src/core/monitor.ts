@@ -3,7 +3,13 @@ import type { Unavailability } from '../base/health.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { ServerAddress } from '../base/server.ts';
 import { Timer } from '../base/timer.ts';
-import { instanceNameOf, isLiving, livingPeers, type ClusterView } from '../cluster/view/index.ts';
+import {
+  instanceNameOf,
+  isLiving,
+  isOptionalPool,
+  livingPeers,
+  type ClusterView,
+} from '../cluster/view/index.ts';
 import { formatHostPort } from '../config/address.ts';
 import { overviewLimits } from '../diagnostics/overview/limits.ts';
 import type {
@@ -246,10 +252,10 @@ export class Monitor {
       'instance',
       [...view().instances.values()]
         .filter(({ name }) => !workers.has(name))
-        .map(({ name, status, health }) => [
-          name,
-          status === 'ready' ? (health ?? status) : status,
-        ]),
+        .map(({ name, status, health, pool }) => {
+          if (status !== 'ready' || health === undefined) return [name, status];
+          return [name, isOptionalPool(view(), pool) ? 'absent' : health];
+        }),
     );
   }
 

@@ -25,9 +25,9 @@ export function missingPoolWarnings(
   });
 }
 
-/** Returns the names of the pools that have a ready instance of their own or in a fallback pool. */
-export function servedPools({ pools, ring }: ClusterView): ReadonlySet<string> {
+/** Returns the names of the pools that are optional, or have a ready instance of their own or in a fallback pool. */
+export function servedPools({ pools, ring, optionalPools }: ClusterView): ReadonlySet<string> {
   if (pools === undefined) return new Set(ring.members.length === 0 ? [] : [defaultPool]);
   const served = [...pools.values()].filter(({ rings }) => rings.length > 0);
-  return new Set(served.map(({ name }) => name));
+  return new Set([...served.map(({ name }) => name), ...(optionalPools ?? [])]);
 }

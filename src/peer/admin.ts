@@ -22,7 +22,7 @@ import { clusterNotices, type Notice } from '../admin/notices.ts';
 import { overviewPages, overviewSource, ownWarnings } from '../admin/overview/cluster-overview.ts';
 import { packageVersion } from '../cli/package.ts';
 import { ownLevel } from '../cluster/features.ts';
-import { livingPeers, memberStatus } from '../cluster/view/index.ts';
+import { isOptionalHttpServer, livingPeers, memberStatus } from '../cluster/view/index.ts';
 import type { Core } from '../core/core.ts';
 import { explain, locateText } from '../diagnostics/explain/index.ts';
 import { missingPoolWarnings, servedPools } from '../diagnostics/missing-pools.ts';
@@ -128,7 +128,8 @@ function areAllServersDown({ view, world: { sipServers, httpServers } }: Core): 
     [sipServers?.healthOf(name), httpServers.poolOf(name)?.health].every(
       (it = 'gone') => it === 'gone',
     );
-  return ring.members.length > 0 && ring.members.every(({ name }) => isDown(name));
+  const members = ring.members.filter(({ name }) => !isOptionalHttpServer(view(), name));
+  return members.length > 0 && members.every(({ name }) => isDown(name));
 }
 
 /** Only the first few peers export the problems of the cluster, so that the cost of scrapes grows linearly with its size. */
@@ -147,7 +148,10 @@ function noticesOf({ core, rules, certificates, gossipIo }: AdministeredPeer): N
   const { pools = [] } = poolsStatus(core.view());
   // A listed pool without instances has its own warning, so the rules that name it get none.
   const listed = new Set([...servedPools(core.view()), ...pools.map(({ name }) => name)]);
-  const instances = [core.instance, ...core.servers.servers.map(({ name }) => name)];
+  // The warning of a probe lasts until the next response, which an optional server may not send for weeks.
+  const instances = [core.instance, ...core.servers.servers.map(({ name }) => name)].filter(
+    (name) => !isOptionalHttpServer(core.view(), name),
+  );
   const own = [
     ...missingPoolWarnings(rules.document, listed).map((line) => line.replace(': warning: ', ': ')),
     ...instances.flatMap((name) => core.world.httpServers.poolOf(name)?.warning ?? []),

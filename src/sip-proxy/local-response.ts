@@ -1,4 +1,5 @@
 import { admissionLimits, pipelineLimits } from './limits.ts';
+import { isOptionalHttpServer } from '../cluster/view/index.ts';
 import type { RingMember } from '../ring/index.ts';
 import {
   buildResponse,
@@ -125,7 +126,8 @@ function readiness(sender: string | undefined, options: PipelineOptions): Reject
   const { instances, ring } = options.view();
   const isUnready = options.peer.isUnready();
   const takesCalls = ({ name }: RingMember): boolean =>
-    instances.get(name)?.health === undefined || options.peer.acceptsCalls(name);
+    !isOptionalHttpServer(options.view(), name) &&
+    (instances.get(name)?.health === undefined || options.peer.acceptsCalls(name));
   const isReady = !isUnready && ring.members.some(takesCalls);
   if (isReady || sender !== undefined) {
     return { status: 200, reason: 'OK', cause: 'options' };

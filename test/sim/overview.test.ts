@@ -4,6 +4,7 @@ import { splitMetrics } from '../../src/admin/metrics/status-metrics.ts';
 import { overviewSource } from '../../src/admin/overview/cluster-overview.ts';
 import { overview as shape, type Overview } from '../../src/admin/overview/shape.ts';
 import { overviewTables, problemLines } from '../../src/cli/status/overview-text.ts';
+import { servedPools } from '../../src/diagnostics/missing-pools.ts';
 import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import type { Behaviour } from '../../src/testing/incoming-call.ts';
@@ -316,5 +317,21 @@ describe('the cluster overview', () => {
     assert.equal(source({ hasHistory: false }), first);
     simulation.clock.run(overviewLimits.cacheMsMin);
     assert.notEqual(source({ hasHistory: false }), first);
+  });
+});
+
+describe('optional pools in the overview', () => {
+  const pools = { acme: { optional: true }, closed: { optional: true } };
+
+  it('raise no alarm, unlike another empty pool, until a reload makes them required', async () => {
+    const simulation = start({ config: () => ({ pools: { ...pools, lost: {} } }) });
+    const problems = async (): Promise<string[]> =>
+      (await look(simulation)).problems.map(({ severity, subject }) => `${severity} ${subject}`);
+    assert.deepEqual(await problems(), ['critical lost']);
+    const { core } = simulation.peer('p1');
+    assert.deepEqual([...servedPools(core.view())].sort(), ['acme', 'closed', 'default']);
+    Object.assign(core.config, { pools: { closed: {}, lost: { optional: true } } });
+    core.membership.poolsChanged();
+    assert.deepEqual(await problems(), ['critical closed']);
   });
 });

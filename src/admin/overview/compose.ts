@@ -1,4 +1,5 @@
 import { durationText } from '../../base/time-text.ts';
+import { isOptionalHttpServer } from '../../cluster/view/index.ts';
 import { overviewLimits } from '../../diagnostics/overview/limits.ts';
 import type { LocalKnowledge } from '../../diagnostics/overview/report.ts';
 import type { Split } from '../../diagnostics/overview/split-keys.ts';
@@ -37,7 +38,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...splitProblems(known.splits()),
     ...pools.problems,
     ...trunks.problems,
-    ...outage(instances),
+    ...outage(instances.filter(({ name }) => !isOptionalHttpServer(known.view, name))),
     ...fileProblems(peers),
     ...absentHostProblems(peers),
     ...notices(peers),
@@ -78,7 +79,8 @@ function requestProblems(
 ): Problem[] {
   const failure = failureOf(total);
   const isExplained =
-    instances.some(({ state }) => state === 'failing') && instances.some(isServing);
+    instances.some(({ state, severity }) => state === 'failing' && severity !== 'ok') &&
+    instances.some(isServing);
   if (failure === undefined || isExplained) return [];
   const errors = (load: Load): number =>
     load.tallies['earlier-calls'].errors('calls') +

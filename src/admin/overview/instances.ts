@@ -2,6 +2,7 @@ import { sharesTables } from '../../affinity/key-overrides.ts';
 import type { Unavailability } from '../../base/health.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Server, ServerAddress } from '../../base/server.ts';
+import { isOptionalPool } from '../../cluster/view/index.ts';
 import { formatHostPort } from '../../config/address.ts';
 import type { LocalKnowledge, ShardReport } from '../../diagnostics/overview/report.ts';
 import { failureOf, slownessOf } from '../../diagnostics/overview/judge-traffic.ts';
@@ -103,10 +104,13 @@ function judge(
 ): JudgedInstance {
   const { name, weight, sip, http } = instance;
   const load = reports.of(name);
+  // A server of an optional pool may be absent, but the errors that it returns to clients still count.
+  const tolerated = (found: InstanceFinding | undefined): InstanceFinding | undefined =>
+    found && isOptionalPool(known.view, instance.pool) ? { ...found, severity: 'ok' } : found;
   const finding =
-    peerFinding(instance, known) ??
+    tolerated(peerFinding(instance, known)) ??
     statusFinding(name, known) ??
-    worse(checkFinding(instance, known, reports), trafficFinding(load, pool.load)) ??
+    worse(tolerated(checkFinding(instance, known, reports)), trafficFinding(load, pool.load)) ??
     rejectionFinding(registrarOf(name, reports), pool.registrars) ??
     upFinding(instance, known);
   const { oldestCalls = [], ...calls } = sharesTables(known.view)

@@ -1,5 +1,5 @@
 import { defaultPool } from '../../base/pool.ts';
-import type { ClusterView } from '../../cluster/view/index.ts';
+import { isOptionalPool, type ClusterView } from '../../cluster/view/index.ts';
 import type { JudgedInstance } from './instances.ts';
 import { Load } from './reports.ts';
 import type { InstanceOverview, PoolOverview, Problem } from './shape.ts';
@@ -34,7 +34,7 @@ export function judgePools(
     const fallbacks = declared.get(name)?.fallbacks ?? [];
     return {
       name,
-      ...conditionOf(poolFinding(all, fallbacks.find(serves))),
+      ...conditionOf(poolFinding(all, fallbacks.find(serves), isOptionalPool(view, name))),
       instancesUp: all.filter(isServing).length,
       instancesTotal: all.length,
       fallbacks,
@@ -44,7 +44,9 @@ export function judgePools(
     };
   });
   const problems = rows
-    .filter(({ state }) => state === 'down' && view.pools !== undefined)
+    .filter(
+      ({ state, severity }) => state === 'down' && severity !== 'ok' && view.pools !== undefined,
+    )
     .map((row): Problem => ({
       severity: row.severity === 'critical' ? 'critical' : 'warning',
       kind: 'pool',
@@ -58,11 +60,14 @@ export function judgePools(
 function poolFinding(
   instances: readonly InstanceOverview[],
   fallback: string | undefined,
+  isOptional: boolean,
 ): Finding<PoolOverview['state']> {
   if (!instances.some(isServing)) {
     const durations = instances.flatMap(({ forMs }) => forMs ?? []);
     const forMs = durations.length === 0 ? undefined : Math.min(...durations);
     const cause = 'none of its instances is up';
+    if (isOptional)
+      return { state: 'down', severity: 'ok', cause: `${cause}; the pool is optional`, forMs };
     return fallback === undefined
       ? { state: 'down', severity: 'critical', cause, forMs }
       : {

@@ -11,6 +11,7 @@ export {
   type InstanceStatus,
 } from './announcement.ts';
 export type { Pool, PoolFallbacks } from './pools.ts';
+export { isOptionalHttpServer, isOptionalPool } from './optional-pools.ts';
 export { viewOfPool } from './pool-view.ts';
 export { workersOf, HttpWorkerChooser } from './workers.ts';
 export { ViewKeeper } from './view-keeper.ts';

@@ -31,8 +31,13 @@ export class ViewKeeper {
    */
   readonly #returnedUntilMs = new Map<string, number>();
 
-  constructor(self: string, nowMs: number, poolFallbacks?: PoolFallbacks) {
-    this.#view = { ...viewOf(self, [], nowMs), poolFallbacks };
+  constructor(
+    self: string,
+    nowMs: number,
+    poolFallbacks?: PoolFallbacks,
+    optionalPools?: ReadonlySet<string>,
+  ) {
+    this.#view = { ...viewOf(self, [], nowMs), poolFallbacks, optionalPools };
     this.#wanted = this.#view.ring.version;
   }
 
@@ -64,8 +69,12 @@ export class ViewKeeper {
   }
 
   /** Applies the pools of a reloaded configuration. */
-  poolsChanged(poolFallbacks: PoolFallbacks, nowMs: number): void {
-    this.#view = { ...this.#view, poolFallbacks };
+  poolsChanged(
+    poolFallbacks: PoolFallbacks,
+    nowMs: number,
+    optionalPools?: ReadonlySet<string>,
+  ): void {
+    this.#view = { ...this.#view, poolFallbacks, optionalPools };
     this.catchUp(nowMs);
     // The version of the ring does not cover the fallbacks, so `catchUp` may have kept a ring with the previous ones.
     const { ring, pools } = this.#view;

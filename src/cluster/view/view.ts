@@ -128,6 +128,8 @@ export interface ClusterView {
   readonly pools?: Pools | undefined;
   /** The pools that the configuration declares, with their fallbacks. */
   readonly poolFallbacks?: PoolFallbacks | undefined;
+  /** The names of the pools that may be empty or down on purpose. */
+  readonly optionalPools?: ReadonlySet<string> | undefined;
   /**
    * A second ring that selects the peers that store a transaction directory entry. It is omitted if the cluster has no
    * pools, no remote servers and no instance with several worker processes; `ring` then selects those peers.
@@ -309,6 +311,7 @@ type SeenInstances = Pick<
   | 'peers'
   | 'pools'
   | 'poolFallbacks'
+  | 'optionalPools'
   | 'priorities'
   | 'failover'
 >;
@@ -425,8 +428,11 @@ function secondaryRingsOf(
   members: readonly AnnouncedMember[],
   level: number,
   previous: ClusterView | undefined,
-): Pick<ClusterView, 'peers' | 'pools' | 'poolFallbacks' | 'priorities' | 'failover'> {
-  const poolFallbacks = previous?.poolFallbacks;
+): Pick<
+  ClusterView,
+  'peers' | 'pools' | 'poolFallbacks' | 'optionalPools' | 'priorities' | 'failover'
+> {
+  const { poolFallbacks, optionalPools } = previous ?? {};
   const pools = poolsOf(poolMembersOf(members), poolFallbacks ?? new Map(), previous?.pools);
   const hasPriorities = pools === undefined && level >= featureLevels.remoteServers;
   // Older peers must select the same peers, and they see neither the pools nor the servers in them.
@@ -440,6 +446,7 @@ function secondaryRingsOf(
     peers: areApart ? ringLike(peersOf(members), previous?.peers) : undefined,
     pools,
     poolFallbacks,
+    optionalPools,
     priorities: hasPriorities ? prioritiesOf(members, previous) : undefined,
     failover: level < featureLevels.remoteServers ? undefined : failoverOf(members),
   };

@@ -19,6 +19,13 @@ const pool = z.strictObject({
     .describe(
       'Pool that gets the sessions of this one while it has no usable instance. It must be the same on all peers. By default, nothing leaves a pool.',
     ),
+  optional: z
+    .boolean()
+    .exactOptional()
+    .describe(
+      'Whether the pool may be empty or down on purpose, so that this raises no warning or alert. Set it on all peers.',
+    )
+    .meta({ default: false }),
   sip: z
     .strictObject({
       algorithm: z.enum(algorithms).exactOptional().describe('Replaces `sip.algorithm`.'),
@@ -71,6 +78,11 @@ export function poolFallbacksOf(
   const ofDns = dnsNamesOf(config.instances).map(({ pool: name = defaultPool }) => name);
   const names = [...Object.keys(config.pools ?? {}), ...ofDns].sort();
   return new Map(names.map((name) => [name, poolSettings(config, name)?.fallback]));
+}
+
+/** Returns the names of the pools that may be empty or down on purpose. */
+export function optionalPoolsOf({ pools = {} }: WithPools): ReadonlySet<string> {
+  return new Set(Object.keys(pools).filter((name) => pools[name]!.optional === true));
 }
 
 /** The configuration keys and sections that are needed to validate pools. */

@@ -17,6 +17,7 @@ const meanings: Readonly<Record<Subject, Readonly<Record<string, Meaning>>>> = {
     ready: ['recovery', 'ok', 'is up'],
     avoided: ['failure', 'warning', 'gets no new sessions'],
     gone: ['failure', 'critical', 'is down'],
+    absent: ['leave', 'ok', 'is unavailable, and its pool is optional'],
     draining: ['drain', 'ok', 'is draining'],
     disabled: ['drain', 'ok', 'is disabled'],
     new: ['join', 'ok', 'was added'],
