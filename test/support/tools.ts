@@ -8,6 +8,7 @@ export const nginxStreamModule = '/usr/lib/nginx/modules/ngx_stream_module.so';
 
 export type ToolName =
   | 'baresip'
+  | 'certbot'
   | 'chromium'
   | 'conntrack'
   | 'curl'
@@ -26,6 +27,7 @@ export type ToolName =
   | 'nginx-stream'
   | 'nsd'
   | 'openssl'
+  | 'pebble'
   | 'promtool'
   | 'rtpengine'
   | 'script'
@@ -45,6 +47,7 @@ interface Tool {
 /** Programs that some tests need beside Node and npm, and the Debian package of each. */
 const tools: Readonly<Record<ToolName, Tool>> = {
   baresip: { debian: 'baresip-core', version: ['-h'] },
+  certbot: { debian: 'certbot' },
   chromium: { debian: 'chromium', version: ['--version'] },
   conntrack: { debian: 'conntrack', version: ['--version'] },
   curl: { debian: 'curl', version: ['--version'] },
@@ -63,6 +66,7 @@ const tools: Readonly<Record<ToolName, Tool>> = {
   'nginx-stream': { debian: 'libnginx-mod-stream', file: nginxStreamModule },
   nsd: { debian: 'nsd', version: ['-v'] },
   openssl: { debian: 'openssl', version: ['version'] },
+  pebble: { debian: 'pebble' },
   promtool: { debian: 'prometheus', version: ['--version'] },
   rtpengine: { debian: 'rtpengine-daemon', version: ['--version'] },
   script: { debian: 'bsdutils', version: ['--version'] },
