@@ -33,3 +33,12 @@ export const pauseLimits = {
    */
   resumingMsMax: 2_000,
 } as const;
+
+/** Limits of the rate limiters for each source, for SIP and HTTP. */
+export const sourceLimits = {
+  /**
+   * The number of source addresses whose rate limit bucket is cached. The cache has a current and a previous table,
+   * each of this size.
+   */
+  sourcesRemembered: 65_536,
+} as const;

@@ -57,8 +57,8 @@ export const linkLimits = {
   connectionWindowBytes: 1_048_576,
   /** The body bytes per HTTP request and direction that may be in flight or waiting for a paused consumer. */
   exchangeWindowBytes: 262_144,
-  /** The body bytes per HTTP request that the link buffers for a sender that does not pause. */
-  exchangeQueueBytesMax: 1_048_576,
+  /** The body bytes per HTTP request that the link buffers for a sender that does not pause. A body that was searched for its routing key must fit. */
+  exchangeQueueBytesMax: 1_310_720,
   /** The maximum number of concurrent HTTP requests per link and direction. */
   exchangesMax: 16_384,
   /** The maximum number of accepted gRPC calls that have not yet identified their peer. */

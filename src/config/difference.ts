@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isRecord } from '../base/is-record.ts';
 import type { Config } from './config.ts';
 import { mergeLayers } from './sections/server-settings.ts';
+import { isReloadable } from './schema.ts';
 
 /** A configuration whose sections can be replaced. */
 export type ReplaceableConfig = { -readonly [Section in keyof Config]: Config[Section] };
@@ -39,6 +40,29 @@ export function copyKey(key: string, from: Config, to: ReplaceableConfig): void 
   // An absent section is deleted, because an absent key differs from a key whose value is undefined.
   if (!(section in from)) Reflect.deleteProperty(to, section);
   else Object.assign(to, withKey(path, mergeLayers(kept, from), to as unknown as Section));
+}
+
+/**
+ * Gives each running HTTP listener the reloadable keys of the listener with the same address and port in another
+ * configuration. Returns whether any of them changed.
+ */
+export function copyListenerKeys(from: Config, to: ReplaceableConfig): boolean {
+  const unmatched = [...from.http.listeners];
+  const membersOf = (listener: object, isLive: boolean): [string, unknown][] =>
+    Object.entries(listener).filter(([name]) => isReloadable(`http.listeners.${name}`) === isLive);
+  const listeners = to.http.listeners.map((running) => {
+    const at = unmatched.findIndex(
+      (it) => it.address === running.address && it.port === running.port,
+    );
+    const [next = running] = at < 0 ? [] : unmatched.splice(at, 1);
+    return Object.fromEntries([
+      ...membersOf(running, false),
+      ...membersOf(next, true),
+    ]) as unknown as typeof running;
+  });
+  if (isDeepStrictEqual(listeners, to.http.listeners)) return false;
+  to.http = { ...to.http, listeners };
+  return true;
 }
 
 function withKey([name = '', ...rest]: readonly string[], from: Section, to: Section): Section {

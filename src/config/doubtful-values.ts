@@ -1,3 +1,4 @@
+import { headerVariables } from '../base/header-template.ts';
 import { parseNetwork, type AddressGroups } from '../base/network.ts';
 import { canonicalHost, isNetwork } from './address.ts';
 import type { JsonSchema } from './json-schema.ts';
@@ -9,6 +10,15 @@ type Doubt = readonly [message: string, remedy: string];
 /** A shorter prefix covers more than any one organisation has been allocated. */
 const prefixBitsMin = { v4: 8, v6: 16 } as const;
 
+/** The spellings of variables that are not expanded in each kind of header value, such as `$host`, `%[src]` and `%ci`. */
+const foreignVariables = new Map<JsonSchema['holds'], RegExp>([
+  [
+    'header-text',
+    /\$\{?(?:[a-z]+_[a-z_]+|host|hostname|scheme|uri|args|https|msec)\b|%\[\w|%(?:ci|ID)\b/u,
+  ],
+  ['header-template', /%\[\w|%(?:ci|ID)\b/u],
+]);
+
 /** Returns a warning about a text that is valid for its key, but probably does something else than its author meant. */
 export function doubtAbout(text: string, schemas: readonly JsonSchema[]): Doubt | undefined {
   const kind = schemas.find(({ holds }) => holds !== undefined)?.holds;
@@ -17,6 +27,11 @@ export function doubtAbout(text: string, schemas: readonly JsonSchema[]): Doubt 
     return [
       `looks like a pattern, but "${text}" is compared literally`,
       'list each one separately, without wildcards or regular expressions',
+    ];
+  if (foreignVariables.get(kind)?.test(text) === true)
+    return [
+      'looks like it has a variable of nginx or HAProxy, which is sent as literal text',
+      `write for example { template: $remote_addr }; the variables are $${headerVariables.join(', $')}`,
     ];
   const character = pastedDelimiter(text);
   if (character === undefined) return undefined;

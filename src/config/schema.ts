@@ -201,12 +201,16 @@ export function plainJsonSchema(): JsonSchema {
   return jsonSchema;
 }
 
-/** Returns whether a reload applies a key such as `sip.algorithm`: its definition has `.meta({ reloadable: true })`. */
+/**
+ * Returns whether a reload applies a key such as `sip.algorithm`: its definition, or that of a group around it, has
+ * `.meta({ reloadable: true })`. A list stands for its entries.
+ */
 export function isReloadable(key: string): boolean {
-  const member = (parents: readonly JsonSchema[], name: string): JsonSchema[] =>
-    parents.flatMap(alternatives).flatMap(({ properties }) => properties?.[name] ?? []);
-  return key
-    .split('.')
-    .reduce(member, [plainJsonSchema()])
-    .some(({ reloadable }) => reloadable);
+  let schemas: readonly JsonSchema[] = [plainJsonSchema()];
+  return key.split('.').some((name) => {
+    schemas = schemas
+      .flatMap((parent) => alternatives(parent.items ?? parent))
+      .flatMap(({ properties }) => properties?.[name] ?? []);
+    return schemas.some(({ reloadable }) => reloadable);
+  });
 }

@@ -115,7 +115,8 @@ export class ExpandedValues {
       this.#origins.set(formatPath(path), `${text} is ${ms} ms`);
       return ms;
     }
-    if (placeholders.some((placeholder) => placeholder.test(text))) {
+    const isTemplate = schemas.some(({ holds }) => holds === 'header-template');
+    if (!isTemplate && placeholders.some((placeholder) => placeholder.test(text))) {
       // The warning never quotes the text, which may be a secret.
       const risk = isSecret(schemas) ? ', so the secret is easy to guess' : '';
       this.#warn(path, `contains a placeholder that is used literally${risk}`, placeholderRemedy);

@@ -39,7 +39,7 @@ import type { Detours } from './detours.ts';
 
 /** Connects the HTTP pipeline to the rest of the peer, and sends each routed request to a pool, over a link or on a detour. */
 export class HttpProxy {
-  readonly options: HttpPipelineParts;
+  options: HttpPipelineParts;
   readonly pipeline: HttpPipeline;
   readonly issuerReplicas: IssuerReplicas;
   /** The part of a listener's context that all listeners of the peer share. */
@@ -85,6 +85,7 @@ export class HttpProxy {
       turn: { next: 0 },
       algorithm: () => node.state.policy.httpAlgorithm,
       poolAlgorithm: (pool) => poolSettings(node.config, pool)?.http?.algorithm,
+      poolHttp: (pool) => poolSettings(node.config, pool)?.http,
       isOverloaded: () => world.sip.load.isOverloaded,
       windows: new HttpWindows(clock.now, view, {
         isSteering: http.overload.enabled,
@@ -129,6 +130,17 @@ export class HttpProxy {
           ? issuers.ask(digest, client, done)
           : node.affinity.lookups.ask(activeAt, digest, done),
     };
+  }
+
+  /** Applies reloaded routing settings to new requests. */
+  configChanged(): void {
+    const { http } = this.#node.config;
+    this.options = {
+      ...this.options,
+      routing: httpRoutingOf(http, this.options.routing.onInvalidStamp),
+    };
+    this.pipeline.configure(this.options.routing);
+    this.forListeners.retries.percent = http.retries.budgetPercent;
   }
 
   stop(): void {

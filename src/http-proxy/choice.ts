@@ -13,7 +13,10 @@ import { digestOf, type KeyDeriver, type PendingKey } from '../routing/routing-k
 import { queryReader } from '../routing/query-string.ts';
 import { httpSubject } from '../routing/rule-subjects.ts';
 import { Candidates, servesItsSessions, type Turn } from '../routing/candidates.ts';
-import { type ContextKind, type ContextRoot, ContextRoots } from './context-root.ts';
+import { type ContextRoot, ContextRoots } from './context-root.ts';
+import { withinBound } from './bounded-load.ts';
+import type { KeyedRequest } from './exchange/body-key-search.ts';
+import { bodyKeyLimits } from './limits.ts';
 import { type ConnectionLogin, hopOf, type HttpRemote } from './forward.ts';
 import { isSessionName } from './issuers/id-rules.ts';
 import type { IssuedIds } from './issuers/issued-ids.ts';
@@ -32,8 +35,10 @@ export type HttpBasis =
   | 'jvm-route'
   /** The request carries a session ID that the chosen instance issued. */
   | 'issuer'
-  /** The routing key is the value of a URL parameter that is listed in `http.affinityKeys`. */
+  /** The routing key is the value of a URL parameter that is listed in `http.affinityKeys`, or of a `jsonKey`. */
   | 'affinity-key'
+  /** The routing key only keeps a cache warm, and the instance is the first on the ring that is below its bound. */
+  | 'bounded-load'
   | 'rule'
   | 'plugin'
   /** An affinity lease or a pin holds the routing key at an instance other than its owner. */
@@ -64,6 +69,7 @@ export function routingReasonOf(basis: HttpBasis): RoutingReason {
     case 'login':
       return 'addressed';
     case 'affinity-key':
+    case 'bounded-load':
       return 'rule';
     case 'least-connections':
       return 'least-calls';
@@ -185,6 +191,7 @@ export interface RequestCookies {
  * - The `BEROUTE` cookie names the session's instance. The `BEKEY` cookie alone only selects a failover target.
  * - The Data Centric Rules take precedence over a session ID that names no live instance, because SIP requests follow
  *   those rules too. The ID may also belong to another application on the same host, since cookies ignore ports.
+ * - With bounded load, a routing key is only a preference, so any session takes precedence over it.
  * - Any other request is hashed by the client's address, goes to the instance at which its connection authenticated
  *   with NTLM or Negotiate, or uses round robin or least connections.
  */
@@ -206,6 +213,8 @@ export class HttpChooser {
   readonly #keyLookups: HttpChooserParts['keyLookups'];
   /** Whether a `BEKEY` cookie may be the hash of an address, which unrelated clients share. */
   readonly #hasAddressKeys: boolean;
+  readonly #hashBalanceFactor: number;
+  readonly #counters: Counters;
 
   constructor({
     pool,
@@ -219,6 +228,8 @@ export class HttpChooser {
   }: HttpChooserParts) {
     this.#keyLookups = keyLookups;
     this.#pool = pool;
+    this.#hashBalanceFactor = routing.hashBalanceFactor;
+    this.#counters = counters;
     this.#keyOverrides = keyOverrides;
     this.#hasAddressKeys = routing.contextRoots.some(({ balance }) => balance === 'client-address');
     const sessionNames = routing.affinityKeys.filter(isSessionName);
@@ -251,7 +262,7 @@ export class HttpChooser {
     const mayAsk = !hasAsked && (issued !== undefined || session.id !== undefined);
     const question = mayAsk ? this.#questionOf(issued, session, view) : undefined;
     if (question !== undefined)
-      return { kind: 'asking', question, client: this.#clientOf(request, remote) };
+      return { kind: 'asking', question, client: this.clientOf(request, remote) };
     if (issued !== undefined) return this.#withIssuedId(issued, request, remote, session, view);
     const choice = this.#decide(request, remote, session, view);
     if ('kind' in choice || !choice.isStampForOwnKey || hasAsked) return choice;
@@ -293,7 +304,7 @@ export class HttpChooser {
   isMovable(basis: HttpBasis, { target }: ReceivedRequest): boolean {
     if (basis === 'fallback')
       return this.#overridden(this.#roots.of(target).balance) !== 'client-address';
-    return basis === 'round-robin' || basis === 'least-connections';
+    return basis === 'round-robin' || basis === 'least-connections' || basis === 'bounded-load';
   }
 
   #decide(
@@ -302,22 +313,67 @@ export class HttpChooser {
     session: RequestSession,
     view: ClusterView,
   ): HttpChoice | PendingKey {
-    const { kind, prefer, balance: configured } = this.#roots.of(request.target);
-    const isKeyFirst = view.level >= featureLevels.httpSessions && prefer !== 'cookie';
+    const root = this.#roots.of(request.target);
+    const isKeyFirst = view.level >= featureLevels.httpSessions && root.prefer !== 'cookie';
     const mayDecide = isKeyFirst || (session.stamped ?? session.bekey) === undefined;
-    const key = mayDecide ? this.#keyOf(request, remote, kind) : undefined;
+    const key = mayDecide ? this.#keyOf(request, remote, root) : undefined;
     if (key !== undefined && 'kind' in key) return key;
     if (key !== undefined && key.basis !== 'fallback') {
-      return (
-        this.#joining(key, session, view) ??
-        this.#withKey(key, this.#kept(request, session, view), view)
-      );
+      const factor = this.#factorOf(root);
+      return factor === 0
+        ? this.#withBindingKey(key, request, session, view)
+        : this.#withBoundedLoad(key, factor, remote, session, view);
     }
     const existing = this.#existingOrHeld(session, view, isKeyFirst);
     if (existing !== undefined) return existing;
-    const balance = this.#overridden(configured);
+    const balance = this.#overridden(root.balance);
     const fallback = balance === undefined ? key : this.#balancedBy(balance, request, remote);
     return this.#withoutSession(fallback, remote, session, view, balance);
+  }
+
+  #factorOf(root: ContextRoot): number {
+    return root.hashBalanceFactor ?? this.#hashBalanceFactor;
+  }
+
+  #withBindingKey(
+    key: OwnKey,
+    request: ReceivedRequest,
+    session: RequestSession,
+    view: ClusterView,
+  ): HttpChoice {
+    return (
+      this.#joining(key, session, view) ??
+      this.#withKey(key, this.#kept(request, session, view), view)
+    );
+  }
+
+  /** The choice has no digest, so the routing key gets no lease, no hold and no stamp. */
+  #withBoundedLoad(
+    { digest }: OwnKey,
+    factor: number,
+    remote: HttpRemote,
+    session: RequestSession,
+    view: ClusterView,
+  ): HttpChoice {
+    const existing = this.#existing(session, view);
+    if (existing !== undefined) return existing;
+    if (remote.login?.instance !== undefined)
+      return this.#withoutSession(undefined, remote, session, view, undefined);
+    let candidates = this.#candidates.byKey(view, digest, this.#holderOf(digest, view));
+    const [preferred] = candidates;
+    const chosen =
+      preferred && withinBound(preferred, digest, factor, view, this.#balancing.windows);
+    if (chosen !== preferred) {
+      this.#counters.count('http_spills', 'bounded-load');
+      candidates = this.#candidates.byKey(view, digest, chosen);
+    }
+    return {
+      basis: 'bounded-load',
+      keyDigest: noDigest,
+      candidates,
+      isRestamped: session.isStamped,
+      home: undefined,
+    };
   }
 
   /** Applies the runtime override or else the pool's algorithm. Both spare `client-address`, whose clients would otherwise lose their sessions. */
@@ -338,16 +394,16 @@ export class HttpChooser {
     remote: HttpRemote,
   ): OwnKey | undefined {
     if (balance !== 'client-address') return undefined;
-    const source = sourceKey(this.#clientOf(request, remote));
+    const source = sourceKey(this.clientOf(request, remote));
     return { basis: 'fallback', digest: digestInPool(this.#keys().digest(source), this.#pool) };
   }
 
   /** Adapts a request to the interface that the rules read. */
   subjectOf(request: ReceivedRequest, remote: HttpRemote): HttpSubject {
-    return httpSubject(request, () => this.#clientOf(request, remote));
+    return httpSubject(request, () => this.clientOf(request, remote));
   }
 
-  #clientOf(request: ReceivedRequest, remote: HttpRemote): string {
+  clientOf(request: ReceivedRequest, remote: HttpRemote): string {
     return clientAddress(request.headers, hopOf(request, remote), this.#proxies);
   }
 
@@ -469,13 +525,14 @@ export class HttpChooser {
     route: Pick<HttpChoice, 'keyDigest' | 'candidates'> & {
       readonly reason: RoutingReason;
       readonly head: { readonly target: string };
+      readonly prefix: { readonly target: string } | undefined;
     },
     instance: string,
   ): ConnectionPlace {
-    const { reason, keyDigest, candidates, head } = route;
+    const { reason, keyDigest, candidates, head, prefix } = route;
     const failedOverFrom = candidates[0] === instance ? undefined : candidates[0];
     const isBySession = reason === 'stamp' || reason === 'stamp-key' || reason === 'addressed';
-    const source = isBySession ? this.#keySourceOf(head.target) : 'request';
+    const source = isBySession ? this.#keySourceOf((prefix ?? head).target) : 'request';
     // A session that has failed over returns to its instance, so its connection must not hold it elsewhere.
     const isHeld = source === 'request' || (source === 'stamp' && failedOverFrom === undefined);
     const digest = isHeld && reason !== 'fallback' ? keyDigest : noDigest;
@@ -494,17 +551,22 @@ export class HttpChooser {
       if (id === undefined || this.#issuedIds.use(this.#digestOfId(id)) !== instance)
         return undefined;
     }
-    const { kind, prefer } = this.#roots.of(request.target);
-    const key = prefer === 'cookie' ? undefined : this.#keyOf(request, remote, kind);
+    const root = this.#roots.of(request.target);
+    const key = this.#holdsKeys(root) ? this.#keyOf(request, remote, root) : undefined;
     return key === undefined || 'kind' in key || key.basis === 'fallback' ? undefined : key.digest;
+  }
+
+  /** Whether the connections and polls under a context root keep their routing key at their instance. */
+  #holdsKeys(root: ContextRoot): boolean {
+    return root.prefer !== 'cookie' && this.#factorOf(root) === 0;
   }
 
   /** Returns where the routing key comes from for a request that was routed by its session. */
   #keySourceOf(target: string): 'request' | 'stamp' | 'none' {
-    const { kind, prefer } = this.#roots.of(target);
-    if (prefer === 'cookie') return 'none';
+    const root = this.#roots.of(target);
+    if (!this.#holdsKeys(root)) return 'none';
     if (affinityKeyOf(target, this.#affinityKeys) !== undefined) return 'request';
-    if (kind === 'converged' && this.#keys().hasRules) return 'request';
+    if (root.kind === 'converged' && this.#keys().hasRules) return 'request';
     const isByAddress = this.#overridden(undefined) === 'client-address';
     return this.#hasAddressKeys || isByAddress ? 'none' : 'stamp';
   }
@@ -527,25 +589,36 @@ export class HttpChooser {
     return bekey === undefined ? undefined : this.#sticky('stamp-key', view, home, bekey, true);
   }
 
-  /** Returns the routing key from a URL parameter or from the rules, or undefined if neither applies. */
+  /** Returns the routing key from a URL parameter, the body or the rules, or undefined if none applies. */
   #keyOf(
-    request: ReceivedRequest,
+    request: KeyedRequest,
     remote: HttpRemote,
-    kind: ContextKind,
+    root: ContextRoot,
   ): OwnKey | PendingKey | undefined {
     const keys = this.#keys();
-    const affinityKey = affinityKeyOf(request.target, this.#affinityKeys);
+    const affinityKey =
+      affinityKeyOf(request.target, this.#affinityKeys) ?? this.#bodyKeyOf(request, root);
     if (affinityKey !== undefined) {
       const key = keys.affinity(affinityKey);
       return key.kind === 'pending'
         ? key
         : { basis: 'affinity-key', digest: digestInPool(key.digest, this.#pool) };
     }
-    if (kind !== 'converged' || !keys.hasRules) return undefined;
+    if (root.kind !== 'converged' || !keys.hasRules) return undefined;
     const key = keys.http(this.subjectOf(request, remote), remote.address, remote.port);
     return key.kind === 'pending'
       ? key
       : { basis: key.reason, digest: digestInPool(key.digest, this.#pool) };
+  }
+
+  /** With bounded load, only the start of the value counts, so that prompts with a common prefix share a cache. */
+  #bodyKeyOf({ bodyKey }: KeyedRequest, root: ContextRoot): string | undefined {
+    if (bodyKey === undefined || bodyKey === '') return undefined;
+    return this.#factorOf(root) === 0 ? bodyKey : bodyKey.slice(0, bodyKeyLimits.prefixCharacters);
+  }
+
+  rootOf(target: string): ContextRoot {
+    return this.#roots.of(target);
   }
 
   /**

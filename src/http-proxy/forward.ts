@@ -1,6 +1,8 @@
 import type { Counters } from '../base/counters.ts';
 import {
+  clientAddress,
   endToEndRequestHeaders,
+  type HeaderChanges,
   type ForwardedHop,
   forwardedLines,
   HeaderBlock,
@@ -9,7 +11,8 @@ import {
   teLine,
 } from '../http/index.ts';
 import { own } from '../base/bounded-cache.ts';
-import type { ListenerRules } from './listener-rules.ts';
+import type { NetworkSet } from '../base/network.ts';
+import type { AccessRule } from './access-rule.ts';
 import { tracedHeaders, type TraceIdSource } from './traceparent.ts';
 
 /** The login state of a client connection. NTLM and Negotiate authenticate a connection instead of a single request. */
@@ -38,15 +41,30 @@ export interface CachedForwardingHeaders {
     | undefined;
 }
 
-/** A client connection, as its ingress peer sees it. */
-export interface HttpRemote extends ListenerRules {
+export interface ResponseRules {
+  readonly changes: HeaderChanges | undefined;
+  /** The URL prefixes to replace in a response's Location header, each with its replacement, longest prefix first. */
+  readonly locations: readonly (readonly [from: string, to: string])[];
+  /** Whether the application's redirects and cookies are rewritten for HTTPS when the client uses HTTPS. */
+  readonly isForHttps: boolean;
+}
+
+/** A client connection, as its ingress peer sees it, with the rules of its listener for the current request. */
+export interface HttpRemote {
+  /** The Forwarded and X-Forwarded-* headers set in the configuration. They override those that a proxy sent. */
+  readonly stated?: HeaderBlock | undefined;
+  readonly requestChanges?: HeaderChanges | undefined;
+  readonly responseRules?: ResponseRules | undefined;
+  readonly access?: AccessRule | undefined;
+  /** The value of `$request_id`, if a header of the listener uses it. */
+  readonly requestId?: string | undefined;
   readonly address: string;
   readonly port: number;
   readonly isTls: boolean;
   /** Whether the remote address is a trusted proxy, whose forwarding headers are accepted. */
   readonly isTrusted: boolean;
   /** If set, the listener redirects clear-text requests to HTTPS on this port. */
-  readonly redirectToHttpsPort?: number;
+  readonly redirectToHttpsPort?: number | undefined;
   /**
    * The header line that passes the client's certificate to the application. It is empty if the client presented none,
    * and omitted if the listener requests none.
@@ -142,6 +160,20 @@ function isAlike(one: RequestTraits, other: RequestTraits): boolean {
 export function hopOf({ host }: ReceivedRequest, remote: HttpRemote): ForwardedHop {
   const { address, isTls, isTrusted, stated } = remote;
   return { remoteAddress: address, isTls, host, isTrusted, stated };
+}
+
+/** Returns the client's IP address from the connection and from trusted proxies, whatever headers the listener sets. */
+export function trustedClientAddress(
+  { headers, host }: Pick<ReceivedRequest, 'headers' | 'host'>,
+  { address, isTls, isTrusted }: HttpRemote,
+  proxies: NetworkSet,
+): string {
+  const client = clientAddress(
+    headers,
+    { remoteAddress: address, isTls, isTrusted, host },
+    proxies,
+  );
+  return client.replace(/^::ffff:(?=\d+\.)|%.*/gi, '');
 }
 
 /** Whether a request's Via shows that it has already passed a proxy with this pseudonym (RFC 9110 section 7.6.3). */

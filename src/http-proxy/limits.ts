@@ -81,3 +81,13 @@ export const pollLimits = {
   /** The interval at which a peer with such rooms checks them. */
   checkIntervalMs: 500,
 } as const;
+
+/** The limits of the search for a routing key in a JSON request body. */
+export const bodyKeyLimits = {
+  /** The number of bytes at the start of a body that are searched. */
+  bytesMax: 1_048_576,
+  /** The memory of all searched bodies at one peer that are larger than `httpLimits.replayBytesMax`. */
+  bufferedBytesMax: 134_217_728,
+  /** With bounded load, the number of characters at the start of the value that form the routing key. */
+  prefixCharacters: 256,
+} as const;

@@ -3,7 +3,7 @@ import type { HttpAccessLog } from '../diagnostics/logs/http-access-log.ts';
 import { defaultPool } from '../base/pool.ts';
 import { httpDefaults } from '../http/limits.ts';
 import type { HeaderBlock, ReceivedRequest, RequestHead, ResponseHead } from '../http/index.ts';
-import { type ClusterView, viewOfPool } from '../cluster/view/index.ts';
+import { type ClusterView, isOptionalPool, viewOfPool } from '../cluster/view/index.ts';
 import type { OpenConnections } from '../affinity/open-connections.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { Poll, PolledRooms } from './polled-rooms.ts';
@@ -25,18 +25,26 @@ import { type PoolRouterParts, PoolRouters } from './pool-routers.ts';
 import type { HeldStamps } from './stamp-cookies.ts';
 import { ExchangeObserver, type ObserverParts } from './exchange/observer.ts';
 import type { TraceIdSource } from './traceparent.ts';
+import { SourceQuota } from '../base/source-quota.ts';
+import { AccessControl, type HttpDenial } from './access-control.ts';
+import { lenientPath } from './context-root.ts';
+import { BodyKeySearch, type KeyedRequest } from './exchange/body-key-search.ts';
+import { bodyKeyLimits } from './limits.ts';
+import { findPrefix, forwardedTarget, type PrefixRule } from './path-prefix.ts';
+import type { HttpRouting } from './routing.ts';
 import type { HttpRoute } from './route.ts';
 import type { HttpWindows } from '../overload/http-windows.ts';
 
 /*
  * Routes HTTP requests at their ingress peer. This code decides, and `exchange/` carries out each decision.
  *
- * 1. `decide` selects the pool and narrows the cluster view to it, so that no later step can leave the pool. It
+ * 1. `admit` applies the address lists, the rate limits and the body size limit (access-control.ts).
+ * 2. `decide` selects the pool and narrows the cluster view to it, so that no later step can leave the pool. It
  *    verifies the stamp cookies, lists the candidate instances (choice.ts) and builds the forwarded headers.
  *    A new session avoids a slow or overloaded instance (overload/http-windows.ts).
- * 2. The exchange tries the candidates in order, each with an `envelope`, as far as retry.ts allows. A request with
+ * 3. The exchange tries the candidates in order, each with an `envelope`, as far as retry.ts allows. A request with
  *    affinity does not pass over an instance whose peer lives but has no link (link-waits.ts).
- * 3. `responseCookies` stamps the response, so that the client's next request returns to the same instance.
+ * 4. `responseCookies` stamps the response, so that the client's next request returns to the same instance.
  *
  * The client stores the location of its session, so any peer with the same view routes it alike. If the session's
  * instance is gone, the key digest in the stamp selects the same failover target at every peer. If no instance accepts
@@ -86,8 +94,11 @@ export type HttpDecision =
    * {@link HttpPipeline.issuedIds} and decide again.
    */
   | PendingIssuer
+  /** The routing key may be in the body. Pass the body to the search, and decide again with its result. */
+  | BodyKeySearch
+  | HttpDenial
   /** No instance is available for the request, so the response is 503. */
-  | { readonly kind: 'unavailable'; readonly retryAfterSeconds: number }
+  | { readonly kind: 'unavailable'; readonly retryAfterSeconds: number; readonly isOptional?: true }
   /** The client is redirected: to `http.unavailableHost` because no instance is available, or to HTTPS. */
   | HttpRedirect
   | HttpElsewhere
@@ -102,12 +113,28 @@ export type HttpDecision =
 
 /** Makes the HTTP routing decisions of one peer. */
 export class HttpPipeline {
-  readonly #parts: HttpPipelineParts;
-  readonly #routers: PoolRouters;
+  #parts: HttpPipelineParts;
+  #routers: PoolRouters;
+  #access: AccessControl;
+  readonly #searchedBodies = new SourceQuota(Infinity, bodyKeyLimits.bufferedBytesMax);
 
   constructor(parts: HttpPipelineParts) {
     this.#parts = parts;
     this.#routers = new PoolRouters(parts);
+    this.#access = new AccessControl(parts.routing, parts.windows.now);
+  }
+
+  /** Applies reloaded settings. The known session IDs and the position of the round robin are kept. */
+  configure(routing: HttpRouting): void {
+    if (routing.contextRoots !== this.#parts.routing.contextRoots)
+      this.#access = new AccessControl(routing, this.windows.now);
+    this.#parts = { ...this.#parts, routing };
+    this.#routers = new PoolRouters(this.#parts, this.issuedIds);
+  }
+
+  /** Call this once for each request, before {@link decide}; see {@link AccessControl.admit}. */
+  admit(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number | undefined {
+    return this.#access.admit(request, remote);
   }
 
   /** The number of instances that may receive one request, including the first. */
@@ -150,8 +177,7 @@ export class HttpPipeline {
    *
    * @param hasAsked other peers have already been queried for the issuer of the session ID
    */
-  decide(request: ReceivedRequest, remote: HttpRemote, hasAsked = false): HttpDecision {
-    const { routing } = this.#parts;
+  decide(request: KeyedRequest, remote: HttpRemote, hasAsked = false): HttpDecision {
     if (remote.redirectToHttpsPort !== undefined && !isHttps(request, remote)) {
       return this.#toHttps(request, remote, remote.redirectToHttpsPort);
     }
@@ -160,14 +186,42 @@ export class HttpPipeline {
     if (typeof pool !== 'string') return pool;
     const view = viewOfPool(this.#parts.view(), pool);
     if (view === undefined) return { kind: 'unknown-pool', pool };
+    const search = request.framing.kind === 'none' ? undefined : this.#bodySearch(request, remote);
+    return search ?? this.#decideIn(pool, view, request, remote, hasAsked);
+  }
+
+  #bodySearch(request: KeyedRequest, remote: HttpRemote): BodyKeySearch | undefined {
+    const { chooser } = this.#routers.of(defaultPool);
+    const { jsonKey: member = '' } = chooser.rootOf(request.target);
+    if (member === '' || request.bodyKey !== undefined) return undefined;
+    // A WebSocket or gRPC client may wait for the response before it sends anything.
+    if (request.framing.kind === 'tunnel' || isGrpc(request)) return undefined;
+    const client = chooser.clientOf(request, remote);
+    return new BodyKeySearch(request, {
+      member,
+      client,
+      memory: this.#searchedBodies,
+      counters: this.#parts.counters,
+    });
+  }
+
+  #decideIn(
+    pool: string,
+    view: ClusterView,
+    request: KeyedRequest,
+    remote: HttpRemote,
+    hasAsked: boolean,
+  ): HttpDecision {
+    const { routing } = this.#parts;
     const cookies = request.headers.all('cookie');
     const held = this.#stampsIn(cookies, pool, view);
     if (held.isForged && routing.onInvalidStamp === 'reject') return { kind: 'forbidden' };
-    const { chooser } = this.#routers.of(pool);
+    const { chooser, prefixes } = this.#routers.of(pool);
     const choice = chooser.choose(request, remote, { cookies, held }, view, hasAsked);
     if ('kind' in choice) return choice;
-    if (choice.candidates.length === 0) return this.#withoutInstance(request, remote);
-    return this.#route(request, remote, choice, held, view, pool);
+    if (choice.candidates.length === 0) return this.#withoutInstance(request, remote, pool);
+    const route = this.#route(request, remote, choice, held, view, pool);
+    return prefixes.length > 0 && route.kind === 'route' ? withPrefix(route, prefixes) : route;
   }
 
   /** Returns the name of the pool that the rules select, whatever the request's context root is. */
@@ -215,6 +269,7 @@ export class HttpPipeline {
       isRestamped,
       home,
       head: forwardHead(request, remote, routing.viaName, this.#parts),
+      prefix: undefined,
       held,
       remote,
       pool,
@@ -239,7 +294,6 @@ export class HttpPipeline {
    * @param isLast no further candidate will be tried
    */
   envelope(route: HttpRoute, instance: string, isLast: boolean): Envelope {
-    const client = route.remote.login?.client;
     const envelope: Envelope = {
       keyDigest: route.keyDigest,
       instance,
@@ -248,13 +302,25 @@ export class HttpPipeline {
       ingressPeer: route.view.self,
       hop: instance === route.view.instance ? 0 : 1,
       transaction: '',
-      isLastAttempt: isLast && this.#parts.routing.unavailableHost === undefined,
+      isLastAttempt:
+        isLast &&
+        (this.#parts.routing.unavailableHost === undefined ||
+          isOptionalPool(route.view, route.pool)),
     };
-    if (client === undefined && route.pool === defaultPool) return envelope;
+    return this.#withOptionalMembers(envelope, route);
+  }
+
+  #withOptionalMembers(envelope: Envelope, route: HttpRoute): Envelope {
+    const client = route.remote.login?.client;
+    const { prefix } = route;
+    if (client === undefined && route.pool === defaultPool && prefix === undefined) return envelope;
     return {
       ...envelope,
       ...(client === undefined ? {} : { client }),
       ...(route.pool === defaultPool ? {} : { pool: route.pool }),
+      ...(prefix && {
+        contextRoot: this.#routers.of(defaultPool).chooser.rootOf(prefix.target).path || '/',
+      }),
     };
   }
 
@@ -337,7 +403,9 @@ export class HttpPipeline {
     return redirect;
   }
 
-  #withoutInstance(request: ReceivedRequest, remote: HttpRemote): HttpDecision {
+  #withoutInstance(request: ReceivedRequest, remote: HttpRemote, pool: string): HttpDecision {
+    if (isOptionalPool(this.#parts.view(), pool))
+      return { kind: 'unavailable', retryAfterSeconds: this.retryAfterSeconds, isOptional: true };
     const resort = this.#lastResort(request, remote);
     return resort ?? { kind: 'unavailable', retryAfterSeconds: this.retryAfterSeconds };
   }
@@ -365,4 +433,12 @@ export class HttpPipeline {
     const head = forwardHead(request, remote, pseudonym, this.#parts);
     return { kind: 'elsewhere', host, head };
   }
+}
+
+/** Replaces the path prefix of a routed request. A `..` segment is rejected, because it could leave the new prefix. */
+function withPrefix(route: HttpRoute, rules: readonly PrefixRule[]): HttpRoute | HttpDenial {
+  const prefix = findPrefix(rules, route.head.target);
+  if (prefix === undefined) return route;
+  if (lenientPath(prefix.target) === undefined) return { kind: 'denied', reason: 'path' };
+  return { ...route, prefix, head: { ...route.head, target: forwardedTarget(prefix) } };
 }

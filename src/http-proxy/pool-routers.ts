@@ -10,6 +10,7 @@ import type { Stamper } from '../routing/stamp.ts';
 import { type HttpBalancing, HttpChooser } from './choice.ts';
 import { idRulesOf, isSessionName } from './issuers/id-rules.ts';
 import { IssuedIds } from './issuers/issued-ids.ts';
+import { type PrefixRule, prefixRulesOf } from './path-prefix.ts';
 import type { HttpRouting } from './routing.ts';
 import { SessionStamps } from './session-stamps.ts';
 import { StampCookies } from './stamp-cookies.ts';
@@ -24,6 +25,13 @@ export interface PoolRouterParts extends HttpBalancing {
   /** The routing keys that are held at an instance other than their owner. */
   readonly keyOverrides: KeyOverrides;
   readonly keyLookups?: Pick<KeyLookups, 'dueFor'>;
+  /** Returns the HTTP settings of a pool. They are read when its router is created. */
+  readonly poolHttp?: (pool: string) => PoolHttpSettings | undefined;
+}
+
+interface PoolHttpSettings {
+  readonly hashBalanceFactor?: number;
+  readonly replacePrefixes?: Readonly<Record<string, string>>;
 }
 
 /** Routes and stamps the requests of one pool. */
@@ -31,6 +39,7 @@ export interface PoolRouter {
   readonly chooser: HttpChooser;
   readonly cookies: StampCookies;
   readonly stamps: SessionStamps;
+  readonly prefixes: readonly PrefixRule[];
 }
 
 /** Creates a router for each pool that gets requests, so that each has its own round robin and its own cookies. */
@@ -41,11 +50,12 @@ export class PoolRouters {
   readonly #default: PoolRouter;
   readonly #others = new Map<string, PoolRouter>();
 
-  constructor(parts: PoolRouterParts) {
+  /** @param issuedIds the table of the routers that these replace */
+  constructor(parts: PoolRouterParts, issuedIds?: IssuedIds) {
     const { routing, counters, turn } = parts;
     const rules = idRulesOf(routing.sessionIds, routing.affinityKeys.filter(isSessionName));
     this.#parts = parts;
-    this.issuedIds = new IssuedIds(rules, counters);
+    this.issuedIds = issuedIds ?? new IssuedIds(rules, counters);
     this.#default = this.#create(defaultPool, turn);
   }
 
@@ -71,12 +81,14 @@ export class PoolRouters {
   #create(pool: string, turn: Turn): PoolRouter {
     const { routing, keys, stamper, counters, keyOverrides, keyLookups } = this.#parts;
     const { issuedIds } = this;
+    const { hashBalanceFactor = routing.hashBalanceFactor, replacePrefixes } =
+      this.#parts.poolHttp?.(pool) ?? {};
     const balancing = { ...this.#parts, turn };
     const cookies = new StampCookies(routing, stamper, counters, pool);
     return {
       chooser: new HttpChooser({
         pool,
-        routing,
+        routing: { ...routing, hashBalanceFactor },
         keys,
         balancing,
         counters,
@@ -86,6 +98,7 @@ export class PoolRouters {
       }),
       cookies,
       stamps: new SessionStamps(routing, cookies),
+      prefixes: prefixRulesOf(routing.contextRoots, replacePrefixes),
     };
   }
 }

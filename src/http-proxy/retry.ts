@@ -53,7 +53,7 @@ const buckets = httpLimits.retryWindowSeconds;
  * window advances on use and needs no timer.
  */
 export class RetryBudget {
-  readonly #percent: number;
+  percent: number;
   readonly #freePerSecond: number;
   readonly #requests = new Float64Array(buckets);
   readonly #retries = new Float64Array(buckets);
@@ -64,7 +64,7 @@ export class RetryBudget {
 
   /** @param percent the allowed retries as a percentage of all requests, from 0 to 100 */
   constructor(percent: number, freePerSecond: number = httpLimits.freeRetriesPerSecond) {
-    this.#percent = percent;
+    this.percent = percent;
     this.#freePerSecond = freePerSecond;
   }
 
@@ -85,7 +85,7 @@ export class RetryBudget {
       this.#freeTaken++;
       return true;
     }
-    if ((this.#retriesInWindow + 1) * 100 > this.#requestsInWindow * this.#percent) return false;
+    if ((this.#retriesInWindow + 1) * 100 > this.#requestsInWindow * this.percent) return false;
     this.#retries[bucket]!++;
     this.#retriesInWindow++;
     return true;

@@ -1,6 +1,5 @@
-import type { HeaderBlock, ReceivedRequest, ResponseHead } from '../http/index.ts';
-import type { HttpRemote } from './forward.ts';
-import type { ResponseRules } from './listener-rules.ts';
+import { HeaderBlock, type ReceivedRequest, type ResponseHead } from '../http/index.ts';
+import type { HttpRemote, ResponseRules } from './forward.ts';
 import { hostOf, isHttps, originOf } from './redirect.ts';
 
 /** Applies the listener's rules to the headers of an application's response before the client receives them. */
@@ -15,6 +14,18 @@ export function returnHead(
   if (certificateField !== undefined) headers = withoutCertificateChoice(headers);
   if (responseRules !== undefined) headers = changed(headers, responseRules, request, remote);
   return { ...head, headers };
+}
+
+/** Matches the headers that are meant for the application's content. With them, an error could be cached or misread. */
+const contentHeader =
+  /^(?:content-(?!security-policy).*|.*cache-control|surrogate-control|expires|etag|last-modified|location|retry-after|set-cookie)$/;
+
+/** Adds the listener's response headers, such as Strict-Transport-Security, to a response that the peer generates. */
+export function ownHead(head: ResponseHead, { responseRules }: HttpRemote): ResponseHead {
+  const added = responseRules?.changes
+    ?.applyTo(HeaderBlock.empty)
+    .filtered((lower) => !contentHeader.test(lower));
+  return added === undefined ? head : { ...head, headers: head.headers.followedBy(added.text) };
 }
 
 /**

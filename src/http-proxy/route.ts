@@ -4,6 +4,7 @@ import type { RequestHead } from '../http/index.ts';
 import type { RoutingReason } from '../routing/envelope.ts';
 import type { SessionHome } from './choice.ts';
 import type { HttpRemote } from './forward.ts';
+import type { ReplacedPrefix } from './path-prefix.ts';
 import type { HeldStamps } from './stamp-cookies.ts';
 
 /** A decision to forward a request to an instance. */
@@ -26,6 +27,8 @@ export interface HttpRoute {
   readonly home: SessionHome | undefined;
   /** The request line and headers to forward, which are the same for every candidate. */
   readonly head: RequestHead;
+  /** Set if the target in `head` has another path prefix than the client sent. */
+  readonly prefix: ReplacedPrefix | undefined;
   readonly held: HeldStamps;
   readonly remote: HttpRemote;
   /** The pool that the rules selected. */

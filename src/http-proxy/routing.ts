@@ -15,6 +15,8 @@ export interface UnavailableHost {
 /** The settings for routing HTTP requests and stamping their responses. */
 export interface HttpRouting extends StampCookieNames, SessionCookieNames {
   readonly contextRoots: readonly ContextRoot[];
+  /** The default of {@link ContextRoot.hashBalanceFactor}. */
+  readonly hashBalanceFactor: number;
   /** The URL parameters whose value is a routing key. The first one that is present wins. */
   readonly affinityKeys: readonly string[];
   readonly sessionIds: readonly SessionIdSetting[];
@@ -37,6 +39,7 @@ export const defaultHttpRouting: HttpRouting = {
   ...httpStickiness,
   stampCookies: { path: '/', secure: false },
   contextRoots: [],
+  hashBalanceFactor: 0,
   affinityKeys: [],
   sessionIds: [],
   trustedProxies: [],
@@ -62,6 +65,7 @@ export interface HttpRoutingSettings {
   readonly retries: { readonly attemptsMax: number };
   readonly unavailableHost?: UnavailableHost;
   readonly via?: string;
+  readonly hashBalanceFactor?: number;
 }
 
 /**
@@ -79,6 +83,7 @@ export function httpRoutingOf(
     berouteCookie: cookies.beroute,
     stampCookies: cookies,
     contextRoots,
+    hashBalanceFactor: http.hashBalanceFactor ?? 0,
     affinityKeys,
     sessionIds: http.sessionIds,
     trustedProxies,

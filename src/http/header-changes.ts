@@ -1,3 +1,4 @@
+import { expandTemplate, type HeaderValue, type HeaderVariable } from '../base/header-template.ts';
 import { type HeaderBlock, fieldLines } from './header-block.ts';
 
 /** Header values by name. They are sent as UTF-8. */
@@ -5,21 +6,47 @@ export type HeaderTexts = Readonly<Record<string, string>>;
 
 export interface HeaderChangeList {
   /** The headers that replace all existing headers of the same name. */
-  readonly set?: HeaderTexts;
+  readonly set?: Readonly<Record<string, HeaderValue>>;
   /** The headers that are appended to the existing ones. */
-  readonly add?: HeaderTexts;
+  readonly add?: Readonly<Record<string, HeaderValue>>;
   readonly remove?: readonly string[];
 }
 
 /** Precompiled header changes for use on many messages. They are applied in the order remove, set, add. */
 export class HeaderChanges {
   readonly #gone: ReadonlySet<string>;
+  /** The lines of the literal headers. */
   readonly #lines: string;
+  /** The lines of the headers with variables, as one template. */
+  readonly #template: string;
+
+  private constructor(gone: ReadonlySet<string>, lines: string, template = '') {
+    this.#gone = gone;
+    this.#lines = lines;
+    this.#template = template;
+  }
 
   /** Throws a TypeError for an invalid header or a framing header. */
-  constructor({ set = {}, add = {}, remove = [] }: HeaderChangeList) {
-    this.#gone = new Set([...remove, ...Object.keys(set)].map(plainName));
-    this.#lines = linesOf(set) + linesOf(add);
+  static of({ set = {}, add = {}, remove = [] }: HeaderChangeList): HeaderChanges {
+    let [lines, template] = ['', ''];
+    for (const [name, value] of [...Object.entries(set), ...Object.entries(add)]) {
+      if (typeof value === 'string') lines += linesOf({ [name]: value });
+      else template += linesOf({ [name.split('$').join('$$')]: value.template });
+    }
+    return new HeaderChanges(
+      new Set([...remove, ...Object.keys(set)].map(plainName)),
+      lines,
+      template,
+    );
+  }
+
+  get hasVariables(): boolean {
+    return this.#template !== '';
+  }
+
+  /** Returns the changes for one request. The values must consist of visible ASCII characters. */
+  expanded(valueOf: (name: HeaderVariable) => string): HeaderChanges {
+    return new HeaderChanges(this.#gone, this.#lines + expandTemplate(this.#template, valueOf));
   }
 
   applyTo(headers: HeaderBlock): HeaderBlock {

@@ -15,7 +15,6 @@ import { httpTimeouts } from '../http/limits.ts';
 import { createUpstreamHttp } from '../io/application/upstream.ts';
 import type { ShownCertificate } from '../io/certificate-files.ts';
 import type { DescriptorBudget } from '../io/descriptor-budget.ts';
-import type { HttpListener } from '../io/http/index.ts';
 import {
   differsOnlyInLimits,
   type UpstreamHttpOptions,
@@ -23,7 +22,7 @@ import {
 } from '../io/upstream-http/pool.ts';
 import { UpstreamTls } from '../io/upstream-tls/upstream-tls.ts';
 import { digestOfPool } from '../ring/index.ts';
-import { createHttpListeners } from './http-listeners.ts';
+import { createHttpListeners, type HttpListeners } from './http-listeners.ts';
 
 interface ServerSettings {
   readonly config: UpstreamHttpConfig;
@@ -54,7 +53,7 @@ export class HttpIo implements HttpServers {
   /** The connection pools of the remote servers, by instance. */
   readonly #servers = new Map<string, { settings: ServerSettings; pool: UpstreamHttpPool }>();
   readonly #tls: UpstreamTls;
-  readonly #listeners: readonly HttpListener[];
+  readonly #listeners: HttpListeners;
   #stopped: Promise<void> | undefined;
 
   /** @param onBodyBytes receives the number of body bytes that were read from or written to a client */
@@ -73,19 +72,19 @@ export class HttpIo implements HttpServers {
 
   /** Binds the listeners. The pools connect on demand. */
   async start(): Promise<void> {
-    for (const listener of this.#listeners) await listener.start();
+    for (const listener of this.#listeners.all) await listener.start();
   }
 
   /** The `host:port` of the first listener, or undefined if there is none. */
   get address(): string | undefined {
     const [listen] = this.#core.config.http.listeners;
-    const [listener] = this.#listeners;
+    const [listener] = this.#listeners.all;
     return listen && listener && formatHostPort(listen.address, listener.port);
   }
 
   /** The certificates that the listeners present. */
   get certificates(): ShownCertificate[] {
-    return this.#listeners.flatMap((listener) => listener.certificates);
+    return this.#listeners.all.flatMap((listener) => listener.certificates);
   }
 
   poolOf(instance: string): UpstreamHttpPool | undefined {
@@ -120,8 +119,9 @@ export class HttpIo implements HttpServers {
     }
   }
 
-  /** Applies the reloaded configuration to all connection pools. */
+  /** Applies the reloaded configuration to all listeners and connection pools. */
   configChanged(): void {
+    this.#listeners.configChanged();
     const { application, http } = this.#core.config;
     const own = application.kind === 'upstream' ? application.http : undefined;
     if (own !== undefined) this.upstream?.setLimits(own, http.contextRoots);
@@ -132,7 +132,7 @@ export class HttpIo implements HttpServers {
 
   /** Starts or stops asking clients to reconnect. All requests are still served. */
   turnAway(isLeaving: boolean): void {
-    for (const listener of this.#listeners) {
+    for (const listener of this.#listeners.all) {
       if (isLeaving) listener.drain();
       else listener.undrain();
     }
@@ -149,7 +149,7 @@ export class HttpIo implements HttpServers {
   }
 
   async #stop(patienceMs: number): Promise<void> {
-    await Promise.all(this.#listeners.map((listener) => listener.stop(patienceMs)));
+    await Promise.all(this.#listeners.all.map((listener) => listener.stop(patienceMs)));
     this.#tls.stop();
     await this.#fallback?.stop();
     await Promise.all([...this.#servers.values()].map(({ pool }) => pool.stop()));

@@ -1,11 +1,20 @@
+import { randomUUID } from 'node:crypto';
 import { NetworkSet } from '../base/network.ts';
+import type { HttpConfig } from '../config/sections/http.ts';
 import type { Core } from '../core/core.ts';
 import { listenerRulesOf } from '../http-proxy/listener-rules.ts';
 import { SourceConnectionLimit } from '../io/accept/index.ts';
 import type { DescriptorBudget } from '../io/descriptor-budget.ts';
 import { HttpListener, openHttp2, type ServeElsewhere } from '../io/http/index.ts';
+import type { ReloadableOptions } from '../io/http/listener.ts';
 import type { UpstreamHttpPool } from '../io/upstream-http/pool.ts';
 import { emptyEnvelope } from '../routing/envelope.ts';
+
+export interface HttpListeners {
+  readonly all: readonly HttpListener[];
+  /** Applies the reloadable keys of the peer's configuration. */
+  configChanged(): void;
+}
 
 /**
  * Creates the listeners of `http.listeners`.
@@ -16,9 +25,9 @@ export function createHttpListeners(
   descriptors: DescriptorBudget,
   fallback: UpstreamHttpPool | undefined,
   onBodyBytes: (bytes: number) => void,
-): HttpListener[] {
+): HttpListeners {
   const { config, world, http } = core;
-  const { listeners, connections, timeouts, trustedProxies } = config.http;
+  const { listeners, connections, trustedProxies } = config.http;
   // If any listener asks for client certificates, applications trust the Client-Cert header. A proxy in front of the
   // peer is then not allowed to supply that header.
   const trustsProxyCertificates = listeners.every(
@@ -31,28 +40,46 @@ export function createHttpListeners(
   );
   const serveElsewhere: ServeElsewhere | undefined =
     fallback && ((request, response) => fallback.serve(request, emptyEnvelope, response));
-  return listeners.map((listen) => {
-    const { tls, http2, proxyProtocol, redirectToHttpsPort } = listen;
+  const all = listeners.map((listen, at) => {
+    const { tls, http2, proxyProtocol } = listen;
     return new HttpListener({
       ...http.forListeners,
       ...(tls && { tls }),
       ...(http2 ? { openHttp2 } : {}),
-      ...(redirectToHttpsPort === undefined ? {} : { redirectToHttpsPort }),
+      ...reloadableOptions(config.http, at),
       ...(serveElsewhere && { serveElsewhere }),
       listen,
       proxyProtocol,
       counters: world.counters,
       log: world.log,
       onBodyBytes,
-      connectionsMax: connections.max,
       descriptors,
       sources,
-      streamsMax: connections.streamsMax,
-      timeouts,
-      contextRoots: config.http.contextRoots,
       trustedProxies,
       trustsProxyCertificates,
-      rules: listenerRulesOf(listen),
     });
   });
+  let applied = config.http;
+  const configChanged = (): void => {
+    // New rules start with full rate limit buckets, so a reload of other sections keeps the old rules.
+    if (applied === config.http) return;
+    applied = config.http;
+    sources.max = applied.connections.perSourceMax;
+    for (const [at, listener] of all.entries()) listener.configure(reloadableOptions(applied, at));
+  };
+  return { all, configChanged };
+}
+
+function reloadableOptions(http: HttpConfig, at: number): ReloadableOptions {
+  const { listeners, connections, timeouts, contextRoots, trustedProxies } = http;
+  const rules = listenerRulesOf(listeners[at]!, trustedProxies, () =>
+    randomUUID().replaceAll('-', ''),
+  );
+  return {
+    rules,
+    timeouts,
+    contextRoots,
+    connectionsMax: connections.max,
+    streamsMax: connections.streamsMax,
+  };
 }

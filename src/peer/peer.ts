@@ -177,10 +177,7 @@ class Peer implements RunningPeer, World {
     this.certificates = new CertificateWatch(uses, log, Date.now);
     this.application = this.#createApplication();
     const captureChanged = (): void => this.#sipIo.mirror.configure(config.hep);
-    const overridesChanged = (): void => {
-      this.httpServers.setServers(core.servers.servers);
-      this.sipServers?.settingsChanged();
-    };
+    const overridesChanged = (): void => this.sipServers?.settingsChanged();
     const { rules } = this;
     this.reloader = new Reload({
       config,
@@ -191,6 +188,7 @@ class Peer implements RunningPeer, World {
       rules,
       captureChanged,
       overridesChanged,
+      httpChanged: () => this.httpServers.configChanged(),
       seedsChanged: () => this.gossipIo.agent?.setConfiguredSeeds(config.gossip.seeds),
     });
   }

@@ -11,6 +11,7 @@ import {
   poolHealth,
   shownConfig,
   copyKey,
+  copyListenerKeys,
   type Config,
   type ReplaceableConfig,
 } from '../config/index.ts';
@@ -57,9 +58,11 @@ export interface ReloadParts {
   };
   /** Applies the `hep` section. */
   readonly captureChanged: () => void;
-  /** Applies `instances.overrides` and the health settings of pools to the connections to remote servers. */
+  /** Applies `instances.overrides` and the health settings of pools to the connections to remote SIP servers. */
   readonly overridesChanged: () => void;
   readonly seedsChanged: () => void;
+  /** Applies the rules, timeouts and limits of the HTTP listeners and connection pools. */
+  readonly httpChanged: () => void;
 }
 
 /** Runs reloads, and serves the running configuration and the log level to the admin API. */
@@ -157,21 +160,30 @@ export class Reload implements ConfigSource {
     return missingPoolWarnings(document, servedPools(core.view()));
   }
 
+  /** Notifies the subsystems that cache configuration values. */
+  #notify(changed: readonly string[]): void {
+    const parts = this.#parts;
+    if (changed.some((key) => key.startsWith('hep.'))) parts.captureChanged();
+    parts.core.configChanged(changed);
+    if (changed.includes('instances.overrides') || changed.includes('pools'))
+      parts.overridesChanged();
+    if (changed.includes('gossip.seeds')) parts.seedsChanged();
+    parts.httpChanged();
+  }
+
   /** @param edited the keys that name a file whose content has changed */
   #apply(next: Config, edited: readonly string[], fileWarnings: readonly string[]): ReloadOutcome {
-    const { config, log, counters, core, captureChanged } = this.#parts;
+    const { config, log, counters, core } = this.#parts;
+    const listeners = copyListenerKeys(next, config) ? ['http.listeners'] : [];
     const keys = differentKeys(config, next);
     // Remote servers need the upstream socket, which is opened only when the peer starts.
     const isLive = (key: string): boolean =>
       isReloadable(key) && (key !== 'instances.list' || core.world.sipServers !== undefined);
     const changed = new Set(keys.filter(isLive));
     for (const key of changed) copyKey(key, next, config);
-    for (const key of edited) changed.add(key);
+    for (const key of [...edited, ...listeners]) changed.add(key);
     this.#needsRestart = [...keys.filter((key) => !isLive(key)), ...this.#ownPoolHealthKey()];
-    if ([...changed].some((key) => key.startsWith('hep.'))) captureChanged();
-    if (changed.size > 0) core.configChanged([...changed]);
-    if (changed.has('instances.overrides') || changed.has('pools')) this.#parts.overridesChanged();
-    if (changed.has('gossip.seeds')) this.#parts.seedsChanged();
+    if (changed.size > 0) this.#notify([...changed]);
     log.level = config.log.level;
     counters.count('reloads', 'taken');
     const warnings = [...fileWarnings, ...this.#poolWarnings()];

@@ -85,11 +85,6 @@ export const shutdownLimits = {
 
 /** Limits that keep one source, or all sources together, from exhausting a peer. */
 export const admissionLimits = {
-  /**
-   * The number of source addresses whose rate limit bucket is cached. The cache has a current and a previous table,
-   * each of this size.
-   */
-  sourcesRemembered: 65_536,
   /** The number of leading CR and LF bytes that are skipped to distinguish a response from a request. */
   lineBreaksSkippedMax: 16,
   /** The largest ratio between the size of the peer's own response to a UDP source and the size of the request. */

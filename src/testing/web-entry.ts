@@ -68,6 +68,7 @@ export function contextOf({ http, world: { counters, clock, log } }: Core): Exch
     serveElsewhere: undefined,
     passed: () => undefined,
     timeouts: httpTimeouts,
+    rules: undefined,
     log,
     isDraining: false,
     get nowMs() {

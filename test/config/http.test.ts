@@ -57,7 +57,7 @@ describe('the configuration of HTTP', () => {
     ],
     [
       'responseHeaders: { set: { X-A: 1 } }',
-      'http.listeners[0].responseHeaders.set.X-A must be text, not a number',
+      'http.listeners[0].responseHeaders.set.X-A must be text or a group of keys, not a number',
     ],
     ['locations: { app: / }', '"app" is not a URL prefix or a path prefix'],
     ['locations: { /: "https:///" }', '"https:///" is not a URL prefix or a path prefix'],

@@ -20,7 +20,12 @@ import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
 import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
 import { gossipLimits } from '../../src/gossip/limits.ts';
 import { httpLimits } from '../../src/http/limits.ts';
-import { linkWaitLimits, pollLimits, poolCookieLimits } from '../../src/http-proxy/limits.ts';
+import {
+  bodyKeyLimits,
+  linkWaitLimits,
+  pollLimits,
+  poolCookieLimits,
+} from '../../src/http-proxy/limits.ts';
 import { concurrencyLimits, wastedWorkLimits } from '../../src/overload/http-limits.ts';
 import { acceptLimits } from '../../src/io/accept/limits.ts';
 import { hepLimits } from '../../src/io/hep/limits.ts';
@@ -158,6 +163,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Header fields', count(httpLimits.headerCountMax), 'The request gets 431.', 'http_faults{HTTP_HEADERS_TOO_MANY}'],
     ['Request target (path and query)', bytes(httpLimits.targetBytesMax), 'The request gets 414.', 'http_faults{HTTP_TARGET_TOO_LONG}'],
     ['Request body', bytes(httpLimits.requestBodyBytesMax), 'The request gets 413.', 'http_faults{HTTP_BODY_TOO_LARGE}'],
+    ['Request body searched for `jsonKey`', bytes(bodyKeyLimits.bytesMax), 'The request is routed without that key.', 'http_body_keys{size}'],
+    [`Memory for searched bodies above ${bytes(httpLimits.replayBytesMax)}`, `${bytes(bodyKeyLimits.bufferedBytesMax)}, shared`, 'Further large requests are routed without that key.', 'http_body_keys{memory}'],
     ['Session ID of `http.sessionIds`', bytes(httpLimits.issuedIdCharactersMax), 'The ID is ignored.', 'http_overlooked{session-id}'],
     ['JSON response searched for a session ID', `${bytes(httpLimits.issuedIdJsonBytesMax)}, or ${bytes(httpLimits.issuedIdBufferBytesMax)} compressed`, 'The rest is forwarded without a search.', 'http_overlooked{response-body}'],
     ['Session IDs remembered by a peer', `at least ${count(httpLimits.issuedIdsRemembered)} used and as many unused`, 'The least recently used IDs are forgotten.'],

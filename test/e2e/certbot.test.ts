@@ -31,6 +31,7 @@ async function startPeers(t: TestContext, site: CertbotSite): Promise<PeerProces
     const sidecar = { kind: 'upstream', http: { host: '127.0.0.1', port: own } };
     const complete = {
       ...config,
+      http: { ...config.http, unavailableHost: { host: `127.0.0.1:${remote}`, mode: 'proxy' } },
       application: host === first ? sidecar : undefined,
       instances: { list: [...config.instances.list, { name: 'web', http: `127.0.0.1:${remote}` }] },
       pools: { ...config.pools, closed: { optional: true } },
@@ -103,12 +104,12 @@ it('issues and renews a certificate as the certbot guide says', { timeout: 120_0
     for (const peer of peers) {
       await asked(async () => (await get<Overview>(peer, '/overview')).pools[0]!.state === 'down');
       const { problems } = await get<Overview>(peer, '/overview');
-      assert.deepEqual(
-        problems.filter(({ kind }) => kind !== 'requests'),
-        [],
-      );
+      assert.deepEqual(problems, []);
       assert.deepEqual(await get(peer, '/readyz'), { ready: true, reasons: [], warnings: [] });
+      const metrics = await (await fetch(`http://${peer.admin}/metrics`)).text();
+      assert.doesNotMatch(metrics, /^sailring_requests_total.*"5xx".* [1-9]/mu);
     }
+    assert.doesNotMatch(site.log, /HTTP request failed/u);
   });
 
   await t.test(

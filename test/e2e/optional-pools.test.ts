@@ -52,3 +52,15 @@ it('is critical if an optional HTTP server is the only instance', async (t) => {
   const overview = await (await fetch(`http://${admin}/overview`)).text();
   assert.match(overview, /1 of 1 instance up; no instance accepts new sessions/u);
 });
+
+it('counts the 503 of an empty optional pool as no failed request', async (t) => {
+  const [port] = await freeSipPorts(1);
+  const { admin, http } = await startPeerProcess(t, 'lb', {
+    instances: { list: [{ name: 'api', http: `127.0.0.1:${port}`, pool: 'api' }] },
+    pools: { default: { optional: true } },
+  });
+  assert.equal((await fetch(`http://${http}/`)).status, 503);
+  const metrics = await (await fetch(`http://${admin}/metrics`)).text();
+  assert.match(metrics, /^sailring_http_errors_total\{reason="503"\} 1/mu);
+  assert.doesNotMatch(metrics, /^sailring_requests_total.*"5xx".* [1-9]/mu);
+});

@@ -6,10 +6,21 @@ import {
   listenerRulesOf,
   type ListenerRulesSettings,
 } from '../../src/http-proxy/listener-rules.ts';
-import { returnHead } from '../../src/http-proxy/return-head.ts';
+import { ownHead, returnHead } from '../../src/http-proxy/return-head.ts';
 import { httpClient, httpRequest, journeyOf, viewWithRoutes } from '../support/http-journeys.ts';
 
 const one = viewWithRoutes({ p1: ['ready', ''] });
+
+function remoteOf(
+  settings: ListenerRulesSettings,
+  more: Partial<HttpRemote> = {},
+  request = httpRequest('/'),
+): HttpRemote {
+  const connection = { ...httpClient, ...more };
+  return (
+    listenerRulesOf(settings, ['192.0.2.0/24'], () => 'id')?.(connection, request) ?? connection
+  );
+}
 
 /** Headers that the application gets. */
 function asked(
@@ -18,7 +29,7 @@ function asked(
   more: Partial<HttpRemote> = {},
 ): HeaderBlock {
   const { pipeline } = journeyOf({ view: one, routing: { viaName: 'shop' } });
-  const remote = { ...httpClient, ...more, ...listenerRulesOf(settings) };
+  const remote = remoteOf(settings, more, httpRequest('/', headers));
   const decision = pipeline.decide(httpRequest('/', headers), remote);
   assert.ok(decision.kind === 'route');
   return decision.head.headers;
@@ -32,7 +43,7 @@ function answered(
   request = httpRequest('/'),
 ): readonly (readonly [string, string])[] {
   const head = { status: 302, reason: '', headers: HeaderBlock.of(headers), framing: noBody };
-  const remote = { ...httpClient, ...more, ...listenerRulesOf(settings) };
+  const remote = remoteOf(settings, more);
   return returnHead(head, request, remote).headers.list();
 }
 
@@ -65,8 +76,7 @@ describe('requests of a listener', () => {
       assert.equal(headers.get('x-forwarded-port'), '443');
     }
     const remote = {
-      ...httpClient,
-      ...listenerRulesOf({ requestHeaders }),
+      ...remoteOf({ requestHeaders }),
       redirectToHttpsPort: 443,
     };
     assert.equal(journeyOf({ view: one }).pipeline.decide(httpRequest('/'), remote).kind, 'route');
@@ -76,7 +86,7 @@ describe('requests of a listener', () => {
 describe('responses of a listener', () => {
   it('pass as they are where nothing is configured', () => {
     const head = { status: 200, reason: '', headers: HeaderBlock.empty, framing: noBody };
-    const remote = { ...httpClient, ...listenerRulesOf({}) };
+    const remote = remoteOf({});
     assert.equal(returnHead(head, httpRequest('/'), remote), head);
   });
 
@@ -148,4 +158,52 @@ describe('responses of a listener', () => {
     ]);
     assert.deepEqual(answered(rules, given, {}, request), given);
   });
+});
+
+describe('header templates', () => {
+  const template = '$remote_addr ${scheme}://$host $http_host $request_id $$host';
+  const settings = { requestHeaders: { set: { A: { template }, B: template } } };
+  const proxied =
+    'X-Forwarded-For: 10.0.0.1, ::ffff:198.51.100.1, 192.0.2.9\r\nX-Forwarded-Proto: wss\r\n';
+
+  it('are expanded, while plain values stay literal', () => {
+    const headers = asked(settings, `${proxied}A: forged\r\n`);
+    assert.deepEqual(headers.all('a'), [
+      '192.0.2.7 http://shop.example shop.example:8080 id $host',
+    ]);
+    assert.equal(headers.get('b'), template);
+  });
+
+  it('describe the client behind trusted proxies', () => {
+    const headers = asked(settings, `${proxied}X-Forwarded-Host: Www.example\r\n`, {
+      isTrusted: true,
+    });
+    assert.equal(headers.get('a'), '198.51.100.1 https://www.example Www.example id $host');
+  });
+
+  it('leave out a host that holds a variable or a delimiter', () => {
+    for (const host of ['$request_id', 'a;admin=1', "a'b", '$&']) {
+      const { requestChanges } = remoteOf(settings, {}, { ...httpRequest('/'), host });
+      assert.equal(
+        requestChanges!.applyTo(HeaderBlock.empty).get('a'),
+        '192.0.2.7 http://  id $host',
+      );
+    }
+  });
+});
+
+it("the peer's own responses get the listener's headers, except those about content and caching", () => {
+  const set = {
+    'Content-Security-Policy': 'sandbox',
+    'Cache-Control': 'max-age=9',
+    'Content-Type': 'a/b',
+  };
+  const head = {
+    status: 301,
+    reason: '',
+    headers: HeaderBlock.of([['Location', '/']]),
+    framing: noBody,
+  };
+  const { headers } = ownHead(head, remoteOf({ responseHeaders: { set, remove: ['Location'] } }));
+  assert.equal(headers.text, 'Location: /\r\nContent-Security-Policy: sandbox\r\n');
 });

@@ -33,12 +33,12 @@ const rows: Readonly<Record<string, readonly [HeaderChangeList, string]>> = {
 describe('changes to headers', () => {
   for (const [title, [changes, expected]] of Object.entries(rows))
     it(title, () => {
-      const { text } = new HeaderChanges(changes).applyTo(received);
+      const { text } = HeaderChanges.of(changes).applyTo(received);
       assert.equal(text, `${expected.replaceAll('|', '\r\n')}\r\n`);
     });
 
   it('cannot make another message', () => {
     for (const set of [{ 'Content-Length': '1' }, { A: 'b\r\nC: d' }, { 'A b': 'c' }, { '': 'c' }])
-      assert.throws(() => new HeaderChanges({ set: set }), TypeError);
+      assert.throws(() => HeaderChanges.of({ set: set }), TypeError);
   });
 });

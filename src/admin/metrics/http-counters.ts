@@ -30,7 +30,7 @@ export const httpCounters: CounterTexts = {
   http_elsewhere: `HTTP requests for http.unavailableHost because no instance was available.
     sent loop`,
   http_errors: `Error responses that the peer generated itself, by HTTP status.
-    400 403 404 408 413 414 417 431 500 501 502 503 504 505`,
+    400 403 404 408 413 414 417 429 431 500 501 502 503 504 505`,
   http_faults: `HTTP requests that were malformed or too large.
     ${badHeads}`,
   http_handshake_failures: `Connections to HTTP listeners that failed in the PROXY protocol or TLS handshake.
@@ -40,6 +40,10 @@ export const httpCounters: CounterTexts = {
     all-full owner-full`,
   http_overlooked: `Session ids, session lookups, response bodies, forwarded addresses, rooms of long-polling clients and stamps of pools that were dropped because of a limit.
     forwarded-address issuer polled-room pool-stamps response-body session-id`,
+  http_denied: `HTTP requests that were rejected for their client's address, its request rate, the size of their body or a dot segment in their path.
+    address rate body-size path`,
+  http_body_keys: `Searches for a routing key in a JSON request body: the member was found or missing, or the search reached the limit on size or on memory.
+    found missing size memory`,
   http_redirects: `Redirects to HTTPS, or to http.unavailableHost because no instance was available.
     https unavailable`,
   http_requests: `HTTP requests received.
@@ -51,9 +55,9 @@ export const httpCounters: CounterTexts = {
   http_retry_budget: `HTTP requests that were not retried because the retry budget was exhausted.
     exhausted`,
   http_routed: `HTTP requests routed to an instance, by routing reason.
-    jvm-route issuer affinity-key rule plugin claim stamp stamp-key session-id fallback login round-robin least-connections`,
-  http_spills: `New HTTP sessions that went to another instance because the chosen one was slow or at its concurrency limit.
-    slow full`,
+    jvm-route issuer affinity-key rule plugin claim stamp stamp-key session-id fallback login round-robin least-connections bounded-load`,
+  http_spills: `New HTTP sessions that went to another instance because the chosen one was slow, at its concurrency limit or above its bounded load.
+    slow full bounded-load`,
   http_timeouts: `HTTP connections and requests that timed out, by phase.
     idle head body response write tunnel linger request`,
   http_reconnects: `WebSockets, event streams and gRPC streams that the peer closed so that their clients reconnect, by cause. Those that did not close in time also count as cut.

@@ -9,6 +9,7 @@ const sharedKeys = [
   ...['sip.fallbackKey', 'sip.floating', 'sip.sourceHeader', 'sip.registrationAffinity'],
   ...['sip.protection.ban', 'trunks', 'application.proxyKeep', 'rules.mergeSimilarKeys'],
   ...['http.contextRoots', 'http.sessionIds', 'http.affinityKeys', 'http.overload.enabled'],
+  'http.hashBalanceFactor',
 ];
 
 /** A key has no effect on a peer that does not serve its protocol. */

@@ -1,5 +1,97 @@
 import { z } from 'zod';
 import { httpAlgorithms } from '../../base/algorithm.ts';
+import { dayMs, absolutePath, milliseconds } from '../values.ts';
+import { access } from './http-access.ts';
+
+/* The settings of one web application, which a context root or a pool selects. */
+
+const pathPrefix = z
+  .string()
+  .max(1_024)
+  .regex(
+    /^\/(?!\/)[\w.~%!&'+,=:@/-]*$/u,
+    'is not a path prefix; write for example / or /app, without patterns or a query, and percent-encode other characters',
+  );
+
+export const hashBalanceFactor = (description: string) =>
+  z
+    .exactOptional(
+      z
+        .number()
+        .refine(
+          (factor) => factor === 0 || (factor >= 1 && factor <= 99),
+          "is not a factor from 1 to 99; write 1.25 for HAProxy's 125, or 0 to turn it off",
+        ),
+    )
+    .describe(description);
+
+const rootTimeout = (description: string) =>
+  z.exactOptional(milliseconds(0, 7 * dayMs)).describe(`${description} 0 means no limit.`);
+
+const rootTimeouts = z.strictObject({
+  responseMs: rootTimeout('Time allowed from the end of the request to the response headers.'),
+  bodyMs: rootTimeout('Time allowed between two chunks of the request body or the response body.'),
+  tunnelIdleMs: rootTimeout('Idle timeout of a tunnel, such as a WebSocket.'),
+  requestMs: rootTimeout('Total time allowed for a request and its response.'),
+});
+
+export const contextRoots = z
+  .array(
+    z.strictObject({
+      path: absolutePath.describe('Prefix of the request path. The longest match wins.'),
+      kind: z
+        .enum(['web', 'converged'])
+        .describe(
+          '`web` uses round robin with sticky sessions. `converged` applies the routing rules, so that HTTP and SIP with the same routing key reach the same instance.',
+        ),
+      prefer: z
+        .enum(['key', 'cookie'])
+        .exactOptional()
+        .describe(
+          'Selects which takes precedence when a request has a routing key and a cookie that was issued for another key. Defaults to `key`.',
+        ),
+      balance: z
+        .exactOptional(z.enum(['round-robin', 'least-connections', 'client-address']))
+        .describe(
+          'Algorithm for requests without a session or routing key. `least-connections` selects the instance with the fewest open requests, WebSockets and event streams for its weight. `client-address` hashes the IPv4 address or IPv6 /64. Defaults to round robin; under `converged` with rules, to a hash of client address and port.',
+        ),
+      timeouts: z
+        .exactOptional(rootTimeouts)
+        .describe(
+          'Timeouts for this path, which take precedence over `http.timeouts` and the timeouts of the server. Set the same values on all peers.',
+        ),
+      hashBalanceFactor: hashBalanceFactor(
+        'Replaces `http.hashBalanceFactor` and that of the pool. 0 turns it off.',
+      ),
+      jsonKey: z
+        .exactOptional(
+          z
+            .string()
+            .max(256)
+            .regex(
+              /^(?:[^$.[\]][^.[\]]*(?:\.[^.[\]]+)*)?$/u,
+              'is not a member name; write for example session_hash or messages.content, without "$." and array indexes',
+            ),
+        )
+        .describe(
+          'Member of a JSON request body whose value is the routing key. Write `user.id` for a nested member.',
+        ),
+      replacePrefix: z
+        .exactOptional(pathPrefix)
+        .describe(
+          'Prefix that the backend receives instead of `path`. `/` strips it. `Location` and cookie paths are changed back.',
+        ),
+      access: z
+        .exactOptional(access)
+        .describe("Access control for this path, in addition to the listener's."),
+    }),
+  )
+  .max(256)
+  .default([{ path: '/', kind: 'converged' }])
+  .describe(
+    'Settings by path prefix. A context root inherits `hashBalanceFactor`, `jsonKey`, `replacePrefix` and `access` from the enclosing one.',
+  )
+  .meta({ reloadable: true });
 
 export const poolHttp = z
   .strictObject({
@@ -7,6 +99,12 @@ export const poolHttp = z
       .enum([...httpAlgorithms, 'client-address'])
       .exactOptional()
       .describe('Algorithm for requests without a session or routing key.'),
+    hashBalanceFactor: hashBalanceFactor('Replaces `http.hashBalanceFactor`. 0 turns it off.'),
+    replacePrefixes: z
+      .exactOptional(z.record(pathPrefix, pathPrefix))
+      .describe(
+        "Maps a path prefix to the one that the pool's servers receive, as in `{ /api: / }`. It takes precedence over a context root's `replacePrefix`.",
+      ),
   })
   .exactOptional()
   .describe('HTTP settings of the pool.');

@@ -1,12 +1,25 @@
 import { z } from 'zod';
+import { headerVariables, variablesIn, type HeaderValue } from '../../base/header-template.ts';
 import { upToColon, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { literal, type Parsed } from '../values.ts';
 
 export const headerTexts = z.exactOptional(z.record(z.string(), z.string()));
 
+const headerValues = z.exactOptional(
+  z.record(
+    z.string(),
+    z.union([
+      z.string().meta({ holds: 'header-text' }),
+      z.strictObject({ template: z.string().meta({ holds: 'header-template' }) }),
+    ]),
+  ),
+);
+
 export const headerChanges = z.strictObject({
-  set: headerTexts.describe('Headers to set, replacing all headers of the same name.'),
-  add: headerTexts.describe('Headers to add, keeping existing headers of the same name.'),
+  set: headerValues.describe(
+    'Headers to set, replacing all headers of the same name. Write `{ template: $remote_addr }` for a value with variables.',
+  ),
+  add: headerValues.describe('Headers to add, keeping existing headers of the same name.'),
   remove: z
     .exactOptional(z.array(literal(z.string())).max(64))
     .describe('Names of the headers to remove, without wildcards. Case is ignored.'),
@@ -58,10 +71,11 @@ function changeErrors(
   ];
 }
 
-function textErrors(texts: Readonly<Record<string, string>>, path: KeyPath): ConfigError[] {
+function textErrors(texts: Readonly<Record<string, HeaderValue>>, path: KeyPath): ConfigError[] {
   return Object.entries(texts).flatMap(([name, text]) => [
     ...nameErrors(name, [...path, name], 'key'),
-    ...(/[\0-\x08\n-\x1f\x7f]/u.test(text)
+    ...(typeof text === 'string' ? [] : templateErrors(text.template, [...path, name, 'template'])),
+    ...(/[\0-\x08\n-\x1f\x7f]/u.test(typeof text === 'string' ? text : text.template)
       ? [
           valueError(
             [...path, name],
@@ -71,6 +85,13 @@ function textErrors(texts: Readonly<Record<string, string>>, path: KeyPath): Con
         ]
       : []),
   ]);
+}
+
+function templateErrors(template: string, path: KeyPath): ConfigError[] {
+  const unknown = variablesIn(template).find((name) => !headerVariables.some((it) => it === name));
+  if (unknown === undefined) return [];
+  const remedy = `use $${headerVariables.join(', $')}, or $$ for a dollar sign; the peer sets X-Forwarded-For, -Proto, -Host and -Port itself`;
+  return [valueError(path, `the template has the unknown variable $${unknown}`, remedy)];
 }
 
 function nameErrors(name: string, path: KeyPath, at: ConfigError['at']): ConfigError[] {

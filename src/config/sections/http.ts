@@ -24,6 +24,8 @@ import {
   type Parsed,
   type Resolved,
 } from '../values.ts';
+import { access } from './http-access.ts';
+import { contextRoots, hashBalanceFactor } from './http-applications.ts';
 import { headerChanges, headerErrors, headerTexts } from './http-headers.ts';
 import { sessionIdErrors, sessionIds } from './http-session-ids.ts';
 import { resolveListeners, serverTls, serverTlsErrors } from './tls.ts';
@@ -46,21 +48,29 @@ const listener = z
     proxyProtocol: proxySources,
     redirectToHttpsPort: z
       .exactOptional(port.min(1))
-      .describe('Redirects every request to the same URL with `https` and this port.'),
+      .describe('Redirects every request to the same URL with `https` and this port.')
+      .meta({ reloadable: true }),
     requestHeaders: z
       .exactOptional(headerChanges)
-      .describe('Changes to the request headers that the backend receives.'),
+      .describe('Changes to the request headers that the backend receives.')
+      .meta({ reloadable: true }),
     responseHeaders: z
       .exactOptional(headerChanges)
-      .describe('Changes to the response headers that the backend sends.'),
-    locations: headerTexts.describe(
-      'Rewrites `Location` in responses: maps a URL or path prefix to its replacement.',
-    ),
+      .describe("Changes to the response headers, including those of the peer's own responses.")
+      .meta({ reloadable: true }),
+    locations: headerTexts
+      .describe('Rewrites `Location` in responses: maps a URL or path prefix to its replacement.')
+      .meta({ reloadable: true }),
     httpsResponses: z
       .exactOptional(z.boolean())
       .describe(
         'For HTTPS clients, changes `http` to `https` in a `Location` for the requested host, and adds `Secure` to cookies. Defaults to `false`.',
-      ),
+      )
+      .meta({ reloadable: true }),
+    access: z
+      .exactOptional(access)
+      .describe('Access control for all requests of the listener.')
+      .meta({ reloadable: true }),
   })
   .transform((configured) => ({
     ...configured,
@@ -159,16 +169,6 @@ const timeouts = z.strictObject({
     .describe('Total time allowed for a request and its response. 0 means no limit.'),
 });
 
-const rootTimeout = (description: string) =>
-  z.exactOptional(milliseconds(0, 7 * dayMs)).describe(`${description} 0 means no limit.`);
-
-const rootTimeouts = z.strictObject({
-  responseMs: rootTimeout('Time allowed from the end of the request to the response headers.'),
-  bodyMs: rootTimeout('Time allowed between two chunks of the request body or the response body.'),
-  tunnelIdleMs: rootTimeout('Idle timeout of a tunnel, such as a WebSocket.'),
-  requestMs: rootTimeout('Total time allowed for a request and its response.'),
-});
-
 const retries = z.strictObject({
   attemptsMax: z
     .int()
@@ -201,36 +201,10 @@ export const http = z.strictObject({
     .max(configLimits.listenersMax)
     .prefault([])
     .describe('Sockets that receive HTTP.'),
-  contextRoots: z
-    .array(
-      z.strictObject({
-        path: absolutePath.describe('Prefix of the request path. The longest match wins.'),
-        kind: z
-          .enum(['web', 'converged'])
-          .describe(
-            '`web` uses round robin with sticky sessions. `converged` applies the routing rules, so that HTTP and SIP with the same routing key reach the same instance.',
-          ),
-        prefer: z
-          .enum(['key', 'cookie'])
-          .exactOptional()
-          .describe(
-            'Selects which takes precedence when a request has a routing key and a cookie that was issued for another key. Defaults to `key`.',
-          ),
-        balance: z
-          .exactOptional(z.enum(['round-robin', 'least-connections', 'client-address']))
-          .describe(
-            'Algorithm for requests without a session or routing key. `least-connections` selects the instance with the fewest open requests, WebSockets and event streams for its weight. `client-address` hashes the IPv4 address or IPv6 /64. Defaults to round robin; under `converged` with rules, to a hash of client address and port.',
-          ),
-        timeouts: z
-          .exactOptional(rootTimeouts)
-          .describe(
-            'Timeouts for this path, which take precedence over `http.timeouts` and the timeouts of the server. Set the same values on all peers.',
-          ),
-      }),
-    )
-    .max(256)
-    .default([{ path: '/', kind: 'converged' }])
-    .describe('Routing mode by path prefix.'),
+  contextRoots,
+  hashBalanceFactor: hashBalanceFactor(
+    'Hashing with bounded load, for routing keys that only keep a cache warm: no instance gets more than this multiple of the average open requests, such as 1.25. Such keys take no lease, so rooms would split. By default it is off.',
+  ).meta({ reloadable: true }),
   cookies: cookies.prefault({}).describe('The sticky session cookies that carry the stamp.'),
   affinityKeys: z
     .array(parameterName)
@@ -276,9 +250,15 @@ export const http = z.strictObject({
     .boolean()
     .default(true)
     .describe('Adds a `traceparent` header (W3C Trace Context) to requests that have none.'),
-  connections: connections.prefault({}).describe('Limits on client connections.'),
-  timeouts: timeouts.prefault({}).describe('Timeouts on the client side.'),
-  retries: retries.prefault({}).describe('Retries on other instances.'),
+  connections: connections
+    .prefault({})
+    .describe('Limits on client connections.')
+    .meta({ reloadable: true }),
+  timeouts: timeouts
+    .prefault({})
+    .describe('Timeouts on the client side.')
+    .meta({ reloadable: true }),
+  retries: retries.prefault({}).describe('Retries on other instances.').meta({ reloadable: true }),
   overload: overload.prefault({}).describe('Protection of overloaded HTTP servers.'),
 });
 

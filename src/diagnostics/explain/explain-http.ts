@@ -3,6 +3,8 @@ import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { NetworkSet, parseAddress } from '../../base/network.ts';
 import { listenerRulesOf, type ListenerRulesSettings } from '../../http-proxy/listener-rules.ts';
+import { denials } from '../../http-proxy/access-control.ts';
+import type { KeyedRequest } from '../../http-proxy/exchange/body-key-search.ts';
 import { httpLimits } from '../../http/limits.ts';
 import { causeOf, cookieValues, parseRequestHead, type ReceivedRequest } from '../../http/index.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
@@ -49,12 +51,18 @@ export async function explainHttp(
   if (parsed.kind !== 'head')
     return `a peer would reject the HTTP request with ${parsed.status}: ${causeOf(parsed) || parsed.code}`;
   const { head } = parsed;
+  const body = saved.bytes.subarray(parsed.next);
   const { address, port } = statedSource ?? saved.source ?? unknownSource;
-  const remote = syntheticRemote(entrances, { address, port }, head.host);
+  // Each run gets its own rules, so that it finds the rate limits unused.
+  const newRemote = (): HttpRemote | undefined =>
+    syntheticRemote(entrances, { address, port }, head);
+  const runIn = (view: ClusterView): Promise<TracedRun> =>
+    run(head, body, newRemote()!, view, scene);
+  const remote = newRemote();
   if (remote === undefined) return 'this peer has no HTTP listener (http.listeners)';
 
   const view = parts.view();
-  const first = await run(head, remote, view, scene);
+  const first = await runIn(view);
   const { outcome, digest, keys, queried } = first;
   const explained = {
     protocol: 'http',
@@ -71,17 +79,19 @@ export async function explainHttp(
     ring: ringOf(view.ring),
     asks: queried,
     outcome,
-    ...(await whatIfOutcomes(outcome, view, (changed) => run(head, remote, changed, scene))),
+    ...(await whatIfOutcomes(outcome, view, runIn)),
   } as const;
   return { ...explained, summary: summaryOf(explained) };
 }
 
 async function run(
   request: ReceivedRequest,
+  body: Buffer,
   remote: HttpRemote,
   view: ClusterView,
-  { parts, surroundings, issuerOf }: HttpScene,
+  scene: HttpScene,
 ): Promise<TracedRun> {
+  const { parts, surroundings } = scene;
   const counters = new Counters();
   const keys = new TracedKeys(parts.keys());
   const pipeline = new HttpPipeline({
@@ -91,18 +101,8 @@ async function run(
     keys: () => keys,
     turn: structuredClone(parts.turn),
   });
-  let queried: readonly string[] = [];
-  let decision = pipeline.decide(request, remote);
-  for (let rounds = 0; rounds < httpLimits.pendingRoundsMax; rounds++) {
-    if (decision.kind === 'pending') await surroundings.numberKnown(decision.number);
-    else if (decision.kind !== 'asking') break;
-    else {
-      const issuer = issuerOf(decision.question);
-      if (issuer !== undefined) pipeline.issuedIds.learn(decision.question, issuer);
-      else queried = [...view.instances.keys()].filter((name) => name !== view.self);
-    }
-    decision = pipeline.decide(request, remote, queried.length > 0);
-  }
+  const { decision, isAsking } = await decide(pipeline, request, body, remote, scene);
+  const queried = isAsking ? [...view.instances.keys()].filter((name) => name !== view.self) : [];
   const [basis = ''] = counters.entries().get('http_routed')?.keys() ?? [];
   const digest = decision.kind === 'route' ? decision.keyDigest : noDigest;
   // The routing key would be the client's address, which is unknown, so any instance could get the request.
@@ -118,6 +118,38 @@ async function run(
   const outcome = outcomeOf(decision, basis, verdictOf, fallback);
   const traced = { outcome, digest, keys, queried };
   return { ...traced, outcome: widenRoundRobin(traced, view) };
+}
+
+/** Runs the pipeline until its decision is final. `isAsking` shows that a real request would query the other peers. */
+async function decide(
+  pipeline: HttpPipeline,
+  head: ReceivedRequest,
+  body: Buffer,
+  remote: HttpRemote,
+  { surroundings, issuerOf }: HttpScene,
+): Promise<{ decision: HttpDecision; isAsking: boolean }> {
+  // A request that was typed by hand often has a body but no Content-Length.
+  let request: KeyedRequest =
+    body.length > 0 && head.framing.kind === 'none'
+      ? { ...head, framing: { kind: 'chunked' } }
+      : head;
+  let isAsking = false;
+  // Without a source, the address lists would reject every request.
+  const admitted = remote.address === '' ? undefined : pipeline.admit(request, remote);
+  let decision = typeof admitted === 'object' ? admitted : pipeline.decide(request, remote);
+  for (let rounds = 0; rounds < httpLimits.pendingRoundsMax; rounds++) {
+    if (decision.kind === 'pending') await surroundings.numberKnown(decision.number);
+    else if (decision.kind === 'reading') {
+      decision.add(body);
+      ({ request } = decision.finish());
+    } else if (decision.kind === 'asking') {
+      const issuer = issuerOf(decision.question);
+      if (issuer === undefined) isAsking = true;
+      else pipeline.issuedIds.learn(decision.question, issuer);
+    } else break;
+    decision = pipeline.decide(request, remote, isAsking);
+  }
+  return { decision, isAsking };
 }
 
 /**
@@ -152,6 +184,10 @@ function outcomeOf(
     }
     case 'redirect':
       return { kind: 'answer', status: decision.status, reason: `to ${decision.location}` };
+    case 'denied': {
+      const { status, cause } = denials[decision.reason];
+      return { kind: 'answer', status, reason: `because ${cause}` };
+    }
     case 'elsewhere':
       return { kind: 'outside', host: decision.host };
     default:
@@ -167,6 +203,7 @@ const answers = {
   // `explain` reports 503 for a request that still waits for a lookup after its last routing attempt.
   pending: unavailable,
   asking: unavailable,
+  reading: unavailable,
   forbidden: { status: 403, reason: 'Forbidden' },
   'bad-request': { status: 400, reason: 'Bad Request' },
   'unknown-pool': { status: 404, reason: 'Not Found' },
@@ -200,7 +237,6 @@ interface HttpListenerSettings {
   readonly listeners: readonly (ListenerRulesSettings & {
     readonly port: number;
     readonly tls?: unknown;
-    readonly redirectToHttpsPort?: number;
   })[];
   readonly trustedProxies: readonly string[];
 }
@@ -212,21 +248,19 @@ interface HttpListenerSettings {
 function syntheticRemote(
   { listeners, trustedProxies }: HttpListenerSettings,
   { address, port }: Source,
-  host: string,
+  request: ReceivedRequest,
 ): HttpRemote | undefined {
   const listener =
-    listeners.find((each) => host.endsWith(`:${each.port}`)) ??
+    listeners.find((each) => request.host.endsWith(`:${each.port}`)) ??
     listeners.find(({ redirectToHttpsPort }) => redirectToHttpsPort === undefined) ??
     listeners[0];
   if (listener === undefined) return undefined;
-  const { tls, redirectToHttpsPort } = listener;
   const groups = parseAddress(address);
-  return {
-    ...listenerRulesOf(listener),
+  const connection = {
     address,
     port,
-    isTls: tls !== undefined,
+    isTls: listener.tls !== undefined,
     isTrusted: groups !== undefined && new NetworkSet(trustedProxies).has(groups),
-    ...(redirectToHttpsPort === undefined ? {} : { redirectToHttpsPort }),
   };
+  return listenerRulesOf(listener, trustedProxies, () => '')?.(connection, request) ?? connection;
 }

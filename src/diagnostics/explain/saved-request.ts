@@ -331,10 +331,15 @@ function indentOf(text: string): number {
 function assemble(start: RequestLine, content: Content, source: Source | undefined): SavedRequest {
   const version = /^HTTP\/[23]/.test(start.version) ? 'HTTP/1.1' : start.version;
   const head = [`${start.methodAndTarget} ${version}`, ...content.headers];
-  // HTTP requests are routed by their headers alone.
+  const body = content.body.join('\r\n');
+  // Only a JSON body can affect the routing of an HTTP request.
   return version.startsWith('SIP')
-    ? { protocol: 'sip', bytes: withLength(head, Buffer.from(content.body.join('\r\n'))), source }
-    : { protocol: 'http', bytes: serialize(head, Buffer.alloc(0)), source };
+    ? { protocol: 'sip', bytes: withLength(head, Buffer.from(body)), source }
+    : {
+        protocol: 'http',
+        bytes: serialize(head, Buffer.from(/^\s*[{[]/.test(body) ? body : '')),
+        source,
+      };
 }
 
 /** Makes Content-Length and the body agree: line ends may have changed, or part of the body may be missing. */

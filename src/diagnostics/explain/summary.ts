@@ -103,7 +103,7 @@ const keySources: Readonly<Record<string, Clause>> = {
   plugin: () => 'the rule plug-in gives that key',
   fallback: ({ protocol }) =>
     `no rule gives a key, so ${protocol === 'sip' ? 'the Call-ID' : 'the client address'} is used`,
-  'affinity-key': () => 'that key comes from a URL parameter',
+  'affinity-key': () => 'that key comes from a URL parameter or the JSON body',
   'session-id': () => 'that key is the session id, which names no instance',
 };
 
@@ -122,6 +122,8 @@ const reasons: Readonly<Record<string, Clause>> = {
   'least-calls': () => ', which has the fewest calls for its weight now',
   'least-connections': ({ peer }) =>
     `, which least connections selects now from the requests that are open through ${peer}`,
+  'bounded-load': () =>
+    ', the first instance on the ring for its routing key that is below its bounded load now',
   'less-loaded': () => ', because the instance that was chosen first is slow or overloaded',
   'jvm-route': () => ', which matches the jvmRoute in its session id',
   issuer: () => ', which issued the session id in the request',

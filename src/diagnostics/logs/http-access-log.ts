@@ -61,6 +61,7 @@ export class HttpAccessLog {
       version: request.version,
       transport: remote.isTls ? 'HTTPS' : 'HTTP',
       userAgent: userAgent === undefined ? undefined : clipped(userAgent),
+      requestId: remote.requestId,
       peer,
       pool: route?.pool,
       reason: route?.reason,

@@ -1,3 +1,4 @@
+import { isOptionalPool } from '../../cluster/view/index.ts';
 import { httpLimits } from '../../http/limits.ts';
 import {
   asksForConnectionLogin,
@@ -23,9 +24,14 @@ import {
 import type { Verdict, WaitingRequest } from '../link-waits.ts';
 import type { Poll } from '../polled-rooms.ts';
 import { mayRetry } from '../retry.ts';
-import { returnHead } from '../return-head.ts';
+import { ownHead, returnHead } from '../return-head.ts';
+import { denials, type HttpDenial } from '../access-control.ts';
+import type { HttpRemote } from '../forward.ts';
+import { withPublicPaths } from '../path-prefix.ts';
+import type { BodyKeySearch, KeyedRequest } from './body-key-search.ts';
 import type { HttpEnd } from '../../diagnostics/logs/http-access-log.ts';
 import {
+  continueHead,
   errorResponse,
   type OwnResponse,
   redirectResponse,
@@ -38,9 +44,9 @@ import { ReplayBody } from './replay-body.ts';
 /*
  * Proxies one HTTP request at the ingress peer, for both HTTP/1.1 and HTTP/2 clients.
  *
- * The pipeline decides where the request goes, if necessary after an ENUM lookup or a query to the other peers. The
- * exchange then tries the candidate instances in order and streams the bodies in both directions with back-pressure. It
- * retains the start of the request body, so that a failed attempt can be replayed to the next instance.
+ * The pipeline decides where the request goes, if necessary after an ENUM lookup, a query to the other peers or a
+ * search of the body. The exchange then tries the candidate instances in order and streams the bodies in both
+ * directions with back-pressure. It retains the start of the request body, so that a failed attempt can be replayed.
  *
  * A request is never retried once any response, even a 1xx, has been passed to the client. A retry of a request that
  * may already have been processed is charged to the retry budget.
@@ -51,10 +57,17 @@ import { ReplayBody } from './replay-body.ts';
  * The exchange reports each event to its observer, which keeps the windows, the trace and the access log.
  */
 
+const statusOfDecision = {
+  forbidden: 403,
+  'bad-request': 400,
+  options: 200,
+} as const;
+
 /** One request and its response, from the routing decision to the last byte. */
 export class ClientExchange implements ResponseReceiver {
   readonly #host: ExchangeHost;
-  readonly #request: ReceivedRequest;
+  #request: KeyedRequest;
+  readonly #remote: HttpRemote;
   readonly #writer: ClientWriter;
   readonly #observer: ExchangeObserver;
   readonly #body = new ReplayBody(httpLimits.replayBytesMax);
@@ -84,6 +97,10 @@ export class ClientExchange implements ResponseReceiver {
   #poll: Poll | undefined;
   /** Set once an attempt of a request with affinity has failed. */
   #waiting: WaitingRequest | undefined;
+  /** The number of body bytes that the client may still send; undefined if there is no limit. */
+  #bodyBytesLeft: number | undefined;
+  /** Set if the routing key is in the body. The search runs until the request has a `bodyKey`. */
+  #search: BodyKeySearch | undefined;
 
   /** @param timeouts the timeouts of the request's context root, if it has any */
   constructor(
@@ -95,8 +112,9 @@ export class ClientExchange implements ResponseReceiver {
     this.#request = request;
     this.#host = host;
     this.#writer = writer;
-    const { nowMs, retries, pipeline } = host.context;
-    this.#observer = pipeline.observer(request, host.remote);
+    const { nowMs, retries, pipeline, rules } = host.context;
+    this.#remote = rules === undefined ? host.remote : rules(host.remote, request);
+    this.#observer = pipeline.observer(request, this.#remote);
     this.#deadlineMs = timeouts.requestMs === 0 ? Infinity : nowMs + timeouts.requestMs;
     retries.countRequest(nowMs);
   }
@@ -108,9 +126,16 @@ export class ClientExchange implements ResponseReceiver {
 
   /** Makes the routing decision and starts the first attempt. */
   start(): void {
+    const admitted = this.#host.context.pipeline.admit(this.#request, this.#remote);
+    if (typeof admitted === 'object') return this.#deny(admitted);
+    this.#bodyBytesLeft = admitted;
+    this.#decide();
+  }
+
+  #decide(): void {
     if (this.#isOver) return;
-    const { context, remote } = this.#host;
-    this.#follow(context.pipeline.decide(this.#request, remote, this.#hasQueriedIssuer));
+    const { pipeline } = this.#host.context;
+    this.#follow(pipeline.decide(this.#request, this.#remote, this.#hasQueriedIssuer));
   }
 
   /** Enforces the overall request timeout, and ends the wait for a server that is down. Called periodically. */
@@ -156,8 +181,14 @@ export class ClientExchange implements ResponseReceiver {
           ),
         );
         return;
+      case 'reading':
+        this.#beginSearch(decision);
+        return;
+      case 'denied':
+        this.#deny(decision);
+        return;
       case 'unavailable':
-        this.fail(503);
+        this.#rejectAsUnavailable(decision.isOptional);
         return;
       case 'redirect':
         this.#respond(redirectResponse(decision));
@@ -168,24 +199,57 @@ export class ClientExchange implements ResponseReceiver {
       case 'unknown-pool':
         this.#rejectQuietly(404, 'unknown-pool');
         return;
-      case 'forbidden':
-        this.fail(403);
-        return;
-      case 'bad-request':
-        this.fail(400);
-        return;
-      case 'options':
-        this.fail(200);
-        return;
+      default:
+        this.fail(statusOfDecision[decision.kind]);
     }
+  }
+
+  #deny({ reason, retryAfterSeconds = 0 }: HttpDenial): void {
+    const { status, cause } = denials[reason];
+    const { counters } = this.#host.context;
+    counters.count('http_denied', reason);
+    if (this.hasResponse) return this.fail(status);
+    counters.count('http_errors', String(status));
+    this.#respond(errorResponse(status, retryAfterSeconds, cause), 'cancelled', `denied-${reason}`);
+  }
+
+  #beginSearch(search: BodyKeySearch): void {
+    this.#search = search;
+    if (this.#body.isComplete) return this.#endSearch(search);
+    if (this.#request.expectation === 'continue') this.#writer.interim(continueHead);
+    this.#host.routed();
+  }
+
+  #endSearch(search: BodyKeySearch): void {
+    const { request, body, limit } = search.finish();
+    if (limit !== undefined)
+      this.#host.context.log.warn(
+        { limit, client: this.#remote.address },
+        'The search for jsonKey in a request body reached a limit, so the request is routed without it; send the member earlier in the body, or in the URL',
+      );
+    this.#request = request;
+    if (body.length > 0) this.#body.data(body, false);
+    this.#host.holdBody(true);
+    this.#decide();
+  }
+
+  get #runningSearch(): BodyKeySearch | undefined {
+    return this.#search !== undefined && this.#request.bodyKey === undefined
+      ? this.#search
+      : undefined;
   }
 
   /** Forwards a chunk of the request body. */
   requestData(chunk: Buffer): void {
     if (this.#isOver) return;
     this.#observer.requestData(chunk.length);
-    this.#body.data(chunk);
-    this.#serving?.data(chunk);
+    if (this.#bodyBytesLeft !== undefined && (this.#bodyBytesLeft -= chunk.length) < 0)
+      return this.#deny({ kind: 'denied', reason: 'body-size' });
+    const search = this.#runningSearch;
+    if (search === undefined) {
+      this.#body.data(chunk, this.#serving !== undefined);
+      this.#serving?.data(chunk);
+    } else if (!search.add(chunk)) this.#endSearch(search);
     this.#host.context.passed(chunk.length);
   }
 
@@ -194,6 +258,8 @@ export class ClientExchange implements ResponseReceiver {
     if (this.#isOver) return;
     const kept = endToEndTrailers(trailers);
     this.#body.end(kept);
+    const search = this.#runningSearch;
+    if (search !== undefined) return this.#endSearch(search);
     if (this.#serving !== undefined) this.#observer.requestSent();
     this.#serving?.end(kept);
     if (this.#hasResponseEnded) this.#tunnelEnded();
@@ -242,6 +308,13 @@ export class ClientExchange implements ResponseReceiver {
     this.#host.broken();
   }
 
+  /** Responds with 503. For an optional pool that is no failure, so it must raise no alarm. */
+  #rejectAsUnavailable(isOptional?: boolean): void {
+    if (isOptional !== true || this.#isOver) return this.fail(503);
+    this.#observer.isCounted = false;
+    this.#rejectQuietly(503, 'optional-pool');
+  }
+
   /** Responds with an error that is only counted and traced, because a log line for each would flood the log. */
   #rejectQuietly(status: number, cause: string): void {
     const { counters, pipeline } = this.#host.context;
@@ -256,7 +329,7 @@ export class ClientExchange implements ResponseReceiver {
     this.#endDeclinedUpgrade();
     this.#decidePersistence();
     if (!this.#body.isComplete) this.#writer.isPersistent = false;
-    this.#writer.head(head, HeaderBlock.empty, this.#host.context.date);
+    this.#writer.head(ownHead(head, this.#remote), HeaderBlock.empty, this.#host.context.date);
     this.#writer.data(body);
     this.#writer.end([]);
     this.#host.answered(this.#writer.isPersistent);
@@ -270,6 +343,7 @@ export class ClientExchange implements ResponseReceiver {
     if (isUnasked || isUnclear || this.#writer.isStarted) return this.fail(502, 'broken');
     this.#hasAnswer = true;
     this.#body.forget();
+    this.#search?.release();
     if (!isTunnel && head.status >= 200) this.#endDeclinedUpgrade();
     try {
       this.#writeHead(head);
@@ -291,6 +365,7 @@ export class ClientExchange implements ResponseReceiver {
   #beginTunnel(): void {
     this.#isTunnel = true;
     this.#deadlineMs = Infinity;
+    this.#bodyBytesLeft = undefined;
     this.#host.context.counters.count('http_tunnels', 'opened');
     if (this.#serving !== undefined) this.#host.tunnelled();
   }
@@ -354,7 +429,7 @@ export class ClientExchange implements ResponseReceiver {
    */
   #startAfter(lookUp: (again: () => void) => void): void {
     if (++this.#pendingRounds > httpLimits.pendingRoundsMax) return this.fail(503);
-    lookUp(() => this.#guard(() => this.start()));
+    lookUp(() => this.#guard(() => this.#decide()));
   }
 
   /** Catches internal errors in steps that are not called from the client's connection, and responds with 500. */
@@ -424,6 +499,8 @@ export class ClientExchange implements ResponseReceiver {
   }
 
   #withoutInstance({ route, isUntouched, latestFailure }: HttpAttempts): void {
+    if (isUntouched && isOptionalPool(route.view, route.pool))
+      return this.#rejectAsUnavailable(true);
     const resort = isUntouched
       ? this.#host.context.pipeline.whenAllRejected(this.#request, route)
       : undefined;
@@ -542,6 +619,7 @@ export class ClientExchange implements ResponseReceiver {
 
   #finish(end: HttpEnd): void {
     this.#isOver = true;
+    this.#search?.release();
     this.#poll?.ended(false);
     if (this.#waiting !== undefined)
       this.#host.context.pipeline.linkWaits?.cancel(this.#waiting, this.#attempts!.instance);
@@ -561,12 +639,15 @@ export class ClientExchange implements ResponseReceiver {
     this.#decidePersistence(asksForConnectionLogin(head.status, head.headers));
     const attempts = this.#isFallback ? undefined : this.#attempts;
     let cookies = HeaderBlock.empty;
+    let returned = returnHead(head, this.#request, this.#remote);
     if (attempts !== undefined) {
       const { route, instance } = attempts;
       cookies = pipeline.responseCookies(route, instance, head);
       this.#idReaders = pipeline.issuedIds.readers(instance, this.#request, head, route.pool);
+      if (route.prefix !== undefined)
+        returned = withPublicPaths(returned, route.prefix, route.head.headers);
     }
-    this.#writer.head(returnHead(head, this.#request, this.#host.remote), cookies, date);
+    this.#writer.head(returned, cookies, date);
     this.#observer.responseSent(head.status);
   }
 

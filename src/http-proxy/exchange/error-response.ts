@@ -14,6 +14,7 @@ const texts: Readonly<Record<number, string>> = {
   413: 'Content Too Large',
   414: 'URI Too Long',
   417: 'Expectation Failed',
+  429: 'Too Many Requests',
   431: 'Request Header Fields Too Large',
   500: 'Internal Server Error',
   501: 'Not Implemented',
@@ -32,6 +33,13 @@ export const statusOfReset: Readonly<Record<ResetCode, number>> = {
   limit: 503,
 };
 
+export const continueHead: ResponseHead = {
+  status: 100,
+  reason: 'Continue',
+  headers: HeaderBlock.empty,
+  framing: { kind: 'none' },
+};
+
 const plainText = HeaderBlock.of([['Content-Type', 'text/plain; charset=utf-8']]);
 
 /** A complete response that the peer generates itself. */
@@ -43,11 +51,15 @@ export interface OwnResponse {
 /**
  * Builds a plain-text error response.
  *
- * @param retryAfterSeconds the Retry-After value, sent only with 503
+ * @param retryAfterSeconds the Retry-After value, sent only with 429 and 503
  * @param cause a readable description of the error in the request
  */
 export function errorResponse(status: number, retryAfterSeconds: number, cause = ''): OwnResponse {
-  return ownResponse(status, status === 503 ? `Retry-After: ${retryAfterSeconds}\r\n` : '', cause);
+  return ownResponse(
+    status,
+    status === 503 || status === 429 ? `Retry-After: ${retryAfterSeconds}\r\n` : '',
+    cause,
+  );
 }
 
 export function redirectResponse({ status, location }: HttpRedirect): OwnResponse {

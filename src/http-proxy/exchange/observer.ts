@@ -24,6 +24,8 @@ export interface ObserverParts {
  * access log. The observer returns nothing, so it cannot change how the request is proxied.
  */
 export class ExchangeObserver {
+  /** Whether the response counts in the request metrics, on which the status and the alerts rely. */
+  isCounted = true;
   readonly #parts: ObserverParts;
   readonly #request: ReceivedRequest;
   readonly #remote: HttpRemote;
@@ -156,6 +158,7 @@ export class ExchangeObserver {
 
   /** @param status 0 if the client disconnected before the response */
   #count(status: number, latencyMs: number | undefined): void {
+    if (!this.isCounted) return;
     const { requests } = this.#parts.counters;
     const answers = requests.answers('http', this.#instance ?? 'none', this.#request.method);
     answers.count(status, latencyMs);

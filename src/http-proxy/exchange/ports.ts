@@ -12,6 +12,7 @@ import type {
 } from '../../http/index.ts';
 import type { Envelope } from '../../routing/envelope.ts';
 import type { HttpRemote } from '../forward.ts';
+import type { ListenerRules } from '../listener-rules.ts';
 import type { HttpPipeline } from '../pipeline.ts';
 import type { RetryBudget } from '../retry.ts';
 
@@ -64,7 +65,9 @@ export interface ExchangeContext {
   readonly counters: Counters;
   /** Reports the number of body bytes received from or sent to a client. */
   readonly passed: (bytes: number) => void;
-  readonly timeouts: HttpTimeouts;
+  timeouts: HttpTimeouts;
+  /** The listener's current rules; undefined if it has none. */
+  rules: ListenerRules | undefined;
   readonly log: Log<'info' | 'warn' | 'error'>;
   /** The monotonic time in ms, updated by the listener's periodic timeout check. */
   nowMs: number;
@@ -78,7 +81,7 @@ export interface ExchangeContext {
 export interface ExchangeHost {
   readonly context: ExchangeContext;
   readonly remote: HttpRemote;
-  /** Starts reading the request body, because an instance has accepted the request. */
+  /** Starts reading the request body, because an instance has accepted the request or the routing key is in the body. */
   routed(): void;
   /** Pauses or resumes reading the request body. */
   holdBody(isHeld: boolean): void;

@@ -23,14 +23,15 @@ export class ReplayBody {
     return this.#chunks !== undefined;
   }
 
-  data(chunk: Uint8Array): void {
+  /** @param isSent whether an instance gets the chunk now. If none does, it is retained even above the limits. */
+  data(chunk: Uint8Array, isSent = true): void {
     this.hasBegun = true;
     if (this.#chunks === undefined) return;
     this.#bytes += chunk.length;
     this.#chunks.push(chunk);
     const isTooMuch =
       this.#bytes > this.#bytesMax || this.#chunks.length > httpLimits.replayPiecesMax;
-    if (isTooMuch) this.#chunks = undefined;
+    if (isTooMuch && isSent) this.#chunks = undefined;
   }
 
   end(trailers: HeaderList): void {

@@ -1,17 +1,17 @@
 import { Buffer } from 'node:buffer';
 import { brotliDecompressSync, constants, unzipSync, zstdDecompressSync } from 'node:zlib';
-import type { Counters } from '../../base/counters.ts';
 import type { ResponseHead } from '../../http/index.ts';
 import { httpLimits } from '../../http/limits.ts';
 import type { BodyScanner } from './body-scanner.ts';
 
-/** Observes a response body on its way to the client. It gets each chunk before the client does, and changes none. */
+/** Observes a body on its way through the peer. It gets each chunk before the recipient does, and changes none. */
 export interface BodyReader {
+  readonly isDone: boolean;
   piece(bytes: Uint8Array): void;
   end(): void;
 }
 
-/** A search for session IDs in one response body. */
+/** A search for session IDs or a routing key in one body. */
 export interface BodySearch {
   /** The number of decoded bytes at the start of the body that are searched. */
   readonly bytesMax: number;
@@ -20,15 +20,14 @@ export interface BodySearch {
   readonly newScanner: () => BodyScanner;
 }
 
-type Decoder = (bytes: Buffer) => Buffer;
+type Decoder = (bytes: Buffer, maxOutputLength: number) => Buffer;
 
-const maxOutputLength = httpLimits.issuedIdJsonBytesMax;
 // The `finishFlush` options make the decoders accept a body that is still incomplete.
-const unzip: Decoder = (bytes) =>
+const unzip: Decoder = (bytes, maxOutputLength) =>
   unzipSync(bytes, { maxOutputLength, finishFlush: constants.Z_SYNC_FLUSH });
-const brotli: Decoder = (bytes) =>
+const brotli: Decoder = (bytes, maxOutputLength) =>
   brotliDecompressSync(bytes, { maxOutputLength, finishFlush: constants.BROTLI_OPERATION_FLUSH });
-const zstd: Decoder = (bytes) =>
+const zstd: Decoder = (bytes, maxOutputLength) =>
   zstdDecompressSync(bytes, { maxOutputLength, finishFlush: constants.ZSTD_e_flush });
 const decoders: ReadonlyMap<string, Decoder> = new Map([
   ['gzip', unzip],
@@ -38,32 +37,35 @@ const decoders: ReadonlyMap<string, Decoder> = new Map([
   ['zstd', zstd],
 ]);
 
-/** Returns a reader that runs a search on a response body, or undefined if the body cannot or need not be decoded. */
+/**
+ * Returns a reader that runs a search on a body, or undefined if the body cannot or need not be decoded.
+ * @param onLimit called if the body's size or coding ends the search early
+ */
 export function bodyReader(
   search: BodySearch,
-  { headers, framing }: ResponseHead,
-  counters: Counters,
+  { headers, framing }: Pick<ResponseHead, 'headers' | 'framing'>,
+  onLimit: () => void,
 ): BodyReader | undefined {
   const coding = headers.get('content-encoding')?.toLowerCase() ?? 'identity';
-  if (coding === 'identity') return new PlainReader(search, counters);
+  if (coding === 'identity') return new PlainReader(search, onLimit);
   // Decompressing every page, script and style sheet would cost too much.
   if (!/json|^text\/plain/i.test(headers.get('content-type') ?? 'json')) return undefined;
   const decoder = decoders.get(coding);
   const length = framing.kind === 'length' ? framing.bytes : Infinity;
-  if (decoder !== undefined) return new CompressedReader(search, counters, decoder, length);
-  counters.count('http_overlooked', 'response-body');
+  if (decoder !== undefined) return new CompressedReader(search, onLimit, decoder, length);
+  onLimit();
   return undefined;
 }
 
 class PlainReader implements BodyReader {
   readonly #search: BodySearch;
-  readonly #counters: Counters;
+  readonly #onLimit: () => void;
   #scanner: BodyScanner | undefined;
   #leftBytes: number;
 
-  constructor(search: BodySearch, counters: Counters) {
+  constructor(search: BodySearch, onLimit: () => void) {
     this.#search = search;
-    this.#counters = counters;
+    this.#onLimit = onLimit;
     this.#scanner = search.newScanner();
     this.#leftBytes = search.bytesMax;
   }
@@ -80,7 +82,7 @@ class PlainReader implements BodyReader {
     if (needsMore && size === length) return;
     this.#scanner = undefined;
     if (needsMore && this.#search.needsWholeBody) {
-      this.#counters.count('http_overlooked', 'response-body');
+      this.#onLimit();
     }
   }
 
@@ -96,7 +98,7 @@ class PlainReader implements BodyReader {
  */
 class CompressedReader implements BodyReader {
   readonly #search: BodySearch;
-  readonly #counters: Counters;
+  readonly #onLimit: () => void;
   readonly #decoder: Decoder;
   readonly #contentLength: number;
   readonly #plain: PlainReader;
@@ -105,12 +107,16 @@ class CompressedReader implements BodyReader {
   #triedBytes = 0;
   #decodedBytes = 0;
 
-  constructor(search: BodySearch, counters: Counters, decoder: Decoder, contentLength: number) {
+  constructor(search: BodySearch, onLimit: () => void, decoder: Decoder, contentLength: number) {
     this.#search = search;
-    this.#counters = counters;
+    this.#onLimit = onLimit;
     this.#decoder = decoder;
     this.#contentLength = contentLength;
-    this.#plain = new PlainReader(search, counters);
+    this.#plain = new PlainReader(search, onLimit);
+  }
+
+  get isDone(): boolean {
+    return this.#plain.isDone;
   }
 
   piece(bytes: Uint8Array): void {
@@ -121,7 +127,8 @@ class CompressedReader implements BodyReader {
     const isFull = received >= Math.min(this.#search.bytesMax, httpLimits.issuedIdBufferBytesMax);
     if (isFull || received >= this.#contentLength || received >= 2 * this.#triedBytes) {
       this.#decode(isFull);
-    }
+    } else if (this.#chunks.length > httpLimits.replayPiecesMax)
+      this.#chunks = [Buffer.concat(this.#chunks)];
   }
 
   end(): void {
@@ -147,14 +154,15 @@ class CompressedReader implements BodyReader {
 
   #giveUp(): void {
     if (!this.#plain.isDone && this.#search.needsWholeBody) {
-      this.#counters.count('http_overlooked', 'response-body');
+      this.#onLimit();
     }
     this.#plain.end();
   }
 
   #decoded(input: Buffer): Buffer | undefined {
     try {
-      return this.#decoder(input);
+      const { needsWholeBody, bytesMax } = this.#search;
+      return this.#decoder(input, needsWholeBody ? bytesMax : httpLimits.issuedIdJsonBytesMax);
     } catch {
       return undefined;
     }

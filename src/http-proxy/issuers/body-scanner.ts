@@ -4,7 +4,7 @@ import { httpLimits } from '../../http/limits.ts';
 /** Receives a session ID as a message spells it. */
 export type FoundId = (text: string) => void;
 
-/** Searches the start of a decoded response body for session IDs, chunk by chunk. */
+/** Searches the start of a decoded body for session IDs or a routing key, chunk by chunk. */
 export interface BodyScanner {
   /** Returns whether the scanner needs more of the body. */
   scan(bytes: Buffer): boolean;
@@ -55,6 +55,7 @@ const notJson = /^[\s\xef\xbb\xbf]*[^\s\xef\xbb\xbf{[]/;
  */
 export class JsonScanner implements BodyScanner {
   readonly #path: string;
+  readonly #shortensValues: boolean;
   readonly #found: FoundId;
   /** The open objects and arrays, each with its own path. A path is undefined if it cannot lead to the wanted one. */
   readonly #open: { readonly isArray: boolean; readonly path: string | undefined }[] = [];
@@ -67,7 +68,9 @@ export class JsonScanner implements BodyScanner {
   #token = '';
   #isDone = false;
 
-  constructor(path: string, found: FoundId) {
+  /** @param longValues whether a string above the length limit is ignored, or its start is reported */
+  constructor(path: string, found: FoundId, longValues: 'ignore' | 'shorten' = 'ignore') {
+    this.#shortensValues = longValues === 'shorten';
     this.#path = `.${path}`;
     this.#found = found;
   }
@@ -101,13 +104,22 @@ export class JsonScanner implements BodyScanner {
   }
 
   #stringEnded(): void {
-    const value = this.#token === '"' ? undefined : parsedString(this.#token);
+    const value = this.#token === '"' ? undefined : (parsedString(this.#token) ?? this.#start());
     this.#isInString = false;
     this.#token = '';
     if (this.#expectsName) {
       const path = `${this.#open.at(-1)?.path ?? ''}.${value ?? ''}`;
       this.#at = value !== undefined && this.#path.startsWith(path) ? path : undefined;
     } else if (value !== undefined) this.#report(value);
+  }
+
+  /** Returns the start of a truncated string, without the incomplete escape of up to five characters at its end. */
+  #start(): string | undefined {
+    if (!this.#shortensValues || this.#token.length <= httpLimits.issuedIdCharactersMax)
+      return undefined;
+    let value: string | undefined;
+    for (let cut = 1; cut <= 6; cut++) value ??= parsedString(`${this.#token.slice(0, -cut)}"`);
+    return value;
   }
 
   #betweenStrings(text: string, from: number): number {
@@ -149,9 +161,7 @@ export class JsonScanner implements BodyScanner {
 }
 
 function parsedString(token: string): string | undefined {
-  try {
-    return JSON.parse(Buffer.from(token, 'latin1').toString()) as string;
-  } catch {
-    return undefined;
-  }
+  // An exception costs far more than this test, and a client's body may consist of invalid strings.
+  if (!/^"(?:[^"\\\0-\x1f]|\\["\\/bfnrt]|\\u[\dA-Fa-f]{4})*"$/.test(token)) return undefined;
+  return JSON.parse(Buffer.from(token, 'latin1').toString()) as string;
 }

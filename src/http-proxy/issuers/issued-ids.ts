@@ -103,7 +103,10 @@ export class IssuedIds {
     };
     rule.inHeaders?.(head.headers, found);
     const search = rule.inBody?.(found);
-    return search && bodyReader(search, head, this.#counters);
+    return (
+      search &&
+      bodyReader(search, head, () => this.#counters.count('http_overlooked', 'response-body'))
+    );
   }
 
   #digestOf(text: string, rule: IdRule, pool: string): KeyDigest | undefined {

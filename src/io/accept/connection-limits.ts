@@ -4,14 +4,14 @@ import type { ConnectionKind, DescriptorBudget } from '../descriptor-budget.ts';
 
 /** Limits the number of concurrent connections. A connection counts until its socket closes. */
 export class ConnectionLimit {
-  readonly #max: number;
+  max: number;
   readonly #descriptors: DescriptorBudget | undefined;
   readonly #sockets = new Set<Socket>();
   #emptied: (() => void) | undefined;
 
   constructor(max: number, descriptors?: DescriptorBudget) {
     this.#descriptors = descriptors;
-    this.#max = max;
+    this.max = max;
   }
 
   /** The number of open connections. */
@@ -21,7 +21,7 @@ export class ConnectionLimit {
 
   /** Counts the socket until it closes. Returns false at the connection limit or the file descriptor limit. */
   admit(socket: Socket, kind: ConnectionKind = 'client'): boolean {
-    if (this.#sockets.size >= this.#max) return false;
+    if (this.#sockets.size >= this.max) return false;
     if (this.#descriptors?.hasRoom(kind) === false) {
       this.#descriptors.reached(kind);
       return false;
@@ -54,13 +54,13 @@ export class ConnectionLimit {
  * commonly has a whole /64.
  */
 export class SourceConnectionLimit {
-  readonly #max: number;
+  max: number;
   readonly #unlimited: NetworkSet;
   readonly #taken = new Map<string, number>();
 
   /** @param unlimited the sources that are exempt from the limit */
   constructor(max: number, unlimited: NetworkSet) {
-    this.#max = max;
+    this.max = max;
     this.#unlimited = unlimited;
   }
 
@@ -71,7 +71,7 @@ export class SourceConnectionLimit {
     if (groups === undefined || this.#unlimited.has(groups)) return true;
     const source = networkKey(groups, groups.length === 2 ? 32 : 64);
     const taken = this.#taken.get(source) ?? 0;
-    if (taken >= this.#max) return false;
+    if (taken >= this.max) return false;
     this.#taken.set(source, taken + 1);
     socket.once('close', () => {
       const left = (this.#taken.get(source) ?? 1) - 1;

@@ -3,7 +3,7 @@ import type { Counters } from '../../base/counters.ts';
 import { NetworkSet, parseAddress } from '../../base/network.ts';
 import { gossipLimits } from '../../gossip/limits.ts';
 import { Keyring, Seal, type StreamDecoder } from '../../gossip/index.ts';
-import { SourceBuckets } from '../../sip-proxy/admission/source-buckets.ts';
+import { SourceBuckets } from '../../base/source-buckets.ts';
 
 const nonceBytes = 12;
 

@@ -18,6 +18,7 @@ import {
 import type { HttpRemote } from '../../http-proxy/forward.ts';
 import { DirectWriter } from '../node-internals/direct-write.ts';
 import { atTurnEnd } from '../turn.ts';
+import { ownHead } from '../../http-proxy/return-head.ts';
 import { ClientExchange } from '../../http-proxy/exchange/client-exchange.ts';
 import type { ExchangeHost } from '../../http-proxy/exchange/ports.ts';
 import { ClientLogin } from './client-login.ts';
@@ -415,7 +416,8 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
     const { head, body } = errorResponse(status, this.context.pipeline.retryAfterSeconds, cause);
     this.context.pipeline.accessLog?.unreadable(this.remote, status);
     const writer = new ResponseWriter(this.output, refusedRequest);
-    writer.head(head, HeaderBlock.empty, this.context.date);
+    const remote = this.context.rules?.(this.remote) ?? this.remote;
+    writer.head(ownHead(head, remote), HeaderBlock.empty, this.context.date);
     writer.data(body);
     this.#close();
   }

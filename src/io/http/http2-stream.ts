@@ -11,6 +11,7 @@ import {
   type ResponseHead,
 } from '../../http/index.ts';
 import type { HttpRemote } from '../../http-proxy/forward.ts';
+import { ownHead } from '../../http-proxy/return-head.ts';
 import { ClientExchange } from '../../http-proxy/exchange/client-exchange.ts';
 import type { ExchangeHost } from '../../http-proxy/exchange/ports.ts';
 import { type Activity, ConnectionClock } from './connection-clock.ts';
@@ -241,7 +242,8 @@ export class Http2Stream implements ExchangeHost, Http2WriterHost {
     counters.count('http_errors', String(fault.status));
     pipeline.accessLog?.unreadable(this.remote, fault.status);
     const { head, body } = errorResponse(fault.status, pipeline.retryAfterSeconds);
-    this.#writer!.head(head, HeaderBlock.empty, date);
+    const remote = this.context.rules?.(this.remote) ?? this.remote;
+    this.#writer!.head(ownHead(head, remote), HeaderBlock.empty, date);
     this.#writer!.data(body);
     this.#writer!.end([]);
     this.answered();

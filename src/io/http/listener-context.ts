@@ -5,9 +5,9 @@ import type { TimeoutsOf } from '../../http-proxy/root-timeouts.ts';
 export interface ListenerContext extends ExchangeContext {
   readonly clientGone: ClientGone;
   /** Finds the timeouts of a request's context root. Undefined if no context root has any. */
-  readonly timeoutsOf?: TimeoutsOf<HttpTimeouts> | undefined;
+  timeoutsOf?: TimeoutsOf<HttpTimeouts> | undefined;
   /** The maximum number of concurrent requests on one HTTP/2 connection. */
-  readonly streamsMax: number;
+  streamsMax: number;
   /** Whether the listener is stopping. Connections then close after their current exchange. */
   isStopping: boolean;
 }

@@ -59,8 +59,6 @@ export interface HttpListenerOptions {
   readonly proxyProtocol?: readonly string[];
   /** Opens HTTP/2 connections. Without it, the listener serves only HTTP/1.x. */
   readonly openHttp2?: OpenClient;
-  /** If set, every request is redirected to HTTPS on the same host at this port. */
-  readonly redirectToHttpsPort?: number;
   readonly pipeline: HttpPipeline;
   readonly serve: ServeHttp;
   /** Sends a request to the fallback server when no instance is available. Without it, such requests get 503. */
@@ -98,9 +96,15 @@ export interface HttpListenerOptions {
   readonly trustedProxies?: readonly string[];
   /** Whether client certificate headers from trusted proxies are also trusted. Default: false. */
   readonly trustsProxyCertificates?: boolean;
-  /** The listener's rules for rewriting headers. By default, headers pass unchanged. */
-  readonly rules?: ListenerRules;
+  /** The listener's rules for redirects, headers and access. By default, it has none. */
+  readonly rules?: ListenerRules | undefined;
 }
+
+/** The options that can change while a listener runs. */
+export type ReloadableOptions = Pick<
+  HttpListenerOptions,
+  'rules' | 'timeouts' | 'contextRoots' | 'connectionsMax' | 'streamsMax'
+>;
 
 /** The ALPN names for HTTP/1.x. A client that offers no listed protocol is rejected (RFC 7301 section 3.2). */
 const http1Protocols: readonly string[] = ['http/1.1', 'http/1.0'];
@@ -150,6 +154,12 @@ export class HttpListener {
       report: this.#report(),
       accepted: (connection) => this.#accepted(connection),
     });
+  }
+
+  /** Applies new options, also to the next requests of open connections. No connection is closed. */
+  configure(options: ReloadableOptions): void {
+    Object.assign(this.#context, reloadableContext(options));
+    this.#connectionLimit.max = options.connectionsMax ?? httpLimits.connectionsMax;
   }
 
   /** The bound port; throws before {@link start} has resolved. */
@@ -231,11 +241,10 @@ export class HttpListener {
 
   #accepted({ socket, address, port, protocol, handshake }: AcceptedConnection): void {
     handshake?.done();
-    const { redirectToHttpsPort, tls, openHttp2, trustsProxyCertificates } = this.#options;
+    const { tls, openHttp2, trustsProxyCertificates } = this.#options;
     this.#context.counters.count('http_connections', 'accepted');
     const groups = parseAddress(address);
     const remote: HttpRemote = {
-      ...this.#options.rules,
       address,
       port,
       isTls: tls !== undefined,
@@ -243,7 +252,6 @@ export class HttpListener {
       ...(trustsProxyCertificates === undefined
         ? {}
         : { forwardsCertificates: trustsProxyCertificates }),
-      ...(redirectToHttpsPort === undefined ? {} : { redirectToHttpsPort }),
       ...(tls === undefined || tls.clientCertificates === 'none'
         ? {}
         : { certificateField: certificateField(handshake?.certificate) }),
@@ -288,9 +296,10 @@ export class HttpListener {
     return {
       rejected: (reason) => {
         counters.count('http_connections', reason === 'limit' ? 'refused' : reason);
-        const { listen, connectionsMax = httpLimits.connectionsMax } = this.#options;
+        const { listen } = this.#options;
         // The descriptor budget logs its own rejections, which have the reason `limit` too.
-        const isFull = reason === 'limit' && this.#connectionLimit.size >= connectionsMax;
+        const isFull =
+          reason === 'limit' && this.#connectionLimit.size >= this.#connectionLimit.max;
         if (isFull || reason === 'source-limit')
           limitWarning.warn({ address: listen.address, port: listen.port }, limitMessages[reason]);
       },
@@ -316,10 +325,22 @@ export class HttpListener {
   }
 }
 
+function reloadableContext(
+  options: ReloadableOptions,
+): Pick<ListenerContext, 'rules' | 'timeouts' | 'timeoutsOf' | 'streamsMax'> {
+  const { rules, streamsMax = httpDefaults.streamsPerConnection, contextRoots = [] } = options;
+  const timeouts = { ...httpTimeouts, ...options.timeouts };
+  return {
+    rules,
+    timeouts,
+    timeoutsOf: timeoutsByRoot<HttpTimeouts>(contextRoots, timeouts),
+    streamsMax,
+  };
+}
+
 function createContext(options: HttpListenerOptions): ListenerContext {
   const { pipeline, serve, serveElsewhere, retries, whenNumberKnown, counters } = options;
-  const { streamsMax, contextRoots = [] } = options;
-  const timeouts = { ...httpTimeouts, ...options.timeouts };
+  const { rules, timeouts, timeoutsOf, streamsMax } = reloadableContext(options);
   return {
     pipeline,
     serve,
@@ -331,9 +352,10 @@ function createContext(options: HttpListenerOptions): ListenerContext {
     counters,
     passed: options.onBodyBytes ?? (() => undefined),
     timeouts,
-    timeoutsOf: timeoutsByRoot<HttpTimeouts>(contextRoots, timeouts),
+    timeoutsOf,
+    rules,
     log: new LimitedLog(options.log, () => performance.now()),
-    streamsMax: streamsMax ?? httpDefaults.streamsPerConnection,
+    streamsMax,
     nowMs: performance.now(),
     date: new Date().toUTCString(),
     isDraining: false,

@@ -2,7 +2,7 @@ import type { Counter, Counters } from '../../base/counters.ts';
 import { admissionLimits } from '../limits.ts';
 import { hasStatusLine } from '../../sip/index.ts';
 import type { Arrival } from '../arrival.ts';
-import { SourceBuckets } from './source-buckets.ts';
+import { SourceBuckets } from '../../base/source-buckets.ts';
 
 export interface AdmissionOptions {
   readonly protection: {

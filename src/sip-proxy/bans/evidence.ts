@@ -5,7 +5,7 @@ import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { Timer } from '../../base/timer.ts';
 import { hashedShardOf, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
-import { SourceBuckets } from '../admission/source-buckets.ts';
+import { SourceBuckets } from '../../base/source-buckets.ts';
 import { sourceText, type BanList, type BanSettings } from './ban-list.ts';
 import { banDefaults, banLimits } from './limits.ts';
 import { covers, score, sparedOf, type Failure, type Finding } from './score.ts';

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
 import { describe, it } from 'node:test';
+import { listenerRulesOf } from '../../../src/http-proxy/listener-rules.ts';
 import {
   HeaderBlock,
   type RequestReceiver,
@@ -503,7 +504,7 @@ describe('a listener that is there to send clients to HTTPS', () => {
   it('does so, whoever is there to serve', async (t) => {
     const rig = await startRig(t, {
       instances: { p1: echoing },
-      listener: { redirectToHttpsPort: 8_443 },
+      listener: { rules: listenerRulesOf({ redirectToHttpsPort: 8_443 }, [], () => '') },
     });
     const text = await exchange(t, rig.port, request('GET', '/a?b'));
     assert.match(text, /^HTTP\/1\.1 301 Moved Permanently\r\n/);
@@ -515,7 +516,7 @@ describe('a listener that is there to send clients to HTTPS', () => {
   it('answers 400 to who names no host that a URL can have', async (t) => {
     const rig = await startRig(t, {
       instances: { p1: echoing },
-      listener: { redirectToHttpsPort: 443 },
+      listener: { rules: listenerRulesOf({ redirectToHttpsPort: 443 }, [], () => '') },
     });
     const nameless = 'GET / HTTP/1.1\r\nHost:\r\nConnection: close\r\n\r\n';
     assert.match(await exchange(t, rig.port, nameless), /^HTTP\/1\.1 400 Bad Request\r\n/);
@@ -524,7 +525,7 @@ describe('a listener that is there to send clients to HTTPS', () => {
   it('sends HTTP/1.0 that names none to the address that it dialled', async (t) => {
     const rig = await startRig(t, {
       instances: { p1: echoing },
-      listener: { redirectToHttpsPort: 443 },
+      listener: { rules: listenerRulesOf({ redirectToHttpsPort: 443 }, [], () => '') },
     });
     const text = await exchange(t, rig.port, 'GET /a HTTP/1.0\r\n\r\n');
     assert.match(text, /\r\nLocation: https:\/\/127\.0\.0\.1\/a\r\n/);

@@ -1,8 +1,8 @@
-import { TokenBucket } from '../../base/token-bucket.ts';
-import { networkKey, NetworkSet, parseAddress } from '../../base/network.ts';
-import { v6SourceBits } from '../../base/source-quota.ts';
-import { admissionLimits } from '../limits.ts';
-import { BoundedCache } from '../../base/bounded-cache.ts';
+import { TokenBucket } from './token-bucket.ts';
+import { networkKey, NetworkSet, parseAddress } from './network.ts';
+import { v6SourceBits } from './source-quota.ts';
+import { sourceLimits } from './limits.ts';
+import { BoundedCache } from './bounded-cache.ts';
 
 /** The placeholder bucket of sources that are exempt from the rate limit. */
 const free: TokenBucket = new TokenBucket(Infinity, 0, 0);
@@ -28,7 +28,7 @@ export class SourceBuckets {
 
   constructor(
     options: SourceBucketsOptions,
-    sourcesRemembered: number = admissionLimits.sourcesRemembered,
+    sourcesRemembered: number = sourceLimits.sourcesRemembered,
   ) {
     this.#perSecond = options.requestsPerSecond;
     this.#burst = options.burst;

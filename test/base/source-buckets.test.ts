@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { admissionLimits } from '../../../src/sip-proxy/limits.ts';
-import { SourceBuckets } from '../../../src/sip-proxy/admission/source-buckets.ts';
+import { sourceLimits } from '../../src/base/limits.ts';
+import { SourceBuckets } from '../../src/base/source-buckets.ts';
 
 function buckets(changes: Partial<ConstructorParameters<typeof SourceBuckets>[0]> = {}, most = 8) {
   return new SourceBuckets({ requestsPerSecond: 10, burst: 3, allow: [], ...changes }, most);
@@ -95,10 +95,10 @@ describe('the number of sources remembered', () => {
     assert.equal(given.filter(Boolean).length, 3);
   });
 
-  it(`is ${admissionLimits.sourcesRemembered} a generation by default`, () => {
+  it(`is ${sourceLimits.sourcesRemembered} a generation by default`, () => {
     const all = new SourceBuckets({ requestsPerSecond: 1, burst: 1, allow: [] });
     assert.ok(all.take('192.0.2.1', 0));
-    const most = admissionLimits.sourcesRemembered;
+    const most = sourceLimits.sourcesRemembered;
     const other = (at: number): string => `10.${at >> 16}.${(at >> 8) & 255}.${at & 255}`;
     for (let at = 0; at < most - 1; at++) all.take(other(at), 0);
     assert.ok(!all.take('192.0.2.1', 0), 'forgotten within one generation');

@@ -1,0 +1,115 @@
+import { NetworkSet } from '../base/network.ts';
+import type { ReceivedRequest } from '../http/index.ts';
+import { AccessRule } from './access-rule.ts';
+import { hasPrefix, lenientPath, longestFirst, withoutFinalSlash } from './context-root.ts';
+import { type HttpRemote, trustedClientAddress } from './forward.ts';
+import type { HttpRouting } from './routing.ts';
+
+/*
+ * Decides whether a request may enter, before it is routed.
+ *
+ * The listener's rule always applies. Among the context roots around the path, the innermost one with a setting decides,
+ * so that adding `/admin/reports` does not open it to the clients that `/admin` excludes.
+ *
+ * Servers accept many spellings of a path, such as `//Admin` and `/%61dmin`. If the spelling changes which context roots
+ * match, the peer cannot know which one the server will serve, so the request must satisfy each of them.
+ */
+
+/** The status and the explanation that the client gets for each reason for a rejection. */
+export const denials = {
+  address: { status: 403, cause: 'the client address is not allowed' },
+  rate: { status: 429, cause: 'the client address is above its rate limit' },
+  'body-size': { status: 413, cause: 'the request body is above the size limit' },
+  path: { status: 400, cause: 'the path has a .. segment, or an encoded slash after a semicolon' },
+} as const;
+
+export interface HttpDenial {
+  readonly kind: 'denied';
+  readonly reason: keyof typeof denials;
+  readonly retryAfterSeconds?: number;
+}
+
+interface RootRule {
+  readonly path: string;
+  readonly lenientPath: string;
+  readonly rule: AccessRule;
+}
+
+/** Nested rules, the innermost first. */
+type Chain = readonly AccessRule[];
+
+export class AccessControl {
+  readonly #roots: readonly RootRule[];
+  readonly #proxies: NetworkSet;
+  readonly #now: () => number;
+
+  constructor({ contextRoots, trustedProxies }: HttpRouting, now: () => number) {
+    this.#roots = longestFirst(contextRoots).flatMap(({ path, access }) =>
+      access === undefined
+        ? []
+        : {
+            path,
+            lenientPath: withoutFinalSlash(lenientPath(path) ?? path),
+            rule: new AccessRule(access),
+          },
+    );
+    this.#proxies = new NetworkSet(trustedProxies);
+    this.#now = now;
+  }
+
+  /** Counts a request towards the rate limits. Returns a rejection, or else the size limit of its body if it has one. */
+  admit(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number | undefined {
+    return this.#roots.length === 0 && remote.access === undefined
+      ? undefined
+      : this.#check(request, remote);
+  }
+
+  #check(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number {
+    const ofRoots = this.#chainsOf(request.target);
+    if (ofRoots === undefined) return { kind: 'denied', reason: 'path' };
+    const ofListener = remote.access === undefined ? [] : [remote.access];
+    const chains = [ofListener, ...ofRoots];
+    const client = trustedClientAddress(request, remote, this.#proxies);
+    if (chains.some((chain) => innermost(chain, (rule) => rule.allows(client)) === false))
+      return { kind: 'denied', reason: 'address' };
+    const limiters = chains.flatMap(
+      (chain) => chain.find((it) => it.requestsPerSecond !== undefined) ?? [],
+    );
+    const exceeded = [...new Set(limiters)].find((rule) => !rule.take(client, this.#now()));
+    if (exceeded !== undefined) {
+      const retryAfterSeconds = Math.ceil(1 / exceeded.requestsPerSecond!);
+      return { kind: 'denied', reason: 'rate', retryAfterSeconds };
+    }
+    const bytesMax = Math.min(
+      ...ofRoots.map(
+        (chain) => innermost([...chain, ...ofListener], (it) => it.bodyBytesMax) ?? Infinity,
+      ),
+    );
+    const { framing } = request;
+    const isTooLarge = framing.kind === 'length' && framing.bytes > bytesMax;
+    return isTooLarge ? { kind: 'denied', reason: 'body-size' } : bytesMax;
+  }
+
+  /** Returns a chain for each context root that a server may find in a target, or undefined if that could be any. */
+  #chainsOf(target: string): readonly Chain[] | undefined {
+    const written = this.#around(target === '*' ? '/' : target);
+    if (this.#roots.every(({ path }) => path === '')) return [written];
+    const path = lenientPath(target);
+    if (path === undefined) return undefined;
+    const others = this.#roots.filter(
+      (it) => hasPrefix(path, it.lenientPath) && !written.includes(it.rule),
+    );
+    return [written, ...others.map((it) => this.#around(it.path))];
+  }
+
+  #around(target: string): Chain {
+    return this.#roots.filter(({ path }) => hasPrefix(target, path)).map(({ rule }) => rule);
+  }
+}
+
+function innermost<Value>(
+  chain: Chain,
+  read: (rule: AccessRule) => Value | undefined,
+): Value | undefined {
+  return chain.map(read).find((value) => value !== undefined);
+}

@@ -1,0 +1,117 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { AccessControl } from '../../src/http-proxy/access-control.ts';
+import { AccessRule, type AccessSettings } from '../../src/http-proxy/access-rule.ts';
+import { defaultHttpRouting } from '../../src/http-proxy/routing.ts';
+import { httpClient, httpRequest } from '../support/http-journeys.ts';
+
+const [office, outside, proxy] = ['10.1.2.3', '198.51.100.1', '10.9.9.9'];
+const clock = { nowMs: 0 };
+
+/** Returns a function that gives the reason for a request's rejection, or `ok`. */
+function control(roots: Record<string, AccessSettings>, listener?: AccessSettings) {
+  const contextRoots = Object.entries(roots).map(([path, access]) => ({
+    path,
+    access,
+    kind: 'web' as const,
+  }));
+  const all = new AccessControl(
+    { ...defaultHttpRouting, contextRoots, trustedProxies: [proxy] },
+    () => clock.nowMs,
+  );
+  const access = listener && new AccessRule(listener);
+  return (target: string, address = outside, headers = '') => {
+    const remote = { ...httpClient, address, access, isTrusted: address === proxy };
+    const result = all.admit(httpRequest(target, headers), remote);
+    return typeof result === 'object' ? result.reason : 'ok';
+  };
+}
+
+describe('address lists', () => {
+  const admit = control({
+    '/admin/': { allow: ['10.0.0.0/8', 'fd00::/8'], deny: ['all', '10.6.0.0/16'] },
+    '/admin/reports': { bodyBytesMax: 5 },
+    '/admin/public': { allow: ['all'] },
+  });
+
+  it('let the smallest network decide', () => {
+    for (const address of [office, `::ffff:${office}`, 'fd00::1'])
+      assert.equal(admit('/admin', address), 'ok');
+    for (const address of [outside, '10.6.0.1', '2001:db8::1'])
+      assert.equal(admit('/admin', address), 'address');
+    assert.equal(control({}, { allow: [office], deny: [office] })('/', office), 'address');
+  });
+
+  it('are inherited unless an inner context root decides, which never overrides the listener', () => {
+    assert.equal(admit('/admin/reports/1'), 'address');
+    assert.equal(admit('/admin/public/a.css'), 'ok');
+    assert.equal(control({ '/a': { allow: ['all'] } }, { allow: [office] })('/a'), 'address');
+  });
+
+  it('read X-Forwarded-For only from a trusted proxy, and only up to the first other address', () => {
+    assert.equal(admit('/admin', outside, `X-Forwarded-For: ${office}\r\n`), 'address');
+    assert.equal(admit('/admin', proxy, `X-Forwarded-For: ${office}, ${outside}\r\n`), 'address');
+    assert.equal(admit('/admin', proxy, `X-Forwarded-For: ${outside}, ${office}\r\n`), 'ok');
+  });
+
+  it('cover every spelling of the path', () => {
+    for (const target of [
+      '//admin',
+      '/ADMIN/x',
+      '/%61dmin',
+      '/./admin',
+      '/;a/admin',
+      '/admin;a/b',
+      '/admin%2fx',
+      '/%5cadmin',
+      '//admin/PUBLIC',
+      'http://a/admin?x',
+    ])
+      assert.equal(admit(target), 'address', target);
+    for (const target of [
+      '/x/../admin',
+      '/admin/public/..;/x',
+      '/x/%2e%2E/admin',
+      '/x/..%2fadmin',
+      '/;%2fx/admin',
+    ])
+      assert.equal(admit(target), 'path', target);
+    for (const target of ['/administrator', '/x/admin', '/x?next=/../admin', '/a..b/%zz', '/a%2Fb'])
+      assert.equal(admit(target), 'ok', target);
+  });
+});
+
+describe('rate limits', () => {
+  it('count each client behind a proxy and each IPv6 /64, and refill', () => {
+    const admit = control({ '/login': { requestsPerSecond: 0.5 } });
+    const behind = (address: string) => admit('/login', proxy, `X-Forwarded-For: ${address}\r\n`);
+    assert.deepEqual([office, outside, office, 'fd00::1', 'fd00::2'].map(behind), [
+      'ok',
+      'ok',
+      'rate',
+      'ok',
+      'rate',
+    ]);
+    assert.deepEqual([admit('//LOGIN'), admit('/page')], ['rate', 'ok']);
+    clock.nowMs += 2_000;
+    assert.deepEqual([office, office].map(behind), ['ok', 'rate']);
+  });
+
+  it("of the listener apply where an inner context root lifts an outer one's", () => {
+    const admit = control(
+      { '/': { requestsPerSecond: 1, burst: 1 }, '/static': { requestsPerSecond: 0 } },
+      { requestsPerSecond: 1 },
+    );
+    assert.deepEqual(
+      [1, 2, 3].map(() => admit('/static')),
+      ['ok', 'ok', 'rate'],
+    );
+  });
+});
+
+it("the body size limit of a context root replaces the listener's", () => {
+  const admit = control({ '/files': { bodyBytesMax: 0 } }, { bodyBytesMax: 10 });
+  const post = (target: string, bytes: number) =>
+    admit(target, outside, `Content-Length: ${bytes}\r\n`);
+  assert.deepEqual([post('/', 10), post('/', 11), post('/files/a', 11)], ['ok', 'body-size', 'ok']);
+});
