@@ -111,7 +111,11 @@ function noAlternative(branches: readonly JsonSchema[], input: unknown): [string
     word === undefined ? (kinds[type === 'integer' ? 'int' : type]?.noun ?? type) : `"${word}"`,
   );
   const actual = typeof input === 'string' ? `"${cut(input)}"` : nounOf(input);
-  return [`must be ${forms.join(' or ')}, not ${actual}`, 'write one of these'];
+  const lacksQuotes = forms.includes('text') && ['number', 'boolean'].includes(typeof input);
+  return [
+    `must be ${forms.join(' or ')}, not ${actual}`,
+    lacksQuotes ? 'put the value in quotes if it is text' : 'write one of these',
+  ];
 }
 
 function tooBig(issue: ShapeIssue & { code: 'too_big' }): [string, string] {

@@ -215,6 +215,26 @@ const table = {
     },
   },
   media: { direct: {}, anchored: { ...set({ engineCount: 2 }), invariants: [mediaInvariants] } },
+  web: {
+    plain: {},
+    rules: {
+      plan: (plan) => {
+        plan.webPrefix = '/shop';
+        const access = { deny: ['203.0.113.99'], requestsPerSecond: 1_000, bodyBytesMax: 100 };
+        const contextRoots = [
+          { path: '/', kind: 'converged', access },
+          {
+            path: '/shop',
+            kind: 'web',
+            replacePrefix: '/',
+            jsonKey: 'prompt',
+            hashBalanceFactor: 1.25,
+          },
+        ];
+        plan.config['http'] = { ...(plan.config['http'] as object), contextRoots };
+      },
+    },
+  },
 } as const satisfies Record<string, Record<string, Value>>;
 
 /** One value for each option. */

@@ -71,7 +71,22 @@ export async function startPeerProcess(
   if (line === undefined) throw new Error(`${name} did not start`);
   const peer = JSON.parse(line) as PeerProcess;
   children.set(peer.pid, child);
+  files.set(peer.pid, { file, complete });
   return peer;
+}
+
+const files = new Map<number, { file: string; complete: object }>();
+
+/** Replaces sections in the file with which a peer started, reloads it, and returns the peer's report. */
+export async function reloadPeerProcess(
+  { pid, admin }: PeerProcess,
+  sections: object,
+): Promise<{ changed: string[]; needsRestart: string[] }> {
+  const { file, complete } = files.get(pid)!;
+  await writeFile(file, stringify({ ...complete, ...sections }));
+  const headers = { 'content-type': 'application/json' };
+  const response = await fetch(`http://${admin}/reload`, { method: 'POST', headers, body: '{}' });
+  return (await response.json()) as never;
 }
 
 const children = new Map<number, ChildProcess>();

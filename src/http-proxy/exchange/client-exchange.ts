@@ -343,7 +343,6 @@ export class ClientExchange implements ResponseReceiver {
     if (isUnasked || isUnclear || this.#writer.isStarted) return this.fail(502, 'broken');
     this.#hasAnswer = true;
     this.#body.forget();
-    this.#search?.release();
     if (!isTunnel && head.status >= 200) this.#endDeclinedUpgrade();
     try {
       this.#writeHead(head);
@@ -634,6 +633,7 @@ export class ClientExchange implements ResponseReceiver {
   #writeHead(head: ResponseHead): void {
     if (head.status < 200 && head.status !== 101) return this.#writer.interim(head);
     const { pipeline, date } = this.#host.context;
+    this.#search?.release();
     this.#observer.responseReceived(head.status);
     if (head.status >= 400) this.#poll?.ended(false);
     this.#decidePersistence(asksForConnectionLogin(head.status, head.headers));

@@ -93,7 +93,7 @@ function* httpLines({ plan, journal, records, browserHost }: Evidence): Iterable
   const common = { method: 'GET', client: browserHost, pool: plan.pool };
   for (const [path, { status }] of journal.pages) {
     const { instance } = journal.webRequests.find(({ target }) => target === path) ?? {};
-    const found = lines.filter((line) => line['path'] === path);
+    const found = lines.filter((line) => line['path'] === plan.webPrefix + path);
     yield* compare(`the access log line of ${path}`, found, {
       ...common,
       status,
@@ -104,7 +104,9 @@ function* httpLines({ plan, journal, records, browserHost }: Evidence): Iterable
   // A WebSocket is logged when it closes, which its peer cannot do after its death.
   if (journal.deadPeers.size > 0) return;
   const opened = journal.webRequests.filter(({ target }) => !journal.pages.has(target));
-  const logged = lines.filter(({ path }) => !journal.pages.has(String(path)));
+  const logged = lines.filter(
+    ({ path }) => !journal.pages.has(String(path).replace(plan.webPrefix, '')),
+  );
   for (const line of logged)
     yield* compare('the access log line of a WebSocket', [line], { ...common, status: 101 });
   const instances = [logged.map((it) => it['instance']), opened.map((it) => it.instance)];

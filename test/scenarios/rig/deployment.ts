@@ -74,7 +74,7 @@ export interface Deployment {
   until(fact: () => boolean, atMostMs: number): Promise<boolean>;
   /** @param address the phone's `ip:port`; by default it has an IP address of its own */
   createPhone(name: string, address?: string): Party;
-  fetch(path: string, headers: Headers): Promise<Page>;
+  fetch(path: string, headers: Headers, body: string): Promise<Page>;
   joinRoom(room: number, headers: Headers): Member;
 
   /** Does what `sailring instance drain` does. */

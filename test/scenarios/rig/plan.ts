@@ -37,6 +37,8 @@ export interface Plan extends Premises {
   prefixes?: string;
   /** Whether a rule makes the user in To, and the room of a web request, the routing key. */
   hasKeyRule: boolean;
+  /** The path prefix that browsers use and the peers strip. With one, each request also has a JSON body. */
+  webPrefix: string;
   /** The configuration keys of all peers. A deployment adds those for addresses and instances. */
   readonly config: { sip: Record<string, unknown>; [key: string]: unknown };
   /** The XML of each section of the rule file. */
@@ -73,6 +75,7 @@ export function basePlan(premises: Premises): Plan {
     hasAccount: false,
     engineCount: 0,
     hasKeyRule: false,
+    webPrefix: '',
     config: { sip: { aliases: [domain], sourceHeader: 'X-Real-IP', protection: { ban: {} } } },
     rules: {},
     headers: {

@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, get, type IncomingMessage, type Server } from 'node:http';
+import { createServer, request as httpRequest, type IncomingMessage, type Server } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -135,9 +135,11 @@ export class RealDeployment implements Deployment {
     return this.#outsider(name, 'phone', host, port);
   }
 
-  async fetch(path: string, headers: Headers): Promise<Page> {
+  async fetch(path: string, headers: Headers, body: string): Promise<Page> {
     const options = { headers, localAddress: this.browserHost, agent: false };
-    const request = get(`http://${this.#nextHost()}:${ports.http}${path}`, options);
+    const request = httpRequest(`http://${this.#nextHost()}:${ports.http}${path}`, options).end(
+      body,
+    );
     const [response] = (await once(request, 'response').catch(() => [])) as [IncomingMessage?];
     if (response === undefined) return { status: 0, headers: [] };
     await once(response.resume(), 'close').catch(() => undefined);

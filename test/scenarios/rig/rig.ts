@@ -302,7 +302,14 @@ export class Rig {
     const visit: Browser['visit'] = async (below) => {
       const path = `${below}/${++this.#pageCount}`;
       const cookie = cookies.size === 0 ? {} : { Cookie: [...cookies.values()].join('; ') };
-      const page = await this.deployment.fetch(path, { ...this.#webHeaders, ...cookie });
+      const { webPrefix } = this.plan;
+      const body = webPrefix === '' ? '' : JSON.stringify({ prompt: path });
+      const length = body === '' ? {} : { 'Content-Length': String(body.length) };
+      const page = await this.deployment.fetch(
+        webPrefix + path,
+        { ...this.#webHeaders, ...cookie, ...length },
+        body,
+      );
       const valuesOf = (wanted: string): string[] =>
         page.headers.flatMap(([name, value]) => (name.toLowerCase() === wanted ? value : []));
       for (const line of valuesOf('set-cookie'))

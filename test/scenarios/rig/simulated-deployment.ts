@@ -136,7 +136,7 @@ export class SimulatedDeployment implements Deployment {
     return partyOf(this.site.client(name, this.plan.transport, address), 'phone');
   }
 
-  async fetch(path: string, headers: Headers): Promise<Page> {
+  async fetch(path: string, headers: Headers, body: string): Promise<Page> {
     const lines = [`GET ${path} HTTP/1.1`, 'Host: a', ...headerLines(headers), '', ''];
     const parsed = parseRequestHead(Buffer.from(lines.join('\r\n')));
     assert.equal(parsed.kind, 'head');
@@ -146,7 +146,7 @@ export class SimulatedDeployment implements Deployment {
     const broken: Page = { status: 0, headers: [] };
     let page: Page | undefined;
     const answered = (response: Page = broken): void => void (page = response);
-    const visit = { request: parsed.head, body: Buffer.alloc(0), remote, answered };
+    const visit = { request: parsed.head, body: Buffer.from(body), remote, answered };
     peer.run(() => new WebEntry(peer.core).enter(visit));
     await this.until(() => page !== undefined || !peer.isRunning, 60_000);
     return page ?? broken;
