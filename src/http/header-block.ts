@@ -198,11 +198,11 @@ function isFraming(name: string): boolean {
   return lower === 'content-length' || lower === 'transfer-encoding';
 }
 
-/** Returns a header name in lower case. The two names that nearly every response loses need no new string. */
+/** Returns a header name in lower case. The two names that nearly every response loses need no conversion. */
 function lowerName(text: string, start: number, colon: number): string {
-  const usual = colon - start === 10 ? 'connection' : 'content-length';
-  const isUsual = colon - start === usual.length && isName(text, start, usual);
-  return isUsual ? usual : text.slice(start, colon).toLowerCase();
+  const name = text.slice(start, colon);
+  if (name === 'Connection') return 'connection';
+  return name === 'Content-Length' ? 'content-length' : name.toLowerCase();
 }
 
 function lengthsOf(index: LineIndex | undefined): number {
