@@ -28,6 +28,15 @@ export function doubtAbout(text: string, schemas: readonly JsonSchema[]): Doubt 
       `looks like a pattern, but "${text}" is compared literally`,
       'list each one separately, without wildcards or regular expressions',
     ];
+  if (kind === 'path-prefix' && /[*|(?]|\$$/u.test(text))
+    return [
+      `looks like a pattern, but "${text}" is compared literally`,
+      'write only the prefix, such as /admin, which covers every path below it',
+    ];
+  return textDoubt(text, kind);
+}
+
+function textDoubt(text: string, kind: JsonSchema['holds']): Doubt | undefined {
   if (foreignVariables.get(kind)?.test(text) === true)
     return [
       'looks like it has a variable of nginx or HAProxy, which is sent as literal text',

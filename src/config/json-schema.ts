@@ -9,7 +9,8 @@ export interface JsonSchema {
   /** Set on a configuration key whose new value takes effect on reload. The published JSON Schema omits this flag. */
   readonly reloadable?: boolean;
   /** Selects the warnings of `doubtful-values.ts` for a text. The published JSON Schema omits this mark too. */
-  readonly holds?: 'trusted-network' | 'literal' | 'header-text' | 'header-template';
+  readonly holds?:
+    'trusted-network' | 'literal' | 'path-prefix' | 'header-text' | 'header-template';
   readonly const?: string;
   readonly default?: unknown;
   readonly enum?: readonly string[];

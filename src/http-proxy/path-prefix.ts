@@ -1,6 +1,5 @@
 import { HeaderBlock, type ResponseHead } from '../http/index.ts';
 import { type ContextRoot, hasPrefix, longestFirst, withoutFinalSlash } from './context-root.ts';
-import { hostOf } from './redirect.ts';
 
 /** A public path prefix and the prefix that the backend receives instead. Neither has a final slash. */
 export interface PrefixRule {
@@ -48,18 +47,21 @@ function replacePrefix(target: string, from: string, to: string): string {
 /**
  * Changes the backend's paths in Location, Content-Location and Set-Cookie back to public ones.
  * @param sent the request headers that the backend received
+ * @param keepsLocation whether a rule of the listener has already written the public Location
  */
 export function withPublicPaths(
   head: ResponseHead,
   prefix: ReplacedPrefix,
   sent: HeaderBlock,
+  keepsLocation = false,
 ): ResponseHead {
   const { headers } = head;
   if (!['location', 'content-location', 'set-cookie'].some((name) => headers.has(name)))
     return head;
   const changed = headers.list().map(([name, value]): [string, string] => {
     if (/^set-cookie$/i.test(name)) return [name, publicCookie(value, prefix)];
-    return [name, /^(?:content-)?location$/i.test(name) ? publicUrl(value, prefix, sent) : value];
+    const isUrl = /^content-location$/i.test(name) || (/^location$/i.test(name) && !keepsLocation);
+    return [name, isUrl ? publicUrl(value, prefix, sent) : value];
   });
   return {
     ...head,
@@ -67,15 +69,15 @@ export function withPublicPaths(
   };
 }
 
-/** Leaves relative references and the URLs of other hosts unchanged. */
+/** Leaves relative references and the URLs of other hosts or ports unchanged. */
 function publicUrl(url: string, prefix: ReplacedPrefix, sent: HeaderBlock): string {
   const absolute = /^(?:(?:http|ws)s?:)?\/\/([^/?#]*)/i.exec(url);
   if (absolute === null) return url.startsWith('/') ? publicPath(url, prefix) : url;
   const [origin, authority = ''] = absolute;
   const [host, ...own] = [authority, sent.get('host'), sent.get('x-forwarded-host')].map((it) =>
-    hostOf(it ?? '')?.toLowerCase(),
+    it?.toLowerCase().replace(/:(?:80|443)$/, ''),
   );
-  if (host === undefined || !own.includes(host)) return url;
+  if (!own.includes(host)) return url;
   return origin + publicPath(url.slice(origin.length), prefix);
 }
 

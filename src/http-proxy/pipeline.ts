@@ -20,6 +20,7 @@ import type { PendingKey } from '../routing/routing-key.ts';
 import { type HttpChoice, type PendingIssuer, routingReasonOf, startsSession } from './choice.ts';
 import { endsHere, forwardHead, hasPassed, type HttpRemote } from './forward.ts';
 import { type HttpRedirect, isHttps, toHttps, toOtherHost } from './redirect.ts';
+import { isSessionName } from './issuers/id-rules.ts';
 import type { IssuedIds } from './issuers/issued-ids.ts';
 import { type PoolRouterParts, PoolRouters } from './pool-routers.ts';
 import type { HeldStamps } from './stamp-cookies.ts';
@@ -217,11 +218,26 @@ export class HttpPipeline {
     const held = this.#stampsIn(cookies, pool, view);
     if (held.isForged && routing.onInvalidStamp === 'reject') return { kind: 'forbidden' };
     const { chooser, prefixes } = this.#routers.of(pool);
-    const choice = chooser.choose(request, remote, { cookies, held }, view, hasAsked);
+    const routed = request.bodyKey === undefined ? request : this.#withKeyAsParameter(request);
+    const choice = chooser.choose(routed, remote, { cookies, held }, view, hasAsked);
     if ('kind' in choice) return choice;
     if (choice.candidates.length === 0) return this.#withoutInstance(request, remote, pool);
     const route = this.#route(request, remote, choice, held, view, pool);
     return prefixes.length > 0 && route.kind === 'route' ? withPrefix(route, prefixes) : route;
+  }
+
+  /** Lets a JSON member such as `sid` lead to the issuer of that session ID, as the URL parameter of its name does. */
+  #withKeyAsParameter(request: KeyedRequest): KeyedRequest {
+    const { target, bodyKey = '' } = request;
+    const { jsonKey = '' } = this.#routers.of(defaultPool).chooser.rootOf(target);
+    const name = jsonKey.split('.').at(-1)!;
+    if (!isSessionName(name) || !this.#parts.routing.affinityKeys.includes(name)) return request;
+    const parameter = new URLSearchParams({ [name]: bodyKey }).toString();
+    return {
+      ...request,
+      bodyKey: '',
+      target: target + (target.includes('?') ? '&' : '?') + parameter,
+    };
   }
 
   /** Returns the name of the pool that the rules select, whatever the request's context root is. */

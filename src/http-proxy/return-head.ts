@@ -1,9 +1,25 @@
 import { HeaderBlock, type ReceivedRequest, type ResponseHead } from '../http/index.ts';
 import type { HttpRemote, ResponseRules } from './forward.ts';
+import { withPublicPaths } from './path-prefix.ts';
+import type { HttpRoute } from './route.ts';
 import { hostOf, isHttps, originOf } from './redirect.ts';
 
-/** Applies the listener's rules to the headers of an application's response before the client receives them. */
+/** Applies the listener's rules and the route's path prefix to an application's response before the client receives it. */
 export function returnHead(
+  head: ResponseHead,
+  request: ReceivedRequest,
+  remote: HttpRemote,
+  route?: HttpRoute,
+): ResponseHead {
+  const returned = withListenerRules(head, request, remote);
+  if (route?.prefix === undefined) return returned;
+  const rules = remote.responseRules;
+  const isMoved =
+    rules !== undefined && movedBy(rules, head.headers.get('location') ?? '') !== undefined;
+  return withPublicPaths(returned, route.prefix, route.head.headers, isMoved);
+}
+
+function withListenerRules(
   head: ResponseHead,
   request: ReceivedRequest,
   remote: HttpRemote,

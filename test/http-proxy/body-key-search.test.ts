@@ -6,7 +6,8 @@ import { Counters } from '../../src/base/counters.ts';
 import { SourceQuota } from '../../src/base/source-quota.ts';
 import { BodyKeySearch } from '../../src/http-proxy/exchange/body-key-search.ts';
 import { bodyKeyLimits } from '../../src/http-proxy/limits.ts';
-import { httpRequest } from '../support/http-journeys.ts';
+import { digestOf } from '../../src/routing/routing-key.ts';
+import { httpClient, httpRequest, journeyOf, viewWithRoutes } from '../support/http-journeys.ts';
 
 function search(
   body: string | Buffer,
@@ -76,4 +77,21 @@ it('ends at its limits', () => {
     [60_000, 200_000].map((bytes) => search(behind(bytes), { memory })),
     ['x', 'memory'],
   );
+});
+
+it('routes a session ID in the body to its issuer', () => {
+  const routing = {
+    affinityKeys: ['sid'],
+    contextRoots: [{ path: '/', kind: 'web', jsonKey: 'a.sid' }],
+  } as const;
+  for (const issuer of ['p1', 'p2']) {
+    const { pipeline } = journeyOf({
+      view: viewWithRoutes({ p1: ['ready', ''], p2: ['ready', ''] }),
+      routing,
+    });
+    pipeline.issuedIds.learn(digestOf('abc'), issuer);
+    const route = pipeline.decide({ ...httpRequest('/x'), bodyKey: 'abc' }, httpClient);
+    assert.ok(route.kind === 'route');
+    assert.deepEqual([route.candidates[0], route.head.target], [issuer, '/x']);
+  }
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { HeaderBlock } from '../../src/http/index.ts';
+import { returnHead } from '../../src/http-proxy/return-head.ts';
 import { findPrefix, prefixRulesOf, withPublicPaths } from '../../src/http-proxy/path-prefix.ts';
 import {
   httpClient,
@@ -62,7 +63,8 @@ it("prefers a pool's rule to a context root's", () => {
 for (const [target, name, value, expected = value] of [
   ['/api/a', 'Location', '/login?next=/a', '/api/login?next=/a'],
   ['/api/a', 'Location', '/', '/api/'],
-  ['/api/a', 'location', 'https://SHOP.example/b#c', 'https://SHOP.example/api/b#c'],
+  ['/api/a', 'location', 'https://SHOP.example:8080/b#c', 'https://SHOP.example:8080/api/b#c'],
+  ['/api/a', 'Location', 'http://shop.example:9000/login'],
   ['/api/a', 'Location', '//shop.example:8080', '//shop.example:8080/api'],
   ['/api/a', 'Location', 'https://login.example/b'],
   ['/api/a', 'Location', '//login.example/b'],
@@ -86,3 +88,19 @@ for (const [target, name, value, expected = value] of [
     ]);
   });
 }
+
+it('leaves the result of `locations` unchanged', () => {
+  const responseRules = {
+    changes: undefined,
+    isForHttps: false,
+    locations: [['http://sso/', '/sso/']],
+  } as const;
+  const response = { ...httpResponse(), headers: HeaderBlock.of([['Location', 'http://sso/a']]) };
+  const { headers } = returnHead(
+    response,
+    httpRequest('/api'),
+    { ...httpClient, responseRules },
+    routed(pipeline, '/api'),
+  );
+  assert.equal(headers.get('location'), '/sso/a');
+});

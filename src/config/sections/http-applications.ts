@@ -38,7 +38,9 @@ const rootTimeouts = z.strictObject({
 export const contextRoots = z
   .array(
     z.strictObject({
-      path: absolutePath.describe('Prefix of the request path. The longest match wins.'),
+      path: absolutePath
+        .meta({ holds: 'path-prefix' })
+        .describe('Prefix of the request path. The longest match wins.'),
       kind: z
         .enum(['web', 'converged'])
         .describe(
@@ -69,7 +71,7 @@ export const contextRoots = z
             .string()
             .max(256)
             .regex(
-              /^(?:[^$.[\]][^.[\]]*(?:\.[^.[\]]+)*)?$/u,
+              /^(?!.*\.\d+(?:\.|$))(?:[^$.[\]][^.[\]]*(?:\.[^.[\]]+)*)?$/u,
               'is not a member name; write for example session_hash or messages.content, without "$." and array indexes',
             ),
         )
@@ -103,7 +105,7 @@ export const poolHttp = z
     replacePrefixes: z
       .exactOptional(z.record(pathPrefix, pathPrefix))
       .describe(
-        "Maps a path prefix to the one that the pool's servers receive, as in `{ /api: / }`. It takes precedence over a context root's `replacePrefix`.",
+        "Maps a path prefix to the one that the servers of the pool and its fallbacks receive, as in `{ /api: / }`. It takes precedence over a context root's `replacePrefix`.",
       ),
   })
   .exactOptional()

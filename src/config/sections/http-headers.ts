@@ -91,7 +91,15 @@ function templateErrors(template: string, path: KeyPath): ConfigError[] {
   const unknown = variablesIn(template).find((name) => !headerVariables.some((it) => it === name));
   if (unknown === undefined) return [];
   const remedy = `use $${headerVariables.join(', $')}, or $$ for a dollar sign; the peer sets X-Forwarded-For, -Proto, -Host and -Port itself`;
-  return [valueError(path, `the template has the unknown variable $${unknown}`, remedy)];
+  return [
+    valueError(
+      path,
+      unknown === ''
+        ? 'the template has a $ without a name, or a ${ without its }'
+        : `the template has the unknown variable $${unknown}`,
+      remedy,
+    ),
+  ];
 }
 
 function nameErrors(name: string, path: KeyPath, at: ConfigError['at']): ConfigError[] {

@@ -306,7 +306,10 @@ function listenerErrors(listener: HttpListenerConfig, at: number): ConfigError[]
 }
 
 function repeatErrors(http: HttpConfig): ConfigError[] {
-  const roots = repeats(http.contextRoots.map((root) => root.path)).map((at) =>
+  // Only the first of `/a` and `/a/` applies. Released versions accept both, but `access` must not be ignored.
+  const isStrict = http.contextRoots.some((root) => root.access !== undefined);
+  const paths = http.contextRoots.map(({ path }) => (isStrict ? path.replace(/\/+$/u, '') : path));
+  const roots = repeats(paths).map((at) =>
     valueError(
       ['http', 'contextRoots', at, 'path'],
       `the context root ${http.contextRoots[at]!.path} is listed twice`,

@@ -104,7 +104,8 @@ async function run(
   const { decision, isAsking } = await decide(pipeline, request, body, remote, scene);
   const queried = isAsking ? [...view.instances.keys()].filter((name) => name !== view.self) : [];
   const [basis = ''] = counters.entries().get('http_routed')?.keys() ?? [];
-  const digest = decision.kind === 'route' ? decision.keyDigest : noDigest;
+  const routed = decision.kind === 'route' ? decision.keyDigest : noDigest;
+  const digest = basis === 'bounded-load' ? keys.lastDigest : routed;
   // The routing key would be the client's address, which is unknown, so any instance could get the request.
   if (basis === 'fallback' && remote.address === '') {
     return { outcome: anyOf(basis, preferredRing(view, digest)), digest: noDigest, keys, queried };
@@ -134,8 +135,8 @@ async function decide(
       ? { ...head, framing: { kind: 'chunked' } }
       : head;
   let isAsking = false;
-  // Without a source, the address lists would reject every request.
-  const admitted = remote.address === '' ? undefined : pipeline.admit(request, remote);
+  // A request without a source counts as one from a client that no list names.
+  const admitted = pipeline.admit(request, { ...remote, address: remote.address || '0.0.0.0' });
   let decision = typeof admitted === 'object' ? admitted : pipeline.decide(request, remote);
   for (let rounds = 0; rounds < httpLimits.pendingRoundsMax; rounds++) {
     if (decision.kind === 'pending') await surroundings.numberKnown(decision.number);

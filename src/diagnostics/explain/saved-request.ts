@@ -332,12 +332,13 @@ function assemble(start: RequestLine, content: Content, source: Source | undefin
   const version = /^HTTP\/[23]/.test(start.version) ? 'HTTP/1.1' : start.version;
   const head = [`${start.methodAndTarget} ${version}`, ...content.headers];
   const body = content.body.join('\r\n');
-  // Only a JSON body can affect the routing of an HTTP request.
+  // Only a JSON body can affect the routing of an HTTP request. The size line of a chunk may precede it.
+  const [, json = ''] = /^(?:[\da-f]+\r\n)?\s*([{[].*)/is.exec(body) ?? [];
   return version.startsWith('SIP')
     ? { protocol: 'sip', bytes: withLength(head, Buffer.from(body)), source }
     : {
         protocol: 'http',
-        bytes: serialize(head, Buffer.from(/^\s*[{[]/.test(body) ? body : '')),
+        bytes: serialize(head, Buffer.from(json)),
         source,
       };
 }

@@ -1,7 +1,7 @@
-import type { KeyDigest } from '../../base/key-digest.ts';
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { PoolResult, Rules, Trace, TraceStep } from '../../dcr/index.ts';
-import { endOfDigest } from '../../ring/index.ts';
+import { digestInPool, endOfDigest } from '../../ring/index.ts';
 import { KeyDeriver } from '../../routing/routing-key.ts';
 import type { Outcome } from './explanation.ts';
 
@@ -47,6 +47,11 @@ export class TracedKeys extends KeyDeriver {
   /** The steps of the last rule evaluation. The list is empty if the rules have not been evaluated. */
   get steps(): readonly TraceStep[] {
     return this.#steps;
+  }
+
+  /** The digest of the last routing key, in the selected pool. */
+  get lastDigest(): KeyDigest {
+    return digestInPool([...this.#texts.keys()].at(-1) ?? noDigest, this.pool ?? defaultPool);
   }
 
   /** Returns the routing key behind a digest, or undefined if this object did not compute the digest. */

@@ -27,7 +27,6 @@ import { mayRetry } from '../retry.ts';
 import { ownHead, returnHead } from '../return-head.ts';
 import { denials, type HttpDenial } from '../access-control.ts';
 import type { HttpRemote } from '../forward.ts';
-import { withPublicPaths } from '../path-prefix.ts';
 import type { BodyKeySearch, KeyedRequest } from './body-key-search.ts';
 import type { HttpEnd } from '../../diagnostics/logs/http-access-log.ts';
 import {
@@ -639,15 +638,16 @@ export class ClientExchange implements ResponseReceiver {
     this.#decidePersistence(asksForConnectionLogin(head.status, head.headers));
     const attempts = this.#isFallback ? undefined : this.#attempts;
     let cookies = HeaderBlock.empty;
-    let returned = returnHead(head, this.#request, this.#remote);
     if (attempts !== undefined) {
       const { route, instance } = attempts;
       cookies = pipeline.responseCookies(route, instance, head);
       this.#idReaders = pipeline.issuedIds.readers(instance, this.#request, head, route.pool);
-      if (route.prefix !== undefined)
-        returned = withPublicPaths(returned, route.prefix, route.head.headers);
     }
-    this.#writer.head(returned, cookies, date);
+    this.#writer.head(
+      returnHead(head, this.#request, this.#remote, attempts?.route),
+      cookies,
+      date,
+    );
     this.#observer.responseSent(head.status);
   }
 

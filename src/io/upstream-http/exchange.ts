@@ -9,6 +9,8 @@ import type {
   ResponseHead,
   ResponseReceiver,
 } from '../../http/index.ts';
+import { errorResponse } from '../../http-proxy/exchange/error-response.ts';
+import { isUnknownName } from '../upstream-tls/upstream-tls.ts';
 import type { Envelope } from '../../routing/envelope.ts';
 import type { Admission } from '../../availability/ejection.ts';
 import type { Verdict } from '../../availability/http-health.ts';
@@ -199,10 +201,17 @@ export class UpstreamExchange implements RequestReceiver, SentRequest, Waiting {
 
   /**
    * Lets the request fail over after a failed handshake for a server name that its client chose. A rejection reveals
-   * nothing about the server's health. A timeout makes the server suspect, so that a probe decides.
+   * nothing about the server's health. A timeout makes the server suspect, so that a probe decides. If the last server
+   * does not know the name either, the error is the client's (RFC 9110 section 15.5.20).
    */
-  failHandshake(isTimeout: boolean): void {
-    this.#end(isTimeout ? 'silent' : 'unjudged', 'refused');
+  failHandshake(isTimeout: boolean, error: Error | null): void {
+    if (this.isOver || this.envelope.isLastAttempt !== true || !isUnknownName(error))
+      return this.#end(isTimeout ? 'silent' : 'unjudged', 'refused');
+    this.#report('unjudged');
+    const { head, body } = errorResponse(421, 0, 'the server has no certificate for this Host');
+    this.response.head(head);
+    if (this.request.method !== 'HEAD') this.response.data(body);
+    this.complete([]);
   }
 
   /** Resets the exchange without affecting the server's health. */

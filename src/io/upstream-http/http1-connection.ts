@@ -389,7 +389,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
       this.#pool.gone(this);
       const code = this.#isConnected ? this.#failure : 'refused';
       if (code === 'refused' && this.#pool.mayFailByName(this.#socket))
-        exchange?.failHandshake(this.#clock.isOver);
+        exchange?.failHandshake(this.#clock.isOver, this.#socket.errored);
       else exchange?.fail(code);
     }
   }

@@ -315,7 +315,7 @@ export class UpstreamHttp2Session implements PooledConnection {
     const mayBeName = this.#pool.mayFailByName(this.#socket);
     if (wasOpening && !mayBeName) this.#pool.unreachable(this.#error, !this.#isConnected);
     for (const exchange of this.#waitingNow()) {
-      if (mayBeName) exchange.failHandshake(this.nowMs() >= this.#deadlineMs);
+      if (mayBeName) exchange.failHandshake(this.nowMs() >= this.#deadlineMs, this.#socket.errored);
       else exchange.fail('refused');
     }
     for (const stream of this.#streams) stream.lost();

@@ -43,9 +43,13 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-const unknownName = /ALTNAME|UNRECOGNIZED_NAME/;
 const unknownNameRemedy =
   "the name comes from a request's Host header; if it is one of your sites, give the server a certificate for it";
+
+/** Whether a handshake failed because the server has no certificate for the requested name. */
+export function isUnknownName(error: Pick<NodeJS.ErrnoException, 'code'> | Error | null): boolean {
+  return error !== null && 'code' in error && /ALTNAME|UNRECOGNIZED_NAME/.test(error.code ?? '');
+}
 
 const generalRemedy =
   'check that the port serves TLS 1.2 or later, and whether the server requires a client certificate';
@@ -148,7 +152,7 @@ export class UpstreamTls {
     const serverName = requestedName ?? configuredName;
     const isFromHost = serverName !== configuredName;
     const remedy =
-      isFromHost && unknownName.test(code)
+      isFromHost && isUnknownName({ code })
         ? unknownNameRemedy
         : (remedies.find(([codes]) => codes.test(code))?.[1] ?? generalRemedy);
     // The message can quote a certificate's names, whose length the server controls.

@@ -67,6 +67,20 @@ describe('the explanation of an HTTP request', () => {
     assert.deepEqual([key?.key, key?.owner, stamp.state], ['7', instance, 'none']);
   });
 
+  it('applies access control, and shows the key of a JSON body under bounded load', async () => {
+    const contextRoots = [
+      { path: '/chat', kind: 'web', jsonKey: 'k', hashBalanceFactor: 2 },
+      { path: '/admin', kind: 'web', access: { deny: ['all'] } },
+    ] as const;
+    const setting = { routing: { contextRoots } };
+    assert.match((await explained('GET /admin HTTP/1.1', setting)).summary, /403.*not allowed/u);
+    for (const body of ['{"k":"abc"}', 'b\n{"k":"abc"}\n0'])
+      assert.equal(
+        (await explained(`POST /chat HTTP/1.1\nHost: a\n\n${body}`, setting)).key?.key,
+        'abc',
+      );
+  });
+
   it('goes on with a session by its stamps', async () => {
     const cookies = [cookie('beroute', 'c'), cookie('bekey', digestOf('x'))].join('; ');
     const { outcome, stamp } = await explained(`GET / HTTP/1.1\nCookie: ${cookies}`);

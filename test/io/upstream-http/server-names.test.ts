@@ -167,6 +167,17 @@ for (const protocol of ['http1', 'http2']) {
       },
     );
 
+    withPool(
+      'responds with 421 if the last server lacks the name',
+      { protocol },
+      async ({ pool }) => {
+        assert.match(
+          await get(pool, 'x.test', '/', { envelope: { isLastAttempt: true } }),
+          /^421/u,
+        );
+      },
+    );
+
     withPool('ejects a server whose port is closed', { protocol, port }, async ({ pool }) => {
       await get(pool, 'a.test');
       assert.equal(pool.health, 'avoided');
