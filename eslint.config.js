@@ -126,6 +126,10 @@ export default tseslint.config(
     },
   },
   {
+    files: ['src/sip/scanner/assembly/*.ts'],
+    languageOptions: { parserOptions: { project: './src/sip/scanner/assembly/tsconfig.json' } },
+  },
+  {
     files: ['test/**/*.ts', 'bench/**/*.ts'],
     rules: { complexity: 'off' },
   },

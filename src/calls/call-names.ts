@@ -1,9 +1,21 @@
-import { hash64, HeaderId, splitList, viaParameter, type SipMessage } from '../sip/index.ts';
+import {
+  hash64,
+  hashName,
+  HeaderId,
+  splitList,
+  viaParameter,
+  type SipMessage,
+} from '../sip/index.ts';
 import { ownBranch } from '../sip-proxy/rewrite/branch.ts';
 
 /** Returns the fixed-length name under which peers track and query a call. A Call-ID can be of any length. */
 export function callName(callId: string): string {
   return hash64(callId);
+}
+
+/** Returns the {@link callName} of a message, whose Call-ID the parser has already hashed. */
+export function callOf(message: SipMessage): string {
+  return hashName(message.callIdHash64);
 }
 
 /**

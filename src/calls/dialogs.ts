@@ -5,7 +5,7 @@ import type { SharedTable } from '../cluster/tables/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { isChallenge, type DialogState, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
-import { callName, dialogOf, inviteOf } from './call-names.ts';
+import { callName, callOf, dialogOf, inviteOf } from './call-names.ts';
 import { advanced, isAnswered, stageOf, withLegs, type Call } from './call-state.ts';
 import { legOf, stages } from './legs.ts';
 import { dialogLimits } from './limits.ts';
@@ -114,7 +114,7 @@ export class Dialogs {
     const kind = direction === 'to' ? 'i' : 'o';
     if (method !== 'OPTIONS') this.#requests++;
     if (method === 'INVITE') this.#invited(message, kind, envelope);
-    else if (method === 'BYE') this.ended(callName(message.callId), dialogOf(message));
+    else if (method === 'BYE') this.ended(callOf(message), dialogOf(message));
     else if (method === 'ACK') this.#acknowledged(message);
     else if (method === 'CANCEL') this.#cancelled(message, kind);
   }
@@ -123,7 +123,7 @@ export class Dialogs {
   undelivered(message: SipMessage): void {
     if (message.method !== 'INVITE') return;
     const leg = legOf('i', inviteOf(message), stages.rejected);
-    this.#merge(callName(message.callId), withLegs(leg));
+    this.#merge(callOf(message), withLegs(leg));
   }
 
   /**
@@ -159,7 +159,7 @@ export class Dialogs {
   /** A re-INVITE restores a call that is unknown, together with its routing key. */
   #invited(message: SipMessage, kind: 'i' | 'o', envelope: Envelope | undefined): void {
     const { callId } = message;
-    const name = callName(callId);
+    const name = callOf(message);
     const known = this.#get(name);
     const leg = legOf(kind, inviteOf(message), stages.trying);
     const isEarly = known !== undefined && !isAnswered(known);
@@ -172,9 +172,9 @@ export class Dialogs {
   }
 
   #response(message: SipMessage, kind: 'i' | 'o'): void {
-    const { status, cseqMethod, callId } = message;
+    const { status, cseqMethod } = message;
     if (!isChallenge(status) && cseqMethod !== 'INVITE') return;
-    const name = callName(callId);
+    const name = callOf(message);
     if (isChallenge(status)) this.#challenge(name);
     if (cseqMethod !== 'INVITE') return;
     if (status < 200) this.#rang(name, legOf(kind, inviteOf(message), stages.ringing));
@@ -214,8 +214,8 @@ export class Dialogs {
     this.#merge(name, [leg, noDigest, callId, beganUnixMs, refreshedUnixMs, 0, 0], !mustWait);
   }
 
-  #acknowledged({ callId }: SipMessage): void {
-    const name = callName(callId);
+  #acknowledged(message: SipMessage): void {
+    const name = callOf(message);
     const known = this.#get(name);
     if (known !== undefined && isAnswered(known))
       this.#merge(name, withLegs(advanced(known, 'confirmed')));
@@ -223,7 +223,7 @@ export class Dialogs {
 
   /** A CANCEL only shortens the wait for the final response, so a peer that cannot read the call skips it. */
   #cancelled(message: SipMessage, kind: 'i' | 'o'): void {
-    const name = callName(message.callId);
+    const name = callOf(message);
     const known = this.#get(name);
     const leg = legOf(kind, inviteOf(message), stages.cancelled);
     if (known !== undefined && stageOf(known, leg) !== undefined)

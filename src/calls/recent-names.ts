@@ -1,13 +1,10 @@
-import { hashInto } from '../sip/index.ts';
+import { hashOfTexts, type Hash64 } from '../sip/index.ts';
 
 /**
  * The number of slots in one row of the hash table. A name's hash selects its row; if the row is full, its oldest entry
  * is replaced.
  */
 const slotsPerRow = 8;
-
-/** The low and high 32 bits of the most recently computed hash. */
-const halves = new Int32Array(2);
 
 /**
  * A set of recently added names, each with a fixed lifetime. It stores 64-bit hashes in preallocated arrays, because a
@@ -36,35 +33,35 @@ export class RecentNames {
    * @param name The parts of the name.
    */
   add(nowMs: number, ...name: readonly string[]): void {
-    const row = this.#rowOf(name);
+    const hash = hashOfTexts(name);
+    const row = this.#rowOf(hash);
     let slot = row;
     for (let at = row; at < row + slotsPerRow; at++) {
-      if (this.#isAt(at)) {
+      if (this.#isAt(at, hash)) {
         slot = at;
         break;
       }
       if (this.#addedAt[at]! < this.#addedAt[slot]!) slot = at;
     }
-    this.#low[slot] = halves[0]!;
-    this.#high[slot] = halves[1]!;
+    this.#low[slot] = hash.low;
+    this.#high[slot] = hash.high;
     this.#addedAt[slot] = nowMs + 1;
   }
 
   has(nowMs: number, ...name: readonly string[]): boolean {
-    const row = this.#rowOf(name);
+    const hash = hashOfTexts(name);
+    const row = this.#rowOf(hash);
     for (let at = row; at < row + slotsPerRow; at++) {
-      if (this.#isAt(at)) return nowMs + 1 - this.#addedAt[at]! < this.#lifetimeMs;
+      if (this.#isAt(at, hash)) return nowMs + 1 - this.#addedAt[at]! < this.#lifetimeMs;
     }
     return false;
   }
 
-  #rowOf(name: readonly string[]): number {
-    hashInto(halves, name);
-    return ((halves[0]! >>> 0) % (this.#low.length / slotsPerRow)) * slotsPerRow;
+  #rowOf({ low }: Hash64): number {
+    return ((low >>> 0) % (this.#low.length / slotsPerRow)) * slotsPerRow;
   }
 
-  /** Returns whether a slot holds the most recently computed hash. */
-  #isAt(slot: number): boolean {
-    return this.#low[slot] === halves[0] && this.#high[slot] === halves[1];
+  #isAt(slot: number, { low, high }: Hash64): boolean {
+    return this.#low[slot] === low && this.#high[slot] === high;
   }
 }

@@ -3,7 +3,6 @@ import {
   HeaderId,
   isBadResponse,
   parameterTexts,
-  readVia,
   type SipMessage,
   type Via,
 } from '../sip/index.ts';
@@ -248,12 +247,9 @@ interface Popped {
 
 /** @returns undefined if there is no well-formed Via below ours, so that the response cannot be forwarded */
 function popOwnVia(response: SipMessage): Popped | undefined {
-  const own = response.topVia;
+  const { topVia: own, secondVia: next } = response;
+  if (own === undefined || next === undefined) return undefined;
   const line = response.line(HeaderId.via);
-  if (own === undefined) return undefined;
-  const next =
-    own.end < response.valueEnd(line) ? nextOnLine(response, line, own) : nextLine(response, line);
-  if (next === undefined) return undefined;
   const removal =
     next.start < response.valueEnd(line)
       ? { start: own.start, end: next.start }
@@ -308,19 +304,6 @@ function renamed(popped: Popped, { applications: [sentBy], sipTransport }: Insta
     .filter((parameter) => !/^\s*(received|rport)\s*(=|$)/i.test(parameter))
     .join(';');
   return edited(popped, `SIP/2.0/${sipTransport} ${sentBy}${kept}`, sipTransport);
-}
-
-function nextOnLine(response: SipMessage, line: number, own: Via): Via | undefined {
-  let start = own.end + 1;
-  const { text } = response;
-  while (start < response.valueEnd(line) && text.charCodeAt(start) <= 0x20) start++;
-  return readVia(text, start, response.valueEnd(line));
-}
-
-function nextLine(response: SipMessage, line: number): Via | undefined {
-  const next = response.line(HeaderId.via, line + 1);
-  if (next < 0) return undefined;
-  return readVia(response.text, response.valueStart(next), response.valueEnd(next));
 }
 
 /**

@@ -5,14 +5,20 @@
  * @param texts hashed as if concatenated, which saves building that string
  */
 export function hash64(...texts: readonly string[]): string {
-  hashInto(halves, texts);
-  return base32(halves[1]!, halves[0]!);
+  return hashName(hashOfTexts(texts));
 }
 
-/** Writes the hash of {@link hash64} into `halves` as two 32-bit numbers, the low half first. */
-export function hashInto(halves: Int32Array, texts: readonly string[]): void {
-  let low = 0x811c9dc5;
-  let high = 0x9e3779b9;
+/** The hash of {@link hash64} as two signed 32-bit numbers. The low half is the FNV-1a hash. */
+export interface Hash64 {
+  readonly low: number;
+  readonly high: number;
+}
+
+const emptyHash: Hash64 = { low: 0x811c9dc5 | 0, high: 0x9e3779b9 | 0 };
+
+/** @param before the hash of the text that precedes `texts` */
+export function hashOfTexts(texts: readonly string[], before: Hash64 = emptyHash): Hash64 {
+  let { low, high } = before;
   for (const text of texts) {
     for (let at = 0; at < text.length; at++) {
       const code = text.charCodeAt(at);
@@ -20,14 +26,11 @@ export function hashInto(halves: Int32Array, texts: readonly string[]): void {
       high = Math.imul(high ^ code, 0x5bd1e995) ^ (low >>> 15);
     }
   }
-  halves[0] = low;
-  halves[1] = high;
+  return { low, high };
 }
 
-const halves = new Int32Array(2);
-
 /** Encodes 13 base-32 digits by hand, because `toString` uses floating-point division for numbers above 31 bits. */
-function base32(high: number, low: number): string {
+export function hashName({ low, high }: Hash64): string {
   return String.fromCharCode(
     digit(high >>> 27),
     digit(high >>> 22),

@@ -133,6 +133,15 @@ for (const [letter, name] of compactForms) {
   compactIds[letter.charCodeAt(0)] = ids.get(name) ?? HeaderId.other;
 }
 
+/** The lower-case names that have an ID, including the compact forms. */
+export const namedIds: readonly (readonly [name: string, id: HeaderId])[] = [
+  ...known,
+  ...Array.from(
+    compactForms.keys(),
+    (letter) => [letter, compactId(letter.charCodeAt(0))] as const,
+  ),
+];
+
 /** Returns the full lower-case name for any spelling: `F` and `FROM` both give `from`. */
 export function canonicalName(name: string): string {
   const lower = name.toLowerCase();

@@ -31,7 +31,7 @@ export {
 } from './digest.ts';
 export { Edits } from './edits.ts';
 export { StreamFramer, type StreamFrame } from './framing.ts';
-export { hash64, hashInto } from './hash64.ts';
+export { hash64, hashName, hashOfTexts, type Hash64 } from './hash64.ts';
 export { canonicalName, fieldName, HeaderId } from './header-names.ts';
 export { SipMessage, splitList } from './message.ts';
 export { hasStatusLine, parseSipMessage } from './parse.ts';

@@ -1,4 +1,3 @@
-import { fnv1aBytes } from '../base/fnv1a.ts';
 import {
   canonicalName,
   equalsIgnoringCase,
@@ -7,6 +6,7 @@ import {
   type FieldName,
 } from './header-names.ts';
 import { decimal } from './decimal.ts';
+import { hashOfTexts, type Hash64 } from './hash64.ts';
 import { readTag } from './tag.ts';
 import { isBlank, isToken, isTokenCharacter } from './token.ts';
 import { readVia, type Via } from './via.ts';
@@ -25,10 +25,34 @@ export type SipParseResult =
 const SP = 32;
 
 /** Marks a From or To tag that has not been parsed yet. */
-const unread = 0;
+export const unread = 0;
 
 /** The number of index entries per header line: ID, name start, value start, value end and line end. */
 export const stride = 5;
+
+/** The {@link HeaderIndex.firstLines} of a message without headers. */
+export const noLines: readonly number[] = Object.values(HeaderId).map(() => -1);
+
+/** The fields that the scanner has found to be well-formed. The others are parsed on first use. */
+export interface ScannedFields {
+  readonly callId: string | undefined;
+  readonly callIdHash64: Hash64 | undefined;
+  readonly cseq: { readonly number: number; readonly method: string } | undefined;
+  readonly fromTag: string | undefined | typeof unread;
+  readonly toTag: string | undefined | typeof unread;
+  readonly topVia: Via | undefined;
+  readonly secondVia: Via | undefined;
+}
+
+const noFields: ScannedFields = {
+  callId: undefined,
+  callIdHash64: undefined,
+  cseq: undefined,
+  fromTag: unread,
+  toTag: unread,
+  topVia: undefined,
+  secondVia: undefined,
+};
 
 /**
  * A SIP message as its raw bytes and an index of its header lines. Fields are decoded on first use. The message is
@@ -63,13 +87,21 @@ export class SipMessage {
   readonly #firstLines: readonly number[];
   readonly #repeated: number;
   #callId: string | undefined;
-  #callIdHash: number | undefined;
-  #cseq: { readonly number: number; readonly method: string } | undefined;
+  #callIdHash64: Hash64 | undefined;
+  #cseq: ScannedFields['cseq'];
   #topVia: Via | null | undefined;
-  #fromTag: string | null | undefined | typeof unread = unread;
-  #toTag: string | null | undefined | typeof unread = unread;
+  #secondVia: Via | undefined;
+  #fromTag: ScannedFields['fromTag'] | null;
+  #toTag: ScannedFields['toTag'] | null;
+  readonly #isCallIdScanned: boolean;
 
-  constructor(bytes: Buffer, text: string, startLine: StartLine, index: HeaderIndex) {
+  constructor(
+    bytes: Buffer,
+    text: string,
+    startLine: StartLine,
+    index: HeaderIndex,
+    fields: ScannedFields = noFields,
+  ) {
     this.bytes = bytes;
     this.text = text;
     this.isRequest = startLine.status === 0;
@@ -84,6 +116,14 @@ export class SipMessage {
     this.#lines = index.lines;
     this.#firstLines = index.firstLines;
     this.#repeated = index.repeated;
+    this.#callId = fields.callId;
+    this.#isCallIdScanned = fields.callId !== undefined;
+    this.#callIdHash64 = fields.callIdHash64;
+    this.#cseq = fields.cseq;
+    this.#fromTag = fields.fromTag;
+    this.#toTag = fields.toTag;
+    this.#topVia = fields.topVia;
+    this.#secondVia = fields.secondVia;
   }
 
   get requestUri(): string {
@@ -168,13 +208,16 @@ export class SipMessage {
 
   /** The 32-bit FNV-1a hash of the Call-ID, or 0 when absent. The tables that every message passes share it. */
   get callIdHash(): number {
-    const line = this.line(HeaderId.callId);
-    if (line < 0) return 0;
-    return (this.#callIdHash ??= fnv1aBytes(
-      this.bytes,
-      this.valueStart(line),
-      this.valueEnd(line),
-    ));
+    return this.line(HeaderId.callId) < 0 ? 0 : this.callIdHash64.low;
+  }
+
+  get callIdHash64(): Hash64 {
+    return (this.#callIdHash64 ??= hashOfTexts([this.callId]));
+  }
+
+  /** Whether the Call-ID contains white space, which SIP stacks treat differently. */
+  get hasMalformedCallId(): boolean {
+    return !this.#isCallIdScanned && /[ \t\r\n]/.test(this.callId);
   }
 
   /** Returns the latin1 value of the first line with this header ID, or an empty string. */
@@ -228,6 +271,23 @@ export class SipMessage {
         line < 0 ? null : (readVia(this.text, this.valueStart(line), this.valueEnd(line)) ?? null);
     }
     return this.#topVia ?? undefined;
+  }
+
+  /** The Via value below the topmost one; undefined when either is absent or malformed. */
+  get secondVia(): Via | undefined {
+    return (this.#secondVia ??= this.topVia && this.#viaBelow(this.topVia));
+  }
+
+  #viaBelow(top: Via): Via | undefined {
+    const line = this.line(HeaderId.via);
+    const end = this.valueEnd(line);
+    if (top.end >= end) {
+      const next = this.line(HeaderId.via, line + 1);
+      return next < 0 ? undefined : readVia(this.text, this.valueStart(next), this.valueEnd(next));
+    }
+    let start = top.end + 1;
+    while (start < end && this.text.charCodeAt(start) <= SP) start++;
+    return readVia(this.text, start, end);
   }
 
   #cseqParts(): { readonly number: number; readonly method: string } {

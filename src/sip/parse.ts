@@ -2,6 +2,7 @@ import { sipLimits } from './limits.ts';
 import { decimal } from './decimal.ts';
 import { equalsIgnoringCase, HeaderId, idAt } from './header-names.ts';
 import {
+  noLines,
   SipMessage,
   stride,
   type HeaderIndex,
@@ -10,6 +11,7 @@ import {
   type SipParseResult,
   type StartLine,
 } from './message.ts';
+import { scanMessage } from './scanner/scan.ts';
 import { isBlank, isToken } from './token.ts';
 
 const CR = 13;
@@ -29,8 +31,6 @@ const headerLinesMax = sipLimits.headerCountMax + sipLimits.extraHeaderCountMax;
 
 /** A message up to this size is converted to text with its body, which saves a search for the end of the headers. */
 const wholeTextBytesMax = 4_096;
-
-const noLines: readonly number[] = Object.values(HeaderId).map(() => -1);
 
 /**
  * Indexes one whole message: a datagram or a frame from {@link StreamFramer}. It checks only the structure;
@@ -57,6 +57,14 @@ export function hasStatusLine(bytes: Uint8Array, start = 0): boolean {
 }
 
 function parse(bytes: Buffer): SipMessage | SipFault {
+  const message = scanMessage(bytes) ?? parseAnyForm(bytes);
+  if (typeof message === 'string') return message;
+  const bodyEnd = endOfBody(message);
+  return bodyEnd >= bytes.length ? message : parse(bytes.subarray(0, bodyEnd));
+}
+
+/** The general parser, which reads every form of message and finds its errors. It keeps any bytes beyond Content-Length. */
+export function parseAnyForm(bytes: Buffer): SipMessage | SipFault {
   let textEnd = bytes.length;
   if (textEnd > wholeTextBytesMax) {
     const end = bytes.indexOf(headEnd);
@@ -68,10 +76,7 @@ function parse(bytes: Buffer): SipMessage | SipFault {
   if (startLine === undefined) return 'not-sip';
   const index = indexHeaders(text, startLine.end);
   if (typeof index === 'string') return index;
-  const message = new SipMessage(bytes, text, startLine, index);
-  const bodyEnd = endOfBody(message);
-  if (bodyEnd >= bytes.length) return message;
-  return new SipMessage(bytes.subarray(0, bodyEnd), text, startLine, index);
+  return new SipMessage(bytes, text, startLine, index);
 }
 
 /** Returns the end of the body. Bytes of a datagram beyond Content-Length are discarded (RFC 3261 section 18.3). */

@@ -1,6 +1,6 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import { transactionLimits } from './limits.ts';
-import { hash64 } from './hash64.ts';
+import { hashName, hashOfTexts } from './hash64.ts';
 import type { SipMessage } from './message.ts';
 
 /** The instance to which a transaction was routed, and the routing key digest that selects its failover target. */
@@ -24,10 +24,12 @@ export interface MemoryLimits {
  * @param branch distinguishes the passes of a request that spirals through the cluster
  */
 export function assignmentKey(message: SipMessage, branch = ''): string {
-  const { callId, fromTag, cseqNumber } = message;
+  const { callIdHash64, fromTag = '', cseqNumber } = message;
   const method = message.isRequest ? message.method : message.cseqMethod;
   const isInvite = method === 'INVITE' || method === 'ACK' || method === 'CANCEL';
-  const name = hash64(callId, '\n', fromTag ?? '', '\n', String(cseqNumber), branch);
+  const name = hashName(
+    hashOfTexts(['\n', fromTag, '\n', String(cseqNumber), branch], callIdHash64),
+  );
   return isInvite ? `i${name}` : `n${name}`;
 }
 

@@ -2,9 +2,8 @@ import { sipLimits } from './limits.ts';
 import { decimal } from './decimal.ts';
 import { HeaderId } from './header-names.ts';
 import type { SipMessage } from './message.ts';
-import { isBlank } from './token.ts';
 import { lastAt, splitHostPort } from './uri.ts';
-import { isUnambiguous, readVia } from './via.ts';
+import { isUnambiguous } from './via.ts';
 
 /** The response with which an invalid request is rejected. */
 export interface Rejection {
@@ -72,17 +71,7 @@ export function isBadResponse(message: SipMessage): boolean {
 const broadcast = '255.255.255.255';
 
 /** A response whose next Via is the broadcast address is not forwarded (RFC 4475 section 3.3.10). */
-function isToBroadcast(message: SipMessage): boolean {
-  const line = message.line(HeaderId.via);
-  const end = message.topVia?.end ?? 0;
-  const isLast = end >= message.valueEnd(line);
-  const nextLine = isLast ? message.line(HeaderId.via, line + 1) : line;
-  if (nextLine < 0) return false;
-  let start = isLast ? message.valueStart(nextLine) : end + 1;
-  const lineEnd = message.valueEnd(nextLine);
-  if (!message.text.slice(start, lineEnd).includes(broadcast)) return false;
-  while (isBlank(message.text.charCodeAt(start))) start++;
-  const next = readVia(message.text, start, lineEnd);
+function isToBroadcast({ secondVia: next }: SipMessage): boolean {
   return (next?.received ?? next?.host) === broadcast;
 }
 
@@ -138,7 +127,7 @@ function checkVia(message: SipMessage): Rejection | undefined {
 
 /** Checks that the Call-ID and tags are unambiguous, so that every hop derives the same dialog ID. */
 function checkIdentity(message: SipMessage): Rejection | undefined {
-  if (/[ \t\r\n]/.test(message.callId)) return bad('call-id', 'malformed Call-ID');
+  if (message.hasMalformedCallId) return bad('call-id', 'malformed Call-ID');
   return message.hasMalformedTag ? bad('tag', 'malformed From or To') : undefined;
 }
 

@@ -121,7 +121,8 @@ function withoutQuoted(text: string): string {
   return result + text.slice(read);
 }
 
-function withoutBrackets(address: string | undefined): string | undefined {
+/** Removes the brackets of an IPv6 reference. */
+export function withoutBrackets(address: string | undefined): string | undefined {
   return address?.startsWith('[') === true && address.endsWith(']')
     ? address.slice(1, -1)
     : address;

@@ -1,5 +1,5 @@
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
-import { hashInto } from '../../sip/index.ts';
+import { hashOfTexts } from '../../sip/index.ts';
 import { tableLimits } from './limits.ts';
 
 /** One entry of a shared table. It is updated in place, so a queue sends the latest state once. */
@@ -30,8 +30,6 @@ export interface Section<Value = unknown> {
   readonly live: OldestFirstMap<string, Entry<Value>>;
   readonly tombstones: OldestFirstMap<string, Entry<Value>>;
 }
-
-const halves = new Int32Array(2);
 
 /** The digests of a shard without live entries. */
 export const noDigests: Int32Array = new Int32Array(tableLimits.buckets);
@@ -69,8 +67,8 @@ export class Shard {
     const digests = (this.#digests ??= new Int32Array(tableLimits.buckets));
     for (const entry of this.#unhashed) {
       if (!entry.isLive || entry.hash !== 0) continue;
-      hashInto(halves, [entry.table, entry.key, JSON.stringify([entry.version, entry.value])]);
-      entry.hash = halves[1]! || 1;
+      const state = JSON.stringify([entry.version, entry.value]);
+      entry.hash = hashOfTexts([entry.table, entry.key, state]).high || 1;
       digests[bucketOf(entry)]! ^= entry.hash;
     }
     this.#unhashed = [];
@@ -108,6 +106,5 @@ export class Shard {
 
 export function bucketOf(entry: Entry): number {
   if (entry.bucket >= 0) return entry.bucket;
-  hashInto(halves, [entry.key]);
-  return (entry.bucket = (halves[1]! >>> 8) % tableLimits.buckets);
+  return (entry.bucket = (hashOfTexts([entry.key]).high >>> 8) % tableLimits.buckets);
 }

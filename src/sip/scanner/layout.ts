@@ -1,0 +1,67 @@
+/*
+ * The memory that the WebAssembly scanner shares with its caller. Both sides import this file, so it may contain only
+ * integer constants.
+ */
+
+/** The message is at address 0, so that an address is also an offset in the message. Longer headers are not scanned. */
+export const inputBytesMax = 16_384;
+/** A message with more header lines is not scanned. */
+export const linesMax = 128;
+/** The gap after the input has room for a terminator and for vector loads beyond it. */
+export const resultAddress = inputBytesMax + 64;
+
+/** The kinds of name that the scanner can look up. Lower-case letters of a name match in both cases. */
+export const headerNames = 0;
+export const methodNames = 1;
+export const transportNames = 2;
+export const parameterNames = 3;
+
+/** The IDs of the headers whose values are scanned. They equal those in `HeaderId`. */
+export const viaHeader = 1;
+export const fromHeader = 2;
+export const toHeader = 3;
+export const callIdHeader = 4;
+export const cseqHeader = 5;
+
+export const tagParameter = 1;
+export const branchParameter = 2;
+export const receivedParameter = 3;
+export const rportParameter = 4;
+
+/** The start of a range that the message does not have. */
+export const absent = 0;
+/** The first number of a field that is missing or has an unusual form, and is left to the general parser. */
+export const unscanned = -1;
+
+// The result is an array of 32-bit integers with the following indexes. A range takes two: its start and its end.
+
+export const status = 0;
+export const method = 1;
+export const uriRange = 2;
+export const headersRange = 4;
+export const lineCount = 6;
+export const repeated = 7;
+export const cseqNumber = 8;
+export const cseqMethod = 9;
+export const fromTagRange = 10;
+export const toTagRange = 12;
+export const callIdRange = 14;
+export const callIdHashLow = 16;
+export const callIdHashHigh = 17;
+export const topVia = 18;
+export const secondVia = 32;
+/** The header lines, in the form of `HeaderIndex.lines`. */
+export const lines = 46;
+export const numbersPerLine = 5;
+export const resultNumbers = lines + linesMax * numbersPerLine;
+
+// These indexes are relative to `topVia` or `secondVia`.
+
+export const viaRange = 0;
+export const viaTransport = 2;
+export const viaHostRange = 3;
+export const viaPort = 5;
+export const viaParametersStart = 6;
+export const viaBranchRange = 7;
+export const viaReceivedRange = 9;
+export const viaRportRange = 11;

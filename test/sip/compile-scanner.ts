@@ -1,0 +1,40 @@
+/** Compiles the SIP scanner. `npm run scanner` writes the result, and a test checks that it is current. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { main } from 'assemblyscript/asc';
+import binaryen from 'assemblyscript/binaryen';
+
+const folder = join(import.meta.dirname, '..', '..', 'src', 'sip', 'scanner');
+export const compiledPath = join(folder, 'compiled.ts');
+
+/** Returns the text of compiled.ts. */
+export async function compileScanner(): Promise<string> {
+  let binary = Buffer.alloc(0);
+  const options =
+    '-O3 --enable simd --runtime stub --initialMemory 1 --maximumMemory 1 --outFile scanner.wasm';
+  const { error } = await main(['assembly/index.ts', '--baseDir', folder, ...options.split(' ')], {
+    stderr: process.stderr,
+    writeFile: (_, contents) => void (binary = Buffer.from(contents)),
+  });
+  if (error) throw error;
+  // A search is fast only where its arguments are constants, so every function is inlined.
+  const module = binaryen.readBinary(binary);
+  module.setFeatures(
+    binaryen.Features.SIMD128 |
+      binaryen.Features.BulkMemory |
+      binaryen.Features.BulkMemoryOpt |
+      binaryen.Features.SignExt,
+  );
+  binaryen.setAlwaysInlineMaxSize(150);
+  module.optimize();
+  const base64 = Buffer.from(module.emitBinary()).toString('base64');
+  return [
+    '/** The WebAssembly module that `npm run scanner` compiles from the folder `assembly`. Do not edit it. */',
+    'export const compiledBase64 = `',
+    ...base64.match(/.{1,120}/g)!,
+    '`;',
+    '',
+  ].join('\n');
+}
+
+if (import.meta.main) writeFileSync(compiledPath, await compileScanner());
