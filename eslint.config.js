@@ -62,7 +62,8 @@ const digestSources = [
   'routing/routing-key',
   'sip-proxy/module-flow',
   'sip-proxy/rewrite/return-path',
-  'sip/route',
+  'sip/route-uri',
+  'sip/scanner/scan',
   'testing/module-cluster',
 ].map((file) => `src/${file}.ts`);
 

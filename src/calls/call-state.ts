@@ -126,5 +126,5 @@ function mergeLegs(known: string, other: string): string {
 }
 
 function split(legs: string): string[] {
-  return legs.match(/.{15}/g) ?? [];
+  return legs.length === legLength ? [legs] : (legs.match(/.{15}/g) ?? []);
 }

@@ -17,8 +17,10 @@ export function addressees(message: SipMessage, recognised: Recognised): Address
     const route = requestUri === undefined ? undefined : readUri(requestUri);
     return { route, target: readUri(appendedRoute) };
   }
-  const target = requestUri ?? message.text.slice(message.uriStart, message.uriEnd);
-  return { route: nextRoute, target: readUri(target) };
+  return {
+    route: nextRoute,
+    target: requestUri === undefined ? message.target : readUri(requestUri),
+  };
 }
 
 /**

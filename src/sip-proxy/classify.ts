@@ -1,11 +1,5 @@
 import type { Stamper } from '../routing/stamp.ts';
-import {
-  isAnswerable,
-  validateRequest,
-  readUri,
-  type Rejection,
-  type SipMessage,
-} from '../sip/index.ts';
+import { isAnswerable, validateRequest, type Rejection, type SipMessage } from '../sip/index.ts';
 import { pipelineLimits } from './limits.ts';
 import { acknowledgesOwnAnswer, answerLastHop, answerOptions } from './local-response.ts';
 import { isOwn } from './arrival.ts';
@@ -112,6 +106,5 @@ function isLooping(message: SipMessage, options: PipelineOptions): boolean {
 export function returnedBy(message: SipMessage, stamper: Stamper): string | undefined {
   if (message.topVia?.branch?.startsWith(ownBranch) !== true) return undefined;
   if (readReturnPath(message, stamper) === undefined) return undefined;
-  const requestUri = message.text.slice(message.uriStart, message.uriEnd);
-  return (looseRoute(message) ?? readUri(requestUri))?.hostPort;
+  return (looseRoute(message) ?? message.target)?.hostPort;
 }

@@ -1,11 +1,11 @@
 import { noDigest } from '../base/key-digest.ts';
 import {
   HeaderId,
-  readRouteUri,
   readUri,
-  routeValues,
+  routesOf,
   type RouteUri,
   type RouteValue,
+  type RouteWithUri,
   type SipMessage,
 } from '../sip/index.ts';
 import { isOwn, type SipNames } from './arrival.ts';
@@ -99,15 +99,16 @@ function readRoutes(
   stamper: Stamper,
 ): Recognised {
   if (strict === undefined && message.line(HeaderId.route) < 0) return noRoutes;
-  const values = routeValues(message, HeaderId.route);
+  let values = routesOf(message);
   const removed: RouteValue[] = [];
   const found = new OwnUris(message, stamper);
   let requestUri: string | undefined;
   if (strict !== undefined) {
     found.take(strict, names);
-    const last = values.pop();
+    const last = values.at(-1);
+    values = values.slice(0, -1);
     if (last !== undefined) {
-      requestUri = asRequestUri(readRouteUri(last.text));
+      requestUri = asRequestUri(last.uri);
       if (requestUri !== undefined) removed.push(last);
     }
   }
@@ -198,9 +199,9 @@ class OwnUris {
    * Finds the first of these Route values that is the cluster's own. Its stamp is used if no Route above it had a
    * stamp.
    */
-  laterRoute(values: readonly RouteValue[], names: SipNames): LaterRoute | undefined {
+  laterRoute(values: readonly RouteWithUri[], names: SipNames): LaterRoute | undefined {
     for (const value of values) {
-      const uri = readRouteUri(value.text);
+      const { uri } = value;
       if (uri === undefined) continue;
       const { besig } = uri;
       const isSigned = besig !== undefined && this.#isSigned(stampIn(uri), besig);
@@ -260,9 +261,8 @@ function stampIn({ bekey = noDigest, beroute = '' }: RouteUri): Stamp {
   return { bekey, beroute };
 }
 
-function readTop(values: readonly RouteValue[], top: number): RouteUri | undefined {
-  const value = values[top];
-  return value === undefined ? undefined : readRouteUri(value.text);
+function readTop(values: readonly RouteWithUri[], top: number): RouteUri | undefined {
+  return values[top]?.uri;
 }
 
 /** Returns the Request-URI if a strict router has put our Record-Route value there (RFC 3261 section 16.4). */

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import type { SipMessage } from './message.ts';
 import type { RequestParts } from './request.ts';
-import { readRouteUri } from './route.ts';
+import { readRouteUri } from './route-uri.ts';
 import { parseNameAddress, parseUri } from './uri.ts';
 
 /** The state of one end of a dialog (RFC 3261 section 12). It is plain data, so it can be replicated as JSON. */

@@ -62,10 +62,11 @@ export class Edits {
       head += text.slice(read, splice.start) + splice.text;
       read = splice.end;
     }
-    head += text.slice(read, bodyStart);
-    const result = messageBuffer(head.length + bytes.length - bodyStart);
+    const textEnd = text.length === bytes.length ? text.length : bodyStart;
+    head += text.slice(read, textEnd);
+    const result = messageBuffer(head.length + bytes.length - textEnd);
     result.write(head, 0, 'latin1');
-    if (bytes.length > bodyStart) bytes.copy(result, head.length, bodyStart);
+    if (bytes.length > textEnd) bytes.copy(result, head.length, textEnd);
     return result;
   }
 }

@@ -39,6 +39,7 @@ export { buildProbe } from './probe.ts';
 export { buildRequest, type RequestParts } from './request.ts';
 export { buildResponse, type ResponseParts } from './response.ts';
 export * from './route.ts';
+export * from './route-uri.ts';
 export { hasMagicCookie } from './transaction-key.ts';
 export * from './server-transaction.ts';
 export { answerStun } from './stun.ts';

@@ -7,6 +7,7 @@ import {
 } from './header-names.ts';
 import { decimal } from './decimal.ts';
 import { hashOfTexts, type Hash64 } from './hash64.ts';
+import { readUri, type RouteUri, type RouteWithUri } from './route-uri.ts';
 import { readTag } from './tag.ts';
 import { isBlank, isToken, isTokenCharacter } from './token.ts';
 import { readVia, type Via } from './via.ts';
@@ -30,6 +31,9 @@ export const unread = 0;
 /** The number of index entries per header line: ID, name start, value start, value end and line end. */
 export const stride = 5;
 
+/** A message up to this size is converted to text with its body, which saves a search and a copy. */
+export const wholeTextBytesMax = 4_096;
+
 /** The {@link HeaderIndex.firstLines} of a message without headers. */
 export const noLines: readonly number[] = Object.values(HeaderId).map(() => -1);
 
@@ -42,6 +46,8 @@ export interface ScannedFields {
   readonly toTag: string | undefined | typeof unread;
   readonly topVia: Via | undefined;
   readonly secondVia: Via | undefined;
+  readonly routes: readonly RouteWithUri[] | undefined;
+  readonly isUriWellFormed: boolean;
 }
 
 const noFields: ScannedFields = {
@@ -52,6 +58,8 @@ const noFields: ScannedFields = {
   toTag: unread,
   topVia: undefined,
   secondVia: undefined,
+  routes: undefined,
+  isUriWellFormed: false,
 };
 
 /**
@@ -81,11 +89,16 @@ export class SipMessage {
   readonly flaw: SipFlaw | undefined;
   /** The version from the start line in upper case, normally `SIP/2.0`. */
   readonly version: string;
+  /** The Routes if the scanner has read them. `routesOf` returns them in any case. */
+  readonly scannedRoutes: readonly RouteWithUri[] | undefined;
+  /** Whether the scanner has found the Request-URI to be well-formed. */
+  readonly isUriScanned: boolean;
   /** The ID, name start, value start, value end and line end of each header line. */
   readonly #lines: readonly number[];
   /** The index of the first line for each header ID, or -1. */
   readonly #firstLines: readonly number[];
   readonly #repeated: number;
+  #target: RouteUri | undefined;
   #callId: string | undefined;
   #callIdHash64: Hash64 | undefined;
   #cseq: ScannedFields['cseq'];
@@ -124,10 +137,17 @@ export class SipMessage {
     this.#toTag = fields.toTag;
     this.#topVia = fields.topVia;
     this.#secondVia = fields.secondVia;
+    this.scannedRoutes = fields.routes;
+    this.isUriScanned = fields.isUriWellFormed;
   }
 
   get requestUri(): string {
     return decoded(this.text.slice(this.uriStart, this.uriEnd));
+  }
+
+  /** The parts of the Request-URI in latin1, or undefined if it has no scheme. */
+  get target(): RouteUri | undefined {
+    return (this.#target ??= readUri(this.text.slice(this.uriStart, this.uriEnd)));
   }
 
   get body(): Buffer {

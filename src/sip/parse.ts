@@ -5,6 +5,7 @@ import {
   noLines,
   SipMessage,
   stride,
+  wholeTextBytesMax,
   type HeaderIndex,
   type SipFault,
   type SipFlaw,
@@ -28,9 +29,6 @@ const headEnd = Buffer.from('\r\n\r\n');
  */
 const headBytesMax = sipLimits.headerBytesMax + sipLimits.extraHeaderBytesMax;
 const headerLinesMax = sipLimits.headerCountMax + sipLimits.extraHeaderCountMax;
-
-/** A message up to this size is converted to text with its body, which saves a search for the end of the headers. */
-const wholeTextBytesMax = 4_096;
 
 /**
  * Indexes one whole message: a datagram or a frame from {@link StreamFramer}. It checks only the structure;

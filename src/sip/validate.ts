@@ -15,11 +15,11 @@ export interface Rejection {
 }
 
 /** The headers that must appear exactly once (RFC 3261 section 8.1.1). */
-const single: readonly (readonly [id: HeaderId, name: string])[] = [
-  [HeaderId.from, 'From'],
-  [HeaderId.to, 'To'],
-  [HeaderId.callId, 'Call-ID'],
-  [HeaderId.cseq, 'CSeq'],
+const single: readonly { readonly id: HeaderId; readonly name: string }[] = [
+  { id: HeaderId.from, name: 'From' },
+  { id: HeaderId.to, name: 'To' },
+  { id: HeaderId.callId, name: 'Call-ID' },
+  { id: HeaderId.cseq, name: 'CSeq' },
 ];
 
 /**
@@ -106,7 +106,7 @@ function checkSyntax(message: SipMessage): Rejection | undefined {
 }
 
 function checkFields(message: SipMessage): Rejection | undefined {
-  for (const [id, name] of single) {
+  for (const { id, name } of single) {
     const line = message.line(id);
     if (line < 0 || message.valueStart(line) === message.valueEnd(line)) {
       return bad('missing-header', `missing ${name}`);
@@ -142,6 +142,7 @@ function checkUri(message: SipMessage): Rejection | undefined {
   if (uriEnd - uriStart > sipLimits.uriBytesMax) {
     return { status: 414, reason: 'Request-URI Too Long', cause: 'uri-too-long' };
   }
+  if (message.isUriScanned) return undefined;
   const uri = text.slice(uriStart, uriEnd);
   const colon = uri.indexOf(':');
   const scheme = uri.slice(0, Math.max(colon, 0)).toLowerCase();

@@ -25,7 +25,7 @@ export async function compileScanner(): Promise<string> {
       binaryen.Features.BulkMemoryOpt |
       binaryen.Features.SignExt,
   );
-  binaryen.setAlwaysInlineMaxSize(150);
+  binaryen.setAlwaysInlineMaxSize(400);
   module.optimize();
   const base64 = Buffer.from(module.emitBinary()).toString('base64');
   return [

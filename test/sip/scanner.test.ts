@@ -8,6 +8,7 @@ import {
   HeaderId,
   isBadResponse,
   parseSipMessage,
+  routesOf,
   validateRequest,
   type SipMessage,
 } from '../../src/sip/index.ts';
@@ -29,6 +30,8 @@ const usual = [
   'Call-ID: abc@192.0.2.1',
   'CSeq: 12 INVITE',
   'X-Other: \ta b ',
+  'Route: <sips:u@h:1;LR;bekey=k;besig=s>, <sip:i>',
+  'Route: <sip:j;beroute=r;lr=on>',
   'Content-Length: 0',
 ];
 const usualRequest = usual.with(0, 'INVITE sip:c@d:5060;x SIP/2.0');
@@ -45,7 +48,8 @@ function observed(message: SipMessage) {
     { method, status, version, flaw, uriStart, uriEnd, headersStart, bodyStart },
     { callId, callIdHash64, hasMalformedCallId, fromTag, toTag, hasMalformedTag },
     { cseqNumber, cseqMethod, topVia, secondVia },
-    message.text.slice(0, bodyStart),
+    message.text,
+    routesOf(message),
     message.isRequest ? validateRequest(message) : isBadResponse(message),
     Object.values(HeaderId).map((id) => [message.line(id), message.isRepeated(id)]),
     Array.from({ length: message.lineCount }, (_, line) => [
@@ -85,6 +89,7 @@ describe('The SIP scanner', () => {
       'callIdRange',
       'topVia',
       'secondVia',
+      'routeCount',
     ] as const)
       assert.ok(result[layout[field]]! > 0, field);
     assert.ok(compare(bytesOf(usual)) && compare(bytesOf(usualRequest)));
@@ -99,9 +104,12 @@ describe('The SIP scanner', () => {
 
   it('agrees with the general parser after any change of one byte', () => {
     const bytes = Array.from('\0\t\n\v\r\x1f !",-./09:;<=>?@AZ[\\]_`az{\x7f\x80\x85\xa0\xff');
-    for (const lines of [usual, usualRequest.slice(0, 2)]) {
+    for (const [lines, changed] of [
+      [usual, usual.length],
+      [usualRequest, 1],
+    ] as const) {
       const text = bytesOf(lines).toString('latin1');
-      for (let at = 0; at < text.length; at++) {
+      for (let at = 0; at < bytesOf(lines.slice(0, changed)).length; at++) {
         for (const middle of ['', ...bytes, ...bytes.map((byte) => byte + text[at]!)])
           compare(Buffer.from(text.slice(0, at) + middle + text.slice(at + 1), 'latin1'));
       }
@@ -110,12 +118,19 @@ describe('The SIP scanner', () => {
 
   it('agrees with the general parser on combinations of parameters', () => {
     const piece = fc.constantFrom(
-      ...';tag ;tag=1 ;Branch ;branch=b ;rport ;rport=1 ;received=r = ; , " "a" \\ < > <a> :0 :65536 a'.split(
+      ...';tag ;tag=1 ;Branch ;branch=b ;rport ;rport=1 ;received=r = ; , " "a" \\ < > <a> :0 :65536 a ;lr ;lr> ;besig=s @h> ?'.split(
         ' ',
       ),
       ' ',
     );
-    const starts = fc.constantFrom('Via: SIP/2.0/UDP h', 'From: ', 'To: <a>', 'To: a');
+    const starts = fc.constantFrom(
+      'Via: SIP/2.0/UDP h',
+      'From: ',
+      'To: <a>',
+      'To: a',
+      'Route: <sip:a',
+      'Route: <sip:a>,<sip:b',
+    );
     const line = fc
       .tuple(starts, fc.array(piece, { maxLength: 4 }))
       .map((parts) => parts.flat().join(''));
@@ -152,6 +167,14 @@ describe('The SIP scanner', () => {
         assert.equal(compare(bytes), excess === 0);
         assert.ok(parseSipMessage(bytes).ok);
       }
+    }
+  });
+
+  it('reads any number of Routes', () => {
+    for (const count of [layout.routesMax, layout.routesMax + 1, layout.routesMax + 2]) {
+      const routes = Array.from({ length: count }, (_, index) => `<sip:h${index};lr>`);
+      for (const separator of [',', '\r\nRoute: '])
+        assert.ok(compare(bytesOf(['BYE sip:a SIP/2.0', `Route: ${routes.join(separator)}`])));
     }
   });
 

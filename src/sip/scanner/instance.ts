@@ -41,6 +41,17 @@ export const methods: readonly string[] = [
 ];
 export const transports: readonly string[] = ['', 'UDP', 'TCP', 'TLS', 'WS', 'WSS'];
 
+const parameters = [
+  'tag',
+  'branch',
+  'received',
+  'rport',
+  'lr',
+  'bekey',
+  'beroute',
+  'besig',
+] as const;
+
 /** Starts the scanner. Returns undefined if this process cannot run it. */
 export function createScanner(): Scanner | undefined {
   const exports = instantiate();
@@ -52,10 +63,7 @@ export function createScanner(): Scanner | undefined {
   for (const [name, id] of namedIds) define(layout.headerNames, name, id);
   methods.forEach((name, id) => define(layout.methodNames, name, id));
   transports.forEach((name, id) => define(layout.transportNames, name, id));
-  define(layout.parameterNames, 'tag', layout.tagParameter);
-  define(layout.parameterNames, 'branch', layout.branchParameter);
-  define(layout.parameterNames, 'received', layout.receivedParameter);
-  define(layout.parameterNames, 'rport', layout.rportParameter);
+  for (const name of parameters) define(layout.parameterNames, name, layout[`${name}Parameter`]);
   const result = new Int32Array(memory.buffer, layout.resultAddress, layout.resultNumbers);
   return { input, result, scan };
 }

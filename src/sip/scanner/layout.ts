@@ -7,6 +7,8 @@
 export const inputBytesMax = 16_384;
 /** A message with more header lines is not scanned. */
 export const linesMax = 128;
+/** The Routes of a request with more Route values are not scanned. */
+export const routesMax = 8;
 /** The gap after the input has room for a terminator and for vector loads beyond it. */
 export const resultAddress = inputBytesMax + 64;
 
@@ -22,11 +24,17 @@ export const fromHeader = 2;
 export const toHeader = 3;
 export const callIdHeader = 4;
 export const cseqHeader = 5;
+export const routeHeader = 7;
 
+/** The ranges of the Via parameters, and those of the Route parameters, are in the order of these IDs. */
 export const tagParameter = 1;
 export const branchParameter = 2;
 export const receivedParameter = 3;
 export const rportParameter = 4;
+export const lrParameter = 5;
+export const bekeyParameter = 6;
+export const berouteParameter = 7;
+export const besigParameter = 8;
 
 /** The start of a range that the message does not have. */
 export const absent = 0;
@@ -48,10 +56,15 @@ export const toTagRange = 12;
 export const callIdRange = 14;
 export const callIdHashLow = 16;
 export const callIdHashHigh = 17;
-export const topVia = 18;
+/** 1 if the Request-URI is a well-formed SIP URI, and 0 if that is unknown. */
+export const isUriScanned = 18;
+export const topVia = 19;
 export const secondVia = 32;
+export const routeCount = 45;
+export const routes = 46;
+export const numbersPerRoute = 15;
 /** The header lines, in the form of `HeaderIndex.lines`. */
-export const lines = 46;
+export const lines = routes + routesMax * numbersPerRoute;
 export const numbersPerLine = 5;
 export const resultNumbers = lines + linesMax * numbersPerLine;
 
@@ -65,3 +78,16 @@ export const viaParametersStart = 6;
 export const viaBranchRange = 7;
 export const viaReceivedRange = 9;
 export const viaRportRange = 11;
+
+// These indexes are relative to one of the `routes`.
+
+export const routeLine = 0;
+/** The range after the comma of the previous value, and including the closing bracket. */
+export const routeRange = 1;
+export const routeUriStart = 3;
+export const routeUserStart = 4;
+export const routeHostPortRange = 5;
+export const routeLrRange = 7;
+export const routeBekeyRange = 9;
+export const routeBerouteRange = 11;
+export const routeBesigRange = 13;

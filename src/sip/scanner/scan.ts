@@ -1,12 +1,15 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import {
   noLines,
   SipMessage,
   stride,
   unread,
+  wholeTextBytesMax,
   type HeaderIndex,
   type ScannedFields,
   type StartLine,
 } from '../message.ts';
+import type { RouteUri, RouteWithUri } from '../route-uri.ts';
 import { withoutBrackets, type Via } from '../via.ts';
 import { createScanner, methods, transports } from './instance.ts';
 import * as layout from './layout.ts';
@@ -49,6 +52,19 @@ const {
   viaBranchRange,
   viaReceivedRange,
   viaRportRange,
+  isUriScanned,
+  routeCount,
+  routes,
+  numbersPerRoute,
+  routeLine,
+  routeRange,
+  routeUriStart,
+  routeUserStart,
+  routeHostPortRange,
+  routeLrRange,
+  routeBekeyRange,
+  routeBerouteRange,
+  routeBesigRange,
 } = layout;
 
 /** Returns undefined if the message needs the general parser. The result includes any bytes beyond Content-Length. */
@@ -58,7 +74,11 @@ export function scanMessage(bytes: Buffer): SipMessage | undefined {
   scanner.input.set(input);
   if (scanner.scan(input.length) === 0) return undefined;
   const index = readIndex();
-  const text = bytes.toString('latin1', 0, index.end + 2);
+  const text = bytes.toString(
+    'latin1',
+    0,
+    bytes.length > wholeTextBytesMax ? index.end + 2 : bytes.length,
+  );
   return new SipMessage(bytes, text, readStartLine(), index, readFields(text));
 }
 
@@ -111,6 +131,8 @@ function readFields(text: string): ScannedFields {
     toTag: isScanned(toTagRange) ? textAt(text, toTagRange) : unread,
     topVia: isScanned(topVia) ? viaAt(text, topVia) : undefined,
     secondVia: isScanned(secondVia) ? viaAt(text, secondVia) : undefined,
+    routes: result[routeCount]! > 0 ? readRoutes(text) : undefined,
+    isUriWellFormed: result[isUriScanned] === 1,
   };
 }
 
@@ -142,5 +164,40 @@ function viaAt(text: string, via: number): Via {
     rportNameEnd: rport === '' ? result[via + viaRportRange]! : -1,
     parameters: text.slice(parametersStart, end),
     parametersStart,
+  };
+}
+
+function readRoutes(text: string): RouteWithUri[] {
+  const values = new Array<RouteWithUri>(result[routeCount]!);
+  for (let index = 0; index < values.length; index++) {
+    const route = routes + index * numbersPerRoute;
+    const end = result[route + routeRange + 1]!;
+    values[index] = {
+      text: text.slice(result[route + routeUriStart]! - 1, end),
+      line: result[route + routeLine]!,
+      start: result[route + routeRange]!,
+      end,
+      nextStart: text[end] === ',' ? end + 1 : undefined,
+      uri: uriAt(text, route, end - 1),
+    };
+  }
+  return values;
+}
+
+function uriAt(text: string, route: number, end: number): RouteUri {
+  const start = result[route + routeUriStart]!;
+  const userStart = result[route + routeUserStart]!;
+  const hostStart = result[route + routeHostPortRange]!;
+  const parametersStart = result[route + routeHostPortRange + 1]!;
+  return {
+    uri: text.slice(start, end),
+    scheme: userStart - start === 'sip:'.length ? 'sip' : 'sips',
+    user: text.slice(userStart, hostStart - 1),
+    hostPort: text.slice(hostStart, parametersStart),
+    isLoose: result[route + routeLrRange] !== absent,
+    parameters: text.slice(parametersStart, end),
+    bekey: textAt(text, route + routeBekeyRange) as KeyDigest | undefined,
+    beroute: textAt(text, route + routeBerouteRange),
+    besig: textAt(text, route + routeBesigRange),
   };
 }

@@ -7,10 +7,8 @@ import {
   COMMA,
   decimal,
   endOfName,
-  EQUALS,
   find,
   findAtMost,
-  findDelimiter,
   GREATER,
   isVersion,
   LESS,
@@ -22,6 +20,7 @@ import {
   SP,
 } from './bytes';
 import { idOf } from './names';
+import { scanParameters } from './parameters';
 
 const SLASH = 0x2f;
 
@@ -52,27 +51,11 @@ export function scanCseq(start: i32, end: i32): void {
 
 /** Scans a From or To value that has at most one tag, and no quotes or white space in its parameters. */
 export function scanTag(range: i32, start: i32, end: i32): void {
-  let at = endOfAddress(start, end);
+  const at = endOfAddress(start, end);
   if (at < 0) return;
-  let tagStart = layout.absent;
-  let tagEnd = 0;
-  while (byteAt(at) === SEMICOLON) {
-    const name = at + 1;
-    at = findDelimiter(name);
-    const nameEnd = endOfParameterName(name, at);
-    if (idOf(layout.parameterNames, name, nameEnd) !== layout.tagParameter) continue;
-    if (tagStart !== layout.absent || nameEnd + 1 >= at) return;
-    tagStart = nameEnd + 1;
-    tagEnd = at;
-  }
-  if (at === end) setRange(range, tagStart, tagEnd);
-}
-
-/** Returns the offset of a parameter's `=`. It reads no further than `end`, so that many parameters take linear time. */
-function endOfParameterName(start: i32, end: i32): i32 {
-  let at = start;
-  while (at < end && byteAt(at) !== EQUALS) at++;
-  return at;
+  const isWhole = scanParameters(at, layout.tagParameter, layout.tagParameter, range) === end;
+  const isEmpty = resultAt(range) !== layout.absent && resultAt(range) === resultAt(range + 1);
+  if (!isWhole || isEmpty) setResult(range, layout.unscanned);
 }
 
 /** Returns the offset after a name-addr or addr-spec (RFC 3261 section 20.10), or -1 if its form is unusual. */
@@ -104,7 +87,12 @@ export function scanVia(via: i32, start: i32, lineEnd: i32): void {
   if (transport === 0 || byteAt(space) !== SP) return;
   const parametersStart = scanSentBy(via, space + 1);
   if (parametersStart < 0) return;
-  const end = scanViaParameters(via, parametersStart);
+  const end = scanParameters(
+    parametersStart,
+    layout.branchParameter,
+    layout.rportParameter,
+    via + layout.viaBranchRange,
+  );
   if (end < 0 || (end !== lineEnd && byteAt(end) !== COMMA)) return;
   setRange(via + layout.viaRange, start, end);
   setResult(via + layout.viaTransport, transport);
@@ -122,28 +110,4 @@ function scanSentBy(via: i32, start: i32): i32 {
   const port = decimal(hostEnd + 1, end, 5);
   setResult(via + layout.viaPort, port);
   return port > 0 && port <= 65_535 ? end : -1;
-}
-
-/** Returns the offset after the parameters, or -1 if a known one is repeated or has nothing after its `=`. */
-function scanViaParameters(via: i32, start: i32): i32 {
-  setResult(via + layout.viaBranchRange, layout.absent);
-  setResult(via + layout.viaReceivedRange, layout.absent);
-  setResult(via + layout.viaRportRange, layout.absent);
-  let at = start;
-  while (byteAt(at) === SEMICOLON) {
-    const name = at + 1;
-    at = findDelimiter(name);
-    const nameEnd = endOfParameterName(name, at);
-    const range = rangeOfViaParameter(idOf(layout.parameterNames, name, nameEnd));
-    if (range < 0) continue;
-    if (resultAt(via + range) !== layout.absent || nameEnd + 1 === at) return -1;
-    setRange(via + range, min(nameEnd + 1, at), at);
-  }
-  return at;
-}
-
-function rangeOfViaParameter(id: i32): i32 {
-  if (id === layout.branchParameter) return layout.viaBranchRange;
-  if (id === layout.receivedParameter) return layout.viaReceivedRange;
-  return id === layout.rportParameter ? layout.viaRportRange : -1;
 }

@@ -18,6 +18,7 @@ import {
 } from './bytes';
 import { scanCallId, scanCseq, scanTag, scanVia } from './fields';
 import { idOf } from './names';
+import { scanRoutes, scanUri } from './uris';
 
 export { defineName } from './names';
 
@@ -32,6 +33,8 @@ export function scan(length: i32): bool {
   setResult(layout.callIdRange, layout.unscanned);
   setResult(layout.topVia, layout.unscanned);
   setResult(layout.secondVia, layout.unscanned);
+  setResult(layout.isUriScanned, 0);
+  setResult(layout.routeCount, 0);
   const end = endOfLine(0);
   if (end < 0) return false;
   const isUsual = isVersion(0, SP) ? scanStatusLine(end) : scanRequestLine(end);
@@ -61,6 +64,8 @@ function scanRequestLine(end: i32): bool {
   setResult(layout.status, 0);
   setResult(layout.method, method);
   setRange(layout.uriRange, methodEnd + 1, uriEnd);
+  // The parts of the URI are not needed, so the first Route may overwrite them.
+  setResult(layout.isUriScanned, i32(scanUri(layout.routes, methodEnd + 1) === uriEnd));
   return (
     uriEnd > methodEnd + 1 &&
     byteAt(uriEnd) === SP &&
@@ -79,10 +84,11 @@ function scanHeaders(from: i32): bool {
     if (count === layout.linesMax || !scanLine(line, at)) return false;
     const id = resultAt(line);
     const bit = 1 << id;
-    if (id <= layout.cseqHeader && (repeated & bit) === 0) {
-      if ((seen & bit) === 0) scanValue(id, resultAt(line + 2), resultAt(line + 3));
-      else if (id === layout.viaHeader) scanSecondViaLine(resultAt(line + 2), resultAt(line + 3));
-    }
+    const start = resultAt(line + 2);
+    const end = resultAt(line + 3);
+    if (id === layout.routeHeader) setResult(layout.routeCount, scanRoutes(count, start, end));
+    else if ((seen & bit) === 0) scanValue(id, start, end);
+    else if (id === layout.viaHeader && (repeated & bit) === 0) scanSecondViaLine(start, end);
     repeated |= seen & bit;
     seen |= bit;
     at = resultAt(line + 4);
