@@ -2,6 +2,9 @@ import { Buffer } from 'node:buffer';
 
 const pieceBytes = 65_536;
 
+/** The class of Buffer's own views. `Buffer.from` would first check its arguments, with a call into C++. */
+const BufferView = Reflect.get(Buffer, Symbol.species) as new (memory: ArrayBuffer, offset: number, bytes: number) => Buffer;
+
 let piece = Buffer.allocUnsafeSlow(pieceBytes).buffer;
 let used = 0;
 
@@ -18,7 +21,7 @@ export function messageBuffer(bytes: number): Buffer {
     piece = Buffer.allocUnsafeSlow(pieceBytes).buffer;
     used = 0;
   }
-  const room = Buffer.from(piece, used, bytes);
+  const room = new BufferView(piece, used, bytes);
   used += bytes;
   return room;
 }

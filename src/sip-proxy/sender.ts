@@ -16,12 +16,29 @@ export function applicationOf(
   if (listener.type === 'external') return undefined;
   if (listener.type === 'internal' || view.applications.size > 0) {
     const host = address.includes(':') ? `[${address}]` : address;
-    const known = view.applications.get(
-      transport === 'UDP' ? `${host}:${port}` : sentByAt(host, message),
-    );
+    const known = transport === 'UDP' ? byHostAndPort(view.applications).get(host)?.get(port) : view.applications.get(sentByAt(host, message));
     if (known !== undefined) return known;
   }
   return listener.type === 'internal' ? view.instance : undefined;
+}
+
+type ByHostAndPort = Map<string, Map<number, string>>;
+
+const indexes = new WeakMap<ClusterView['applications'], ByHostAndPort>();
+
+/** Indexes the applications, so that no `host:port` has to be joined and hashed for each datagram. */
+function byHostAndPort(applications: ClusterView['applications']): ByHostAndPort {
+  const known = indexes.get(applications);
+  if (known !== undefined) return known;
+  const index: ByHostAndPort = new Map();
+  for (const [address, instance] of applications) {
+    const colon = address.lastIndexOf(':');
+    const host = address.slice(0, colon);
+    const ports = index.get(host) ?? new Map<number, string>();
+    index.set(host, ports.set(Number(address.slice(colon + 1)), instance));
+  }
+  indexes.set(applications, index);
+  return index;
 }
 
 /**
