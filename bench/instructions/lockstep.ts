@@ -45,6 +45,8 @@ const nodeFlags = [
   '--initial-old-space-size=1024',
   '--no-memory-reducer',
   '--no-incremental-marking',
+  // Otherwise buffer memory triggers a full collection in some runs, which discards optimized code and adds 7 %.
+  '--external-memory-accounted-in-global-limit',
   // Hot functions reach the top compiler tier after a short warm-up.
   '--invocation-count-for-maglev=100',
   '--invocation-count-for-turbofan=500',
@@ -57,7 +59,7 @@ const callgrindFlags = [
   '--instr-atstart=no',
   // One late optimization costs as much as hundreds of messages, so counting pauses inside the optimizing compilers.
   '--toggle-collect=v8::internal::Compiler::CompileOptimized*',
-  // The same holds for a full collection, which external memory can trigger.
+  // The same holds for a full collection.
   '--toggle-collect=v8::internal::Heap::MarkCompact()',
   '--collect-atstart=yes',
 ];
