@@ -14,7 +14,7 @@ import { ringShape, ringSubjects, sipReport, sipShape, sipSubjects, sipVersions 
 
 const usage = `Usage: npm run bench -- sip|ring|http [ROUNDS] [--only TEXT] [--seconds N] [--window N] [--rate N] [--markdown]
        npm run bench -- membership [ROUNDS] [--seconds N] [--markdown]
-       npm run bench -- instructions [--only TEXT] [--checkout DIR] [--markdown]
+       npm run bench -- instructions [--only TEXT] [--checkout DIR] [--record] [--markdown]
   ROUNDS       rounds, each with every subject in turn; 5. Crashes, and leaves; 20
   --only TEXT  only subjects whose name contains TEXT (may be given again)
   --seconds N  length of one run after its warm-up; 3. Of processor time of idle peers; 30
@@ -22,6 +22,7 @@ const usage = `Usage: npm run bench -- sip|ring|http [ROUNDS] [--only TEXT] [--s
   --rate N     sip and ring: also measure at N calls per second (may be given again)
   --markdown   a line on machine and versions above the tables
   --checkout DIR  measure DIR/src/main.ts instead of this checkout; DIR needs its node_modules
+  --record     save the instruction counts; without it, a count more than 3 % above the saved one exits with 1
 The subjects of instructions are sip-local, sip-relayed, http-local and http-relayed.`;
 
 const { values, positionals } = parseArgs({
@@ -32,6 +33,7 @@ const { values, positionals } = parseArgs({
     window: { type: 'string' },
     rate: { type: 'string', multiple: true, default: [] },
     checkout: { type: 'string' },
+    record: { type: 'boolean', default: false },
     markdown: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
   },
@@ -49,7 +51,7 @@ const hasWrongRate = rates.some((rate) => !isSip || !Number.isInteger(rate) || r
 // Only the instruction count can measure another checkout, and its load is fixed.
 const hasWrongOption = isInstructions
   ? (roundsText ?? values.seconds ?? values.window) !== undefined
-  : values.checkout !== undefined;
+  : values.checkout !== undefined || values.record;
 const isKnown = isSip || what === 'http' || isMembership || isInstructions;
 if (values.help || !isUsable || hasWrongOption || hasWrongRate || !isKnown) {
   console.error(usage);
@@ -60,10 +62,10 @@ const progress = (line: string): void => {
 };
 if (isInstructions) {
   try {
-    const text = await runInstructions(values.only, values.checkout, progress);
+    const { text, exitCode } = await runInstructions(values, progress);
     if (values.markdown) console.log(`${machineLine([])}\n`);
     console.log(text);
-    process.exit(0);
+    process.exit(exitCode);
   } catch (error) {
     console.error(`bench: ${(error as Error).message}`);
     process.exit(1);

@@ -15,18 +15,26 @@ import type { Count, Figure } from './figures.ts';
 import { httpLoad, sipLoad } from './loads.ts';
 import { fillCompileCache, LockstepCluster } from './lockstep.ts';
 import type { Setup } from './lockstep.ts';
+import { compareCounts, recordCounts, type Verdict } from './recorded.ts';
 
 const here = import.meta.dirname;
 const results = join(here, '..', 'results');
+const recordedPath = join(here, 'recorded.json');
 
 type Progress = (line: string) => void;
 
-/** Measures the selected figures of a checkout, by default this one, and returns the report. */
+interface Options {
+  readonly only: readonly string[];
+  readonly checkout?: string;
+  /** Whether to save the counts as the new reference. */
+  readonly record: boolean;
+}
+
+/** Measures the selected figures of a checkout, by default this one, and compares them with the recorded counts. */
 export async function runInstructions(
-  only: readonly string[],
-  checkout: string | undefined,
+  { only, checkout, record }: Options,
   progress: Progress,
-): Promise<string> {
+): Promise<Verdict> {
   const figures = selectFigures(only);
   // npm runs scripts in the package's folder and passes the user's folder in INIT_CWD.
   const program = resolve(
@@ -67,7 +75,8 @@ export async function runInstructions(
   const counts: Count[] = [];
   for (const figure of figures)
     counts.push(await measure(figure, { program, library, folder }, progress));
-  return `${program}\n\n${instructionsTable(counts)}`;
+  const { text, exitCode } = (record ? recordCounts : compareCounts)(recordedPath, counts);
+  return { text: `${program}\n\n${instructionsTable(counts)}\n\n${text}`, exitCode };
 }
 
 async function measure(figure: Figure, setup: Setup, progress: Progress): Promise<Count> {
