@@ -5,13 +5,22 @@ import { readFileSync, readdirSync } from 'node:fs';
  * seconds, exact to the nanosecond of the scheduler (`/proc/<pid>/task/<tid>/schedstat`).
  */
 export function cpuSeconds(pids: readonly number[]): number {
-  let nanoseconds = 0;
+  return sumOverThreads(pids, 'schedstat', /^(\d+)/) / 1e9;
+}
+
+/** Returns how often the threads of these processes and of their descendants have slept until an event woke them. */
+export function wakeUps(pids: readonly number[]): number {
+  return sumOverThreads(pids, 'status', /^voluntary_ctxt_switches:\s+(\d+)/m);
+}
+
+function sumOverThreads(pids: readonly number[], file: string, field: RegExp): number {
+  let sum = 0;
   for (const pid of pids.flatMap((root) => family(root))) {
     for (const thread of list(`/proc/${pid}/task`)) {
-      nanoseconds += Number(read(`/proc/${pid}/task/${thread}/schedstat`).split(' ')[0]);
+      sum += Number(field.exec(read(`/proc/${pid}/task/${thread}/${file}`))?.[1] ?? 0);
     }
   }
-  return nanoseconds / 1e9;
+  return sum;
 }
 
 /** Processor time of the whole machine, in seconds: everything but idle and waiting for disks. */
@@ -27,7 +36,8 @@ export function machineCpuSeconds(): number {
 /** USER_HZ; the same on every Linux architecture that Node runs on. */
 const ticksPerSecond = 100;
 
-function family(root: number): readonly number[] {
+/** Returns a process and all its descendants. */
+export function family(root: number): readonly number[] {
   const children = list(`/proc/${root}/task`).flatMap((thread) =>
     read(`/proc/${root}/task/${thread}/children`).split(' ').filter(Boolean).map(Number),
   );

@@ -8,11 +8,13 @@ import { parseArgs } from 'node:util';
 import { httpShape, httpSubjects, httpVersions } from './http.ts';
 import { runInstructions } from './instructions/instructions.ts';
 import { measureMembership, membershipReport } from './membership.ts';
+import { findProgram } from './processes.ts';
 import { machineLine, report } from './report.ts';
 import { runRounds } from './rounds.ts';
 import { ringShape, ringSubjects, sipReport, sipShape, sipSubjects, sipVersions } from './sip.ts';
+import { systemCallsReport } from './system-calls.ts';
 
-const usage = `Usage: npm run bench -- sip|ring|http [ROUNDS] [--only TEXT] [--seconds N] [--window N] [--rate N] [--markdown]
+const usage = `Usage: npm run bench -- sip|ring|http [ROUNDS] [--only TEXT] [--seconds N] [--window N] [--rate N] [--system-calls] [--markdown]
        npm run bench -- membership [ROUNDS] [--seconds N] [--markdown]
        npm run bench -- instructions [--only TEXT] [--checkout DIR] [--record] [--markdown]
   ROUNDS       rounds, each with every subject in turn; 5. Crashes, and leaves; 20
@@ -20,6 +22,7 @@ const usage = `Usage: npm run bench -- sip|ring|http [ROUNDS] [--only TEXT] [--s
   --seconds N  length of one run after its warm-up; 3. Of processor time of idle peers; 30
   --window N   SIP dialogs, or HTTP connections, open at a time; 48
   --rate N     sip and ring: also measure at N calls per second (may be given again)
+  --system-calls  sip and ring: also count system calls and wake-ups; needs perf and root
   --markdown   a line on machine and versions above the tables
   --checkout DIR  measure DIR/src/main.ts instead of this checkout; DIR needs its node_modules
   --record     save the instruction counts; without it, a count more than 3 % above the saved one exits with 1
@@ -34,6 +37,7 @@ const { values, positionals } = parseArgs({
     rate: { type: 'string', multiple: true, default: [] },
     checkout: { type: 'string' },
     record: { type: 'boolean', default: false },
+    'system-calls': { type: 'boolean', default: false },
     markdown: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
   },
@@ -47,15 +51,24 @@ const window = Number(values.window ?? 48);
 const isUsable = rounds >= 1 && seconds > 0 && window >= 1 && Number.isInteger(rounds * window);
 const isSip = what === 'sip' || what === 'ring';
 const rates = [...new Set(values.rate.map(Number))].sort((a, b) => a - b);
-const hasWrongRate = rates.some((rate) => !isSip || !Number.isInteger(rate) || rate < 1);
+const countsSystemCalls = values['system-calls'];
+const hasWrongSipOption =
+  (countsSystemCalls && !isSip) ||
+  rates.some((rate) => !isSip || !Number.isInteger(rate) || rate < 1);
 // Only the instruction count can measure another checkout, and its load is fixed.
 const hasWrongOption = isInstructions
   ? (roundsText ?? values.seconds ?? values.window) !== undefined
   : values.checkout !== undefined || values.record;
 const isKnown = isSip || what === 'http' || isMembership || isInstructions;
-if (values.help || !isUsable || hasWrongOption || hasWrongRate || !isKnown) {
+if (values.help || !isUsable || hasWrongOption || hasWrongSipOption || !isKnown) {
   console.error(usage);
   process.exit(values.help ? 0 : 2);
+}
+if (countsSystemCalls && findProgram('perf') === undefined) {
+  console.error(
+    'bench: --system-calls needs perf; install it (Debian: apt-get install linux-perf)',
+  );
+  process.exit(1);
 }
 const progress = (line: string): void => {
   console.error(line);
@@ -81,7 +94,7 @@ if (isMembership) {
 const measureMs = Math.round(seconds * 1_000);
 // Subjects stay warm, and short runs let a busy host affect all of them alike. wrk runs for whole seconds.
 const warmupMs = what === 'http' ? 1_000 : Math.min(2_000, Math.ceil((2 * measureMs) / 3));
-const load = { warmupMs, measureMs, window, rates };
+const load = { warmupMs, measureMs, window, rates, countsSystemCalls };
 const measured = {
   sip: () => [sipSubjects(load), sipShape, sipVersions()] as const,
   // Its idle peers have the load's core: others would not get their load.
@@ -101,5 +114,6 @@ writeFileSync(
 );
 if (values.markdown) console.log(`${machineLine(versions)}\n`);
 console.log(isSip ? sipReport(subjects, results, shape, rates) : report(subjects, results, shape));
+if (countsSystemCalls) console.log(systemCallsReport(results));
 // What ran through all rounds ends with this process.
 process.exit(0);

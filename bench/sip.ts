@@ -19,6 +19,7 @@ import { startAccounting } from './rounds.ts';
 import type { Figures, Round, Subject } from './rounds.ts';
 import { report } from './report.ts';
 import type { ReportShape } from './report.ts';
+import { countSystemCalls } from './system-calls.ts';
 
 const here = import.meta.dirname;
 const build = join(here, 'build');
@@ -55,6 +56,7 @@ export interface SipLoad {
   readonly window: number;
   /** The fixed rates, in calls per second, at which each subject is measured besides saturation. */
   readonly rates: readonly number[];
+  readonly countsSystemCalls: boolean;
 }
 
 const cpuRatio = (subject: Figures, base: Figures): number => subject.cpuUs / base.cpuUs;
@@ -235,7 +237,9 @@ function subjectsOf(starts: readonly Start[], load: SipLoad): readonly Subject[]
         if (running === undefined) throw new Error('it was not started');
         if (!isWarm) await measure(await running, saturation, 0, firstWarmupMs);
         isWarm = true;
-        return measure(await running, rate, warmupMs, load.measureMs);
+        const figures = await measure(await running, rate, warmupMs, load.measureMs);
+        if (!load.countsSystemCalls || name === names.direct) return figures;
+        return { ...figures, ...(await measureSystemCalls(await running, rate, load.measureMs)) };
       },
     }));
   });
@@ -281,7 +285,7 @@ async function measure(
   rate: number,
   warmupMs: number,
   measureMs: number,
-): Promise<Figures> {
+): Promise<Figures & { readonly packets: number }> {
   writeFileSync(plan, `${rate} ${warmupMs} ${measureMs}\n`);
   process.kill(caller.pid, 'SIGUSR1');
   await caller.line('measure');
@@ -291,12 +295,24 @@ async function measure(
   const result = JSON.parse(line) as LoadResult;
   if (result.packets === 0) throw new Error(`nothing came through\n${caller.output()}`);
   return {
+    packets: result.packets,
     rate: result.packets / result.seconds,
     cpuUs: (subjectSeconds / result.packets) * 1e6,
     p99Us: result.p99Us,
     failed: result.lost + result.bad,
     foreignCores,
   };
+}
+
+/** Counting slows every system call down, so it gets a run of its own. */
+async function measureSystemCalls(
+  running: Running,
+  rate: number,
+  measureMs: number,
+): Promise<Pick<Figures, 'systemCalls'>> {
+  const pids = running.subjects.map(({ pid }) => pid);
+  const play = async (): Promise<number> => (await measure(running, rate, 0, measureMs)).packets;
+  return { systemCalls: await countSystemCalls(pids, play) };
 }
 
 async function startKamailio(
