@@ -41,3 +41,4 @@ export { TextExchange } from './text-exchange.ts';
 export { encodedTarget, isServed } from './start-line.ts';
 export * from './upgrade.ts';
 export { discardBody } from './discard-body.ts';
+export { unreadableRequest, upgradedRequest } from './placeholder.ts';

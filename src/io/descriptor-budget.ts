@@ -34,6 +34,8 @@ export class DescriptorBudget {
   readonly #countOpen: () => number | undefined;
   readonly #now: () => number;
   readonly #open: Record<ConnectionKind, number> = { client: 0, outgoing: 0 };
+  /** All sockets share these listeners, so that tracking needs no memory for each connection. */
+  readonly #release = { client: () => this.#open.client--, outgoing: () => this.#open.outgoing-- };
   readonly #untrackedAtStart: number;
   #untracked: number;
   #nextCountMs = 0;
@@ -86,9 +88,9 @@ export class DescriptorBudget {
   }
 
   /** Counts a socket's file descriptor as in use until the socket closes. */
-  track(kind: ConnectionKind, socket: { once(event: 'close', closed: () => void): unknown }): void {
+  track(kind: ConnectionKind, socket: { on(event: 'close', closed: () => void): unknown }): void {
     this.#open[kind]++;
-    socket.once('close', () => this.#open[kind]--);
+    socket.on('close', this.#release[kind]);
   }
 
   /** Counts and logs that, for lack of file descriptors, a connection was rejected or a request has to wait for one. */

@@ -8,9 +8,11 @@ import { clipped, isoTime, type WriteRecord } from './line.ts';
 /** `broken`: the response was cut off. `idle`: a tunnel reached its idle timeout. */
 export type HttpEnd = 'completed' | 'client-gone' | 'broken' | 'idle';
 
+/** The fields of a log line that describe the request and its route. */
+export type LoggedRequest = Readonly<Record<string, string | undefined>>;
+
 /** The outcome of one HTTP request. */
 export interface HttpOutcome {
-  readonly route: HttpRoute | undefined;
   /** The instance of the last attempt. */
   readonly instance: string | undefined;
   readonly attempts: number;
@@ -44,14 +46,15 @@ export class HttpAccessLog {
     this.#proxies = new NetworkSet(parts.proxies);
   }
 
-  ended(request: ReceivedRequest, remote: HttpRemote, outcome: HttpOutcome): void {
-    const { peer, write, unixMs, redact } = this.#parts;
-    const { route, durationMs, end, ...counts } = outcome;
+  describe(
+    request: ReceivedRequest,
+    remote: HttpRemote,
+    route: HttpRoute | undefined,
+  ): LoggedRequest {
+    const { peer, redact } = this.#parts;
     const { headers, method, target, host } = request;
     const userAgent = headers.get('user-agent');
-    write({
-      type: 'http',
-      time: isoTime(unixMs() - durationMs),
+    return {
       method: clipped(method),
       host: clipped(host),
       path: clipped(shownPath(target, redact)),
@@ -65,6 +68,15 @@ export class HttpAccessLog {
       peer,
       pool: route?.pool,
       reason: route?.reason,
+    };
+  }
+
+  ended(request: LoggedRequest, { durationMs, end, ...counts }: HttpOutcome): void {
+    const { write, unixMs } = this.#parts;
+    write({
+      type: 'http',
+      time: isoTime(unixMs() - durationMs),
+      ...request,
       ...counts,
       durationMs: Math.round(durationMs),
       end,

@@ -11,6 +11,7 @@ import {
   type ResetCode,
   type ResponseHead,
   type ResponseReceiver,
+  upgradedRequest,
 } from '../../http/index.ts';
 import type { BodyReader } from '../issuers/body-reader.ts';
 import type { HttpDecision, HttpElsewhere } from '../pipeline.ts';
@@ -66,7 +67,7 @@ const statusOfDecision = {
 export class ClientExchange implements ResponseReceiver {
   readonly #host: ExchangeHost;
   #request: KeyedRequest;
-  readonly #remote: HttpRemote;
+  #remote: HttpRemote;
   readonly #writer: ClientWriter;
   readonly #observer: ExchangeObserver;
   readonly #body = new ReplayBody(httpLimits.replayBytesMax);
@@ -358,6 +359,16 @@ export class ClientExchange implements ResponseReceiver {
     if (isTunnel) this.#beginTunnel();
     const kind = kindOpenedBy(head, this.#request.method);
     if (kind !== undefined) this.#openConnection(kind, head);
+    if (isTunnel) this.#releaseRequest();
+  }
+
+  /** Frees the state for routing and retries, which an open tunnel does not need. */
+  #releaseRequest(): void {
+    this.#stopWaiting();
+    this.#observer.releaseRequest(this.#host.remote);
+    this.#request = upgradedRequest;
+    this.#remote = this.#host.remote;
+    this.#attempts = undefined;
   }
 
   #beginTunnel(): void {
@@ -619,9 +630,14 @@ export class ClientExchange implements ResponseReceiver {
     this.#isOver = true;
     this.#search?.release();
     this.#poll?.ended(false);
-    if (this.#waiting !== undefined)
-      this.#host.context.pipeline.linkWaits?.cancel(this.#waiting, this.#attempts!.instance);
+    this.#stopWaiting();
     this.#observer.ended(end);
+  }
+
+  #stopWaiting(): void {
+    if (this.#waiting === undefined) return;
+    this.#host.context.pipeline.linkWaits?.cancel(this.#waiting, this.#attempts!.instance);
+    this.#waiting = undefined;
   }
 
   /** Counts how a tunnel ended. Each opened tunnel is counted exactly once. */

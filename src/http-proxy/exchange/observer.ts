@@ -1,8 +1,12 @@
 import type { Counters } from '../../base/counters.ts';
-import type { HttpAccessLog, HttpEnd } from '../../diagnostics/logs/http-access-log.ts';
+import type {
+  HttpAccessLog,
+  HttpEnd,
+  LoggedRequest,
+} from '../../diagnostics/logs/http-access-log.ts';
 import type { HopFailure } from '../../diagnostics/trace/hop.ts';
 import type { HttpTraceBuffer } from '../../diagnostics/trace/http-trace-buffer.ts';
-import type { ReceivedRequest } from '../../http/index.ts';
+import { type ReceivedRequest, upgradedRequest } from '../../http/index.ts';
 import type { HttpRemote } from '../forward.ts';
 import type { HttpRoute } from '../route.ts';
 import type { HttpWindow } from '../../overload/http-window.ts';
@@ -27,8 +31,10 @@ export class ExchangeObserver {
   /** Whether the response counts in the request metrics, on which the status and the alerts rely. */
   isCounted = true;
   readonly #parts: ObserverParts;
-  readonly #request: ReceivedRequest;
-  readonly #remote: HttpRemote;
+  #request: ReceivedRequest;
+  #remote: HttpRemote;
+  /** The access log's copy of a request that has been released. */
+  #logged: LoggedRequest | undefined;
   readonly #beganMs: number;
   /** The route and the instance of the latest attempt; undefined before the first one and for the fallback server. */
   #route: HttpRoute | undefined;
@@ -137,6 +143,19 @@ export class ExchangeObserver {
     else traceBuffer?.answered(this.#request, this.#remote, status, cause);
   }
 
+  /**
+   * Frees the request and the route of an open tunnel, except for the fields that the access log needs at its end.
+   * @param connection the client's connection without the listener's rules, which can refer to the request
+   */
+  releaseRequest(connection: HttpRemote): void {
+    const logged = this.#parts.accessLog?.describe(this.#request, this.#remote, this.#route);
+    // The clone has its own strings, whereas substrings would keep all headers in memory.
+    this.#logged = logged && structuredClone(logged);
+    this.#request = upgradedRequest;
+    this.#remote = connection;
+    this.#route = undefined;
+  }
+
   /** Records the end of the request. Call it exactly once. */
   ended(end: HttpEnd): void {
     if (end === 'client-gone') {
@@ -144,8 +163,8 @@ export class ExchangeObserver {
       this.attemptFailed(end);
     }
     this.attemptEnded();
-    this.#parts.accessLog?.ended(this.#request, this.#remote, {
-      route: this.#route,
+    const { accessLog } = this.#parts;
+    accessLog?.ended(this.#logged ?? accessLog.describe(this.#request, this.#remote, this.#route), {
       instance: this.#instance,
       attempts: this.#attempts,
       status: this.#status,

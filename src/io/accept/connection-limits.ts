@@ -28,7 +28,7 @@ export class ConnectionLimit {
     }
     this.#descriptors?.track(kind, socket);
     this.#sockets.add(socket);
-    socket.once('close', () => {
+    socket.on('close', () => {
       this.#sockets.delete(socket);
       if (this.#sockets.size === 0) this.#emptied?.();
     });
@@ -73,7 +73,7 @@ export class SourceConnectionLimit {
     const taken = this.#taken.get(source) ?? 0;
     if (taken >= this.max) return false;
     this.#taken.set(source, taken + 1);
-    socket.once('close', () => {
+    socket.on('close', () => {
       const left = (this.#taken.get(source) ?? 1) - 1;
       if (left === 0) this.#taken.delete(source);
       else this.#taken.set(source, left);

@@ -14,6 +14,7 @@ import {
   noBody,
   type ReceivedRequest,
   tunnelBody,
+  unreadableRequest,
 } from '../../http/index.ts';
 import type { HttpRemote } from '../../http-proxy/forward.ts';
 import { DirectWriter } from '../node-internals/direct-write.ts';
@@ -34,21 +35,16 @@ import { WaitingBytes } from './waiting-bytes.ts';
 /** Serves HTTP/1.1 on a connection. */
 export const openHttp1: OpenClient = (socket, remote, context) => {
   const connection = new ClientConnection(socket, remote, context);
-  const guarded =
-    (step: (bytes: Buffer) => void) =>
-    (bytes: Buffer): void => {
-      try {
-        step(bytes);
-      } catch (error) {
-        closeOnDefect(connection, context, error);
-      }
-    };
-  const receive = guarded((bytes) => connection.receive(bytes));
-  const writable = guarded(() => connection.writable());
-  const ended = guarded(() => connection.ended());
-  lendBytes(socket, receive);
-  socket.on('drain', writable);
-  socket.on('end', ended);
+  const guard = (step: () => void): void => {
+    try {
+      step();
+    } catch (error) {
+      closeOnDefect(connection, context, error);
+    }
+  };
+  lendBytes(socket, (bytes) => guard(() => connection.receive(bytes)));
+  socket.on('drain', () => guard(() => connection.writable()));
+  socket.on('end', () => guard(() => connection.ended()));
   socket.resume();
   return connection;
 };
@@ -222,6 +218,8 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
 
   tunnelled(): void {
     this.#isTunnel = true;
+    // No further request can use the cached headers.
+    if (this.remote.cachedHeaders !== undefined) this.remote.cachedHeaders.last = undefined;
     this.#isRouted = true;
     this.#body = createBodyReader(tunnelBody);
     this.#continue();
@@ -415,7 +413,7 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
     this.context.counters.count('http_errors', String(status));
     const { head, body } = errorResponse(status, this.context.pipeline.retryAfterSeconds, cause);
     this.context.pipeline.accessLog?.unreadable(this.remote, status);
-    const writer = new ResponseWriter(this.output, refusedRequest);
+    const writer = new ResponseWriter(this.output, unreadableRequest);
     const remote = this.context.rules?.(this.remote) ?? this.remote;
     writer.head(ownHead(head, remote), HeaderBlock.empty, this.context.date);
     writer.data(body);
@@ -440,18 +438,3 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
     this.progressed();
   }
 }
-
-/** A placeholder for a request that could not be parsed, needed to write the error response. */
-const refusedRequest: ReceivedRequest = {
-  kind: 'request',
-  method: 'GET',
-  target: '/',
-  version: '1.1',
-  headers: HeaderBlock.empty,
-  framing: { kind: 'none' },
-  host: '',
-  isPersistent: false,
-  expectation: 'none',
-  connectionOptions: [],
-  acceptsTrailers: false,
-};

@@ -1,17 +1,18 @@
 import { randomBytes } from 'node:crypto';
 import type { ConnectionLogin } from '../../http-proxy/forward.ts';
 
+const none: readonly string[] = [];
+
 /** Tracks the instances at which a client connection has used connection-based authentication (NTLM, Negotiate). */
 export class ClientLogin implements ConnectionLogin {
   client: string | undefined;
   instance: string | undefined;
-  readonly instances = new Set<string>();
+  instances: readonly string[] = none;
 
   begin(instance: string): void {
     this.client ??= randomBytes(16).toString('base64url');
     this.instance = instance;
-    this.instances.delete(instance);
-    this.instances.add(instance);
+    this.instances = [...this.instances.filter((other) => other !== instance), instance];
   }
 
   /**
@@ -19,8 +20,8 @@ export class ClientLogin implements ConnectionLogin {
    * closed.
    */
   end(notify: (instance: string, client: string) => void): void {
-    const instances = [...this.instances];
-    this.instances.clear();
+    const { instances } = this;
+    this.instances = none;
     for (const instance of instances) notify(instance, this.client!);
   }
 }

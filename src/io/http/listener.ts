@@ -119,6 +119,7 @@ export class HttpListener {
   readonly #limits: AcceptLimits;
   readonly #openUnknown: OpenClient;
   readonly #clients = new Set<HttpClient>();
+  readonly #countBroken = (): void => this.#context.counters.count('http_connections', 'broken');
   #sweeper: NodeJS.Timeout | undefined;
   #certificateTimer: NodeJS.Timeout | undefined;
 
@@ -268,7 +269,7 @@ export class HttpListener {
 
   #keep(socket: Socket, client: HttpClient): void {
     this.#clients.add(client);
-    socket.on('error', () => this.#context.counters.count('http_connections', 'broken'));
+    socket.on('error', this.#countBroken);
     socket.on('close', () => {
       this.#clients.delete(client);
       try {

@@ -6,6 +6,7 @@ import type { ListenerContext } from './listener-context.ts';
 
 /** The connection preface with which every HTTP/2 client begins (RFC 9113 section 3.4). */
 const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
+const noBytes = Buffer.alloc(0);
 
 /**
  * Selects the HTTP version of a cleartext connection from its first bytes. Any byte that differs from the HTTP/2
@@ -20,7 +21,7 @@ class PrefaceClient implements HttpClient {
   readonly #socket: Socket;
   readonly #context: ListenerContext;
   readonly #clock: ConnectionClock;
-  #bytes: Buffer = Buffer.alloc(0);
+  #bytes: Buffer = noBytes;
   #client: HttpClient | undefined;
 
   constructor(
@@ -39,7 +40,7 @@ class PrefaceClient implements HttpClient {
       socket.off('end', ended);
       socket.pause();
       socket.unshift(this.#bytes);
-      this.#bytes = Buffer.alloc(0);
+      this.#bytes = noBytes;
       this.#client = opener(socket, remote, context);
       if (context.isDraining) this.#client.drain();
     };

@@ -27,20 +27,22 @@ export class ResponseWriter implements ClientWriter {
   isStarted = false;
   isPersistent: boolean;
   readonly #output: GatheredOutput;
-  readonly #request: ReceivedRequest;
+  readonly #method: string;
+  readonly #version: ReceivedRequest['version'];
   #body: ReceivedFraming = noBody;
   #left = 0;
   #sentAhead = 0;
 
   constructor(output: GatheredOutput, request: ReceivedRequest) {
     this.#output = output;
-    this.#request = request;
+    this.#method = request.method;
+    this.#version = request.version;
     this.isPersistent = request.isPersistent;
   }
 
   /** Writes a 1xx response, except to an HTTP/1.0 client, which does not support them (RFC 9110 section 15.2). */
   interim(head: ResponseHead): void {
-    if (this.#request.version === '1.0') return;
+    if (this.#version === '1.0') return;
     this.#headText(serializeResponseHead(head, noBody, ''));
     this.#output.flush();
   }
@@ -59,7 +61,7 @@ export class ResponseWriter implements ClientWriter {
 
   head(head: ResponseHead, cookies: HeaderBlock, date: string): void {
     const isTunnel = head.framing.kind === 'tunnel';
-    const hasBody = isTunnel || mayHaveBody(head.status, this.#request.method);
+    const hasBody = isTunnel || mayHaveBody(head.status, this.#method);
     const framing = hasBody ? this.#framing(head) : this.#announced(head);
     if (isTunnel || (hasBody && framing.kind === 'close')) this.isPersistent = false;
     const dated = head.headers.has('date') ? '' : `Date: ${date}\r\n`;
@@ -105,7 +107,7 @@ export class ResponseWriter implements ClientWriter {
 
   #connection(): string {
     if (!this.isPersistent) return 'Connection: close\r\n';
-    return this.#request.version === '1.0' ? 'Connection: keep-alive\r\n' : '';
+    return this.#version === '1.0' ? 'Connection: keep-alive\r\n' : '';
   }
 
   #framing(head: ResponseHead): ReceivedFraming {
@@ -116,13 +118,13 @@ export class ResponseWriter implements ClientWriter {
       case 'tunnel':
         return head.framing;
       case 'chunked':
-        return this.#request.version === '1.0' ? { kind: 'close' } : head.framing;
+        return this.#version === '1.0' ? { kind: 'close' } : head.framing;
     }
   }
 
   /** Returns the framing headers that a response without a body may still announce (RFC 9110 section 8.6). */
   #announced(head: ResponseHead): ReceivedFraming {
-    if (this.#request.method === 'HEAD' && head.framing.kind === 'chunked') {
+    if (this.#method === 'HEAD' && head.framing.kind === 'chunked') {
       return this.#framing(head);
     }
     const mayAnnounce = head.status >= 200 && head.status !== 204;

@@ -42,7 +42,8 @@ export class ExchangeEnd implements RequestReceiver {
   #hasLocalEnded = false;
   #isEndSent = false;
   #trailers: HeaderList = [];
-  #last: HttpBodyFrame | undefined;
+  /** The last frame's position in the outbox. A reference would keep its headers or data in memory while a tunnel idles. */
+  #lastPosition = -1;
   #lastTurn = -1;
 
   // The following fields track the HTTP body that this end receives from the remote peer.
@@ -179,9 +180,8 @@ export class ExchangeEnd implements RequestReceiver {
    * to it.
    */
   protected begin(frame: HttpBodyFrame): void {
-    this.#last = frame;
     this.#lastTurn = this.host.outbox.turn;
-    this.host.outbox.post(frame);
+    this.#lastPosition = this.host.outbox.post(frame);
   }
 
   /** Returns whether a chunk can be sent at once and in one piece, as most can, so that it needs no queue. */
@@ -219,7 +219,7 @@ export class ExchangeEnd implements RequestReceiver {
    * it.
    */
   #open(): HttpBodyFrame | undefined {
-    return this.#lastTurn === this.host.outbox.turn ? this.#last : undefined;
+    return this.host.outbox.queued(this.#lastTurn, this.#lastPosition) as HttpBodyFrame | undefined;
   }
 
   #sendData(data: Uint8Array): void {
@@ -232,9 +232,8 @@ export class ExchangeEnd implements RequestReceiver {
     }
     const exchange = this.id;
     const frame: HttpDataFrame = { kind: 'data', exchange, data, end: false, trailers: [] };
-    this.#last = frame;
     this.#lastTurn = this.host.outbox.turn;
-    this.host.outbox.post(frame, data.length);
+    this.#lastPosition = this.host.outbox.post(frame, data.length);
   }
 
   #sendEnd(): void {

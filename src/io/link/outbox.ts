@@ -153,11 +153,20 @@ export class Outbox {
     return true;
   }
 
-  /** Queues a frame. Its body bytes are not copied until the frame is encoded, and must not change before then. */
-  post(frame: HttpFrame | NoticeFrame, bodyBytes = 0): void {
-    if (this.#isClosed || this.#whenSent !== undefined) return;
-    this.#frames.push(frame);
+  /**
+   * Queues a frame. Its body bytes are not copied until the frame is encoded, and must not change before then.
+   * @returns the frame's position for {@link queued}, or -1 if the lane is closing
+   */
+  post(frame: HttpFrame | NoticeFrame, bodyBytes = 0): number {
+    if (this.#isClosed || this.#whenSent !== undefined) return -1;
+    const position = this.#frames.push(frame) - 1;
     this.grow(bodyBytes);
+    return position;
+  }
+
+  /** Returns a frame that was posted in the given {@link turn}, unless it has been encoded since. */
+  queued(turn: number, position: number): HttpFrame | NoticeFrame | undefined {
+    return turn === this.#turn ? this.#frames[position] : undefined;
   }
 
   /** Accounts for body bytes that were added to a queued frame. */

@@ -1,13 +1,14 @@
 import { performance } from 'node:perf_hooks';
 import { httpLimits } from '../../http/limits.ts';
 import { upstreamHttp2Limits } from './limits.ts';
-import type {
-  HeaderList,
-  RequestHead,
-  RequestReceiver,
-  ResetCode,
-  ResponseHead,
-  ResponseReceiver,
+import {
+  type HeaderList,
+  type RequestHead,
+  type RequestReceiver,
+  type ResetCode,
+  type ResponseHead,
+  type ResponseReceiver,
+  upgradedRequest,
 } from '../../http/index.ts';
 import { errorResponse } from '../../http-proxy/exchange/error-response.ts';
 import { isUnknownName } from '../upstream-tls/upstream-tls.ts';
@@ -53,7 +54,7 @@ const idempotentMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'PUT', 'D
  * streamed afterwards.
  */
 export class UpstreamExchange implements RequestReceiver, SentRequest, Waiting {
-  readonly request: RequestHead;
+  request: RequestHead;
   readonly envelope: Envelope;
   readonly response: ResponseReceiver;
   waiting: QueueEntry | undefined;
@@ -185,6 +186,7 @@ export class UpstreamExchange implements RequestReceiver, SentRequest, Waiting {
   /** Passes on a 101 response, after which both directions are raw byte streams. */
   switched(head: ResponseHead): void {
     this.#isTunnel = true;
+    this.request = upgradedRequest;
     this.response.head(head);
   }
 

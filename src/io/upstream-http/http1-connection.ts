@@ -93,12 +93,11 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
     this.#pool = pool;
     this.#clock = new UpstreamHttpClock(timeouts, pool);
     this.#output = new GatheredOutput((output) => this.#write(output), atTurnEnd);
-    this.#on(this.#socket instanceof TLSSocket ? 'secureConnect' : 'connect', () =>
-      this.#connected(),
-    );
-    this.#on('drain', () => this.#resumeRequester());
-    this.#on('end', () => this.#ended());
-    this.#on('close', () => this.#closed());
+    const connectEvent = this.#socket instanceof TLSSocket ? 'secureConnect' : 'connect';
+    this.#socket.on(connectEvent, () => this.#guard(() => this.#connected()));
+    this.#socket.on('drain', () => this.#guard(() => this.#resumeRequester()));
+    this.#socket.on('end', () => this.#guard(() => this.#ended()));
+    this.#socket.on('close', () => this.#guard(() => this.#closed()));
     this.#socket.on('error', (error) => {
       if (!this.#isConnected && !this.isUnderTest && !pool.mayFailByName(this.#socket))
         this.#pool.unreachable(error, true);
@@ -107,10 +106,6 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
       this.#failure = 'refused';
       this.#socket.destroy();
     });
-  }
-
-  #on(event: string, step: () => void): void {
-    this.#socket.on(event, () => this.#guard(step));
   }
 
   /** Catches internal errors, so that a bug closes this connection and its exchange but does not crash the peer. */
