@@ -60,19 +60,11 @@ export function endOfValue(bytes: Uint8Array, from: number, end: number): number
   return at;
 }
 
-/** Whether a character code is allowed in a method or a header name. NaN gives false. */
-export function isTokenCode(code: number): boolean {
-  return code < 256 && (classes[code]! & tokenBit) !== 0;
-}
-
-/** Whether a character code is allowed in a header value. NaN gives false. */
-export function isValueCode(code: number): boolean {
-  return code < 256 && (classes[code]! & valueBit) !== 0;
-}
-
-/** Whether a character code is allowed in a request target: visible ASCII except `#`. */
-export function isTargetCode(code: number): boolean {
-  return code < 256 && (classes[code]! & targetBit) !== 0;
+/** Returns the offset of the first byte that a request target may not contain, or `end`. It allows visible ASCII except `#`. */
+export function endOfTarget(bytes: Uint8Array, from: number, end: number): number {
+  let at = from;
+  while (at < end && (classes[bytes[at]!]! & targetBit) !== 0) at++;
+  return at;
 }
 
 /** Whether a byte is allowed in a chunk extension: visible ASCII, space or tab. */
@@ -145,6 +137,7 @@ export function withoutBlanks(text: string, from = 0, to: number = text.length):
   return text.slice(start, end);
 }
 
-function isBlank(code: number): boolean {
+/** Whether a byte or character code is a space or a tab. */
+export function isBlank(code: number): boolean {
   return code === 0x20 || code === 0x09;
 }

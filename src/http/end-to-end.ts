@@ -1,4 +1,5 @@
 import type { HeaderList } from './field.ts';
+import type { LineSet } from './field-lines.ts';
 import type { HeaderBlock } from './header-block.ts';
 
 /** The hop-by-hop headers (RFC 9110 section 7.6.1), and the framing headers, which each hop regenerates. */
@@ -120,13 +121,17 @@ export function endToEndRequestHeaders(
   return endToEnd(headers, connectionOptions, isInternal, isTunnel);
 }
 
-/** Removes a response's hop-by-hop headers and the internal stamp headers. */
+/**
+ * Removes a response's hop-by-hop headers and the internal stamp headers.
+ * @param hopByHopLines the lines that the parser has already recognised as hop-by-hop
+ */
 export function endToEndResponseHeaders(
   headers: HeaderBlock,
   connectionOptions: readonly string[],
   isTunnel = false,
+  hopByHopLines: LineSet = 0,
 ): HeaderBlock {
-  return endToEnd(headers, connectionOptions, isStampHeader, isTunnel);
+  return endToEnd(headers, connectionOptions, isStampHeader, isTunnel, hopByHopLines);
 }
 
 function isStampHeader(lowerCase: string): boolean {
@@ -153,13 +158,14 @@ function endToEnd(
   connectionOptions: readonly string[],
   isInternal: (lowerCase: string) => boolean,
   isTunnel: boolean,
+  hopByHopLines: LineSet = 0,
 ): HeaderBlock {
   const isListed = connectionOptions.some((option) => !usualOptions.has(option));
   const isRetained = (lower: string): boolean => {
     const isRemoved = isHopByHop(lower, connectionOptions) || isInternal(lower);
     return !isRemoved || (isTunnel && lower === 'upgrade');
   };
-  return headers.filtered(isRetained, isListed ? undefined : mayBeRemoved);
+  return headers.filtered(isRetained, isListed ? undefined : mayBeRemoved, hopByHopLines);
 }
 
 /** The Connection options that name no header, or a header that is removed anyway. */

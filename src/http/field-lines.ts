@@ -1,5 +1,5 @@
 import { httpLimits } from './limits.ts';
-import { endOfToken, endOfValue, withoutBlanks } from './characters.ts';
+import { endOfToken, endOfValue, isBlank, withoutBlanks } from './characters.ts';
 import { type HttpFault, httpFault } from './fault.ts';
 
 const carriageReturn = 0x0d;
@@ -20,6 +20,16 @@ export interface DecodedLines {
  */
 export type LineIndex = readonly number[];
 
+/** A set of header lines, with one bit for each of the first {@link lineSetSize} lines. */
+export type LineSet = number;
+/** The number of bits in a positive small integer of V8. */
+const lineSetSize = 30;
+
+/** Returns the bit of the line at position `at` in a {@link LineIndex}, or 0 if a set cannot hold that line. */
+export function lineBit(at: number): LineSet {
+  return at < 2 * lineSetSize ? 1 << (at >> 1) : 0;
+}
+
 /** The headers that the parser itself must interpret, each with its values in order. */
 export interface Directives {
   hosts: readonly string[];
@@ -34,6 +44,8 @@ export interface Directives {
   connectionOptions: readonly string[];
   /** Whether TE lists `trailers`. */
   acceptsTrailers: boolean;
+  /** The lines of those headers that are never forwarded, so that their names need not be compared again. */
+  hopByHopLines: LineSet;
 }
 
 const none: readonly string[] = [];
@@ -47,6 +59,7 @@ export function noDirectives(): Directives {
     upgrades: none,
     connectionOptions: none,
     acceptsTrailers: false,
+    hopByHopLines: 0,
   };
 }
 
@@ -75,7 +88,9 @@ export function readFields(
     if (nameEnd === at || bytes[nameEnd] !== colon) return lineFault(bytes, nameEnd, last);
     const end = endOfValue(bytes, nameEnd + 1, last);
     if (!isLineEnd(bytes, end, last)) return lineFault(bytes, end, last);
-    if (found !== undefined) recordDirective(found, lines, at, nameEnd, end);
+    const name = found && directiveAt(bytes, at, nameEnd);
+    if (name !== undefined)
+      take(found!, name, valueOf(lines, nameEnd + 1, end), lineBit(index.length));
     index.push(at - first, nameEnd - first);
     at = end + 2;
   }
@@ -98,22 +113,25 @@ function lineFault(bytes: Uint8Array, at: number, last: number): HttpFault {
   return httpFault(isBare ? 'HTTP_LINE_INVALID' : 'HTTP_HEADER_INVALID');
 }
 
-/** Records the header in `found` if the parser must interpret it. The offsets refer to `bytes`. */
-function recordDirective(
-  found: Directives,
-  { text, bytes, offset }: DecodedLines,
-  at: number,
-  nameEnd: number,
-  end: number,
-): void {
+/** Returns a header's name in lower case if the parser must interpret that header. */
+function directiveAt(bytes: Uint8Array, at: number, nameEnd: number): string | undefined {
   // Each header that the parser interprets has a different name length, so the length selects the only candidate.
   const directive = directives[nameEnd - at];
-  if (directive === undefined) return;
+  if (directive === undefined) return undefined;
   const { lower, codes } = directive;
   for (let index = 0; index < codes.length; index++) {
-    if (lowerOf(bytes[at + index]!) !== codes[index]) return;
+    if (lowerOf(bytes[at + index]!) !== codes[index]) return undefined;
   }
-  take(found, lower, withoutBlanks(text, nameEnd + 1 - offset, end - offset));
+  return lower;
+}
+
+/** Returns a header value without surrounding blanks. The offsets refer to `bytes`. */
+function valueOf({ text, bytes, offset }: DecodedLines, from: number, to: number): string {
+  let start = from;
+  let end = to;
+  while (start < end && isBlank(bytes[start]!)) start++;
+  while (end > start && isBlank(bytes[end - 1]!)) end--;
+  return text.slice(start - offset, end - offset);
 }
 
 interface DirectiveName {
@@ -134,7 +152,7 @@ for (const lower of [
   directives[lower.length] = { lower, codes: Array.from(lower, (letter) => letter.charCodeAt(0)) };
 }
 
-function take(found: Directives, lower: string, text: string): void {
+function take(found: Directives, lower: string, text: string, line: LineSet): void {
   switch (lower) {
     case 'te':
       found.acceptsTrailers ||= /(?:^|,)[ \t]*trailers/i.test(text);
@@ -150,12 +168,15 @@ function take(found: Directives, lower: string, text: string): void {
       break;
     case 'connection':
       found.connectionOptions = withOptions(found.connectionOptions, text);
+      found.hopByHopLines |= line;
       break;
     case 'content-length':
       found.lengths = followedBy(found.lengths, text);
+      found.hopByHopLines |= line;
       break;
     case 'transfer-encoding':
       found.codings = followedBy(found.codings, text);
+      found.hopByHopLines |= line;
       break;
   }
 }

@@ -1,31 +1,28 @@
-import { Buffer } from 'node:buffer';
+import { latin1Text } from '../base/latin1-text.ts';
 import { httpLimits } from './limits.ts';
+
+/** Receives the coalesced output as bytes, or as latin1 text that may be followed by the bytes of `tail`. */
+type Write = (output: Uint8Array | string, tail?: Uint8Array) => void;
 
 /**
  * Coalesces the small writes of one event loop turn, such as headers, a chunk size and a short body, into one write.
  * The caller supplies the scheduling, because this folder has no timers.
  */
 export class GatheredOutput {
-  readonly #write: (output: Uint8Array | string) => void;
+  readonly #write: Write;
   readonly #whenTurnEnds: (flush: () => void) => void;
   readonly #flushLater = (): void => {
     this.#isScheduled = false;
     this.flush();
   };
   #text = '';
-  /** The pending output if it is a single byte array, which is then written without a copy. */
-  #only: Uint8Array | undefined;
+  /** The bytes that follow the pending text. They are converted to text only if more output follows them. */
+  #tail: Uint8Array | undefined;
   #bytes = 0;
   #isScheduled = false;
 
-  /**
-   * @param write receives the coalesced output as bytes or as latin1 text
-   * @param whenTurnEnds schedules its argument to run after the current callback
-   */
-  constructor(
-    write: (output: Uint8Array | string) => void,
-    whenTurnEnds: (flush: () => void) => void,
-  ) {
+  /** @param whenTurnEnds schedules its argument to run after the current callback */
+  constructor(write: Write, whenTurnEnds: (flush: () => void) => void) {
     this.#write = write;
     this.#whenTurnEnds = whenTurnEnds;
   }
@@ -46,32 +43,34 @@ export class GatheredOutput {
   bytes(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
     this.#makeRoom(chunk.length);
-    if (this.#bytes === 0) this.#only = chunk;
-    else this.#text = this.#gathered() + textOf(chunk);
+    this.#text = this.#gathered();
+    this.#tail = chunk;
     this.#added(chunk.length);
   }
 
   /** Writes the pending output. */
   flush(): void {
     if (this.#bytes === 0) return;
-    const output = this.#only ?? this.#text;
+    const text = this.#text;
+    const tail = this.#tail;
     this.clear();
-    this.#write(output);
+    if (text === '' && tail !== undefined) this.#write(tail);
+    else this.#write(text, tail);
   }
 
   /** Discards the pending output. */
   clear(): void {
     this.#text = '';
-    this.#only = undefined;
+    this.#tail = undefined;
     this.#bytes = 0;
   }
 
   /** Returns the pending output as text. Joining short strings is cheaper than allocating a buffer to join bytes. */
   #gathered(): string {
-    const only = this.#only;
-    if (only === undefined) return this.#text;
-    this.#only = undefined;
-    return textOf(only);
+    const tail = this.#tail;
+    if (tail === undefined) return this.#text;
+    this.#tail = undefined;
+    return this.#text + latin1Text(tail);
   }
 
   #makeRoom(bytes: number): void {
@@ -87,11 +86,4 @@ export class GatheredOutput {
       this.#whenTurnEnds(this.#flushLater);
     }
   }
-}
-
-function textOf(chunk: Uint8Array): string {
-  const bytes = Buffer.isBuffer(chunk)
-    ? chunk
-    : Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
-  return bytes.toString('latin1');
 }

@@ -36,8 +36,8 @@ interface Grammar<Head extends { readonly kind: string }> {
    * @param lines the start line and the header lines, each with its CRLF
    */
   head(lines: DecodedLines): Head | HttpFault;
-  /** Validates a start line whose CRLF is at offset `end`. */
-  lineFault(text: string, end: number): HttpFault | undefined;
+  /** Validates a start line, which is given without its CRLF. */
+  lineFault(line: DecodedLines): HttpFault | undefined;
   /** Whether one empty line before the start line is ignored, as it is for requests (RFC 9112 section 2.2). */
   readonly mayBeginEmpty: boolean;
 }
@@ -140,8 +140,8 @@ export class HeadParser<Head extends { readonly kind: string }> {
     if (hasBareLineEnd(bytes, start, from, Math.min(lineEnd, lineMax + 1))) return bareLineEnd;
     if (feed < 0) return end > lineMax ? lineTooLong : undefined;
     if (from <= feed) {
-      const line = bytes.toString('latin1', start, feed - 1);
-      const fault = this.#grammar.lineFault(line, line.length);
+      const text = bytes.toString('latin1', start, feed - 1);
+      const fault = this.#grammar.lineFault({ text, bytes, offset: start });
       if (fault !== undefined) return fault;
     }
     const last = Math.min(end, start + httpLimits.headBytesMax);
@@ -215,23 +215,21 @@ function firstLineEnd(text: string): number {
 
 const requestGrammar: Grammar<ReceivedRequest> = {
   head: (lines) => {
-    const { text } = lines;
-    const end = firstLineEnd(text);
-    const line = parseRequestLine(text, end);
+    const end = firstLineEnd(lines.text);
+    const line = parseRequestLine(lines, end);
     return isFault(line) ? line : receivedRequest(line, lines, end + 2);
   },
-  lineFault: (text, end) => faultOf(parseRequestLine(text, end)),
+  lineFault: (line) => faultOf(parseRequestLine(line, line.text.length)),
   mayBeginEmpty: true,
 };
 
 const responseGrammar: Grammar<ReceivedResponse> = {
   head: (lines) => {
-    const { text } = lines;
-    const end = firstLineEnd(text);
-    const line = parseStatusLine(text, end);
+    const end = firstLineEnd(lines.text);
+    const line = parseStatusLine(lines, end);
     return isFault(line) ? line : receivedResponse(line, lines, end + 2);
   },
-  lineFault: (text, end) => faultOf(parseStatusLine(text, end)),
+  lineFault: (line) => faultOf(parseStatusLine(line, line.text.length)),
   mayBeginEmpty: false,
 };
 

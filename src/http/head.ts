@@ -2,7 +2,13 @@ import { httpLimits } from './limits.ts';
 import { isAuthority } from './characters.ts';
 import type { BodyFraming } from './exchange.ts';
 import { type HttpFault, httpFault } from './fault.ts';
-import { type DecodedLines, type Directives, noDirectives, readFields } from './field-lines.ts';
+import {
+  type DecodedLines,
+  type Directives,
+  type LineSet,
+  noDirectives,
+  readFields,
+} from './field-lines.ts';
 import { type FramingHeaders, requestFraming } from './framing.ts';
 import { HeaderBlock } from './header-block.ts';
 import type { RequestLine, StatusLine } from './start-line.ts';
@@ -51,6 +57,8 @@ export interface ReceivedResponse {
   readonly status: number;
   readonly reason: string;
   readonly headers: HeaderBlock;
+  /** See {@link Directives.hopByHopLines}. */
+  readonly hopByHopLines: LineSet;
   readonly framingHeaders: FramingHeaders;
   readonly isPersistent: boolean;
   readonly connectionOptions: readonly string[];
@@ -159,6 +167,7 @@ export function receivedResponse(
     status: line.status,
     reason: line.reason,
     headers: HeaderBlock.checked(lines.text.slice(from), index),
+    hopByHopLines: found.hopByHopLines,
     framingHeaders: {
       minorVersion: line.minorVersion,
       lengths: found.lengths,

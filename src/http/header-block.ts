@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { isHeaderValue, isToken, withoutBlanks } from './characters.ts';
 import type { HeaderList } from './field.ts';
-import { isName, type LineIndex, readFields } from './field-lines.ts';
+import { isName, lineBit, type LineIndex, type LineSet, readFields } from './field-lines.ts';
 
 /** The name lengths of a block whose lines have not been indexed. */
 const anyLength = -1;
@@ -120,10 +120,12 @@ export class HeaderBlock {
    *
    * @param prefilter a cheap prefilter on a name's first character code and length; lines that fail it stay without a
    *   call to `keeps`
+   * @param removed lines that are removed without a look at their names
    */
   filtered(
     isRetained: (lower: string) => boolean,
     prefilter?: (first: number, length: number) => boolean,
+    removed: LineSet = 0,
   ): HeaderBlock {
     const { text } = this;
     const index = this.#indexed();
@@ -133,8 +135,11 @@ export class HeaderBlock {
     for (let at = 0; at + 1 < index.length; at += 2) {
       const start = index[at]!;
       const colon = index[at + 1]!;
-      const stays = prefilter?.(text.charCodeAt(start), colon - start) === false;
-      if (stays || isRetained(lowerName(text, start, colon))) {
+      const stays =
+        (removed & lineBit(at)) === 0 &&
+        (prefilter?.(text.charCodeAt(start), colon - start) === false ||
+          isRetained(lowerName(text, start, colon)));
+      if (stays) {
         const gone = from - kept.length;
         keptIndex?.push(start - gone, colon - gone);
       } else {
@@ -198,7 +203,7 @@ function isFraming(name: string): boolean {
   return lower === 'content-length' || lower === 'transfer-encoding';
 }
 
-/** Returns a header name in lower case. The two names that nearly every response loses need no conversion. */
+/** Returns a header name in lower case. The two names that requests most often lose need no conversion. */
 function lowerName(text: string, start: number, colon: number): string {
   const name = text.slice(start, colon);
   if (name === 'Connection') return 'connection';

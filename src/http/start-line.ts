@@ -1,7 +1,8 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { httpLimits } from './limits.ts';
-import { isAuthority, isTargetCode, isTokenCode, isValueCode } from './characters.ts';
+import { endOfTarget, endOfToken, endOfValue, isAuthority } from './characters.ts';
 import { type HttpFault, httpFault, isFault } from './fault.ts';
+import type { DecodedLines } from './field-lines.ts';
 
 export interface RequestLine {
   readonly kind: 'request-line';
@@ -25,39 +26,47 @@ export const startLineBytesMax: number = httpLimits.targetBytesMax + 64;
 
 const space = 0x20;
 const slash = 0x2f;
+const zero = 0x30;
+const http1Prefix = Buffer.from('HTTP/1.');
 
 /**
  * Parses the request line at the start of the text. Its parts must be separated by single spaces, with no white space
  * around them. Non-ASCII characters, sent by clients that do not encode their URLs, are percent-encoded.
  *
- * @param end the offset of the line's CRLF
+ * @param lengthBytes the length of the line without its CRLF
  */
-export function parseRequestLine(text: string, end: number): RequestLine | HttpFault {
-  let methodEnd = 0;
-  while (isTokenCode(text.charCodeAt(methodEnd))) methodEnd++;
-  const encodedEnd = endOfTarget(text, methodEnd + 1, 0x7f);
-  const isUnencoded = text.charCodeAt(encodedEnd) > 0x7f;
-  const targetEnd = isUnencoded ? endOfTarget(text, encodedEnd, 0xff) : encodedEnd;
-  const isSplit = text.charCodeAt(methodEnd) === space && text.charCodeAt(targetEnd) === space;
-  if (!isSplit || methodEnd === 0 || targetEnd === methodEnd + 1 || targetEnd >= end) {
+export function parseRequestLine(
+  lines: DecodedLines,
+  lengthBytes: number,
+): RequestLine | HttpFault {
+  const { text, bytes, offset } = lines;
+  const end = offset + lengthBytes;
+  const methodEnd = endOfToken(bytes, offset, end);
+  const asciiEnd = endOfTarget(bytes, methodEnd + 1, end);
+  const targetEnd = endOfUnencoded(bytes, asciiEnd, end);
+  const isSplit = bytes[methodEnd] === space && bytes[targetEnd] === space;
+  if (!isSplit || methodEnd === offset || targetEnd === methodEnd + 1 || targetEnd >= end) {
     return httpFault('HTTP_START_LINE_INVALID');
   }
-  const version = versionAt(text, targetEnd + 1, end);
+  const version = versionAt(lines, targetEnd + 1, end);
   if (version === undefined) return httpFault('HTTP_START_LINE_INVALID');
   if (version === 'other') return httpFault('HTTP_VERSION_UNSUPPORTED');
-  const line = requestLine(text.slice(0, methodEnd), text.slice(methodEnd + 1, targetEnd), version);
-  return isUnencoded ? withEncodedTarget(line) : line;
+  const method = interned(text.slice(0, methodEnd - offset));
+  const line = requestLine(method, text.slice(methodEnd + 1 - offset, targetEnd - offset), version);
+  return targetEnd > asciiEnd ? withEncodedTarget(line) : line;
 }
 
-/**
- * Returns the offset after the request target that starts at `from`.
- * @param codeMax the highest non-ASCII character code that is accepted as part of the target
- */
-function endOfTarget(text: string, from: number, codeMax: number): number {
+/** Returns the literal for a common method. V8 compares literals by address and has already hashed them. */
+function interned(method: string): string {
+  if (method === 'GET') return 'GET';
+  return method === 'POST' ? 'POST' : method;
+}
+
+/** Returns the offset after a request target whose ASCII start ends at `from`. */
+function endOfUnencoded(bytes: Uint8Array, from: number, end: number): number {
   let at = from;
-  for (let code = text.charCodeAt(at); ; code = text.charCodeAt(++at)) {
-    if (!isTargetCode(code) && !(code > 0x7f && code <= codeMax)) return at;
-  }
+  while (at < end && bytes[at]! > 0x7f) at = endOfTarget(bytes, at + 1, end);
+  return at;
 }
 
 function withEncodedTarget(line: RequestLine | HttpFault): RequestLine | HttpFault {
@@ -117,29 +126,28 @@ function originForm(rest: string, path: number, method: string): string {
 }
 
 /** Parses the status line at the start of the text. The reason phrase and the space before it are optional. */
-export function parseStatusLine(text: string, end: number): StatusLine | HttpFault {
-  if (end + 2 > startLineBytesMax) return httpFault('HTTP_TARGET_TOO_LONG');
-  const version = versionAt(text, 0, Math.min(8, end));
+export function parseStatusLine(lines: DecodedLines, lengthBytes: number): StatusLine | HttpFault {
+  if (lengthBytes + 2 > startLineBytesMax) return httpFault('HTTP_TARGET_TOO_LONG');
+  const { text, bytes, offset } = lines;
+  const end = offset + lengthBytes;
+  const version = versionAt(lines, offset, Math.min(offset + 8, end));
   if (version === 'other') return httpFault('HTTP_VERSION_UNSUPPORTED');
   const isWellFormed =
-    version !== undefined &&
-    text.charCodeAt(8) === space &&
-    end >= 12 &&
-    (end === 12 || text.charCodeAt(12) === space);
-  const status = isWellFormed ? statusAt(text, 9) : 0;
+    lengthBytes >= 12 &&
+    bytes[offset + 8] === space &&
+    (lengthBytes === 12 || bytes[offset + 12] === space) &&
+    endOfValue(bytes, offset + 12, end) === end;
+  const status = isWellFormed ? statusAt(bytes, offset + 9) : 0;
   if (status === 0 || version === undefined) return httpFault('HTTP_START_LINE_INVALID');
-  for (let at = 13; at < end; at++) {
-    if (!isValueCode(text.charCodeAt(at))) return httpFault('HTTP_START_LINE_INVALID');
-  }
-  const reason = text.slice(Math.min(13, end), end);
+  const reason = text.slice(Math.min(13, lengthBytes), lengthBytes);
   return { kind: 'status-line', status, reason, minorVersion: version };
 }
 
 /** Parses a three-digit status of at least 100. Returns 0 if it is invalid. */
-function statusAt(text: string, at: number): number {
+function statusAt(bytes: Uint8Array, at: number): number {
   let status = 0;
   for (let index = at; index < at + 3; index++) {
-    const digit = text.charCodeAt(index) - 0x30;
+    const digit = bytes[index]! - zero;
     if (!(digit >= 0 && digit <= 9)) return 0;
     status = status * 10 + digit;
   }
@@ -147,10 +155,21 @@ function statusAt(text: string, at: number): number {
 }
 
 /** Returns the HTTP/1 minor version, `other` for a well-formed unsupported version, or undefined if malformed. */
-function versionAt(text: string, at: number, end: number): 0 | 1 | 'other' | undefined {
-  if (end - at === 8) {
-    if (text.startsWith('HTTP/1.1', at)) return 1;
-    if (text.startsWith('HTTP/1.0', at)) return 0;
+function versionAt(
+  { text, bytes, offset }: DecodedLines,
+  at: number,
+  end: number,
+): 0 | 1 | 'other' | undefined {
+  if (end - at === 8 && isHttp1At(bytes, at)) {
+    const minorVersion = bytes[end - 1]! - zero;
+    if (minorVersion === 0 || minorVersion === 1) return minorVersion;
   }
-  return /^HTTP\/[0-9]\.[0-9]$/.test(text.slice(at, end)) ? 'other' : undefined;
+  return /^HTTP\/[0-9]\.[0-9]$/.test(text.slice(at - offset, end - offset)) ? 'other' : undefined;
+}
+
+function isHttp1At(bytes: Uint8Array, at: number): boolean {
+  for (let index = 0; index < http1Prefix.length; index++) {
+    if (bytes[at + index] !== http1Prefix[index]) return false;
+  }
+  return true;
 }

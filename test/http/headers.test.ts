@@ -267,7 +267,10 @@ describe('gathered output', () => {
     const writes: string[] = [];
     const turns: (() => void)[] = [];
     const output = new GatheredOutput(
-      (output) => writes.push(Buffer.from(output as string, 'latin1').toString('latin1')),
+      (output, tail = Buffer.alloc(0)) =>
+        writes.push(
+          Buffer.concat([Buffer.from(output as string, 'latin1'), tail]).toString('latin1'),
+        ),
       (flush) => turns.push(flush),
     );
     output.text('head\u00e9');

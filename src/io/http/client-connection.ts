@@ -90,7 +90,7 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
     this.remote = { ...remote, login: this.#login, cachedHeaders };
     this.context = context;
     this.#clock = new ConnectionClock(context);
-    this.output = new GatheredOutput((output) => this.#write(output), atTurnEnd);
+    this.output = new GatheredOutput((output, tail) => this.#write(output, tail), atTurnEnd);
     this.#clock.set('idle');
   }
 
@@ -432,9 +432,9 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
     this.progressed();
   }
 
-  #write(output: Uint8Array | string): void {
+  #write(output: Uint8Array | string, tail: Uint8Array | undefined): void {
     if (this.#socket.destroyed || this.#socket.writableEnded) return;
-    if (!this.#direct.write(output)) this.#exchange?.clientFull(true);
+    if (!this.#direct.write(output, tail)) this.#exchange?.clientFull(true);
     this.progressed();
   }
 }

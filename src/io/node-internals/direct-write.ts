@@ -1,11 +1,19 @@
-import { writeSync } from 'node:fs';
+import { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { latin1Text } from '../../base/latin1-text.ts';
+import { writeToDescriptor } from './descriptor-write.ts';
+import { bufferLimits } from './limits.ts';
 import { isTestedNode } from './tested-versions.ts';
 
 interface Handled {
   readonly _handle?: { readonly fd?: number } | null;
 }
+
+/** The buffer in which the output is assembled. `latin1Write` is `write` without the lookup of the encoding. */
+const sendBuffer = Buffer.allocUnsafeSlow(bufferLimits.writeBytes) as Buffer & {
+  latin1Write(text: string, offset: number, lengthBytes: number): number;
+};
 
 /**
  * A faster `socket.write` for strings. If the socket has no queued data, the string is written directly to the file
@@ -23,31 +31,36 @@ export class DirectWriter {
 
   /**
    * @param output bytes, or a latin1 string
+   * @param tail bytes that follow a string in the same write
    * @returns false if the socket's buffer is full; the socket then emits `drain` when it has room again
    */
-  write(output: Uint8Array | string): boolean {
+  write(output: Uint8Array | string, tail?: Uint8Array): boolean {
     const socket = this.#socket;
     if (typeof output !== 'string') return socket.write(output);
-    const written = this.#writeAtOnce(output);
-    return written === output.length || socket.write(output.slice(written), 'latin1');
+    const totalBytes = output.length + (tail?.length ?? 0);
+    const descriptor = totalBytes > bufferLimits.writeBytes ? -1 : this.#idleDescriptor();
+    if (descriptor < 0) return socket.write(joined(output, tail), 'latin1');
+    sendBuffer.latin1Write(output, 0, output.length);
+    if (tail !== undefined) sendBuffer.set(tail, output.length);
+    const writtenBytes = Math.max(0, writeToDescriptor(descriptor, sendBuffer, totalBytes));
+    if (writtenBytes === totalBytes) return true;
+    // The stream waits if the kernel's buffer is full, and reports the error if the connection is broken.
+    return socket.write(sendBuffer.toString('latin1', writtenBytes, totalBytes), 'latin1');
   }
 
-  /** Returns the number of characters that the kernel accepted. */
-  #writeAtOnce(text: string): number {
+  /** Returns the file descriptor, or a negative number if the next write must go through the stream. */
+  #idleDescriptor(): number {
     const socket = this.#socket;
     // The descriptor of a closed socket may already belong to another socket.
-    if (socket.destroyed || socket.writableEnded) return 0;
-    if (socket.connecting || socket.writableLength > 0) return 0;
-    this.#descriptor ??= descriptorOf(socket);
-    if (this.#descriptor < 0) return 0;
-    try {
-      return writeSync(this.#descriptor, text, null, 'latin1');
-    } catch {
-      // Fall back to the stream, which waits if the send buffer is full and reports the error if the connection is
-      // broken.
-      return 0;
-    }
+    if (socket.destroyed || socket.writableEnded) return -1;
+    if (socket.connecting || socket.writableLength > 0) return -1;
+    return (this.#descriptor ??= descriptorOf(socket));
   }
+}
+
+/** Joins the parts of one write, so that they share a TLS record and a system call. */
+function joined(text: string, tail: Uint8Array | undefined): string {
+  return tail === undefined ? text : text + latin1Text(tail);
 }
 
 function descriptorOf(socket: Socket): number {

@@ -2,15 +2,10 @@ import { Buffer } from 'node:buffer';
 import { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
+import { ReadBuffer } from './read-buffer.ts';
 import { isTestedNode } from './tested-versions.ts';
 
-/** The receive buffer that all connections share. It has the size of one read in Node. */
-const shared = Buffer.allocUnsafeSlow(65_536);
-/**
- * The ArrayBuffer of the shared receive buffer. It is cached because reading `.buffer` is a slow call into V8's
- * runtime.
- */
-const sharedMemory = shared.buffer;
+const shared = new ReadBuffer();
 
 /**
  * The private symbols with which Node implements a socket's `onread` option (reading into a given buffer). They are
@@ -44,16 +39,16 @@ export function lendBytes(socket: Socket, receive: (bytes: Buffer) => void): voi
   const handle = (socket as Handled)._handle;
   if (handle?.useUserBuffer === undefined || !bufferKey || !callbackKey) return;
   const take = (length: number): boolean => {
-    const bytes = Buffer.from(sharedMemory, 0, length);
+    const bytes = shared.view(length);
     const mustWait = socket.readableFlowing !== true || socket.readableLength > 0;
     if (mustWait) return socket.push(owned(bytes));
     receive(bytes);
     return true;
   };
   Object.assign(socket, { pause, resume, read });
-  Reflect.set(socket, bufferKey, shared);
+  Reflect.set(socket, bufferKey, shared.bytes);
   Reflect.set(socket, callbackKey, take);
-  handle.useUserBuffer(shared);
+  handle.useUserBuffer(shared.bytes);
 }
 
 /**
@@ -61,7 +56,7 @@ export function lendBytes(socket: Socket, receive: (bytes: Buffer) => void): voi
  * whole slab.
  */
 export function owned(bytes: Buffer): Buffer {
-  if (bytes.buffer !== sharedMemory) return bytes;
+  if (bytes.buffer !== shared.memory) return bytes;
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);
   return copy;

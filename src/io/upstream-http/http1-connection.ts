@@ -1,4 +1,3 @@
-import { Buffer } from 'node:buffer';
 import type { OnReadOpts, Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { UpstreamHttpTimeoutsConfig } from '../../config/config.ts';
@@ -29,6 +28,7 @@ import {
   tunnelProtocol,
 } from '../../http/index.ts';
 import { DirectWriter } from '../node-internals/direct-write.ts';
+import { ReadBuffer } from '../node-internals/read-buffer.ts';
 import { rejectSelfConnection } from '../self-connection.ts';
 import { atTurnEnd } from '../turn.ts';
 import { isCertificateRejected } from '../upstream-tls/upstream-tls.ts';
@@ -37,7 +37,7 @@ import { UpstreamHttpClock } from './clock.ts';
 import type { PooledConnection, UpstreamHttpPool } from './pool.ts';
 
 /** The receive buffer that all connections share. Each read is copied out before the next read overwrites it. */
-const readBuffer = Buffer.allocUnsafeSlow(65_536);
+const readBuffer = new ReadBuffer();
 
 /** The pool as its HTTP/1.1 connections use it. */
 interface Http1Pool extends UpstreamHttpPool<UpstreamHttpConnection> {
@@ -81,18 +81,16 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   ) {
     this.serverName = serverName;
     this.#socket = open({
-      buffer: readBuffer,
+      buffer: readBuffer.bytes,
       callback: (length) => {
-        const bytes = Buffer.allocUnsafe(length);
-        readBuffer.copy(bytes, 0, 0, length);
-        this.#guard(() => this.#receive(bytes));
+        this.#guard(() => this.#receive(readBuffer.copy(length)));
         return true;
       },
     });
     this.#direct = new DirectWriter(this.#socket);
     this.#pool = pool;
     this.#clock = new UpstreamHttpClock(timeouts, pool);
-    this.#output = new GatheredOutput((output) => this.#write(output), atTurnEnd);
+    this.#output = new GatheredOutput((output, tail) => this.#write(output, tail), atTurnEnd);
     const connectEvent = this.#socket instanceof TLSSocket ? 'secureConnect' : 'connect';
     this.#socket.on(connectEvent, () => this.#guard(() => this.#connected()));
     this.#socket.on('drain', () => this.#guard(() => this.#resumeRequester()));
@@ -276,8 +274,13 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
     const exchange = this.#exchange!;
     exchange.answered(received.status);
     if (asksForConnectionLogin(received.status, received.headers)) this.#keepFor(exchange);
-    const { status, reason, framingHeaders, connectionOptions } = received;
-    const headers = endToEndResponseHeaders(received.headers, connectionOptions);
+    const { status, reason, framingHeaders, connectionOptions, hopByHopLines } = received;
+    const headers = endToEndResponseHeaders(
+      received.headers,
+      connectionOptions,
+      false,
+      hopByHopLines,
+    );
     if (status < 200) {
       if (status === 101) this.#switch(exchange, received);
       else exchange.response.head({ status, reason, headers, framing: noBody });
@@ -404,9 +407,9 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
     this.#exchange?.response.resume();
   }
 
-  #write(output: Uint8Array | string): void {
+  #write(output: Uint8Array | string, tail: Uint8Array | undefined): void {
     if (this.#socket.destroyed) return;
-    if (!this.#direct.write(output) && this.#exchange?.isRequestComplete === false) {
+    if (!this.#direct.write(output, tail) && this.#exchange?.isRequestComplete === false) {
       this.#isRequesterPaused = true;
       this.#exchange.response.pause();
     }
