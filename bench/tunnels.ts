@@ -52,7 +52,7 @@ function peerFile(index: 0 | 1): PeerFile {
       ...file.settings,
       // A forced garbage collection must not count as overload.
       sip: { ...sip, overload: { eventLoopDelayMs: 0 } },
-      http: { ...http, connections: { max, perSourceMax: max } },
+      http: { ...http, connections: { max } },
     },
     environment: {
       NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --expose-gc --import=${probe}`,
@@ -75,7 +75,9 @@ async function openUntil(clients: WebSocket[], count: number): Promise<void> {
   const openNext = async (): Promise<void> => {
     while (clients.length < count) {
       const url = `ws://127.0.0.1:${ports.subjectHttp}/call?user=user${clients.length}`;
-      const client = new WebSocket(url, { headers: browserHeaders });
+      // Many source addresses keep the clients below `http.connections.perSourceMax`.
+      const localAddress = `127.0.${clients.length % 250}.1`;
+      const client = new WebSocket(url, { headers: browserHeaders, localAddress });
       clients.push(client);
       await once(client, 'open');
       await echo(client);

@@ -59,7 +59,7 @@ export const linkLimits = {
   exchangeWindowBytes: 262_144,
   /** The body bytes per HTTP request that the link buffers for a sender that does not pause. A body that was searched for its routing key must fit. */
   exchangeQueueBytesMax: 1_310_720,
-  /** The maximum number of concurrent HTTP requests per link and direction. */
+  /** The maximum number of concurrent HTTP requests per link and direction, unless `http.connections.max` is higher. */
   exchangesMax: 16_384,
   /** The maximum number of accepted gRPC calls that have not yet identified their peer. */
   unknownSourcesMax: 64,

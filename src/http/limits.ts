@@ -106,7 +106,10 @@ export const httpLimits = {
    * equals that of client connections.
    */
   upstreamConnectionsMax: 16_384,
-  /** The maximum number of upstream tunnels, which do not count as connections. Further upgrades get 503. */
+  /**
+   * The maximum number of upstream tunnels, unless `http.connections.max` is higher. Tunnels do not count as
+   * connections. Further upgrades get 503.
+   */
   upstreamTunnelsMax: 16_384,
   /** The maximum number of requests waiting for an upstream connection. Further requests get 503. */
   upstreamQueueMax: 1_024,

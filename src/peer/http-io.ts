@@ -11,7 +11,7 @@ import { remoteHttpSettings } from '../config/sections/remote-settings.ts';
 import { inheritedResponseMs } from '../config/sections/server-settings.ts';
 import type { Core } from '../core/core.ts';
 import type { HttpServers } from '../core/world.ts';
-import { httpTimeouts } from '../http/limits.ts';
+import { httpLimits, httpTimeouts } from '../http/limits.ts';
 import { createUpstreamHttp } from '../io/application/upstream.ts';
 import type { ShownCertificate } from '../io/certificate-files.ts';
 import type { DescriptorBudget } from '../io/descriptor-budget.ts';
@@ -179,6 +179,7 @@ export class HttpIo implements HttpServers {
       counters: world.counters,
       log,
       descriptors: this.#descriptors,
+      tunnelsMax: (): number => Math.max(httpLimits.upstreamTunnelsMax, peer.http.connections.max),
       // Only the worker processes of this peer deliver to its sidecar server.
       sharers: (): number =>
         instance === peer.name

@@ -173,6 +173,7 @@ class Peer implements RunningPeer, World {
       onPeerLeaving: () => membership.refresh(),
       onBodyBytes: buffers.passed,
     });
+    this.links.fitClientConnections(config.http.connections.max);
     const uses = { link: this.links, sip: this.#sipIo.listeners, http: this.httpServers };
     this.certificates = new CertificateWatch(uses, log, Date.now);
     this.application = this.#createApplication();
@@ -188,7 +189,10 @@ class Peer implements RunningPeer, World {
       rules,
       captureChanged,
       overridesChanged,
-      httpChanged: () => this.httpServers.configChanged(),
+      httpChanged: () => {
+        this.httpServers.configChanged();
+        this.links.fitClientConnections(config.http.connections.max);
+      },
       seedsChanged: () => this.gossipIo.agent?.setConfiguredSeeds(config.gossip.seeds),
     });
   }

@@ -122,7 +122,9 @@ const connections = z.strictObject({
     .min(1)
     .max(1_000_000)
     .default(httpLimits.connectionsMax)
-    .describe('Maximum number of concurrent client connections per listener.'),
+    .describe(
+      'Maximum number of concurrent client connections per listener. A value above the default also raises the limits on tunnels to one server and on requests relayed over one link.',
+    ),
   perSourceMax: z
     .int()
     .min(1)

@@ -203,7 +203,7 @@ export class OutboundExchanges extends Exchanges<ClientEnd> {
       this.#limitWarning ??= new LimitWarning(this.context.log, () => performance.now());
       this.#limitWarning.warn(
         { limit: this.limits.exchangesMax },
-        'A link to another peer has reached its limit of concurrent HTTP requests, so it rejects further ones; add peers or worker processes',
+        'A link to another peer has reached its limit of concurrent HTTP requests, so it rejects further ones; raise http.connections.max at both peers, or add peers or worker processes',
       );
       return 'exchanges_max';
     }

@@ -22,6 +22,8 @@ import type { PeerAsk } from '../../cluster/messages/index.ts';
 /** The gRPC implementation of {@link Links}: a server for inbound lanes, and one outbound link to each member. */
 export class GrpcLinks implements Links {
   readonly #context: LaneContext;
+  /** All lanes share this object, so a change applies to open links too. */
+  readonly #limits: { exchangesMax: number };
   readonly #server: Server;
   readonly #outbound = new Map<string, OutboundLink>();
   #peers: ReadonlyMap<string, LinkPeer> = new Map();
@@ -33,10 +35,15 @@ export class GrpcLinks implements Links {
   #whenIdle: (() => void) | undefined;
 
   constructor(options: LinkOptions) {
-    const limits = { ...defaultLimits, ...options.limits };
+    const limits = (this.#limits = { ...defaultLimits, ...options.limits });
     const queries = new Queries({ ...options, limits, clock: systemClock, defer: queueMicrotask });
     this.#context = { ...options, limits, queries };
     this.#server = new Server(serverOptions(this.#context.limits));
+  }
+
+  /** Lets each link carry a request or tunnel for that many client connections, if that is more than its default. */
+  fitClientConnections(connectionsMax: number): void {
+    this.#limits.exchangesMax = Math.max(defaultLimits.exchangesMax, connectionsMax);
   }
 
   /** The address that the link server listens on. */

@@ -8,8 +8,8 @@ import { type UpstreamHttpOptions, UpstreamHttpPool } from './pool.ts';
 import { SoftLimit, type SoftLimits } from './soft-limit.ts';
 
 export interface UpstreamHttp1Options extends UpstreamHttpOptions {
-  /** The maximum number of concurrent tunnels. Default `httpLimits.upstreamTunnelsMax`. */
-  readonly tunnelsMax?: number;
+  /** Returns the maximum number of concurrent tunnels. Default `httpLimits.upstreamTunnelsMax`. */
+  readonly tunnelsMax?: () => number;
   /** Returns the number of other processes that deliver to the same server. Default 0. */
   readonly sharers?: () => number;
   /** Overrides for the constants of the soft limit. Default `softLimits`. */
@@ -21,7 +21,7 @@ export interface UpstreamHttp1Options extends UpstreamHttpOptions {
  * becomes a tunnel leaves the pool, so that requests do not wait for the tunnel to end.
  */
 export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
-  readonly #tunnelsMax: number;
+  readonly #tunnelsMax: () => number;
   /** The idle connections. They are reused last in, first out, so that surplus connections reach their idle timeout. */
   readonly #idle: UpstreamHttpConnection[] = [];
   /** The idle connections that are authenticated for one client, indexed by {@link UpstreamHttpConnection.client}. */
@@ -34,7 +34,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
 
   constructor(options: UpstreamHttp1Options) {
     super(options);
-    this.#tunnelsMax = options.tunnelsMax ?? httpLimits.upstreamTunnelsMax;
+    this.#tunnelsMax = options.tunnelsMax ?? (() => httpLimits.upstreamTunnelsMax);
     this.#newSoftLimit = () =>
       this.#createSoftLimit(
         { ...softLimits, ...(options.connectTls && tlsSoftLimits), ...options.softLimits },
@@ -100,8 +100,8 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
       own.begin(exchange);
     } else if (!exchange.asksForTunnel) {
       super.dispatch(exchange);
-    } else if (this.leaving.size >= this.#tunnelsMax) {
-      this.limitReached('tunnels-full', this.#tunnelsMax);
+    } else if (this.leaving.size >= this.#tunnelsMax()) {
+      this.limitReached('tunnels-full', this.#tunnelsMax());
       exchange.giveUp('limit');
     } else if (this.#mayConnectUntested()) {
       // Send an upgrade request on a new connection. An idle connection would be lost to the pool as a tunnel, and if

@@ -92,7 +92,7 @@ const limitMessages = {
   'overload-limited':
     'Upstream HTTP server is overloaded and its clients leave before the response, so requests wait in a queue; add servers, or see http.overload.enabled',
   'tunnels-full':
-    'Upstream HTTP server has reached the limit of WebSocket connections, so upgrades are rejected; add servers or worker processes',
+    'Upstream HTTP server has reached the limit of WebSocket connections, so upgrades are rejected; raise http.connections.max, or add servers or worker processes',
 } as const;
 
 /** One connection to the server, in either HTTP version. */

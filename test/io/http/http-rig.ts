@@ -53,7 +53,7 @@ export interface UpstreamOverrides extends Partial<
   readonly timeouts?: Partial<UpstreamHttpConfig['timeouts']>;
   readonly ejection?: Partial<UpstreamHttpConfig['ejection']>;
   readonly sweepIntervalMs?: number;
-  readonly tunnelsMax?: number;
+  readonly tunnelsMax?: () => number;
 }
 
 export function upstreamConfig(

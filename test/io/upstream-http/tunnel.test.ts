@@ -108,7 +108,7 @@ describe('the pool of an upstream server with tunnels', () => {
   it('carries no more tunnels than allowed: 503', async (t) => {
     const rig = await startRig(t, {
       instances: { p1: await startBoth(t) },
-      upstream: { tunnelsMax: 2 },
+      upstream: { tunnelsMax: () => 2 },
     });
     const first = await openEcho(t, rig.port);
     await openEcho(t, rig.port);
