@@ -120,7 +120,8 @@ function directiveAt(bytes: Uint8Array, at: number, nameEnd: number): string | u
   if (directive === undefined) return undefined;
   const { lower, codes } = directive;
   for (let index = 0; index < codes.length; index++) {
-    if (lowerOf(bytes[at + index]!) !== codes[index]) return undefined;
+    // The names consist of letters and hyphens, and the case bit turns no other token character into one of those.
+    if ((bytes[at + index]! | 0x20) !== codes[index]) return undefined;
   }
   return lower;
 }

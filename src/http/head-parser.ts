@@ -110,7 +110,14 @@ export class HeadParser<Head extends { readonly kind: string }> {
     const isTooLarge = end + 2 - start > httpLimits.headBytesMax;
     const head = isTooLarge
       ? tooLarge
-      : this.#grammar.head({ text: bytes.toString('latin1', start, end), bytes, offset: start });
+      : this.#grammar.head({
+          text: (bytes as Buffer & { latin1Slice(a: number, b: number): string }).latin1Slice(
+            start,
+            end,
+          ),
+          bytes,
+          offset: start,
+        });
     if (!isFault(head)) return { kind: 'head', head, next };
     return this.#earlyFault(bytes, start, start, end) ?? head;
   }
@@ -208,14 +215,14 @@ function faultOf(line: RequestLine | StatusLine | HttpFault): HttpFault | undefi
 }
 
 /** Returns the offset of the start line's CRLF. Searching for one character is faster than searching for two. */
-function firstLineEnd(text: string): number {
+function firstLineEnd({ text, bytes, offset }: DecodedLines): number {
   const at = text.indexOf('\r');
-  return text.charCodeAt(at + 1) === lineFeed ? at : text.indexOf('\r\n');
+  return bytes[offset + at + 1] === lineFeed ? at : text.indexOf('\r\n');
 }
 
 const requestGrammar: Grammar<ReceivedRequest> = {
   head: (lines) => {
-    const end = firstLineEnd(lines.text);
+    const end = firstLineEnd(lines);
     const line = parseRequestLine(lines, end);
     return isFault(line) ? line : receivedRequest(line, lines, end + 2);
   },
@@ -225,7 +232,7 @@ const requestGrammar: Grammar<ReceivedRequest> = {
 
 const responseGrammar: Grammar<ReceivedResponse> = {
   head: (lines) => {
-    const end = firstLineEnd(lines.text);
+    const end = firstLineEnd(lines);
     const line = parseStatusLine(lines, end);
     return isFault(line) ? line : receivedResponse(line, lines, end + 2);
   },

@@ -1,3 +1,4 @@
+import { own } from '../base/own-text.ts';
 import { httpLimits } from './limits.ts';
 import { isAuthority } from './characters.ts';
 import type { BodyFraming } from './exchange.ts';
@@ -85,13 +86,13 @@ export function receivedRequest(
   const found = noDirectives();
   const index = readFields(lines, from, found);
   if ('kind' in index) return index;
-  if (!isHostValid(found.hosts, line.minorVersion)) return httpFault('HTTP_HOST_INVALID');
+  const host = validHost(found.hosts, line.minorVersion);
+  if (host === undefined) return httpFault('HTTP_HOST_INVALID');
   const framing = framingOf(found, line);
   if (framing.kind === 'fault') return framing;
   if (line.minorVersion === 1 && !found.expectations.every(isContinue)) {
     return httpFault('HTTP_EXPECTATION_UNSUPPORTED');
   }
-  const host = found.hosts[0] ?? '';
   const hasBody = framing.kind === 'length' || framing.kind === 'chunked';
   const applies = hasBody && line.minorVersion === 1;
   const headers = HeaderBlock.checked(lines.text.slice(from), index);
@@ -131,11 +132,16 @@ function isContinue(expectation: string): boolean {
   return expectation.toLowerCase() === '100-continue';
 }
 
-/** HTTP/1.1 requires exactly one Host header, and HTTP/1.0 allows at most one. */
-function isHostValid(hosts: readonly string[], minorVersion: 0 | 1): boolean {
+/** Consecutive requests mostly name the same host, which then needs no second validation. */
+let lastValidHost = '';
+
+/** Returns the host, or undefined if it is invalid. HTTP/1.1 requires exactly one Host header, and HTTP/1.0 allows none. */
+function validHost(hosts: readonly string[], minorVersion: 0 | 1): string | undefined {
   const host = hosts[0];
-  if (host === undefined) return minorVersion === 0;
-  return hosts.length === 1 && isAuthority(host);
+  if (host === undefined) return minorVersion === 0 ? '' : undefined;
+  if (hosts.length > 1) return undefined;
+  if (host === lastValidHost) return lastValidHost;
+  return isAuthority(host) ? (lastValidHost = own(host)) : undefined;
 }
 
 function withHost(headers: HeaderBlock, hosts: number, authority: string | undefined): HeaderBlock {

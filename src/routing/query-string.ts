@@ -21,10 +21,19 @@ function isPlain(target: string, from: number): boolean {
   return !special.test(target);
 }
 
+/** The names come from the configuration, so the same one is usually checked again. */
+let lastPlainName: string | undefined;
+
+/** A name with special characters could match a separator or appear encoded, so it needs the full parser. */
+function isPlainName(name: string): boolean {
+  if (name !== lastPlainName && !/^[\w.~-]+$/.test(name)) return false;
+  lastPlainName = name;
+  return true;
+}
+
 function plainReader(target: string, from: number): QueryReader {
   return (name) => {
-    // A name with special characters could match a separator or appear encoded, so it needs the full parser.
-    if (!/^[\w.~-]+$/.test(name)) return decodingReader(target, from)(name);
+    if (!isPlainName(name)) return decodingReader(target, from)(name);
     let at = target.indexOf(name, from);
     while (at >= 0) {
       const end = at + name.length;

@@ -5,12 +5,14 @@ import { featureLevels } from '../../cluster/features.ts';
 import { traceLimits } from './limits.ts';
 import { clientAddress, type ReceivedRequest } from '../../http/index.ts';
 import { hopOf, type HttpRemote } from '../../http-proxy/forward.ts';
-import type { HopFailure, HopKind } from './hop.ts';
+import type { HopFailure } from './hop.ts';
 import { HopTable } from './hop-table.ts';
 import { failures, kinds, reasons, transports } from './hop-codes.ts';
 import type { HttpRoute } from '../../http-proxy/route.ts';
 
 const { userBytesMax } = traceLimits;
+const [givenCode, answeredCode] = [kinds.indexOf('given'), kinds.indexOf('answered')];
+const [httpCode, httpsCode] = [transports.indexOf('HTTP'), transports.indexOf('HTTPS')];
 
 /** A ring buffer of the HTTP requests that entered at this peer. Each attempt at an instance has its own record. */
 export class HttpTraceBuffer {
@@ -45,7 +47,7 @@ export class HttpTraceBuffer {
   offered(request: ReceivedRequest, route: HttpRoute, instance: string): number {
     const { remote, reason, keyDigest, candidates } = route;
     const first = route.spilledFrom ?? candidates[0] ?? '';
-    const attempt = this.#begin('given', remote, instance);
+    const attempt = this.#begin(givenCode, remote, instance);
     this.table.reason[attempt % this.table.slots] = reasons.indexOf(
       reason === 'addressed' && namesIssuer(route) ? 'issuer' : reason,
     );
@@ -57,7 +59,7 @@ export class HttpTraceBuffer {
 
   /** Records a request to which this peer responded itself, without trying any instance. */
   answered(request: ReceivedRequest, remote: HttpRemote, status: number, cause = ''): void {
-    const attempt = this.#begin('answered', remote, '');
+    const attempt = this.#begin(answeredCode, remote, '');
     this.#describe(request, remote, noDigest, cause);
     this.responded(attempt, status);
   }
@@ -80,13 +82,13 @@ export class HttpTraceBuffer {
     return this.#count - attempt <= this.table.slots;
   }
 
-  #begin(kind: HopKind, { isTls, isTrusted, port }: HttpRemote, receiver: string): number {
+  #begin(kindCode: number, { isTls, isTrusted, port }: HttpRemote, receiver: string): number {
     const attempt = this.#count++;
     const slot = attempt % this.table.slots;
     const { table } = this;
     table.begin(slot, this.#now(), attempt >>> 0);
-    table.kind[slot] = kinds.indexOf(kind);
-    table.transport[slot] = transports.indexOf(isTls ? 'HTTPS' : 'HTTP');
+    table.kind[slot] = kindCode;
+    table.transport[slot] = isTls ? httpsCode : httpCode;
     // The source port of a proxy does not identify its client.
     table.port[slot] = isTrusted ? 0 : port;
     table.write(receiver);

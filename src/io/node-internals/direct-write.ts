@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { latin1Text } from '../../base/latin1-text.ts';
-import { writeToDescriptor } from './descriptor-write.ts';
+import { descriptorWriteFrom } from './descriptor-write.ts';
 import { bufferLimits } from './limits.ts';
 import { isTestedNode } from './tested-versions.ts';
 
@@ -14,6 +14,7 @@ interface Handled {
 const sendBuffer = Buffer.allocUnsafeSlow(bufferLimits.writeBytes) as Buffer & {
   latin1Write(text: string, offset: number, lengthBytes: number): number;
 };
+const send = descriptorWriteFrom(sendBuffer);
 
 /**
  * A faster `socket.write` for strings. If the socket has no queued data, the string is written directly to the file
@@ -42,7 +43,7 @@ export class DirectWriter {
     if (descriptor < 0) return socket.write(joined(output, tail), 'latin1');
     sendBuffer.latin1Write(output, 0, output.length);
     if (tail !== undefined) sendBuffer.set(tail, output.length);
-    const writtenBytes = Math.max(0, writeToDescriptor(descriptor, sendBuffer, totalBytes));
+    const writtenBytes = Math.max(0, send(descriptor, totalBytes));
     if (writtenBytes === totalBytes) return true;
     // The stream waits if the kernel's buffer is full, and reports the error if the connection is broken.
     return socket.write(sendBuffer.toString('latin1', writtenBytes, totalBytes), 'latin1');

@@ -140,8 +140,8 @@ export class UpstreamExchange implements RequestReceiver, SentRequest, Waiting {
   get routingHeaders(): string {
     const { instance, keyDigest } = this.envelope;
     if (instance === '') return '';
-    const route = `proxy-beroute: ${instance}\r\n`;
-    return keyDigest === '' ? route : `${route}proxy-bekey: ${keyDigest}\r\n`;
+    if (keyDigest === '') return `proxy-beroute: ${instance}\r\n`;
+    return `proxy-beroute: ${instance}\r\nproxy-bekey: ${keyDigest}\r\n`;
   }
 
   /** Attaches the connection or stream that has written the request headers, and passes it the body received so far. */
