@@ -11,17 +11,17 @@ import { call, type Ending, type Transport } from './sip-caller.ts';
 import { SipServer } from './sip-server.ts';
 import { browse, WebServer } from './web.ts';
 
-const seconds = Number(process.argv[2] ?? 1_800);
+const seconds = Number(process.argv[2] ?? 600);
 if (!(seconds >= 15)) {
-  console.error('Usage: npm run soak -- [SECONDS]\n  SECONDS  at least 15; the default is 1800');
+  console.error('Usage: npm run soak -- [SECONDS]\n  SECONDS  at least 15; the default is 600');
   process.exit(2);
 }
-/** A shorter run only shows that the program works, because some tables keep their entries for ten minutes. */
-const conclusiveSecondsMin = 1_800;
+/** A shorter run only shows that the program works, because the tables need three minutes to fill. */
+const conclusiveSecondsMin = 600;
 /** Each cycle begins with an overload and ends with a sample, so that all samples see the same phase. */
 const cycleMs = Math.min(60_000, (1_000 * seconds) / 3);
 const overloadMs = cycleMs / 15;
-const perSecond = { calm: 2, overloaded: 20 };
+const perSecond = { calm: 10, overloaded: 20 };
 
 const firstPort = 26_000;
 const transports: readonly Transport[] = ['UDP', 'TCP', 'WS'];

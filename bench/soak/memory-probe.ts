@@ -1,4 +1,7 @@
-import { getHeapCodeStatistics } from 'node:v8';
+import { getHeapCodeStatistics, setFlagsFromString } from 'node:v8';
+
+// V8 would discard the bytecode of unused functions during the run, and the memory freed with it could hide a leak.
+setFlagsFromString('--no-flush-bytecode');
 
 /** Preloaded into each peer of the soak test. On SIGURG it collects garbage and prints the memory in use. */
 process.on('SIGURG', () => {

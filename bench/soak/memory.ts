@@ -13,9 +13,10 @@ export interface Sample {
 /** The growth from the second third of a run to its last third that still counts as flat. */
 const growthMax: Sample = { heapMiB: 1, rssMiB: 10, descriptors: 10 };
 
-const probe = pathToFileURL(join(import.meta.dirname, 'memory-probe.ts'));
+const preload = (file: string): string =>
+  `--import ${pathToFileURL(join(import.meta.dirname, file)).href}`;
 export const probeEnvironment: Readonly<Record<string, string>> = {
-  NODE_OPTIONS: `--expose-gc --import ${probe.href}`,
+  NODE_OPTIONS: `--expose-gc ${preload('short-limits.ts')} ${preload('memory-probe.ts')}`,
 };
 
 /** Samples a peer that was started with {@link probeEnvironment}. Rejects if the peer has ended. */

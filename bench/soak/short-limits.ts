@@ -1,0 +1,44 @@
+/**
+ * Preloaded into each peer of the soak test. With the real limits, bounded tables fill for hours, which looks like a
+ * leak. These limits let them reach their steady size in the first third of a run.
+ */
+import { leaseLimits } from '../../src/affinity/limits.ts';
+import { keyLimits } from '../../src/base/limits.ts';
+import { dialogLimits } from '../../src/calls/limits.ts';
+import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
+import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
+import { httpLimits } from '../../src/http/limits.ts';
+import { windowLimits } from '../../src/overload/limits.ts';
+import { stampLimits } from '../../src/routing/limits.ts';
+import { forwardingLimits, slowLinkLimits } from '../../src/sip-proxy/limits.ts';
+import { transactionLimits } from '../../src/sip/limits.ts';
+
+function override<Limits extends object>(
+  limits: Limits,
+  values: Partial<Record<keyof Limits, number>>,
+): void {
+  Object.assign(limits, values);
+}
+
+// These tables get shorter lifetimes and keep room to spare, so an entry that never expires still shows as growth.
+override(dialogLimits, { earlyMs: 40_000, confirmedMs: 60_000 });
+override(leaseLimits, {
+  sessionMs: 30_000,
+  unendedMs: 60_000,
+  scanMs: 10_000,
+  repeatMs: 20_000,
+  lifeMs: 60_000,
+  // After a stall, a peer allocates a table of this size at once. The real size takes 4 MiB.
+  keysMax: 16_384,
+});
+override(overviewLimits, { historyMs: 120_000 });
+
+// These caches evict entries when they are full.
+override(keyLimits, { digestsRemembered: 128 });
+override(stampLimits, { signaturesRemembered: 128, callsRemembered: 128 });
+override(forwardingLimits, { callsRemembered: 128 });
+override(slowLinkLimits, { lookupsRemembered: 128 });
+override(httpLimits, { digestsOfCandidatesMax: 128 });
+override(windowLimits, { sipRequestsMax: 512 });
+override(transactionLimits, { invitesRemembered: 256, othersRemembered: 256 });
+override(traceLimits, { callsKept: 512, requestsKept: 512, httpRequestsKept: 512 });
