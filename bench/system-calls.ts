@@ -66,7 +66,9 @@ export function systemCallsReport(rounds: readonly Round[]): string {
   const columns = ['wake-ups', ...Object.keys(tracepoints)];
   const names = new Set(rounds.flatMap((round) => [...round.keys()]));
   const rows = [...names].flatMap((name) => {
-    const runs = rounds.flatMap((round) => round.get(name)?.systemCalls ?? []);
+    const runs = rounds
+      .map((round) => round.get(name)?.systemCalls)
+      .filter((run) => run !== undefined);
     const cells = columns.map((column) => median(runs.map((run) => run[column] ?? NaN)).toFixed(2));
     return runs.length === 0 ? [] : [[name, ...cells]];
   });

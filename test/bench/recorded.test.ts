@@ -15,7 +15,9 @@ const count = (name: string, ...perMessage: number[]): Count => ({
 describe('the recorded instruction counts', () => {
   const folder = mkdtempSync(join(tmpdir(), 'sailring-recorded-'));
   const path = join(folder, 'recorded.json');
-  after(() => rmSync(folder, { recursive: true }));
+  after(() => {
+    rmSync(folder, { recursive: true });
+  });
   beforeEach(() => {
     writeFileSync(path, '{}');
     recordCounts(path, [count('sip-local', 50_000), count('sip-relayed', 60_000, 40_000)]);
