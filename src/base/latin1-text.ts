@@ -7,3 +7,13 @@ export function latin1Text(chunk: Uint8Array): string {
     : Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
   return bytes.toString('latin1');
 }
+
+/** The undocumented method that `toString` calls after it has checked its arguments and looked up the encoding. */
+interface Latin1Decoder {
+  latin1Slice?(start: number, end: number): string;
+}
+
+/** Decodes a range, which must lie within the buffer. */
+export function latin1Range(bytes: Buffer & Latin1Decoder, start: number, end: number): string {
+  return bytes.latin1Slice?.(start, end) ?? bytes.toString('latin1', start, end);
+}

@@ -30,6 +30,7 @@ export function tracedHeaders(headers: HeaderBlock, newIds: TraceIdSource): Head
  */
 const lineBegin = Buffer.from(`${headerName}: 00-`);
 const lineEnd = Buffer.from('-01\r\n');
+const betweenLines = Buffer.concat([lineEnd, lineBegin]);
 export const traceLineLength: number = lineBegin.length + 49 + lineEnd.length;
 
 /**
@@ -41,12 +42,12 @@ export const traceLineLength: number = lineBegin.length + 49 + lineEnd.length;
  */
 export function traceLines(digits: string): string {
   const lines = Buffer.from(digits, 'latin1');
+  lineBegin.copy(lines);
   for (let at = 0; at < lines.length; at += traceLineLength) {
     const trace = at + lineBegin.length;
     const span = trace + 33;
-    lines.set(lineBegin, at);
     lines[span - 1] = dash;
-    lines.set(lineEnd, span + 16);
+    lines.set(at + traceLineLength < lines.length ? betweenLines : lineEnd, span + 16);
     // An ID of all zeros is invalid, however unlikely it is.
     if (isZero(digits, trace, trace + 32)) lines[trace] = 0x31;
     if (isZero(digits, span, span + 16)) lines[span] = 0x31;

@@ -1,6 +1,7 @@
 import type { HeaderList } from './field.ts';
 import type { LineSet } from './field-lines.ts';
 import type { HeaderBlock } from './header-block.ts';
+import { NameFilter } from './name-filter.ts';
 
 /** The hop-by-hop headers (RFC 9110 section 7.6.1), and the framing headers, which each hop regenerates. */
 const hopByHop: ReadonlySet<string> = new Set([
@@ -138,20 +139,11 @@ function isStampHeader(lowerCase: string): boolean {
   return lowerCase === 'proxy-bekey' || lowerCase === 'proxy-beroute';
 }
 
-/**
- * A prefilter for header names that may have to be removed. Each first letter has a bit mask of name lengths, so most
- * headers pass without a string comparison.
- */
-const removableNames = new Int32Array(32);
-for (const name of [...hopByHop, 'client-cert', 'client-cert-chain', 'forwarded']) {
-  removableNames[name.charCodeAt(0) & 0x1f]! |= 1 << name.length;
-}
-// Header names that begin with `proxy` or `x-forwarded` can have any length, so every length passes the prefilter.
-for (const letter of 'px') removableNames[letter.charCodeAt(0) & 0x1f] = -1;
-
-function mayBeRemoved(first: number, length: number): boolean {
-  return (removableNames[first & 0x1f]! & (1 << length)) !== 0;
-}
+/** The header names that may have to be removed. */
+const removableNames = new NameFilter(
+  [...hopByHop, 'client-cert', 'client-cert-chain', 'forwarded'],
+  ['proxy', 'x-forwarded'],
+);
 
 function endToEnd(
   headers: HeaderBlock,
@@ -165,7 +157,7 @@ function endToEnd(
     const isRemoved = isHopByHop(lower, connectionOptions) || isInternal(lower);
     return !isRemoved || (isTunnel && lower === 'upgrade');
   };
-  return headers.filtered(isRetained, isListed ? undefined : mayBeRemoved, hopByHopLines);
+  return headers.filtered(isRetained, isListed ? undefined : removableNames, hopByHopLines);
 }
 
 /** The Connection options that name no header, or a header that is removed anyway. */

@@ -1,6 +1,7 @@
 import { httpLimits } from './limits.ts';
 import { endOfToken, endOfValue, isBlank, withoutBlanks } from './characters.ts';
 import { type HttpFault, httpFault } from './fault.ts';
+import { initialBit } from './name-filter.ts';
 
 const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
@@ -46,6 +47,8 @@ export interface Directives {
   acceptsTrailers: boolean;
   /** The lines of those headers that are never forwarded, so that their names need not be compared again. */
   hopByHopLines: LineSet;
+  /** The {@link initialBit} of every header name. */
+  initials: number;
 }
 
 const none: readonly string[] = [];
@@ -60,6 +63,7 @@ export function noDirectives(): Directives {
     connectionOptions: none,
     acceptsTrailers: false,
     hopByHopLines: 0,
+    initials: 0,
   };
 }
 
@@ -88,9 +92,12 @@ export function readFields(
     if (nameEnd === at || bytes[nameEnd] !== colon) return lineFault(bytes, nameEnd, last);
     const end = endOfValue(bytes, nameEnd + 1, last);
     if (!isLineEnd(bytes, end, last)) return lineFault(bytes, end, last);
-    const name = found && directiveAt(bytes, at, nameEnd);
-    if (name !== undefined)
-      take(found!, name, valueOf(lines, nameEnd + 1, end), lineBit(index.length));
+    if (found !== undefined) {
+      found.initials |= initialBit(bytes[at]!);
+      const name = directiveAt(bytes, at, nameEnd);
+      if (name !== undefined)
+        take(found, name, valueOf(lines, nameEnd + 1, end), lineBit(index.length));
+    }
     index.push(at - first, nameEnd - first);
     at = end + 2;
   }

@@ -1,3 +1,4 @@
+import { latin1Range } from '../base/latin1-text.ts';
 import { httpLimits } from './limits.ts';
 import { type HttpFault, httpFault, isFault } from './fault.ts';
 import type { DecodedLines } from './field-lines.ts';
@@ -110,14 +111,7 @@ export class HeadParser<Head extends { readonly kind: string }> {
     const isTooLarge = end + 2 - start > httpLimits.headBytesMax;
     const head = isTooLarge
       ? tooLarge
-      : this.#grammar.head({
-          text: (bytes as Buffer & { latin1Slice(a: number, b: number): string }).latin1Slice(
-            start,
-            end,
-          ),
-          bytes,
-          offset: start,
-        });
+      : this.#grammar.head({ text: latin1Range(bytes, start, end), bytes, offset: start });
     if (!isFault(head)) return { kind: 'head', head, next };
     return this.#earlyFault(bytes, start, start, end) ?? head;
   }

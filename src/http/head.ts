@@ -95,7 +95,7 @@ export function receivedRequest(
   }
   const hasBody = framing.kind === 'length' || framing.kind === 'chunked';
   const applies = hasBody && line.minorVersion === 1;
-  const headers = HeaderBlock.checked(lines.text.slice(from), index);
+  const headers = HeaderBlock.checked(lines.text.slice(from), index, found.initials);
   return {
     kind: 'request',
     method: line.method,
@@ -172,7 +172,7 @@ export function receivedResponse(
     kind: 'response',
     status: line.status,
     reason: line.reason,
-    headers: HeaderBlock.checked(lines.text.slice(from), index),
+    headers: HeaderBlock.checked(lines.text.slice(from), index, found.initials),
     hopByHopLines: found.hopByHopLines,
     framingHeaders: {
       minorVersion: line.minorVersion,

@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer';
 import { isHeaderValue, isToken, withoutBlanks } from './characters.ts';
 import type { HeaderList } from './field.ts';
 import { isName, lineBit, type LineIndex, type LineSet, readFields } from './field-lines.ts';
+import { anyInitial, initialBit, type NameFilter } from './name-filter.ts';
 
 /** The name lengths of a block whose lines have not been indexed. */
 const anyLength = -1;
@@ -20,16 +21,26 @@ export class HeaderBlock {
   #list: HeaderList | undefined;
   /** One bit for each name length, modulo 32. Most lookups are for an absent header, and end at this mask. */
   #nameLengths: number;
+  /** A second such mask, for the first letters of the names. It may still include removed lines. */
+  readonly #initials: number;
 
-  private constructor(text: string, index?: LineIndex, nameLengths = lengthsOf(index)) {
+  private constructor(
+    text: string,
+    index?: LineIndex,
+    nameLengths = lengthsOf(index),
+    initials = anyInitial,
+  ) {
     this.text = text;
     this.#index = index;
     this.#nameLengths = nameLengths;
+    this.#initials = initials;
   }
 
   /** Wraps lines that a parser has already validated. If `index` is omitted, it is built on the first lookup. */
-  static checked(text: string, index?: LineIndex): HeaderBlock {
-    return text === '' ? HeaderBlock.empty : new HeaderBlock(text, index);
+  static checked(text: string, index?: LineIndex, initials?: number): HeaderBlock {
+    return text === ''
+      ? HeaderBlock.empty
+      : new HeaderBlock(text, index, lengthsOf(index), initials);
   }
 
   /**
@@ -62,24 +73,27 @@ export class HeaderBlock {
 
   /** Returns false if the header with this lower-case name is certainly absent. This never reads the text. */
   mayHave(lower: string): boolean {
-    return (this.#nameLengths & (1 << lower.length)) !== 0;
+    return (
+      (this.#nameLengths & (1 << lower.length)) !== 0 &&
+      (this.#initials & initialBit(lower.charCodeAt(0))) !== 0
+    );
   }
 
   /** Returns whether there is a header with this lower-case name. */
   has(lower: string): boolean {
-    return this.#find(lower, 0) >= 0;
+    return this.#first(lower) >= 0;
   }
 
   /** Returns the first value of the header with this lower-case name, or undefined. */
   get(lower: string): string | undefined {
-    const at = this.#find(lower, 0);
+    const at = this.#first(lower);
     return at < 0 ? undefined : this.#valueAt(at);
   }
 
   /** Returns all values of the header with this lower-case name, in order. */
   all(lower: string): string[] {
     const values: string[] = [];
-    for (let at = this.#find(lower, 0); at >= 0; at = this.#find(lower, at + 2)) {
+    for (let at = this.#first(lower); at >= 0; at = this.#find(lower, at + 2)) {
       values.push(this.#valueAt(at));
     }
     return values;
@@ -116,16 +130,27 @@ export class HeaderBlock {
   }
 
   /**
-   * Returns the lines for whose lower-case name `keeps` returns true.
+   * Returns the lines for whose lower-case name `isRetained` returns true.
    *
-   * @param prefilter a cheap prefilter on a name's first character code and length; lines that fail it stay without a
-   *   call to `keeps`
+   * @param prefilter lines whose names it rules out stay without a call to `isRetained`
    * @param removed lines that are removed without a look at their names
    */
   filtered(
     isRetained: (lower: string) => boolean,
-    prefilter?: (first: number, length: number) => boolean,
+    prefilter?: NameFilter,
     removed: LineSet = 0,
+  ): HeaderBlock {
+    const isUnaffected =
+      removed === 0 &&
+      prefilter !== undefined &&
+      (prefilter.lengthsWith(this.#initials) & this.#nameLengths) === 0;
+    return isUnaffected ? this : this.#filtered(isRetained, prefilter, removed);
+  }
+
+  #filtered(
+    isRetained: (lower: string) => boolean,
+    prefilter: NameFilter | undefined,
+    removed: LineSet,
   ): HeaderBlock {
     const { text } = this;
     const index = this.#indexed();
@@ -137,13 +162,13 @@ export class HeaderBlock {
       const colon = index[at + 1]!;
       const stays =
         (removed & lineBit(at)) === 0 &&
-        (prefilter?.(text.charCodeAt(start), colon - start) === false ||
+        (prefilter?.mayMatch(text, start, colon) === false ||
           isRetained(lowerName(text, start, colon)));
       if (stays) {
         const gone = from - kept.length;
         keptIndex?.push(start - gone, colon - gone);
       } else {
-        keptIndex ??= index.slice(0, at);
+        keptIndex ??= firstOf(index, at);
         kept += text.slice(from, start);
         from = index[at + 2]!;
       }
@@ -151,7 +176,7 @@ export class HeaderBlock {
     if (keptIndex === undefined) return this;
     kept += text.slice(from);
     keptIndex.push(kept.length);
-    return HeaderBlock.checked(kept, keptIndex);
+    return HeaderBlock.checked(kept, keptIndex, this.#initials);
   }
 
   #indexed(): LineIndex {
@@ -162,9 +187,13 @@ export class HeaderBlock {
     return this.#index;
   }
 
+  /** This method is short enough to be inlined, so that the masks of a literal name are computed at compile time. */
+  #first(lower: string): number {
+    return this.mayHave(lower) ? this.#find(lower, 0) : -1;
+  }
+
   /** Finds the next header line with this lower-case name. Returns its position in the {@link LineIndex}, or -1. */
   #find(lower: string, from: number): number {
-    if (!this.mayHave(lower)) return -1;
     const index = this.#indexed();
     for (let at = from; at + 1 < index.length; at += 2) {
       const start = index[at]!;
@@ -208,6 +237,13 @@ function lowerName(text: string, start: number, colon: number): string {
   const name = text.slice(start, colon);
   if (name === 'Connection') return 'connection';
   return name === 'Content-Length' ? 'content-length' : name.toLowerCase();
+}
+
+/** Unlike `slice`, this leaves room in the array, so that the next `push` does not copy it again. */
+function firstOf(index: LineIndex, count: number): number[] {
+  const first: number[] = [];
+  for (let at = 0; at < count; at++) first.push(index[at]!);
+  return first;
 }
 
 function lengthsOf(index: LineIndex | undefined): number {

@@ -8,6 +8,7 @@ import { fieldLines } from './header-block.ts';
 export const teLine = 'TE: trailers\r\n';
 /** Matches the TE header at the start of a line. TE is never the first header line, because Host comes before it. */
 const teAtLineBegin = `\n${teLine}`;
+const notVisibleAscii = /[^!-~]/;
 
 /**
  * Serializes a request line and headers as latin1 text for an HTTP/1.1 server. Throws if the method or target is
@@ -16,7 +17,7 @@ const teAtLineBegin = `\n${teLine}`;
  * @param extra validated hop-by-hop lines, each with its CRLF, which are written last
  */
 export function serializeRequestHead(head: RequestHead, extra = ''): string {
-  if (!isToken(head.method) || !/^[!-~]+$/.test(head.target)) {
+  if (!isToken(head.method) || head.target === '' || notVisibleAscii.test(head.target)) {
     throw new TypeError('Cannot write the request line: invalid method or target');
   }
   const { text } = head.headers;

@@ -82,7 +82,9 @@ function replace<Owner extends object>(
     syncBuiltinESMExports();
   };
   set(method);
-  t.after(() => set(original));
+  t.after(() => {
+    set(original);
+  });
 }
 
 export class MemoryTunnels {

@@ -356,6 +356,11 @@ export class ClientExchange implements ResponseReceiver {
       return;
     }
     this.#host.progressed();
+    this.#beginBody(head, isTunnel);
+  }
+
+  /** Opens the tunnel or event stream that follows the response headers, if there is one. */
+  #beginBody(head: ResponseHead, isTunnel: boolean): void {
     if (isTunnel) this.#beginTunnel();
     const kind = kindOpenedBy(head, this.#request.method);
     if (kind !== undefined) this.#openConnection(kind, head);

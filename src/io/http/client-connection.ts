@@ -434,7 +434,8 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
 
   #write(output: Uint8Array | string, tail: Uint8Array | undefined): void {
     if (this.#socket.destroyed || this.#socket.writableEnded) return;
-    if (!this.#direct.write(output, tail)) this.#exchange?.clientFull(true);
-    this.progressed();
+    const isFull = !this.#direct.write(output, tail);
+    if (isFull) this.#exchange?.clientFull(true);
+    if (isFull || this.#isTunnel) this.progressed();
   }
 }

@@ -35,6 +35,18 @@ describe('A direct writer', { timeout: 30_000 }, () => {
     });
   }
 
+  it('keeps text and tail in order when the kernel accepts only a part', async (t) => {
+    const [socket, other] = await socketPair(t);
+    const writer = new DirectWriter(socket);
+    const sent = randomBytes(27_000_000);
+    for (let at = 0; at < sent.length; at += 9_000) {
+      writer.write(sent.toString('latin1', at, at + 4_000), sent.subarray(at + 4_000, at + 9_000));
+    }
+    assert.ok(socket.writableLength > 0);
+    socket.end();
+    assert.ok((await buffer(other)).equals(sent));
+  });
+
   it('does not overtake what waits in the stream', async (t) => {
     const [socket, other] = await socketPair(t);
     socket.cork();
