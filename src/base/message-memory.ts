@@ -3,7 +3,11 @@ import { Buffer } from 'node:buffer';
 const pieceBytes = 65_536;
 
 /** The class of Buffer's own views. `Buffer.from` would first check its arguments, with a call into C++. */
-const BufferView = Reflect.get(Buffer, Symbol.species) as new (memory: ArrayBuffer, offset: number, bytes: number) => Buffer;
+const BufferView = Reflect.get(Buffer, Symbol.species) as new (
+  memory: ArrayBuffer,
+  offset: number,
+  bytes: number,
+) => Buffer;
 
 let piece = Buffer.allocUnsafeSlow(pieceBytes).buffer;
 let used = 0;

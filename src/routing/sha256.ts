@@ -10,12 +10,14 @@ for (let index = 0; index < alphabet.length; index++) {
 /**
  * Returns the first 16 bytes of a SHA-256 hash as 22 characters of base64url. They are cut from the text of the whole
  * hash, because hashing into a string costs a third of hashing into a buffer.
+ *
+ * @param prefix text to put before the hash
  */
-export function sha256Of16(data: string | Uint8Array): string {
+export function sha256Of16(data: string | Uint8Array, prefix = ''): string {
   const whole = hash('sha256', data, 'base64url');
   // 21 characters hold 126 bits. The 22nd holds the last two bits, and four bits of the next byte that must be cleared.
   // `join` yields a flat string that does not keep the whole hash alive.
-  return [whole.slice(0, 21), upperBits[whole.charCodeAt(21)]].join('');
+  return [prefix, whole.slice(0, 21), upperBits[whole.charCodeAt(21)]].join('');
 }
 
 /** Returns the 32 bytes of a SHA-256 hash as a latin1 string. */

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import type { KeyDigest } from '../base/key-digest.ts';
+import { writeLatin1 } from '../base/latin1-text.ts';
 import { stampLimits } from './limits.ts';
 import { BoundedCache, own } from '../base/bounded-cache.ts';
 import { sha256Latin1, sha256Of16 } from './sha256.ts';
@@ -76,11 +77,14 @@ const longestSignedText = Math.floor(stampLimits.signedTextBytesMax / 3);
 /** Computes HMAC-SHA-256 (RFC 2104) as two one-shot hashes, which is several times faster than `createHmac`. */
 class MacKey {
   readonly id: string;
+  /** The start of each signature. */
+  readonly prefix: string;
   readonly #inner = Buffer.alloc(blockBytes + stampLimits.signedTextBytesMax);
   readonly #outer = Buffer.alloc(blockBytes + 32);
 
   constructor(key: StampKey) {
     this.id = key.id;
+    this.prefix = `${key.id}.`;
     const secret =
       key.secret.length > blockBytes ? hash('sha256', key.secret, 'buffer') : key.secret;
     for (let at = 0; at < blockBytes; at++) {
@@ -90,12 +94,12 @@ class MacKey {
     }
   }
 
-  /** Returns the first 16 bytes of the HMAC as 22 characters of base64url. */
-  mac(text: string): string {
+  /** Returns `<keyId>.<mac>`, with the first 16 bytes of the HMAC as 22 characters of base64url. */
+  sign(text: string): string {
     const length = this.#inner.write(text, blockBytes, 'utf8');
     const inner = sha256Latin1(this.#inner.subarray(0, blockBytes + length));
-    this.#outer.write(inner, blockBytes, 'latin1');
-    return sha256Of16(this.#outer);
+    writeLatin1(this.#outer, inner, blockBytes);
+    return sha256Of16(this.#outer, this.prefix);
   }
 }
 
@@ -161,7 +165,7 @@ export class Stamper {
     if (known !== undefined && isOf(known, stamp) && this.#isSigners(known.signature)) {
       return known.signature;
     }
-    const signature = this.#make(signedText('dialog', stampText(stamp), callId));
+    const signature = this.#signer.sign(signedText('dialog', stampText(stamp), callId));
     this.#rememberDialog(stamp, callId, signature);
     return signature;
   }
@@ -184,7 +188,7 @@ export class Stamper {
     if (known !== undefined && isVia(known, stamp, origin) && this.#isSigners(known.signature)) {
       return known.signature;
     }
-    const signature = this.#make(signedText('via', viaText(stamp, origin), callId));
+    const signature = this.#signer.sign(signedText('via', viaText(stamp, origin), callId));
     this.#rememberVia(stamp, origin, callId, signature);
     return signature;
   }
@@ -249,7 +253,7 @@ export class Stamper {
   sign(kind: Exclude<StampKind, ScopedKind>, value: string): string {
     const known = this.#others.get(value);
     if (known?.kind === kind && this.#isSigners(known.signature)) return known.signature;
-    const signature = this.#make(signedText(kind, value, ''));
+    const signature = this.#signer.sign(signedText(kind, value, ''));
     this.#others.set(value, { kind, value: own(value), signature });
     return signature;
   }
@@ -274,17 +278,12 @@ export class Stamper {
     return this.#checkBrief(signedText(kind, value, ''), signature) !== undefined;
   }
 
-  #make(text: string): string {
-    return `${this.#signer.id}.${this.#signer.mac(text)}`;
-  }
-
   /**
    * Whether a cached signature was made with the current signing key, and not with another configured key that only
    * verifies.
    */
   #isSigners(signature: string): boolean {
-    const { id } = this.#signer;
-    return signature.startsWith(id) && signature.charCodeAt(id.length) === dot;
+    return signature.startsWith(this.#signer.prefix);
   }
 
   /** Returns the recomputed signature if it matches. Unlike the received string, it is safe to cache. */
@@ -293,7 +292,7 @@ export class Stamper {
     const keyId = signature.slice(0, end);
     const key = this.#keys.find((candidate) => candidate.id === keyId);
     if (end < 0 || key === undefined) return undefined;
-    const valid = `${key.id}.${key.mac(text)}`;
+    const valid = key.sign(text);
     return isEqual(valid, signature) ? valid : undefined;
   }
 
@@ -303,7 +302,7 @@ export class Stamper {
    */
   #checkBrief(text: string, signature: string): string | undefined {
     for (const key of this.#keys) {
-      const valid = `${key.id}.${key.mac(text)}`;
+      const valid = key.sign(text);
       if (isEqual(brief(valid), signature)) return valid;
     }
     return undefined;
@@ -315,10 +314,9 @@ export class Stamper {
  * that ID.
  */
 function keyDigest(key: MacKey): string {
-  return key.mac(`${version}\nkey\n${key.id}`).slice(0, digestCharacters);
+  return key.sign(`${version}\nkey\n${key.id}`).slice(key.prefix.length).slice(0, digestCharacters);
 }
 
-const dot = 0x2e;
 /**
  * The length of the hash that identifies a signing key. Its 36 bits are enough to distinguish a cluster's keys, and
  * short enough for a gossip tag.

@@ -16,7 +16,10 @@ export function applicationOf(
   if (listener.type === 'external') return undefined;
   if (listener.type === 'internal' || view.applications.size > 0) {
     const host = address.includes(':') ? `[${address}]` : address;
-    const known = transport === 'UDP' ? byHostAndPort(view.applications).get(host)?.get(port) : view.applications.get(sentByAt(host, message));
+    const known =
+      transport === 'UDP'
+        ? byHostAndPort(view.applications).get(host)?.get(port)
+        : view.applications.get(sentByAt(host, message));
     if (known !== undefined) return known;
   }
   return listener.type === 'internal' ? view.instance : undefined;

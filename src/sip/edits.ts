@@ -1,4 +1,5 @@
 import type { Buffer } from 'node:buffer';
+import { writeLatin1 } from '../base/latin1-text.ts';
 import { messageBuffer } from '../base/message-memory.ts';
 
 /** The parts of a {@link SipMessage} that {@link Edits} needs. */
@@ -65,7 +66,7 @@ export class Edits {
     const textEnd = text.length === bytes.length ? text.length : bodyStart;
     head += text.slice(read, textEnd);
     const result = messageBuffer(head.length + bytes.length - textEnd);
-    result.write(head, 0, 'latin1');
+    writeLatin1(result, head, 0);
     if (bytes.length > textEnd) bytes.copy(result, head.length, textEnd);
     return result;
   }

@@ -8,6 +8,7 @@ import {
 import { decimal } from './decimal.ts';
 import { hashOfTexts, type Hash64 } from './hash64.ts';
 import { readUri, type RouteUri, type RouteWithUri } from './route-uri.ts';
+import { numbersPerLine } from './scanner/layout.ts';
 import { readTag } from './tag.ts';
 import { isBlank, isToken, isTokenCharacter } from './token.ts';
 import { readVia, type Via } from './via.ts';
@@ -28,8 +29,8 @@ const SP = 32;
 /** Marks a From or To tag that has not been parsed yet. */
 export const unread = 0;
 
-/** The number of index entries per header line: ID, name start, value start, value end and line end. */
-export const stride = 5;
+// V8 compiles a module's own constant into the code, but loads an imported or exported one at each use.
+const stride = numbersPerLine;
 
 /** A message up to this size is converted to text with its body, which saves a search and a copy. */
 export const wholeTextBytesMax = 4_096;

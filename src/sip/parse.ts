@@ -4,7 +4,6 @@ import { equalsIgnoringCase, HeaderId, idAt } from './header-names.ts';
 import {
   noLines,
   SipMessage,
-  stride,
   wholeTextBytesMax,
   type HeaderIndex,
   type SipFault,
@@ -12,6 +11,7 @@ import {
   type SipParseResult,
   type StartLine,
 } from './message.ts';
+import { numbersPerLine } from './scanner/layout.ts';
 import { scanMessage } from './scanner/scan.ts';
 import { isBlank, isToken } from './token.ts';
 
@@ -145,12 +145,12 @@ function indexHeaders(text: string, from: number): HeaderIndex | SipFault {
   let flaw: SipFlaw | undefined;
   let at = from;
   while (text.charCodeAt(at) !== CR || text.charCodeAt(at + 1) !== LF) {
-    if (length >= headerLinesMax * stride) return 'too-many-headers';
+    if (length >= headerLinesMax * numbersPerLine) return 'too-many-headers';
     const end = endOfLine(text, at);
     if (end < 0) return 'header-not-ended';
     flaw ??= lineFlaw;
     const isLine = readLine(text, at, end, length, firstLines);
-    if (isLine) length += stride;
+    if (isLine) length += numbersPerLine;
     else flaw ??= 'header-line';
     at = end + 2;
   }
@@ -216,7 +216,7 @@ function readLine(
   while (valueStart < end && isBlank(text.charCodeAt(valueStart))) valueStart++;
   let valueEnd = end;
   while (valueEnd > valueStart && isBlank(text.charCodeAt(valueEnd - 1))) valueEnd--;
-  if (firstLines[id] === -1) firstLines[id] = position / stride;
+  if (firstLines[id] === -1) firstLines[id] = position / numbersPerLine;
   else repeated |= 1 << id;
   found[position] = id;
   found[position + 1] = start;

@@ -65,6 +65,7 @@ export const routes = 46;
 export const numbersPerRoute = 15;
 /** The header lines, in the form of `HeaderIndex.lines`. */
 export const lines = routes + routesMax * numbersPerRoute;
+/** A header line has its ID, name start, value start, value end and line end. */
 export const numbersPerLine = 5;
 export const resultNumbers = lines + linesMax * numbersPerLine;
 

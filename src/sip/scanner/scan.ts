@@ -1,8 +1,8 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { latin1Range } from '../../base/latin1-text.ts';
 import {
   noLines,
   SipMessage,
-  stride,
   unread,
   wholeTextBytesMax,
   type HeaderIndex,
@@ -44,6 +44,7 @@ const {
   topVia,
   secondVia,
   lines,
+  numbersPerLine,
   viaRange,
   viaTransport,
   viaHostRange,
@@ -74,8 +75,8 @@ export function scanMessage(bytes: Buffer): SipMessage | undefined {
   scanner.input.set(input);
   if (scanner.scan(input.length) === 0) return undefined;
   const index = readIndex();
-  const text = bytes.toString(
-    'latin1',
+  const text = latin1Range(
+    bytes,
     0,
     bytes.length > wholeTextBytesMax ? index.end + 2 : bytes.length,
   );
@@ -96,10 +97,10 @@ function readStartLine(): StartLine {
 
 function readIndex(): HeaderIndex {
   const count = result[lineCount]!;
-  const copied = new Array<number>(count * stride);
+  const copied = new Array<number>(count * numbersPerLine);
   const firstLines = noLines.slice();
   for (let line = count - 1; line >= 0; line--) {
-    const at = line * stride;
+    const at = line * numbersPerLine;
     const id = result[lines + at]!;
     firstLines[id] = line;
     copied[at] = id;
