@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { latin1Text } from '../../base/latin1-text.ts';
+import { latin1Text, writeLatin1 } from '../../base/latin1-text.ts';
 import { descriptorWriteFrom } from './descriptor-write.ts';
 import { bufferLimits } from './limits.ts';
 import { isTestedNode } from './tested-versions.ts';
@@ -10,10 +10,8 @@ interface Handled {
   readonly _handle?: { readonly fd?: number } | null;
 }
 
-/** The buffer in which the output is assembled. `latin1Write` is `write` without the lookup of the encoding. */
-const sendBuffer = Buffer.allocUnsafeSlow(bufferLimits.writeBytes) as Buffer & {
-  latin1Write(text: string, offset: number, lengthBytes: number): number;
-};
+/** The buffer in which the output is assembled. */
+const sendBuffer = Buffer.allocUnsafeSlow(bufferLimits.writeBytes);
 const send = descriptorWriteFrom(sendBuffer);
 
 /**
@@ -41,7 +39,7 @@ export class DirectWriter {
     const totalBytes = output.length + (tail?.length ?? 0);
     const descriptor = totalBytes > bufferLimits.writeBytes ? -1 : this.#idleDescriptor();
     if (descriptor < 0) return socket.write(joined(output, tail), 'latin1');
-    sendBuffer.latin1Write(output, 0, output.length);
+    writeLatin1(sendBuffer, output, 0);
     if (tail !== undefined) sendBuffer.set(tail, output.length);
     const writtenBytes = Math.max(0, send(descriptor, totalBytes));
     if (writtenBytes === totalBytes) return true;
