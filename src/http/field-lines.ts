@@ -45,7 +45,7 @@ export interface Directives {
   connectionOptions: readonly string[];
   /** Whether TE lists `trailers`. */
   acceptsTrailers: boolean;
-  /** The lines of those headers that are never forwarded, so that their names need not be compared again. */
+  /** The Connection, Content-Length and Transfer-Encoding lines, which are removed without a second look at their names. */
   hopByHopLines: LineSet;
   /** The {@link initialBit} of every header name. */
   initials: number;

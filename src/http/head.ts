@@ -135,7 +135,7 @@ function isContinue(expectation: string): boolean {
 /** Consecutive requests mostly name the same host, which then needs no second validation. */
 let lastValidHost = '';
 
-/** Returns the host, or undefined if it is invalid. HTTP/1.1 requires exactly one Host header, and HTTP/1.0 allows none. */
+/** Returns the host, or undefined if it is invalid. HTTP/1.1 requires exactly one Host header, and HTTP/1.0 may omit it. */
 function validHost(hosts: readonly string[], minorVersion: 0 | 1): string | undefined {
   const host = hosts[0];
   if (host === undefined) return minorVersion === 0 ? '' : undefined;

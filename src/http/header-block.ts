@@ -13,7 +13,8 @@ const anyLength = -1;
  * built only on demand.
  */
 export class HeaderBlock {
-  static readonly empty: HeaderBlock = new HeaderBlock('', [0]);
+  // tsc would replace the class name with an alias that it assigns only after this line has run.
+  static readonly empty: HeaderBlock = new this('', [0]);
 
   /** All header lines of the message as latin1 text, each with its CRLF. */
   readonly text: string;
@@ -21,7 +22,7 @@ export class HeaderBlock {
   #list: HeaderList | undefined;
   /** One bit for each name length, modulo 32. Most lookups are for an absent header, and end at this mask. */
   #nameLengths: number;
-  /** A second such mask, for the first letters of the names. It may still include removed lines. */
+  /** One bit for the first letter of each name. It may still include removed lines. */
   readonly #initials: number;
 
   private constructor(

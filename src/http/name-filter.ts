@@ -1,4 +1,4 @@
-/** The initials of header names that no parser has read. */
+/** The mask that matches every first letter. */
 export const anyInitial = -1;
 
 /** Returns a bit for the first character of a header name. A letter has the same bit in both cases. */

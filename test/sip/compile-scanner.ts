@@ -17,7 +17,7 @@ export async function compileScanner(): Promise<string> {
     writeFile: (_, contents) => void (binary = Buffer.from(contents)),
   });
   if (error) throw error;
-  // A search is fast only where its arguments are constants, so every function is inlined.
+  // A search is fast only where its arguments are constants, so all but the largest functions are inlined.
   const module = binaryen.readBinary(binary);
   module.setFeatures(
     binaryen.Features.SIMD128 |

@@ -241,7 +241,8 @@ export class EmbeddedExchange implements RequestReceiver {
       if (this.#isDone()) {
         return false;
       }
-      this.#response.data(chunk.subarray(start, start + pieceBytes));
+      // The bytes are written later, when the module may have reused its buffer.
+      this.#response.data(Buffer.from(chunk.subarray(start, start + pieceBytes)));
     }
     return !this.#isDone();
   }

@@ -128,8 +128,10 @@ export class WebSocketTunnel {
   #send(message: string | Uint8Array): void {
     const webSocket = this.#webSocket;
     if (webSocket.readyState !== webSocket.OPEN) return;
-    if (webSocket.bufferedAmount <= applicationLimits.webSocketUnsentBytesMax)
-      return webSocket.send(message);
+    if (webSocket.bufferedAmount <= applicationLimits.webSocketUnsentBytesMax) {
+      // The bytes are written later, when the module may have reused its buffer.
+      return webSocket.send(message instanceof Uint8Array ? Buffer.from(message) : message);
+    }
     this.#events.count('websocket-slow-reader');
     webSocket.terminate();
   }

@@ -41,7 +41,7 @@ export class GrpcLinks implements Links {
     this.#server = new Server(serverOptions(this.#context.limits));
   }
 
-  /** Lets each link carry a request or tunnel for that many client connections, if that is more than its default. */
+  /** Raises each link's limit of concurrent HTTP requests to `connectionsMax`, if that is more than its default. */
   fitClientConnections(connectionsMax: number): void {
     this.#limits.exchangesMax = Math.max(defaultLimits.exchangesMax, connectionsMax);
   }

@@ -3,11 +3,11 @@
  * integer constants.
  */
 
-/** The message is at address 0, so that an address is also an offset in the message. Longer headers are not scanned. */
+/** The maximum size of the headers that are scanned. The input is at address 0, so an address is also an offset. */
 export const inputBytesMax = 16_384;
-/** A message with more header lines is not scanned. */
+/** The maximum number of header lines in a message that is scanned. */
 export const linesMax = 128;
-/** The Routes of a request with more Route values are not scanned. */
+/** The maximum number of Route values that are scanned. If there are more, the general parser reads all of them. */
 export const routesMax = 8;
 /** The gap after the input has room for a terminator and for vector loads beyond it. */
 export const resultAddress = inputBytesMax + 64;

@@ -65,6 +65,16 @@ describe('an HTTP exchange with an embedded application', () => {
     assert.deepEqual(client.calls, ['head', 'data', 'end']);
   });
 
+  it('lets the module reuse the buffer of a body that it has sent', async () => {
+    const buffer = Buffer.alloc(2);
+    const bench = await serving(({ target }) => ({ status: 200, body: buffer.fill(target) }));
+    const clients = [await bench.fetch('/a'), await bench.fetch('/b')];
+    assert.deepEqual(
+      clients.map(({ text }) => text),
+      ['/a', '/b'],
+    );
+  });
+
   it('gives the asker its handle before the first answer', async () => {
     const bench = await answering({ status: 200 });
     const { client } = bench.open('GET', '/');

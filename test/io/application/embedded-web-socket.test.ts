@@ -63,6 +63,15 @@ describe('a WebSocket of a module', () => {
     assert.deepEqual([codes, bench.host.exchanges, client.resetCode], [[1012], 0, undefined]);
   });
 
+  it('lets the module reuse a buffer that it has sent', async () => {
+    const buffer = Buffer.alloc(1);
+    const { sender, exchange } = await open((socket) =>
+      socket.onMessage(() => [1, 2].forEach((byte) => socket.send(buffer.fill(byte)))),
+    );
+    assert.equal(await exchange(frames.text), '820101820102');
+    sender.reset('cancelled');
+  });
+
   it('closes with 1011 if a listener rejects', async () => {
     const { bench, sender, exchange } = await open((socket) =>
       socket.onMessage(() => Promise.reject(new Error('module failed'))),
