@@ -146,7 +146,8 @@ export class HttpClient implements ResponseReceiver {
 
   data(chunk: Uint8Array): void {
     this.calls.push('data');
-    this.chunks.push(Buffer.from(chunk));
+    // Like a real receiver, this one keeps the bytes without copying them.
+    this.chunks.push(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length));
     this.onData?.();
   }
 
