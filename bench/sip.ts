@@ -330,7 +330,8 @@ async function startKamailio(
   );
   const destinations = callees.map((port) => `1 sip:127.0.0.1:${port}`).join('\n');
   writeFileSync(join(folder, 'dispatcher.list'), `${destinations}\n`);
-  const memory = ['-m', String(sharedMiB), '-M', '8', '-x', 'fm', '-X', 'fm'];
+  // With the allocator `fm` for shared memory, a stateful Kamailio becomes several times slower within a few rounds.
+  const memory = ['-m', String(sharedMiB), '-M', '8', '-x', 'tlsf', '-X', 'fm'];
   const files = ['-f', config, '-P', join(folder, 'kamailio.pid'), '-Y', folder];
   const kamailio = startProgram('kamailio', [...files, '-DD', '-E', ...memory], subjectCore);
   await until('Kamailio', kamailio, () => isBound('udp', subject));
