@@ -9,7 +9,19 @@ import { clipped, isoTime, type WriteRecord } from './line.ts';
 export type HttpEnd = 'completed' | 'client-gone' | 'broken' | 'idle';
 
 /** The fields of a log line that describe the request and its route. */
-export type LoggedRequest = Readonly<Record<string, string | undefined>>;
+export interface LoggedRequest {
+  readonly method: string;
+  readonly host: string;
+  readonly path: string;
+  readonly client: string;
+  readonly version: string;
+  readonly transport: string;
+  readonly userAgent: string | undefined;
+  readonly requestId: string;
+  readonly peer: string;
+  readonly pool: string | undefined;
+  readonly reason: string | undefined;
+}
 
 /** The outcome of one HTTP request. */
 export interface HttpOutcome {
