@@ -17,7 +17,7 @@ export interface LoggedRequest {
   readonly version: string;
   readonly transport: string;
   readonly userAgent: string | undefined;
-  readonly requestId: string;
+  readonly requestId: string | undefined;
   readonly peer: string;
   readonly pool: string | undefined;
   readonly reason: string | undefined;
