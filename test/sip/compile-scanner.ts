@@ -1,8 +1,17 @@
 /** Compiles the SIP scanner. `npm run scanner` writes the result, and a test checks that it is current. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { main } from 'assemblyscript/asc';
 import binaryen from 'assemblyscript/binaryen';
+
+interface Compiler {
+  readonly main: (
+    parameters: string[],
+    options: { stderr: unknown; writeFile: (name: string, contents: Uint8Array) => void },
+  ) => Promise<{ error: Error | null }>;
+}
+
+// A static import would load the compiler's type declarations, which change global types such as `Array.at` in all files.
+const { main } = (await import(import.meta.resolve('assemblyscript/asc'))) as Compiler;
 
 const folder = join(import.meta.dirname, '..', '..', 'src', 'sip', 'scanner');
 export const compiledPath = join(folder, 'compiled.ts');
