@@ -3,6 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { describe, it } from 'node:test';
+import { GCProfiler } from 'node:v8';
 import { socketPair } from '../../support/socket-pair.ts';
 
 // The version is read when the modules load, so they are imported after it has been replaced.
@@ -35,10 +36,13 @@ describe('On an untested major version of Node', { timeout: 30_000 }, () => {
 
   it('no garbage collection is forced', () => {
     const collect = minorCollection();
-    Buffer.allocUnsafeSlow(65_536);
-    const before = process.memoryUsage().heapUsed;
-    collect();
-    assert.ok(process.memoryUsage().heapUsed >= before);
+    const calls = 100;
+    const profiler = new GCProfiler();
+    profiler.start();
+    for (let call = 0; call < calls; call++) collect();
+    const collections = profiler.stop().statistics.length;
+    // V8 may start a collection of its own at any time, so the count need not be zero.
+    assert.ok(collections < calls / 10, `${calls} calls caused ${collections} collections`);
   });
 
   it('datagrams pass one at a time', async (t) => {
