@@ -423,7 +423,10 @@ export interface EmbeddedWebSocket {
 export interface EmbeddedHttpResponse {
   readonly status: number;
   readonly headers?: readonly (readonly [name: string, value: string])[];
-  /** The response body. An async iterable is streamed to the client. */
+  /**
+   * The response body. An async iterable is streamed to the client. Bytes are read as the client accepts them, so do
+   * not modify a buffer after returning it. An iterable may reuse a buffer once it is asked for the next chunk.
+   */
   readonly body?: string | Uint8Array | AsyncIterable<Uint8Array>;
   /**
    * With status 101, accepts a WebSocket and is called once it is open. Register your listeners before the first

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { Duplex } from 'node:stream';
+import { isAnyArrayBuffer } from 'node:util/types';
 import { WebSocketServer, type WebSocket } from 'ws';
 import type { Field } from '../../module/messages/content.ts';
 import type { RequestHead, ResponseReceiver } from '../../http/index.ts';
@@ -130,7 +131,7 @@ export class WebSocketTunnel {
     if (webSocket.readyState !== webSocket.OPEN) return;
     if (webSocket.bufferedAmount <= applicationLimits.webSocketUnsentBytesMax) {
       // The bytes are written later, when the module may have reused its buffer.
-      return webSocket.send(message instanceof Uint8Array ? Buffer.from(message) : message);
+      return webSocket.send(copyOf(message));
     }
     this.#events.count('websocket-slow-reader');
     webSocket.terminate();
@@ -170,4 +171,11 @@ function upgraded(key: string, stream: Duplex): WebSocket {
   server.handleUpgrade(request, stream, Buffer.alloc(0), (webSocket) => (opened = webSocket));
   if (opened === undefined) throw new Error('ws rejected a WebSocket handshake that was valid');
   return opened;
+}
+
+/** Copies a binary message. A JavaScript module may pass any binary type, such as an `Int16Array` of audio samples. */
+function copyOf(message: string | ArrayBufferView | ArrayBufferLike): string | Buffer {
+  if (isAnyArrayBuffer(message)) return Buffer.from(new Uint8Array(message));
+  if (!ArrayBuffer.isView(message)) return message;
+  return Buffer.from(new Uint8Array(message.buffer, message.byteOffset, message.byteLength));
 }

@@ -72,6 +72,23 @@ describe('a WebSocket of a module', () => {
     sender.reset('cancelled');
   });
 
+  it('also copies the other binary types that a JavaScript module may send', async () => {
+    const bytes = Uint8Array.of(1, 2, 3, 4);
+    const messages = [
+      bytes.buffer,
+      new Int16Array(bytes.buffer, 2),
+      new DataView(bytes.buffer, 1, 1),
+    ];
+    const { sender, exchange } = await open((socket) =>
+      socket.onMessage(() => {
+        for (const message of messages) socket.send(message as never);
+        bytes.fill(0);
+      }),
+    );
+    assert.equal(await exchange(frames.text), ['820401020304', '82020304', '820102'].join(''));
+    sender.reset('cancelled');
+  });
+
   it('closes with 1011 if a listener rejects', async () => {
     const { bench, sender, exchange } = await open((socket) =>
       socket.onMessage(() => Promise.reject(new Error('module failed'))),
