@@ -139,4 +139,6 @@ export const featureLevels = {
   trunkAccounts: 5,
   /** Peers anchor the media of new calls. An older peer would forward the SDP of a later message unchanged. */
   media: 5,
+  /** `http.connections.max` raises the limit on the requests of a link. An older peer would reject the excess. */
+  raisedLinkLimit: 5,
 } as const;

@@ -59,8 +59,14 @@ export const linkLimits = {
   exchangeWindowBytes: 262_144,
   /** The body bytes per HTTP request that the link buffers for a sender that does not pause. A body that was searched for its routing key must fit. */
   exchangeQueueBytesMax: 1_310_720,
-  /** The maximum number of concurrent HTTP requests per link and direction, unless `http.connections.max` is higher. */
+  /** The maximum number of concurrent HTTP requests that a peer opens on a link, unless `http.connections.max` is higher. */
   exchangesMax: 16_384,
+  /**
+   * The maximum number of concurrent HTTP requests that a peer accepts on a link. It equals the highest value of
+   * `http.connections.max`, so that the sender reaches its limit first. The sender lets the request of a session wait,
+   * whereas a rejection by the receiver makes the session fail over.
+   */
+  acceptedExchangesMax: 1_000_000,
   /** The maximum number of accepted gRPC calls that have not yet identified their peer. */
   unknownSourcesMax: 64,
   /**

@@ -2,6 +2,7 @@ import { isIPv6 } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { Counters } from '../base/counters.ts';
+import { featureLevels } from '../cluster/features.ts';
 import { formatHostPort } from '../config/address.ts';
 import { sharesPorts, type Config, type SipListenerConfig } from '../config/index.ts';
 import { dnsNamesOf } from '../config/sections/instances.ts';
@@ -172,8 +173,9 @@ class Peer implements RunningPeer, World {
       onPeerEnded: () => membership.refresh(),
       onPeerLeaving: () => membership.refresh(),
       onBodyBytes: buffers.passed,
+      raisedExchangesMax: () =>
+        membership.view.level >= featureLevels.raisedLinkLimit ? config.http.connections.max : 0,
     });
-    this.links.fitClientConnections(config.http.connections.max);
     const uses = { link: this.links, sip: this.#sipIo.listeners, http: this.httpServers };
     this.certificates = new CertificateWatch(uses, log, Date.now);
     this.application = this.#createApplication();
@@ -189,10 +191,7 @@ class Peer implements RunningPeer, World {
       rules,
       captureChanged,
       overridesChanged,
-      httpChanged: () => {
-        this.httpServers.configChanged();
-        this.links.fitClientConnections(config.http.connections.max);
-      },
+      httpChanged: () => this.httpServers.configChanged(),
       seedsChanged: () => this.gossipIo.agent?.setConfiguredSeeds(config.gossip.seeds),
     });
   }

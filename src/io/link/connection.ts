@@ -190,12 +190,13 @@ export class Connection {
 
   #greeting(kind: LaneKind, lane: Lane, hello: HelloFrame): Greeting {
     if (kind === 'sip') return { kind };
-    const { limits, counters, log } = this.#context;
+    const { limits, counters, log, raisedExchangesMax } = this.#context;
     this.#exchanges = new OutboundExchanges({
       outbox: lane.outbox,
       limits,
       counters,
       log,
+      raisedExchangesMax,
       peerWindowBytes: hello.windowBytes,
       onClosed: this.#onExchangeClosed,
     });

@@ -7,7 +7,7 @@ import { ClientEnd, assertLatin1, type ExchangeEnd, ServerEnd } from './exchange
 import { ExchangeTable } from './exchange-table.ts';
 import type { HttpOpenFrame, ReceivedHttpFrame } from './frame.ts';
 import type { LinkHandler } from './link.ts';
-import type { LinkLimits } from './options.ts';
+import type { LinkLimits, LinkOptions } from './options.ts';
 import type { Outbox } from './outbox.ts';
 
 const noBytes = new Uint8Array(0);
@@ -15,6 +15,7 @@ const noBytes = new Uint8Array(0);
 export interface ExchangesContext {
   readonly outbox: Outbox;
   readonly limits: LinkLimits;
+  readonly raisedExchangesMax?: LinkOptions['raisedExchangesMax'];
   readonly counters: Counters;
   readonly log: Log<'info' | 'warn' | 'error'>;
   /** The body bytes per exchange that the remote peer accepts before it grants more credit. */
@@ -199,11 +200,12 @@ export class OutboundExchanges extends Exchanges<ClientEnd> {
   }
 
   #rejection(request: RequestHead): 'exchanges_max' | 'congested' | 'too_large' | undefined {
-    if (this.open.size >= this.limits.exchangesMax) {
+    const limit = Math.max(this.limits.exchangesMax, this.context.raisedExchangesMax?.() ?? 0);
+    if (this.open.size >= limit) {
       this.#limitWarning ??= new LimitWarning(this.context.log, () => performance.now());
       this.#limitWarning.warn(
-        { limit: this.limits.exchangesMax },
-        'A link to another peer has reached its limit of concurrent HTTP requests, so it rejects further ones; raise http.connections.max at both peers, or add peers or worker processes',
+        { limit },
+        'A link to another peer has reached its limit of concurrent HTTP requests, so it rejects further ones; add peers or worker processes, or raise http.connections.max once all peers run 0.4.0 or later',
       );
       return 'exchanges_max';
     }
@@ -241,7 +243,7 @@ export class InboundExchanges extends Exchanges<ServerEnd> {
     const id = frame.exchange;
     if (id <= this.lastId) return false;
     this.lastId = id;
-    if (this.#isStopping() || this.open.size >= this.limits.exchangesMax) {
+    if (this.#isStopping() || this.open.size >= this.limits.acceptedExchangesMax) {
       this.#reject(id, this.#isStopping() ? 'stopping' : 'exchanges_max');
       return true;
     }

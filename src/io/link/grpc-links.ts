@@ -22,8 +22,6 @@ import type { PeerAsk } from '../../cluster/messages/index.ts';
 /** The gRPC implementation of {@link Links}: a server for inbound lanes, and one outbound link to each member. */
 export class GrpcLinks implements Links {
   readonly #context: LaneContext;
-  /** All lanes share this object, so a change applies to open links too. */
-  readonly #limits: { exchangesMax: number };
   readonly #server: Server;
   readonly #outbound = new Map<string, OutboundLink>();
   #peers: ReadonlyMap<string, LinkPeer> = new Map();
@@ -35,15 +33,10 @@ export class GrpcLinks implements Links {
   #whenIdle: (() => void) | undefined;
 
   constructor(options: LinkOptions) {
-    const limits = (this.#limits = { ...defaultLimits, ...options.limits });
+    const limits = { ...defaultLimits, ...options.limits };
     const queries = new Queries({ ...options, limits, clock: systemClock, defer: queueMicrotask });
     this.#context = { ...options, limits, queries };
     this.#server = new Server(serverOptions(this.#context.limits));
-  }
-
-  /** Raises each link's limit of concurrent HTTP requests to `connectionsMax`, if that is more than its default. */
-  fitClientConnections(connectionsMax: number): void {
-    this.#limits.exchangesMax = Math.max(defaultLimits.exchangesMax, connectionsMax);
   }
 
   /** The address that the link server listens on. */

@@ -46,6 +46,8 @@ export interface LinkOptions {
   readonly onPeerLeaving?: (peer: string) => void;
   /** Called with the number of body bytes sent or received for an exchange that this peer serves. */
   readonly onBodyBytes?: (bytes: number) => void;
+  /** Returns how many HTTP requests this peer may have open on one link. It applies if it exceeds `exchangesMax`. */
+  readonly raisedExchangesMax?: () => number;
   /** Overrides for the values in `linkLimits` and `transactionLimits`. */
   readonly limits?: Partial<LinkLimits>;
 }

@@ -213,7 +213,7 @@ describe(
     it('leave nothing behind at two peers and the link between them', async (t) => {
       const origin = await startOrigin(t);
       const a = new TestPeer('a', { limits: { exchangesMax: most } });
-      const b = new TestPeer('b', { limits: { exchangesMax: most } });
+      const b = new TestPeer('b', { limits: { acceptedExchangesMax: most } });
       await linked(a, b);
       const upstream = new UpstreamHttp({
         config: upstreamConfig(origin.port, config),
