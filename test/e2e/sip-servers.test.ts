@@ -175,13 +175,15 @@ describe('The site of examples/kamailio', { timeout: 300_000 }, () => {
     await step('a ring group rings its registered members', async () => {
       for (const member of [bob, carol]) member.isAnswering = false;
       const calling = call(alice, bob, '200');
-      const [invite] = await Promise.all([bob.rings(), carol.rings()]);
-      for (const member of [bob, carol]) member.isAnswering = true;
+      const invite = await bob.rings();
+      // Kamailio does not cancel a branch if one worker handles its first response while another handles the 200.
+      await Promise.all([bob, carol].map((member) => alice.hearRinging(member, invite.callId)));
       bob.answer(invite);
       const placed = await calling;
       await carol.hear('CANCEL', placed.callId);
       await hangUp(placed);
     });
+    for (const member of [bob, carol]) member.isAnswering = true;
 
     await step('the carrier calls and is called, but cannot call out', async () => {
       await callCarrierBothWays();

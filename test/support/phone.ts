@@ -34,7 +34,7 @@ export class Phone {
   /** If false, the phone rings until the call is cancelled. */
   isAnswering = true;
   readonly #options: PhoneOptions;
-  /** By branch for responses, by Call-ID and method for requests. */
+  /** By branch for final responses, by Call-ID and To tag for a 180, and by Call-ID and method for requests. */
   readonly #awaited = new Map<string, PromiseWithResolvers<SipMessage>>();
   readonly #dialogs = new Map<string, Dialog>();
   readonly #ringing = new Map<string, SipMessage>();
@@ -118,6 +118,11 @@ export class Phone {
     await this.#wait(`${method} ${callId}`);
   }
 
+  /** Waits until this phone has received another phone's 180 in a call that it has placed. */
+  async hearRinging(callee: Phone, callId: string): Promise<void> {
+    await this.#wait(`180 ${callId} ${callee.user}`);
+  }
+
   #newDialog(remote: string): Omit<Dialog, 'target'> {
     const { user, domain } = this.#options;
     const local = `<sip:${user}@${domain}>;tag=${randomBytes(4).toString('hex')}`;
@@ -127,6 +132,8 @@ export class Phone {
   #take(message: SipMessage): void {
     if (!message.isRequest) {
       if (message.status >= 200) this.#awaitedAt(branchOf(message)).resolve(message);
+      else if (message.status === 180)
+        this.#awaitedAt(`180 ${message.callId} ${message.toTag ?? ''}`).resolve(message);
       return;
     }
     const { callId, method } = message;
