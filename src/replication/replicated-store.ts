@@ -151,6 +151,12 @@ export class ReplicatedStore implements SessionStore {
     return record.held ?? (this.#isReachable(record.holder) ? undefined : this.#promote(record));
   }
 
+  /** Returns a session if this instance is its primary and replicates it, which begins with the first write. */
+  replicating(key: KeyDigest): HeldSession | undefined {
+    const record = this.#records.get(key);
+    return record?.entries.clock === 0 ? undefined : record?.held;
+  }
+
   holderOf(key: KeyDigest): string | undefined {
     const record = this.#records.get(key);
     if (record === undefined || record.isOver || record.held !== undefined) return undefined;

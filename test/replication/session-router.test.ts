@@ -60,6 +60,8 @@ class Sides {
   stillMs = 0;
   /** SIP requests that went over links. */
   readonly passed: Envelope[] = [];
+  /** If set, queries wait in this list until the test delivers them or lets them time out. */
+  delayedQueries: { deliver: () => void; timeOut: () => void }[] | undefined;
 
   /** The first letter of a name is its host. */
   constructor(names: readonly string[], without: readonly string[] = []) {
@@ -112,11 +114,15 @@ class Sides {
 
   readonly #query: Messenger['query'] = (peers, query, done) => {
     assert.ok(query.kind === 'find-primary');
-    const [instance] = peers
-      .filter((peer) => peer !== this.dead)
-      .flatMap((peer) => this.all.get(peer)?.store.findPrimary(query) ?? []);
-    const found = instance === undefined ? undefined : { instance, keyDigest: query.digest };
-    queueMicrotask(() => done(found));
+    const deliver = (): void => {
+      const [instance] = peers
+        .filter((peer) => peer !== this.dead)
+        .flatMap((peer) => this.all.get(peer)?.store.findPrimary(query) ?? []);
+      const found = instance === undefined ? undefined : { instance, keyDigest: query.digest };
+      queueMicrotask(() => done(found));
+    };
+    if (this.delayedQueries === undefined) deliver();
+    else this.delayedQueries.push({ deliver, timeOut: () => done(undefined) });
   };
 }
 
@@ -258,6 +264,63 @@ describe('a request in a dialog of which nothing is known here', { timeout: 60_0
       return true;
     });
     assert.ok(await promise, 'it does not come again');
+  });
+});
+
+describe('an HTTP request whose session appears while the peers are queried for it', () => {
+  /** Starts a request at peer `a`. `served` gets the names of the session's entries if `a` serves it. */
+  function visit(sides: Sides) {
+    const router = sides.all.get('a')!;
+    const served: (readonly string[] | undefined)[] = [];
+    const head = { method: 'GET', target: '/', headers: undefined as never } as const;
+    const response = { ...nothing, head: () => undefined } as ResponseReceiver;
+    sides.delayedQueries = [];
+    router.findHttp({ ...head, framing: { kind: 'none' } }, envelopeFor('a'), response, () => {
+      served.push(router.store.peek(key));
+      return nothing;
+    });
+    const outcome = async () => {
+      await asked(() => Promise.resolve(served.length + sides.passed.length > 0));
+      return { served, passedTo: sides.passed.map(({ instance }) => instance) };
+    };
+    return { query: sides.delayedQueries[0]!, outcome };
+  }
+
+  it('stays at the primary if the replica overtakes the query', async () => {
+    const sides = new Sides(['a', 'b']);
+    const { query, outcome } = visit(sides);
+    await sides.begin('a');
+    query.deliver();
+    assert.deepEqual(await outcome(), { served: [['entry']], passedTo: [] });
+  });
+
+  it('does not miss the entries that the session already has at another peer', async () => {
+    const sides = new Sides(['a', 'b']);
+    sides.cut.add('a');
+    await sides.begin('b');
+    const { query, outcome } = visit(sides);
+    query.deliver();
+    sides.all.get('a')!.store.open(key)!.set('new', '1');
+    const { served } = await outcome();
+    assert.deepEqual(served[0]?.toSorted(), ['entry', 'new']);
+  });
+
+  it('prefers the session that was found to one that has only been opened here', async () => {
+    const sides = new Sides(['a', 'b']);
+    sides.cut.add('a');
+    await sides.begin('b');
+    const { query, outcome } = visit(sides);
+    sides.all.get('a')!.store.open(key);
+    query.deliver();
+    assert.deepEqual(await outcome(), { served: [], passedTo: ['b'] });
+  });
+
+  it('goes to another primary although the query times out', async () => {
+    const sides = new Sides(['a', 'b']);
+    const { query, outcome } = visit(sides);
+    await sides.begin('b');
+    query.timeOut();
+    assert.deepEqual(await outcome(), { served: [], passedTo: ['b'] });
   });
 });
 
