@@ -59,6 +59,11 @@ export const sessionLimits = {
    */
   restoreMs: 10_000,
   /**
+   * The time for which such a request waits for the replicas if its session has begun here during the query. It then
+   * goes to the instance that the query has found.
+   */
+  mergeMs: 1_000,
+  /**
    * The interval at which a primary checks whether its process has stalled. It is also the shortest pause of the
    * process that counts as a stall.
    */

@@ -151,12 +151,6 @@ export class ReplicatedStore implements SessionStore {
     return record.held ?? (this.#isReachable(record.holder) ? undefined : this.#promote(record));
   }
 
-  /** Returns a session if this instance is its primary and replicates it, which begins with the first write. */
-  replicating(key: KeyDigest): HeldSession | undefined {
-    const record = this.#records.get(key);
-    return record?.entries.clock === 0 ? undefined : record?.held;
-  }
-
   holderOf(key: KeyDigest): string | undefined {
     const record = this.#records.get(key);
     if (record === undefined || record.isOver || record.held !== undefined) return undefined;
@@ -170,6 +164,21 @@ export class ReplicatedStore implements SessionStore {
       if (!isInTime) this.#count('late');
       done();
     });
+  }
+
+  /**
+   * Waits for every replica's acknowledgement, which includes any entries from before a restart of this instance.
+   * Returns false without calling `done` unless this instance is the session's primary and has written to it.
+   */
+  whenMerged(key: KeyDigest, done: (isInTime: boolean) => void): boolean {
+    const record = this.#records.get(key);
+    if (record?.held === undefined || record.entries.clock === 0) return false;
+    this.#replicator.wait(record, true, sessionLimits.mergeMs, (isInTime) => {
+      if (!isInTime) this.#count('late');
+      // A demotion ends the wait too, and must be complete before the caller opens the session again.
+      this.#ports.after(0, () => done(isInTime));
+    });
+    return true;
   }
 
   whenSure(session: HeldSession, done: (isHeld: boolean) => void): void {

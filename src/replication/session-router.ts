@@ -291,24 +291,22 @@ export class SessionRouter {
   ): RequestReceiver {
     const { links, cluster } = this.#options;
     const deferred = new DeferredRequest(response);
-    const toPrimary = (): RequestReceiver => this.http(request, envelope, response) ?? here();
-    const pass = (to: string): boolean => {
-      // Another request may have begun the session here, and its replica may have overtaken the query. That replica
-      // must not take over. Its acknowledgement brings any entries that it has from before a restart.
-      const begun = this.store.replicating(envelope.keyDigest);
-      if (begun !== undefined) {
-        this.store.whenReplicated(begun, () => void deferred.deliver(toPrimary));
-        return true;
-      }
-      // The last hop makes a replica take over, even if it still takes this peer for the primary.
-      return deferred.deliver(() =>
+    // The last hop makes a replica take over, even if it still takes this peer for the primary.
+    const forward = (to: string): boolean =>
+      deferred.deliver(() =>
         links().openHttp(to, request, { ...passedOn(envelope, to), hop: 2 }, response),
       );
-    };
     const refuse = (): RequestReceiver => {
       response.reset('refused');
       return discardBody;
     };
+    const toPrimary = (): RequestReceiver => this.http(request, envelope, response) ?? here();
+    // Another request may have begun the session here, and its new replica may have overtaken the query. That replica
+    // must not take over from a healthy primary.
+    const pass = (to: string): boolean =>
+      this.store.whenMerged(envelope.keyDigest, (isInTime) => {
+        if (isInTime || !forward(to)) deferred.deliver(toPrimary);
+      }) || forward(to);
     const unknown = (): void => void deferred.deliver(this.#isJoining ? refuse : toPrimary);
     this.#ask(envelope.keyDigest, pass, unknown, cluster.view.self);
     return deferred;

@@ -60,6 +60,8 @@ class Sides {
   stillMs = 0;
   /** SIP requests that went over links. */
   readonly passed: Envelope[] = [];
+  /** If true, replication messages get no reply. */
+  isReplicationStuck = false;
   /** If set, queries wait in this list until the test delivers them or lets them time out. */
   delayedQueries: { deliver: () => void; timeOut: () => void }[] | undefined;
 
@@ -102,6 +104,7 @@ class Sides {
         if (envelope.instance !== '') this.passed.push(envelope);
         const store = this.all.get(peer)?.store;
         if (store === undefined || envelope.instance !== '') return rejectRequest(response);
+        if (this.isReplicationStuck) return nothing;
         return replicationRequest.serve(head, response, (message) => store.receive(message));
       },
       sendSipRequest: (peer, _message, envelope) => {
@@ -269,13 +272,13 @@ describe('a request in a dialog of which nothing is known here', { timeout: 60_0
 
 describe('an HTTP request whose session appears while the peers are queried for it', () => {
   /** Starts a request at peer `a`. `served` gets the names of the session's entries if `a` serves it. */
-  function visit(sides: Sides) {
+  function visit(sides: Sides, hop: Envelope['hop'] = 1) {
     const router = sides.all.get('a')!;
     const served: (readonly string[] | undefined)[] = [];
     const head = { method: 'GET', target: '/', headers: undefined as never } as const;
     const response = { ...nothing, head: () => undefined } as ResponseReceiver;
     sides.delayedQueries = [];
-    router.findHttp({ ...head, framing: { kind: 'none' } }, envelopeFor('a'), response, () => {
+    router.findHttp({ ...head, framing: { kind: 'none' } }, envelopeFor('a', hop), response, () => {
       served.push(router.store.peek(key));
       return nothing;
     });
@@ -313,6 +316,36 @@ describe('an HTTP request whose session appears while the peers are queried for 
     sides.all.get('a')!.store.open(key);
     query.deliver();
     assert.deepEqual(await outcome(), { served: [], passedTo: ['b'] });
+  });
+
+  it('goes to the session that was found if the replica does not acknowledge', async () => {
+    const sides = new Sides(['a', 'b']);
+    sides.cut.add('a');
+    await sides.begin('b');
+    sides.isReplicationStuck = true;
+    const { query, outcome } = visit(sides);
+    sides.all.get('a')!.store.open(key)!.set('new', '1');
+    query.deliver();
+    assert.deepEqual(await outcome(), { served: [], passedTo: ['b'] });
+    assert.equal(sides.counters.get('sessions', 'late'), 1);
+  });
+
+  it('takes the session back on its last hop only after the application has let go of it', async () => {
+    const sides = new Sides(['a', 'b']);
+    const events: string[] = [];
+    sides.all.get('a')!.store.attach({
+      resumed: () => events.push('resumed'),
+      lost: () => events.push('lost'),
+      merged: () => undefined,
+      makeRoom: () => false,
+    });
+    const { query, outcome } = visit(sides, 2);
+    const session = await sides.begin('a');
+    sides.all.get('b')!.store.open(key);
+    session.set('new', '1');
+    query.deliver();
+    await outcome();
+    assert.deepEqual(events, ['lost', 'resumed']);
   });
 
   it('goes to another primary although the query times out', async () => {
