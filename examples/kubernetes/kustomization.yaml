@@ -3,7 +3,7 @@ kind: Kustomization
 resources: [../../deploy]
 namespace: telephony
 images:
-  - { name: sailring, newName: registry.example.com/sailring, newTag: 0.4.0 }
+  - { name: sailring, newName: registry.example.com/sailring, newTag: 0.5.0 }
 configMapGenerator:
   # Add peer.yaml to the files to replace the configuration too.
   - { name: sailring, behavior: merge, files: [rules.xml] }

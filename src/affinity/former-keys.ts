@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
 import { Timer } from '../base/timer.ts';
+import { featureLevels } from '../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../cluster/tables/index.ts';
 import type { KeyScheme } from '../dcr/index.ts';
 import { endOfDigest } from '../ring/index.ts';
@@ -45,6 +46,7 @@ export class FormerKeys {
     this.#parts = parts;
     this.#table = parts.tables.define<number>({
       name: formerKeysTable,
+      level: featureLevels.sharedTables,
       // Each peer stops adding at `keysMax`, but several peers may add at the same time.
       entriesMax: 2 * formerKeyLimits.keysMax,
       onEvicted: () => parts.counters.count('claims', 'former-keys-full'),

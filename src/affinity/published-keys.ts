@@ -1,5 +1,6 @@
 import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
+import { featureLevels } from '../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../cluster/tables/index.ts';
 import type { HoldBasis } from '../cluster/messages/index.ts';
 import { isSameHold } from './holds.ts';
@@ -47,18 +48,21 @@ export class PublishedKeys {
     };
     this.#active = tables.define<ActiveEntry>({
       name: 'active-keys',
+      level: featureLevels.sharedTables,
       ...limit,
       lifeMs: () => leaseLimits.lifeMs,
       onChange: ({ key, value }) => this.#copyActivity(key, value),
     });
     this.#leases = tables.define<LeaseEntry>({
       name: 'leases',
+      level: featureLevels.sharedTables,
       ...limit,
       lifeMs: ([, , lifeMs]) => lifeMs,
       onChange: ({ key, value }) => this.#copyLease(key as KeyDigest, value),
     });
     this.#registrations = tables.define<RegistrationEntry>({
       name: 'registered-keys',
+      level: featureLevels.sharedTables,
       entriesMax: registrationLimits.keysMax,
       onEvicted: () => counters.count('claims', 'registrations-full'),
       lifeMs: ([, , expiresSeconds]) => expiresSeconds * 1_000,

@@ -46,6 +46,7 @@ export class CallLimits {
     this.#options = options;
     this.#published = tables.define<number>({
       name: 'counts',
+      level: featureLevels.sharedTables,
       entriesMax: dialogLimits.historyMax,
       onEvicted: () => counters.count('census', 'full'),
       lifeMs: () => callCountLimits.sharedLifeMs,

@@ -1,5 +1,6 @@
 import type { KeysInUse } from '../affinity/keys-in-use.ts';
 import type { Counters } from '../base/counters.ts';
+import { featureLevels } from '../cluster/features.ts';
 import type { SharedTable, SharedTables, TableChange } from '../cluster/tables/index.ts';
 import { advanced, isAnswered, lifeMsOf, mergeCalls, withLegs, type Call } from './call-state.ts';
 import { Dialogs, type Coverage, type DialogsParts } from './dialogs.ts';
@@ -48,6 +49,7 @@ export class CallTracker {
     this.#parts = parts;
     this.#calls = tables.define<Call>({
       name: 'calls',
+      level: featureLevels.sharedTables,
       entriesMax: dialogLimits.callsMax,
       onEvicted: () => counters.count('dialogs_forgotten', 'calls-full'),
       lifeMs: lifeMsOf,

@@ -1,4 +1,5 @@
 import type { Counters } from '../base/counters.ts';
+import { featureLevels } from '../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../cluster/tables/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { dialogLimits } from './limits.ts';
@@ -48,6 +49,7 @@ export class ServerHistory {
     this.#parts = parts;
     this.#events = tables.define<number>({
       name: 'history',
+      level: featureLevels.sharedTables,
       entriesMax: dialogLimits.historyMax,
       onEvicted: () => counters.count('shared_tables', 'history-full'),
       lifeMs: () => dialogLimits.confirmedMs + dialogLimits.historyRenewalMs,

@@ -367,7 +367,9 @@ export class ClusterNode {
     this.overload.peersChanged(living);
     this.sipLogs?.peersChanged(living);
     const others = living.filter(({ name }) => name !== this.config.name);
-    const sharing = this.view().level < featureLevels.sharedTables ? [] : others;
+    const { level } = this.view();
+    const sharing = level < featureLevels.sharedTables ? [] : others;
+    this.tables.setLevel(level);
     const before = this.#peers;
     this.#peers = new Map(others.map((peer) => [peer.name, peer]));
     this.legacy.setPeers([...this.#peers.keys()]);

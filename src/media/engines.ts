@@ -1,5 +1,6 @@
 import { Timer } from '../base/timer.ts';
 import { weightedRank } from '../base/weighted-order.ts';
+import { featureLevels } from '../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../cluster/tables/index.ts';
 import { Engine, type EngineParts } from './engine.ts';
 import { mediaLimits } from './limits.ts';
@@ -53,6 +54,7 @@ export class Engines {
     this.#timer = new Timer(parts.clock, () => this.#probe());
     this.#drains = parts.tables.define<true>({
       name: 'media-drains',
+      level: featureLevels.sharedTables,
       entriesMax: 2 * mediaLimits.enginesMax,
       onEvicted: () => parts.counters.count('media_limits', 'drains'),
       lifeMs: () => mediaLimits.drainMs,

@@ -43,12 +43,16 @@ export class Shard {
   readonly sections: Map<string, Section> = new Map<string, Section>();
   /** The time since which this peer is a keeper; undefined if it only stores entries until it has handed them over. */
   keptSinceMs: number | undefined;
+  readonly #withheld: ReadonlySet<string>;
   #digests: Int32Array | undefined;
+  #total = 0;
   /** The entries that have changed since the last digest. Most short calls end before they are ever hashed. */
   #unhashed: Entry[] = [];
 
-  constructor(name: string) {
+  /** @param withheld the tables whose entries are no part of a digest, a repair or a handover */
+  constructor(name: string, withheld: ReadonlySet<string>) {
     this.name = name;
+    this.#withheld = withheld;
   }
 
   get isEmpty(): boolean {
@@ -64,19 +68,19 @@ export class Shard {
   /** Must also be called periodically, because the changes would pile up at a peer that compares nothing. */
   hashChanges(): void {
     if (this.#unhashed.length === 0) return;
-    const digests = (this.#digests ??= new Int32Array(tableLimits.buckets));
     for (const entry of this.#unhashed) {
-      if (!entry.isLive || entry.hash !== 0) continue;
+      if (!entry.isLive || entry.hash !== 0 || this.#withheld.has(entry.table)) continue;
       const state = JSON.stringify([entry.version, entry.value]);
       entry.hash = hashOfTexts([entry.table, entry.key, state]).high || 1;
-      digests[bucketOf(entry)]! ^= entry.hash;
+      this.#toggle(entry);
     }
     this.#unhashed = [];
   }
 
   /** The digest of the whole shard, which is 0 if it has no live entry. */
   get total(): number {
-    return this.digests.reduce((total, digest) => total ^ digest, 0);
+    this.hashChanges();
+    return this.#total;
   }
 
   sectionOf<Value>(table: string): Section<Value> {
@@ -90,7 +94,7 @@ export class Shard {
 
   /** Updates the digests after an entry has changed or has been removed. */
   changed(entry: Entry): void {
-    if (entry.hash !== 0) this.#digests![bucketOf(entry)]! ^= entry.hash;
+    if (entry.hash !== 0) this.#toggle(entry);
     entry.hash = 0;
     if (entry.isLive) this.#unhashed.push(entry);
   }
@@ -101,6 +105,18 @@ export class Shard {
       yield* live.values();
       yield* tombstones.values();
     }
+  }
+
+  /** Lists the entries that may be sent to other peers. */
+  *sharedEntries(): Generator<Entry> {
+    for (const entry of this.entries()) if (!this.#withheld.has(entry.table)) yield entry;
+  }
+
+  /** Adds the hash of an entry to the digests, or removes it if they have it. */
+  #toggle(entry: Entry): void {
+    this.#digests ??= new Int32Array(tableLimits.buckets);
+    this.#digests[bucketOf(entry)]! ^= entry.hash;
+    this.#total ^= entry.hash;
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import { Timer } from '../../base/timer.ts';
+import { ownLevel } from '../features.ts';
 import { tableLimits } from './limits.ts';
 import { globalShard, isInstanceShard, Placement, type TablePeer } from './placement.ts';
 import { Shard } from './shard.ts';
@@ -18,7 +19,9 @@ import { TableSync, type TableSyncParts, type WireEntry } from './table-sync.ts'
  * link comes up, when the peers change, and periodically, and exchange the entries that differ (table-sync.ts). All
  * keepers resolve a conflict alike (table.ts), so a lost, repeated or reordered frame leaves no lasting difference.
  *
- * To share a new table, call `define`. Below `featureLevels.sharedTables` each peer is alone with its tables.
+ * To share a new table, call `define`. A peer withholds each table whose level is above the cluster protocol level,
+ * because its digests would never equal those of an older peer that lacks the table. Below `featureLevels.sharedTables`
+ * each peer is alone with all its tables.
  */
 
 export interface SharedTablesParts extends Pick<TableSyncParts, 'counters' | 'links'> {
@@ -34,9 +37,12 @@ export class SharedTables {
   readonly #parts: SharedTablesParts;
   readonly #shards = new Map<string, Shard>();
   readonly #tables = new Map<string, SharedTable<unknown>>();
+  /** The names of the tables above the cluster protocol level. */
+  readonly #withheld = new Set<string>();
   readonly #host: TableHost;
   readonly #sync: TableSync;
   readonly #timer: Timer;
+  #level = ownLevel;
   #placement: Placement;
   #neighbours: readonly string[] = [];
   #fingerprint = '';
@@ -69,7 +75,9 @@ export class SharedTables {
       unixMs: clock.unixMs,
       keeps: (name) => this.keeps(name),
       shardOf: (name) => this.#shardOf(name),
-      publish: (entry, isUrgent) => this.#sync.publish(entry, isUrgent),
+      publish: (entry, isUrgent) => {
+        if (!this.#withheld.has(entry.table)) this.#sync.publish(entry, isUrgent);
+      },
     };
     this.#timer = new Timer(clock, () => this.#tick());
     this.#timer.set(clock.now() + tableLimits.sweepMs);
@@ -80,6 +88,7 @@ export class SharedTables {
     if (this.#tables.has(name)) throw new Error(`the shared table ${name} is already defined`);
     const table = new SharedTable(definition, this.#host);
     this.#tables.set(name, table as SharedTable<unknown>);
+    if (table.level > this.#level) this.#withheld.add(name);
     return table;
   }
 
@@ -122,9 +131,22 @@ export class SharedTables {
     return [...this.#shards.values()]
       .filter((it) => isInstanceShard(it.name) && it.keptSinceMs === undefined)
       .filter((it) =>
-        [...it.entries()].some(({ acknowledgedAtMs }) => acknowledgedAtMs === undefined),
+        [...it.sharedEntries()].some(({ acknowledgedAtMs }) => acknowledgedAtMs === undefined),
       )
       .map(({ name }) => name);
+  }
+
+  /** Follows the cluster protocol level. The next comparison and handover spread the tables that are no longer withheld. */
+  setLevel(level: number): void {
+    this.#level = level;
+    for (const [name, table] of this.#tables) {
+      const isWithheld = table.level > level;
+      if (isWithheld === this.#withheld.has(name)) continue;
+      if (isWithheld) this.#withheld.add(name);
+      else this.#withheld.delete(name);
+      for (const shard of this.#shards.values())
+        for (const entry of shard.sections.get(name)?.live.values() ?? []) shard.changed(entry);
+    }
   }
 
   /** Replaces the other living processes that take part. Returns whether they have changed. */
@@ -192,7 +214,7 @@ export class SharedTables {
   #shardOf(name: string): Shard {
     let shard = this.#shards.get(name);
     if (shard === undefined) {
-      this.#shards.set(name, (shard = new Shard(name)));
+      this.#shards.set(name, (shard = new Shard(name, this.#withheld)));
       if (this.keeps(name)) shard.keptSinceMs = this.#placedAtMs;
     }
     return shard;

@@ -119,7 +119,7 @@ export class TableSync {
     for (const shard of shards.values()) {
       if (shard.keptSinceMs !== undefined) continue;
       const due: Entry[] = [];
-      for (const entry of shard.entries()) {
+      for (const entry of shard.sharedEntries()) {
         if (entry.acknowledgedAtMs === undefined) {
           if (!inTransit.has(entry)) due.push(entry);
         } else if (entry.acknowledgedAtMs <= safeBeforeMs) remove(entry);
@@ -309,7 +309,7 @@ export class TableSync {
 }
 
 function queueRepair({ backlog }: Outbox, shard: Shard, buckets: ReadonlySet<number>): void {
-  for (const entry of shard.entries()) if (buckets.has(bucketOf(entry))) backlog.add(entry);
+  for (const entry of shard.sharedEntries()) if (buckets.has(bucketOf(entry))) backlog.add(entry);
 }
 
 function isEmpty({ changes, backlog, rounds, acks, isTotalsDue }: Outbox): boolean {

@@ -6,6 +6,8 @@ import type { Entry, Section, Shard } from './shard.ts';
 export interface TableDefinition<Value> {
   /** The name of the table on the wire. It must not change after a release. */
   readonly name: string;
+  /** The cluster protocol level from which every peer has the table. Below it, each peer keeps its entries to itself. */
+  readonly level: number;
   /** The maximum number of live entries at one peer. Above it, the oldest entry of the largest shard is deleted. */
   readonly entriesMax: number;
   readonly onEvicted: () => void;
@@ -53,6 +55,10 @@ export class SharedTable<Value> {
   constructor(definition: TableDefinition<Value>, host: TableHost) {
     this.#definition = definition;
     this.#host = host;
+  }
+
+  get level(): number {
+    return this.#definition.level;
   }
 
   keeps(shard: string): boolean {

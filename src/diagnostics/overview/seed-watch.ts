@@ -1,4 +1,5 @@
 import type { Counters } from '../../base/counters.ts';
+import { featureLevels } from '../../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
 import { isLiving, type AnnouncedMember } from '../../cluster/view/index.ts';
 import { canonicalAddress, endpointText, parseSeed } from '../../gossip/index.ts';
@@ -28,6 +29,7 @@ export class SeedWatch {
   constructor(tables: SharedTables, counters: Counters) {
     this.#names = tables.define<string>({
       name: 'seed-names',
+      level: featureLevels.sharedTables,
       entriesMax: overviewLimits.seedNamesMax,
       onEvicted: () => counters.count('seed_names', 'evicted'),
       lifeMs: () => Infinity,

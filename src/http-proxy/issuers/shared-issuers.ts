@@ -1,6 +1,7 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { featureLevels } from '../../cluster/features.ts';
 import {
   globalShard,
   hashedShardOf,
@@ -43,11 +44,12 @@ export class SharedIssuers implements IssuerCopies {
     const { tables, counters, cache } = parts;
     this.#parts = parts;
     const common = {
+      level: featureLevels.sharedTables,
       entriesMax: httpLimits.sharedIdsMax,
       onEvicted: (): void => counters.count('shared_tables', 'session-ids-full'),
       merge: later,
     };
-    const define = (name: string): SharedTable<Issue> =>
+    const define = (name: 'issued-ids' | 'used-ids'): SharedTable<Issue> =>
       tables.define<Issue>({
         name,
         ...common,

@@ -1,6 +1,7 @@
 import type { Counters } from '../../base/counters.ts';
 import { NetworkMap, networksOverlap, networkText, parseAddress } from '../../base/network.ts';
 import { v6SourceBits } from '../../base/source-quota.ts';
+import { featureLevels } from '../../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
 import { banLimits } from './limits.ts';
 import type { Finding } from './score.ts';
@@ -80,6 +81,7 @@ export class BanList {
     this.#parts = parts;
     this.#automatic = tables.define<Listed>({
       name: 'bans',
+      level: featureLevels.sharedTables,
       entriesMax: banLimits.automaticMax,
       onEvicted,
       lifeMs: ({ forMs }) => forMs,
@@ -87,6 +89,7 @@ export class BanList {
     });
     this.#manual = tables.define<Manual>({
       name: 'manual-bans',
+      level: featureLevels.sharedTables,
       entriesMax: banLimits.manualMax,
       onEvicted,
       lifeMs: ({ forMs }) => forMs ?? Infinity,

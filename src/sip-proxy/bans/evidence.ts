@@ -3,6 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Counters } from '../../base/counters.ts';
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { Timer } from '../../base/timer.ts';
+import { featureLevels } from '../../cluster/features.ts';
 import { hashedShardOf, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { SourceBuckets } from '../../base/source-buckets.ts';
@@ -58,6 +59,7 @@ export class Evidence {
     this.#timer = new Timer(clock, () => this.#scoreDue());
     this.#failures = tables.define<Failure>({
       name: 'auth-failures',
+      level: featureLevels.sharedTables,
       entriesMax: banLimits.eventsMax,
       onEvicted,
       lifeMs: () => (parts.settings() ?? banDefaults).withinMs,
@@ -70,6 +72,7 @@ export class Evidence {
     });
     this.#passes = tables.define<number>({
       name: 'auth-passes',
+      level: featureLevels.sharedTables,
       entriesMax: banLimits.eventsMax,
       onEvicted,
       lifeMs: () => transactionLimits.timeoutMs,
@@ -80,6 +83,7 @@ export class Evidence {
     });
     this.#logins = tables.define<readonly Registered[]>({
       name: 'auth-logins',
+      level: featureLevels.sharedTables,
       entriesMax: banLimits.loginsMax,
       onEvicted: () => counters.count('sip_bans', 'logins-full'),
       lifeMs: () => banLimits.loginMs,

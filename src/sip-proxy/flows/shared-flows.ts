@@ -1,5 +1,6 @@
 import type { Counters } from '../../base/counters.ts';
 import { dialogLimits } from '../../calls/limits.ts';
+import { featureLevels } from '../../cluster/features.ts';
 import {
   globalShard,
   hashedShardOf,
@@ -34,6 +35,7 @@ export class SharedFlows implements FlowRegistry {
 
   constructor({ tables, clock, counters }: SharedFlowsParts) {
     const common = {
+      level: featureLevels.sharedTables,
       entriesMax: dialogLimits.registeredFlowsMax,
       onEvicted: (): void => counters.count('shared_tables', 'flows-full'),
       lifeMs: () => dialogLimits.confirmedMs,

@@ -1,4 +1,5 @@
 import type { Counters } from '../../base/counters.ts';
+import { featureLevels } from '../../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import { trunkLimits } from '../limits.ts';
@@ -23,6 +24,7 @@ export class GatewayPauses {
     this.#parts = parts;
     this.#pauses = parts.tables.define<number>({
       name: 'gateway-pauses',
+      level: featureLevels.sharedTables,
       entriesMax: trunkLimits.pausesMax,
       onEvicted: () => parts.counters.count('sip_gateway_pauses', 'full'),
       lifeMs: (pauseMs) => pauseMs,

@@ -6,6 +6,7 @@ import ts from 'typescript';
 import { notifications, queries } from './messages.ts';
 import { requests } from './requests.ts';
 import { changes } from './state.ts';
+import { rareValues, tables } from './tables.ts';
 import { announcements } from './tags.ts';
 
 /*
@@ -31,8 +32,14 @@ const recordings = [
   ['requests.ts', 'requests', requests, 'each member'],
 ] as const;
 
+const sources = globSync(join(import.meta.dirname, '../../../src/**/*.ts')).map((file) => ({
+  file,
+  text: readFileSync(file, 'utf8'),
+}));
+const tableFiles = sources.filter(({ text }) => /\.define[<(]/u.test(text)).map(({ file }) => file);
+
 const program = ts.createProgram(
-  recordings.map(([file]) => join(import.meta.dirname, file)),
+  [...recordings.map(([file]) => join(import.meta.dirname, file)), ...tableFiles],
   { strict: true, module: ts.ModuleKind.NodeNext, lib: ['lib.es2024.d.ts'], types: [] },
 );
 const checker = program.getTypeChecker();
@@ -41,6 +48,19 @@ function declaredType(file: string, name: string): ts.Type {
   const source = program.getSourceFile(join(import.meta.dirname, file))!;
   const module = checker.getSymbolAtLocation(source)!;
   return checker.getTypeOfSymbol(checker.tryGetMemberInModuleExports(name, module)!);
+}
+
+/** Returns the name and the type of the values of each table that a part of the source defines. */
+function tablesIn(node: ts.Node): [string, ts.Type][] {
+  if (!ts.isCallExpression(node) || !node.expression.getText().endsWith('tables.define'))
+    return node.getChildren().flatMap(tablesIn);
+  const { properties } = node.arguments[0] as ts.ObjectLiteralExpression;
+  const member = properties.find(({ name }) => name?.getText() === 'name')!;
+  const names = checker.getTypeAtLocation(
+    ts.isPropertyAssignment(member) ? member.initializer : member,
+  );
+  const values = checker.getTypeFromTypeNode(node.typeArguments![0]!);
+  return branchesOf(names).map((name) => [(name as ts.StringLiteralType).value, values]);
 }
 
 /** A branded string, such as a `KeyDigest`, is a plain string on the wire. */
@@ -119,10 +139,22 @@ describe('The recordings of what peers send each other', () => {
     });
   }
 
+  it('cover the values of all shared tables, and still fit their types', () => {
+    const defined = tableFiles.flatMap((file) => tablesIn(program.getSourceFile(file)!));
+    assert.deepEqual(defined.map(([name]) => name).sort(), Object.keys(tables).sort());
+    const found = defined.flatMap(([name, type]) => {
+      const values = [
+        ...tables[name]!.entries.map(({ value }) => value),
+        ...(rareValues[name] ?? []),
+      ];
+      return mismatches(name, type, values, 'each member');
+    });
+    assert.deepEqual(found, []);
+  });
+
   it('name every JSON request in the source', () => {
-    const declared = globSync(join(import.meta.dirname, '../../../src/**/*.ts'))
-      .map((file) => readFileSync(file, 'utf8'))
-      .flatMap((text) => [...text.matchAll(/new PeerRequest\b[^(]*\(\s*'(\w+)',\s*'(.+?)'/gu)])
+    const declared = sources
+      .flatMap(({ text }) => [...text.matchAll(/new PeerRequest\b[^(]*\(\s*'(\w+)',\s*'(.+?)'/gu)])
       .map(([, method, path]) => `${method} ${path}`);
     assert.deepEqual(declared.sort(), Object.keys(requests).sort());
   });

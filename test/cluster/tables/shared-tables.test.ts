@@ -4,6 +4,8 @@ import { linkLimits } from '../../../src/cluster/limits.ts';
 import { globalShard } from '../../../src/cluster/tables/index.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
 import { Placement } from '../../../src/cluster/tables/placement.ts';
+import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
+import { announceLevel } from '../../sim/announce-level.ts';
 import { peersNamed, tablePeer, TablePeers } from './table-peers.ts';
 
 const shards = [globalShard, 's1', 's2', 'p2'];
@@ -94,6 +96,19 @@ describe('the shared tables', () => {
     assertContent(site, new Map([['s1 k', 'v']]));
   });
 
+  it('keep an entry that was offered to a peer which does not know yet that it is a keeper', () => {
+    const site = peersNamed(12);
+    const writer = [...site.peers.values()].find(({ tables }) => !tables.keeps('s1'))!;
+    const keepers = site.keepersOf('s1');
+    for (const { tables } of keepers) tables.setPeers([]);
+    writer.table.set('s1', 'k', 'v');
+    site.clock.run(2 * tableLimits.acknowledgedMs);
+    assert.deepEqual(writer.tables.unacknowledgedInstances(), ['s1']);
+    site.start('p13');
+    site.clock.run(3_000);
+    assertContent(site, new Map([['s1 k', 'v']]));
+  });
+
   it('do not let a peer that was away for long bring a deleted entry back', () => {
     const site = peersNamed(3);
     site.peer('p1').table.set('s1', 'k', 'v');
@@ -141,7 +156,7 @@ describe('the shared tables', () => {
 
   it('do not return an expired entry to a keeper whose sweep has reached it first', () => {
     const site = new TablePeers();
-    const limit = { entriesMax: Infinity, onEvicted: () => undefined };
+    const limit = { level: 5, entriesMax: Infinity, onEvicted: () => undefined };
     const start = (name: string) =>
       site.start(name).tables.define<number>({ name: 'm', ...limit, lifeMs: (it) => it });
     const tables = [start('p1')];
@@ -202,6 +217,85 @@ describe('the shared tables', () => {
     }
     const sent = entriesSent(site);
     assert.ok(sent < 20_000 * tableLimits.smallClusterCopies, `${sent} entries`);
+  });
+});
+
+describe('a table that an older peer lacks', () => {
+  const defineLater = (site: TablePeers, name: string) => {
+    const limits = { entriesMax: Infinity, onEvicted: () => undefined, lifeMs: () => Infinity };
+    return site.peer(name).tables.define<string>({ name: 'later', level: 6, ...limits });
+  };
+  const setLevel = (site: TablePeers, level: number): void => {
+    for (const { tables } of site.peers.values()) tables.setLevel(level);
+  };
+  /** Returns the number of entries and bucket digests that the peers send in a minute, once they have settled. */
+  const idleTraffic = (site: TablePeers): number => {
+    site.clock.run(5_000);
+    site.frames.length = 0;
+    site.clock.run(60_000);
+    return entriesSent(site) + site.frames.filter((text) => text.includes('"buckets"')).length;
+  };
+
+  for (const count of [3, 12]) {
+    it(`causes no traffic among ${count} peers, and spreads once that peer is upgraded`, () => {
+      const site = peersNamed(count);
+      const [older, ...newer] = site.peers.keys();
+      const later = new Map(newer.map((name) => [name, defineLater(site, name)]));
+      setLevel(site, 5);
+      for (const shard of shards) {
+        for (const [name, table] of later) table.set(shard, name, 'v');
+        site.peer('p2').table.set(shard, 'k', 'v');
+      }
+      site.clock.run(5_000);
+      assert.ok(!site.frames.some((text) => text.includes('"later"')));
+      assert.equal(idleTraffic(site), 0);
+      for (const { tables } of site.peers.values())
+        assert.deepEqual(tables.unacknowledgedInstances(), []);
+
+      later.set(older!, defineLater(site, older!));
+      setLevel(site, 6);
+      site.clock.run(10_000);
+      for (const shard of shards) {
+        for (const { name } of site.keepersOf(shard))
+          assert.equal(later.get(name)!.sizeOf(shard), newer.length, `${shard} at ${name}`);
+      }
+      assert.equal(idleTraffic(site), 0);
+    });
+  }
+
+  it('causes no traffic after a peer was rolled back, and is left out of the repair of that peer', () => {
+    const site = peersNamed(3);
+    const [later] = ['p1', 'p2', 'p3'].map((name) => defineLater(site, name));
+    for (let at = 0; at < 1_000; at++) {
+      later!.set(globalShard, `k${at}`, 'v');
+      site.peer('p1').table.set(globalShard, `k${at}`, 'v');
+    }
+    site.clock.run(5_000);
+    site.frames.length = 0;
+    site.start('p3');
+    setLevel(site, 5);
+    site.clock.run(5_000);
+    assert.equal(site.peer('p3').table.sizeOf(globalShard), 1_000);
+    assert.ok(!site.frames.some((text) => text.includes('"later"')));
+    assert.equal(idleTraffic(site), 0);
+    assert.equal(later!.sizeOf(globalShard), 1_000);
+  });
+
+  it('follows the level that the peers of a cluster announce', () => {
+    const options = { seed: 1, peers: 3, sprayer: 'per-packet' } as const;
+    const host = () => ({ application: undefined, take: () => false, stop: () => undefined });
+    const cluster = new SimulatedCluster(options, host);
+    const limits = { entriesMax: 1, onEvicted: () => undefined, lifeMs: () => Infinity };
+    const [writer, reader] = ['p1', 'p2'].map((name) =>
+      cluster.peer(name).core.tables.define<string>({ name: 'later', level: 6, ...limits }),
+    );
+    announceLevel(cluster, 'p3', 5);
+    writer!.set(globalShard, 'k', 'v');
+    cluster.clock.run(10_000);
+    assert.equal(reader!.get(globalShard, 'k'), undefined);
+    cluster.leave('p3');
+    cluster.clock.run(10_000);
+    assert.equal(reader!.get(globalShard, 'k'), 'v');
   });
 });
 

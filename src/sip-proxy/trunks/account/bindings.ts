@@ -1,4 +1,5 @@
 import type { Counters } from '../../../base/counters.ts';
+import { featureLevels } from '../../../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../../../cluster/tables/index.ts';
 import { parseNameAddress, readUri, type SipMessage } from '../../../sip/index.ts';
 import type { SipTarget } from '../../sip-target.ts';
@@ -30,6 +31,7 @@ export class Bindings {
   constructor(tables: SharedTables, counters: Counters) {
     this.#table = tables.define<Binding>({
       name: 'trunk-bindings',
+      level: featureLevels.sharedTables,
       entriesMax: accountLimits.bindingsMax,
       onEvicted: () => counters.count('trunk_logins', 'bindings-full'),
       lifeMs: ({ lifetimeMs }) => lifetimeMs,

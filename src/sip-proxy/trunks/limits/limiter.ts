@@ -4,6 +4,7 @@ import type { Counters } from '../../../base/counters.ts';
 import { RecentNames } from '../../../calls/recent-names.ts';
 import type { CallsMaxWatcher, TrunkCalls } from '../../../calls/trunk-calls.ts';
 import { channelOf, splitChannel, type TrunkDirection } from '../../../calls/trunk-legs.ts';
+import { featureLevels } from '../../../cluster/features.ts';
 import type { Messenger, TrunkCallQuery } from '../../../cluster/messages/index.ts';
 import { fields } from '../../../cluster/messages/table.ts';
 import {
@@ -72,6 +73,7 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     this.#parts = parts;
     this.#sent = tables.define<true>({
       name: 'trunk-starts',
+      level: featureLevels.sharedTables,
       entriesMax: rememberedMax,
       onEvicted: () => counters.count('sip_trunk_limits', 'table-full'),
       lifeMs: () => timeoutMs,

@@ -1,3 +1,4 @@
+import { featureLevels } from '../../../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../../../cluster/tables/index.ts';
 import { BoundedCache } from '../../../base/bounded-cache.ts';
 import type { Counters } from '../../../base/counters.ts';
@@ -13,6 +14,7 @@ export class InviteRounds {
   constructor(tables: SharedTables, counters: Counters) {
     this.#table = tables.define<number>({
       name: 'trunk-reinvites',
+      level: featureLevels.sharedTables,
       entriesMax: accountLimits.reinvitesMax,
       onEvicted: () => counters.count('trunk_logins', 'reinvites-full'),
       lifeMs: () => accountLimits.reinviteMs,

@@ -1,0 +1,191 @@
+import { featureLevels } from '../../../src/cluster/features.ts';
+import type { WireEntry } from '../../../src/cluster/tables/table-sync.ts';
+import { HeaderBlock } from '../../../src/http/index.ts';
+import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
+import { rulesOf, section } from '../../dcr/request.ts';
+import { announceLevel } from '../../sim/announce-level.ts';
+import { logIn, PasswordCheck } from '../../sim/site/passwords.ts';
+import { Site, type SiteOptions } from '../../sim/site/site.ts';
+import type { StrictAgent } from '../../sim/site/strict-agent.ts';
+import { registering, TrunkSite } from '../../sim/site/trunk-site.ts';
+import { RoomClient, RoomServers } from '../../sim/web-rooms.ts';
+import { WebSite } from '../../sim/web-site.ts';
+
+/* Short scripts on simulated sites, which together make the peers write every shared table. */
+
+type Watch = (cluster: SimulatedCluster<unknown>) => void;
+
+const rules = rulesOf(
+  section('sip', '<header name="To" return="request.to.uri.user"><exist/></header>'),
+);
+
+const grant: StrictAgent['reply'] = (request) => ({
+  headers: request.all('contact').map((contact) => `Contact: ${contact};expires=600`),
+});
+
+function siteOf(seed: number, options: Partial<SiteOptions>): Site {
+  const spread = { publicSpread: 'floating', serverSpread: 'fixed' } as const;
+  const size = { peers: 3, remoteServers: 2 };
+  return new Site({ seed, ...size, serverTransport: 'UDP', ...spread, ...options });
+}
+
+function calls(seed: number, watch: Watch): void {
+  const config = {
+    sip: { algorithm: 'least-calls' },
+    gossip: { seeds: ['p1:7946', 'p2:7946'], insecure: true },
+  };
+  const site = siteOf(seed, { rules, engines: 1, config });
+  const { clock } = site.cluster;
+  watch(site.cluster);
+  const phone = site.client('ann', 'UDP');
+  for (const behaviour of [{ ringMs: 2_000 }, { rejection: 486 }, { rejection: 401 }, {}]) {
+    for (const server of site.servers.values())
+      server.behaviour = () => ({ delayMs: 1_000, ...behaviour });
+    const call = phone.call('sip:lobby@example.com');
+    clock.run(5_000);
+    call.cancel();
+    for (const dialog of call.dialogs.values()) dialog.hangUp();
+    clock.run(2_000);
+  }
+  const { core } = site.cluster.peer('p1');
+  core.sip.media.engines.setDraining('rtp-1', true);
+  core.monitor.knowledge();
+  core.tracker.history.reportClosed('s1', 'p1', 'was-open');
+  core.tracker.history.reportClosed('s2', 'p1', 'never-open');
+  core.tracker.history.portClosed('s1');
+  clock.run(1_000);
+}
+
+function registrations(seed: number, watch: Watch): void {
+  const site = siteOf(seed, { rules });
+  watch(site.cluster);
+  for (const server of site.servers.values()) server.reply = grant;
+  const browser = site.client('ann', 'WS');
+  for (let connection = 0; connection < 2; connection++) {
+    site.moveAddresses();
+    browser.transactions.pool.clear();
+    browser.register('ann', () => undefined);
+    site.cluster.clock.run(2_000);
+  }
+}
+
+/** A routing key is published to all peers if it is in use at an instance that does not own it. */
+function displacedKeys(seed: number, watch: Watch): void {
+  const servers = new RoomServers();
+  const host: SiteOptions['host'] = (peer) => ({
+    ...{ application: undefined, take: () => false, stop: () => undefined },
+    http: servers.httpOf(peer),
+  });
+  const config = { http: { affinityKeys: ['room'] } };
+  const site = siteOf(seed, { rules, remoteServers: 0, config, host });
+  const { cluster } = site;
+  watch(cluster);
+  for (const server of site.servers.values()) {
+    server.behaviour = () => ({ ringMs: 1_000 });
+    server.reply = grant;
+  }
+  for (const name of ['p2', 'p3']) cluster.leave(name);
+  site.checkHealth();
+  cluster.settle();
+  const phone = site.client('ann', 'UDP');
+  for (const room of [1, 2, 3]) {
+    phone.call(`sip:${room}@example.com`);
+    phone.register(String(room), () => undefined);
+    new RoomClient(cluster, room, 'websocket', false).connect();
+  }
+  cluster.clock.run(5_000);
+  for (const name of ['p2', 'p3']) site.start(name);
+  cluster.clock.run(10_000);
+}
+
+function bans(seed: number, watch: Watch): void {
+  const site = siteOf(seed, { config: { sip: { protection: { ban: {} } } } });
+  const { clock } = site.cluster;
+  watch(site.cluster);
+  const check = new PasswordCheck();
+  for (const server of site.servers.values()) check.guard(server);
+  logIn(site.client('ann', 'UDP'), 'UDP', { user: 'ann', nonce: 'outdated' });
+  const guesser = site.client('guesser', 'UDP');
+  for (let guess = 0; guess < 12; guess++) {
+    clock.run(500);
+    logIn(guesser, 'UDP', { user: 'bruno', password: `guess${guess}` });
+  }
+  const { list } = site.cluster.peer('p1').core.sip.bans;
+  list.add('203.0.113.0/24', 60_000);
+  list.add('2001:db8::/32', undefined);
+  clock.run(5_000);
+}
+
+function trunks(seed: number, watch: Watch): void {
+  const rig = new TrunkSite({ seed, trunk: {} });
+  watch(rig.site.cluster);
+  const limits = { callsMax: 10, callsPerSecond: 10 };
+  rig.configure({ ...registering, limits, sources: ['acme.example'] });
+  rig.site.cluster.peer('p1').core.sip.trunks.sources.start(
+    (_name, found) => found({ addresses: ['203.0.113.1'] }),
+    () => undefined,
+  );
+  rig.run(5_000);
+  const [dialog] = rig.establish(rig.callOut());
+  rig.carrier.nonce = 'n2';
+  rig.send(dialog, 'INVITE');
+  rig.establish(rig.gateways[0]!.call('sip:100@example.com'));
+  for (const gateway of rig.gateways) gateway.behaviour = () => ({ rejection: 503 });
+  rig.callOut();
+  rig.carrier.registerReply = () => [403];
+  rig.run(120_000);
+}
+
+function web(seed: number, watch: Watch): void {
+  const site = new WebSite({ seed });
+  watch(site.cluster);
+  const { id } = site.fetch('p1', '/join?room=1');
+  site.send('p2', `/poll?sid=${id}`);
+  site.run(15_000);
+  const room = site.roomAt('p2');
+  site.eject('p2', true);
+  site.run(2_000);
+  site.fetch('p1', `/page?room=${room}`);
+  // Another server issues the same session ID again.
+  site.fetch('p1', '/open?room=1');
+  const headers = HeaderBlock.of([['Location', `/poll?sid=${id}`]]);
+  site.deliveries
+    .at(-1)!
+    .response.head({ status: 200, reason: '', headers, framing: { kind: 'chunked' } });
+  site.run(15_000);
+  // Routing keys change their spelling with the level.
+  const { level } = site.cluster.peer('p1').view;
+  announceLevel(site.cluster, 'p3', featureLevels.mergedKeys);
+  site.send('p1', '/open?room=Lobby-1');
+  announceLevel(site.cluster, 'p3', level);
+  site.run(5_000);
+}
+
+/** The entries of these tables contain hashes of Call-IDs, tags and branches, which differ between runs. */
+const tablesOfCalls = ['calls', 'trunk-calls', 'trunk-starts', 'trunk-reinvites'];
+
+/** Describes an entry without what depends on chance: its times, its peers and servers, and the hashes of a call. */
+export function formOf([table, shard, key, version, , value]: WireEntry): string {
+  const text = JSON.stringify([table, shard, key, version, value])
+    .replace(/\b1\d{12}\b/gu, 'TIME')
+    .replace(/"call-[\w-]+"/gu, 'CALL-ID')
+    .replace(/\bp\d\b/gu, 'PEER')
+    .replace(/\bs\d\b/gu, 'SERVER');
+  if (!tablesOfCalls.includes(table)) return text;
+  return text.replace(/\b[0-9a-z]{13}\b/gu, 'HASH').replace(/"([iod])[0-9a-z]{13}/gu, '"$1 HASH ');
+}
+
+/** Returns all entries that peers send each other at a cluster protocol level. */
+export function writtenEntries(seed: number, level: number): WireEntry[] {
+  const entries: WireEntry[] = [];
+  const watch: Watch = (cluster) => {
+    cluster.peer('p1').environment.links.interceptTables = (_from, _to, text) => {
+      entries.push(...(JSON.parse(text) as { entries: WireEntry[] }).entries);
+      return [0];
+    };
+    announceLevel(cluster, 'p3', level);
+  };
+  for (const script of [calls, registrations, displacedKeys, bans, trunks, web])
+    script(seed, watch);
+  return entries;
+}

@@ -1,0 +1,56 @@
+import recorded from './tables.json' with { type: 'json' };
+
+/*
+ * `tables.json` holds entries that simulated peers of 0.4.0 have sent in the scripts of `table-writers.ts`, and what 0.4.0
+ * has computed from them. Released peers depend on them, so never change an entry to match the current code. Add entries
+ * for whatever is new.
+ */
+
+export interface RecordedEntry {
+  readonly shard: string;
+  readonly key: string;
+  readonly version: number;
+  readonly value: unknown;
+  /** Null if the entry never expires. */
+  readonly lifeMs: number | null;
+  readonly bucket: number;
+  readonly digest: number;
+}
+
+export const tables: Readonly<
+  Record<string, { readonly level: number; readonly entries: readonly RecordedEntry[] }>
+> = recorded;
+
+const atMs = 1_700_000_000_000;
+const failure = recorded['auth-failures'].entries[0]!.value;
+const ban = recorded.bans.entries[0]!.value;
+const attempt = recorded['trunk-registrants'].entries[0]!.value;
+
+/** Values with the words and members that 0.4.0 declares, but that the scripts do not reach. */
+export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
+  'active-keys': [['yielding', atMs, false]],
+  rooms: [['p1', 1, 'yielding', atMs]],
+  'auth-failures': ['forbidden', 'register-forbidden'].map((kind) => ({ ...failure, kind })),
+  bans: [{ ...ban, account: undefined, spared: ['2a9n7cln8s8lg'] }],
+  'trunk-registrants': [{ ...attempt, state: 'unreachable', isPassedOn: true }],
+};
+
+/** The letters for the stages of a call's legs. Their order decides a merge. */
+export const stageLetters = {
+  trying: 'a',
+  ringing: 'b',
+  cancelled: 'c',
+  presumed: 'd',
+  rejected: 'e',
+  answered: 'f',
+  confirmed: 'g',
+  ended: 'h',
+  challenged: 'i',
+};
+
+/** The keepers of some shards, in clusters of sidecar peers that are named `p1`, `p2` and so on. */
+export const placements = [
+  { hosts: 5, workers: 1, keepers: { p2: 'p2 p4 p1', s1: 'p4 p1 p3', '#22': 'p2 p4 p1' } },
+  { hosts: 9, workers: 1, keepers: { p2: 'p2 p7', s1: 'p7 p4', '#22': 'p2 p7' } },
+  { hosts: 4, workers: 2, keepers: { p2: 'p2 p2.2 p4 p1', s1: 'p4 p1 p3', '#22': 'p2 p4 p1' } },
+];
