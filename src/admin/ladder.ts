@@ -12,7 +12,7 @@ interface LadderLine {
 }
 
 /** The number of printed lines that are remembered to suppress duplicates. */
-const rungsRemembered = 20_000;
+const linesRemembered = 20_000;
 
 /**
  * Formats traced requests and responses as a text ladder diagram, grouped by call or HTTP client, with the routing
@@ -30,36 +30,36 @@ export class Ladder {
    * Returns the lines of the diagram that earlier calls have not returned. The first call returns at least one line.
    */
   lines(peers: readonly TracedPeer[]): readonly string[] {
-    const rungs = allLines(peers);
+    const lines = allLines(peers);
     const gaps = peers.flatMap(gapsOf).filter((gap) => !this.#printed.has(gap));
     for (const gap of gaps) this.#printed.add(gap);
-    if (!this.#hasBegun && rungs.length === 0) gaps.push(emptyText(peers));
+    if (!this.#hasBegun && lines.length === 0) gaps.push(emptyText(peers));
     this.#hasBegun = true;
-    return [...this.#fresh(rungs), ...gaps];
+    return [...this.#fresh(lines), ...gaps];
   }
 
-  #fresh(rungs: readonly LadderLine[]): readonly string[] {
-    const fresh = rungs.filter(({ id }) => !this.#printed.has(id));
+  #fresh(lines: readonly LadderLine[]): readonly string[] {
+    const fresh = lines.filter(({ id }) => !this.#printed.has(id));
     for (const { id, hop, peer } of fresh) {
       this.#printed.add(id);
       this.#widths.source = Math.max(this.#widths.source, hop.source.length);
       this.#widths.peer = Math.max(this.#widths.peer, peer.length, hop.taker.length);
     }
     for (const id of this.#printed) {
-      if (this.#printed.size <= rungsRemembered) break;
+      if (this.#printed.size <= linesRemembered) break;
       this.#printed.delete(id);
     }
     fresh.sort((one, other) => one.atMs - other.atMs);
     const groups = Map.groupBy(fresh, ({ hop }) => groupOf(hop));
-    return [...groups].flatMap(([group, rungs]) => this.#groupLines(group, rungs));
+    return [...groups].flatMap(([group, lines]) => this.#groupLines(group, lines));
   }
 
-  #groupLines(group: string, rungs: readonly LadderLine[]): readonly string[] {
-    const lines = rungs.map((rung) => this.#line(rung));
-    if (group === this.#group) return lines;
+  #groupLines(group: string, lines: readonly LadderLine[]): readonly string[] {
+    const formatted = lines.map((line) => this.#line(line));
+    if (group === this.#group) return formatted;
     const before = this.#group === '' ? [] : [''];
     this.#group = group;
-    return [...before, visible(titleOf(rungs[0]!.hop)), ...lines];
+    return [...before, visible(titleOf(lines[0]!.hop)), ...formatted];
   }
 
   #line({ atMs, peer, hop, step }: LadderLine): string {
@@ -101,8 +101,8 @@ export function callFlows(peers: readonly TracedPeer[]): {
   readonly flows: readonly CallFlow[];
   readonly notices: readonly string[];
 } {
-  const rungs = allLines(peers).toSorted((one, other) => one.atMs - other.atMs);
-  const flows = [...Map.groupBy(rungs, ({ hop }) => groupOf(hop)).values()].map((group) => ({
+  const lines = allLines(peers).toSorted((one, other) => one.atMs - other.atMs);
+  const flows = [...Map.groupBy(lines, ({ hop }) => groupOf(hop)).values()].map((group) => ({
     title: visible(titleOf(group[0]!.hop)),
     steps: group.flatMap(flowSteps),
   }));
@@ -110,10 +110,10 @@ export function callFlows(peers: readonly TracedPeer[]): {
   return { flows, notices: notices.map(visible) };
 }
 
-function flowSteps(rung: LadderLine): readonly FlowStep[] {
-  const { hop, step } = rung;
-  if (hop.kind !== 'answered') return [flowStep(rung, whyOf(hop, step))];
-  return [flowStep(rung, whyOf(hop, step)), flowStep({ ...rung, step: 'answer' }, '')];
+function flowSteps(line: LadderLine): readonly FlowStep[] {
+  const { hop, step } = line;
+  if (hop.kind !== 'answered') return [flowStep(line, whyOf(hop, step))];
+  return [flowStep(line, whyOf(hop, step)), flowStep({ ...line, step: 'answer' }, '')];
 }
 
 function flowStep({ atMs, peer, hop, step }: LadderLine, note: string): FlowStep {
@@ -134,7 +134,7 @@ function flowStep({ atMs, peer, hop, step }: LadderLine, note: string): FlowStep
 
 function allLines(peers: readonly TracedPeer[]): readonly LadderLine[] {
   return peers.flatMap((each) =>
-    'silent' in each ? [] : each.hops.flatMap((hop) => rungsOf(each.peer, hop)),
+    'silent' in each ? [] : each.hops.flatMap((hop) => linesOf(each.peer, hop)),
   );
 }
 
@@ -163,9 +163,9 @@ function visible(text: string): string {
   });
 }
 
-function rungsOf(peer: string, hop: Hop): readonly LadderLine[] {
+function linesOf(peer: string, hop: Hop): readonly LadderLine[] {
   const { id, atMs, kind, ringing, answer, failure } = hop;
-  const rung = (step: LadderLine['step'], afterMs = 0): LadderLine => ({
+  const line = (step: LadderLine['step'], afterMs = 0): LadderLine => ({
     id: `${peer} ${id} ${step}`,
     atMs: atMs + afterMs,
     peer,
@@ -173,12 +173,12 @@ function rungsOf(peer: string, hop: Hop): readonly LadderLine[] {
     step,
   });
   // A response that the peer generated itself is shown on the request's line.
-  if (kind === 'answered') return [rung('request')];
+  if (kind === 'answered') return [line('request')];
   return [
-    rung('request'),
-    ...(ringing === undefined ? [] : [rung('ringing', ringing.afterMs)]),
-    ...(answer === undefined ? [] : [rung('answer', answer.afterMs)]),
-    ...(failure === undefined || answer !== undefined ? [] : [rung('failure')]),
+    line('request'),
+    ...(ringing === undefined ? [] : [line('ringing', ringing.afterMs)]),
+    ...(answer === undefined ? [] : [line('answer', answer.afterMs)]),
+    ...(failure === undefined || answer !== undefined ? [] : [line('failure')]),
   ];
 }
 
