@@ -50,7 +50,7 @@ describe('pools in the configuration', () => {
     });
   }
 
-  it('accepts an heir in the fallback pool', () => {
+  it('accepts a failover target in the fallback pool', () => {
     const config = read({ instances: list('berlin'), pools: { berlin: { fallback: 'paris' } } });
     assert.equal(poolFallbacksOf(config).get('berlin'), 'paris');
   });

@@ -36,7 +36,7 @@ class Given {
   hasEnded = false;
   opened: string[] = [];
   accepts: (sentBy: string) => boolean = () => true;
-  readonly doors = new DirectUpstreams({
+  readonly upstreams = new DirectUpstreams({
     self: 'a',
     now: () => 0,
     onCutOff: () => undefined,
@@ -56,9 +56,11 @@ class Given {
     healthOf: () => 'up',
   });
 
-  /** Who gives requests to the instance of `b`: undefined while nobody does. */
-  doorOf(b: AnnouncedMember): string | undefined {
-    const seen = this.doors.withInstances([peer('a', 'ready'), b]).find(({ name }) => name === 'b');
+  /** Returns the peer that delivers requests to the instance of `b`, or undefined if no peer does. */
+  deliveringPeer(b: AnnouncedMember): string | undefined {
+    const seen = this.upstreams
+      .withInstances([peer('a', 'ready'), b])
+      .find(({ name }) => name === 'b');
     if (seen?.isServer === true) return 'a';
     return seen?.state === 'alive' && seen.announced?.status !== 'disabled' ? 'b' : undefined;
   }
@@ -67,40 +69,40 @@ class Given {
 describe('the server of another peer', () => {
   it('is asked how it is before its peer goes, so that it is served without a gap', () => {
     const given = new Given();
-    assert.equal(given.doorOf(peer('b', 'ready')), 'b');
+    assert.equal(given.deliveringPeer(peer('b', 'ready')), 'b');
     assert.deepEqual(given.opened, []);
-    assert.equal(given.doorOf(peer('b', 'draining')), 'b');
+    assert.equal(given.deliveringPeer(peer('b', 'draining')), 'b');
     assert.deepEqual(given.opened, ['b']);
     given.health.set('b', 'up');
-    assert.equal(given.doorOf(peer('b', 'draining')), 'b', 'its peer serves it still');
-    assert.equal(given.doorOf(peer('b', 'disabled')), 'a');
+    assert.equal(given.deliveringPeer(peer('b', 'draining')), 'b', 'its peer serves it still');
+    assert.equal(given.deliveringPeer(peer('b', 'disabled')), 'a');
   });
 
   it('is served from here when its draining peer says goodbye before gossip tells', () => {
     const given = new Given();
-    given.doorOf(peer('b', 'draining'));
+    given.deliveringPeer(peer('b', 'draining'));
     given.health.set('b', 'up');
     given.isLinked = false;
-    assert.equal(given.doorOf(peer('b', 'draining')), 'a');
+    assert.equal(given.deliveringPeer(peer('b', 'draining')), 'a');
   });
 
   it('is asked when its peer is suspected, and left alone when that was wrong', () => {
     const given = new Given();
-    assert.equal(given.doorOf(peer('b', 'ready', 'suspect')), undefined);
+    assert.equal(given.deliveringPeer(peer('b', 'ready', 'suspect')), undefined);
     assert.deepEqual(given.opened, ['b']);
-    given.doorOf(peer('b', 'ready'));
+    given.deliveringPeer(peer('b', 'ready'));
     assert.deepEqual(given.opened, []);
   });
 
   it('is expected while its peer is gone and gossip does not know it', () => {
     const given = new Given();
-    given.doorOf(peer('b', 'ready'));
-    assert.ok(!given.doors.isExpected('b'), 'its peer is there');
+    given.deliveringPeer(peer('b', 'ready'));
+    assert.ok(!given.upstreams.isExpected('b'), 'its peer is there');
     given.isLinked = false;
-    assert.ok(given.doors.isExpected('b'));
-    assert.ok(!given.doors.isExpected('c'), 'nobody');
-    given.doorOf(peer('b', 'ready', 'dead'));
-    assert.ok(!given.doors.isExpected('b'), 'it did not answer');
+    assert.ok(given.upstreams.isExpected('b'));
+    assert.ok(!given.upstreams.isExpected('c'), 'nobody');
+    given.deliveringPeer(peer('b', 'ready', 'dead'));
+    assert.ok(!given.upstreams.isExpected('b'), 'it did not answer');
   });
 
   it('is served from here as soon as its peer has ended and it answers, before gossip tells', () => {
@@ -108,17 +110,17 @@ describe('the server of another peer', () => {
     given.isLinked = false;
     given.hasEnded = true;
     given.health.set('b', 'gone');
-    assert.equal(given.doorOf(peer('b', 'ready')), 'b');
+    assert.equal(given.deliveringPeer(peer('b', 'ready')), 'b');
     assert.deepEqual(given.opened, ['b']);
-    assert.ok(given.doors.isExpected('b'));
+    assert.ok(given.upstreams.isExpected('b'));
     given.health.set('b', 'up');
-    assert.equal(given.doorOf(peer('b', 'ready')), 'a');
+    assert.equal(given.deliveringPeer(peer('b', 'ready')), 'a');
   });
 
   it('serves nothing that does not answer', () => {
     const given = new Given();
     given.health.set('b', 'gone');
-    assert.equal(given.doorOf(peer('b', 'disabled')), undefined);
+    assert.equal(given.deliveringPeer(peer('b', 'disabled')), undefined);
   });
 });
 
@@ -135,10 +137,10 @@ describe('the sent-by address for a server without a peer', () => {
   const [a, b, c] = [at('a', '10.0.0.1:6000'), at('b', '10.0.0.2:6000'), at('c', '10.0.0.3:6001')];
 
   function sentByOf(members: AnnouncedMember[], transport: 'udp' | 'tcp', given = new Given()) {
-    given.doors.serversChanged([
+    given.upstreams.serversChanged([
       { name: 's', weight: 1, sip: { host: '10.0.0.8', port: 5080, transport } },
     ]);
-    return given.doors.withInstances(members).find(({ name }) => name === 's')?.sentBy;
+    return given.upstreams.withInstances(members).find(({ name }) => name === 's')?.sentBy;
   }
 
   it('does not depend on the members or their ports over UDP', () => {
@@ -167,7 +169,7 @@ describe('the sent-by address for a server without a peer', () => {
   it('stays that of the sidecar peer for an adopted upstream', () => {
     const given = new Given();
     given.health.set('b', 'up');
-    const members = given.doors.withInstances([a, { ...b, state: 'dead' }]);
+    const members = given.upstreams.withInstances([a, { ...b, state: 'dead' }]);
     assert.equal(members.find(({ name }) => name === 'b')?.sentBy, '10.0.0.2:6000');
   });
 });

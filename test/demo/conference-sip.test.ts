@@ -241,15 +241,15 @@ describe('the participants of a conference', () => {
     const end = await conference();
     const { toTag } = await call(end);
     await end.advanceAlive(3_600_000);
-    const heir = await conference();
-    heir.bench.time.advance(3_600_000);
-    heir.bench.sessions.resume(end.bench.sessions);
-    await call(heir, { callId: 'later' });
-    assert.deepEqual(await callIds(heir), ['call@client', 'later']);
-    await heir.advanceAlive(demoLimits.callMsMax - 3_600_000);
-    assert.deepEqual(await callIds(heir), ['later'], 'four hours count from the answer');
-    assert.equal(heir.requests()[0]?.method, 'BYE');
-    assert.deepEqual(statuses(await heir.send('BYE', { toTag, cseq: 2 })), [200]);
+    const failoverTarget = await conference();
+    failoverTarget.bench.time.advance(3_600_000);
+    failoverTarget.bench.sessions.resume(end.bench.sessions);
+    await call(failoverTarget, { callId: 'later' });
+    assert.deepEqual(await callIds(failoverTarget), ['call@client', 'later']);
+    await failoverTarget.advanceAlive(demoLimits.callMsMax - 3_600_000);
+    assert.deepEqual(await callIds(failoverTarget), ['later'], 'four hours count from the answer');
+    assert.equal(failoverTarget.requests()[0]?.method, 'BYE');
+    assert.deepEqual(statuses(await failoverTarget.send('BYE', { toTag, cseq: 2 })), [200]);
   });
 });
 
@@ -297,10 +297,10 @@ describe('a subscription to a conference', () => {
     const end = await conference();
     await end.send('SUBSCRIBE', { callId: 'watch', headers });
     await told(end);
-    const heir = await conference();
-    heir.bench.sessions.resume(end.bench.sessions);
-    await call(heir);
-    assert.equal((await told(heir)).version, 2);
+    const failoverTarget = await conference();
+    failoverTarget.bench.sessions.resume(end.bench.sessions);
+    await call(failoverTarget);
+    assert.equal((await told(failoverTarget)).version, 2);
   });
 
   it('is told of two phones of one user as of one user, and nothing of a caller is markup', async () => {

@@ -21,12 +21,12 @@ import {
 } from '../support/http-cases.ts';
 import { curl } from '../support/http-curl.ts';
 import {
-  DirectUpstreams,
-  doors,
+  HttpClients,
+  entryPoints,
   ways,
-  type WorkerProcess,
+  type EntryPoint,
   type Way,
-} from '../support/http-doors.ts';
+} from '../support/http-entry-points.ts';
 import { closeByWs, echoesByWs } from '../support/http-echoes.ts';
 import { echoesIn, eventsIn, fetchIn, viewIn } from '../support/http-page.ts';
 import { siteName, startSite } from '../support/http-site.ts';
@@ -41,12 +41,12 @@ describe('What passes through one peer and through two', { timeout: 480_000 }, (
     for (const way of ways)
       await t.test(`by ${way.name}`, async (each) => {
         if (way.scheme === 'https' && !requireTool('openssl', each)) return;
-        await passes(each, await DirectUpstreams.open(each, site, way));
+        await passes(each, await HttpClients.open(each, site, way));
       });
   });
 });
 
-async function passes(t: TestContext, all: DirectUpstreams): Promise<void> {
+async function passes(t: TestContext, all: HttpClients): Promise<void> {
   const { version, source } = all.way;
   await t.test('though it passes through both', () => passesThroughBoth(all));
   await byUndici(t, all);
@@ -64,7 +64,7 @@ async function passes(t: TestContext, all: DirectUpstreams): Promise<void> {
     await t.test('Chromium gets the same', (each) => byChromium(each, all));
 }
 
-async function passesThroughBoth(all: DirectUpstreams): Promise<void> {
+async function passesThroughBoth(all: HttpClients): Promise<void> {
   const { owner, other } = all.site;
   const byStamp = (): Promise<number[]> =>
     Promise.all(
@@ -79,43 +79,43 @@ async function passesThroughBoth(all: DirectUpstreams): Promise<void> {
   assert.deepEqual(await byStamp(), [ownersBefore, othersBefore + 1]);
 }
 
-async function byUndici(t: TestContext, all: DirectUpstreams): Promise<void> {
+async function byUndici(t: TestContext, all: HttpClients): Promise<void> {
   // A PROXY header changes nothing of what follows it.
   const isProxied = all.way.source !== undefined;
   for (const { what, asked, has } of answers.filter(({ isLong }) => !(isProxied && isLong)))
     await t.test(`undici gets ${what}`, () =>
-      all.same(async (door) => {
-        const seen = await all.ask(door, typeof asked === 'function' ? asked() : asked);
+      all.same(async (entry) => {
+        const seen = await all.ask(entry, typeof asked === 'function' ? asked() : asked);
         assert.ok(has?.(seen) ?? seen.status === 200, `${seen.status} ${seen.body.toString()}`);
-        return all.comparable(door, seen);
+        return all.comparable(entry, seen);
       }, `the answer ${what}`),
     );
   for (const [what, asked] of requests)
     await t.test(`the application gets ${what}`, () =>
-      all.same(async (door) => {
-        const { status, body } = await all.ask(door, asked);
+      all.same(async (entry) => {
+        const { status, body } = await all.ask(entry, asked);
         assert.equal(status, 200);
-        return all.comparableView(door, body.toString());
+        return all.comparableView(entry, body.toString());
       }, `the request ${what}`),
     );
 }
 
-function trailersUp(all: DirectUpstreams): Promise<void> {
-  return all.same(async (door) => {
-    const { status, body } = await sendWithTrailers(all, door);
+function trailersUp(all: HttpClients): Promise<void> {
+  return all.same(async (entry) => {
+    const { status, body } = await sendWithTrailers(all, entry);
     assert.equal(status, 200);
     assert.equal((JSON.parse(body) as { rawTrailers: string[] }).rawTrailers.length, 4);
-    return all.comparableView(door, body);
+    return all.comparableView(entry, body);
   });
 }
 
 /** In HTTP/1.1 the requests are pipelined, and their answers come in order. */
-function atOneTime(all: DirectUpstreams): Promise<void> {
-  return all.same(async (door) => {
+function atOneTime(all: HttpClients): Promise<void> {
+  return all.same(async (entry) => {
     const ended: number[] = [];
     await Promise.all(
       Array.from({ length: 24 }, async (_, at) => {
-        const { body } = await all.ask(door, { ...get(`/view/${at}`), blocking: false });
+        const { body } = await all.ask(entry, { ...get(`/view/${at}`), blocking: false });
         assert.equal((JSON.parse(body.toString()) as { url: string }).url, `/view/${at}`);
         ended.push(at);
       }),
@@ -124,18 +124,18 @@ function atOneTime(all: DirectUpstreams): Promise<void> {
   });
 }
 
-async function refusesTooLong(all: DirectUpstreams): Promise<void> {
-  for (const door of doors.slice(1)) {
-    const { status } = await all.ask(door, tooLong);
-    assert.equal(status, 414, door);
+async function refusesTooLong(all: HttpClients): Promise<void> {
+  for (const entry of entryPoints.slice(1)) {
+    const { status } = await all.ask(entry, tooLong);
+    assert.equal(status, 414, entry);
   }
 }
 
-function eventByEvent(t: TestContext, all: DirectUpstreams): Promise<void> {
-  return all.same(async (door) => {
+function eventByEvent(t: TestContext, all: HttpClients): Promise<void> {
+  return all.same(async (entry) => {
     const path = `/events/${randomUUID()}`;
     const headers = { host: siteName, cookie: all.site.cookie };
-    const { body } = await all.client(t, door).request({ method: 'GET', path, headers });
+    const { body } = await all.client(t, entry).request({ method: 'GET', path, headers });
     let text = '';
     let events = 0;
     for await (const piece of body) {
@@ -144,7 +144,7 @@ function eventByEvent(t: TestContext, all: DirectUpstreams): Promise<void> {
       while (text.split('\n\n').length - 1 > events) {
         events += 1;
         const event = events < 20 ? events : -1;
-        await all.ask(door, { method: 'POST', path, body: JSON.stringify({ event }) });
+        await all.ask(entry, { method: 'POST', path, body: JSON.stringify({ event }) });
       }
     }
     assert.equal(events, 20);
@@ -152,18 +152,18 @@ function eventByEvent(t: TestContext, all: DirectUpstreams): Promise<void> {
   });
 }
 
-async function newSession(all: DirectUpstreams): Promise<void> {
+async function newSession(all: HttpClients): Promise<void> {
   const attributes = '; Path=/; HttpOnly';
-  for (const door of doors.slice(1)) {
-    const set = await all.setCookies(door, '/session');
+  for (const entry of entryPoints.slice(1)) {
+    const set = await all.setCookies(entry, '/session');
     // The application's own one is as it made it.
     assert.match(set[0] ?? '', /^JSESSIONID=app-\d-\d+-\d+; Path=\/; HttpOnly$/);
     const stamps = set.slice(1).map((line) => line.replace(/^(\w+)=[^;]+/, '$1'));
-    assert.deepEqual(stamps, [`BEKEY${attributes}`, `BEROUTE${attributes}`], door);
+    assert.deepEqual(stamps, [`BEKEY${attributes}`, `BEROUTE${attributes}`], entry);
   }
 }
 
-async function byCurl(t: TestContext, all: DirectUpstreams): Promise<void> {
+async function byCurl(t: TestContext, all: HttpClients): Promise<void> {
   if (!requireTool('curl', t)) return;
   const folder = await mkdtemp(join(tmpdir(), 'sailring-identity-'));
   t.after(() => rm(folder, { recursive: true }));
@@ -176,10 +176,10 @@ async function byCurl(t: TestContext, all: DirectUpstreams): Promise<void> {
   );
   for (const [path, ...args] of asked)
     await all.same(
-      (door) =>
+      (entry) =>
         curlAt(
           all,
-          door,
+          entry,
           path,
           args.map((arg) => (arg === 'UPLOAD' ? upload : arg)),
         ),
@@ -193,20 +193,20 @@ const curlVersions: Readonly<Record<Way['version'], string>> = {
 };
 
 async function curlAt(
-  all: DirectUpstreams,
-  door: WorkerProcess,
+  all: HttpClients,
+  entry: EntryPoint,
   path: string,
   args: readonly string[],
 ): Promise<unknown> {
   const { scheme, version } = all.way;
-  const isByAlpn = scheme === 'https' && all.version(door) === '2';
-  const seen = await curl(all.origin(door) + path, [
-    isByAlpn ? '--http2' : curlVersions[all.version(door)],
+  const isByAlpn = scheme === 'https' && all.version(entry) === '2';
+  const seen = await curl(all.origin(entry) + path, [
+    isByAlpn ? '--http2' : curlVersions[all.version(entry)],
     ...['--cacert', all.site.authority ?? '', '-H', `Host: ${siteName}`],
     ...['-H', `Cookie: ${all.site.cookie}`, ...args],
   ]);
   const is10 = args.includes('--http1.0');
-  if (!is10) assert.equal(seen.version, all.version(door));
+  if (!is10) assert.equal(seen.version, all.version(entry));
   if (args.includes(continues[1])) {
     const statuses = [...seen.interim.map((one) => one.status), seen.status];
     assert.deepEqual(statuses, path.endsWith('?refused') ? [403] : [100, 200]);
@@ -214,31 +214,31 @@ async function curlAt(
   if (path === '/headers') assert.deepEqual(seen.headers[1], ['x-other', 'caf\xe9 \xfc\xff']);
   // What ends with its connection is given in chunks, so that its end is seen to be one.
   if (path === '/until-closed') return seen.body.toString();
-  if (path.startsWith('/view')) return all.comparableView(door, seen.body.toString());
-  if (version === '1.1') return all.comparable(door, seen);
-  if (path === '/chunks' && door !== 'straight') {
+  if (path.startsWith('/view')) return all.comparableView(entry, seen.body.toString());
+  if (version === '1.1') return all.comparable(entry, seen);
+  if (path === '/chunks' && entry !== 'straight') {
     const checksum = ['x-checksum', '2015744983'];
     assert.deepEqual(seen.trailers, [checksum, ['x-other-end', 'caf\xe9']]);
   }
   // Of trailers curl tells in HTTP/2 alone.
-  return all.comparable(door, { ...seen, trailers: [] });
+  return all.comparable(entry, { ...seen, trailers: [] });
 }
 
-async function byWs(t: TestContext, all: DirectUpstreams): Promise<void> {
-  await all.same((door) => echoesByWs(t, all, door));
-  await all.same((door) => closeByWs(t, all, door));
+async function byWs(t: TestContext, all: HttpClients): Promise<void> {
+  await all.same((entry) => echoesByWs(t, all, entry));
+  await all.same((entry) => closeByWs(t, all, entry));
 }
 
-async function byH2load(t: TestContext, all: DirectUpstreams): Promise<void> {
+async function byH2load(t: TestContext, all: HttpClients): Promise<void> {
   if (!requireTool('h2load', t)) return;
   const [requestsCount, bodyBytes] = [2_000, 10_000];
   const { scheme, version } = all.way;
-  for (const door of doors.slice(1)) {
+  for (const entry of entryPoints.slice(1)) {
     const { stdout } = await run('h2load', [
       ...(version === '1.1' ? ['--h1'] : []),
       ...['-n', String(requestsCount), '-c', '4', '-m', '20'],
       ...['-H', `cookie: ${all.site.cookie}`],
-      `${all.origin(door)}/body?bytes=${bodyBytes}`,
+      `${all.origin(entry)}/body?bytes=${bodyBytes}`,
     ]);
     const protocol = version === '1.1' ? 'http/1.1' : scheme === 'https' ? 'h2' : 'h2c';
     assert.match(stdout, new RegExp(`^Application protocol: ${protocol}$`, 'm'));
@@ -254,7 +254,7 @@ function isForBrowsers({ scheme, version }: Way): boolean {
   return (scheme === 'https') === (version === '2');
 }
 
-async function byChromium(t: TestContext, all: DirectUpstreams): Promise<void> {
+async function byChromium(t: TestContext, all: HttpClients): Promise<void> {
   if (!requireTool('chromium', t)) return;
   const browser = await openBrowser(t);
   const context = await browser.newContext();
@@ -265,27 +265,27 @@ async function byChromium(t: TestContext, all: DirectUpstreams): Promise<void> {
       return { name, value: value.join('='), domain: '127.0.0.1', path: '/' };
     }),
   );
-  await all.same((door) => pageAt(context, all, door));
-  for (const door of doors.slice(1)) await newSessionIn(browser, all, door);
+  await all.same((entry) => pageAt(context, all, entry));
+  for (const entry of entryPoints.slice(1)) await newSessionIn(browser, all, entry);
 }
 
 async function pageAt(
   context: BrowserContext,
-  all: DirectUpstreams,
-  door: WorkerProcess,
+  all: HttpClients,
+  entry: EntryPoint,
 ): Promise<unknown> {
   const page = await context.newPage();
-  await page.goto(`${all.origin(door)}/page`);
+  await page.goto(`${all.origin(entry)}/page`);
   const view = await viewIn(page);
-  const { host: authority } = new URL(all.origin(door));
-  // Of the version tells Via; what else differs is that each door is an origin of its own.
-  all.comparableView(door, view, authority);
+  const { host: authority } = new URL(all.origin(entry));
+  // Each entry point is a separate origin, so the views differ. This call only asserts the forwarding headers.
+  all.comparableView(entry, view, authority);
   const { rawHeaders } = JSON.parse(view) as { rawHeaders: string[] };
   const seen: unknown[] = [rawHeaders[1 + rawHeaders.findIndex((name) => /^cookie$/i.test(name))]];
   for (const fetched of fetches) {
     const answer = await fetchIn(page, fetched);
     assert.ok(answer.status < 500);
-    const isHttp2 = all.version(door) === '2';
+    const isHttp2 = all.version(entry) === '2';
     if (isHttp2) assert.equal(answer.reason, '');
     seen.push(all.way.version === '2' ? { ...answer, reason: '' } : answer);
   }
@@ -296,14 +296,10 @@ async function pageAt(
 }
 
 /** The stamps come wherever the session's cookie comes. */
-async function newSessionIn(
-  browser: Browser,
-  all: DirectUpstreams,
-  door: WorkerProcess,
-): Promise<void> {
+async function newSessionIn(browser: Browser, all: HttpClients, entry: EntryPoint): Promise<void> {
   const context = await browser.newContext();
   const page = await context.newPage();
-  await page.goto(`${all.origin(door)}/session/login?user=alice`);
+  await page.goto(`${all.origin(entry)}/session/login?user=alice`);
   const title = await page.title();
   assert.match(title, /^alice at app-\d$/);
   const jar = await context.cookies();

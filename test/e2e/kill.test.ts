@@ -81,7 +81,7 @@ describe('kill -9 of one peer in mid-call', { timeout: 120_000 }, () => {
     for (let at = 0; at < 80; at++) calls.push(await caller.call(`user${at}`, sprayer.sip.udp));
     const [victim, ...others] = peers;
     assert.ok(victim !== undefined);
-    const doors = others.map(({ sip }) => sip.udp);
+    const ingresses = others.map(({ sip }) => sip.udp);
     const lost = calls.filter(({ instance }) => instance === victim.name);
     const kept = calls.filter(({ instance }) => instance !== victim.name);
     assert.ok(lost.length > 0 && kept.length > lost.length);
@@ -91,17 +91,17 @@ describe('kill -9 of one peer in mid-call', { timeout: 120_000 }, () => {
       for (const call of lost) {
         const servedBy = successors.get(call) ?? new Set();
         successors.set(call, servedBy);
-        for (const door of doors)
+        for (const ingress of ingresses)
           for (const method of ['INVITE', 'BYE'])
-            servedBy.add((await caller.within(call, method, door)).headers('X-Served-By')[0]);
+            servedBy.add((await caller.within(call, method, ingress)).headers('X-Served-By')[0]);
       }
     };
     process.kill(victim.pid, 'SIGKILL');
     // Links break at once; gossip finds the death seconds later.
-    await talk(caller, kept, doors);
+    await talk(caller, kept, ingresses);
     await follow();
     const settling = { isOver: false };
-    const untouched = talk(caller, kept, doors, settling);
+    const untouched = talk(caller, kept, ingresses, settling);
     await settled(
       others.map(({ admin }) => `http://${admin}`),
       others.length,
@@ -116,23 +116,30 @@ describe('kill -9 of one peer in mid-call', { timeout: 120_000 }, () => {
       `${lost.length} calls of the dead instance went to ${names.size} others, each to one`,
     );
     assert.ok(!names.has(victim.name) && !names.has(undefined));
-    for (const call of kept) await isAlive(caller, call, doors[0]!, 'BYE');
+    for (const call of kept) await isAlive(caller, call, ingresses[0]!, 'BYE');
   });
 });
 
-/** Sends re-INVITEs of these calls, each through another door, once or until all is over. */
+/** Sends re-INVITEs of these calls, each through the next peer. It repeats them until `settling` is over. */
 async function talk(
   caller: SipCaller,
   calls: readonly Call[],
-  doors: readonly string[],
+  ingresses: readonly string[],
   settling: { readonly isOver: boolean } = { isOver: true },
 ): Promise<void> {
   let turn = 0;
-  do for (const call of calls) await isAlive(caller, call, doors[turn++ % doors.length]!, 'INVITE');
+  do
+    for (const call of calls)
+      await isAlive(caller, call, ingresses[turn++ % ingresses.length]!, 'INVITE');
   while (!settling.isOver);
 }
 
-async function isAlive(caller: SipCaller, call: Call, door: string, method: string): Promise<void> {
-  const { status, headers } = await caller.within(call, method, door);
+async function isAlive(
+  caller: SipCaller,
+  call: Call,
+  ingress: string,
+  method: string,
+): Promise<void> {
+  const { status, headers } = await caller.within(call, method, ingress);
   assert.deepEqual([status, headers('X-Served-By')], [200, [call.instance]]);
 }

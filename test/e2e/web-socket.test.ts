@@ -15,8 +15,8 @@ interface Rig {
   /** Beside the peer that the client does not enter at. */
   readonly application: HttpApplication;
   readonly cookie: string;
-  /** `host:port` of the peer that the client enters at. */
-  readonly door: string;
+  /** The `host:port` of the ingress peer. */
+  readonly ingress: string;
   readonly admin: string;
   readonly open: (path: string, options?: ClientOptions) => Promise<WebSocket>;
 }
@@ -41,7 +41,7 @@ async function startRig(t: TestContext): Promise<Rig> {
     return socket;
   };
   const admin = `http://${other.admin}`;
-  return { application: applications[0]!, cookie, door: other.http, admin, open };
+  return { application: applications[0]!, cookie, ingress: other.http, admin, open };
 }
 
 const messages = 100_000;
@@ -126,12 +126,12 @@ async function packs({ open }: Rig): Promise<void> {
   await echoed(socket, 2_000);
 }
 
-async function closesAndPings({ open, door, cookie, admin }: Rig): Promise<void> {
+async function closesAndPings({ open, ingress, cookie, admin }: Rig): Promise<void> {
   const before = await tunnels(admin);
   const closed: string[] = [];
   const untilTold = async (): Promise<void> => {
     for (;;) {
-      const told = await fetch(`http://${door}/socket/closed`, { headers: { cookie } });
+      const told = await fetch(`http://${ingress}/socket/closed`, { headers: { cookie } });
       const list = (await told.json()) as string[];
       if (list.length > closed.length) {
         closed.push(...list.slice(closed.length));

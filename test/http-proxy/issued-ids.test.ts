@@ -99,8 +99,8 @@ describe('a request with the session id of a URL', () => {
     pipeline.issuedIds.learn(digestOf('abc'), 'p3');
     const left = viewWithRoutes({ p1: ['ready', ''], p2: ['ready', ''] });
     setView(left);
-    const heir = left.ring.owner(digestOf('abc'));
-    assert.equal(firstOf(pipeline.decide(httpRequest('/?sid=abc'), httpClient)), heir);
+    const failoverTarget = left.ring.owner(digestOf('abc'));
+    assert.equal(firstOf(pipeline.decide(httpRequest('/?sid=abc'), httpClient)), failoverTarget);
   });
 
   it('follows its stamps without a question', () => {

@@ -50,13 +50,13 @@ function answered(
 describe('requests of a listener', () => {
   it('get what its configuration says, of the peer too', () => {
     const requestHeaders = {
-      set: { Host: 'app.internal', 'X-Door': 'shop' },
-      remove: ['X-Forwarded-Port', 'x-door', 'Via'],
+      set: { Host: 'app.internal', 'X-Site': 'shop' },
+      remove: ['X-Forwarded-Port', 'x-site', 'Via'],
     };
-    const headers = asked({ requestHeaders }, 'X_Door: 1\r\nVia: 1.1 other\r\n');
+    const headers = asked({ requestHeaders }, 'X_Site: 1\r\nVia: 1.1 other\r\n');
     assert.deepEqual(headers.all('host'), ['app.internal']);
-    assert.deepEqual(headers.all('x-door'), ['shop']);
-    assert.equal(headers.get('x_door'), undefined);
+    assert.deepEqual(headers.all('x-site'), ['shop']);
+    assert.equal(headers.get('x_site'), undefined);
     assert.equal(headers.get('x-forwarded-port'), undefined);
     assert.equal(headers.get('x-forwarded-host'), 'shop.example:8080');
     assert.deepEqual(headers.all('via'), ['1.1 shop']);

@@ -212,10 +212,10 @@ describe('stamps that the client holds', () => {
     const dead = jar.visit('/', [`s=${secret}; Domain=example; Max-Age=60`]).candidates[0]!;
     const left = ['p1', 'p2', 'p3'].filter((name) => name !== dead);
     rig.setView(viewWithRoutes(Object.fromEntries(left.map((name) => [name, ['ready', '']]))));
-    const heir = jar.visit('/').candidates[0];
+    const failoverTarget = jar.visit('/').candidates[0];
     assert.deepEqual(jar.attributes('BEROUTE'), ['Path=/; Domain=example; Max-Age=60; HttpOnly']);
     rig.setView(three);
-    assert.equal(jar.visit('/').candidates[0], heir);
+    assert.equal(jar.visit('/').candidates[0], failoverTarget);
   });
 });
 

@@ -7,7 +7,7 @@ import { ServerCalls } from '../../src/legacy/server-calls.ts';
 import { createRing } from '../../src/ring/index.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
-import { CensusPeers } from '../support/census-peers.ts';
+import { CallCountPeers } from '../support/call-count-peers.ts';
 import { clusterView, instanceOf, parsed } from '../support/pipeline-parts.ts';
 import * as text from '../support/sip-text.ts';
 import type { CallEvent } from '../../src/cluster/messages/index.ts';
@@ -40,11 +40,11 @@ function answer(callId: string, status: string, branch = 'z9hG4bKclient1'): SipM
 const calls = Array.from({ length: 30 }, (_, at) => `call-${at}`);
 
 describe('Calls of a server without a peer', () => {
-  const heard = (given: CensusPeers): readonly (number | undefined)[] =>
+  const heard = (given: CallCountPeers): readonly (number | undefined)[] =>
     [...given.countExchange.values()].map(({ counts }) => counts.callsOf('s'));
 
   it('are known to all peers, whichever of them saw their beginning, answer and end', () => {
-    const given = new CensusPeers(names, (name) => viewOf(name));
+    const given = new CallCountPeers(names, (name) => viewOf(name));
     const [a, b, c] = [...given.countExchange.values()];
     for (const callId of calls) a!.sentTo('s', request({ callId }));
     for (const callId of calls) b!.receivedFrom('s', answer(callId, '200 OK'));
@@ -62,7 +62,7 @@ describe('Calls of a server without a peer', () => {
   });
 
   it('go to other keepers when peers come and go; what was lost heals', () => {
-    const given = new CensusPeers(names, (name) => viewOf(name, ['a', 'b']));
+    const given = new CallCountPeers(names, (name) => viewOf(name, ['a', 'b']));
     const [a, b, c] = [...given.countExchange.values()];
     for (const callId of calls) a!.receivedFrom('s', answer(callId, '200 OK'));
     for (const peer of given.peers.values()) peer.view = viewOf(peer.name);
@@ -84,7 +84,7 @@ describe('Calls of a server without a peer', () => {
   });
 
   it('that it begins count once they are answered', () => {
-    const given = new CensusPeers(['a'], (name) => viewOf(name, ['a']));
+    const given = new CallCountPeers(['a'], (name) => viewOf(name, ['a']));
     const [a] = [...given.countExchange.values()];
     a!.receivedFrom('s', request({ callId: 'x' }));
     assert.equal(a!.counts.callsOf('s'), undefined);
@@ -93,7 +93,7 @@ describe('Calls of a server without a peer', () => {
   });
 
   it('that it did not take are over', () => {
-    const given = new CensusPeers(['a'], (name) => viewOf(name, ['a']));
+    const given = new CallCountPeers(['a'], (name) => viewOf(name, ['a']));
     const [a] = [...given.countExchange.values()];
     a!.sentTo('s', request({ callId: 'x' }));
     a!.undelivered('s', request({ callId: 'x' }));

@@ -725,7 +725,7 @@ describe('what a module keeps', () => {
 
 describe('an instance that takes sessions up', () => {
   interface TakenUp {
-    readonly heir: FarEnd;
+    readonly failoverTarget: FarEnd;
     /** To the phone that is called. */
     readonly invite: SipMessage;
     /** The answer to the caller. */
@@ -733,12 +733,12 @@ describe('an instance that takes sessions up', () => {
     readonly toTag: string;
   }
 
-  /** Another instance has the copies of one that is gone. */
-  async function heirOf(end: FarEnd): Promise<FarEnd> {
-    const heir = await FarEnd.with();
-    heir.bench.sessions.resume(end.bench.sessions);
+  /** Returns a new instance that has promoted the replicas of `end`. */
+  async function failoverTargetOf(end: FarEnd): Promise<FarEnd> {
+    const failoverTarget = await FarEnd.with();
+    failoverTarget.bench.sessions.resume(end.bench.sessions);
     await settled();
-    return heir;
+    return failoverTarget;
   }
 
   /**
@@ -760,110 +760,122 @@ describe('an instance that takes sessions up', () => {
     assert.ok(taken);
     const { toTag = '' } = taken;
     if (isHeard) await end.send('ACK', { toTag });
-    return { heir: await heirOf(end), invite, taken, toTag };
+    return { failoverTarget: await failoverTargetOf(end), invite, taken, toTag };
   }
 
   it('tells its module, and ends the call on both sides', async () => {
-    const { heir, invite, toTag } = await takenUp();
-    assert.equal(heir.resumed[0]?.dialogs.length, 2);
-    assert.deepEqual(words(await heir.send('BYE', { toTag, cseq: 2 })), ['200']);
-    const bye = heir.request('BYE');
+    const { failoverTarget, invite, toTag } = await takenUp();
+    assert.equal(failoverTarget.resumed[0]?.dialogs.length, 2);
+    assert.deepEqual(words(await failoverTarget.send('BYE', { toTag, cseq: 2 })), ['200']);
+    const bye = failoverTarget.request('BYE');
     assert.ok(
       bye.cseqNumber > invite.cseqNumber + 100,
       'numbers that may have been used are left out',
     );
-    await heir.answer(bye, 200);
-    assert.equal(heir.ended.length, 2);
+    await failoverTarget.answer(bye, 200);
+    assert.equal(failoverTarget.ended.length, 2);
   });
 
   it('acknowledges the 2xx whose ACK was lost, and ends a call that nobody takes', async () => {
-    const { heir, invite } = await takenUp();
-    await heir.answer(invite, 200, { body: answer, headers: [sdp] });
-    const ack = heir.request('ACK');
+    const { failoverTarget, invite } = await takenUp();
+    await failoverTarget.answer(invite, 200, { body: answer, headers: [sdp] });
+    const ack = failoverTarget.request('ACK');
     assert.equal(ack.cseqNumber, invite.cseqNumber);
-    await heir.answer(invite, 200, { toTag: 'stranger' });
-    assert.deepEqual(words(heir.requests()), [], 'who called may live, and hear the next one');
-    await heir.advance(applicationLimits.orphanedMs);
-    await heir.answer(invite, 200, { toTag: 'stranger' });
-    assert.deepEqual(words(heir.requests()), ['ACK', 'BYE']);
+    await failoverTarget.answer(invite, 200, { toTag: 'stranger' });
+    assert.deepEqual(
+      words(failoverTarget.requests()),
+      [],
+      'who called may live, and hear the next one',
+    );
+    await failoverTarget.advance(applicationLimits.orphanedMs);
+    await failoverTarget.answer(invite, 200, { toTag: 'stranger' });
+    assert.deepEqual(words(failoverTarget.requests()), ['ACK', 'BYE']);
   });
 
   it('makes no second call of an INVITE that comes again', async () => {
-    const { heir } = await takenUp();
-    assert.deepEqual(await heir.send('INVITE', { body: offer }), []);
-    assert.deepEqual(words(await heir.advance(1_000)), []);
-    assert.deepEqual(heir.requests(), []);
-    assert.equal(heir.bench.counters.get('application_sip', 'late-copy'), 1);
+    const { failoverTarget } = await takenUp();
+    assert.deepEqual(await failoverTarget.send('INVITE', { body: offer }), []);
+    assert.deepEqual(words(await failoverTarget.advance(1_000)), []);
+    assert.deepEqual(failoverTarget.requests(), []);
+    assert.equal(failoverTarget.bench.counters.get('application_sip', 'late-copy'), 1);
   });
 
   it('answers again until the caller has heard it', async () => {
-    const { heir, taken, toTag } = await takenUp(false);
-    const [again] = heir.bench.responses();
+    const { failoverTarget, taken, toTag } = await takenUp(false);
+    const [again] = failoverTarget.bench.responses();
     assert.deepEqual(again?.bytes.toString(), taken.bytes.toString());
-    assert.deepEqual(words(await heir.advance(500)), ['200'], 'the first one may be lost');
+    assert.deepEqual(
+      words(await failoverTarget.advance(500)),
+      ['200'],
+      'the first one may be lost',
+    );
     const copy = { body: offer, branch: latestBranch() };
-    assert.deepEqual(words(await heir.send('INVITE', copy)), ['200']);
-    await heir.send('ACK', { toTag });
-    assert.deepEqual(words(await heir.advance(40_000)), []);
-    assert.deepEqual(heir.requests(), [], 'the call goes on');
-    const next = await heirOf(heir);
+    assert.deepEqual(words(await failoverTarget.send('INVITE', copy)), ['200']);
+    await failoverTarget.send('ACK', { toTag });
+    assert.deepEqual(words(await failoverTarget.advance(40_000)), []);
+    assert.deepEqual(failoverTarget.requests(), [], 'the call goes on');
+    const next = await failoverTargetOf(failoverTarget);
     assert.deepEqual(next.bench.responses(), [], 'and nobody else answers again');
   });
 
   it('answers a caller that asks again before others know who has the call', async () => {
-    const { heir: first } = await takenUp(false);
-    const heir = await FarEnd.with();
-    heir.bench.sessions.isSlow = true;
-    heir.bench.sessions.resume(first.bench.sessions);
-    assert.deepEqual(heir.bench.responses(), []);
+    const { failoverTarget: first } = await takenUp(false);
+    const failoverTarget = await FarEnd.with();
+    failoverTarget.bench.sessions.isSlow = true;
+    failoverTarget.bench.sessions.resume(first.bench.sessions);
+    assert.deepEqual(failoverTarget.bench.responses(), []);
     const copy = { body: offer, branch: latestBranch() };
-    assert.deepEqual(words(await heir.send('INVITE', copy)), ['200']);
-    heir.bench.sessions.keep();
-    assert.deepEqual(words(heir.bench.responses()), ['200']);
+    assert.deepEqual(words(await failoverTarget.send('INVITE', copy)), ['200']);
+    failoverTarget.bench.sessions.keep();
+    assert.deepEqual(words(failoverTarget.bench.responses()), ['200']);
   });
 
   it('hangs up on both sides where the caller is gone, too', async () => {
-    const { heir, invite } = await takenUp(false);
-    await heir.advance(32_000);
-    const byes = heir.requests();
+    const { failoverTarget, invite } = await takenUp(false);
+    await failoverTarget.advance(32_000);
+    const byes = failoverTarget.requests();
     assert.deepEqual(words(byes), ['BYE', 'BYE']);
     assert.ok(byes.some(({ callId }) => callId === invite.callId));
   });
 
   it('waits for no ACK that another holder has got', async () => {
-    const { heir, toTag } = await takenUp(false);
-    const other = await heirOf(heir);
+    const { failoverTarget, toTag } = await takenUp(false);
+    const other = await failoverTargetOf(failoverTarget);
     await other.send('ACK', { toTag });
-    heir.bench.sessions.merge(other.bench.sessions);
-    await heir.advance(40_000);
-    assert.deepEqual(heir.requests(), []);
+    failoverTarget.bench.sessions.merge(other.bench.sessions);
+    await failoverTarget.advance(40_000);
+    assert.deepEqual(failoverTarget.requests(), []);
   });
 
   it('has a call no more that another holder has ended', async () => {
-    const { heir, toTag } = await takenUp();
-    const other = await heirOf(heir);
+    const { failoverTarget, toTag } = await takenUp();
+    const other = await failoverTargetOf(failoverTarget);
     await other.send('BYE', { toTag, cseq: 2 });
     await other.answer(other.request('BYE'), 200);
-    heir.bench.sessions.merge(other.bench.sessions);
-    assert.deepEqual([other.ended.length, heir.ended.length], [2, 0], 'each end is told once');
-    assert.deepEqual(words(await heir.send('BYE', { toTag, cseq: 3 })), ['200']);
-    assert.deepEqual(heir.requests(), []);
+    failoverTarget.bench.sessions.merge(other.bench.sessions);
+    assert.deepEqual(
+      [other.ended.length, failoverTarget.ended.length],
+      [2, 0],
+      'each end is told once',
+    );
+    assert.deepEqual(words(await failoverTarget.send('BYE', { toTag, cseq: 3 })), ['200']);
+    assert.deepEqual(failoverTarget.requests(), []);
   });
 
   it('gives the one that made the offer the answer of the caller', async () => {
-    const { heir, invite, taken, toTag } = await takenUp(false, '');
+    const { failoverTarget, invite, taken, toTag } = await takenUp(false, '');
     assert.equal(bodyOf(taken), answer);
-    await heir.answer(invite, 200, { body: answer, headers: [sdp] });
-    assert.deepEqual(heir.requests(), []);
-    await heir.send('ACK', { toTag, body: offer, headers: [`${sdp[0]}: ${sdp[1]}`] });
-    assert.equal(bodyOf(heir.request('ACK')), offer);
+    await failoverTarget.answer(invite, 200, { body: answer, headers: [sdp] });
+    assert.deepEqual(failoverTarget.requests(), []);
+    await failoverTarget.send('ACK', { toTag, body: offer, headers: [`${sdp[0]}: ${sdp[1]}`] });
+    assert.equal(bodyOf(failoverTarget.request('ACK')), offer);
   });
 
   it('answers again what the module itself has taken', async () => {
     const end = await FarEnd.with({ sip: (request) => void request.accept() });
     const [taken] = await end.send('INVITE', { body: offer });
-    const heir = await heirOf(end);
-    const [again] = heir.bench.responses();
+    const failoverTarget = await failoverTargetOf(end);
+    const [again] = failoverTarget.bench.responses();
     assert.equal(again?.bytes.toString(), taken?.bytes.toString());
   });
 
@@ -872,10 +884,10 @@ describe('an instance that takes sessions up', () => {
     const { dialog } = await called(end);
     void dialog.end();
     await settled();
-    const heir = await FarEnd.with();
-    heir.bench.sessions.resume(end.bench.sessions);
+    const failoverTarget = await FarEnd.with();
+    failoverTarget.bench.sessions.resume(end.bench.sessions);
     await settled();
-    heir.request('BYE');
+    failoverTarget.request('BYE');
   });
 });
 

@@ -288,7 +288,7 @@ describe('a session whose holders die', () => {
     });
   }
 
-  it('is taken up by the next heir when the first one does not', () => {
+  it('is promoted at the next failover target if the first one does not promote it', () => {
     const alone = new Alone({});
     const keep = { ...told('key', [['name', 1, 'x']]), copies: ['silent', 'self'] };
     const resumed: number[] = [];

@@ -17,7 +17,7 @@ import { seededRandom } from '../../src/testing/seeded-random.ts';
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f'];
 
-/** What makes instances differ, by turns: nothing, groups and heirs, priorities. */
+/** The instances differ in nothing, in groups and failover targets, or in priorities. */
 const kinds: readonly ((name: string) => Partial<Announcement>)[] = [
   () => ({}),
   (name) => (name < 'd' ? { group: 'old', heir: 'f' } : { group: 'new' }),

@@ -22,15 +22,15 @@ import { replicationRequest } from '../../src/replication/index.ts';
 const key = digestOf('a room');
 
 describe('a session whose holder is killed', { timeout: 60_000 }, () => {
-  it('goes on at the heir with all its entries', async (t) => {
-    const [holder, heir] = [new SessionProcess('a', t), new SessionProcess('b', t)];
+  it('continues at the failover target with all its entries', async (t) => {
+    const [holder, failoverTarget] = [new SessionProcess('a', t), new SessionProcess('b', t)];
     const peers = [];
-    for (const each of [holder, heir]) {
+    for (const each of [holder, failoverTarget]) {
       const address = `127.0.0.1:${await each.hear('port')}`;
       peers.push({ name: each.name, epoch: 1, address });
     }
-    for (const each of [holder, heir]) each.tell({ peers });
-    assert.deepEqual([await holder.hear('up'), await heir.hear('up')], ['b', 'a']);
+    for (const each of [holder, failoverTarget]) each.tell({ peers });
+    assert.deepEqual([await holder.hear('up'), await failoverTarget.hear('up')], ['b', 'a']);
     // Nearly as much as a session may hold, and more than a link takes at once.
     const text = JSON.stringify(Array.from({ length: 1_000 }, () => 'x'));
     const entries = Array.from({ length: 250 }, (_, at) => [`entry-${at}`, text] as const);
@@ -39,12 +39,12 @@ describe('a session whose holder is killed', { timeout: 60_000 }, () => {
       holder.tell({ status: true });
       return (await holder.hear('status')).uncopied === 0;
     });
-    heir.tell({ status: true });
-    assert.deepEqual(await heir.hear('status'), { held: 0, copies: 1, uncopied: 0 });
+    failoverTarget.tell({ status: true });
+    assert.deepEqual(await failoverTarget.hear('status'), { held: 0, copies: 1, uncopied: 0 });
     await holder.kill();
-    assert.equal(await heir.hear('down'), 'a');
-    heir.tell({ key });
-    assert.deepEqual(await heir.hear('entries'), entries);
+    assert.equal(await failoverTarget.hear('down'), 'a');
+    failoverTarget.tell({ key });
+    assert.deepEqual(await failoverTarget.hear('entries'), entries);
   });
 });
 
@@ -360,10 +360,10 @@ describe('an HTTP request whose session appears while the peers are queried for 
 describe('a request for a session whose holder has stood still', { timeout: 60_000 }, () => {
   it('goes to who has taken it up meanwhile', async () => {
     const sides = new Sides(['a', 'b']);
-    const [holder, heir] = [sides.all.get('a')!, sides.all.get('b')!];
+    const [holder, failoverTarget] = [sides.all.get('a')!, sides.all.get('b')!];
     await sides.begin('a');
     sides.cut.add('a');
-    heir.store.open(key);
+    failoverTarget.store.open(key);
     sides.cut.clear();
     sides.stillMs = sessionLimits.stillMs;
     assert.equal(holder.sip(bye.bytes, envelopeFor('a'), bye, missed), true);

@@ -41,12 +41,12 @@ class Servers {
   }
 
   /** Who has a copy and no more. */
-  heirOf(holder: FalseInstance): FalseInstance {
-    const heir = this.cluster.living.find(
+  failoverTargetOf(holder: FalseInstance): FalseInstance {
+    const failoverTarget = this.cluster.living.find(
       (other) => other !== holder && other.keeper.peek(key) !== undefined,
     );
-    assert.ok(heir !== undefined, 'there is no copy');
-    return heir;
+    assert.ok(failoverTarget !== undefined, 'there is no copy');
+    return failoverTarget;
   }
 }
 
@@ -81,9 +81,9 @@ describe('what a server keeps in its session', () => {
     assert.ok(waitedMs > 0 && waitedMs < sessionLimits.keptMs);
     servers.keep(first!, 'of=');
     assert.equal(servers.at(first!).tell(key, 'its own request'), '');
-    const heir = servers.heirOf(first!);
+    const failoverTarget = servers.failoverTargetOf(first!);
     servers.cluster.kill(first!);
-    const next = servers.at(heir);
+    const next = servers.at(failoverTarget);
     const told = 'proxy-keep: room=NDI, since=MTI\r\n';
     assert.equal(next.tell(key, 'an ACK', false), told);
     assert.deepEqual(
@@ -97,7 +97,7 @@ describe('what a server keeps in its session', () => {
     const servers = new Servers();
     const [first] = servers.cluster.living;
     servers.keep(first!, 'room=NDI');
-    const second = servers.heirOf(first!);
+    const second = servers.failoverTargetOf(first!);
     assert.equal(servers.at(second).tell(key), 'proxy-keep: room=NDI\r\n');
     assert.equal(servers.at(second).tell(key), '');
     servers.keep(second, 'room=NDM');

@@ -7,7 +7,7 @@ import { locateBalanced } from '../../src/routing/locate.ts';
 import { LeastCalls } from '../../src/routing/selection.ts';
 import { createRing } from '../../src/ring/index.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
-import { CensusPeers } from '../support/census-peers.ts';
+import { CallCountPeers } from '../support/call-count-peers.ts';
 import { suspected, clusterView, instanceOf } from '../support/pipeline-parts.ts';
 import { roomRules } from '../support/pipeline-peer.ts';
 
@@ -19,7 +19,7 @@ function spreadOf(numbers: readonly number[]): number {
 }
 
 /** So many calls a second through all peers in turn; every fourth one is long. */
-function load(given: CensusPeers, seconds: number, rate: number, name = 'call'): void {
+function load(given: CallCountPeers, seconds: number, rate: number, name = 'call'): void {
   const entries = [...given.peers.values()];
   for (let second = 0; second < seconds; second++) {
     for (let at = 0; at < rate; at++)
@@ -33,14 +33,14 @@ function load(given: CensusPeers, seconds: number, rate: number, name = 'call'):
 
 describe('least-calls', () => {
   it('evens out calls of different length that come by all peers', () => {
-    const given = new CensusPeers(names, (name) => clusterView(name, four));
+    const given = new CallCountPeers(names, (name) => clusterView(name, four));
     load(given, 30, 20);
     assert.ok(Math.min(...given.sizes) > 30, `sizes ${given.sizes.join()}`);
     assert.ok(spreadOf(given.sizes) <= 12, `sizes ${given.sizes.join()}`);
   });
 
   it('fills an instance that lost its calls without giving it all that comes in a second', () => {
-    const given = new CensusPeers(names, (name) => clusterView(name, four));
+    const given = new CallCountPeers(names, (name) => clusterView(name, four));
     load(given, 30, 20);
     const [lost] = [...given.peers.values()];
     for (let second = 0; second < 30; second++)
@@ -54,7 +54,7 @@ describe('least-calls', () => {
   });
 
   it('heals when numbers were lost', () => {
-    const given = new CensusPeers(names, (name) => clusterView(name, four));
+    const given = new CallCountPeers(names, (name) => clusterView(name, four));
     given.tick();
     given.deaf.add('b');
     load(given, 3, 20);
@@ -68,7 +68,7 @@ describe('least-calls', () => {
   });
 
   it('tells a number only when it has changed, until it is time to repeat it', () => {
-    const given = new CensusPeers(names, (name) => clusterView(name, four));
+    const given = new CallCountPeers(names, (name) => clusterView(name, four));
     given.tick();
     assert.equal(given.notes, 12);
     given.tick();
@@ -82,7 +82,7 @@ describe('least-calls', () => {
   });
 
   it('is for calls without a rule’s key only', () => {
-    const given = new CensusPeers(names, (name) => clusterView(name, four));
+    const given = new CallCountPeers(names, (name) => clusterView(name, four));
     const peer = given.peers.get('a')!;
     peer.route({ callId: 'x' });
     assert.equal(peer.last.envelope.reason, 'least-calls');
@@ -96,7 +96,7 @@ describe('least-calls', () => {
   });
 
   it('brings each retransmission through any peer to the first one’s instance', () => {
-    const given = new CensusPeers(names, (name) => clusterView(name, four));
+    const given = new CallCountPeers(names, (name) => clusterView(name, four));
     for (let call = 0; call < 12; call++) {
       const callId = `call-${call}`;
       const instance = given.peers.get('a')!.route({ callId });
@@ -106,7 +106,7 @@ describe('least-calls', () => {
   });
 
   it('lets instances take turns while a peer of the first release tells no numbers', () => {
-    const given = new CensusPeers(names, (name) => clusterView(name, four, { level: 1 }));
+    const given = new CallCountPeers(names, (name) => clusterView(name, four, { level: 1 }));
     const peer = given.peers.get('a')!;
     const chosen = new Set(names.map((callId) => peer.route({ callId })));
     assert.deepEqual([chosen.size, peer.last.envelope.reason], [4, 'round-robin']);

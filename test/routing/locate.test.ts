@@ -111,7 +111,7 @@ describe('What belongs to something', () => {
     }
   });
 
-  it('goes on to its heirs in ring order, suspect or not', () => {
+  it('continues to its failover targets in ring order, even if they are suspect', () => {
     const doubted = suspecting(1);
     const located = locateStamped(stamp, doubted)!;
     assert.deepEqual(successorsOf(located, doubted), [order[1], order[2]]);

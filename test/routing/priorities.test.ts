@@ -42,8 +42,8 @@ function newcomersOf(view: ClusterView): readonly string[] {
 }
 
 function failoverTargetsOf(beroute: string, view: ClusterView): readonly string[] {
-  const heirs = digests.map((bekey) => locateFailover({ bekey, beroute }, view, false).instance);
-  return [...new Set(heirs)].sort() as string[];
+  const targets = digests.map((bekey) => locateFailover({ bekey, beroute }, view, false).instance);
+  return [...new Set(targets)].sort() as string[];
 }
 
 const choices: readonly [string, Readonly<Record<string, Traits>>, readonly string[]][] = [
@@ -80,7 +80,7 @@ describe('the sessions of an instance', () => {
     assert.deepEqual(failoverTargetsOf('b', view), ['a', 'c']);
   });
 
-  it('go to its heir, then to its group, then to all others', () => {
+  it('go to its failover target, then to its group, then to all others', () => {
     const v1 = { group: 'v1' };
     const traits = { a: {}, b: v1, c: v1, d: {}, deadOne: { ...v1, heir: 'd' }, deadTwo: v1 };
     const view = given(traits);

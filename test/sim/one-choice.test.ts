@@ -16,13 +16,13 @@ const serversCount = 10;
 /** Peers, some of them without an application, some dead, and what each says of itself. */
 function membersOf(random: () => number): AnnouncedMember[] {
   return Array.from({ length: peersCount }, (_, at) => {
-    const isDoor = random() < 0.3;
+    const hasNoApplication = random() < 0.3;
     const health = random() < 0.1 ? ({ health: 'gone' } as const) : {};
     const priority = random() < 0.2 ? { priority: 2 } : {};
     const tags = announcementTags({
       ...{ level: ownLevel, epoch: 1, link: '192.0.2.1:1', sipInternal: '192.0.2.1:2' },
       ...{ sipTransport: 'UDP', applications: [], weight: 0.5 + Math.round(random() * 4) },
-      status: isDoor ? 'disabled' : 'ready',
+      status: hasNoApplication ? 'disabled' : 'ready',
       ...{ ...health, ...priority, group: random() < 0.5 ? 'east' : 'west' },
     });
     const state = random() < 0.1 ? 'dead' : 'alive';
@@ -54,7 +54,7 @@ describe('30 peers and 10 registered servers', () => {
       const [members, servers] = [membersOf(random), serversOf(random)];
       // Three stand for all: a view takes long to make.
       const views = members.slice(0, 3).map(({ name: self }): ClusterView => {
-        const doors = new DirectUpstreams({
+        const upstreams = new DirectUpstreams({
           self,
           instance: self,
           sip: () => undefined,
@@ -65,8 +65,8 @@ describe('30 peers and 10 registered servers', () => {
           now: () => 0,
           onCutOff: () => undefined,
         });
-        doors.serversChanged(servers);
-        return viewOf(self, doors.withInstances(shuffled(members, random)), 0);
+        upstreams.serversChanged(servers);
+        return viewOf(self, upstreams.withInstances(shuffled(members, random)), 0);
       });
       for (let key = 0; key < 20; key++) {
         const digest = `key-${key}-${seed}`;

@@ -335,7 +335,7 @@ class SessionsRun {
     }
   }
 
-  /** Whether an instance died before anybody else could know what it had done: its heir does that again. */
+  /** Returns whether the instance died before it could replicate this event. Its failover target then repeats the event. */
   #isLastWord({ instance, atMs }: Told): boolean {
     return (this.#gone.get(instance) ?? Infinity) - atMs < linkMsMax;
   }

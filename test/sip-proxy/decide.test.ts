@@ -134,7 +134,7 @@ describe('Explicitly addressed requests', () => {
     assert.equal(peer.last.envelope.reason, 'memory');
   });
 
-  it('come before the heir of a stamp whose instance is gone', () => {
+  it('take precedence over the failover target of a stamp whose instance is gone', () => {
     const peer = peerOf({ ...three, d: 'ready' });
     const owner = peer.route({});
     const extra = routesOf(peer.last.message);
@@ -243,15 +243,15 @@ describe('Failover of requests that name an instance', () => {
     assert.equal(disabled.last.message.requestUri, 'sip:bob@10.0.0.1:5080');
   });
 
-  it('takes the heir of a stamp to its own application', () => {
+  it('addresses the application of a stamp’s failover target', () => {
     const peer = peerOf();
     const owner = peer.route({});
     const [address] = peer.view.instances.get(owner)!.applications;
     const extra = routesOf(peer.last.message);
     peer.view = clusterView('a', { ...three, [owner]: 'disabled' });
-    const heir = peer.route({ ...bye, uri: `sip:x@${address}`, extra });
-    const [heirAddress] = peer.view.instances.get(heir)!.applications;
-    assert.equal(peer.last.message.requestUri, `sip:x@${heirAddress}`);
+    const failoverTarget = peer.route({ ...bye, uri: `sip:x@${address}`, extra });
+    const [targetAddress] = peer.view.instances.get(failoverTarget)!.applications;
+    assert.equal(peer.last.message.requestUri, `sip:x@${targetAddress}`);
   });
 
   it('leaves a request to its stamped instance alone, whomever it names', () => {
@@ -367,7 +367,7 @@ describe('OPTIONS for the peer itself', () => {
       peer.hear(own);
       return peer.answered[0]?.message.status;
     };
-    assert.equal(hear({}, 'a'), 200, 'a further door of an instance');
+    assert.equal(hear({}, 'a'), 200, 'the peer is another worker process of the instance');
     assert.equal(hear({ isUnready: () => false }, 'a.2'), 200, 'it drains, others do not');
     assert.equal(hear({}, 'a.2'), 503);
   });

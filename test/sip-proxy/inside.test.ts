@@ -101,7 +101,7 @@ describe('a call between two applications of the cluster', () => {
     }
   });
 
-  it('stays inside when the one that was called has left, and goes to its heir', () => {
+  it('stays inside when the called instance has left, and goes to its failover target', () => {
     const peer = peerNamed('a');
     peer.route(fromA(), inner('a'));
     const { caller } = routesIn(peer);
@@ -111,18 +111,21 @@ describe('a call between two applications of the cluster', () => {
       { a: 'ready', c: 'ready' },
       { departed: new Map([['10.0.0.2:5080', 'b']]) },
     );
-    const heir = peer.route(fromA({ method: 'BYE', toTag: 't', extra: caller }), inner('a'));
-    assert.equal(heir, peer.view.ring.owner(keyDigest));
+    const failoverTarget = peer.route(
+      fromA({ method: 'BYE', toTag: 't', extra: caller }),
+      inner('a'),
+    );
+    assert.equal(failoverTarget, peer.view.ring.owner(keyDigest));
     assert.equal(peer.sent.length, 0);
     const { message } = peer.last;
     assert.equal(
       message.requestUri,
-      `sip:x@${instanceOf(heir, heir === 'a' ? 1 : 3).applications[0]}`,
+      `sip:x@${instanceOf(failoverTarget, failoverTarget === 'a' ? 1 : 3).applications[0]}`,
     );
   });
 
   for (const call of ['one', 'two', 'three', 'four']) {
-    it(`answers the heir of a dead caller, not the one that was called (${call})`, () => {
+    it(`sends the response to the failover target of a dead caller, not to the called instance (${call})`, () => {
       const peer = peerNamed('a');
       peer.route(fromA({ callId: call }), inner('a'));
       const response = buildResponse(peer.last.message, { status: 180, toTag: 't' });
@@ -132,10 +135,10 @@ describe('a call between two applications of the cluster', () => {
       other.unreachable.add('a');
       other.pipeline.receiveResponse(response);
       const [given] = other.deliveredResponses;
-      const heir = other.view.ring.owner(digestOf(call));
+      const failoverTarget = other.view.ring.owner(digestOf(call));
       assert.ok(given !== undefined);
-      assert.equal(given.instance, heir);
-      const address = heir === 'b' ? '10.0.0.2:5080' : '10.0.0.3:5080';
+      assert.equal(given.instance, failoverTarget);
+      const address = failoverTarget === 'b' ? '10.0.0.2:5080' : '10.0.0.3:5080';
       assert.ok(given.message.includes(`Via: SIP/2.0/UDP ${address};`));
     });
   }

@@ -20,8 +20,8 @@ const fates: readonly Fate[] = [
   'dead, unknown',
 ];
 
-/** Who takes a message: the same instance as before, or its successor on the ring. */
-type Taker = 'owner' | 'successor';
+/** The receiver of a message is the same instance as before, or its successor on the ring. */
+type Receiver = 'owner' | 'successor';
 
 interface Row {
   readonly name: string;
@@ -29,7 +29,7 @@ interface Row {
   readonly before: 'nothing' | 'invite' | 'dialog';
   readonly send: RequestOptions;
   /** In the order of {@link fates}. */
-  readonly takers: readonly Taker[];
+  readonly receivers: readonly Receiver[];
 }
 
 const rows: readonly Row[] = [
@@ -37,37 +37,37 @@ const rows: readonly Row[] = [
     name: 'initial request',
     before: 'nothing',
     send: {},
-    takers: ['owner', 'successor', 'successor', 'successor', 'successor', 'successor'],
+    receivers: ['owner', 'successor', 'successor', 'successor', 'successor', 'successor'],
   },
   {
     name: 'in-dialog request with a valid stamp',
     before: 'dialog',
     send: { method: 'BYE', cseq: 2, toTag: 'to1' },
-    takers: ['owner', 'owner', 'successor', 'successor', 'successor', 'successor'],
+    receivers: ['owner', 'owner', 'successor', 'successor', 'successor', 'successor'],
   },
   {
     name: 'ACK to a 2xx',
     before: 'dialog',
     send: { method: 'ACK', toTag: 'to1' },
-    takers: ['owner', 'owner', 'owner', 'successor', 'successor', 'successor'],
+    receivers: ['owner', 'owner', 'owner', 'successor', 'successor', 'successor'],
   },
   {
     name: 'ACK to a non-2xx',
     before: 'invite',
     send: { method: 'ACK', toTag: 'to1' },
-    takers: ['owner', 'owner', 'owner', 'successor', 'successor', 'successor'],
+    receivers: ['owner', 'owner', 'owner', 'successor', 'successor', 'successor'],
   },
   {
     name: 'CANCEL',
     before: 'invite',
     send: { method: 'CANCEL' },
-    takers: ['owner', 'owner', 'owner', 'successor', 'successor', 'successor'],
+    receivers: ['owner', 'owner', 'owner', 'successor', 'successor', 'successor'],
   },
   {
     name: 'retransmission',
     before: 'invite',
     send: {},
-    takers: ['owner', 'owner', 'owner', 'successor', 'successor', 'successor'],
+    receivers: ['owner', 'owner', 'owner', 'successor', 'successor', 'successor'],
   },
 ];
 
@@ -89,7 +89,7 @@ const room = ['X-Room: matrix'];
 for (const row of rows) {
   describe(`Matrix, ${row.name}`, () => {
     for (const [index, fate] of fates.entries()) {
-      const expected = row.takers[index];
+      const expected = row.receivers[index];
       it(`goes to the ${expected} when the instance is ${fate}`, () => {
         for (const entry of names) meets(row, fate, entry, expected);
       });
@@ -97,7 +97,7 @@ for (const row of rows) {
   });
 }
 
-function meets(row: Row, fate: Fate, entry: string, expected: Taker | undefined): void {
+function meets(row: Row, fate: Fate, entry: string, expected: Receiver | undefined): void {
   const all = names.map((name) => new PipelinePeer(name, clusterView(name, ready)));
   for (const peer of all) peer.rules = roomRules;
   const peers = connected(all);
@@ -115,10 +115,10 @@ function meets(row: Row, fate: Fate, entry: string, expected: Taker | undefined)
   // What is cut off hears nothing from outside either.
   if (entry === owner && isCut) return;
   const digest = row.before === 'nothing' ? undefined : digestFor(first);
-  const taker = peers[entry]!.route({ ...row.send, extra: routes });
+  const receiver = peers[entry]!.route({ ...row.send, extra: routes });
   const last = peers[entry]!.last.envelope;
   const successor = ring.successors(digest ?? last.keyDigest, 4).find((name) => name !== owner);
-  assert.equal(taker, expected === 'owner' ? owner : successor, `through ${entry}`);
+  assert.equal(receiver, expected === 'owner' ? owner : successor, `through ${entry}`);
 }
 
 function digestFor(peer: PipelinePeer): string {
@@ -139,25 +139,25 @@ describe('Matrix, what a re-INVITE left', () => {
       peer.view = viewAfter('disabled', owner, peer.name, ring);
     }
     const entry = Object.values(peers).find(({ name }) => name !== owner)!;
-    const heir = entry.route({ cseq: 2, toTag: 'to1', extra });
-    assert.notEqual(heir, owner);
+    const failoverTarget = entry.route({ cseq: 2, toTag: 'to1', extra });
+    assert.notEqual(failoverTarget, owner);
     for (const peer of Object.values(peers)) {
-      assert.equal(peer.route({ method: 'CANCEL', cseq: 2, toTag: 'to1', extra }), heir);
-      assert.equal(peer.route({ method: 'ACK', cseq: 2, toTag: 'to1', extra }), heir);
+      assert.equal(peer.route({ method: 'CANCEL', cseq: 2, toTag: 'to1', extra }), failoverTarget);
+      assert.equal(peer.route({ method: 'ACK', cseq: 2, toTag: 'to1', extra }), failoverTarget);
       // The 2xx of the old instance to the first INVITE is acknowledged where it came from.
       assert.equal(peer.route({ method: 'ACK', toTag: 'to1', extra }), owner);
     }
   });
 
-  it('a request that left its stamped instance, because no link led there, stays with its taker', () => {
+  it('a request that left its stamped instance, because no link led there, stays with the instance that received it', () => {
     const peer = new PipelinePeer('a', clusterView('a', ready));
     const owner = peer.route({});
     const extra = routesOf(peer.last.message);
     peer.unreachable.add(owner);
-    const heir = peer.route({ method: 'INFO', cseq: 2, toTag: 'to1', extra });
-    assert.notEqual(heir, owner);
+    const failoverTarget = peer.route({ method: 'INFO', cseq: 2, toTag: 'to1', extra });
+    assert.notEqual(failoverTarget, owner);
     peer.view = viewAfter('dead', owner, 'a', peer.view.ring);
-    assert.equal(peer.route({ method: 'INFO', cseq: 2, toTag: 'to1', extra }), heir);
+    assert.equal(peer.route({ method: 'INFO', cseq: 2, toTag: 'to1', extra }), failoverTarget);
     assert.equal(peer.last.envelope.reason, 'memory');
   });
 });

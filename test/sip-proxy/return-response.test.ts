@@ -86,15 +86,18 @@ describe("a response to a server's request", () => {
 
   for (const self of ['a', 'c']) {
     it(`goes from peer ${self} to the failover target of a dead server`, () => {
-      for (const heir of ['c', 'd']) {
-        const view = { ...withDeadServer(self), failover: new Map([['b', { heir }]]) };
+      for (const failoverTarget of ['c', 'd']) {
+        const view = {
+          ...withDeadServer(self),
+          failover: new Map([['b', { heir: failoverTarget }]]),
+        };
         const { answered, deliveredResponses } = forwarded(responseToServer(udp), view);
         const { instance } = locateFailover({ beroute: 'b', bekey: digestOf(callId) }, view, false);
-        assert.equal(instance, heir);
+        assert.equal(instance, failoverTarget);
         assert.deepEqual(answered, []);
         assert.deepEqual(
           deliveredResponses.map((each) => [each.instance, parsed(each.message).topVia?.sentBy]),
-          [[heir, view.instances.get(heir)?.applications[0]]],
+          [[failoverTarget, view.instances.get(failoverTarget)?.applications[0]]],
         );
       }
     });

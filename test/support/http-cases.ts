@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import type { Asked } from './http-doors.ts';
+import type { Asked } from './http-entry-points.ts';
 import type { Fetched } from './http-page.ts';
 import type { Seen } from './http-seen.ts';
 
@@ -26,7 +26,7 @@ export const get = (path: string, headers: Readonly<Record<string, string>> = {}
   headers,
 });
 
-/** Answers that must be the same at every door. */
+/** The responses to these requests must be the same at every entry point. */
 export const answers: readonly AnswerCase[] = [
   { what: 'JSON', asked: get('/json'), has: ({ body }) => body.includes('grüße') },
   {
@@ -97,7 +97,7 @@ export const answers: readonly AnswerCase[] = [
 
 const manyCookies = Array.from({ length: 60 }, (_, at) => `c${at}="value ${at}"`).join('; ');
 
-/** Requests that must look the same to the application at every door. */
+/** These requests must look the same to the application from every entry point. */
 export const requests: readonly (readonly [what: string, asked: Asked])[] = [
   ['an encoded slash', get('/view/a%2Fb%2fc')],
   ['empty segments', get('/view//x//')],

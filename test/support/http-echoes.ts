@@ -4,17 +4,17 @@ import type { IncomingMessage } from 'node:http';
 import type { TestContext } from 'node:test';
 import { WebSocket } from 'ws';
 import { block } from './http-cases.ts';
-import type { WorkerProcess, DirectUpstreams } from './http-doors.ts';
+import type { EntryPoint, HttpClients } from './http-entry-points.ts';
 import { comparable, fieldsOf } from './http-seen.ts';
 import { siteName } from './http-site.ts';
 
-/** What a WebSocket of the package ws sees at a door: the handshake, its echoes, and the close of its own accord. */
+/** Returns what a `ws` client receives at an entry point: the handshake, the echoes, and the reply to its close frame. */
 export async function echoesByWs(
   t: TestContext,
-  doors: DirectUpstreams,
-  door: WorkerProcess,
+  clients: HttpClients,
+  entry: EntryPoint,
 ): Promise<unknown> {
-  const socket = open(t, doors, door, '/socket');
+  const socket = open(t, clients, entry, '/socket');
   const [[answer]] = (await Promise.all([once(socket, 'upgrade'), once(socket, 'open')])) as [
     [IncomingMessage],
     unknown,
@@ -33,26 +33,21 @@ export async function echoesByWs(
 /** What one sees whose application closes. */
 export async function closeByWs(
   t: TestContext,
-  doors: DirectUpstreams,
-  door: WorkerProcess,
+  clients: HttpClients,
+  entry: EntryPoint,
 ): Promise<unknown> {
-  const socket = open(t, doors, door, '/socket/commands');
+  const socket = open(t, clients, entry, '/socket/commands');
   await once(socket, 'open');
   socket.send('close 4001 why');
   const [code, reason] = (await once(socket, 'close')) as [number, Buffer];
   return [code, reason.toString()];
 }
 
-function open(
-  t: TestContext,
-  doors: DirectUpstreams,
-  door: WorkerProcess,
-  path: string,
-): WebSocket {
-  const url = new URL(path, doors.origin(door).replace(/^http/, 'ws'));
+function open(t: TestContext, clients: HttpClients, entry: EntryPoint, path: string): WebSocket {
+  const url = new URL(path, clients.origin(entry).replace(/^http/, 'ws'));
   const socket = new WebSocket(url, {
-    headers: { host: siteName, cookie: doors.site.cookie },
-    ...(url.protocol === 'wss:' ? { ca: doors.ca, servername: siteName } : {}),
+    headers: { host: siteName, cookie: clients.site.cookie },
+    ...(url.protocol === 'wss:' ? { ca: clients.ca, servername: siteName } : {}),
   });
   t.after(() => {
     socket.terminate();

@@ -3,7 +3,7 @@ import { request as requestHttp, type IncomingMessage, type RequestOptions } fro
 import { connect } from 'node:http2';
 import { request as requestHttps } from 'node:https';
 import { text } from 'node:stream/consumers';
-import type { WorkerProcess, DirectUpstreams } from './http-doors.ts';
+import type { EntryPoint, HttpClients } from './http-entry-points.ts';
 import { siteName } from './http-site.ts';
 
 /** What a client of Node saw that asked /view with trailers of its own, and sent its body behind a 100 alone. */
@@ -15,25 +15,25 @@ export interface Continued {
 const body = 'sent behind the 100';
 const trailers = { 'X-Sum': '4711', 'X-Last': 'caf\xe9' };
 
-/** Asks so at a door: undici has no trailers, and curl does not tell when it sent what. */
-export function sendWithTrailers(doors: DirectUpstreams, door: WorkerProcess): Promise<Continued> {
-  return doors.version(door) === '2' ? byHttp2(doors, door) : byHttp1(doors, door);
+/** Sends the request with Node's own clients, because undici sends no trailers and curl does not report its timing. */
+export function sendWithTrailers(clients: HttpClients, entry: EntryPoint): Promise<Continued> {
+  return clients.version(entry) === '2' ? byHttp2(clients, entry) : byHttp1(clients, entry);
 }
 
-function headersOf({ site }: DirectUpstreams): Record<string, string> {
+function headersOf({ site }: HttpClients): Record<string, string> {
   return { Cookie: site.cookie, Expect: '100-continue', Trailer: 'X-Sum, X-Last' };
 }
 
-async function byHttp1(doors: DirectUpstreams, door: WorkerProcess): Promise<Continued> {
-  const url = new URL('/view', doors.origin(door));
+async function byHttp1(clients: HttpClients, entry: EntryPoint): Promise<Continued> {
+  const url = new URL('/view', clients.origin(entry));
   const options: RequestOptions = {
     method: 'POST',
     agent: false,
-    headers: { Host: siteName, ...headersOf(doors), 'Transfer-Encoding': 'chunked' },
+    headers: { Host: siteName, ...headersOf(clients), 'Transfer-Encoding': 'chunked' },
   };
   const sent =
     url.protocol === 'https:'
-      ? requestHttps(url, { ...options, ca: doors.ca, servername: siteName })
+      ? requestHttps(url, { ...options, ca: clients.ca, servername: siteName })
       : requestHttp(url, options);
   sent.flushHeaders();
   await once(sent, 'continue');
@@ -44,12 +44,12 @@ async function byHttp1(doors: DirectUpstreams, door: WorkerProcess): Promise<Con
   return { status: answer.statusCode ?? 0, body: await text(answer) };
 }
 
-async function byHttp2(doors: DirectUpstreams, door: WorkerProcess): Promise<Continued> {
-  const ca = doors.ca === undefined ? {} : { ca: doors.ca };
-  const session = connect(doors.origin(door), { ...ca, servername: siteName });
+async function byHttp2(clients: HttpClients, entry: EntryPoint): Promise<Continued> {
+  const ca = clients.ca === undefined ? {} : { ca: clients.ca };
+  const session = connect(clients.origin(entry), { ...ca, servername: siteName });
   try {
     const head = { ':method': 'POST', ':path': '/view', ':authority': siteName };
-    const stream = session.request({ ...head, ...headersOf(doors) }, { waitForTrailers: true });
+    const stream = session.request({ ...head, ...headersOf(clients) }, { waitForTrailers: true });
     stream.on('wantTrailers', () => stream.sendTrailers(trailers));
     await once(stream, 'continue');
     stream.end(body);

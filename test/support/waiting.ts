@@ -1,9 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 
-/** Who asks without a breath takes the processor from the peers that are to do what is waited for. */
+/** Polling without a pause would take the processor from the peers that the test waits for. */
 const askIntervalMs = 20;
 
-/** Asks a process again and again until it has come so far; the test's own timeout ends a vain wait. */
+/** Polls until the condition holds. If it never does, the timeout of the test ends the wait. */
 export async function asked(holds: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await holds())) await pause(askIntervalMs);
 }

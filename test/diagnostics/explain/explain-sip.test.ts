@@ -202,8 +202,13 @@ describe('the explanation of a SIP request', () => {
     const { outcome, ifDraining, ifGone } = explained;
     assert.deepEqual(outcome, { kind: 'instance', by: 'stamp', instance, passedOver: [] });
     assert.deepEqual(ifDraining, outcome);
-    const heir = peer.order('7')[1];
-    assert.deepEqual(ifGone, { kind: 'instance', by: 'stamp-key', instance: heir, passedOver: [] });
+    const failoverTarget = peer.order('7')[1];
+    assert.deepEqual(ifGone, {
+      kind: 'instance',
+      by: 'stamp-key',
+      instance: failoverTarget,
+      passedOver: [],
+    });
   });
 
   it('tells why a stamp is not valid', async () => {

@@ -486,7 +486,7 @@
   verdict: one request
   upstream: ['POST / abc']
   without: [transfer_encoding]
-  why: 'another name, but the same to CGI and its heirs: the length counts and the other goes no further (RFC 9112 section 5.1)'
+  why: 'the name differs, but CGI and similar interfaces treat it as the same, so the length counts and the other header is removed (RFC 9112 section 5.1)'
 
 - file: coding-newline-in-name.raw
   verdict: refused 400
@@ -1123,7 +1123,7 @@
   verdict: one request
   upstream: ['POST / abc']
   without: [content_length]
-  why: another name, but the same to CGI and its heirs (RFC 3875 section 4.1.18)
+  why: the name differs, but CGI and similar interfaces treat it as the same (RFC 3875 section 4.1.18)
 
 - file: length-nan.raw
   verdict: refused 400
@@ -1831,7 +1831,7 @@
   verdict: one request
   upstream: ['POST / abc']
   without: [content_length, transfer_encoding]
-  why: the same names to CGI and its heirs (RFC 3875 section 4.1.18)
+  why: CGI and similar interfaces treat these names as the same (RFC 3875 section 4.1.18)
 
 - file: upgrade-both-framings.raw
   verdict: refused 400

@@ -41,39 +41,39 @@ export const ways: readonly Way[] = [
   { name: 'HTTP/2 over TLS behind PROXY', scheme: 'https', version: '2', source: '203.0.113.8' },
 ];
 
-/** Doors to one and the same instance of the application. */
-export const doors = ['straight', 'through one peer', 'through two peers'] as const;
-export type WorkerProcess = (typeof doors)[number];
+/** The entry points through which a client reaches the same instance of the application. */
+export const entryPoints = ['straight', 'through one peer', 'through two peers'] as const;
+export type EntryPoint = (typeof entryPoints)[number];
 
 /** A request by undici; its cookies follow those of the session. */
 export type Asked = Omit<Dispatcher.RequestOptions, 'headers' | 'responseHeaders' | 'onInfo'> & {
   readonly headers?: Readonly<Record<string, string>>;
 };
 
-/** The doors of a site as one way leads to them. */
-export class DirectUpstreams {
+/** Holds one client for each entry point of a site. All clients use the same scheme and HTTP version. */
+export class HttpClients {
   readonly site: Site;
   readonly way: Way;
-  /** The authority that clients believe. */
+  /** The CA certificate that the clients trust. */
   readonly ca: Buffer | undefined;
-  readonly #origins: Readonly<Record<WorkerProcess, string>>;
-  readonly #clients: ReadonlyMap<WorkerProcess, Dispatcher>;
+  readonly #origins: Readonly<Record<EntryPoint, string>>;
+  readonly #clients: ReadonlyMap<EntryPoint, Dispatcher>;
 
   private constructor(
     t: TestContext,
     site: Site,
     way: Way,
     ca: Buffer | undefined,
-    origins: Readonly<Record<WorkerProcess, string>>,
+    origins: Readonly<Record<EntryPoint, string>>,
   ) {
     this.site = site;
     this.way = way;
     this.ca = ca;
     this.#origins = origins;
-    this.#clients = new Map(doors.map((door) => [door, this.client(t, door)]));
+    this.#clients = new Map(entryPoints.map((entry) => [entry, this.client(t, entry)]));
   }
 
-  static async open(t: TestContext, site: Site, way: Way): Promise<DirectUpstreams> {
+  static async open(t: TestContext, site: Site, way: Way): Promise<HttpClients> {
     const ca = site.authority === undefined ? undefined : await readFile(site.authority);
     const origin = async ({ listeners }: SitePeer): Promise<string> => {
       const { source, scheme } = way;
@@ -82,27 +82,27 @@ export class DirectUpstreams {
       const proxied = scheme === 'http' ? listeners.clearProxied : listeners.tlsProxied;
       return `${scheme}://${await startProxySprayer(t, proxied, source)}`;
     };
-    return new DirectUpstreams(t, site, way, ca, {
+    return new HttpClients(t, site, way, ca, {
       straight: `http://${site.application}`,
       'through one peer': await origin(site.owner),
       'through two peers': await origin(site.other),
     });
   }
 
-  origin(door: WorkerProcess): string {
-    return this.#origins[door];
+  origin(entry: EntryPoint): string {
+    return this.#origins[entry];
   }
 
-  /** Version of HTTP that is spoken at a door. */
-  version(door: WorkerProcess): Way['version'] {
-    return door === 'straight' ? '1.1' : this.way.version;
+  /** Returns the HTTP version that the client of an entry point uses. */
+  version(entry: EntryPoint): Way['version'] {
+    return entry === 'straight' ? '1.1' : this.way.version;
   }
 
-  /** A connection of undici, which the test's end closes. */
-  client(t: TestContext, door: WorkerProcess): Dispatcher {
+  /** Opens an undici connection, which is closed when the test ends. */
+  client(t: TestContext, entry: EntryPoint): Dispatcher {
     const { ca } = this;
-    const isHttp2 = this.version(door) === '2';
-    const origin = this.origin(door);
+    const isHttp2 = this.version(entry) === '2';
+    const origin = this.origin(entry);
     const client =
       isHttp2 && this.way.scheme === 'http'
         ? new H2CClient(origin)
@@ -115,29 +115,30 @@ export class DirectUpstreams {
   }
 
   /**
-   * Asks at every door and compares what `seenAt` makes of the answers.
+   * Calls `seenAt` for every entry point, and asserts that the results are equal.
    *
-   * @param what names what all ways have in common, so that it is asked straight once
+   * @param what names the request, so that its direct result is fetched once and reused for other transports
    */
-  async same(seenAt: (door: WorkerProcess) => Promise<unknown>, what?: string): Promise<void> {
+  async same(seenAt: (entry: EntryPoint) => Promise<unknown>, what?: string): Promise<void> {
     const [straight, ...through] = await Promise.all([
       what === undefined
         ? seenAt('straight')
         : this.#straight(`${this.way.version} ${what}`, seenAt),
-      ...doors.slice(1).map(seenAt),
+      ...entryPoints.slice(1).map(seenAt),
     ]);
-    for (const [at, seen] of through.entries()) assert.deepEqual(seen, straight, doors[at + 1]);
+    for (const [at, seen] of through.entries())
+      assert.deepEqual(seen, straight, entryPoints[at + 1]);
   }
 
-  #straight(what: string, seenAt: (door: WorkerProcess) => Promise<unknown>): Promise<unknown> {
+  #straight(what: string, seenAt: (entry: EntryPoint) => Promise<unknown>): Promise<unknown> {
     const { straight } = this.site;
     const known = straight.get(what) ?? seenAt('straight');
     straight.set(what, known);
     return known;
   }
 
-  /** A request by undici, over one connection for each door. */
-  async ask(door: WorkerProcess, { headers = {}, ...rest }: Asked): Promise<Seen> {
+  /** Sends a request with undici, over the one connection of the entry point. */
+  async ask(entry: EntryPoint, { headers = {}, ...rest }: Asked): Promise<Seen> {
     const interim: { status: number; headers: Field[] }[] = [];
     const fields = (raw: unknown): Field[] => {
       const list = fieldsOf(raw as string[]);
@@ -145,7 +146,7 @@ export class DirectUpstreams {
     };
     const { cookie, ...others } = headers;
     const cookies = [this.site.cookie, ...(cookie === undefined ? [] : [cookie])].join('; ');
-    const answer = await this.#clients.get(door)!.request({
+    const answer = await this.#clients.get(entry)!.request({
       ...rest,
       headers: { host: siteName, cookie: cookies, ...others },
       responseHeaders: 'raw',
@@ -163,9 +164,9 @@ export class DirectUpstreams {
     };
   }
 
-  /** What a request without any cookie has set. */
-  async setCookies(door: WorkerProcess, path: string): Promise<string[]> {
-    const client = this.#clients.get(door)!;
+  /** Returns the Set-Cookie headers of the response to a request without cookies. */
+  async setCookies(entry: EntryPoint, path: string): Promise<string[]> {
+    const client = this.#clients.get(entry)!;
     const headers = { host: siteName };
     const answer = await client.request({ method: 'GET', path, headers });
     await answer.body.dump();
@@ -173,20 +174,23 @@ export class DirectUpstreams {
     return Array.isArray(set) ? set : [set];
   }
 
-  /** What of an answer must not differ between doors; that its fields are of the version is asserted. */
-  comparable(door: WorkerProcess, seen: Seen): unknown {
-    assertFields(seen, this.version(door));
+  /**
+   * Returns the parts of a response that must be equal at all entry points. It also asserts that the headers are valid
+   * in the HTTP version.
+   */
+  comparable(entry: EntryPoint, seen: Seen): unknown {
+    assertFields(seen, this.version(entry));
     return this.way.version === '2' ? comparableAcrossVersions(seen) : comparable(seen);
   }
 
   /**
-   * What of a request must not differ between doors, as /view tells it; what peers tell the
-   * application of the client is asserted.
+   * Returns the parts of a request, as /view reports it, that must be equal at all entry points. It also asserts the
+   * headers in which the peers describe the client.
    *
-   * @param authority what the client named in Host
+   * @param authority the value of the client's Host header
    */
-  comparableView(door: WorkerProcess, json: string, authority: string = siteName): unknown {
-    assert.deepEqual(toldIn(json), door === 'straight' ? [] : this.#told(authority), door);
+  comparableView(entry: EntryPoint, json: string, authority: string = siteName): unknown {
+    assert.deepEqual(toldIn(json), entry === 'straight' ? [] : this.#told(authority), entry);
     return this.way.version === '2' ? comparableViewAcrossVersions(json) : comparableView(json);
   }
 

@@ -7,19 +7,19 @@ import { parsed, type PipelineOverrides } from './pipeline-parts.ts';
 import { PipelinePeer, connected } from './pipeline-peer.ts';
 import { request } from './sip-text.ts';
 
-/** Peers that choose by calls, each with its instance and on one virtual time. */
-export class CensusPeers {
+/** Runs peers that select by least calls. Each has its own instance, and all share one virtual clock. */
+export class CallCountPeers {
   readonly peers: Map<string, PipelinePeer> = new Map<string, PipelinePeer>();
   readonly countExchange: Map<string, CallCountExchange> = new Map<string, CallCountExchange>();
   readonly counters: Counters = new Counters();
-  /** Peers that hear no notes. */
+  /** These peers receive no notifications. */
   readonly deaf: Set<string> = new Set<string>();
   notes = 0;
   nowMs = 1_000;
 
   constructor(names: readonly string[], viewOf: (name: string) => ClusterView) {
     for (const name of names) {
-      const countExchange = this.#censusOf(name);
+      const countExchange = this.#exchangeOf(name);
       const overrides: PipelineOverrides = {
         algorithm: () => 'least-calls',
         callCounts: countExchange.counts,
@@ -30,7 +30,7 @@ export class CensusPeers {
     connected([...this.peers.values()]);
   }
 
-  /** Lets the next moment come in which peers tell their numbers. */
+  /** Advances the clock by one report interval, so that the peers send their call counts. */
   tick(): void {
     this.nowMs += callCountLimits.reportIntervalMs;
     for (const peer of this.peers.values()) peer.nowMs = this.nowMs;
@@ -50,7 +50,7 @@ export class CensusPeers {
     return [...this.peers.values()].map(({ dialogs }) => dialogs.size);
   }
 
-  #censusOf(name: string): CallCountExchange {
+  #exchangeOf(name: string): CallCountExchange {
     return new CallCountExchange({
       name,
       counts: new CallCounts(),

@@ -17,9 +17,9 @@ import { requireTool } from '../support/tools.ts';
 const host = '127.0.0.1';
 const anyPort = { address: host, port: 0 };
 
-/** Ends TLS and hands each connection to the next of these ports, in clear text. */
+/** Terminates TLS and forwards the connections to these ports in clear text, round robin. */
 async function endTls(t: TestContext, ports: readonly number[]): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'sailring-doors-'));
+  const folder = await mkdtemp(join(tmpdir(), 'sailring-listeners-'));
   t.after(() => rm(folder, { recursive: true, force: true }));
   const { certificate, key } = await makeCertificate(folder, 'front');
   let turn = 0;
@@ -51,8 +51,8 @@ async function next(socket: Socket): Promise<string> {
   return message.toString('latin1');
 }
 
-describe('The doors of a peer', { timeout: 60_000 }, () => {
-  it('serve clients whose TLS ends in front, and lead them back there', async (t) => {
+describe('The SIP listeners of a peer', { timeout: 60_000 }, () => {
+  it('serve clients behind a TLS terminator, and record its address in the route', async (t) => {
     if (!requireTool('openssl', t)) return;
     const ports = await freeSipPorts(2);
     const front = await endTls(t, ports);
@@ -80,7 +80,7 @@ describe('The doors of a peer', { timeout: 60_000 }, () => {
     }
   });
 
-  it('tell what ends TLS in front whether the peer is ready', async (t) => {
+  it('respond to the health check of a TLS terminator', async (t) => {
     const [port = 0] = await freeSipPorts(1);
     const application = await datagrams(t);
     const advertise = 'tls:sip.example.com:5061';
@@ -100,7 +100,7 @@ describe('The doors of a peer', { timeout: 60_000 }, () => {
     assert.match(answer.toString('latin1'), /^SIP\/2\.0 200 /);
   });
 
-  it('let nobody but the application through an internal one', async (t) => {
+  it('relay only requests of the application if they are internal', async (t) => {
     const [internal = 0] = await freeSipPorts(1);
     const [application, far, stranger] = [
       await datagrams(t),
