@@ -19,6 +19,7 @@ export type { RuleDocument } from './rule-document.ts';
 export { compileRules } from './compiled-rules.ts';
 export { constantPools, type ConstantPool } from './constant-pools.ts';
 export { Coverage, type Branch } from './coverage.ts';
+export { sipHeaderReads } from './header-reads.ts';
 export { unresolvedNumbers } from './number.ts';
 export {
   createPluginRules,

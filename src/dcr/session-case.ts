@@ -11,6 +11,9 @@ export const sessionCases = [
 
 export type SessionCase = (typeof sessionCases)[number];
 
+/** The headers from which the session case is read. */
+export const sessionCaseHeaders: readonly string[] = ['Route', 'P-Served-User'];
+
 const casesOfCall: ReadonlyMap<string, SessionCase> = new Map([
   ['orig', 'ORIGINATING'],
   ['term_registered', 'TERMINATING'],

@@ -1,7 +1,6 @@
 import type { Config } from '../../config/index.ts';
 import {
   checkTlsFiles,
-  configuredPools,
   formatProblem,
   formatWarning,
   loadConfig,
@@ -28,8 +27,7 @@ export async function readConfig(file: string, out: CliOutput): Promise<Config |
   if (tags.errors.length > 0) return undefined;
   const rules = result.config.rules.file;
   const silent = { ...out, out: () => undefined };
-  const isUsable =
-    rules === undefined || (await dcrCheck(rules, silent, configuredPools(result.config))) === 0;
+  const isUsable = rules === undefined || (await dcrCheck(rules, silent, result.config)) === 0;
   return (await checkPrefixes(result.config, out)) && isUsable ? result.config : undefined;
 }
 

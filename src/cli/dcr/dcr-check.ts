@@ -1,3 +1,4 @@
+import { configuredPools, type Config } from '../../config/index.ts';
 import { missingPoolWarnings } from '../../diagnostics/missing-pools.ts';
 import {
   constantPools,
@@ -10,19 +11,16 @@ import { loadRules } from '../../io/rules/index.ts';
 import { uriReader } from '../../routing/rule-subjects.ts';
 import type { CliOutput } from '../output.ts';
 import { visible } from './explanation.ts';
+import { removedHeaderWarnings } from './removed-headers.ts';
 
 /**
  * Runs `sailring dcr check FILE`, which prints a summary of the rules, or each error as `file:line:column: error:
  * text`. Warnings have the same format and do not fail the check.
  *
- * @param pools the names of the pools that exist, if a configuration shows them
+ * @param config the configuration that uses the rules, whose pools and trunks are then compared with them
  * @returns the exit code: 0 if the file is valid, or else 1
  */
-export async function dcrCheck(
-  file: string,
-  out: CliOutput,
-  pools?: ReadonlySet<string>,
-): Promise<number> {
+export async function dcrCheck(file: string, out: CliOutput, config?: Config): Promise<number> {
   // Loading does not call a plug-in's functions, so no run-time error needs to be handled.
   const loaded = await loadRules(
     file,
@@ -34,14 +32,23 @@ export async function dcrCheck(
     return 1;
   }
   for (const warning of loaded.warnings) out.err(`${formatRuleWarning(warning)}\n`);
-  if (pools !== undefined)
-    for (const warning of missingPoolWarnings(loaded.document, pools)) out.err(`${warning}\n`);
+  if (config !== undefined)
+    for (const warning of mismatches(loaded.document, config)) out.err(`${warning}\n`);
   const what =
     loaded.rules.kind === 'plugin'
       ? 'plug-in module'
       : `${loaded.sipRules} sip rules, ${loaded.httpRules} http rules`;
   out.out(`${file}: ok (${what}${poolSummary(loaded.document)})\n`);
   return 0;
+}
+
+/** Returns the warnings about rules that do not fit the configuration. */
+function mismatches(document: RuleDocument | undefined, config: Config): string[] {
+  const pools = configuredPools(config);
+  return [
+    ...(pools === undefined ? [] : missingPoolWarnings(document, pools)),
+    ...removedHeaderWarnings(document, config),
+  ];
 }
 
 function poolSummary(document: RuleDocument | undefined): string {
