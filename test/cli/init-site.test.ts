@@ -306,9 +306,11 @@ log: { calls: /srv/cdr/calls.log, access: /var/log/sailring/access.log }
 
   for (const [text, error] of [
     [
-      'log: { access: access.log }',
-      /log\.access in \/etc\/sailring, which the systemd unit cannot write to/u,
+      'log: { access: /home/ann/access.log }',
+      /log\.access in \/home\/ann, which the systemd unit cannot write to/u,
     ],
+    ['log: { calls: peer.yaml }', /writes log\.calls to peer\.yaml, which is one of the host's/u],
+    ['log: { calls: link.key }', /writes log\.calls to link\.key, which is one of the host's/u],
     ['sip: { connections: { serverCa: /home/ann/ca.pem } }', /the systemd unit hides/u],
     ['admin: { listen: { port: 0 } }', /set a fixed port/u],
     ['gossip: { allow: [192.0.2.11, 192.0.2.12] }', /does not accept gossip from 192\.0\.2\.13/u],
@@ -317,6 +319,41 @@ log: { calls: /srv/cdr/calls.log, access: /var/log/sailring/access.log }
     it(`are not written with ${JSON.stringify(text)}`, async () => {
       const [output] = await withSettings(text, `${hosts} ${floating}`, error);
       assert.deepEqual(readdirSync(output.folder), []);
+    });
+
+  it('keep relative log paths, and link them to the log folder of the unit', async () => {
+    const log = { calls: 'calls.log', access: 'web logs/access.log' };
+    const [output, printed] = await withSettings(JSON.stringify({ log }), `${hosts} ${floating}`);
+    assert.deepEqual((parse(output.read('peer-1/peer.yaml')) as { log: unknown }).log, log);
+    assert.doesNotMatch(printed, /warning/u);
+    assert.doesNotMatch(output.read('peer-1/sailring.service'), /ReadWritePaths/u);
+    assert.deepEqual(output.read('peer-1/install.sh').match(/^link_log .*/gmu), [
+      "link_log '/etc/sailring/web logs/access.log' '/var/log/sailring/web logs-access.log'",
+      'link_log /etc/sailring/calls.log /var/log/sailring/calls.log',
+    ]);
+    assert.equal((await run(['check', '-c', output.path('peer-1/peer.yaml')])).err, '');
+  });
+
+  it('link a relative log of an edited peer.yaml, but never in place of another file', async () => {
+    const output = await generated(`${hosts} ${floating}`);
+    const file = output.path('peer-1/peer.yaml');
+    appendFileSync(file, 'log: { calls: calls.log, access: stamp.key }\n');
+    assert.match((await run(['check', '-c', file])).err, /install\.sh does not link calls\.log/u);
+    assert.match(await output.init('peer-1=192.0.2.11'), /writes log\.access to stamp\.key/u);
+    assert.deepEqual(output.read('peer-1/install.sh').match(/^link_log \S+/gmu), [
+      'link_log /etc/sailring/calls.log',
+    ]);
+  });
+
+  for (const text of [
+    'dataDir: state',
+    'rules: { file: rules/main.xml, prefixes: prefixes.csv }',
+    'sip: { connections: { serverCa: tls/ca.pem } }',
+    'hep: { address: 192.0.2.9:9060, password: { file: hep.secret } }',
+  ])
+    it(`are written with the relative paths of ${JSON.stringify(text)}`, async () => {
+      const [output] = await withSettings(text, `${hosts} ${floating}`, /^(?!.*error)/su);
+      assert.ok(existsSync(output.path('peer-1/peer.yaml')));
     });
 
   it('follow an edited peer.yaml after the run that sailring check asks for', async () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import {
   chmodSync,
+  existsSync,
   mkdirSync,
   readFileSync,
   readdirSync,
@@ -17,7 +18,8 @@ import { requireNamespaces } from '../support/namespaces.ts';
 
 /*
  * Installs and starts the site that the manual's `sailring init` command generates. No systemd runs: each host gets its
- * own /etc and /var/lib, a `systemctl` that only records its arguments, and the unit's Exec lines with a read-only /etc.
+ * own /etc, /var/lib and /var/log, a `systemctl` that only records its arguments, and the unit's Exec lines with a
+ * read-only /etc.
  */
 
 const hosts = [11, 12, 13];
@@ -37,7 +39,8 @@ function createPrograms(folder: string): void {
 }
 
 function createRoot(folder: string): void {
-  for (const name of ['etc', 'lib/sailring']) mkdirSync(join(folder, name), { recursive: true });
+  for (const name of ['etc', 'lib/sailring', 'log/sailring'])
+    mkdirSync(join(folder, name), { recursive: true });
   chmodSync(join(folder, 'etc'), 0o755);
   writeFileSync(join(folder, 'etc/passwd'), 'root:x:0:0::/root:/bin/sh\n');
   writeFileSync(join(folder, 'etc/group'), 'root:x:0:\n');
@@ -45,7 +48,7 @@ function createRoot(folder: string): void {
 
 /** Returns the arguments of `sh` for a command on a host. `ip netns exec` gives it a mount namespace of its own. */
 function shell(command: string, etc: 'ro' | 'rw' = 'ro'): string[] {
-  const mounts = `mount --bind ../bin /usr/local/sbin; mount --bind lib /var/lib; mount --bind -o ${etc} etc /etc`;
+  const mounts = `mount --bind ../bin /usr/local/sbin; mount --bind lib /var/lib; mount --bind log /var/log; mount --bind -o ${etc} etc /etc`;
   return [
     '-ec',
     `${mounts}; export PATH=/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin; ${command}`,
@@ -61,7 +64,13 @@ it('installs and starts a generated site', { timeout: 300_000 }, async (t) => {
   const read = (path: string): string => readFileSync(join(output, path), 'utf8');
   const command = new ManualPage('get-started/three-hosts.md').commands('sailring init peer-1');
   const args = command.replaceAll('\\\n', ' ').trim().split(/\s+/u).slice(1);
-  assert.equal((await run([...args, '--front-end', 'haproxy', '-o', output])).err, '');
+  const settings = join(site.folder, 'settings.yaml');
+  writeFileSync(settings, 'log: { calls: records/calls.log }\n');
+  const options = ['--front-end', 'haproxy', '--settings', settings, '-o', output];
+  assert.equal((await run([...args, ...options])).err, '');
+  // A run in a terminal leaves its records in the host's folder, and they must not replace the link.
+  mkdirSync(join(output, 'peer-1/records'));
+  writeFileSync(join(output, 'peer-1/records/calls.log'), '{}\n');
   const header = `Authorization: Bearer ${read('sailring-token').trim()}`;
   const get = (url: string): Promise<string> =>
     site.run('router', 'curl', ['-fs', '--noproxy', '*', '-H', header, `http://${url}`]);
@@ -138,6 +147,20 @@ it('installs and starts a generated site', { timeout: 300_000 }, async (t) => {
       '192.0.2.10',
     ];
     await site.run('outside', 'sipp', calls);
+  });
+
+  await t.test('call records with a relative path reach /var/log/sailring', async () => {
+    const files = hosts.map((host) => join(site.folderOf(host), 'log/sailring/records-calls.log'));
+    await site.until('a peer has written a record', () =>
+      Promise.resolve(
+        files.some((file) => existsSync(file) && readFileSync(file, 'utf8').includes('"callId"')),
+      ),
+    );
+    const again = `sh ${output}/peer-1/install.sh >/dev/null; cd /etc/sailring/records; ls; readlink calls.log`;
+    assert.equal(
+      await site.run(11, 'sh', shell(again, 'rw')),
+      'calls.log\n/var/log/sailring/records-calls.log\n',
+    );
   });
 
   await t.test('ExecReload and commands without options reach the admin server', async () => {

@@ -3,6 +3,7 @@ import { parseHostPort } from '../../config/address.ts';
 import { packageFile } from '../package.ts';
 import { engineConf, engineInstallation } from './engine-files.ts';
 import { frontEndFiles } from './front-end-files.ts';
+import { logInstallation } from './linked-logs.ts';
 import { hostFiles } from './peer-yaml.ts';
 import { floatingAddresses, isDemo, isRemote, type SetUp } from './set-up.ts';
 import { type Files, shipped } from './shipped.ts';
@@ -29,7 +30,11 @@ export function hostDeployFiles(host: ResolvedHost, { setUp, inputs, demoRules }
     if (inputs[name] !== undefined) files.set(hostFiles[name], inputs[name]);
   if (setUp.hasEngines) files.set(hostFiles.engine, engineConf(host));
   if (!isRemote(host)) return files;
-  const installer = shipped(hostFiles.installer, ...(setUp.hasEngines ? [engineInstallation] : []));
+  const installer = shipped(
+    hostFiles.installer,
+    ...(setUp.hasEngines ? [engineInstallation] : []),
+    ...logInstallation(host),
+  );
   files.set(hostFiles.unit, unit(host)).set(hostFiles.installer, installer);
   if (floatingAddresses(setUp).length > 0) files.set(hostFiles.keepalived, keepalived(host, setUp));
   return files;

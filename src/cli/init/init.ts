@@ -5,14 +5,9 @@ import { openAuthorityFolder } from './authority-folder.ts';
 import { readText, removeFiles, writeFiles } from './files.ts';
 import { generatedNames } from './host-folder.ts';
 import { copyPath, inputCopies, readInputs, rejectNewInputs, savedInputs } from './inputs.ts';
-import {
-  authorityWarning,
-  quoted,
-  stepsToConnect,
-  stepsToInstall,
-  stepsToRemove,
-} from './next-steps.ts';
+import { authorityWarning, stepsToConnect, stepsToInstall, stepsToRemove } from './next-steps.ts';
 import { hostFiles } from './peer-yaml.ts';
+import { quoted } from './quoted.ts';
 import { firstExpiry, renew } from './renew.ts';
 import { type InitOptions, requestedSetUp } from './request.ts';
 import { type Host, extendSetUp } from './set-up.ts';

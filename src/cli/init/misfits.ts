@@ -6,6 +6,7 @@ import { networksOverlap } from '../../base/network.ts';
 import { isLoopback, parseHostPort } from '../../config/address.ts';
 import { possibleProcessNames, processErrors } from '../../config/index.ts';
 import { clientPorts } from './front-end-files.ts';
+import { isNameTaken, localLogs } from './linked-logs.ts';
 import { dataDirLine, hostFiles } from './peer-yaml.ts';
 import { floatingAddresses, isRemote } from './set-up.ts';
 import { isStandIn, unitFolders, type ResolvedHost, type Site } from './site.ts';
@@ -106,6 +107,12 @@ function sandboxConflicts(host: ResolvedHost): string[] {
         ? `has a dataDir that the systemd unit cannot write to; to use the unit, write "${dataDirLine(host).text.split(' #')[0]}"`
         : `has ${key} in ${folder}, which the systemd unit cannot write to; use a path in ${unitFolders.logs}`,
     ),
+    ...localLogs(host.config)
+      .filter((log) => isNameTaken(log, host))
+      .map(
+        ({ key, name }) =>
+          `writes ${key} to ${name}, which is one of the host's own files; choose another name`,
+      ),
     ...[...new Set(host.readPaths.filter(isHidden))].map(
       (path) =>
         `names ${path}, which the systemd unit hides from the peer; copy the file into the host's folder, and name it without a path`,

@@ -5,6 +5,7 @@ import { prometheusToken } from './deploy-files.ts';
 import { enginePorts } from './engine-files.ts';
 import { frontEndFiles } from './front-end-files.ts';
 import { hostFiles } from './peer-yaml.ts';
+import { quoted } from './quoted.ts';
 import { type Host, authorityFolder, isRemote } from './set-up.ts';
 import { adminAddress, type ResolvedHost, type Site } from './site.ts';
 import { openedFolders } from './unit.ts';
@@ -177,9 +178,4 @@ function configurationOf(output: string, { name }: Host): string {
 
 function remoteHost(address: string): string {
   return address.includes(':') ? `'[${address}]'` : address;
-}
-
-/** Quotes a path for a POSIX shell. */
-export function quoted(path: string): string {
-  return /^[\w@%+=:,./-]+$/u.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
 }

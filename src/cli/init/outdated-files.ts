@@ -3,6 +3,7 @@ import { dirname, join, resolve } from 'node:path';
 import { formatHostPort } from '../../config/address.ts';
 import type { Config } from '../../config/index.ts';
 import { processLimits } from '../../config/limits.ts';
+import { linkCommand, localLogs } from './linked-logs.ts';
 import { hostFiles } from './peer-yaml.ts';
 import { authorityFolder } from './set-up.ts';
 import { isInside, openedFolders } from './unit.ts';
@@ -19,6 +20,7 @@ export function outdatedFiles(file: string, config: Config): string[] {
   const { address, port } = config.admin.listen;
   const checkedPort = /:(\d+)\/readyz/u.exec(read(hostFiles.keepalived) ?? '')?.[1];
   const unit = read(hostFiles.unit);
+  const installer = read(hostFiles.installer);
   const stopSeconds = /^TimeoutStopSec=(\d+)$/mu.exec(unit ?? '')?.[1];
   const isInSite = existsSync(join(dirname(file), '..', authorityFolder, 'cluster.json'));
   const targets = isInSite ? read('../prometheus.yml') : undefined;
@@ -37,6 +39,12 @@ export function outdatedFiles(file: string, config: Config): string[] {
           unit?.includes(folder) === false &&
           `${hostFiles.unit} does not let the peer write to ${folder}`,
       ),
+    ...localLogs(config, resolve(dirname(file))).map(
+      ({ name }) =>
+        unit !== undefined &&
+        installer?.includes(linkCommand(name)) === false &&
+        `${hostFiles.installer} does not link ${name} to a folder that ${hostFiles.unit} lets the peer write to`,
+    ),
     targets?.includes(`:${lastPort}`) === false &&
       `prometheus.yml does not scrape the admin port ${lastPort}`,
   ];

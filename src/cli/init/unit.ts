@@ -32,8 +32,11 @@ export interface WrittenFolder {
 }
 
 export function writtenFolders({ dataDir, log }: Config): WrittenFolder[] {
+  // A log in the folder of the configuration is a link to a writable file; see linked-logs.ts.
   const ofLog = (path = 'stdout'): string | undefined =>
-    path === 'stdout' || isInside(path, '/dev') ? undefined : dirname(path);
+    path === 'stdout' || isInside(path, '/dev') || isInside(path, unitFolders.configuration)
+      ? undefined
+      : dirname(path);
   const folders = { dataDir, 'log.access': ofLog(log.access), 'log.calls': ofLog(log.calls) };
   return Object.entries(folders).flatMap(([key, folder]) => {
     if (folder === undefined) return [];
