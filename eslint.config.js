@@ -17,9 +17,11 @@ const pure = [
   'calls',
   'media',
   'affinity',
+  'legacy',
   'replication',
   'module',
   'diagnostics',
+  'core',
 ].map((folder) => `src/${folder}/**/*.ts`);
 
 const impureGlobals = [
