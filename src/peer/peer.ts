@@ -19,6 +19,7 @@ import { HeartbeatListener, ServerNames } from '../io/discovery/index.ts';
 import { randomTraceIds } from '../io/http/index.ts';
 import { GrpcLinks } from '../io/link/index.ts';
 import { BufferCollector } from '../io/node-internals/buffer-collector.ts';
+import { isTestedNode, testedMajors } from '../io/node-internals/tested-versions.ts';
 import { StateFolder } from '../io/state/index.ts';
 import { sipSocketLimits } from '../sip/limits.ts';
 import { createAdmin } from './admin.ts';
@@ -88,6 +89,10 @@ export async function startPeer(
   read: ReadConfig = () => Promise.resolve({ ok: true, config, warnings: [] }),
   outputs: PeerOutputs = { counters: new Counters() },
 ): Promise<RunningPeer> {
+  if (!isTestedNode)
+    log.warn(
+      `Node ${process.versions.node} is not tested, so batched UDP, destination addresses on wildcard UDP listeners and other optimisations are off, and SIP needs about twice the CPU time; use Node ${testedMajors.join(' or ')}`,
+    );
   // A reload modifies the configuration object, so the peer gets a copy.
   const peer = new Peer({ ...config }, log, read, outputs);
   try {

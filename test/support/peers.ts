@@ -34,6 +34,7 @@ const anyPort = { address: '127.0.0.1', port: 0 };
  *
  * @param program `main.ts` of another version
  * @param logged receives the peer's standard error, which by default is that of the test
+ * @param node the Node program that runs the peer
  */
 export async function startPeerProcess(
   t: TestContext,
@@ -41,6 +42,7 @@ export async function startPeerProcess(
   config: Readonly<Record<string, unknown>>,
   program: string = main,
   logged?: (text: string) => void,
+  node: string = process.execPath,
 ): Promise<PeerProcess> {
   const folder = await mkdtemp(join(tmpdir(), 'sailring-peer-'));
   t.after(() => rm(folder, { recursive: true, force: true }));
@@ -62,7 +64,7 @@ export async function startPeerProcess(
     ...config,
   };
   await writeFile(file, stringify(complete));
-  const child = spawn(process.execPath, [program, 'start', '-c', file, '--json'], {
+  const child = spawn(node, [program, 'start', '-c', file, '--json'], {
     stdio: ['ignore', 'pipe', logged === undefined ? 'inherit' : 'pipe'],
   });
   if (logged !== undefined) child.stderr?.setEncoding('utf8').on('data', logged);

@@ -1,0 +1,86 @@
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, it, type TestContext } from 'node:test';
+import { promisify } from 'node:util';
+import { testedMajors } from '../../src/io/node-internals/tested-versions.ts';
+import { otherNode } from '../support/other-node.ts';
+import { startPeerProcess } from '../support/peers.ts';
+import { openUdpCaller } from '../support/sip-caller.ts';
+import { asked } from '../support/waiting.ts';
+
+/** The release that represents each tested major version. */
+const releases: Readonly<Record<number, string>> = { 24: '24.21.0', 26: '26.15.1' };
+
+const root = join(import.meta.dirname, '../..');
+const canBatch = process.platform === 'linux' && existsSync(join(root, 'node_modules/koffi'));
+const config = { application: { kind: 'embedded', module: 'demo' }, log: { level: 'info' } };
+
+/** Starts a peer and completes a call over UDP. Returns the peer's UDP mode and its warnings about Node. */
+async function callThroughPeer(
+  t: TestContext,
+  main?: string,
+  node?: string,
+): Promise<{ udp: string; warnings: string[] }> {
+  let log = '';
+  const peer = await startPeerProcess(t, 'peer-1', config, main, (text) => (log += text), node);
+  const caller = await openUdpCaller(t);
+  const call = await caller.call('friend', peer.sip.udp);
+  assert.equal((await caller.within(call, 'BYE', peer.sip.udp)).status, 200);
+  const { udp } = (await (await fetch(`http://${peer.admin}/status`)).json()) as { udp: string };
+  // The warning is the first line of the log, so it has arrived once any line has.
+  await asked(() => log.includes('\n'));
+  return { udp, warnings: log.split('\n').filter((line) => /\bNode\b/u.test(line)) };
+}
+
+for (const major of testedMajors) {
+  if (major === Number.parseInt(process.versions.node, 10)) continue;
+  it(`Node ${major} is supported`, { timeout: 300_000 }, async (t) => {
+    const release = releases[major];
+    assert.ok(release !== undefined, `add a release of Node ${major} to this test`);
+    const node = await otherNode(release, t);
+    if (node === undefined) return;
+
+    await t.test('the tests of the private APIs and of UDP pass', async () => {
+      const files = ['test/io/node-internals/*.test.ts', 'test/io/udp/*.test.ts'];
+      // With NODE_TEST_CONTEXT, the runner would take itself for a test file and run nothing.
+      const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
+      const args = ['--test', '--test-reporter=tap', ...files];
+      const { stdout } = await promisify(execFile)(node, args, { cwd: root, env }).catch(
+        (error: unknown) =>
+          assert.fail(`${String(error)}\n${(error as { stdout: string }).stdout}`),
+      );
+      assert.match(stdout, /^# pass [1-9]/mu);
+    });
+
+    await t.test('a peer batches UDP, completes a call and does not warn', async (step) => {
+      assert.deepEqual(await callThroughPeer(step, undefined, node), {
+        udp: canBatch ? 'batched' : 'single',
+        warnings: [],
+      });
+    });
+  });
+}
+
+describe('The tested versions of Node', { timeout: 60_000 }, () => {
+  it('are named in a warning by a peer that starts on another version', async (t) => {
+    const main = join(root, 'test/support/untested-node-main.ts');
+    const { udp, warnings } = await callThroughPeer(t, main);
+    assert.deepEqual([udp, warnings.length], ['single', 1]);
+    assert.match(
+      warnings[0]!,
+      /"level":(?:40|"warn").*Node 99\.1\.0 is not tested.*batched UDP.*use Node 24 or 26/u,
+    );
+  });
+
+  it('are named in the README and the manual', () => {
+    for (const page of ['README.md', 'docs/operate/sizing.md'])
+      assert.ok(
+        readFileSync(join(root, page), 'utf8').includes(
+          `tested on Node ${testedMajors.join(' and ')}.`,
+        ),
+        page,
+      );
+  });
+});
