@@ -33,6 +33,18 @@ export type Call = readonly [
   trunkLegs?: readonly string[],
 ];
 
+/** The position of each member of a {@link Call}. Released peers exchange the array, so no position may change. */
+export const at = {
+  legs: 0,
+  digest: 1,
+  callId: 2,
+  beganUnixMs: 3,
+  refreshedUnixMs: 4,
+  isProxied: 5,
+  keyedUnixMs: 6,
+  trunkLegs: 7,
+} as const;
+
 /**
  * An INVITE without a response expires with the caller's Timer B (RFC 3261 section 17.1.1.2). A cancelled one expires
  * after the same time (section 9.1), and so does a 2xx without an ACK (section 13.3.1.4).
@@ -61,8 +73,8 @@ export function isAnswered([legs]: Call): boolean {
 /** Returns the stage of the leg that `leg` names, or undefined if the call has no such leg. */
 export function stageOf([legs]: Call, leg: string): string | undefined {
   const id = leg.slice(0, idLength);
-  for (let at = 0; at < legs.length; at += legLength)
-    if (legs.startsWith(id, at)) return legs[at + idLength];
+  for (let start = 0; start < legs.length; start += legLength)
+    if (legs.startsWith(id, start)) return legs[start + idLength];
   return undefined;
 }
 
@@ -83,32 +95,43 @@ export function advanced([legs]: Call, to: 'over' | 'confirmed'): string {
  * responds. A challenged call stays on its trunk for a moment, so that no other call takes its place.
  */
 export function lifeMsOf(call: Call): number {
-  const { 0: legs, 7: trunkLegs } = call;
+  const legs = call[at.legs];
+  const trunkLegs = call[at.trunkLegs];
   let lifeMs = 0;
-  for (let at = 0; at < legs.length && legs[at] === legs[0]; at += legLength)
-    lifeMs = Math.max(lifeMs, lifetimesMs[legs[at + idLength]!]!);
+  for (let start = 0; start < legs.length && legs[start] === legs[0]; start += legLength)
+    lifeMs = Math.max(lifeMs, lifetimesMs[legs[start + idLength]!]!);
   if (lifeMs > 0 || trunkLegs === undefined || isAnswered(call)) return lifeMs;
   return awaitsCredentials(trunkLegs) ? dialogLimits.trunkChallengeMs : 0;
 }
 
 export function mergeCalls(known: Call, other: Call): Call {
-  const isKnownKeyLater = known[6] === other[6] ? known[1] > other[1] : known[6] > other[6];
+  const isKnownKeyLater =
+    known[at.keyedUnixMs] === other[at.keyedUnixMs]
+      ? known[at.digest] > other[at.digest]
+      : known[at.keyedUnixMs] > other[at.keyedUnixMs];
   const merged: [...Call] = [
-    mergeLegs(known[0], other[0]),
-    isKnownKeyLater ? known[1] : other[1],
-    known[2] > other[2] ? known[2] : other[2],
-    Math.min(known[3] || other[3], other[3] || known[3]),
-    Math.max(known[4], other[4]),
-    known[5] || other[5],
-    Math.max(known[6], other[6]),
+    mergeLegs(known[at.legs], other[at.legs]),
+    isKnownKeyLater ? known[at.digest] : other[at.digest],
+    known[at.callId] > other[at.callId] ? known[at.callId] : other[at.callId],
+    Math.min(
+      known[at.beganUnixMs] || other[at.beganUnixMs],
+      other[at.beganUnixMs] || known[at.beganUnixMs],
+    ),
+    Math.max(known[at.refreshedUnixMs], other[at.refreshedUnixMs]),
+    known[at.isProxied] || other[at.isProxied],
+    Math.max(known[at.keyedUnixMs], other[at.keyedUnixMs]),
   ];
-  if (known[7] !== undefined || other[7] !== undefined) merged[7] = trunkLegsOf(known, other);
-  return merged.every((member, at) => member === known[at]) ? known : merged;
+  if (known[at.trunkLegs] !== undefined || other[at.trunkLegs] !== undefined)
+    merged[at.trunkLegs] = trunkLegsOf(known, other);
+  return merged.every((member, index) => member === known[index]) ? known : merged;
 }
 
 function trunkLegsOf(known: Call, other: Call): readonly string[] {
-  const before = known[7] ?? [];
-  const merged = mergeTrunkLegs([...before, ...(other[7] ?? [])], split(known[0] + other[0]));
+  const before = known[at.trunkLegs] ?? [];
+  const merged = mergeTrunkLegs(
+    [...before, ...(other[at.trunkLegs] ?? [])],
+    split(known[at.legs] + other[at.legs]),
+  );
   return merged.join() === before.join() ? before : merged;
 }
 
@@ -119,7 +142,9 @@ function mergeLegs(known: string, other: string): string {
   const isOneLeg = known.length === legLength && other.length === legLength;
   if (isOneLeg && known.startsWith(other.slice(0, idLength))) return known > other ? known : other;
   const sorted = [...split(known), ...split(other)].sort();
-  const legs = sorted.filter((leg, at) => !sorted[at + 1]?.startsWith(leg.slice(0, idLength)));
+  const legs = sorted.filter(
+    (leg, index) => !sorted[index + 1]?.startsWith(leg.slice(0, idLength)),
+  );
   const isOver = (leg: string): number => Number(lifetimesMs[leg[idLength]!] === 0);
   const kept = legs.toSorted((one, next) => isOver(one) - isOver(next));
   return kept.slice(0, dialogLimits.forksMax).sort().join('');

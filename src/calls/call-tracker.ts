@@ -1,7 +1,15 @@
 import type { KeysInUse } from '../affinity/keys-in-use.ts';
 import type { Counters } from '../base/counters.ts';
 import type { SharedTable, SharedTables, TableChange } from '../cluster/tables/index.ts';
-import { advanced, isAnswered, lifeMsOf, mergeCalls, withLegs, type Call } from './call-state.ts';
+import {
+  advanced,
+  at,
+  isAnswered,
+  lifeMsOf,
+  mergeCalls,
+  withLegs,
+  type Call,
+} from './call-state.ts';
 import { Dialogs, type Coverage, type DialogsParts } from './dialogs.ts';
 import { dialogLimits } from './limits.ts';
 import { RecentNames } from './recent-names.ts';
@@ -53,7 +61,8 @@ export class CallTracker {
       lifeMs: lifeMsOf,
       merge: mergeCalls,
       onChange: (change) => {
-        if ((change.value ?? change.before)?.[7] !== undefined) parts.onTrunkCall(change);
+        if ((change.value ?? change.before)?.[at.trunkLegs] !== undefined)
+          parts.onTrunkCall(change);
         this.#changed(change);
       },
     });
@@ -89,16 +98,22 @@ export class CallTracker {
 
   /** A call learns its routing key late if its response is recorded before its INVITE. */
   #changed({ shard: instance, key, value, before }: TableChange<Call>): void {
-    if (value?.[1] !== before?.[1]) {
+    if (value?.[at.digest] !== before?.[at.digest]) {
       if (before !== undefined) this.#releaseKey(instance, before);
       if (value !== undefined) this.#useKey(instance, value);
-    } else if (value !== undefined && value[1] !== '' && isAnswered(value) && !isAnswered(before!))
-      this.#parts.keysOf(instance).countAnswered(value[1], 1);
+    } else if (
+      value !== undefined &&
+      value[at.digest] !== '' &&
+      isAnswered(value) &&
+      !isAnswered(before!)
+    )
+      this.#parts.keysOf(instance).countAnswered(value[at.digest], 1);
     if (value !== undefined && before === undefined) this.#endIfLost(instance, key, value);
   }
 
   #useKey(instance: string, call: Call): void {
-    const [, digest, , beganUnixMs] = call;
+    const digest = call[at.digest];
+    const beganUnixMs = call[at.beganUnixMs];
     if (digest === '') return;
     const { keysOf, clock } = this.#parts;
     const ageMs = beganUnixMs === 0 ? 0 : Math.max(0, clock.unixMs() - beganUnixMs);
@@ -107,7 +122,7 @@ export class CallTracker {
   }
 
   #releaseKey(instance: string, call: Call): void {
-    const [, digest] = call;
+    const digest = call[at.digest];
     if (digest === '') return;
     const { keysOf, tables, clock } = this.#parts;
     if (isAnswered(call)) keysOf(instance).countAnswered(digest, -1);
@@ -117,9 +132,9 @@ export class CallTracker {
 
   /** Ends a call of which nothing was seen after its server's port was closed. */
   #endIfLost(instance: string, name: string, call: Call): void {
-    const [, , , beganUnixMs, refreshedUnixMs] = call;
+    const seenUnixMs = Math.max(call[at.beganUnixMs], call[at.refreshedUnixMs]);
     const ageMs = this.#calls.ageMs(instance, name);
-    if (this.history.precedesRestart(instance, ageMs, Math.max(beganUnixMs, refreshedUnixMs)))
+    if (this.history.precedesRestart(instance, ageMs, seenUnixMs))
       this.#calls.merge(instance, name, withLegs(advanced(call, 'over')), false);
   }
 }

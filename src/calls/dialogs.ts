@@ -6,7 +6,7 @@ import type { Envelope } from '../routing/envelope.ts';
 import { isChallenge, type DialogState, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { callName, callOf, dialogOf, inviteOf } from './call-names.ts';
-import { advanced, isAnswered, stageOf, withLegs, type Call } from './call-state.ts';
+import { advanced, at, isAnswered, stageOf, withLegs, type Call } from './call-state.ts';
 import { legOf, stages } from './legs.ts';
 import { dialogLimits } from './limits.ts';
 import { RecentNames } from './recent-names.ts';
@@ -70,7 +70,7 @@ export class Dialogs {
    */
   has(name: string): boolean {
     const call = this.#get(name);
-    if (call !== undefined) return call[5] === 0;
+    if (call !== undefined) return call[at.isProxied] === 0;
     return this.#challenged?.has(this.#parts.clock.now(), name) === true;
   }
 
@@ -83,11 +83,14 @@ export class Dialogs {
     const { calls, clock } = this.#parts;
     const all = Array.from(calls.entriesOf(this.#instance), ([, call]) => call);
     return all
-      .sort((one, other) => one[3] - other[3])
+      .sort((one, other) => one[at.beganUnixMs] - other[at.beganUnixMs])
       .slice(0, count)
       .map((call) => ({
-        callId: call[2],
-        ageMs: call[3] === 0 ? 0 : Math.max(0, Math.round(clock.unixMs() - call[3])),
+        callId: call[at.callId],
+        ageMs:
+          call[at.beganUnixMs] === 0
+            ? 0
+            : Math.max(0, Math.round(clock.unixMs() - call[at.beganUnixMs])),
         isRinging: !isAnswered(call),
       }));
   }
@@ -209,7 +212,9 @@ export class Dialogs {
     // A retransmitted 2xx does not extend the time to wait for the ACK, whereas that of a re-INVITE extends the call.
     const mustWait = this.#coverage === 'all' && !isConfirmed;
     const leg = mustWait ? legOf('d', dialog, stages.answered) : confirmed;
-    const [, , callId, beganUnixMs] = known ?? this.#newCall(leg, message.callId);
+    const call = known ?? this.#newCall(leg, message.callId);
+    const callId = call[at.callId];
+    const beganUnixMs = call[at.beganUnixMs];
     const refreshedUnixMs = mustWait ? 0 : Math.round(this.#parts.clock.unixMs());
     this.#merge(name, [leg, noDigest, callId, beganUnixMs, refreshedUnixMs, 0, 0], !mustWait);
   }

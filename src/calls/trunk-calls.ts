@@ -11,7 +11,7 @@ import {
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { SipMessage } from '../sip/index.ts';
 import { callName, inviteOf } from './call-names.ts';
-import { isAnswered, type Call } from './call-state.ts';
+import { at, isAnswered, type Call } from './call-state.ts';
 import type { CallTracker } from './call-tracker.ts';
 import { legOf, stages } from './legs.ts';
 import { callCountLimits, dialogLimits } from './limits.ts';
@@ -197,7 +197,9 @@ export function isNewCall({ method, toTag }: SipMessage): boolean {
 }
 
 function channelsOf(call: Call | undefined): string[] {
-  return call?.[7] === undefined ? [] : occupiedChannels(call[7], isAnswered(call));
+  if (call === undefined) return [];
+  const trunkLegs = call[at.trunkLegs];
+  return trunkLegs === undefined ? [] : occupiedChannels(trunkLegs, isAnswered(call));
 }
 
 function keyOf(channel: string, instance: string): string {

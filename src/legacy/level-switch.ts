@@ -3,7 +3,7 @@ import { sharesTables } from '../affinity/key-overrides.ts';
 import { leaseLimits } from '../affinity/limits.ts';
 import { noDigest } from '../base/key-digest.ts';
 import { Timer } from '../base/timer.ts';
-import { isAnswered } from '../calls/call-state.ts';
+import { at, isAnswered } from '../calls/call-state.ts';
 import type { KeyedCall, MessageDispatcher } from '../cluster/messages/index.ts';
 import type { SharedTables } from '../cluster/tables/index.ts';
 import { Announcers, type AnnouncersParts } from './announcers.ts';
@@ -153,12 +153,12 @@ export class LevelSwitch {
       .flatMap((instance) =>
         [...tracker.callsOf(instance)]
           .filter(([, state]) => isAnswered(state))
-          .map(([call, [, digest]]): KeyedCall => ({
+          .map(([call, state]): KeyedCall => ({
             kind: 'keyed-call',
             instance,
             call,
             invite: '',
-            digest,
+            digest: state[at.digest],
           })),
       );
     return () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { noDigest } from '../../src/base/key-digest.ts';
-import { mergeCalls, withLegs, type Call } from '../../src/calls/call-state.ts';
+import { at, mergeCalls, withLegs, type Call } from '../../src/calls/call-state.ts';
 import { legOf, stages } from '../../src/calls/legs.ts';
 import { channelOf, occupiedChannels } from '../../src/calls/trunk-legs.ts';
 import { hash64 } from '../../src/sip/index.ts';
@@ -28,8 +28,8 @@ describe('the state of a call', () => {
     fc.assert(
       fc.property(fc.array(fact, { minLength: 2, maxLength: 10 }), fc.nat(), (facts, cut) => {
         const expected = facts.reduce(mergeCalls);
-        const at = 1 + (cut % (facts.length - 1));
-        const parts = [facts.slice(at), facts.slice(0, at).reverse()];
+        const split = 1 + (cut % (facts.length - 1));
+        const parts = [facts.slice(split), facts.slice(0, split).reverse()];
         assert.deepEqual(parts.map((part) => part.reduce(mergeCalls)).reduce(mergeCalls), expected);
         for (const each of facts) assert.equal(mergeCalls(expected, each), expected);
       }),
@@ -53,7 +53,7 @@ describe('the trunks of a call', () => {
       fc.property(fc.shuffledSubarray(facts, { minLength: facts.length }), (shuffled) => {
         const call = [...shuffled, withLegs(legOf('d', first, confirmed))].reduce(mergeCalls);
         const expected = [channelOf('pbx', 'incoming'), channelOf('dear', 'outgoing')];
-        assert.deepEqual(occupiedChannels(call[7]!, true), expected);
+        assert.deepEqual(occupiedChannels(call[at.trunkLegs]!, true), expected);
         for (const each of facts) assert.equal(mergeCalls(call, each), call);
       }),
     );
