@@ -13,6 +13,9 @@ type Room = readonly [
   sinceUnixMs: number,
 ];
 
+/** The position of each member of a {@link Room}. */
+const at = { peer: 0, epoch: 1, basis: 2, sinceUnixMs: 3 } as const;
+
 type Binding = readonly [atUnixMs: number, expiresSeconds: number, soleClient: string];
 
 /** How a routing key is active at an instance, and since which Unix time in ms. */
@@ -68,10 +71,12 @@ export class InstanceKeys {
   /** Sums up the connections of a routing key through all living peers. */
   connectionsOf(instance: string, digest: KeyDigest): Activity | undefined {
     const all = this.#index.get(instance)?.get(digest)?.values() ?? [];
-    const rooms = [...all].filter(([peer, epoch]) => this.#parts.isAlive(peer, epoch));
+    const rooms = [...all].filter((room) => this.#parts.isAlive(room[at.peer], room[at.epoch]));
     if (rooms.length === 0) return undefined;
-    const basis = rooms.some((room) => room[2] === 'connections') ? 'connections' : 'yielding';
-    return { basis, sinceMs: Math.min(...rooms.map((room) => room[3])) };
+    const basis = rooms.some((room) => room[at.basis] === 'connections')
+      ? 'connections'
+      : 'yielding';
+    return { basis, sinceMs: Math.min(...rooms.map((room) => room[at.sinceUnixMs])) };
   }
 
   /** A registration without bindings deletes the entry. */

@@ -87,7 +87,7 @@ export class PublishedKeys {
 
   /** Returns the time for which the published lease of a routing key still lasts. */
   leaseLeftMs(digest: KeyDigest): number {
-    const lifeMs = this.#leases.get(globalShard, digest)?.[2];
+    const [, , lifeMs] = this.#leases.get(globalShard, digest) ?? [];
     return lifeMs === undefined ? 0 : lifeMs - this.#leases.ageMs(globalShard, digest);
   }
 
@@ -123,7 +123,8 @@ export class PublishedKeys {
   #copyActivity(key: string, entry: ActiveEntry | undefined): void {
     const { keyOverrides, now, onChange } = this.#parts;
     const [digest, kind, instance] = key.split(' ') as [KeyDigest, ActivityKind, string];
-    const named = { reporter, instance, basis: entry?.[0] ?? kind };
+    const [basis = kind] = entry ?? [];
+    const named = { reporter, instance, basis };
     if (entry === undefined) keyOverrides.holds.remove(digest, (hold) => isSameHold(hold, named));
     else keyOverrides.holds.put(digest, { ...named, ...activityFrom(entry) }, now());
     onChange(digest);
@@ -131,7 +132,7 @@ export class PublishedKeys {
 
   #copyLease(digest: KeyDigest, entry: LeaseEntry | undefined): void {
     const { keyOverrides, now, onChange } = this.#parts;
-    keyOverrides.setLease(digest, entry && { instance: entry[0], sinceMs: entry[1] }, now());
+    keyOverrides.setLease(digest, entry && leaseFrom(entry), now());
     onChange(digest);
   }
 
@@ -139,6 +140,10 @@ export class PublishedKeys {
     this.#parts.keyOverrides.registrations.replace(digest, this.registrationOf(digest));
     this.#parts.onChange(digest);
   }
+}
+
+function leaseFrom([instance, sinceMs]: LeaseEntry): Omit<Lease, 'digest'> {
+  return { instance, sinceMs };
 }
 
 function activityFrom([basis, sinceMs, isRinging]: ActiveEntry): Activity {

@@ -15,6 +15,9 @@ import type { IssuerCopies, IssuerRecord, IssuerTable } from './issuer-table.ts'
 /** The time is 0 if the writer did not see the ID issued. Its cache may be outdated, so any other entry wins. */
 type Issue = readonly [instance: string, atUnixMs: number];
 
+/** The position of each member of an {@link Issue}. */
+const at = { instance: 0, atUnixMs: 1 } as const;
+
 export interface SharedIssuersParts {
   readonly cache: IssuerTable;
   readonly tables: SharedTables;
@@ -64,17 +67,17 @@ export class SharedIssuers implements IssuerCopies {
       lifeMs: () => httpLimits.movedIdLifeMs,
       // The cache must still be right when the entry has expired.
       onChange: ({ key, value, before }) => {
-        if (isKeyDigest(key)) cache.correct(key, (value ?? before)![0]);
+        if (isKeyDigest(key)) cache.correct(key, (value ?? before)![at.instance]);
       },
     });
   }
 
   movedTo(digest: KeyDigest): string | undefined {
-    return this.#moved.get(globalShard, digest)?.[0];
+    return this.#moved.get(globalShard, digest)?.[at.instance];
   }
 
   issuerOf(digest: KeyDigest): string | undefined {
-    return this.#kept(hashedShardOf(digest), digest)?.[0];
+    return this.#kept(hashedShardOf(digest), digest)?.[at.instance];
   }
 
   /** Records that a response has issued an ID. `hasMoved` means that another instance had issued it before. */
@@ -83,7 +86,10 @@ export class SharedIssuers implements IssuerCopies {
     // The entry must win against the known ones, even if those came from a peer whose clock is ahead.
     const known = [this.#moved.get(globalShard, digest), this.#kept(shard, digest)];
     const nowUnixMs = Math.round(this.#parts.clock.unixMs());
-    const issue: Issue = [instance, Math.max(nowUnixMs, ...known.map((it) => (it?.[1] ?? 0) + 1))];
+    const issue: Issue = [
+      instance,
+      Math.max(nowUnixMs, ...known.map((it) => (it?.[at.atUnixMs] ?? 0) + 1)),
+    ];
     if (hasMoved) this.#moved.merge(globalShard, digest, issue);
     this.#issued.merge(shard, digest, issue);
   }
@@ -125,7 +131,8 @@ export class SharedIssuers implements IssuerCopies {
     const latest = this.#kept(shard, key);
     if (latest === undefined) return;
     const used = this.#used.get(shard, key);
-    const isOther = (issue: Issue | undefined): boolean => (issue ?? latest)[0] !== latest[0];
+    const isOther = (issue: Issue | undefined): boolean =>
+      (issue ?? latest)[at.instance] !== latest[at.instance];
     if (![before, used, this.#issued.get(shard, key)].some(isOther)) return;
     this.#moved.merge(globalShard, key, latest);
     if (used !== undefined) this.#used.merge(shard, key, latest, false);
@@ -133,6 +140,9 @@ export class SharedIssuers implements IssuerCopies {
 }
 
 function later(known: Issue, other: Issue): Issue {
-  const isLater = other[1] === known[1] ? other[0] > known[0] : other[1] > known[1];
+  const isLater =
+    other[at.atUnixMs] === known[at.atUnixMs]
+      ? other[at.instance] > known[at.instance]
+      : other[at.atUnixMs] > known[at.atUnixMs];
   return isLater ? other : known;
 }

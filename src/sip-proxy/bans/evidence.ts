@@ -227,12 +227,16 @@ function index<Value>(
   else bySource.set(source, entries);
 }
 
+function newestFirst([phone, atMs]: Registered, [otherPhone, otherAtMs]: Registered): number {
+  return otherAtMs - atMs || Number(phone > otherPhone) - Number(phone < otherPhone);
+}
+
 function mergePhones(
   known: readonly Registered[],
   other: readonly Registered[],
 ): readonly Registered[] {
   const merged = [...known, ...other]
-    .sort((one, two) => two[1] - one[1] || Number(one[0] > two[0]) - Number(one[0] < two[0]))
+    .sort(newestFirst)
     .filter(([phone], at, all) => all.findIndex(([name]) => name === phone) === at)
     .slice(0, banLimits.phonesMax);
   return merged.every((each, at) => each === known[at]) ? known : merged;

@@ -12,6 +12,9 @@ import type { FlowRegistry } from '../ports.ts';
 /** The name of a flow or of a client, and the Unix time in ms of a REGISTER. */
 type Dated = readonly [name: string, atUnixMs: number];
 
+/** The position of each member of a {@link Dated}. */
+const at = { name: 0, atUnixMs: 1 } as const;
+
 export interface SharedFlowsParts {
   readonly tables: SharedTables;
   readonly clock: { readonly unixMs: () => number };
@@ -49,7 +52,7 @@ export class SharedFlows implements FlowRegistry {
       merge: mergeFlows,
       onChange: ({ key, value = [], before = [] }) => {
         // A repeated REGISTER changes only a time.
-        if (value.every(([flow], at) => flow === before[at]?.[0])) return;
+        if (value.every(([flow], index) => flow === before[index]?.[at.name])) return;
         for (const former of value.slice(1)) this.#publish(key, former, value[0]!);
       },
     });
@@ -64,8 +67,8 @@ export class SharedFlows implements FlowRegistry {
   }
 
   latestOf(flow: string): string | undefined {
-    const client = this.#replaced.get(globalShard, flow)?.[0];
-    return client && this.#latest.get(globalShard, client)?.[0];
+    const client = this.#replaced.get(globalShard, flow)?.[at.name];
+    return client && this.#latest.get(globalShard, client)?.[at.name];
   }
 
   /** Adds a flow that was announced among older peers. Its time is unknown, so any later REGISTER wins. */
@@ -83,7 +86,8 @@ export class SharedFlows implements FlowRegistry {
   /** Lists the latest flow of each client whose shard this peer keeps. */
   *kept(): Generator<readonly [client: string, flow: string]> {
     for (const shard of hashedShards)
-      for (const [client, flows] of this.#recent.entriesOf(shard)) yield [client, flows[0]![0]];
+      for (const [client, flows] of this.#recent.entriesOf(shard))
+        yield [client, flows[0]![at.name]];
   }
 
   #publish(client: string, [flow, atUnixMs]: Dated, latest: Dated): void {
@@ -92,14 +96,14 @@ export class SharedFlows implements FlowRegistry {
   }
 }
 
-function newestFirst(one: Dated, other: Dated): number {
-  return other[1] - one[1] || Number(one[0] < other[0]) - Number(one[0] > other[0]);
+function newestFirst([name, atMs]: Dated, [otherName, otherAtMs]: Dated): number {
+  return otherAtMs - atMs || Number(name < otherName) - Number(name > otherName);
 }
 
 function mergeFlows(known: readonly Dated[], other: readonly Dated[]): readonly Dated[] {
   const merged = [...known, ...other]
     .sort(newestFirst)
-    .filter(([flow], at, all) => all.findIndex(([name]) => name === flow) === at)
+    .filter(([flow], index, all) => all.findIndex(([name]) => name === flow) === index)
     .slice(0, dialogLimits.clientFlowsMax);
-  return merged.every((each, at) => each === known[at]) ? known : merged;
+  return merged.every((each, index) => each === known[index]) ? known : merged;
 }
