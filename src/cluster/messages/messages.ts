@@ -327,6 +327,12 @@ export interface TrunkCallQuery {
   readonly hasWaited: boolean;
 }
 
+/**
+ * The result of a {@link TrunkCallQuery}. An admitted call may be sent after `delayMs`. With `recheck`, the sender must
+ * query again shortly. Any other word names the limit that rejects the call.
+ */
+export type TrunkVerdict = { readonly delayMs: number } | 'recheck' | 'callsMax' | 'callsPerSecond';
+
 /** Queries whether the receiver has forwarded a provisional response to an offer. The result names its media engine. */
 export interface OfferQuery {
   readonly kind: 'find-offer';

@@ -2,7 +2,7 @@ import { noDigest } from '../../base/key-digest.ts';
 import { isKeyDigest } from '../../ring/index.ts';
 import type { Assignment } from '../../sip/index.ts';
 import { featureLevels } from '../features.ts';
-import type { KeyState, Query } from './messages.ts';
+import type { KeyState, Query, TrunkVerdict } from './messages.ts';
 import { everyLevel, fields, MessageTable, type Fields } from './table.ts';
 
 const branchPattern = /^\w{22}$/;
@@ -131,6 +131,20 @@ export function keyStateAnswer(instance: string, state?: KeyState): Assignment |
 
 export function keyStateOf(answer: Assignment | undefined): KeyState | undefined {
   return (['active', 'idle', 'unused'] as const).find((state) => state === answer?.keyDigest);
+}
+
+/** Returns the answer to `admit-trunk-call`. The frame carries the verdict as its instance, and the delay as its digest. */
+export function trunkVerdictAnswer(verdict: TrunkVerdict): Assignment {
+  if (typeof verdict === 'string') return fields('', verdict, '').assignment;
+  return fields('', 'admitted', String(Math.ceil(verdict.delayMs))).assignment;
+}
+
+/** Reads the answer to `admit-trunk-call`. Returns undefined if there is none, or if its verdict is unknown. */
+export function trunkVerdictOf(answer: Assignment | undefined): TrunkVerdict | undefined {
+  if (answer?.instance === 'admitted') return { delayMs: Number(answer.keyDigest) };
+  return (['recheck', 'callsMax', 'callsPerSecond'] as const).find(
+    (word) => word === answer?.instance,
+  );
 }
 
 /** Returns the answer to a query for an instance, which is empty if the instance is unknown. */

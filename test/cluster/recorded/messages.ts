@@ -1,5 +1,5 @@
 import { callName } from '../../../src/calls/call-names.ts';
-import type { Notification, Query } from '../../../src/cluster/messages/index.ts';
+import type { Notification, Query, TrunkVerdict } from '../../../src/cluster/messages/index.ts';
 import { digestOf } from '../../../src/routing/routing-key.ts';
 import { hash64 } from '../../../src/sip/index.ts';
 
@@ -325,4 +325,13 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
     { kind: 'call-moved', transaction, call, assignment },
     '0a3f5a3d0801121c6d35696e7262396b39326b636c7369736531706d69666831677571361a1b0a016212164d3370596f7066314f5f385541656f765f6765693041',
   ],
+];
+
+/** The answers to `admit-trunk-call`, as 0.4.0 writes them. Each has the ID 1. */
+export const trunkVerdicts: readonly (readonly [TrunkVerdict, hex: string])[] = [
+  [{ delayMs: 0 }, '0a1362110801120d0a0861646d6974746564120130'],
+  [{ delayMs: 250 }, '0a1562130801120f0a0861646d69747465641203323530'],
+  ['recheck', '0a0f620d080112090a077265636865636b'],
+  ['callsMax', '0a10620e0801120a0a0863616c6c734d6178'],
+  ['callsPerSecond', '0a166214080112100a0e63616c6c735065725365636f6e64'],
 ];

@@ -1,10 +1,8 @@
+import type { TrunkVerdict } from '../../../cluster/messages/index.ts';
 import { trunkCallLimits } from '../../limits.ts';
-import type { ChannelLimits, LimitName } from './settings.ts';
+import type { ChannelLimits } from './settings.ts';
 
 const { pacingMsMax, recheckMs, reservationMs } = trunkCallLimits;
-
-/** The delay in ms after which an admitted call may be sent, the order to query again, or the limit that rejects it. */
-export type LimitVerdict = number | 'recheck' | LimitName;
 
 /** The time at which a call has been sent or may be sent. */
 interface Start {
@@ -46,7 +44,7 @@ export class CallBudget {
     { callsPerSecond = Infinity, callsMax }: ChannelLimits,
     calls: number,
     nowMs: number,
-  ): LimitVerdict {
+  ): TrunkVerdict {
     this.#expire(nowMs);
     this.#waiting.delete(call);
     const blocking = this.#starts.at(-callsPerSecond)?.atMs ?? -Infinity;
@@ -62,7 +60,7 @@ export class CallBudget {
       this.#reserved.set(call, nowMs + delayMs + reservationMs);
     }
     this.started(call, nowMs + delayMs, nowMs);
-    return delayMs;
+    return { delayMs };
   }
 
   /** Records or corrects the time at which a call is sent. */

@@ -4,18 +4,21 @@ import type { Counters } from '../../../base/counters.ts';
 import { RecentNames } from '../../../calls/recent-names.ts';
 import type { CallsMaxWatcher, TrunkCalls } from '../../../calls/trunk-calls.ts';
 import { channelOf, splitChannel, type TrunkDirection } from '../../../calls/trunk-legs.ts';
-import type { Messenger, TrunkCallQuery } from '../../../cluster/messages/index.ts';
-import { fields } from '../../../cluster/messages/table.ts';
+import {
+  trunkVerdictOf,
+  type Messenger,
+  type TrunkCallQuery,
+  type TrunkVerdict,
+} from '../../../cluster/messages/index.ts';
 import {
   hashedShardOf,
   type SharedTable,
   type SharedTables,
 } from '../../../cluster/tables/index.ts';
-import type { Assignment } from '../../../sip/index.ts';
 import { transactionLimits } from '../../../sip/limits.ts';
 import { trunkCallLimits } from '../../limits.ts';
 import type { Trunks } from '../trunks.ts';
-import { CallBudget, type LimitVerdict } from './budget.ts';
+import { CallBudget } from './budget.ts';
 import {
   limitsOf,
   type LimitedTrunk,
@@ -110,7 +113,7 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
       this.#query(tables.ownersOf(shard), query, (verdict) => {
         if (verdict === 'recheck') after(recheckMs, 'rechecked', () => ask(true));
         else if (typeof verdict === 'string') done(verdict);
-        else if (verdict > 0) after(verdict, 'paced', send);
+        else if (verdict.delayMs > 0) after(verdict.delayMs, 'paced', send);
         else send();
       });
     };
@@ -119,11 +122,25 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     send();
   }
 
-  /** Answers another process's query as the coordinator. */
-  answer(query: TrunkCallQuery): Assignment {
-    const verdict = this.#decide(query);
-    if (typeof verdict === 'string') return fields('', verdict, '').assignment;
-    return fields('', 'admitted', String(Math.ceil(verdict))).assignment;
+  /** Decides on a new call as the trunk's coordinator. */
+  decide(query: TrunkCallQuery): TrunkVerdict {
+    const { trunks, calls, clock } = this.#parts;
+    const { trunk, direction, call, invite } = query;
+    const nowMs = clock.now();
+    const channel = channelOf(trunk, direction);
+    const key = keyOf(channel, call);
+    if (this.#sent.get(hashedShardOf(trunk), key) !== undefined) return { delayMs: 0 };
+    const { budget, rejected } = this.#channelOf(channel);
+    const delayMs = budget.delayOf(call, nowMs);
+    if (delayMs !== undefined) return { delayMs };
+    const [exceeded, untilMs = 0] = this.#rejected.peek(key + invite) ?? [];
+    if (exceeded !== undefined && nowMs < untilMs) return exceeded;
+    const limits = limitsOf(trunks.named(trunk), direction);
+    const verdict = budget.decide(query, limits, calls.callsOn(channel), nowMs);
+    if (typeof verdict === 'object' || verdict === 'recheck') return verdict;
+    rejected[verdict]++;
+    this.#rejected.set(key + invite, [verdict, nowMs + timeoutMs]);
+    return verdict;
   }
 
   usageOf(trunk: LimitedTrunk, direction: TrunkDirection): TrunkUsage {
@@ -149,36 +166,16 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
   #query(
     [peer, ...successors]: readonly string[],
     query: TrunkCallQuery,
-    done: (verdict: LimitVerdict) => void,
+    done: (verdict: TrunkVerdict) => void,
   ): void {
     const { self, messenger, counters } = this.#parts;
-    if (peer === undefined || peer === self) return done(this.#decide(query));
+    if (peer === undefined || peer === self) return done(this.decide(query));
     messenger.query([peer], query, (answer) => {
-      const verdict = answer && verdictOf(answer);
+      const verdict = trunkVerdictOf(answer);
       if (verdict !== undefined) return done(verdict);
       counters.count('sip_trunk_limits', 'unanswered');
       this.#query(successors, query, done);
     });
-  }
-
-  #decide(query: TrunkCallQuery): LimitVerdict {
-    const { trunks, calls, clock } = this.#parts;
-    const { trunk, direction, call, invite } = query;
-    const nowMs = clock.now();
-    const channel = channelOf(trunk, direction);
-    const key = keyOf(channel, call);
-    if (this.#sent.get(hashedShardOf(trunk), key) !== undefined) return 0;
-    const { budget, rejected } = this.#channelOf(channel);
-    const delayMs = budget.delayOf(call, nowMs);
-    if (delayMs !== undefined) return delayMs;
-    const [exceeded, untilMs = 0] = this.#rejected.peek(key + invite) ?? [];
-    if (exceeded !== undefined && nowMs < untilMs) return exceeded;
-    const limits = limitsOf(trunks.named(trunk), direction);
-    const verdict = budget.decide(query, limits, calls.callsOn(channel), nowMs);
-    if (typeof verdict === 'number' || verdict === 'recheck') return verdict;
-    rejected[verdict]++;
-    this.#rejected.set(key + invite, [verdict, nowMs + timeoutMs]);
-    return verdict;
   }
 
   /**
@@ -206,9 +203,4 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
 
 function keyOf(channel: string, call: string): string {
   return `${channel} ${call}`;
-}
-
-function verdictOf({ instance, keyDigest }: Assignment): LimitVerdict | undefined {
-  if (instance === 'admitted') return Number(keyDigest);
-  return (['recheck', 'callsMax', 'callsPerSecond'] as const).find((word) => word === instance);
 }
