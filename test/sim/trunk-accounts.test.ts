@@ -80,7 +80,7 @@ for (const [title, options] of Object.entries(variants))
       }
     });
 
-    it('cancels a call that rings after its challenge', () => {
+    it('cancels a call that rings after its challenge, with a CANCEL that has no credentials', () => {
       const rig = new TrunkSite(options);
       for (const gateway of rig.gateways) gateway.behaviour = () => ({});
       const calls = [0, 1, 2, 0, 1, 2].map((server) => rig.callOut(server));
@@ -92,6 +92,12 @@ for (const [title, options] of Object.entries(variants))
         calls.map(() => 487),
       );
       assert.ok(rig.gateways[0]!.received.every(({ endedBy }) => endedBy === 'cancel'));
+      for (const method of ['CANCEL', 'ACK']) {
+        const counts = rig.carrier
+          .of(method)
+          .map(({ message }) => message.all('proxy-authorization').length);
+        assert.deepEqual(new Set(counts), new Set([0]), method);
+      }
     });
 
     for (const death of ['process', 'host'] as const)
