@@ -12,6 +12,9 @@ import type { Failure } from '../../src/sip-proxy/bans/score.ts';
 import type { SipRequest } from '../../src/sip-proxy/request.ts';
 import { parseSipMessage, type SipMessage } from '../../src/sip/index.ts';
 import { Clock } from '../../src/testing/clock.ts';
+import { arrivalOf, clusterView } from '../support/pipeline-parts.ts';
+import { PipelinePeer, routesOf } from '../support/pipeline-peer.ts';
+import type { RequestOptions } from '../support/sip-text.ts';
 
 const office = '203.0.113.10';
 const addressOf = (at: number): string => `10.${at >> 16}.${(at >> 8) & 255}.${at & 255}`;
@@ -230,6 +233,38 @@ describe('the limits of manual bans', () => {
     assert.equal(await put(peer, { address: office }), 507);
     assert.equal(await put(peer, { address: addressOf(0) }), 200);
     assert.equal(peer.count('manual-full'), 1);
+  });
+});
+
+describe('the exception for the dialogs of a banned source', () => {
+  /** Bans a source during its call, and returns whether its next request is dropped. */
+  function isDropped(next: (routes: readonly string[]) => RequestOptions): boolean {
+    const { list } = new LonePeer();
+    const bans = { list, isAutomatic: () => true, isExempt: () => false };
+    const peer = new PipelinePeer('a', clusterView('a', { a: 'ready' }), { bans });
+    const arrival = arrivalOf({ address: office });
+    peer.route({}, arrival);
+    list.add(office, undefined);
+    peer.hear({ cseq: 2, toTag: 'to1', ...next(routesOf(peer.last.message)) }, arrival);
+    return peer.counters.get('sip_drops', 'banned-manually') === 1;
+  }
+
+  it('needs a stamp, because any sender can write a To tag', () => {
+    assert.equal(
+      isDropped((extra) => ({ method: 'INVITE', extra })),
+      false,
+    );
+    assert.equal(
+      isDropped(() => ({ method: 'INVITE' })),
+      true,
+    );
+  });
+
+  it('does not cover a REGISTER with the To tag and the stamp of a call', () => {
+    assert.equal(
+      isDropped((extra) => ({ method: 'REGISTER', extra })),
+      true,
+    );
   });
 });
 
