@@ -49,6 +49,26 @@ describe('a call that waits for room', () => {
     assert.deepEqual([statuses(), peer.delivered.length], [[200, 487], 0]);
   });
 
+  it('gives its room back when it is cancelled', () => {
+    const { peer, statuses } = peerInBurst();
+    // Large requests reach the limit in bytes after a few hundred calls.
+    const body = 'x'.repeat(32_768);
+    for (let at = 0; at <= admissionQueueLimits.bytesMax / body.length; at++) {
+      peer.hear({ callId: `c${at}`, body, extra: ['Content-Type: text/plain'] }, connection);
+      peer.hear({ callId: `c${at}`, method: 'CANCEL' }, connection);
+    }
+    assert.deepEqual(new Set(statuses()), new Set([200, 487]));
+  });
+
+  it('cannot be cancelled from another address', () => {
+    const { peer, statuses } = peerInBurst();
+    peer.hear({}, connection);
+    peer.hear({ method: 'CANCEL' }, { ...connection, address: '203.0.113.9', flow: 't1-8' });
+    assert.ok(!statuses().includes(487));
+    peer.hear({ method: 'CANCEL' }, connection);
+    assert.deepEqual(statuses().slice(-2), [200, 487]);
+  });
+
   it('gets 503 at once while the cluster has older peers', () => {
     const { peer, statuses } = peerInBurst(featureLevels.admissionQueue - 1);
     peer.hear({});
