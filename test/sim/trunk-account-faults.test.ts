@@ -184,6 +184,24 @@ describe('a trunk with an account', () => {
     assert.deepEqual([1_000, 5_000, accountLimits.reconnectMs].map(countAfterClose), [2, 2, 3]);
   });
 
+  it("takes the registration over at a registrar that rejects the removal of another peer's Contact", () => {
+    const rig = new TrunkSite({ trunk: {}, transport: 'TCP' });
+    rig.carrier.grantedSeconds = 3_600;
+    rig.carrier.registerReply = (request) =>
+      request.all('contact').length > 1 ? [400] : undefined;
+    rig.configure(registering);
+    rig.run(3_000);
+    const others = ['p1', 'p2', 'p3'].filter((peer) => peer !== rig.registrant);
+    rig.configure({ ...registering, advertise: 'standby.example' }, others);
+    rig.site.killPeer(rig.registrant, 'process');
+    rig.run(accountLimits.rejectedMinMs + 15_000);
+    const statuses = rig.carrier.of('REGISTER').map(({ status }) => status);
+    assert.deepEqual(
+      statuses.filter((status) => status !== 401),
+      [200, 400, 200],
+    );
+  });
+
   it('registers again when the host of the registrant gets the floating addresses', () => {
     const rig = new TrunkSite();
     const floating = { heldSince: 1, membersChanged: () => undefined };

@@ -67,11 +67,15 @@ function setUp(trunk: Trunk = acme, overrides: PipelineOverrides = {}) {
 }
 
 describe('a call that waits for the limits of its trunk', () => {
-  function waitingPeer(): { peer: PipelinePeer; admit: () => void } {
+  function waitingPeer(overrides: PipelineOverrides = {}): {
+    peer: PipelinePeer;
+    admit: () => void;
+  } {
     const waiting: ((exceeded: undefined) => void)[] = [];
     const { peer } = setUp(
       { ...acme, limits: { callsMax: 1 } },
       {
+        ...overrides,
         trunkAdmission: {
           admit: (_, done) => void waiting.push(done),
           usageOf: () => assert.fail(),
@@ -93,13 +97,34 @@ describe('a call that waits for the limits of its trunk', () => {
     );
   });
 
-  it('is rejected if too many calls wait', () => {
+  it('is dropped after a pause of the process, unless it came over a connection', () => {
+    let isResuming = false;
+    const { peer, admit } = waitingPeer({ isResuming: () => isResuming });
+    peer.hear({ callId: 'udp' }, carrier);
+    peer.hear(
+      { callId: 'tcp' },
+      arrivalOf({ address: carrier.address, transport: 'TCP', flow: 't1-7' }),
+    );
+    isResuming = true;
+    admit();
+    isResuming = false;
+    peer.letAnswersArrive();
+    assert.deepEqual(
+      peer.delivered.map(({ message }) => message.callId),
+      ['tcp'],
+    );
+  });
+
+  it('is rejected if too many calls wait, unless it is an emergency call', () => {
     const { peer } = waitingPeer();
     let count = 0;
     while (peer.answered.length === 0 && count < 2 * trunkCallLimits.waitingMax)
       peer.hear({ callId: `call-${count++}` }, carrier);
     assert.ok(count > trunkCallLimits.waitingMax);
     assert.equal(peer.counters.get('sip_refusals', 'trunk-limit-queue'), 1);
+    peer.hear({ callId: 'emergency', uri: 'urn:service:sos' }, carrier);
+    peer.hear({ callId: 'priority', extra: ['Priority: emergency'] }, carrier);
+    assert.equal(peer.answered.length, 1);
   });
 });
 
