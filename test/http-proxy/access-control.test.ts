@@ -97,6 +97,17 @@ describe('rate limits', () => {
     assert.deepEqual([office, office].map(behind), ['ok', 'rate']);
   });
 
+  it('count a request once, although its spelling matches two context roots', () => {
+    const admit = control({
+      '/': { requestsPerSecond: 1, burst: 2 },
+      '/files': { bodyBytesMax: 5 },
+    });
+    assert.deepEqual(
+      [1, 2, 3].map(() => admit('/FILES')),
+      ['ok', 'ok', 'rate'],
+    );
+  });
+
   it("of the listener apply where an inner context root lifts an outer one's", () => {
     const admit = control(
       { '/': { requestsPerSecond: 1, burst: 1 }, '/static': { requestsPerSecond: 0 } },
@@ -114,4 +125,13 @@ it("the body size limit of a context root replaces the listener's", () => {
   const post = (target: string, bytes: number) =>
     admit(target, outside, `Content-Length: ${bytes}\r\n`);
   assert.deepEqual([post('/', 10), post('/', 11), post('/files/a', 11)], ['ok', 'body-size', 'ok']);
+});
+
+it('the smallest body size limit applies if a spelling may match several context roots', () => {
+  const admit = control(
+    { '/files': { bodyBytesMax: 0 }, '/login': { bodyBytesMax: 5 } },
+    { bodyBytesMax: 10 },
+  );
+  assert.equal(admit('/FILES/a', outside, 'Content-Length: 11\r\n'), 'body-size');
+  assert.equal(admit('//login', outside, 'Content-Length: 6\r\n'), 'body-size');
 });
