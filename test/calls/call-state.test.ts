@@ -5,6 +5,7 @@ import { noDigest } from '../../src/base/key-digest.ts';
 import { at, mergeCalls, withLegs, type Call } from '../../src/calls/call-state.ts';
 import { legOf, stages } from '../../src/calls/legs.ts';
 import { channelOf, occupiedChannels } from '../../src/calls/trunk-legs.ts';
+import { digestOf } from '../../src/routing/routing-key.ts';
 import { hash64 } from '../../src/sip/index.ts';
 
 const { answered, confirmed, ended, ...ofInvites } = stages;
@@ -34,6 +35,25 @@ describe('the state of a call', () => {
         for (const each of facts) assert.equal(mergeCalls(expected, each), expected);
       }),
     );
+  });
+
+  it('has the routing key of its latest initial INVITE, which a re-INVITE does not replace', () => {
+    const keyed = (key: string, keyedUnixMs: number): Call => [
+      '',
+      digestOf(key),
+      '',
+      0,
+      0,
+      0,
+      keyedUnixMs,
+    ];
+    for (const [first, second] of [
+      ['a', 'b'],
+      ['b', 'a'],
+    ] as const) {
+      assert.equal(mergeCalls(keyed(first, 1), keyed(second, 2))[at.digest], digestOf(second));
+      assert.equal(mergeCalls(keyed(first, 1), keyed(second, 0))[at.digest], digestOf(first));
+    }
   });
 });
 
