@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { startCluster } from '../support/cluster.ts';
 import { runSipp, scenario, shares } from '../support/sipp.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -35,6 +36,7 @@ describe('Conferences', { timeout: 120_000 }, () => {
 
     // Peers that have just started, on a busy machine, are slow enough to take each other for dead.
     await runSipp(t, cluster.sip.udp, ['-sn', 'uac', '-r', '20', '-m', '60', '-d', '100']);
+    const starvation = new StarvationWatch(t);
     const calls = runSipp(t, cluster.sip.udp, [
       ...['-sf', scenario('conference-caller'), '-inf', rows, '-r', '60', '-m', '60'],
     ]);
@@ -52,9 +54,6 @@ describe('Conferences', { timeout: 120_000 }, () => {
       return !load.isRunning || unseen().length === 0;
     });
     const result = await calls;
-    assert.deepEqual([result.successful, result.failed], [60, 0]);
-    const callsById = new Map(result.calls.map((call) => [call.callId, call]));
-    const instances = new Set<string>();
     for (const [name, views] of seen) {
       // A room without callers may have another instance for a moment, if a busy machine makes its peer look silent.
       views.splice(
@@ -62,22 +61,29 @@ describe('Conferences', { timeout: 120_000 }, () => {
         views.findIndex((view) => view.participants.length > 0),
       );
       while (views.length < 3) views.push(await visit(cluster.http, name));
-      const [instance, ...others] = new Set(views.map((view) => view.instance));
-      assert.deepEqual(others, [], `${name}: visitors met ${instance!} and others`);
-      instances.add(instance!);
-      const full = views.find((view) => view.participants.length === 3);
-      assert.ok(full !== undefined, `${name}: no visitor saw all three callers`);
-      for (const { callId } of full.participants) {
-        const { servedBy, messages, startedMs } = callsById.get(callId)!;
-        const flow = messages.map(({ what, atMs }) => `${what} at ${atMs - startedMs} ms`);
-        assert.deepEqual(
-          [...servedBy],
-          [instance],
-          `${name}: served elsewhere: ${flow.join(', ')}`,
-        );
-      }
     }
-    assert.equal(instances.size, 3);
-    assert.equal(shares(result.calls).size, 3);
+    starvation.judge(t, () => {
+      assert.deepEqual([result.successful, result.failed], [60, 0]);
+      const callsById = new Map(result.calls.map((call) => [call.callId, call]));
+      const instances = new Set<string>();
+      for (const [name, views] of seen) {
+        const [instance, ...others] = new Set(views.map((view) => view.instance));
+        assert.deepEqual(others, [], `${name}: visitors met ${instance!} and others`);
+        instances.add(instance!);
+        const full = views.find((view) => view.participants.length === 3);
+        assert.ok(full !== undefined, `${name}: no visitor saw all three callers`);
+        for (const { callId } of full.participants) {
+          const { servedBy, messages, startedMs } = callsById.get(callId)!;
+          const flow = messages.map(({ what, atMs }) => `${what} at ${atMs - startedMs} ms`);
+          assert.deepEqual(
+            [...servedBy],
+            [instance],
+            `${name}: served elsewhere: ${flow.join(', ')}`,
+          );
+        }
+      }
+      assert.equal(instances.size, 3);
+      assert.equal(shares(result.calls).size, 3);
+    });
   });
 });

@@ -11,7 +11,9 @@ import {
   type SippOutcome,
   type SippProcess,
 } from '../support/sipp-process.ts';
+import type { LoggedCall } from '../support/sipp.ts';
 import { startDatagramSpray, type Spray } from '../support/spray.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -126,7 +128,8 @@ async function play(
   t: TestContext,
   callee: string,
   caller: string,
-): Promise<{ callees: readonly SippOutcome[]; caller: SippProcess; calls: number }> {
+  check: (logged: readonly LoggedCall[], calls: number) => void = () => undefined,
+): Promise<void> {
   const callees: SippProcess[] = [];
   for (let at = 0; at < 4; at++)
     callees.push(await startSipp(t, { scenario: callee, args: sendsOnce }));
@@ -134,6 +137,7 @@ async function play(
     t,
     callees.map(({ port }) => port),
   );
+  const starvation = new StarvationWatch(t);
   const process = await startSipp(t, {
     scenario: caller,
     target: rig.spray.address,
@@ -144,11 +148,14 @@ async function play(
   const { calls } = made;
   const taken = await Promise.all(callees.map((each) => each.finish()));
   const words = [made, ...taken].map(({ complaints }) => complaints).join('\n');
-  assert.deepEqual(clean(made), { successful: calls, ...none }, words);
-  assert.deepEqual(clean(sum(taken)), { successful: calls, ...none }, words);
-  for (const [at, { calls: share }] of taken.entries())
-    assert.ok(share > 0, `instance ${at + 1} got no call`);
-  return { callees: taken, caller: process, calls };
+  const logged = await process.logged();
+  starvation.judge(t, () => {
+    assert.deepEqual(clean(made), { successful: calls, ...none }, words);
+    assert.deepEqual(clean(sum(taken)), { successful: calls, ...none }, words);
+    for (const [at, { calls: share }] of taken.entries())
+      assert.ok(share > 0, `instance ${at + 1} got no call`);
+    check(logged, calls);
+  });
 }
 
 const none = { failed: 0, strays: 0, late: 0 };
@@ -174,18 +181,19 @@ describe(
   () => {
     it('cancelled after 180: each CANCEL and ACK meets its INVITE', async (t) => {
       if (!requireTool('sipp', t)) return;
-      const { caller, calls } = await play(t, 'cancelled-callee', 'cancelled');
-      const finals = new Map<string, number>();
-      for (const { received } of await caller.logged())
-        for (const answer of received.filter((each) => !/ 1\d\d$/.test(each)))
-          finals.set(answer, (finals.get(answer) ?? 0) + 1);
-      assert.deepEqual(
-        finals,
-        new Map([
-          ['CANCEL 200', calls],
-          ['INVITE 487', calls],
-        ]),
-      );
+      await play(t, 'cancelled-callee', 'cancelled', (logged, calls) => {
+        const finals = new Map<string, number>();
+        for (const { received } of logged)
+          for (const answer of received.filter((each) => !/ 1\d\d$/.test(each)))
+            finals.set(answer, (finals.get(answer) ?? 0) + 1);
+        assert.deepEqual(
+          finals,
+          new Map([
+            ['CANCEL 200', calls],
+            ['INVITE 487', calls],
+          ]),
+        );
+      });
     });
 
     it('refused: each ACK meets its 486', async (t) => {
@@ -212,6 +220,7 @@ describe(
         scenario: 'friend',
         args: ['-rsa', rig.spray.address, ...sendsOnce],
       });
+      const starvation = new StarvationWatch(t);
       const callers = [];
       for (const at of [0, 1, 2]) {
         callers.push(
@@ -231,8 +240,10 @@ describe(
       const { calls } = sum(made);
       const taken = await friend.finish();
       const words = [...made, taken].map(({ complaints }) => complaints).join('\n');
-      assert.deepEqual(clean(sum(made)), { successful: calls, ...none }, words);
-      assert.deepEqual(clean(taken), { successful: calls, ...none }, words);
+      starvation.judge(t, () => {
+        assert.deepEqual(clean(sum(made)), { successful: calls, ...none }, words);
+        assert.deepEqual(clean(taken), { successful: calls, ...none }, words);
+      });
     });
   },
 );

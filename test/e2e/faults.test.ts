@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import {
@@ -15,6 +14,7 @@ import type { WatchedPeer } from '../support/fault-peers.ts';
 import { FaultRig, whole } from '../support/fault-rig.ts';
 import { loadUntil, type Outcome } from '../support/http-load.ts';
 import { requireNamespaces } from '../support/namespaces.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -27,11 +27,6 @@ const linkedMs = 10_000;
  * hears nobody doubts itself first, and takes several times as long.
  */
 const noticedMs = 40_000;
-/**
- * Where this process was held up for so long, the healthy peers were, too: what clients lost is told then, but
- * not judged. Whom the peers declare dead is judged always.
- */
-const heldUpMs = 250;
 
 /** Milliseconds since 1970. What begins and ends in it must not fail. */
 type Span = readonly [fromMs: number, toMs: number];
@@ -54,7 +49,7 @@ interface Fault {
 interface FaultyEpisode extends Episode {
   readonly fault: Fault;
   readonly quiet: readonly Span[];
-  readonly wasHeldUp: boolean;
+  readonly starvation: StarvationWatch;
 }
 
 /** The faults of one cluster, one after another, with what its clients lost. */
@@ -69,8 +64,7 @@ class Faults {
   /** Has it happen under load, until all peers see each other again. */
   async run(t: TestContext, fault: Fault): Promise<void> {
     const { rig } = this;
-    const delay = monitorEventLoopDelay({ resolution: 10 });
-    delay.enable();
+    const starvation = new StarvationWatch(t);
     const fromMs = Date.now();
     const times = { repairedMs: 0, wholeMs: 0, toMs: 0 };
     const quiet: Span[] = [];
@@ -82,20 +76,18 @@ class Faults {
       quiet.push(...(span === undefined ? [] : [span]), [times.toMs, Infinity]);
     });
     const outcomes = await loadUntil(rig.http, rig.visitors, running);
-    delay.disable();
-    const wasHeldUp = delay.max / 1e6 > heldUpMs;
     const { toMs, repairedMs, wholeMs } = times;
-    this.episodes.push({ fault, fromMs, toMs, quiet, wasHeldUp });
+    this.episodes.push({ fault, fromMs, toMs, quiet, starvation });
     const deaths = rig.journal.deaths(fromMs);
     t.diagnostic(
       `one view ${wholeMs - repairedMs} ms after it, all links ${toMs - repairedMs} ms; ` +
         `declared dead: ${list(deaths)}`,
     );
-    t.diagnostic(`${requestWords(outcomes)}${wasHeldUp ? '; the machine was busy' : ''}`);
+    t.diagnostic(requestWords(outcomes));
     for (const { kind, member, observer, atMs } of rig.journal.events)
       if (kind === 'failed' && atMs >= fromMs)
         assert.ok(fault.mayAccuse(observer, member), `${observer} declared ${member} dead`);
-    if (!wasHeldUp) judgeRequests(outcomes, fault, quiet);
+    starvation.judge(t, () => judgeRequests(outcomes, fault, quiet));
   }
 
   /** What the peers have kept in mind of a call. */
@@ -111,18 +103,20 @@ class Faults {
     const logged = await this.rig.calls.logged();
     const fates = callFates(logged);
     for (const [at, episode] of this.episodes.entries()) {
-      const { fault, fromMs, quiet, wasHeldUp } = episode;
+      const { fault, fromMs, quiet, starvation } = episode;
       const untilMs = this.episodes[at + 1]?.fromMs ?? Infinity;
       const begun = logged.filter(({ startedMs }) => startedMs >= fromMs && startedMs < untilMs);
       const troubled = callsOf(fates, episode, untilMs);
       t.diagnostic(`${fault.name}: ${callWords(troubled, begun.length)}`);
-      for (const fate of troubled.filter(({ hasFailed }) => hasFailed && !wasHeldUp)) {
+      for (const fate of troubled.filter(({ hasFailed }) => hasFailed)) {
         const { callId, servedBy, startedMs, endedMs, story } = fate;
         const ways = this.rig.sip.takenBy(callId);
         const isExplained = [...servedBy, ...ways].some((one) => fault.blamed.includes(one));
         const seen = isExplained ? '' : await this.#traceOf(callId);
-        assert.ok(isExplained, `${fault.name}: ${story}; by way of ${ways.join()}; ${seen}`);
-        assert.ok(!isIn(quiet, startedMs, endedMs), `${fault.name}, in quiet: ${story}`);
+        starvation.judge(t, () => {
+          assert.ok(isExplained, `${fault.name}: ${story}; by way of ${ways.join()}; ${seen}`);
+          assert.ok(!isIn(quiet, startedMs, endedMs), `${fault.name}, in quiet: ${story}`);
+        });
       }
     }
   }

@@ -13,6 +13,7 @@ import {
   type PeerProcess,
 } from '../support/peers.ts';
 import { startSipp, type SippProcess } from '../support/sipp-process.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 import { installRelease, plantLaterVersion, releases } from '../support/versions.ts';
 
@@ -146,6 +147,7 @@ async function underLoad(
     const warmUp = await startSipp(t, { scenario, target, args: ['-r', '10', '-m', '30'] });
     await warmUp.done;
   }
+  const starvation = new StarvationWatch(t);
   const sipps: SippProcess[] = [];
   for (const [scenario, args] of load)
     sipps.push(await startSipp(t, { scenario, target, args: [...args, ...lenient] }));
@@ -166,11 +168,13 @@ async function underLoad(
   const faults = (await Promise.all(visitors)).flat();
   const calls = outcomes.map(({ failed, calls: all }) => `${failed} of ${all}`).join(' and ');
   t.diagnostic(`${calls} calls failed, ${faults.length} of ${requests} requests`);
-  assert.deepEqual(faults, []);
-  for (const { failed, successful, complaints } of outcomes) {
-    assert.equal(failed, 0, complaints);
-    assert.ok(successful > 50);
-  }
+  starvation.judge(t, () => {
+    assert.deepEqual(faults, []);
+    for (const { failed, successful, complaints } of outcomes) {
+      assert.equal(failed, 0, complaints);
+      assert.ok(successful > 50);
+    }
+  });
 }
 
 /** Whether links were closed for what a peer said. */

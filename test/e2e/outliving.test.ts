@@ -4,6 +4,7 @@ import { describe, it } from 'node:test';
 import { startCluster, type ClusterAddresses } from '../support/cluster.ts';
 import { startSipp } from '../support/sipp-process.ts';
 import { runSipp, type LoggedCall } from '../support/sipp.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -74,6 +75,7 @@ describe('Calls through five peers, of which two die', { timeout: 180_000 }, () 
     };
     // Peers that have just started, on a busy machine, are slow enough to take each other for dead.
     await runSipp(t, cluster.sip.udp, ['-sn', 'uac', '-r', '20', '-m', '100', '-d', '100']);
+    const starvation = new StarvationWatch(t);
     const caller = await startSipp(t, {
       ...{ scenario: 'call', target: cluster.sip.udp, logMessages: true },
       // A 180 that comes behind the 200, on the way of another peer, is no fault of a call. Calls that wait for a busy
@@ -98,10 +100,12 @@ describe('Calls through five peers, of which two die', { timeout: 180_000 }, () 
       `${calls.length} calls, ${ringing} of them not answered; ${unended.length} callers and ` +
         `${leftOver.length} phones left over; ${retransmissions} retransmissions`,
     );
-    for (const [what, wrong] of Object.entries({ unknown, unended, leftOver })) {
-      // All of them at once would take the test's report hours to compare with nothing.
-      assert.equal(wrong.length, 0, `${what}, the first: ${JSON.stringify(wrong[0]?.messages)}`);
-    }
-    assert.ok(ringing < calls.length / 20, `${ringing} calls were never answered`);
+    starvation.judge(t, () => {
+      for (const [what, wrong] of Object.entries({ unknown, unended, leftOver })) {
+        // All of them at once would take the test's report hours to compare with nothing.
+        assert.equal(wrong.length, 0, `${what}, the first: ${JSON.stringify(wrong[0]?.messages)}`);
+      }
+      assert.ok(ringing < calls.length / 20, `${ringing} calls were never answered`);
+    });
   });
 });

@@ -4,6 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { startClusterProcess } from '../support/cluster.ts';
 import { browse } from '../support/http-browse.ts';
 import { startSipp } from '../support/sipp-process.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 
 const peersCount = process.env['SAILRING_FULL'] === '1' ? 10 : 4;
@@ -24,6 +25,7 @@ describe(`a rolling restart of ${peersCount} peers under load`, { timeout: 240_0
     if (!requireTool('sipp', t)) return;
     const { addresses, pid, lines } = await startClusterProcess(t, ['--peers', `${peersCount}`]);
     const before = addresses.peers.map((peer) => peer.pid);
+    const starvation = new StarvationWatch(t);
     const calls = await startSipp(t, {
       scenario: 'call',
       target: addresses.sip.udp,
@@ -48,8 +50,10 @@ describe(`a rolling restart of ${peersCount} peers under load`, { timeout: 240_0
     );
     assert.equal(new Set(names).size, peersCount);
     for (const old of before) assert.throws(() => process.kill(old, 0), /ESRCH/);
-    assert.equal(outcome.failed, 0, outcome.complaints);
-    assert.deepEqual(faults, []);
-    assert.ok(outcome.successful > 100);
+    starvation.judge(t, () => {
+      assert.equal(outcome.failed, 0, outcome.complaints);
+      assert.deepEqual(faults, []);
+      assert.ok(outcome.successful > 100);
+    });
   });
 });

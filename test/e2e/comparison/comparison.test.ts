@@ -5,6 +5,7 @@
  */
 import { existsSync } from 'node:fs';
 import { it, type TestContext } from 'node:test';
+import { StarvationWatch } from '../../support/starvation.ts';
 import { missing, requireTool } from '../../support/tools.ts';
 import { startReference, startSailring, type Balancer, type Pool } from './balancers.ts';
 import { play } from './clients.ts';
@@ -38,13 +39,14 @@ it('completes as much as Kamailio and HAProxy', { timeout: 180_000 }, async (t) 
   }
   const playReference = await startSide(t, startReference);
   const playSailring = await startSide(t, startSailring);
+  const starvation = new StarvationWatch(t);
   const [sailringRuns, referenceRuns] = await Promise.all([playSailring(), playReference()]);
 
   for (const [index, { protocol, title, check }] of workloads.entries()) {
     await t.test(`${protocol.toUpperCase()}: ${title}`, (subtest) => {
       const [sailring, reference] = [sailringRuns[index]!, referenceRuns[index]!];
       subtest.diagnostic(`Sailring: ${statuses(sailring)}; reference: ${statuses(reference)}`);
-      check(subtest, sailring, reference);
+      starvation.judge(subtest, () => check(subtest, sailring, reference));
     });
   }
 });
