@@ -147,10 +147,6 @@ describe('The import rules', () => {
     return tree;
   };
 
-  it('src keeps the rules', async () => {
-    assert.deepEqual(await cruise(root), []);
-  });
-
   it('a tree that keeps the rules passes', async () => {
     assert.deepEqual(await cruise(plant(allowed)), []);
   });

@@ -21,6 +21,7 @@ import {
   runIn,
   userEnvironment,
 } from './support/installed-package.ts';
+import { suite } from './support/suite.ts';
 import { requireTool } from './support/tools.ts';
 
 const run = promisify(execFile);
@@ -228,6 +229,8 @@ describe('the package', { timeout: 1_200_000 }, () => {
     await t.test('says in one sentence that Node is too old', tryOldNode);
   });
 
+  // npm builds the package a second time for this, which takes a minute.
+  if (suite !== 'release') return;
   it('is the same where it was installed from the URL of a repository', async (t) => {
     if (!requireTool('git', t) || !(await requireRegistry(t))) return;
     const fromGit = join(folder, 'git');

@@ -9,6 +9,7 @@ import { Script } from 'node:vm';
 import { parse, parseAllDocuments } from 'yaml';
 import { configDefaults } from './config/defaults.ts';
 import { formatProblem, loadConfig, parseConfig } from '../src/config/index.ts';
+import { planOf } from './suites.ts';
 import { requireNamespaces } from './support/namespaces.ts';
 import { findTool, nginxStreamModule, requireTool } from './support/tools.ts';
 
@@ -190,7 +191,7 @@ describe('the one command of continuous integration', () => {
       `npm run check' >"$check_log"`,
       'export SAILRING_REQUIRE_TOOLS=1',
       '\nnpm test\n',
-      ' npm run test:full\n',
+      '\nnpm run test:full\n',
       'exit "$check_status"',
       '\ndocker-compose config -q\n',
     ].map((step) => text.lastIndexOf(step));
@@ -201,21 +202,13 @@ describe('the one command of continuous integration', () => {
     );
   });
 
-  it('runs every test file in the quick or the full suite', async (t) => {
-    // A stand-in for Node prints the arguments that scripts/test gives to the test runner.
-    const folder = mkdtempSync(join(tmpdir(), 'sailring-suites-'));
-    t.after(() => {
-      rmSync(folder, { recursive: true });
-    });
-    writeFileSync(join(folder, 'node'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
-    const env = { PATH: `${folder}:${process.env['PATH'] ?? ''}`, SAILRING_TEST_JOBS: '1' };
-    const filesOf = async (...args: string[]): Promise<string[]> => {
-      const { stdout } = await run('scripts/test', args, { cwd: root, env });
-      return stdout.split(/\s/).filter((word) => word.endsWith('.test.ts'));
-    };
-    const [quick, full] = [await filesOf(), await filesOf('--full')];
+  it('runs every test file, and only the sampled simulations in two suites', () => {
+    const [quick, full] = (['quick', 'release'] as const).map((suite) =>
+      Object.values(planOf(suite)).flat(2),
+    ) as [string[], string[]];
+    const sampled = ['test/chaos/chaos.test.ts', 'test/scenarios/scenarios.test.ts'];
     const all = globSync('test/**/*.test.ts', { cwd: root });
-    assert.deepEqual([...new Set([...quick, ...full])].sort(), all.sort());
+    assert.deepEqual([...quick, ...full].sort(), [...all, ...sampled].sort());
     assert.ok(!quick.includes('test/e2e/mixed-versions.test.ts'));
     assert.ok(!full.includes('test/sip/parse.test.ts'));
   });

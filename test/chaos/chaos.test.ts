@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { rowNamed } from '../scenarios/options.ts';
+import { bySuite, suite } from '../support/suite.ts';
 import { engineFaults, faultKinds } from './faults.ts';
 import { describeSite, historyOf, type Fault, type History } from './history.ts';
 import { report, seedsOf, selectedHistory, shrink, simulate, simulatedChoices } from './play.ts';
@@ -16,11 +17,14 @@ const rareRows = new Map([
   ],
   [1953, 'workers=2,transport=ws,sprayer=per-packet,pool=named,key=rule'],
 ]);
-const rare = 'SAILRING_CHAOS_SEEDS' in process.env ? [] : [...rareRows];
+const isPartial = 'SAILRING_CHAOS_SEEDS' in process.env || suite === 'quick';
+const rare = isPartial ? [] : [...rareRows];
 
 describe('the guarantees hold ten seconds after overlapping faults', () => {
   const histories = [
-    ...seedsOf(12).map((seed) => selectedHistory(seed, simulatedChoices)),
+    ...seedsOf(bySuite({ quick: 2, full: 12, release: 60 })).map((seed) =>
+      selectedHistory(seed, simulatedChoices),
+    ),
     ...rare.map(([seed, row]) => selectedHistory(seed, simulatedChoices, row)),
   ];
   for (const history of histories) {
@@ -32,7 +36,7 @@ describe('the guarantees hold ten seconds after overlapping faults', () => {
   }
 });
 
-describe('the chaos test', { skip: 'SAILRING_CHAOS_SEEDS' in process.env }, () => {
+describe('the chaos test', { skip: isPartial }, () => {
   const period = { target: 0, other: 1, atMs: 4_000, forMs: 6_000 };
   const faults: Fault[] = [
     { ...period, index: 0, kind: 'rules' },

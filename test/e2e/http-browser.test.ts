@@ -6,9 +6,10 @@ import { openBrowser } from '../support/browser.ts';
 import { startHttpApplication, startHttpPeer, startHttpPeers } from '../support/http-cluster.ts';
 import { startHttpSpray } from '../support/http-spray.ts';
 import { ringOf } from '../support/peers.ts';
+import { bySuite } from '../support/suite.ts';
 import { requireTool } from '../support/tools.ts';
 
-const pageLoads = 100;
+const pageLoads = bySuite({ full: 40, release: 100 });
 
 /** What a page says: who is logged in, and the instance that knows. */
 async function load(page: Page, url: string): Promise<string> {

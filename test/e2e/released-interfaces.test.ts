@@ -6,7 +6,7 @@ import { parse } from 'yaml';
 import { loadRules } from '../../src/io/rules/index.ts';
 import { http, sip, toolsOf } from '../dcr/request.ts';
 import { startPeerProcess } from '../support/peers.ts';
-import { releaseLevels, releases, sourceOfRelease } from '../support/versions.ts';
+import { sourceOfRelease, testedReleases } from '../support/versions.ts';
 import { keySchemeAt } from '../../src/affinity/key-selector.ts';
 
 /* `test/releases/surface.test.ts` compares the names, types and defaults of each release with today's. */
@@ -48,8 +48,8 @@ async function otherKeys(examples: string, level: number): Promise<string[]> {
   return found;
 }
 
-describe('what was written for a release', { timeout: 120_000 * releases.length }, () => {
-  for (const [release, level] of Object.entries(releaseLevels)) {
+describe('what was written for a release', { timeout: 120_000 * testedReleases.length }, () => {
+  for (const { commit: release, level } of testedReleases) {
     it(`still works: ${release}`, async (t: TestContext) => {
       const folder = await sourceOfRelease(t, release);
       if (folder === undefined) return;

@@ -5,9 +5,8 @@ import { join, relative } from 'node:path';
 import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import ts from 'typescript';
-import { recordedReleases } from '../releases/recorded.ts';
 import { typeEntries } from '../releases/surface/tree.ts';
-import { sourceOfRelease } from '../support/versions.ts';
+import { sourceOfRelease, testedReleases } from '../support/versions.ts';
 
 /* The examples and the `sailring/testing` tests of a release stand for the programs that its users have written. */
 
@@ -91,7 +90,7 @@ function typeErrors(folder: string, files: readonly string[], tree: string): Map
 }
 
 describe("The programs of a release, with today's package", () => {
-  for (const { version, commit, facts } of recordedReleases) {
+  for (const { version, commit, facts } of testedReleases) {
     if (!facts.includes('package: exports ./testing')) continue;
 
     it(version, { timeout: 240_000 }, async (t) => {

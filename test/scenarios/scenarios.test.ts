@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { fnv1aText } from '../../src/base/fnv1a.ts';
+import { suite } from '../support/suite.ts';
 import { includes } from './covering.ts';
 import { rareRows, unexplained, unseenFaults } from './known-faults.ts';
 import { nameOf, rowNamed, rowsWithout } from './options.ts';
@@ -28,7 +29,7 @@ for (const scenario of names?.split(',').map(scenarioNamed) ?? scenarios) {
         ]
       : [rowNamed(rowName)].filter((row) => !without.some((it) => includes(row, it)));
   describe(name, () => {
-    for (const row of rows) {
+    for (const row of suite === 'quick' ? rows.slice(0, 1) : rows) {
       it(nameOf(row), async () => {
         const { violations, site } = await simulate(row, scenario, seed);
         const unknown = unexplained(violations, row, name);
@@ -46,7 +47,7 @@ for (const scenario of names?.split(',').map(scenarioNamed) ?? scenarios) {
   });
 }
 
-const isPartial = names !== undefined || rowName !== undefined || seed !== 1;
+const isPartial = names !== undefined || rowName !== undefined || seed !== 1 || suite === 'quick';
 it('every entry of known-faults.ts is still needed', { skip: isPartial }, () => {
   assert.deepEqual(unseenFaults(), []);
 });

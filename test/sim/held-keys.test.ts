@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { connectionLimits, leaseLimits } from '../../src/affinity/limits.ts';
 import { OpenConnections } from '../../src/affinity/open-connections.ts';
 import type { OutgoingCall } from '../../src/testing/call.ts';
+import { seedsBySuite } from '../support/suite.ts';
 import { keyOptions } from './keys.ts';
 import { Simulation } from './simulation.ts';
 import { RoomClient, RoomServers, streamKinds } from './web-rooms.ts';
@@ -209,9 +210,7 @@ class Site {
   }
 }
 
-const firstSeed = Number(process.env['SAILRING_SEED'] ?? 1);
-const seedCount = 'SAILRING_SEED' in process.env ? 1 : Number(process.env['SAILRING_SEEDS'] ?? 32);
-const seeds = Array.from({ length: seedCount }, (_, at) => firstSeed + at);
+const seeds = seedsBySuite({ full: 20, release: 64 });
 
 function violations(seed: number, mode: Mode): string[] {
   const site = new Site(seed, mode);

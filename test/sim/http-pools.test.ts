@@ -19,6 +19,7 @@ import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
 import { WebEntry, type Page } from '../../src/testing/web-entry.ts';
 import { httpClient, httpRequest } from '../support/http-journeys.ts';
+import { seedsBySuite } from '../support/suite.ts';
 
 const ignore = (): void => undefined;
 const tenantOf = (target: string): string => target.split('/')[1]!;
@@ -347,10 +348,7 @@ describe('HTTP tenants in a random history', () => {
     ])();
   }
 
-  const { SAILRING_SEED: only, SAILRING_SEEDS: count = '8' } = process.env;
-  const seeds =
-    only === undefined ? Array.from({ length: Number(count) }, (_, at) => at + 1) : [Number(only)];
-  for (const seed of seeds)
+  for (const seed of seedsBySuite({ full: 20, release: 64 }))
     it(`get no request of another tenant (seed ${seed})`, () => {
       const site = new Site(tenants(), {}, seed);
       const { random, clock, peers } = site.cluster;

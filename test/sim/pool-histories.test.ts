@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { OutgoingCall } from '../../src/testing/call.ts';
+import { seedsBySuite } from '../support/suite.ts';
 import { Tenants, type Servers } from './tenants.ts';
 
 /*
@@ -8,10 +9,7 @@ import { Tenants, type Servers } from './tenants.ts';
  * pool. Every history ends with the death of both servers of tenant a.
  */
 
-const only = process.env['SAILRING_SEED'];
-const count = Number(process.env['SAILRING_SEEDS'] ?? 12);
-const seeds =
-  only === undefined ? Array.from({ length: count }, (_, at) => at + 1) : [Number(only)];
+const seeds = seedsBySuite({ full: 20, release: 64 });
 const busyMs = 20_000;
 
 class History {

@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { seedsBySuite } from '../support/suite.ts';
 import { runRandom } from './random.ts';
 
-/** `SAILRING_SEEDS`: how many seeds to run, e.g. 5000 over night; `SAILRING_SEED`: one alone. */
-const only = process.env['SAILRING_SEED'];
-const count = Number(process.env['SAILRING_SEEDS'] ?? 240);
-const seeds =
-  only === undefined ? Array.from({ length: count }, (_, index) => index + 1) : [Number(only)];
+const seeds = seedsBySuite({ full: 40, release: 240 });
 const perTest = 20;
 
 describe('random runs: calls in bad weather while peers come and go', () => {

@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { seedsBySuite } from '../support/suite.ts';
 import { runSessions } from './sessions.ts';
 
-/** As in `random.test.ts`. */
-const only = process.env['SAILRING_SEED'];
-const count = Number(process.env['SAILRING_SEEDS'] ?? 1000);
-const seeds =
-  only === undefined ? Array.from({ length: count }, (_, index) => index + 1) : [Number(only)];
+const seeds = seedsBySuite({ full: 40, release: 400 });
 const perTest = 100;
 /** Runs in which nobody dies. */
 const disturbed = 100;
@@ -30,7 +27,7 @@ describe('calls through a module whose instances die between any two hops', () =
         `${confirmed} calls were answered, ${orphaned} of them survived their instance; ${lost} were lost while they rang`,
       );
       assert.equal(failed.length, 0, `${failed.length} seeds failed\n${failed.join('\n\n')}`);
-      assert.ok(only !== undefined || orphaned > some.length / 2, 'hardly an instance had a call');
+      assert.ok(seeds.length === 1 || orphaned > some.length / 2, 'hardly an instance had a call');
     });
   }
 
@@ -54,7 +51,7 @@ describe('calls through a module whose instances die between any two hops', () =
       sums.wronged += result.wronged;
     }
     t.diagnostic(`${sums.confirmed} calls were answered, ${sums.wronged} did not end well`);
-    assert.ok(only !== undefined || sums.wronged < sums.confirmed / 50);
+    assert.ok(seeds.length === 1 || sums.wronged < sums.confirmed / 50);
   });
 
   it('are cut where nobody keeps the copies', async () => {

@@ -5,18 +5,25 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { recordedReleases } from '../releases/recorded.ts';
+import { recordedReleases, type Release } from '../releases/recorded.ts';
+import { bySuite } from './suite.ts';
 
 const run = promisify(execFile);
 const root = join(import.meta.dirname, '../..');
+
+/** The releases that tests run. The ones between the oldest and the newest run only before a release. */
+export const testedReleases: readonly Release[] = bySuite({
+  full: [recordedReleases[0]!, recordedReleases.at(-1)!],
+  release: recordedReleases,
+});
 
 /** The cluster protocol level of each released commit. `npm run record-release` adds a release. */
 export const releaseLevels: Readonly<Record<string, number>> = Object.fromEntries(
   recordedReleases.map(({ commit, level }) => [commit, level]),
 );
 
-/** Released commits. Their peers must work in one cluster with peers of this version. */
-export const releases: readonly string[] = recordedReleases.map(({ commit }) => commit);
+/** The commits of {@link testedReleases}. Their peers must work in one cluster with peers of this version. */
+export const releases: readonly string[] = testedReleases.map(({ commit }) => commit);
 
 /**
  * Takes a release out of git's history and installs it in a folder of its own.

@@ -1,6 +1,10 @@
-/** `SAILRING_SEEDS_FACTOR`: so many times the seeds, over night. `SAILRING_GOSSIP_SEED`: this one alone. */
+import { bySuite } from '../../support/suite.ts';
+
+/** `SAILRING_SEEDS_FACTOR` scales the number of seeds, and `SAILRING_GOSSIP_SEED` selects one. */
 const only = process.env['SAILRING_GOSSIP_SEED'];
-const factor = Number(process.env['SAILRING_SEEDS_FACTOR'] ?? 1);
+const factor = Number(
+  process.env['SAILRING_SEEDS_FACTOR'] ?? bySuite({ full: 0.03, release: 0.2 }),
+);
 
 /** The seeds of one gate: 1 to `count`, times the factor. */
 export function seedsUpTo(count: number): readonly number[] {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, describe, it } from 'node:test';
+import { bySuite } from '../../support/suite.ts';
 import { Crew } from './crew.ts';
 import { markdownTable, mean, percentile, seconds } from './figures.ts';
 import type { CycleFigures } from './scenarios/cycle.ts';
@@ -40,28 +41,32 @@ const sizes: readonly Size[] = [
 /** Only the traffic of the first seed is measured: it hardly differs from one to another. */
 const idleSeed = 1;
 
+const sizeMax = bySuite({ full: 100, release: Infinity });
+
 const crew = new Crew();
-const runs = sizes.map(({ size, seeds, rounds, idleMs, goals }) => {
-  const cycle = (profile: Profile): Promise<readonly CycleFigures[]> =>
-    crew.run(
-      'cycle',
-      seedsUpTo(seeds[profile]).map((seed) => {
-        const measured = profile === 'fast' && seed === idleSeed ? idleMs : 0;
-        return { size, seed, rounds, profile, idleMs: measured };
-      }),
-    );
-  const thirds = goals.thirdMs === undefined ? [] : seedsUpTo(seeds.fast);
-  return {
-    size,
-    goals,
-    fast: cycle('fast'),
-    lan: cycle('lan'),
-    third: crew.run(
-      'third',
-      thirds.map((seed) => ({ size, seed })),
-    ),
-  };
-});
+const runs = sizes
+  .filter(({ size }) => size <= sizeMax)
+  .map(({ size, seeds, rounds, idleMs, goals }) => {
+    const cycle = (profile: Profile): Promise<readonly CycleFigures[]> =>
+      crew.run(
+        'cycle',
+        seedsUpTo(seeds[profile]).map((seed) => {
+          const measured = profile === 'fast' && seed === idleSeed ? idleMs : 0;
+          return { size, seed, rounds, profile, idleMs: measured };
+        }),
+      );
+    const thirds = goals.thirdMs === undefined ? [] : seedsUpTo(seeds.fast);
+    return {
+      size,
+      goals,
+      fast: cycle('fast'),
+      lan: cycle('lan'),
+      third: crew.run(
+        'third',
+        thirds.map((seed) => ({ size, seed })),
+      ),
+    };
+  });
 after(() => crew.close());
 
 /** Asserts that all but the hundredth of the figures keep the goal, and says whose do not. */
