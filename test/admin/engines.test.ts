@@ -5,9 +5,12 @@ import type { JudgedPeer } from '../../src/admin/overview/peers.ts';
 import type { Overview } from '../../src/admin/overview/shape.ts';
 import { waitForEngine } from '../../src/cli/commands/engine-command.ts';
 import { HopTable } from '../../src/diagnostics/trace/hop-table.ts';
+import { useIdleClock } from '../support/idle-clock.ts';
 import { bind } from '../media/rig/stream.ts';
 import { startPeerHere } from '../support/peer-here.ts';
 import { asked } from '../support/waiting.ts';
+
+useIdleClock({ isFast: true });
 
 /** Returns a peer that sees the engines e0, e1 and so on with these differences from a healthy one. */
 function peer(name: string, changes?: object[], hasOlderPeers = false): JudgedPeer {

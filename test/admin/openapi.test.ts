@@ -6,8 +6,11 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { operations } from '../../src/admin/openapi/operations.ts';
 import { shapes } from '../../src/admin/openapi/shapes.ts';
+import { useIdleClock } from '../support/idle-clock.ts';
 import { startPeerHere, type PeerHere } from '../support/peer-here.ts';
 import { asked } from '../support/waiting.ts';
+
+useIdleClock();
 
 const rules =
   '<user-centric-rules><sip-rules><header name="Room" return="request.Room"><exist/></header></sip-rules></user-centric-rules>';

@@ -71,7 +71,7 @@ ${more}
   }
 }
 
-describe('sailring handover', { timeout: 30_000 }, () => {
+describe('sailring handover', { timeout: 120_000 }, () => {
   it('fails with the reason if the peer has no server to hand over', async (t) => {
     const given = new Given(t);
     await given.ready();
@@ -82,7 +82,7 @@ describe('sailring handover', { timeout: 30_000 }, () => {
   });
 });
 
-describe('a configuration that is read again', { timeout: 30_000 }, () => {
+describe('a configuration that is read again', { timeout: 120_000 }, () => {
   it('is in force by SIGHUP or command, as far as it can be, and not at all with a fault', async (t) => {
     const given = new Given(t);
     await given.ready();

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { buildResponse, parseSipMessage } from '../../src/sip/index.ts';
+import { useIdleClock } from '../support/idle-clock.ts';
 import { udpNode } from '../io/upstream-http/rig.ts';
 import { freeUdpPort } from '../support/free-port.ts';
 import { startCapture } from '../support/hep.ts';
@@ -8,6 +9,8 @@ import { startPeerHere } from '../support/peer-here.ts';
 import { ringOf } from '../support/peers.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
 import { asked } from '../support/waiting.ts';
+
+useIdleClock({ isFast: true });
 
 const host = '127.0.0.1';
 

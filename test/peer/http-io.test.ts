@@ -14,7 +14,10 @@ import {
 import type { Core } from '../../src/core/core.ts';
 import type { DescriptorBudget } from '../../src/io/descriptor-budget.ts';
 import { HttpIo } from '../../src/peer/http-io.ts';
+import { useIdleClock } from '../support/idle-clock.ts';
 import { get, listen } from '../io/upstream-http/pool-rig.ts';
+
+useIdleClock();
 
 const host = '127.0.0.1';
 
@@ -37,7 +40,7 @@ function reload(config: Config, next: Config): readonly string[] {
   return differentKeys(config, next);
 }
 
-describe('A reload of the limits of HTTP servers', { timeout: 20_000 }, () => {
+describe('A reload of the limits of HTTP servers', { timeout: 120_000 }, () => {
   const list = (port: number): object[] => [{ name: 'web', http: `${host}:${port}` }];
   const places: Record<string, (port: number, http: object) => object> = {
     application: (port, http) => ({

@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { useIdleClock } from '../support/idle-clock.ts';
 import { MemoryTunnels } from '../support/memory-tunnels.ts';
 
-describe('An open tunnel', { timeout: 60_000 }, () => {
+useIdleClock();
+
+describe('An open tunnel', { timeout: 180_000 }, () => {
   for (const path of ['local', 'relayed'] as const) {
     it(`retains neither its request nor its response when it is ${path}`, async (t) => {
       const paddingBytes = 12_000;

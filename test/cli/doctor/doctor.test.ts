@@ -9,11 +9,14 @@ import { fileURLToPath } from 'node:url';
 import type { Finding } from '../../../src/cli/doctor/finding.ts';
 import { probe } from '../../../src/cli/doctor/probe.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { startPeerHere } from '../../support/peer-here.ts';
 import { ringOf } from '../../support/peers.ts';
 import { asked } from '../../support/waiting.ts';
 import { run } from '../recorded-output.ts';
 import { issue } from './certificates.ts';
+
+useIdleClock();
 
 const rules = fileURLToPath(new URL('../../../dcr-examples/conference.xml', import.meta.url));
 

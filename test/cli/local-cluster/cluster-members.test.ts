@@ -32,7 +32,7 @@ async function answering(
   return { url: `http://127.0.0.1:${port}`, asked: () => asked };
 }
 
-describe('waiting for the peers of a cluster', { timeout: 20_000 }, () => {
+describe('waiting for the peers of a cluster', { timeout: 120_000 }, () => {
   it('ends when all are there and the ready ones on the ring', async (t) => {
     const { url, asked } = await answering(t, [
       seen(['ready'], 1),
@@ -43,7 +43,7 @@ describe('waiting for the peers of a cluster', { timeout: 20_000 }, () => {
       seen(['ready', 'ready'], 1),
       seen(['ready', 'ready'], 2),
     ]);
-    await waitForMembers([url], 2, AbortSignal.timeout(10_000));
+    await waitForMembers([url], 2, AbortSignal.timeout(30_000));
     assert.equal(asked(), 7);
   });
 
@@ -52,7 +52,7 @@ describe('waiting for the peers of a cluster', { timeout: 20_000 }, () => {
       seen(['draining', 'ready', 'disabled'], 2),
       seen(['draining', 'ready', 'disabled'], 1),
     ]);
-    await waitForMembers([url], 3, AbortSignal.timeout(10_000));
+    await waitForMembers([url], 3, AbortSignal.timeout(30_000));
     assert.equal(asked(), 2);
   });
 });

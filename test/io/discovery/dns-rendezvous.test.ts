@@ -4,6 +4,7 @@ import { isIPv6 } from 'node:net';
 import type { DnsDiscoveryConfig } from '../../../src/config/index.ts';
 import { DnsRendezvous } from '../../../src/io/discovery/dns-rendezvous.ts';
 import { DnsServer } from '../../support/dns-server.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import {
   engineContract,
   ourself,
@@ -15,8 +16,12 @@ import {
   type Surroundings,
 } from './contract.ts';
 
+useIdleClock();
+
 const service = '_sailring._udp.cluster.test';
 const peers = 'peers.cluster.test';
+/** The timeout of a query runs on the real clock, so the deadline of the whole lookup is the one that expires. */
+const times = { dnsTimeoutMs: 60_000, dnsTries: 1, dnsLookMs: 200 };
 
 function rendezvous(
   server: DnsServer,
@@ -27,7 +32,7 @@ function rendezvous(
     name,
     servers: [server.address],
     pollIntervalMs: 20,
-    times: { dnsTimeoutMs: 200, dnsTries: 1, dnsLookMs: 2_000 },
+    times,
     ...surroundings,
   });
 }
@@ -99,7 +104,7 @@ function visit(t: TestContext, server: DnsServer): Visit {
   return new Visit(t, kind, ourself);
 }
 
-describe('discovery by DNS', { timeout: 30_000 }, () => {
+describe('discovery by DNS', { timeout: 120_000 }, () => {
   it('takes a name without records as nobody, not as an outage', async (t) => {
     const server = await DnsServer.start(t);
     const seen = visit(t, server);
@@ -164,6 +169,7 @@ describe('discovery by DNS', { timeout: 30_000 }, () => {
             name: { name, type: 'address', port: 7946 },
             servers: [server.address],
             pollIntervalMs: 20,
+            times,
             system: { current },
             ...surroundings,
           }),

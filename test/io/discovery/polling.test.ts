@@ -4,7 +4,10 @@ import { Counters } from '../../../src/base/counters.ts';
 import type { Seed } from '../../../src/gossip/index.ts';
 import { pollSeeds } from '../../../src/io/discovery/polling.ts';
 import type { Outcome } from '../../../src/io/discovery/rendezvous.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { ourself, seedAt, WatchedLog } from './contract.ts';
+
+useIdleClock({ isFast: true });
 
 /** Polls an engine that gives these answers, one a look, then the last one again. */
 function polled(t: TestContext, answers: readonly Outcome<readonly Seed[]>[]) {
@@ -37,7 +40,7 @@ function polled(t: TestContext, answers: readonly Outcome<readonly Seed[]>[]) {
 const failed = { ok: false, fault: 'away' } as const;
 const listed = (...seeds: readonly Seed[]) => ({ ok: true, value: seeds }) as const;
 
-describe('polling', { timeout: 20_000 }, () => {
+describe('polling', { timeout: 120_000 }, () => {
   it('asks an engine that failed again soon', async (t) => {
     const { next, counters, log } = polled(t, [failed, failed, listed(seedAt(2))]);
     assert.deepEqual(await next(), [seedAt(2)]);

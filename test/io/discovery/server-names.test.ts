@@ -7,7 +7,10 @@ import type { InstancesDnsConfig } from '../../../src/config/index.ts';
 import { FoundServers, serversAt } from '../../../src/io/discovery/found-servers.ts';
 import { ServerNames } from '../../../src/io/discovery/server-names.ts';
 import { DnsServer } from '../../support/dns-server.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { asked } from '../../support/waiting.ts';
+
+useIdleClock();
 
 const service: InstancesDnsConfig = { name: '_sip._udp.apps.test', type: 'srv', transport: 'udp' };
 

@@ -17,6 +17,9 @@ import {
   SipResolver,
 } from '../../../src/io/dns/index.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
+
+useIdleClock({ isFast: true });
 
 type Answerer = (question: Packet) => Partial<Packet> | undefined;
 

@@ -9,6 +9,9 @@ import { createNaptrQuery, SipResolver } from '../../../src/io/dns/index.ts';
 import { namesToTry, parseResolvConf, ResolvConfFile } from '../../../src/io/dns/resolv-conf.ts';
 import type { SipDestination, SipTarget } from '../../../src/sip-proxy/sip-target.ts';
 import { DnsServer } from '../../support/dns-server.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
+
+useIdleClock();
 
 describe('/etc/resolv.conf', () => {
   it('names servers, domains and dots, whatever else stands there', () => {

@@ -7,7 +7,10 @@ import { afterEach, describe, it } from 'node:test';
 import { encodeMessage } from '../../../src/gossip/wire/codec.ts';
 import { encodePacket, labelHeader } from '../../../src/gossip/wire/packet.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { stopAgents, Watched } from '../../support/watched-agent.ts';
+
+useIdleClock({ isFast: true });
 
 afterEach(stopAgents);
 

@@ -10,7 +10,10 @@ import { Keyring } from '../../../src/gossip/keyring.ts';
 import { encodePacket, labelHeader } from '../../../src/gossip/wire/packet.ts';
 import { encodeStreamMessage } from '../../../src/gossip/wire/stream-codec.ts';
 import { PacketFilter, type PacketFilterOptions } from '../../../src/io/gossip/packet-filter.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { stopAgents, Watched } from '../../support/watched-agent.ts';
+
+useIdleClock({ isFast: true });
 
 const key = new Uint8Array(32).fill(1);
 const nextKey = new Uint8Array(16).fill(2);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
 import { Counters } from '../../../src/base/counters.ts';
 import type { KeyAnswer, KeyOperation, Member, SwimInput } from '../../../src/gossip/index.ts';
 import { decodeSerfMessage, type SerfMessage } from '../../../src/gossip/serf/message.ts';
@@ -92,16 +93,19 @@ describe('the bridge to serf', () => {
   });
 
   it('gives up also when the timer comes a little early', async (t) => {
+    let nowMs = 0;
+    t.mock.method(performance, 'now', () => nowMs);
     t.mock.timers.enable({ apis: ['setTimeout'] });
     const { bridge } = new Watched();
     const asked = bridge.askKeys({ kind: 'list' });
-    await new Promise(setImmediate);
+    const isOver = (): Promise<boolean> => Promise.race([asked.then(() => true), turn(false)]);
+    await turn();
+    nowMs = 31.5;
     t.mock.timers.tick(32);
-    const overAt = performance.now() + 40;
-    while (performance.now() < overAt);
+    assert.equal(await isOver(), false);
+    nowMs = 32;
     t.mock.timers.tick(32);
-    const isOver = await Promise.race([asked.then(() => true), new Promise(setImmediate)]);
-    assert.equal(isOver, true);
+    assert.equal(await isOver(), true);
   });
 
   it('lets go who waits when it stops', async () => {

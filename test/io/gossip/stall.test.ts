@@ -5,7 +5,10 @@ import { afterEach, describe, it } from 'node:test';
 import { encodeMessage, ourVersions } from '../../../src/gossip/wire/codec.ts';
 import type { Message } from '../../../src/gossip/message.ts';
 import { encodePacket, labelHeader } from '../../../src/gossip/wire/packet.ts';
+import { skipTime, useIdleClock } from '../../support/idle-clock.ts';
 import { stopAgents, Watched } from '../../support/watched-agent.ts';
+
+useIdleClock({ isFast: true });
 
 const label = labelHeader('test');
 /** More than libuv reads of one socket in one turn of the loop, several times over. */
@@ -29,10 +32,6 @@ async function mute(to: Watched): Promise<{ socket: Socket; say: (message: Messa
   };
 }
 
-function standStill(ms: number): void {
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
-}
-
 describe('an event loop that stands still', { timeout: 60_000 }, () => {
   it('condemns nobody whose refutation waits behind many packets, and counts against the peer', async () => {
     const one = new Watched('one');
@@ -52,7 +51,7 @@ describe('an event loop that stands still', { timeout: 60_000 }, () => {
     await one.sees('mute', 'suspect');
     for (let i = 0; i < waitingPackets; i++) say({ kind: 'nack', seqNo: i });
     say(alive(2));
-    standStill(2_500);
+    skipTime(2_500);
     await one.sees('mute', 'alive');
     assert.equal(one.counters.get('gossip_events', 'fail'), 0);
     assert.ok(one.counters.get('gossip_timers', 'late') > 0);

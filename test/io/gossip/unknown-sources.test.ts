@@ -3,7 +3,10 @@ import { afterEach, describe, it } from 'node:test';
 import { gossipLimits } from '../../../src/gossip/limits.ts';
 import { UnknownSources, type UnknownSourceKind } from '../../../src/gossip/index.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { stopAgents, Watched } from '../../support/watched-agent.ts';
+
+useIdleClock({ isFast: true });
 
 afterEach(stopAgents);
 
@@ -61,7 +64,7 @@ describe('strangers of gossip', () => {
     ['another cluster', 'other-cluster', {}, { label: 'other' }],
   ];
   for (const [what, kind, one, other] of set)
-    it(`are peers with ${what}, and both sides know`, { timeout: 20_000 }, async () => {
+    it(`are peers with ${what}, and both sides know`, { timeout: 30_000 }, async () => {
       const [port = 0] = await freeSipPorts(1);
       const first = new Watched('one', { ...one, listen: { address: '127.0.0.1', port } });
       await first.agent.start();

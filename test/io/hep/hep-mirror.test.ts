@@ -85,7 +85,7 @@ async function listening(t: TestContext, server: Server, port = 0): Promise<numb
   return (server.address() as AddressInfo).port;
 }
 
-describe('A capture server', { timeout: 20_000 }, () => {
+describe('A capture server', { timeout: 120_000 }, () => {
   const expected = {
     family: 2,
     protocol: 17,

@@ -4,9 +4,12 @@ import { describe, it, type TestContext } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { UpstreamHttp } from '../../../src/io/upstream-http/http1.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { linked, stopAll, TestPeer } from '../link/test-peer.ts';
 import { exchange, RawClient, type Rig, startRig, upstreamConfig } from './http-rig.ts';
 import { until } from './listener-parts.ts';
+
+useIdleClock();
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { startOrigin, startRig } from './http-rig.ts';
+
+useIdleClock();
 
 describe('The bytes of bodies', () => {
   it('are told of in both directions, so that their buffers can be freed in time', async (t) => {

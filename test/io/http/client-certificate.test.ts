@@ -8,9 +8,12 @@ import type { ServerTlsConfig } from '../../../src/config/config.ts';
 import { httpLimits } from '../../../src/http/limits.ts';
 import { HeaderBlock } from '../../../src/http/index.ts';
 import type { ServeHttp } from '../../../src/io/http/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { Certificates, tlsOf, withoutOpenssl, type Pair } from '../accept/certificates.ts';
 import { RawClient, type Rig, startRig } from './http-rig.ts';
 import { echoing, nothing } from './listener-parts.ts';
+
+useIdleClock();
 
 /** A request with what only a peer may say, each name in another case. */
 const forged =

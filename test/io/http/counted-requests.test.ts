@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ServeHttp } from '../../../src/io/http/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { RawClient, startRig } from './http-rig.ts';
 import { echoing, nothing } from './listener-parts.ts';
+
+useIdleClock();
 
 /** Who was asked, what, and the first digit of the answer: 0 without one. */
 const cases = [

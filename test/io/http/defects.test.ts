@@ -2,8 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { HeaderBlock, type ResponseReceiver } from '../../../src/http/index.ts';
 import type { ServeHttp } from '../../../src/io/http/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { RawClient, startRig } from './http-rig.ts';
 import { echoing, nothing } from './listener-parts.ts';
+
+useIdleClock();
 
 const get = (target: string): string => `GET ${target} HTTP/1.1\r\nHost: a\r\n\r\n`;
 

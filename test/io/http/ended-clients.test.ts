@@ -7,9 +7,12 @@ import {
   type ResponseReceiver,
 } from '../../../src/http/index.ts';
 import type { ServeHttp } from '../../../src/io/http/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { Recorder } from '../link/test-peer.ts';
 import { RawClient, type Rig, startOrigin, startRig } from './http-rig.ts';
 import { until } from './listener-parts.ts';
+
+useIdleClock();
 
 /** Looks at every sweep whether a client is still there. */
 const eager = { timeouts: { sweepIntervalMs: 5, halfClosedMs: 0 } };

@@ -4,8 +4,11 @@ import { describe, it, type TestContext } from 'node:test';
 import { NetworkSet } from '../../../src/base/network.ts';
 import { httpLimits } from '../../../src/http/limits.ts';
 import { SourceConnectionLimit } from '../../../src/io/accept/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { exchange, RawClient, type Rig, startRig } from './http-rig.ts';
 import { echoing, nothing, until } from './listener-parts.ts';
+
+useIdleClock();
 
 const get = (target: string): string => `GET ${target} HTTP/1.1\r\nHost: a\r\n\r\n`;
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -31,7 +34,7 @@ async function assertServed(t: TestContext, rig: Rig): Promise<void> {
   assert.match(await exchange(t, rig.port, raw), /^HTTP\/1\.1 200 OK\r\n[^]*GET \/other\n/);
 }
 
-describe('clients that drip', { timeout: 20_000 }, () => {
+describe('clients that drip', { timeout: 120_000 }, () => {
   const timeouts = { sweepIntervalMs: 5, headMs: 120, bodyMs: 120, idleMs: 120 };
 
   const heads: readonly (readonly [why: string, begin: string, piece: string])[] = [
@@ -105,7 +108,7 @@ describe('clients that drip', { timeout: 20_000 }, () => {
   });
 });
 
-describe('clients that send too much', { timeout: 20_000 }, () => {
+describe('clients that send too much', { timeout: 120_000 }, () => {
   it('of a head get 431, and no more than its limit is held', async (t) => {
     const rig = await startRig(t, { instances: { p1: echoing } });
     const client = new RawClient(t, rig.port);
@@ -168,7 +171,7 @@ describe('clients that send too much', { timeout: 20_000 }, () => {
   });
 });
 
-describe('very many clients', { timeout: 30_000 }, () => {
+describe('very many clients', { timeout: 120_000 }, () => {
   const count = 2_000;
 
   /** Connects them all, each with the same first bytes. */

@@ -20,9 +20,12 @@ import {
   settings,
   windowUpdate,
 } from '../../support/http2-frames.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import type { Rig } from './http-rig.ts';
 import { ask, dial, startHttp2, Stub } from './http2-rig.ts';
 import { until } from './listener-parts.ts';
+
+useIdleClock();
 
 /** What becomes of a request: answered, its stream reset, or its connection closed. */
 type Verdict = 'served' | 'stream' | 'connection' | number;

@@ -19,9 +19,12 @@ import {
   settings,
   windowUpdate,
 } from '../../support/http2-frames.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import type { Rig } from './http-rig.ts';
 import { answering, ask, dial, quick, startHttp2, Stub } from './http2-rig.ts';
 import { until } from './listener-parts.ts';
+
+useIdleClock();
 
 /** The client is cut off, its connection is gone and another one is served. */
 async function assertCutOff(t: TestContext, rig: Rig, client: FrameClient): Promise<void> {

@@ -21,6 +21,7 @@ import {
   settings,
   windowUpdate,
 } from '../../support/http2-frames.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { closedPort, startRig } from './http-rig.ts';
 import {
   answering,
@@ -33,6 +34,8 @@ import {
   Stub,
 } from './http2-rig.ts';
 import { nothing, until } from './listener-parts.ts';
+
+useIdleClock();
 
 /** Waits for the next request of an instance. */
 async function served(stub: Stub, at = 0): Promise<Served> {

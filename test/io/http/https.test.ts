@@ -8,9 +8,12 @@ import { Agent, request } from 'undici';
 import type { ServerTlsConfig } from '../../../src/config/config.ts';
 import { HeaderBlock, type ResponseReceiver } from '../../../src/http/index.ts';
 import type { HttpListenerOptions, OpenClient, ServeHttp } from '../../../src/io/http/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { Certificates, type Pair, tlsOf, withoutOpenssl } from '../accept/certificates.ts';
 import { type Instance, RawClient, type Rig, startOrigin, startRig } from './http-rig.ts';
 import { echoing, nothing, silentClient, until } from './listener-parts.ts';
+
+useIdleClock();
 
 const host = '127.0.0.1';
 const get = 'GET / HTTP/1.1\r\nHost: a.example.org\r\n\r\n';

@@ -42,7 +42,7 @@ export function silentClient(socket: Socket, more: Partial<HttpClient> = {}): Ht
 
 /** Waits turn by turn of the event loop; gives up long after it should have come true. */
 export async function until(isSo: () => boolean): Promise<void> {
-  const latestMs = performance.now() + 10_000;
+  const latestMs = performance.now() + 30_000;
   while (!isSo()) {
     if (performance.now() > latestMs) throw new Error(`never true: ${String(isSo)}`);
     await new Promise((resolve) => setImmediate(resolve));

@@ -8,7 +8,10 @@ import {
   type ResponseReceiver,
 } from '../../../src/http/index.ts';
 import type { ServeHttp } from '../../../src/io/http/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { closedPort, exchange, RawClient, startOrigin, startRig } from './http-rig.ts';
+
+useIdleClock();
 
 const nothing: RequestReceiver = {
   data: () => undefined,
@@ -297,7 +300,7 @@ describe('clients that take their time', () => {
 
   it(
     'are closed when the rest of a body never comes behind its early answer',
-    { timeout: 10_000 },
+    { timeout: 30_000 },
     async (t) => {
       const rig = await startRig(t, { instances: { p1: answering() }, listener: { timeouts } });
       const client = new RawClient(t, rig.port);
@@ -309,7 +312,7 @@ describe('clients that take their time', () => {
 
   it(
     'get the whole of a last response, however late they read it',
-    { timeout: 10_000 },
+    { timeout: 30_000 },
     async (t) => {
       const bytes = 16_777_216;
       const rig = await startRig(t, {
@@ -556,6 +559,7 @@ describe('which instance serves', () => {
           return { ...nothing, reset: reset.resolve };
         },
       },
+      listener: { timeouts: { sweepIntervalMs: 5, halfClosedMs: 20 } },
     });
     const client = new RawClient(t, rig.port);
     client.send('GET / HTTP/1.1\r\nHost: a\r\n\r\n');

@@ -2,8 +2,11 @@ import assert from 'node:assert/strict';
 import { connect, performServerHandshake } from 'node:http2';
 import { describe, it, type TestContext } from 'node:test';
 import type { HttpClient, HttpListenerOptions, OpenClient } from '../../../src/io/http/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { RawClient, type Rig, startRig } from './http-rig.ts';
 import { echoing, silentClient, until } from './listener-parts.ts';
+
+useIdleClock();
 
 const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 const unexpected: OpenClient = () => assert.fail('HTTP/2 was opened');

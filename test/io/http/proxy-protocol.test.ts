@@ -5,9 +5,12 @@ import { connect } from 'node:tls';
 import { NetworkSet } from '../../../src/base/network.ts';
 import { SourceConnectionLimit } from '../../../src/io/accept/index.ts';
 import type { HttpListenerOptions } from '../../../src/io/http/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { Certificates, tlsOf, withoutOpenssl } from '../accept/certificates.ts';
 import { RawClient, type Rig, startRig } from './http-rig.ts';
 import { echoing, until } from './listener-parts.ts';
+
+useIdleClock();
 
 const host = '127.0.0.1';
 const get = 'GET / HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 198.51.100.1\r\n\r\n';
@@ -103,7 +106,7 @@ describe('an HTTP listener behind a sprayer that writes PROXY headers', () => {
   it(
     'closes a connection that ends before its header, as health checks do, at once',
     {
-      timeout: 5_000,
+      timeout: 30_000,
     },
     async (t) => {
       const rig = await start(t);

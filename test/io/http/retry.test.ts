@@ -13,7 +13,10 @@ import type { ServeElsewhere, ServeHttp } from '../../../src/io/http/index.ts';
 import type { HttpRouting } from '../../../src/http-proxy/pipeline.ts';
 import { RetryBudget } from '../../../src/http-proxy/retry.ts';
 import { digestOf } from '../../../src/routing/routing-key.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { exchange, RawClient, startRawOrigin, startRig, viewOf } from './http-rig.ts';
+
+useIdleClock();
 
 const close = 'Connection: close\r\n';
 const empty = 'Content-Length: 0\r\n';
@@ -535,7 +538,7 @@ describe('a listener that is there to send clients to HTTPS', () => {
 describe('a whole exchange', () => {
   const timeouts = { sweepIntervalMs: 5, requestMs: 30 };
 
-  it('has a time until its answer begins: 504', { timeout: 10_000 }, async (t) => {
+  it('has a time until its answer begins: 504', { timeout: 30_000 }, async (t) => {
     const reset = Promise.withResolvers<ResetCode>();
     const rig = await startRig(t, {
       instances: { p1: () => ({ ...nothing, reset: reset.resolve }) },
@@ -549,7 +552,7 @@ describe('a whole exchange', () => {
     assert.equal(rig.counters.get('http_timeouts', 'response'), 0);
   });
 
-  it('is broken off when its answer lasts too long', { timeout: 10_000 }, async (t) => {
+  it('is broken off when its answer lasts too long', { timeout: 30_000 }, async (t) => {
     const rig = await startRig(t, {
       instances: {
         p1: (_, __, ___, response) => {
@@ -572,7 +575,7 @@ describe('a whole exchange', () => {
     assert.equal(rig.counters.get('http_timeouts', 'request'), 1);
   });
 
-  it('is no longer for all its instances together', { timeout: 10_000 }, async (t) => {
+  it('is no longer for all its instances together', { timeout: 30_000 }, async (t) => {
     const seen: string[] = [];
     const rig = await startRig(t, {
       instances: {

@@ -3,9 +3,12 @@ import { duplexPair } from 'node:stream';
 import { describe, it } from 'node:test';
 import { corpus } from '../../http/smuggling/corpus.ts';
 import { readRequests, seeded } from '../../http/smuggling/reading.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { exchange, RawClient, startRig } from './http-rig.ts';
 import { until } from './listener-parts.ts';
 import { Judge, startJudge } from './smuggling-judge.ts';
+
+useIdleClock();
 
 const seed = 20_240_607;
 /** What readers stumble over. */

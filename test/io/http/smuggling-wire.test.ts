@@ -2,9 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { corpus, type SmugglingCase } from '../../http/smuggling/corpus.ts';
 import { bytewise, seeded, split } from '../../http/smuggling/reading.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { exchange, RawClient, type Rig, startRig } from './http-rig.ts';
 import { until } from './listener-parts.ts';
 import { answersIn, type Judge, startJudge } from './smuggling-judge.ts';
+
+useIdleClock();
 
 /** Sent behind everything: served by itself where the connection goes on, never where it does not. */
 const last = 'GET /last HTTP/1.1\r\nHost: last\r\nConnection: close\r\n\r\n';
@@ -76,7 +79,7 @@ function checkHeaders(known: SmugglingCase, judge: Judge): void {
 
 describe('the corpus of ambiguous requests, on the wire', { concurrency: 4 }, () => {
   for (const known of corpus) {
-    it(`${known.name}: ${known.why}`, { todo: known.todo ?? false, timeout: 10_000 }, async (t) => {
+    it(`${known.name}: ${known.why}`, { todo: known.todo ?? false, timeout: 30_000 }, async (t) => {
       const judge = await startJudge(t);
       const rig = await startRig(t, { instances: { p1: judge.port } });
       const ways = [

@@ -9,9 +9,12 @@ import {
   type Wanted,
 } from '../../../src/diagnostics/trace/index.ts';
 import { httpRequest, journeyOf, routed } from '../../support/http-journeys.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { clusterView } from '../../support/pipeline-parts.ts';
 import { exchange, startRig } from './http-rig.ts';
 import { echoing, nothing } from './listener-parts.ts';
+
+useIdleClock();
 
 const host = '127.0.0.1';
 

@@ -10,10 +10,13 @@ import {
   type ResponseReceiver,
 } from '../../../src/http/index.ts';
 import type { ServeHttp } from '../../../src/io/http/index.ts';
+import { skipTime, useIdleClock } from '../../support/idle-clock.ts';
 import { asked } from '../../support/waiting.ts';
 import { Recorder } from '../link/test-peer.ts';
 import { RawClient, startRig } from './http-rig.ts';
 import { echoRequest, openEcho } from './tunnel-contract.ts';
+
+useIdleClock();
 
 const switching: ResponseHead = {
   status: 101,
@@ -312,8 +315,6 @@ describe('a tunnel of a client', () => {
   });
 
   it('is cut when nothing passes for too long, and only then', async (t) => {
-    let nowMs = performance.now();
-    t.mock.method(performance, 'now', () => nowMs);
     const instance = new Instance();
     const rig = await startRig(t, {
       instances: {
@@ -332,11 +333,12 @@ describe('a tunnel of a client', () => {
       await instance.asked(client === quiet ? 1 : 2);
     }
     for (const response of instance.responses) response.head(switching);
-    await asked(() => {
-      nowMs += 10;
+    while (!quiet.isClosed) {
       instance.responses[1]!.data(Buffer.from('.'));
-      return quiet.isClosed;
-    });
+      busy.text = '';
+      await busy.until(/again/);
+      skipTime(10);
+    }
     assert.equal(listening.isClosed, false);
     assert.equal(quiet.hasError, true);
     assert.equal(instance.bodies[0]!.code, 'timeout');

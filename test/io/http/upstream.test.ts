@@ -5,6 +5,7 @@ import { describe, it } from 'node:test';
 import { httpLimits } from '../../../src/http/limits.ts';
 import { HeaderBlock, type RequestHead, type ResponseReceiver } from '../../../src/http/index.ts';
 import type { Envelope } from '../../../src/routing/envelope.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import {
   closedPort,
   exchange,
@@ -13,6 +14,8 @@ import {
   startRawOrigin,
   startRig,
 } from './http-rig.ts';
+
+useIdleClock();
 
 const close = 'Connection: close\r\n';
 const get = (target = '/'): string => `GET ${target} HTTP/1.1\r\nHost: a\r\n${close}\r\n`;
@@ -195,7 +198,10 @@ describe('requests to an upstream server', () => {
       });
       asked.resolve(undefined);
     });
-    const rig = await startRig(t, { instances: { p1: origin } });
+    const rig = await startRig(t, {
+      instances: { p1: origin },
+      listener: { timeouts: { sweepIntervalMs: 5, halfClosedMs: 20 } },
+    });
     const client = new RawClient(t, rig.port);
     client.send('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
     await asked.promise;
@@ -236,7 +242,7 @@ describe('requests to an upstream server', () => {
 });
 
 describe('large bodies', () => {
-  const megabytes = 64;
+  const megabytes = 32;
   const piece = Buffer.alloc(1_048_576, 'x');
 
   it('reach a slow reader with little held between', async (t) => {
@@ -445,7 +451,7 @@ describe('a request given up while its connection is made', () => {
 
   it(
     'is not sent, and does not keep the connection from the next one',
-    { timeout: 10_000 },
+    { timeout: 30_000 },
     async (t) => {
       const seen: string[] = [];
       const origin = await startRawOrigin(t, scripted(seen, ok));

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import {
   Recorder,
   TestPeer,
@@ -9,6 +10,8 @@ import {
   okResponse,
   stopAll,
 } from './test-peer.ts';
+
+useIdleClock();
 
 describe('The bytes of bodies over a link', () => {
   it('are told of by the peer that serves, in both directions', async (t) => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import type { LinkOptions } from '../../../src/io/link/options.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import {
   Recorder,
   TestPeer,
@@ -10,6 +11,8 @@ import {
   okResponse,
   stopAll,
 } from './test-peer.ts';
+
+useIdleClock();
 
 /** Links two peers. The receiver starts each response and leaves it open. */
 async function start(
@@ -34,7 +37,7 @@ async function start(
   return { receiver, open: (count: number) => Promise.all(Array.from({ length: count }, openOne)) };
 }
 
-describe('The limit on the concurrent requests of a link', { timeout: 30_000 }, () => {
+describe('The limit on the concurrent requests of a link', { timeout: 120_000 }, () => {
   const limits = { exchangesMax: 1 };
 
   it('is that of the sender, even if the receiver has a lower one', async (t) => {

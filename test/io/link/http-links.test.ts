@@ -9,6 +9,7 @@ import {
   type ResponseReceiver,
 } from '../../../src/http/index.ts';
 import { resetCodes } from '../../../src/io/link/frame.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import {
   Recorder,
   TestPeer,
@@ -18,6 +19,8 @@ import {
   okResponse,
   stopAll,
 } from './test-peer.ts';
+
+useIdleClock();
 
 const trailers: HeaderList = [['Checksum', 'abc']];
 

@@ -10,6 +10,7 @@ import { BatchDecoder } from '../../../src/io/link/batch-decoder.ts';
 import { BatchEncoder } from '../../../src/io/link/batch-encoder.ts';
 import type { FrameSink, HelloFrame, ReceivedHttpFrame } from '../../../src/io/link/frame.ts';
 import { relayMethod } from '../../../src/io/link/service.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { nothing } from '../http/listener-parts.ts';
 import {
   Cable,
@@ -21,6 +22,8 @@ import {
   okResponse,
   stopAll,
 } from './test-peer.ts';
+
+useIdleClock();
 
 /** For what is told by no event. */
 async function turnsUntil(holds: () => boolean): Promise<void> {
@@ -180,7 +183,7 @@ describe('the life of a link', () => {
     assert.ok(a.links.isUp('b'), 'it has not noticed');
   });
 
-  it('leaves SIP the room that bodies have used up', { timeout: 20_000 }, async () => {
+  it('leaves SIP the room that bodies have used up', { timeout: 30_000 }, async () => {
     const limits = { keepaliveTimeoutMs: 60_000 };
     const [a, b] = [peer('a', { limits }), peer('b', { limits })];
     const cable = await cabled(a, b);

@@ -7,6 +7,7 @@ import type { LinkLimits } from '../../../src/io/link/options.ts';
 import { Outbox } from '../../../src/io/link/outbox.ts';
 import type { Assignment } from '../../../src/sip/index.ts';
 import { Clock } from '../../../src/testing/clock.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import {
   Cable,
   Recorder,
@@ -18,6 +19,8 @@ import {
   stopAll,
 } from './test-peer.ts';
 import type { PeerAsk } from '../../../src/cluster/messages/index.ts';
+
+useIdleClock();
 
 const toB: Assignment = { instance: 'b', keyDigest: 'AbCdEfGhIjKlMnOpQrStUv' };
 const toC: Assignment = { instance: 'c', keyDigest: '' };

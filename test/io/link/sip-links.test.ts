@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { linkLimits } from '../../../src/cluster/limits.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { TestPeer, envelope, linked, stopAll } from './test-peer.ts';
+
+useIdleClock();
 
 describe('SIP over links', () => {
   it('carries requests one way and responses back, with the envelope, in order', async () => {

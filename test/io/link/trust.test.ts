@@ -7,7 +7,10 @@ import { after, afterEach, before, describe, it } from 'node:test';
 import { env } from 'node:process';
 import type { LinkTlsFiles } from '../../../src/io/link/index.ts';
 import { isLoopback } from '../../../src/io/link/trust.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { TestPeer, envelope, linked, stopAll } from './test-peer.ts';
+
+useIdleClock();
 
 const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
 const isRequired = env['SAILRING_REQUIRE_TOOLS'] === '1';

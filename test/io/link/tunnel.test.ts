@@ -6,9 +6,12 @@ import {
   type RequestReceiver,
   type ResponseReceiver,
 } from '../../../src/http/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { startRig, upstreamConfig } from '../http/http-rig.ts';
 import { openEcho, startEcho, tunnelContract, type TunnelPath } from '../http/tunnel-contract.ts';
 import { envelope, linked, Recorder, stopAll, TestPeer } from './test-peer.ts';
+
+useIdleClock();
 
 /** Two peers: the client at one, the upstream server at the other. */
 async function startPeers(t: TestContext): Promise<[a: TestPeer, b: TestPeer]> {

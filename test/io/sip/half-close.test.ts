@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect as connectTcp, type Socket } from 'node:net';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { connect as connectTls } from 'node:tls';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { request } from '../../support/sip-text.ts';
 import { Certificates, tlsOf, withoutOpenssl, type Pair } from '../accept/certificates.ts';
 import {
@@ -15,6 +16,8 @@ import {
   until,
   type ListenerRig,
 } from './sip-rig.ts';
+
+useIdleClock();
 
 const text = request().toString('latin1');
 const host = '127.0.0.1';

@@ -3,7 +3,10 @@ import { describe, it, type TestContext } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
 import { UnconfirmedRequests } from '../../../src/io/sip/unconfirmed-requests.ts';
 import { sipSocketLimits } from '../../../src/sip/limits.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { closing, listener, listening, readText, tcpServer, unexpected } from './sip-rig.ts';
+
+useIdleClock();
 
 function message(startLine: string, method: string, branch: string): string {
   const via = `Via: SIP/2.0/TCP 127.0.0.1;branch=z9hG4bK${branch}`;

@@ -6,6 +6,7 @@ import { connect as connectTls } from 'node:tls';
 import { WebSocket } from 'ws';
 import type { SipListenerConfig } from '../../../src/config/config.ts';
 import { acceptLimits } from '../../../src/io/accept/limits.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { request } from '../../support/sip-text.ts';
 import { Certificates, tlsOf, withoutOpenssl } from '../accept/certificates.ts';
 import type { Transport } from './sip-client.ts';
@@ -19,6 +20,8 @@ import {
   type ListenerRig,
   type RigOptions,
 } from './sip-rig.ts';
+
+useIdleClock();
 
 const text = request({ body: 'v=0' }).toString('latin1');
 const host = '127.0.0.1';

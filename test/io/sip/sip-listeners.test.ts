@@ -4,6 +4,7 @@ import { createSocket, type RemoteInfo } from 'node:dgram';
 import { connect } from 'node:net';
 import { describe, it } from 'node:test';
 import { sipSocketLimits } from '../../../src/sip/limits.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { portThatEchoes } from '../../support/self-connection.ts';
 import { request } from '../../support/sip-text.ts';
 import { sipClient } from './sip-client.ts';
@@ -17,6 +18,8 @@ import {
   until,
   withoutIpv6,
 } from './sip-rig.ts';
+
+useIdleClock();
 
 const text = request({ body: 'v=0' }).toString('latin1');
 const v4 = '127.0.0.1';
@@ -254,7 +257,7 @@ describe('SipListeners', () => {
     assert.equal(rig.counters.get('sip_dials', 'refused'), 3);
   });
 
-  it('do not take a connection to itself for one to the target', { timeout: 10_000 }, async (t) => {
+  it('do not take a connection to itself for one to the target', { timeout: 30_000 }, async (t) => {
     const rig = await listening(t, [listener({ transport: 'tcp' })]);
     const port = await portThatEchoes(t);
     const target = { transport: 'TCP', address: '127.0.0.1', port, serverName: '' } as const;

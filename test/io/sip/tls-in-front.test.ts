@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { request } from '../../support/sip-text.ts';
 import { sipClient } from './sip-client.ts';
 import { listener, listening, nowhere, readText, tcpServer, unexpected } from './sip-rig.ts';
+
+useIdleClock();
 
 const host = '127.0.0.1';
 const via = ['SIP/2.0/TLS phone.example.org:5061;branch=z9hG4bKa'];

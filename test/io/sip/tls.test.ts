@@ -17,6 +17,7 @@ import {
 import type { ServerTlsConfig } from '../../../src/config/config.ts';
 import { sipLimits } from '../../../src/sip/limits.ts';
 import type { SipTarget } from '../../../src/sip-proxy/sip-target.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { request } from '../../support/sip-text.ts';
 import { Certificates, tlsOf, withoutOpenssl, type Pair } from '../accept/certificates.ts';
 import {
@@ -29,6 +30,8 @@ import {
   type ListenerRig,
   type RigOptions,
 } from './sip-rig.ts';
+
+useIdleClock();
 
 const text = request({ body: 'v=0' }).toString('latin1');
 const host = '127.0.0.1';

@@ -3,8 +3,11 @@ import { once } from 'node:events';
 import { describe, it, type TestContext } from 'node:test';
 import { WebSocket } from 'ws';
 import { TrustedProxies } from '../../../src/peer/trusted-proxies.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { request } from '../../support/sip-text.ts';
 import { listener, listening, type ListenerRig } from './sip-rig.ts';
+
+useIdleClock();
 
 type Headers = Record<string, string>;
 

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { describe, it, type TestContext } from 'node:test';
 import { WebSocket } from 'ws';
 import { sipLimits, sipSocketLimits } from '../../../src/sip/limits.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { request } from '../../support/sip-text.ts';
 import {
   closing,
@@ -14,6 +15,8 @@ import {
   type ListenerRig,
   type RigOptions,
 } from './sip-rig.ts';
+
+useIdleClock();
 
 const { webSocketPingMs, webSocketPongMs, quietMs } = sipSocketLimits;
 const text = request({ body: 'v=0' }).toString('latin1');

@@ -7,6 +7,7 @@ import { connect, createServer } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { describe, it } from 'node:test';
 import type { TestContext } from 'node:test';
+import { setTimeout as pause } from 'node:timers/promises';
 import { Counters } from '../../../src/base/counters.ts';
 import { parseHostPort } from '../../../src/config/address.ts';
 import { Rotation } from '../../../src/io/sprayer/rotation.ts';
@@ -14,9 +15,12 @@ import type { SprayerAddresses, SprayerMode } from '../../../src/io/sprayer/spra
 import { Sprayer } from '../../../src/io/sprayer/sprayer.ts';
 import { StreamRelay } from '../../../src/io/sprayer/streams.ts';
 import { Target } from '../../../src/io/sprayer/target.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { portThatEchoes } from '../../support/self-connection.ts';
 import { asked } from '../../support/waiting.ts';
 import { FakePeer } from './fake-peer.ts';
+
+useIdleClock({ isFast: true });
 
 it('A target that is rechecked is down once it refuses new connections', async (t) => {
   const server = createServer((socket) => socket.resume()).listen(0, '127.0.0.1');
@@ -107,6 +111,7 @@ async function until<T>(attempt: () => Promise<T>, isWanted: (value: T) => boole
   for (;;) {
     const value = await attempt();
     if (isWanted(value)) return value;
+    await pause(20);
   }
 }
 
@@ -150,7 +155,7 @@ describe('the sprayer, datagrams', () => {
     assert.equal(await client.next(), 'from the third');
   });
 
-  it('a connection to itself is no sign that a peer lives', { timeout: 10_000 }, async (t) => {
+  it('a connection to itself is no sign that a peer lives', { timeout: 30_000 }, async (t) => {
     const address = `127.0.0.1:${await portThatEchoes(t)}`;
     const target = new Target(address, address);
     target.start();

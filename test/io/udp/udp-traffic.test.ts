@@ -9,6 +9,9 @@ import { datagramLimits } from '../../../src/io/udp/limits.ts';
 import { numericLookup } from '../../../src/io/address.ts';
 import { UdpTraffic, type ReceiveDatagram } from '../../../src/io/udp/index.ts';
 import { libc, type Libc } from '../../../src/io/udp/libc.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
+
+useIdleClock();
 
 /** So many have room in the buffer that a system gives to each socket. */
 const portion = 30;

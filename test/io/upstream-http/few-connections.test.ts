@@ -9,8 +9,11 @@ import { UpstreamHttp } from '../../../src/io/upstream-http/http1.ts';
 import { softLimits } from '../../../src/io/upstream-http/limits.ts';
 import { emptyEnvelope } from '../../../src/routing/envelope.ts';
 import { healthDefaults } from '../../config/defaults.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { upstreamConfig, type UpstreamOverrides } from '../http/http-rig.ts';
 import { until } from '../http/listener-parts.ts';
+
+useIdleClock();
 
 const limits = { ...softLimits, initial: 4, stepMin: 4, headroom: 1, patienceMs: 0 };
 

@@ -7,8 +7,11 @@ import { healthDefaults } from '../../config/defaults.ts';
 import { healthLimits } from '../../../src/availability/limits.ts';
 import { upstreamLimits } from '../../../src/io/upstream-sip/limits.ts';
 import type { SipServer } from '../../../src/io/upstream-sip/server.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { request } from '../../support/sip-text.ts';
 import { answerTo, datagram, instance, started, tcpNode, udpNode, UpstreamRig } from './rig.ts';
+
+useIdleClock();
 
 const invite = request();
 const text = invite.toString('latin1');

@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import type { Socket } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
+import { skipTime, useIdleClock } from '../../support/idle-clock.ts';
 import { RawClient, startRawOrigin, startRig } from '../http/http-rig.ts';
 import { until } from '../http/listener-parts.ts';
+
+useIdleClock();
 
 /** What the server does behind its bytes. */
 type Then = 'keep' | 'end' | 'reset';
@@ -271,7 +275,7 @@ for (const [title, list] of [
 ] as const) {
   describe(title, { concurrency: 4 }, () => {
     for (const known of list) {
-      it(known.why, { timeout: 10_000 }, async (t) => {
+      it(known.why, { timeout: 30_000 }, async (t) => {
         await check(t, known, false);
         if (known.isOnePiece !== true && known.answer.length < 20_000) await check(t, known, true);
       });
@@ -320,7 +324,11 @@ describe('a server that goes on talking', () => {
     });
     const client = new RawClient(t, rig.port);
     client.send('GET /1 HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n');
-    await until(() => client.isClosed);
+    // Interim responses keep arriving between the steps of the clock.
+    while (!client.isClosed) {
+      await Promise.race([once(client.socket, 'data'), client.end()]);
+      skipTime(10);
+    }
     assert.match(
       client.text.slice(-200),
       /HTTP\/1\.1 504 Gateway Timeout\r\n[^]*504 Gateway Timeout\n$/,

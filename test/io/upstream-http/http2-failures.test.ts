@@ -3,10 +3,13 @@ import { once } from 'node:events';
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { portThatEchoes } from '../../support/self-connection.ts';
 import { closedPort, startOrigin, startRawOrigin } from '../http/http-rig.ts';
 import { Inbox } from '../sip/sip-rig.ts';
 import { Http2Rig, requestOf, startHttp2Origin, startRawHttp2 } from './http2-rig.ts';
+
+useIdleClock();
 
 const post = requestOf({ method: 'POST', framing: { kind: 'chunked' } });
 

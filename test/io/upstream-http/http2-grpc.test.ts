@@ -19,9 +19,12 @@ import { randomFillSync } from 'node:crypto';
 import { once } from 'node:events';
 import { describe, it, type TestContext } from 'node:test';
 import { openHttp2 } from '../../../src/io/http/http2-connection.ts';
+import { skipTime, useIdleClock } from '../../support/idle-clock.ts';
 import { startRig } from '../http/http-rig.ts';
 import { Inbox } from '../sip/sip-rig.ts';
 import { Http2Rig } from './http2-rig.ts';
+
+useIdleClock();
 
 const asIs = (value: Buffer): Buffer => value;
 
@@ -245,6 +248,8 @@ describe('gRPC through a peer', () => {
       while (left-- > 0 && rig.count('goaway') < 5) {
         const { error } = await one(client, Buffer.from('hello'));
         if (error !== null) failures.push(error.message);
+        // The calls leave the process no idle time, in which the connection would age.
+        skipTime(0.5);
       }
     };
     await Promise.all(Array.from({ length: 20 }, lane));

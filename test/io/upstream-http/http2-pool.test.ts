@@ -5,10 +5,13 @@ import { describe, it } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
 import { healthDefaults } from '../../config/defaults.ts';
 import { createUpstreamHttp, UpstreamApplication } from '../../../src/io/application/upstream.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { upstreamConfig } from '../http/http-rig.ts';
 import { until } from '../http/listener-parts.ts';
 import { Inbox } from '../sip/sip-rig.ts';
 import { Asker, envelope, Http2Rig, RawHttp2, requestOf, startHttp2Origin } from './http2-rig.ts';
+
+useIdleClock();
 
 function answer(stream: ServerHttp2Stream): void {
   stream.respond({ ':status': 200 });

@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import { type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { describe, it } from 'node:test';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { readBody, StreamBody } from '../../support/stream-body.ts';
 import { crc32 } from 'node:zlib';
 import { Http2Rig, requestOf, startHttp2Origin } from './http2-rig.ts';
+
+useIdleClock();
 
 const hello = (stream: ServerHttp2Stream): void => {
   stream.respond({ ':status': 200 });

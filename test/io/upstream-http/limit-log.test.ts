@@ -4,8 +4,11 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { freeTcpPort } from '../../support/free-port.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { startPeerHere } from '../../support/peer-here.ts';
 import { asked } from '../../support/waiting.ts';
+
+useIdleClock();
 
 test('the limits of a remote server are logged once each', { timeout: 60_000 }, async (t) => {
   const server = createServer((_request, response) => response.write('data: hello\n\n'));

@@ -4,8 +4,11 @@ import { describe, it, type TestContext } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
 import { HeaderBlock, noBody, tunnelBody } from '../../../src/http/index.ts';
 import { UpstreamHttp } from '../../../src/io/upstream-http/http1.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { startOrigin, upstreamConfig, type UpstreamOverrides } from '../http/http-rig.ts';
 import { until } from '../http/listener-parts.ts';
+
+useIdleClock();
 
 interface Asked {
   /** {@link Envelope.client} */

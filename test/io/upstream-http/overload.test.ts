@@ -11,8 +11,11 @@ import { UpstreamHttp2 } from '../../../src/io/upstream-http/http2.ts';
 import type { UpstreamHttpPool } from '../../../src/io/upstream-http/pool.ts';
 import { wastedWorkLimits } from '../../../src/overload/http-limits.ts';
 import { emptyEnvelope } from '../../../src/routing/envelope.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { upstreamConfig } from '../http/http-rig.ts';
 import { until } from '../http/listener-parts.ts';
+
+useIdleClock();
 
 type Response = Pick<ServerResponse, 'socket'> & { end(): void };
 

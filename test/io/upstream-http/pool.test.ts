@@ -13,6 +13,7 @@ import {
   type QueueEntry,
 } from '../../../src/io/upstream-http/queue.ts';
 import type { Envelope } from '../../../src/routing/envelope.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { portThatEchoes } from '../../support/self-connection.ts';
 import {
   closedPort,
@@ -20,6 +21,8 @@ import {
   upstreamConfig,
   type UpstreamOverrides,
 } from '../http/http-rig.ts';
+
+useIdleClock();
 
 const lookUp: RequestHead = {
   method: 'GET',
@@ -169,7 +172,7 @@ describe('a server that keeps failing', () => {
     assert.equal(await ask(upstream).outcome, '200');
   });
 
-  it('is tried again after a pause', { timeout: 10_000 }, async (t) => {
+  it('is tried again after a pause', { timeout: 30_000 }, async (t) => {
     const port = await closedPort();
     const quick = { failures: 1, baseMs: 1, maxMs: 5 };
     const { upstream, counters } = startPool(t, port, { ejection: quick, sweepIntervalMs: 1 });
@@ -195,7 +198,7 @@ describe('a server that keeps failing', () => {
     ['speaks no HTTP', answering('SSH\r\n\r\n', 'SSH\r\n\r\n', 'SSH\r\n\r\n'), 'broken'],
   ];
   for (const [why, accept, outcome] of failing) {
-    it(`is one that ${why}`, { timeout: 10_000 }, async (t) => {
+    it(`is one that ${why}`, { timeout: 30_000 }, async (t) => {
       const port = await startRawOrigin(t, accept);
       // On a busy machine the others may take longer than that.
       const timeouts = outcome === 'timeout' ? { responseMs: 15 } : {};
@@ -217,7 +220,7 @@ describe('a server that keeps failing', () => {
     assert.equal(counters.get('http_upstream', 'ejected'), 1);
   });
 
-  it('is none whose answer nobody takes yet', { timeout: 10_000 }, async (t) => {
+  it('is none whose answer nobody takes yet', { timeout: 30_000 }, async (t) => {
     const port = await startRawOrigin(t, (socket) => socket.resume());
     const { upstream } = startPool(t, port, { timeouts: { responseMs: 20 } });
     const paused = ask(upstream);

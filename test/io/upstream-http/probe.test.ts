@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { healthDefaults } from '../../config/defaults.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { upstreamConfig } from '../http/http-rig.ts';
 import { httpTimeouts } from '../../../src/http/limits.ts';
 import { healthLimits } from '../../../src/availability/limits.ts';
@@ -8,6 +9,8 @@ import { Ejection, type EjectionCause } from '../../../src/availability/ejection
 import { HttpHealth, type HttpHealthRules } from '../../../src/availability/http-health.ts';
 import type { UpstreamExchange } from '../../../src/io/upstream-http/exchange.ts';
 import { UpstreamHttpProbe } from '../../../src/io/upstream-http/probe.ts';
+
+useIdleClock();
 
 const config = { failures: 5, baseMs: 10_000, maxMs: 60_000 };
 const { probeMs, timeoutMs } = healthDefaults;

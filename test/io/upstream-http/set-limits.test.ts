@@ -8,11 +8,14 @@ import { upstreamHttp } from '../../../src/config/sections/application.ts';
 import type { ContextRoot } from '../../../src/http-proxy/context-root.ts';
 import { createUpstreamHttp } from '../../../src/io/application/upstream.ts';
 import type { UpstreamHttpPool } from '../../../src/io/upstream-http/pool.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { Inbox } from '../sip/sip-rig.ts';
 import { get, listen } from './pool-rig.ts';
 
+useIdleClock();
+
 const never = 3_600_000;
-const options = { timeout: 20_000 };
+const options = { timeout: 30_000 };
 
 interface Rig {
   readonly pool: UpstreamHttpPool;

@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
 import { HeaderBlock, type RequestHead, type ResponseHead } from '../../../src/http/index.ts';
 import { UpstreamHttp } from '../../../src/io/upstream-http/http1.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { exchange, RawClient, startRawOrigin, startRig, upstreamConfig } from '../http/http-rig.ts';
 import { nothing } from '../http/listener-parts.ts';
 import {
@@ -13,6 +14,8 @@ import {
   whenAsked,
 } from '../http/tunnel-contract.ts';
 import { envelope } from '../link/test-peer.ts';
+
+useIdleClock();
 
 tunnelContract('to an upstream server', async (t, originPort) => {
   const rig = await startRig(t, { instances: { p1: originPort } });

@@ -10,6 +10,7 @@ import type { Application } from '../../../src/core/application.ts';
 import { EmbeddedApplicationHost } from '../../../src/io/application/embedded.ts';
 import { UpstreamApplication } from '../../../src/io/application/upstream.ts';
 import { Stamper } from '../../../src/routing/stamp.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { LocalSessions } from '../../support/local-sessions.ts';
 import { request, sip as sipText } from '../../support/sip-text.ts';
 import { readText } from '../sip/sip-rig.ts';
@@ -23,6 +24,8 @@ import {
   type UpstreamRig,
 } from '../upstream-http/rig.ts';
 import type { ResponseTarget } from '../../../src/sip-proxy/sip-target.ts';
+
+useIdleClock();
 
 const notify = request({ method: 'NOTIFY' });
 const text = notify.toString('latin1');

@@ -7,6 +7,7 @@ import { healthDefaults } from '../../config/defaults.ts';
 import { sipLimits, sipSocketLimits } from '../../../src/sip/limits.ts';
 import { upstreamLimits } from '../../../src/io/upstream-sip/limits.ts';
 import { buildResponse, parseSipMessage } from '../../../src/sip/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { portThatEchoes } from '../../support/self-connection.ts';
 import { request } from '../../support/sip-text.ts';
 import { readText } from '../sip/sip-rig.ts';
@@ -19,6 +20,8 @@ import {
   udpNode,
   UpstreamRig,
 } from '../upstream-http/rig.ts';
+
+useIdleClock();
 
 const invite = request({ body: 'v=0' });
 const text = invite.toString('latin1');
@@ -209,7 +212,7 @@ describe('Upstream SIP over TCP', () => {
 
   it(
     'does not take a connection to itself for one to the server',
-    { timeout: 10_000 },
+    { timeout: 30_000 },
     async (t) => {
       const rig = await started(t, { transport: 'tcp', port: await portThatEchoes(t) });
       assert.ok(rig.sip.deliver(instance, invite));
