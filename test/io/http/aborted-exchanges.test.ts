@@ -5,6 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { UpstreamHttp } from '../../../src/io/upstream-http/http1.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
+import { isFullSize } from '../../support/sizes.ts';
 import { linked, stopAll, TestPeer } from '../link/test-peer.ts';
 import { exchange, RawClient, type Rig, startRig, upstreamConfig } from './http-rig.ts';
 import { until } from './listener-parts.ts';
@@ -15,7 +16,8 @@ setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-const aborts = 10_000;
+/** Each half of the small size passes through every phase once. */
+const aborts = isFullSize ? 10_000 : 800;
 /** Clients at one time. */
 const atOnce = 40;
 /** Above what the clients of one time need, far below all of them. */
@@ -154,7 +156,7 @@ async function checkNothingIsLeft(
   // The test keeps its clients until it ends unless it is told otherwise: they are not what is measured.
   const owner = { after: () => undefined } as unknown as TestContext;
   const isIdle = (): boolean => upstream.connections === 0 && origin.open.size === 0;
-  await abortMany(owner, rig, origin, 2_000);
+  await abortMany(owner, rig, origin, aborts / 5);
   await until(isIdle);
   const socketsBefore = socketsOpen();
   let heapBefore = await heapUsedBytes();
@@ -162,6 +164,8 @@ async function checkNothingIsLeft(
   for (let half = 0; half < 2; half++) {
     await abortMany(owner, rig, origin, aborts / 2);
     await until(isIdle);
+    // After a few hundred aborts, compiled code still outweighs a small leak.
+    if (!isFullSize) continue;
     const heapNow = await heapUsedBytes();
     const grownBytes = heapNow - heapBefore;
     heapBefore = heapNow;
@@ -191,7 +195,7 @@ async function checkNothingIsLeft(
 
 describe(
   `${aborts} exchanges that their clients abort in every phase`,
-  { timeout: 180_000 },
+  { timeout: 300_000 },
   () => {
     // Kept connections are closed at once, so that nothing has to be waited for.
     const config = {

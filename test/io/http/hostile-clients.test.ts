@@ -5,6 +5,7 @@ import { NetworkSet } from '../../../src/base/network.ts';
 import { httpLimits } from '../../../src/http/limits.ts';
 import { SourceConnectionLimit } from '../../../src/io/accept/index.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
+import { isFullSize } from '../../support/sizes.ts';
 import { exchange, RawClient, type Rig, startRig } from './http-rig.ts';
 import { echoing, nothing, until } from './listener-parts.ts';
 
@@ -172,7 +173,7 @@ describe('clients that send too much', { timeout: 120_000 }, () => {
 });
 
 describe('very many clients', { timeout: 120_000 }, () => {
-  const count = 2_000;
+  const count = isFullSize ? 2_000 : 250;
 
   /** Connects them all, each with the same first bytes. */
   async function crowd(t: TestContext, rig: Rig, first: string): Promise<RawClient[]> {
@@ -191,7 +192,7 @@ describe('very many clients', { timeout: 120_000 }, () => {
       ['', 'idle'],
       ['GET / HTTP/1.1\r\nHost: a\r\n', 'head'],
     ] as const) {
-      const timeouts = { sweepIntervalMs: 20, headMs: 1_500, idleMs: 1_500, lingerMs: 500 };
+      const timeouts = { sweepIntervalMs: 20, headMs: 200, idleMs: 200, lingerMs: 100 };
       const rig = await startRig(t, {
         instances: { p1: echoing },
         listener: { timeouts, trustedProxies: ['127.0.0.1'] },

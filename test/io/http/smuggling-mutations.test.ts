@@ -4,6 +4,7 @@ import { describe, it } from 'node:test';
 import { corpus } from '../../http/smuggling/corpus.ts';
 import { readRequests, seeded } from '../../http/smuggling/reading.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
+import { isFullSize } from '../../support/sizes.ts';
 import { exchange, RawClient, startRig } from './http-rig.ts';
 import { until } from './listener-parts.ts';
 import { Judge, startJudge } from './smuggling-judge.ts';
@@ -11,6 +12,7 @@ import { Judge, startJudge } from './smuggling-judge.ts';
 useIdleClock();
 
 const seed = 20_240_607;
+const mutantCount = isFullSize ? 2_000 : 500;
 /** What readers stumble over. */
 const morsels = [
   ...[
@@ -113,7 +115,7 @@ async function judged(bytes: Buffer): Promise<string[]> {
 describe(`mutations of the corpus, seed ${seed}`, () => {
   it('are understood alike by the parser of node:http wherever both accept', async () => {
     let agreed = 0;
-    for (const bytes of mutants(2_000, seeded(seed))) {
+    for (const bytes of mutants(mutantCount, seeded(seed))) {
       const ours = readRequests([bytes]).requests;
       const theirs = await judged(bytes);
       const both = Math.min(ours.length, theirs.length);
@@ -124,7 +126,7 @@ describe(`mutations of the corpus, seed ${seed}`, () => {
       );
       agreed += both;
     }
-    assert.ok(agreed > 400, `${agreed} requests were read by both`);
+    assert.ok(agreed > mutantCount / 5, `${agreed} requests were read by both`);
   });
 
   it('reach an upstream server as the requests that were read, neither more nor fewer', async (t) => {
@@ -132,7 +134,7 @@ describe(`mutations of the corpus, seed ${seed}`, () => {
     const rig = await startRig(t, { instances: { p1: judge.port } });
     const probe = 'GET /probe HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
     let passed = 0;
-    for (const bytes of mutants(1_000, seeded(seed + 1))) {
+    for (const bytes of mutants(mutantCount / 2, seeded(seed + 1))) {
       const { requests, fault, isClosed, isUpgrade } = readRequests([bytes]);
       const isJudged = requests.every((text) => judgedMethods.test(text));
       if (isUpgrade || !isJudged) continue;
@@ -158,7 +160,7 @@ describe(`mutations of the corpus, seed ${seed}`, () => {
       const faults = judge.faults.filter((code) => code !== 'HPE_INVALID_METHOD');
       assert.deepEqual(faults, []);
     }
-    assert.ok(passed > 200, `${passed} requests went through`);
+    assert.ok(passed > mutantCount / 10, `${passed} requests went through`);
     assert.equal(rig.counters.get('http_defects', 'connection'), 0);
   });
 });

@@ -8,6 +8,7 @@ import { WebSocket, WebSocketServer, type RawData } from 'ws';
 import type { Counters } from '../../../src/base/counters.ts';
 import type { UpstreamHttp } from '../../../src/io/upstream-http/http1.ts';
 import type { HttpListener } from '../../../src/io/http/index.ts';
+import { isFullSize } from '../../support/sizes.ts';
 import { RawClient, startOrigin, startRawOrigin } from './http-rig.ts';
 
 /** A way from a client to an upstream server, in whatever peers. */
@@ -139,7 +140,7 @@ function nothingIsLeft(path: TunnelPath): boolean {
 /** What holds for a tunnel on any way. */
 export function tunnelContract(name: string, start: StartPath): void {
   describe(`WebSockets ${name}`, () => {
-    it('pass 10,000 messages in order, with their subprotocol and compression', async (t) => {
+    it('pass many messages in order, with their subprotocol and compression', async (t) => {
       const origin = await startWebSockets(t, (socket) => {
         socket.on('message', (data, isBinary) => {
           socket.send(bytesOf(data), { binary: isBinary });
@@ -150,7 +151,7 @@ export function tunnelContract(name: string, start: StartPath): void {
       assert.equal(client.protocol, 'last');
       assert.match(client.extensions, /permessage-deflate/);
       assert.equal(origin.keys.length, 1);
-      const count = 10_000;
+      const count = isFullSize ? 10_000 : 300;
       let received = 0;
       const all = new Promise<void>((resolve, reject) => {
         client.on('message', (data) => {
@@ -180,7 +181,7 @@ export function tunnelContract(name: string, start: StartPath): void {
       });
       const path = await start(t, origin.port);
       const client = await openWebSocket(t, path.port);
-      const parts = Array.from({ length: 64 }, () => randomBytes(131_072));
+      const parts = Array.from({ length: isFullSize ? 64 : 12 }, () => randomBytes(131_072));
       const echoed = [once(client, 'message')];
       for (const [at, part] of parts.entries()) {
         client.send(part, { fin: at === parts.length - 1 });
@@ -424,9 +425,10 @@ export function tunnelContract(name: string, start: StartPath): void {
       assert.match(await client.end(), /^HTTP\/1\.1 502 /);
     });
 
-    it('leaves nothing behind, 1,000 times opened and aborted', async (t) => {
+    it('leaves nothing behind when it is opened and aborted many times', async (t) => {
+      const rounds = isFullSize ? 20 : 4;
       const path = await start(t, await startEcho(t));
-      for (let round = 0; round < 20; round++) {
+      for (let round = 0; round < rounds; round++) {
         const clients = await Promise.all(Array.from({ length: 50 }, () => openEcho(t, path.port)));
         if (round === 0) assert.equal(path.upstream.tunnels, 50);
         for (const [at, client] of clients.entries()) {
@@ -443,10 +445,10 @@ export function tunnelContract(name: string, start: StartPath): void {
       assert.equal(path.upstream.bufferedBytes + path.listener.bufferedBytes, 0);
       const { counters } = path;
       const ended = ['closed', 'aborted', 'broken'].map((end) => counters.get('http_tunnels', end));
-      assert.equal(counters.get('http_tunnels', 'opened'), 1_000);
+      assert.equal(counters.get('http_tunnels', 'opened'), 50 * rounds);
       assert.equal(
         ended.reduce((sum, number) => sum + number),
-        1_000,
+        50 * rounds,
       );
     });
   });

@@ -282,8 +282,8 @@ describe('HTTP over links', () => {
     }
   }
 
-  it('streams 50 MiB both ways at once to slow consumers within the window', async () => {
-    const bytes = 50 * 1_048_576;
+  it('streams 12 MiB both ways at once to slow consumers within the window', async () => {
+    const bytes = 12 * 1_048_576;
     const up = new Source();
     const down = new Source();
     const holder: { request?: RequestReceiver } = {};

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { lockFolder } from '../../../src/io/state/folder-lock.ts';
+import { isFullSize } from '../../support/sizes.ts';
 
 describe('the lock of a folder', () => {
   it('goes to one of those that find the lock of a crash at the same time', async (t) => {
@@ -13,7 +14,7 @@ describe('the lock of a folder', () => {
     const file = join(folder, 'lock');
     for (const contenders of [2, 3, 6]) {
       const peers = Array.from({ length: contenders }, (_, at) => `peer-${at}`);
-      for (let round = 0; round < 100; round++) {
+      for (let round = 0; round < (isFullSize ? 100 : 15); round++) {
         await writeFile(file, '{"peer":"gone"');
         const taken = await Promise.all(peers.map((peer) => lockFolder(file, peer)));
         const winners = peers.filter((_, at) => taken[at] === undefined);

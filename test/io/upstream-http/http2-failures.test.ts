@@ -4,6 +4,7 @@ import { constants, type ServerHttp2Stream } from 'node:http2';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { useIdleClock } from '../../support/idle-clock.ts';
+import { isFullSize } from '../../support/sizes.ts';
 import { portThatEchoes } from '../../support/self-connection.ts';
 import { closedPort, startOrigin, startRawOrigin } from '../http/http-rig.ts';
 import { Inbox } from '../sip/sip-rig.ts';
@@ -311,7 +312,7 @@ describe('a stream that its server resets', () => {
     assert.equal(rig.count('refused-stream'), 1);
   });
 
-  it('with 10,000 others leaves nothing when their askers give up', async (t) => {
+  it('leaves nothing behind when many clients cancel their requests', async (t) => {
     const seen = new Inbox<true>();
     const origin = await startHttp2Origin(
       t,
@@ -325,7 +326,7 @@ describe('a stream that its server resets', () => {
     );
     const rig = new Http2Rig(t, origin.port);
     rig.ask(requestOf({ target: '/silent' })).request.reset('cancelled');
-    for (let round = 0; round < 100; round++) {
+    for (let round = 0; round < (isFullSize ? 100 : 10); round++) {
       const askers = Array.from({ length: 100 }, (_, at) => {
         const target = at % 2 === 0 ? '/silent' : '/begun';
         const asker = rig.ask(at % 4 < 2 ? requestOf({ target }) : { ...post, target });

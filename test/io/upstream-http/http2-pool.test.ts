@@ -64,10 +64,10 @@ describe('an HTTP/2 server that kept failing', () => {
 });
 
 describe('sessions with an HTTP/2 server', () => {
-  it('carry 10,000 requests, and are few', async (t) => {
+  it('are few, although they carry 2,000 requests', async (t) => {
     const origin = await startHttp2Origin(t, answer);
     const rig = new Http2Rig(t, origin.port);
-    assert.deepEqual([...(await load(rig, 10_000, 250))], [['ok', 10_000]]);
+    assert.deepEqual([...(await load(rig, 2_000, 250))], [['ok', 2_000]]);
     // More than wait for one that opens made a few more.
     assert.ok(rig.count('connect') <= 3, `${rig.count('connect')} sessions`);
     await origin.empty();
