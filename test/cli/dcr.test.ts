@@ -12,6 +12,9 @@ import { dcrExplain } from '../../src/cli/dcr/dcr-explain.ts';
 import type { ExplainOptions } from '../../src/cli/dcr/dcr-explain.ts';
 import type { CliOutput } from '../../src/cli/output.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
+import { useIdleClock } from '../support/idle-clock.ts';
+
+useIdleClock();
 
 const folder = await mkdtemp(join(tmpdir(), 'sailring-cli-'));
 after(() => rm(folder, { recursive: true }));

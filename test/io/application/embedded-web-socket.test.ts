@@ -5,6 +5,9 @@ import { HeaderBlock, type RequestReceiver } from '../../../src/http/index.ts';
 import type { EmbeddedWebSocket } from '../../../src/module/interface.ts';
 import { applicationLimits } from '../../../src/module/limits.ts';
 import { envelope, HostBench, HttpClient } from '../../module/embedded-bench.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
+
+useIdleClock();
 
 interface Opened {
   readonly bench: HostBench;

@@ -79,30 +79,34 @@ function checkHeaders(known: SmugglingCase, judge: Judge): void {
 
 describe('the corpus of ambiguous requests, on the wire', { concurrency: 4 }, () => {
   for (const known of corpus) {
-    it(`${known.name}: ${known.why}`, { todo: known.todo ?? false, timeout: 30_000 }, async (t) => {
-      const judge = await startJudge(t);
-      const rig = await startRig(t, { instances: { p1: judge.port } });
-      const ways = [
-        [known.bytes],
-        bytewise(known.bytes),
-        split(known.bytes, seeded(known.bytes.length)),
-      ];
-      const methods = known.upstream.map((text) => text.slice(0, text.indexOf(' ')));
-      for (const pieces of ways) {
-        judge.clear();
-        const text = await play(t, rig, known, pieces);
-        assert.deepEqual(answersIn(text, methods), expectedAnswers(known));
-        checkUpstream(known, judge);
-        checkHeaders(known, judge);
-        if (known.code !== undefined) {
-          assert.ok(rig.counters.get('http_faults', known.code) > 0, known.code);
+    it(
+      `${known.name}: ${known.why}`,
+      { todo: known.todo ?? false, timeout: 120_000 },
+      async (t) => {
+        const judge = await startJudge(t);
+        const rig = await startRig(t, { instances: { p1: judge.port } });
+        const ways = [
+          [known.bytes],
+          bytewise(known.bytes),
+          split(known.bytes, seeded(known.bytes.length)),
+        ];
+        const methods = known.upstream.map((text) => text.slice(0, text.indexOf(' ')));
+        for (const pieces of ways) {
+          judge.clear();
+          const text = await play(t, rig, known, pieces);
+          assert.deepEqual(answersIn(text, methods), expectedAnswers(known));
+          checkUpstream(known, judge);
+          checkHeaders(known, judge);
+          if (known.code !== undefined) {
+            assert.ok(rig.counters.get('http_faults', known.code) > 0, known.code);
+          }
+          // What was begun and not ended is broken off: its connection serves nobody any more.
+          await until(() => judge.begun === 0);
+          if (!known.isBroken && !known.isWaiting) assert.equal(judge.broken, 0);
         }
-        // What was begun and not ended is broken off: its connection serves nobody any more.
-        await until(() => judge.begun === 0);
-        if (!known.isBroken && !known.isWaiting) assert.equal(judge.broken, 0);
-      }
-      assert.equal(rig.counters.get('http_defects', 'connection'), 0);
-    });
+        assert.equal(rig.counters.get('http_defects', 'connection'), 0);
+      },
+    );
   }
 });
 

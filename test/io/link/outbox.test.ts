@@ -6,7 +6,10 @@ import { HeaderBlock } from '../../../src/http/index.ts';
 import { OutboundExchanges } from '../../../src/io/link/exchanges.ts';
 import { defaultLimits as linkLimits } from '../../../src/io/link/options.ts';
 import { Outbox } from '../../../src/io/link/outbox.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { Recorder, envelope, getRequest } from './test-peer.ts';
+
+useIdleClock();
 
 /** A connection that takes batches only when told. */
 class StuckStream {

@@ -19,7 +19,10 @@ import { Counters } from '../../../src/base/counters.ts';
 import { gossipLimits } from '../../../src/gossip/limits.ts';
 import { stateFolderLimits } from '../../../src/io/state/limits.ts';
 import { KeyringFile, type PersistedKeys } from '../../../src/io/state/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { breakDisk } from './failing-disk.ts';
+
+useIdleClock();
 
 const [first, second, third] = [16, 24, 32].map((size) => Buffer.alloc(size, size)) as [
   Buffer,

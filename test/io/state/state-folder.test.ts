@@ -19,7 +19,10 @@ import { Counters } from '../../../src/base/counters.ts';
 import { clusterLimits } from '../../../src/cluster/state/limits.ts';
 import { stateFolderLimits } from '../../../src/io/state/limits.ts';
 import { StateFolder } from '../../../src/io/state/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import { breakDisk } from './failing-disk.ts';
+
+useIdleClock();
 
 const first = Buffer.from('{"first":true}');
 const second = Buffer.from('{"second":true}');

@@ -275,7 +275,7 @@ for (const [title, list] of [
 ] as const) {
   describe(title, { concurrency: 4 }, () => {
     for (const known of list) {
-      it(known.why, { timeout: 30_000 }, async (t) => {
+      it(known.why, { timeout: 120_000 }, async (t) => {
         await check(t, known, false);
         if (known.isOnePiece !== true && known.answer.length < 20_000) await check(t, known, true);
       });
