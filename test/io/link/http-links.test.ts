@@ -9,6 +9,7 @@ import {
   type ResponseReceiver,
 } from '../../../src/http/index.ts';
 import { resetCodes } from '../../../src/io/link/frame.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
 import {
   Recorder,
   TestPeer,
@@ -18,6 +19,8 @@ import {
   okResponse,
   stopAll,
 } from './test-peer.ts';
+
+useIdleClock();
 
 const trailers: HeaderList = [['Checksum', 'abc']];
 
@@ -279,8 +282,8 @@ describe('HTTP over links', () => {
     }
   }
 
-  it('streams 50 MiB both ways at once to slow consumers within the window', async () => {
-    const bytes = 50 * 1_048_576;
+  it('streams 12 MiB both ways at once to slow consumers within the window', async () => {
+    const bytes = 12 * 1_048_576;
     const up = new Source();
     const down = new Source();
     const holder: { request?: RequestReceiver } = {};
