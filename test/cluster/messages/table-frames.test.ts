@@ -1,12 +1,24 @@
 import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
+import { callOf, dialogOf, inviteOf } from '../../../src/calls/call-names.ts';
 import { stages } from '../../../src/calls/legs.ts';
-import { SharedTables } from '../../../src/cluster/tables/index.ts';
+import { globalShard, SharedTables } from '../../../src/cluster/tables/index.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
 import { Placement } from '../../../src/cluster/tables/placement.ts';
+import { InviteRounds } from '../../../src/sip-proxy/trunks/translation/invite-rounds.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
+import { loneTracker } from '../../support/lone-tracker.ts';
+import { parsed } from '../../support/pipeline-parts.ts';
+import { sip } from '../../support/sip-text.ts';
 import { formOf, writtenEntries } from '../recorded/table-writers.ts';
-import { placements, stageLetters, tables, type RecordedEntry } from '../recorded/tables.ts';
+import {
+  frames,
+  hashedMessage,
+  placements,
+  stageLetters,
+  tables,
+  type RecordedEntry,
+} from '../recorded/tables.ts';
 import { peersNamed, tablePeer } from '../tables/table-peers.ts';
 
 /* Compares the shared tables and their frames with the recordings in `../recorded/tables.json`. */
@@ -81,6 +93,28 @@ describe('The shared tables', () => {
         [],
       );
     });
+
+  it('name a call, its INVITE and its dialog with the recorded hashes', () => {
+    const message = parsed(sip(hashedMessage.lines));
+    const site = loneTracker();
+    new InviteRounds(site.tables, site.counters).record(message, 1);
+    const [reinvite] = site.tables.snapshot().get(globalShard)!.keys();
+    const hashes = [callOf(message), inviteOf(message), dialogOf(message), reinvite];
+    assert.deepEqual(hashes, hashedMessage.hashes);
+  });
+
+  it('begin a comparison and hand an entry over with the recorded frames', () => {
+    const site = peersNamed(12);
+    site.clock.run(tableLimits.catchUpMs);
+    site.delaysOf = (text) => (text.includes('"entries":[]') ? [] : [1]);
+    site.frames.length = 0;
+    site.peer('p1').table.set('s2', 'k', 'v');
+    site.clock.run(2 * tableLimits.compareMs);
+    assert.deepEqual(
+      frames.filter((frame) => !site.frames.includes(frame)),
+      [],
+    );
+  });
 
   it('keep the letters for the stages of a call', () => {
     assert.deepEqual({ ...stages, ...stageLetters }, stages);

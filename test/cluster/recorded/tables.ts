@@ -54,3 +54,23 @@ export const placements = [
   { hosts: 9, workers: 1, keepers: { p2: 'p2 p7', s1: 'p7 p4', '#22': 'p2 p7' } },
   { hosts: 4, workers: 2, keepers: { p2: 'p2 p2.2 p4 p1', s1: 'p4 p1 p3', '#22': 'p2 p4 p1' } },
 ];
+
+/** A re-INVITE, with the hashes that name its call, its transaction, its dialog and its entry in `trunk-reinvites`. */
+export const hashedMessage = {
+  lines: [
+    'INVITE sip:bob@example.com SIP/2.0',
+    'Via: SIP/2.0/UDP 192.0.2.1;branch=z9hG4bK1',
+    'From: <sip:ann@example.com>;tag=one',
+    'To: <sip:bob@example.com>;tag=another',
+    'Call-ID: call-1@client',
+    'CSeq: 2 INVITE',
+  ],
+  hashes: ['5inrb9k92kcls', '92sf6ogdih63u', 'cm844glic2so0', 'trunk-reinvites vq2m2koo0rjk6'],
+};
+
+/** The frames of twelve peers after `p1` has written into a shard that it does not keep. */
+export const frames = [
+  '{"entries":[["t","s2","k",1000000003000,0,"v"]],"from":"p1","offer":1000000000001}',
+  '{"entries":[],"from":"p6","acks":[1000000000001]}',
+  '{"entries":[],"from":"p6","totals":[["s2",-1876839728]]}',
+];
