@@ -21,7 +21,7 @@ import { callsSource } from '../admin/overview/call-counts.ts';
 import { clusterNotices, type Notice } from '../admin/notices.ts';
 import { overviewPages, overviewSource, ownWarnings } from '../admin/overview/cluster-overview.ts';
 import { packageVersion } from '../cli/package.ts';
-import { ownLevel } from '../cluster/features.ts';
+import { featureLevels } from '../cluster/features.ts';
 import { isOptionalHttpServer, livingPeers, memberStatus } from '../cluster/view/index.ts';
 import type { Core } from '../core/core.ts';
 import { explain, locateText } from '../diagnostics/explain/index.ts';
@@ -135,7 +135,10 @@ function areAllServersDown({ view, world: { sipServers, httpServers } }: Core): 
 /** Only the first few peers export the problems of the cluster, so that the cost of scrapes grows linearly with its size. */
 function exportsProblems({ config, membership }: Core): boolean {
   return livingPeers(membership.members())
-    .filter(({ announced }) => !announced.isFurtherWorker && announced.level >= ownLevel)
+    .filter(
+      ({ announced }) =>
+        !announced.isFurtherWorker && announced.level >= featureLevels.problemMetrics,
+    )
     .map(({ name }) => name)
     .sort()
     .slice(0, overviewLimits.problemExportersMax)
