@@ -1,12 +1,15 @@
 /**
  * Node's `spec` reporter, with a cause for each test file whose process fails outside any test. Node lists such a file
- * only as "test failed", and the process's own message is lost among the thousands of lines before that list.
+ * only as "test failed", and the process's own message is lost among the thousands of lines before that list. For
+ * the same reason, the tests that a starved machine has kept from being judged are repeated at the end.
  */
 import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { spec, type TestEvent } from 'node:test/reporters';
+import { notJudged } from './starvation.ts';
 
 const stderrLinesMax = 20;
+const unjudged: string[] = [];
 
 async function* withCauses(events: AsyncIterable<TestEvent>): AsyncIterable<TestEvent> {
   const stderr = new Map<string, string[]>();
@@ -15,6 +18,8 @@ async function* withCauses(events: AsyncIterable<TestEvent>): AsyncIterable<Test
       const file = resolve(event.data.file);
       const lines = [...(stderr.get(file) ?? []), event.data.message.trimEnd()];
       stderr.set(file, lines.slice(-stderrLinesMax));
+    } else if (event.type === 'test:pass' && String(event.data.skip).startsWith(notJudged)) {
+      unjudged.push(`WARNING: "${event.data.name}" was ${String(event.data.skip)}\n`);
     } else if (event.type === 'test:fail') {
       const { error } = event.data.details;
       if ('exitCode' in error && 'signal' in error) {
@@ -33,4 +38,5 @@ async function* withCauses(events: AsyncIterable<TestEvent>): AsyncIterable<Test
 // eslint-disable-next-line no-restricted-syntax -- Node loads a reporter by its default export.
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncIterable<unknown> {
   for await (const text of Readable.from(withCauses(events)).compose(new spec())) yield text;
+  yield* unjudged;
 }

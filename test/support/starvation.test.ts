@@ -12,14 +12,26 @@ function watching(t: TestContext) {
     ownCpuMs: () => time.cpuMs,
     waitedMs: () => new Map([[42, time.waitedMs]]),
   });
-  const context = { skip: (text = '') => void skipped.push(text), diagnostic: () => undefined };
+  const hooks: (() => void)[] = [];
+  const context = {
+    passed: true,
+    after: (hook: () => void) => void hooks.push(hook),
+    skip: (text = '') => void skipped.push(text),
+  };
   const pass = (nowMs: number, { cpuMs = 0, waitedMs = 0 } = {}): void => {
     Object.assign(time, { nowMs: time.nowMs + nowMs, cpuMs: time.cpuMs + cpuMs });
     time.waitedMs += waitedMs;
     t.mock.timers.tick(100);
   };
-  const lose = (): void => watch.judge(context, () => assert.fail('a call was lost'));
-  return { pass, lose, skipped, succeed: () => watch.judge(context, () => undefined) };
+  const judge = (assertions: () => void): void => watch.judge(context as never, assertions);
+  const lose = (): void => judge(() => assert.fail('a call was lost'));
+  /** Ends the test, and returns the reasons for which it is skipped. */
+  const end = (hasPassed = true): string => {
+    context.passed = hasPassed;
+    for (const hook of hooks.splice(0)) hook();
+    return skipped.join();
+  };
+  return { pass, judge, lose, end };
 }
 
 describe('a loss under load', () => {
@@ -36,21 +48,26 @@ describe('a loss under load', () => {
   });
 
   it('is not judged after a process was starved', (t) => {
-    const { pass, lose, skipped } = watching(t);
-    for (let sample = 0; sample < 5; sample++) pass(100, { waitedMs: 90 });
+    const { pass, lose, end } = watching(t);
+    for (let sample = 0; sample < 11; sample++) pass(100, { waitedMs: 80 });
     lose();
-    assert.match(
-      skipped.join(),
-      /process 42 waited for a processor for 360 ms: .*a call was lost/u,
-    );
+    assert.match(end(), /process 42 waited for a processor for 800 ms.*a call was lost/u);
   });
 
   it('is not judged after the machine was paused, but a run without a loss still passes', (t) => {
-    const { pass, lose, succeed, skipped } = watching(t);
+    const { pass, judge, lose, end } = watching(t);
     pass(1_000);
-    succeed();
-    assert.deepEqual(skipped, []);
+    judge(() => undefined);
+    assert.equal(end(), '');
     lose();
-    assert.match(skipped.join(), /the test was held up for 900 ms/u);
+    assert.match(end(), /the test was paused for 900 ms/u);
+  });
+
+  it('hides neither an exception nor a later failure', (t) => {
+    const { pass, judge, lose, end } = watching(t);
+    pass(1_000);
+    assert.throws(() => judge(() => void JSON.parse('')), SyntaxError);
+    lose();
+    assert.equal(end(false), '');
   });
 });

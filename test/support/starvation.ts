@@ -1,3 +1,4 @@
+import { AssertionError } from 'node:assert';
 import { readFileSync } from 'node:fs';
 import type { TestContext } from 'node:test';
 import { suite } from './suite.ts';
@@ -7,11 +8,17 @@ import { suite } from './suite.ts';
  * starves it. This file collects the evidence for that, so that a loss without such evidence always fails its test.
  */
 
+/** The reporter repeats the skipped tests whose reason begins with this. */
+export const notJudged = 'NOT JUDGED';
+
 const sampleMs = 100;
-/** A process is starved if it waits for a processor for `heldUpMs` within this many samples. */
-const windowSamples = 4;
-/** A longer delay can make a peer suspect another one, or a phone repeat its request. */
-const heldUpMs = 300;
+/** A pause of this length can make a peer suspect another one. */
+const pausedMs = 250;
+/**
+ * A process is starved if it waits for a processor for this long within one second. On two idle cores, a process waits
+ * for up to half of the time while another peer starts.
+ */
+const waitedMsMax = 750;
 
 function read(file: string): string {
   try {
@@ -43,10 +50,10 @@ const machine = {
     ),
 };
 
-/** Watches this process and all processes that it has started, until the test ends. */
+/** Watches this process and all processes that it has started, until the test ends. Do not block the event loop meanwhile. */
 export class StarvationWatch {
   readonly #machine: typeof machine;
-  #worst = { ms: 0, text: '' };
+  #evidence: string | undefined;
   #waits = new Map<number, number[]>();
   #idleMs: number;
 
@@ -58,35 +65,36 @@ export class StarvationWatch {
   }
 
   /**
-   * Runs assertions about losses. If they fail after starvation, the test is reported as skipped, with the failure and
-   * the evidence. Before a release every test must be judged, so it fails then.
+   * Runs assertions about losses. If they fail after starvation and the rest of the test passes, the test is reported as
+   * skipped, with the failure and the evidence. Before a release every test must be judged, so it fails then.
    */
-  judge(t: Pick<TestContext, 'skip' | 'diagnostic'>, assertions: () => void): void {
-    const { ms, text } = this.#worst;
-    t.diagnostic(`the longest delay: ${text || 'none'}`);
+  judge(t: Pick<TestContext, 'after' | 'skip' | 'passed'>, assertions: () => void): void {
+    const evidence = this.#evidence;
     try {
       assertions();
     } catch (error) {
-      if (ms < heldUpMs || suite === 'release') throw error;
-      t.skip(`NOT JUDGED, because ${text}: ${String(error).slice(0, 1_000)}`);
+      const isExcused = evidence !== undefined && suite !== 'release';
+      if (!isExcused || !(error instanceof AssertionError)) throw error;
+      t.after(() => {
+        if (t.passed) t.skip(`${notJudged}, because ${evidence}: ${error.message.slice(0, 1_000)}`);
+      });
     }
   }
 
   #sample(): void {
     // A pause of the whole machine appears in no process's waiting time. The test's own work is no evidence.
     const idleMs = this.#machine.nowMs() - this.#machine.ownCpuMs();
-    this.#record(idleMs - this.#idleMs - sampleMs, 'the test was held up');
+    const lateMs = Math.round(idleMs - this.#idleMs - sampleMs);
+    if (lateMs >= pausedMs) this.#evidence ??= `the test was paused for ${lateMs} ms`;
     this.#idleMs = idleMs;
     const waits = new Map<number, number[]>();
-    for (const [pid, waitedMs] of this.#machine.waitedMs()) {
-      const samples = [...(this.#waits.get(pid)?.slice(-windowSamples) ?? []), waitedMs];
+    for (const [pid, totalMs] of this.#machine.waitedMs()) {
+      const samples = [...(this.#waits.get(pid)?.slice(-1_000 / sampleMs) ?? []), totalMs];
+      const waitedMs = Math.round(totalMs - samples[0]!);
+      if (waitedMs >= waitedMsMax)
+        this.#evidence ??= `process ${pid} waited for a processor for ${waitedMs} ms of a second`;
       waits.set(pid, samples);
-      this.#record(waitedMs - samples[0]!, `process ${pid} waited for a processor`);
     }
     this.#waits = waits;
-  }
-
-  #record(ms: number, what: string): void {
-    if (ms > this.#worst.ms) this.#worst = { ms, text: `${what} for ${Math.round(ms)} ms` };
   }
 }
