@@ -12,7 +12,6 @@ const longComputations = [
   'architecture',
   'index',
   'bench/growth',
-  'cluster/recorded/complete',
   'dcr/released-pairs',
   'gossip/swim',
   'scenarios/suite',

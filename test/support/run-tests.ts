@@ -1,10 +1,17 @@
 /* The program behind `scripts/test`. It runs a suite of `test/suites.ts`, or the given files, with Node's test runner. */
 import { spawn, type SpawnOptions } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  globSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { join } from 'node:path';
 import type { Suite } from './suite.ts';
 
 const preloads = ['leftovers', 'own-sessions', 'udp-ways', 'property-seed'];
@@ -65,13 +72,17 @@ function startInBackground(files: readonly string[]): () => Promise<boolean> {
   };
 }
 
-/** Writes a test file that imports others, so that they load and compile the source only once. */
-function combine(files: readonly string[], number: number): string {
-  const file = join(folder, `shared-${number}.test.mjs`);
-  const urls = files.map((each) => JSON.stringify(pathToFileURL(resolve(each)).href));
-  // The comment makes `property-seed.ts` fix the seed.
-  writeFileSync(file, ['// fast-check', ...urls.map((url) => `await import(${url});`)].join('\n'));
-  return file;
+/** Writes a test file that runs others in its process. Its name lists their folders, for the report of a crash. */
+function combine(files: readonly string[]): string {
+  const folders = new Set(files.map((file) => file.split('/')[1]));
+  const combined = join(folder, `${[...folders].join('+')}.test.mjs`);
+  const lines = [
+    '// property-seed.ts fixes the seed because this line names fast-check.',
+    `import { runCombined } from ${JSON.stringify(import.meta.resolve('./combined-files.ts'))};`,
+    `await runCombined(${JSON.stringify(files)});`,
+  ];
+  writeFileSync(combined, lines.join('\n'));
+  return combined;
 }
 
 async function runSuite(suite: Suite): Promise<boolean> {
@@ -87,9 +98,13 @@ async function runSuite(suite: Suite): Promise<boolean> {
   return results.every(Boolean);
 }
 
-function patternOf(path: string): string {
+/** Node's runner would ignore a path that matches nothing. */
+function filesAt(path: string): string[] {
   const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
-  return isFolder ? join(path, '**/*.test.ts') : path;
+  const files = globSync(isFolder ? join(path, '**/*.test.ts') : path);
+  if (files.length > 0) return files;
+  console.error(`no test file matches ${path}; give files, folders or patterns, or one suite`);
+  process.exit(2);
 }
 
 process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
@@ -102,6 +117,8 @@ for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM'] as const) {
 
 const args = process.argv.slice(2);
 const [first = '--quick'] = args;
-const suite = (['quick', 'full', 'release'] as const).find((name) => first === `--${name}`);
-const hasPassed = await (suite === undefined ? run(args.map(patternOf), jobs) : runSuite(suite));
+const suite = (['quick', 'full', 'release'] as const).find(
+  (name) => first === `--${name}` && args.length < 2,
+);
+const hasPassed = await (suite === undefined ? run(args.flatMap(filesAt), jobs) : runSuite(suite));
 process.exitCode = hasPassed ? 0 : 1;
