@@ -141,6 +141,6 @@ export const featureLevels = {
   media: 5,
   /** `http.connections.max` raises the limit on the requests of a link. An older peer would reject the excess. */
   raisedLinkLimit: 5,
-  /** A peer can export the problems of the cluster as metrics. This depends only on that peer's level. */
+  /** A peer can export the problems of the cluster as metrics. Only that peer's own level matters. */
   problemMetrics: 5,
 } as const;

@@ -29,8 +29,9 @@ describe('Test files in one process', () => {
     assert.match(output, /✔ later.*file-0\.mjs cannot be loaded.*SyntaxError/su);
   });
 
-  it('fail if a test ends the process', (t) => {
+  it('fail if one of them ends the process', (t) => {
     assert.equal(runFiles(t, "it('exits', () => process.exit(0));")[0], 1);
+    assert.equal(runFiles(t, 'process.exit(0);')[0], 1);
   });
 
   it('run their after hooks last, even if a file waits while it loads', (t) => {

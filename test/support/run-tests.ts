@@ -103,7 +103,10 @@ function filesAt(path: string): string[] {
   const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   const files = globSync(isFolder ? join(path, '**/*.test.ts') : path);
   if (files.length > 0) return files;
-  console.error(`no test file matches ${path}; give files, folders or patterns, or one suite`);
+  const isOption = path.startsWith('--');
+  console.error(
+    isOption ? 'give either --full, --release, or paths of tests' : `no test file matches ${path}`,
+  );
   process.exit(2);
 }
 

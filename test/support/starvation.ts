@@ -66,7 +66,8 @@ export class StarvationWatch {
 
   /**
    * Runs assertions about losses. If they fail after starvation and the rest of the test passes, the test is reported as
-   * skipped, with the failure and the evidence. Before a release every test must be judged, so it fails then.
+   * skipped, with the failure and the evidence. Before a release every test must be judged, so it fails then. Register
+   * the test's own `after` hooks first, because the skip would hide the failure of a later hook.
    */
   judge(t: Pick<TestContext, 'after' | 'skip' | 'passed'>, assertions: () => void): void {
     const evidence = this.#evidence;
