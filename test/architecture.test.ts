@@ -264,7 +264,7 @@ const unfinished = new RegExp(`\\b(?:${unfinishedWords.join('|')})\\b`);
 function untidy(path: string, text: string): readonly string[] {
   const found: string[] = [];
   const name = basename(path);
-  if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.test|\.d)?\.ts$/.test(name)) found.push('name');
+  if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:(?:\.slow)?\.test|\.d)?\.ts$/.test(name)) found.push('name');
   if (/(?:^|-)(?:utils?|helpers?|managers?|common|misc)(?:-|\.)/.test(name)) found.push('vague');
   if (unfinished.test(text)) found.push('unfinished');
   // Node loads a test reporter by its default export.

@@ -9,7 +9,7 @@ import { Script } from 'node:vm';
 import { parse, parseAllDocuments } from 'yaml';
 import { configDefaults } from './config/defaults.ts';
 import { formatProblem, loadConfig, parseConfig } from '../src/config/index.ts';
-import { planOf } from './suites.ts';
+import { planOf, type Plan } from './suites.ts';
 import { requireNamespaces } from './support/namespaces.ts';
 import { findTool, nginxStreamModule, requireTool } from './support/tools.ts';
 
@@ -203,9 +203,13 @@ describe('the one command of continuous integration', () => {
   });
 
   it('runs every test file, and only the sampled simulations in two suites', () => {
-    const [quick, full] = (['quick', 'release'] as const).map((suite) =>
-      Object.values(planOf(suite)).flat(2),
-    ) as [string[], string[]];
+    const filesOf = ({ shared, parallel, serial, background }: Plan): string[] => [
+      ...shared.flat(),
+      ...parallel,
+      ...serial,
+      ...background,
+    ];
+    const [quick, full] = [filesOf(planOf('quick')), filesOf(planOf('release'))];
     const sampled = ['test/chaos/chaos.test.ts', 'test/scenarios/scenarios.test.ts'];
     const all = globSync('test/**/*.test.ts', { cwd: root });
     assert.deepEqual([...quick, ...full].sort(), [...all, ...sampled].sort());

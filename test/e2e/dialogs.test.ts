@@ -14,6 +14,7 @@ import {
 import type { LoggedCall } from '../support/sipp.ts';
 import { startDatagramSpray, type Spray } from '../support/spray.ts';
 import { StarvationWatch } from '../support/starvation.ts';
+import { suite } from '../support/suite.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -196,20 +197,22 @@ describe(
       });
     });
 
-    it('refused: each ACK meets its 486', async (t) => {
-      if (!requireTool('sipp', t)) return;
-      await play(t, 'refused-callee', 'refused');
-    });
-
     it('PRACK, INFO, UPDATE, re-INVITE and BYE', async (t) => {
       if (!requireTool('sipp', t)) return;
       await play(t, 'dialog-callee', 'dialog');
     });
 
-    it('subscriptions: the application tells the subscriber', async (t) => {
-      if (!requireTool('sipp', t)) return;
-      await play(t, 'notifier', 'subscriber');
-    });
+    if (suite === 'release') {
+      it('refused: each ACK meets its 486', async (t) => {
+        if (!requireTool('sipp', t)) return;
+        await play(t, 'refused-callee', 'refused');
+      });
+
+      it('subscriptions: the application tells the subscriber', async (t) => {
+        if (!requireTool('sipp', t)) return;
+        await play(t, 'notifier', 'subscriber');
+      });
+    }
 
     it('calls of the application, hung up by the other side', async (t) => {
       if (!requireTool('sipp', t)) return;

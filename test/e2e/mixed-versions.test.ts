@@ -14,6 +14,7 @@ import {
 } from '../support/peers.ts';
 import { startSipp, type SippProcess } from '../support/sipp-process.ts';
 import { StarvationWatch } from '../support/starvation.ts';
+import { suite } from '../support/suite.ts';
 import { requireTool } from '../support/tools.ts';
 import { installRelease, plantLaterVersion, releases } from '../support/versions.ts';
 
@@ -209,6 +210,8 @@ describe('peers of several versions', { timeout: 150_000 * (1 + releases.length)
     });
   }
 
+  // Later versions meet only the releases of this one.
+  if (suite !== 'release') return;
   it('are one cluster with a later one, which says what this version does not know', async (t) => {
     if (!requireTool('sipp', t)) return;
     const later = await plantLaterVersion(t);

@@ -15,10 +15,10 @@ const voicemail = fileURLToPath(new URL('../../docs/examples/voicemail.mjs', imp
 const phone = '../../../docs/examples/phone';
 
 /**
- * A busy machine lets answers go without their copies after 100 ms, and such a call ends with its peer: so many looks in a row
- * there was none.
+ * On a busy machine a response leaves after 100 ms without its replica, and such a call ends with its peer. A peer is
+ * therefore killed only after this many polls in a row have found no such response.
  */
-const quickLooks = 50;
+const quickLooks = 25;
 
 /** What a peer measures. */
 async function gauge({ admin }: Peer, name: string): Promise<number> {

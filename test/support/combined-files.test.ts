@@ -8,7 +8,9 @@ import { describe, it, type TestContext } from 'node:test';
 /** Runs files with these bodies in one process, and returns its exit code and output. */
 function runFiles(t: TestContext, ...bodies: string[]): [number | null, string] {
   const folder = mkdtempSync(join(tmpdir(), 'sailring-combined-'));
-  t.after(() => rmSync(folder, { recursive: true }));
+  t.after(() => {
+    rmSync(folder, { recursive: true });
+  });
   const files = bodies.map((_, at) => `file-${at}.mjs`);
   for (const [at, body] of bodies.entries())
     writeFileSync(join(folder, files[at]!), `import { after, it } from 'node:test';\n${body}`);

@@ -23,7 +23,7 @@ function watching(t: TestContext) {
     time.waitedMs += waitedMs;
     t.mock.timers.tick(100);
   };
-  const judge = (assertions: () => void): void => watch.judge(context as never, assertions);
+  const judge = (assertions: () => void): void => watch.judge(context, assertions);
   const lose = (): void => judge(() => assert.fail('a call was lost'));
   /** Ends the test, and returns the reasons for which it is skipped. */
   const end = (hasPassed = true): string => {
@@ -66,7 +66,9 @@ describe('a loss under load', () => {
   it('hides neither an exception nor a later failure', (t) => {
     const { pass, judge, lose, end } = watching(t);
     pass(1_000);
-    assert.throws(() => judge(() => void JSON.parse('')), SyntaxError);
+    assert.throws(() => {
+      judge(() => void JSON.parse(''));
+    }, SyntaxError);
     lose();
     assert.equal(end(false), '');
   });

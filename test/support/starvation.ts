@@ -61,7 +61,9 @@ export class StarvationWatch {
     this.#machine = watched;
     this.#idleMs = watched.nowMs() - watched.ownCpuMs();
     const timer = setInterval(() => this.#sample(), sampleMs).unref();
-    t.after(() => clearInterval(timer));
+    t.after(() => {
+      clearInterval(timer);
+    });
   }
 
   /**

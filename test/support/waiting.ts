@@ -1,11 +1,16 @@
 import { setTimeout as pause } from 'node:timers/promises';
 
-/** Polling without a pause would take the processor from the peers that the test waits for. */
-const askIntervalMs = 20;
+/** Polling takes the processor from the peers that the test waits for, so a costly poll is repeated less often. */
+const pollPauseMs = { min: 20, max: 150, perBusyMs: 4 };
 
-/** Polls until the condition holds. If it never does, the timeout of the test ends the wait. */
+/** Polls until a condition holds. The test's own timeout ends a vain wait. */
 export async function asked(holds: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await holds())) await pause(askIntervalMs);
+  for (;;) {
+    const startMs = performance.now();
+    if (await holds()) return;
+    const { min, max, perBusyMs } = pollPauseMs;
+    await pause(Math.min(Math.max(min, perBusyMs * (performance.now() - startMs)), max));
+  }
 }
 
 /** Waits for things that others cause: `look` is called whenever something happened. */
