@@ -25,14 +25,17 @@ const longComputations = [
 /** The quick suite runs a sample of these simulations, and the other suites run them whole. */
 const sampled = ['chaos/chaos', 'scenarios/scenarios'];
 
-/** These files start real processes, or take seconds on real sockets. */
-const slowInRealTime = ['e2e/**/*', 'interop/*', 'releases/surface', '**/*.slow'];
+/** These files take seconds on real sockets, or start real peers, which rightly fail over if the machine stalls. */
+const slowInRealTime = [
+  '{e2e,interop}/**/*',
+  '**/*.slow',
+  'cli/local-cluster/cluster',
+  'docs/conference-example',
+  'releases/surface',
+];
 
 /** These files take minutes, and smaller tests of the full suite cover the same code. */
 const beforeRelease = ['e2e/faults-crowd', 'sim/overload/fifty-peers'];
-
-/** This end-to-end test needs only Node, and shows in the quick suite that real peers work at all. */
-const smoke = ['e2e/two-tiers'];
 
 /** These files judge losses under load, so no other test may compete with their peers. */
 const underLoad = [
@@ -73,7 +76,6 @@ const isIn = (patterns: readonly string[], file: string): boolean =>
 const testFiles: readonly string[] = globSync('test/**/*.test.ts', { cwd: root }).sort();
 
 function isSlowInRealTime(file: string): boolean {
-  if (isIn(smoke, file)) return false;
   return isIn(slowInRealTime, file) || /require(?:Tool|Namespaces)\(/u.test(textOf(file));
 }
 

@@ -90,12 +90,16 @@ async function runSuite(suite: Suite): Promise<boolean> {
   const { shared, parallel, serial, background } = planOf(suite);
   process.env['SAILRING_SUITE'] = suite;
   const finishBackground = startInBackground(background);
-  const results = [
-    await run(serial, 1),
-    await run([...shared.map(combine), ...parallel], jobs),
-    await finishBackground(),
-  ];
-  return results.every(Boolean);
+  const results = {
+    'the tests under load': await run(serial, 1),
+    'the tests in real time': await run([...shared.map(combine), ...parallel], jobs),
+    'the long simulations': await finishBackground(),
+  };
+  const failed = Object.entries(results).flatMap(([part, hasPassed]) => (hasPassed ? [] : part));
+  // Each part prints its own summary, so the last one may hide an earlier failure.
+  if (suite !== 'quick' && failed.length > 0)
+    console.error(`FAILED: ${failed.join(' and ')}; search above for "failing tests"`);
+  return failed.length === 0;
 }
 
 /** Node's runner would ignore a path that matches nothing. */
