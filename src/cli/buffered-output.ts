@@ -1,4 +1,4 @@
-import { write, writeSync } from 'node:fs';
+import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
 import type { Counters } from '../base/counters.ts';
 import {
   hasNonBlockingMode,
@@ -23,6 +23,8 @@ export class BufferedOutput {
   /** Called for the first line that is dropped, and again only after a recovery. */
   onFailing: ((cause: string) => void) | undefined;
   readonly #stream: StandardStream | LogFile;
+  /** A descriptor of the same pipe whose mode no other process can change. */
+  readonly #ownPipe: number | undefined;
   readonly #counters: Counters;
   readonly #buffer = Buffer.allocUnsafeSlow(outputLimits.bufferBytesMax);
   #bufferedBytes = 0;
@@ -36,6 +38,8 @@ export class BufferedOutput {
 
   constructor(stream: StandardStream | LogFile, counters: Counters) {
     this.#stream = stream;
+    this.#ownPipe =
+      'fd' in stream && hasNonBlockingMode(stream) ? reopenPipe(stream.fd) : undefined;
     this.#counters = counters;
   }
 
@@ -90,7 +94,7 @@ export class BufferedOutput {
         // Set O_NONBLOCK again before each write. All processes that inherited the descriptor share the flag, and Node
         // clears it whenever one of those processes starts or exits.
         setNonBlocking(stream);
-        written += writeSync(stream.fd, pending, written, lineEnd - written);
+        written += writeSync(this.#ownPipe ?? stream.fd, pending, written, lineEnd - written);
       }
     } catch (error) {
       this.#remove(written);
@@ -153,5 +157,19 @@ export class BufferedOutput {
     if (lines === 0 || this.onRecovered === undefined) return;
     this.#unreportedLines = 0;
     this.onRecovered(lines);
+  }
+}
+
+/**
+ * Opens a pipe again in non-blocking mode. The inherited descriptor shares its mode with other processes, and one that
+ * exits can make it blocking in the instant before a write. Returns undefined for a socket or a terminal, without
+ * Linux's /proc, and if the pipe belongs to another user.
+ */
+function reopenPipe(fd: number): number | undefined {
+  try {
+    if (!fstatSync(fd).isFIFO()) return undefined;
+    return openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK);
+  } catch {
+    return undefined;
   }
 }

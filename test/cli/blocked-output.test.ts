@@ -120,6 +120,27 @@ describe('a peer whose output is blocked', () => {
     await assertStops(child);
   });
 
+  it(
+    'does not wait if another process makes the pipe blocking just before a write',
+    linux,
+    async (t) => {
+      const { folder } = await setUp(t);
+      const source = (file: string): string =>
+        JSON.stringify(import.meta.resolve(`../../src/${file}`));
+      // The handle has no effect, as if another process undid each call at once.
+      const script = `
+      import { Counters } from ${source('base/counters.ts')};
+      import { BufferedOutput } from ${source('cli/buffered-output.ts')};
+      new BufferedOutput({ fd: 3, _handle: { setBlocking() {} } }, new Counters()).write(Buffer.from('line\\n'));`;
+      const pipe = fullPipe(t, join(folder, 'log'));
+      const child = spawn(process.execPath, ['-e', script], {
+        stdio: ['ignore', 'ignore', 'inherit', pipe],
+      });
+      t.after(() => child.kill('SIGKILL'));
+      assert.deepEqual(await once(child, 'exit'), [0, null]);
+    },
+  );
+
   it('delivers the buffered lines and reports the dropped ones later', linux, async (t) => {
     const { folder, admin, start } = await setUp(t);
     const path = join(folder, 'log');
