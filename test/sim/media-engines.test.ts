@@ -50,6 +50,18 @@ for (const [name, strike] of Object.entries(faults)) {
   });
 }
 
+it('a session is released although its release has overtaken the offer at a slow engine', () => {
+  const media = new MediaSite();
+  media.engines[0].delayMs = 3_000;
+  const calls = media.calls();
+  media.run(350);
+  media.engines[0].delayMs = 0;
+  media.run(5_000);
+  assert.equal(media.pathsOf(calls), 'rtp-2');
+  assert.ok(media.engines[0].sessions.length > 0);
+  media.finish(calls, 35_000);
+});
+
 describe('running calls', () => {
   it('wait for a slow engine only if it is their own', () => {
     const media = new MediaSite();

@@ -4,7 +4,7 @@ import type { Engine } from '../../media/engine.ts';
 import { mediaLimits } from '../../media/limits.ts';
 import { isConfirmed, type Session } from '../../media/session.ts';
 import type { Sessions } from '../../media/sessions.ts';
-import { hash64, type SipMessage } from '../../sip/index.ts';
+import { hash64, isChallenge, type SipMessage } from '../../sip/index.ts';
 import { peersOf } from '../directory/entry-holders.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { Anchor } from './anchor.ts';
@@ -37,20 +37,10 @@ export class UnansweredOffers {
   }
 
   offered(request: SipMessage, session: Session, engine: Engine): void {
-    const { now, counters } = this.#options;
     const name = nameOf(request, session);
     const known = this.#offers.get(name);
     if (known !== undefined) return void known.engines.add(engine);
-    if (this.#offers.size >= mediaLimits.unansweredMax)
-      return counters.count('media_limits', 'unanswered');
-    const dueMs = now() + mediaLimits.unansweredMs;
-    this.#offers.set(name, {
-      callId: own(request.callId),
-      session,
-      engines: new Set([engine]),
-      dueMs,
-    });
-    this.#timer.noLaterThan(dueMs);
+    this.#watch(name, { callId: own(request.callId), session, engines: new Set([engine]) });
   }
 
   /** Observes a response. After a final one, a late copy of the request may create the session again, and gets a new timeout. */
@@ -63,6 +53,10 @@ export class UnansweredOffers {
     if (offer === undefined || response.status < 200) return;
     this.#offers.delete(name);
     this.#release(offer, engine);
+    // The release may overtake the offer at a slow engine, so it is repeated. After a challenge, the call may go there.
+    const engines = new Set([...offer.engines].filter((it) => it.name !== engine));
+    if (engines.size > 0 && !isChallenge(response.status))
+      this.#watch(hash64(`${name} given up`), { ...offer, engines });
   }
 
   /** Answers another peer's query for the engine at which an offer rings. */
@@ -73,6 +67,15 @@ export class UnansweredOffers {
 
   stop(): void {
     this.#timer.stop();
+  }
+
+  #watch(name: string, offer: Omit<Offer, 'dueMs'>): void {
+    const { now, counters } = this.#options;
+    if (this.#offers.size >= mediaLimits.unansweredMax)
+      return counters.count('media_limits', 'unanswered');
+    const dueMs = now() + mediaLimits.unansweredMs;
+    if (!this.#offers.has(name)) this.#offers.set(name, { ...offer, dueMs });
+    this.#timer.noLaterThan(dueMs);
   }
 
   #expire(): void {
