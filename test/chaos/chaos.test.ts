@@ -5,30 +5,16 @@ import { bySuite, suite } from '../support/suite.ts';
 import { engineFaults, faultKinds } from './faults.ts';
 import { describeSite, historyOf, type Fault, type History } from './history.ts';
 import { report, seedsOf, selectedHistory, shrink, simulate, simulatedChoices } from './play.ts';
+import { regressions } from './regressions.ts';
 
-/** These histories are rare: keepers restart while one is paused, reports of a closed port meet late, workers stop slowly. */
-const rareRows = new Map([
-  [177, 'instances=remote,pool=only-named,key=rule,caller=trunk,attempt=lost'],
-  [293, 'instances=remote,key=rule,attempt=lost,logs=on'],
-  [799, 'workers=2,transport=tls,sprayer=per-packet,caller=trunk,attempt=rejected'],
-  [
-    1005,
-    'instances=remote,workers=2,sprayer=per-packet,pool=named,caller=trunk,attempt=lost,logs=on',
-  ],
-  [1953, 'workers=2,transport=ws,sprayer=per-packet,pool=named,key=rule'],
-]);
 const isPartial = 'SAILRING_CHAOS_SEEDS' in process.env || suite === 'quick';
-const rare = isPartial ? [] : [...rareRows];
 
 describe('the guarantees hold ten seconds after overlapping faults', () => {
-  const histories = [
-    ...seedsOf(bySuite({ quick: 2, full: 12, release: 60 })).map((seed) =>
-      selectedHistory(seed, simulatedChoices),
-    ),
-    ...rare.map(([seed, row]) => selectedHistory(seed, simulatedChoices, row)),
-  ];
-  for (const history of histories) {
-    it(describeSite(history), async () => {
+  const drawn = seedsOf(bySuite({ quick: 2, full: 8, release: 60 }))
+    .map((seed) => selectedHistory(seed, simulatedChoices))
+    .map((history) => [describeSite(history), history] as const);
+  for (const [name, history] of [...drawn, ...(isPartial ? [] : regressions)]) {
+    it(name, async () => {
       const outcome = await simulate(history);
       const [first] = outcome.violations;
       if (first) assert.fail(report(await shrink(outcome, first.kind), 'chaos.test.ts'));

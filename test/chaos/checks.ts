@@ -78,7 +78,10 @@ function misrecorded(evidence: Evidence, key: string, calls: readonly ServerCall
     ),
   ];
   const { running = [], over = [] } = Object.groupBy(all, ({ state }) => state);
-  return [...insight.selectCounted(running, false), ...insight.selectCounted(over, true)];
+  return [
+    ...(insight.selectCounted(running, false) ?? running),
+    ...(insight.selectCounted(over, true) ?? over),
+  ];
 }
 
 /** Returns the instances with the most running calls that have a routing key, which are half of the pool. */
@@ -158,14 +161,15 @@ async function* newCallers(evidence: Evidence): Violations {
       : instancesOf(calls, 'running', 'unclear');
     const reached = [...new Set(callers.map(([, instance]) => instance))];
     if (reached.length === 1 && homes.includes(reached[0]!)) continue;
-    const [{ callId }] = callers.find(([, instance]) => !homes.includes(instance)) ?? callers[0]!;
+    const [call] = callers.find(([, instance]) => !homes.includes(instance)) ?? callers[0]!;
+    const { callId } = call;
     const text = `${key} is at ${homes.join(' and ')}, but new callers reached ${reached.join(' and ')}`;
     const suspects: Suspect[] = misrecorded(evidence, key, calls);
     if (subscriber === undefined)
       yield { kind: 'caller-misses-conference', text, suspects, callId };
     else {
       const { registeredAtMs: fromMs } = subscriber;
-      suspects.push({ instance: homes[0]!, fromMs, toMs: fromMs, method: 'REGISTER' });
+      suspects.push({ instance: homes[0]!, fromMs, toMs: fromMs, call, method: 'REGISTER' });
       yield { kind: 'caller-misses-registrar', text, suspects, callId };
     }
   }
@@ -191,8 +195,8 @@ async function* connections(evidence: Evidence): Violations {
   }
 }
 
-/** A browser with a session cookie stays at its instance. */
-async function* webSessions({ workload }: Evidence): Violations {
+/** A browser with a session cookie stays at its instance, unless that server has lost the session. */
+async function* webSessions({ workload, nemesis }: Evidence): Violations {
   for (const session of workload.sessions) {
     if ((await workload.visit(session)) === undefined)
       yield { kind: 'new-call-fails', text: 'a browser got no page' };
@@ -201,6 +205,8 @@ async function* webSessions({ workload }: Evidence): Violations {
     // A session that has failed over may stay away or return, so only its first move is judged.
     const moved = visits.find((visit) => visit.instance !== instance);
     if (moved === undefined) continue;
+    const crashes = nemesis.during(serverEnds, login!.toMs, moved.toMs);
+    if (crashes.some(({ server }) => server?.name === instance)) continue;
     const text = `a session moved from ${instance} to ${moved.instance} at ${Math.round(moved.fromMs)} ms`;
     yield { kind: 'session-moved', text, suspects: [{ ...moved, instance }] };
   }
@@ -252,7 +258,8 @@ async function* rightCounts(evidence: Evidence, drained: readonly string[]): Vio
         ...earlier.filter((it) => it.state === 'over'),
         ...phantoms(earlier, evidence.workload.calls, [name]),
       ];
-      const suspects = evidence.insight.selectCounted(isHigh ? over : running, isHigh);
+      const candidates = isHigh ? over : running;
+      const suspects = evidence.insight.selectCounted(candidates, isHigh) ?? candidates;
       const amount = isHigh ? count - most : least - count;
       yield { kind: isHigh ? 'count-too-high' : 'count-too-low', text, suspects, amount };
     }

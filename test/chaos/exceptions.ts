@@ -1,137 +1,134 @@
-import { mediaLimits } from '../../src/media/limits.ts';
 import { transactionLimits } from '../../src/sip/limits.ts';
-import { cookieMs } from '../sim/site/simulated-engine.ts';
+import { hasHandled, noticeMs, passOnMs, type Exception } from './circumstances.ts';
 import type { Evidence, Suspect, Violation, ViolationKind } from './evidence.ts';
 import { engineFaults, peerEnds, serverEnds, type FaultKind, type Outage } from './faults.ts';
+import type { Routing } from './insight.ts';
+import { mediaExceptions } from './media-exceptions.ts';
+import type { TrackedCall } from './workload.ts';
 
 /*
  * The exceptions to the guarantees in `checks.ts`. docs/concepts/failures.md must state each of them, so add one only for a
- * loss that the design accepts, and tie it to the fault that causes the loss.
+ * loss that no design could avoid. Tie it to the fault that causes the loss, and to the call or routing key that suffers it.
  */
 
-interface Exception {
-  readonly name: string;
-  readonly kinds: readonly ViolationKind[];
-  covers(suspect: Suspect, evidence: Evidence): boolean;
-}
+/** The shortest silence after which gossip declares a peer dead, or a health check a server. */
+const declaredDownMsMin = 2_000;
+/** The time until a client notices that the host at the other end of its connection has lost power. */
+const resetMs = 3_000;
 
-/** The time after the end of a fault until gossip and probes have reported it to all peers. */
-const noticeMs = 2_000;
-/** The time that a peer needs to pass a call event on to the other peers. */
-const passOnMs = 100;
+/** The faults that divide the peers into two sides. */
+const divisions: readonly FaultKind[] = ['partition'];
+const linkFaults: readonly FaultKind[] = [...divisions, 'cut', 'one-way-cut', 'bad-frames'];
 
-const linkFaults: readonly FaultKind[] = ['partition', 'cut', 'one-way-cut', 'bad-frames'];
-/** The faults that change the ring, or make an instance unavailable. */
-const keyMoves: readonly FaultKind[] = [
-  ...peerEnds,
-  ...serverEnds,
-  'pause',
-  'server-pause',
-  'join',
-  'drain',
-  'reload',
-];
-
-const engineEnds: readonly FaultKind[] = ['engine-crash', 'engine-power-cut'];
-
-/** The violations that follow if the peers have a wrong record of a call. */
-const ofWrongRecord: readonly ViolationKind[] = [
+/** The violations that follow if the peers do not know of a running call or a registration. */
+const ofMissingRecord: readonly ViolationKind[] = [
   'count-too-low',
-  'count-too-high',
   'split-conference',
   'caller-misses-conference',
   'connection-misses-room',
   'caller-misses-registrar',
+];
+const ofWrongRecord: readonly ViolationKind[] = [
+  ...ofMissingRecord,
+  'count-too-high',
   'key-stays-at-draining',
 ];
 
-const exceptions: readonly Exception[] = [
+export const exceptions: readonly Exception[] = [
   {
-    // Requests fail over while their instance is declared down. Calls that begin elsewhere meanwhile stay there, a
-    // retransmitted INVITE may be answered there too, and a BYE gets 481.
+    // The peer that routed a request had declared its instance down, so the request failed over. A caller then misses
+    // the conference, a retransmitted INVITE may be answered twice, and a BYE gets 481.
     name: 'declared-down',
     kinds: ['split-conference', 'answered-twice', 'bye-missed'],
-    covers: (suspect, evidence) =>
-      faultsAt(suspect, evidence, ['server-pause', 'pause', 'partition']).length > 0 &&
-      evidence.insight.wasDeclaredDown(suspect.instance, suspect.fromMs, suspect.toMs),
-  },
-  {
-    // An INVITE failed over from a paused server, which read its first copy later. No peer cancels that copy if the server
-    // was declared down, or if the peer that sent it has ended.
-    name: 'first-copy-not-cancelled',
-    kinds: ['answered-twice', 'left-ringing'],
-    covers: ({ instance, call }, { nemesis, insight, workload }) =>
-      workload.legsOf(call!).length > 1 &&
-      nemesis
-        .during(['server-pause'], call!.atMs)
-        .filter(({ server }) => server?.name === instance)
-        .some(
-          ({ toMs }) =>
-            insight.wasDeclaredDown(instance, call!.atMs, toMs) ||
-            nemesis
-              .during(peerEnds, call!.atMs, toMs)
-              .some(({ peers: [peer = ''] }) => insight.hasHandled(peer, call!.callId, 0, toMs)),
-        ),
+    covers: (suspect, evidence, violation) => {
+      const { instance, call, fromMs, toMs } = suspect;
+      const calls = violation.kind === 'split-conference' ? rivalsOf(suspect, violation) : [call!];
+      const hadItDown = ({ atMs, down }: Routing): boolean =>
+        fromMs <= atMs && atMs <= toMs && down.includes(instance);
+      return faultsAt(suspect, evidence, ['server-pause', 'pause', ...divisions]).some(
+        (fault) =>
+          Math.min(fault.toMs, toMs) - fault.fromMs >= declaredDownMsMin &&
+          calls.some(
+            ({ callId }) =>
+              evidence.insight.routingsOf(callId)?.some(hadItDown) ??
+              !divisions.includes(fault.kind),
+          ),
+      );
+    },
   },
   {
     // An INVITE waited at a paused peer, so no peer tracked it. The connections of its room failed over meanwhile, and a
     // later caller followed them.
     name: 'invite-at-paused-peer',
     kinds: ['split-conference'],
-    covers: ({ instance, call }, { nemesis, workload }) =>
-      nemesis.during(['pause'], call!.atMs).some(({ peers }) => peers.includes(instance)) &&
-      workload.members.some(({ room }) => String(room) === call!.key),
+    covers: (suspect, { nemesis, workload }, violation) => {
+      const { instance, call, toMs } = suspect;
+      const hasRival = (pause: Outage): boolean =>
+        rivalsOf(suspect, violation).some(({ atMs }) => atMs >= pause.fromMs);
+      return (
+        workload.members.some(({ room }) => String(room) === call!.key) &&
+        nemesis
+          .during(['pause'], call!.atMs)
+          .some((it) => it.peers.includes(instance) && it.toMs <= toMs && hasRival(it))
+      );
+    },
   },
   {
-    // Only its own peer delivers HTTP requests to a sidecar server.
-    name: 'web-server-unreachable',
+    // Only its own peer delivers HTTP requests to a sidecar server, and that peer was out of the ingress peer's reach.
+    name: 'web-peer-unreachable',
     kinds: ['session-moved'],
     covers: (suspect, evidence) =>
-      faultsAt(suspect, evidence, [...serverEnds, ...peerEnds, 'pause', 'partition']).length > 0,
+      faultsAt(suspect, evidence, [...peerEnds, 'pause', ...divisions]).some(
+        ({ kind, peers }) =>
+          !divisions.includes(kind) ||
+          evidence.insight
+            .webIngressAt(suspect.fromMs)
+            ?.some((peer) => peers.includes(peer) !== peers.includes(suspect.instance)),
+      ),
   },
   {
-    // A peer could not know that a routing key was in use away from the ring's choice. That takes a second fault, which
-    // moves routing keys, or connections that have failed over.
+    // The routing key of a conference led away from its instance, and the entry that says where its calls are could not
+    // reach the peer that routed the next caller.
     name: 'moved-key-unknown',
     kinds: ['split-conference'],
-    covers: ({ call, fromMs, toMs }, { rig, nemesis, workload }) =>
-      nemesis.during(['partition', 'bad-frames'], fromMs - noticeMs, toMs).length > 0 &&
-      (nemesis.during(keyMoves, 0, toMs).length > 0 ||
-        (rig.plan.instances === 'sidecar' &&
-          nemesis.during(['partition'], 0, toMs).length > 0 &&
-          workload.members.some(({ room }) => String(room) === call?.key))),
+    covers: (suspect, { nemesis, insight }, violation) => {
+      const { instance, toMs } = suspect;
+      const routings = rivalsOf(suspect, violation).flatMap(
+        ({ callId }) => insight.routingsOf(callId) ?? [],
+      );
+      return routings.some(({ atMs, key }) => {
+        if (key === undefined || atMs > toMs || atMs < suspect.call!.atMs) return false;
+        if (key.home === instance || key.published.includes(instance)) return false;
+        const kinds = key.withinReach.includes(instance) ? [] : divisions;
+        return nemesis.during(['bad-frames', ...kinds], atMs - noticeMs, atMs).length > 0;
+      });
+    },
   },
   {
-    // A peer forwarded a message of the call, and ended before it could pass the event on: at once, or while it was cut
-    // off from other peers.
+    // The last copy of the entry of a running call or a registration ended with its peer. That peer had just written
+    // it, was cut off from the others, or was the last of the keepers.
+    name: 'record-lost',
+    kinds: ofMissingRecord,
+    covers: ({ instance, call, method, toMs, isPhantom }, evidence, { kind }) => {
+      if (isPhantom === true) return false;
+      const table = method === 'REGISTER' ? 'bindings' : 'calls';
+      const untilMs = kind === 'split-conference' ? toMs : Infinity;
+      return (
+        evidence.insight.wasLost(table, instance, call!.callId, untilMs) ??
+        endedWithEvent(call!, untilMs, evidence)
+      );
+    },
+  },
+  {
+    // A peer forwarded the message that ended a call, and ended before it could pass the event on.
     name: 'event-lost-with-peer',
     kinds: ofWrongRecord,
-    covers: ({ call, isPhantom }, { nemesis, insight }) =>
+    covers: ({ call, isPhantom }, evidence, { kind }) =>
       call !== undefined &&
       isPhantom !== true &&
-      nemesis
-        .during(peerEnds, call.atMs, Infinity)
-        .some(({ peers: [peer = ''], fromMs, stoppedMs }) => {
-          // After SIGTERM, the worker processes of a peer end one by one.
-          const cuts = nemesis
-            .during([...linkFaults, 'pause'], fromMs - noticeMs, stoppedMs)
-            .filter(
-              ({ kind, peers }) =>
-                kind === 'partition' || kind === 'bad-frames' || peers.includes(peer),
-            );
-          const sinceMs = Math.min(stoppedMs, ...cuts.map(({ fromMs }) => fromMs)) - passOnMs;
-          return insight.hasHandled(peer, call.callId, sinceMs, stoppedMs);
-        }),
-  },
-  {
-    // All peers that stored the tables of the instance were down at the same time.
-    name: 'all-copies-lost',
-    kinds: ofWrongRecord,
-    covers: ({ instance, fromMs }, { nemesis, insight }) =>
-      nemesis.during(peerEnds, fromMs, Infinity).some(({ stoppedMs }) => {
-        const down = nemesis.during(peerEnds, stoppedMs).flatMap(({ peers }) => peers);
-        return insight.keepersOf(instance).every((peer) => down.includes(peer));
-      }),
+      kind !== 'count-too-low' &&
+      kind !== 'split-conference' &&
+      endedWithEvent(call, Infinity, evidence),
   },
   {
     // The server crashed with the call, and was back before its own peer, or two others, had found its port closed. A
@@ -177,13 +174,56 @@ const exceptions: readonly Exception[] = [
     // A peer that started during a partition knew nothing of the instance at which the call rang.
     name: 'started-in-partition',
     kinds: ['left-ringing'],
-    covers: ({ call, fromMs, toMs }, { nemesis, insight }) =>
-      nemesis
-        .during(['partition'], fromMs, toMs)
-        .some((partition) =>
+    covers: ({ call, fromMs, toMs }, evidence) =>
+      evidence.nemesis
+        .during(divisions, fromMs, toMs)
+        .flatMap((partition) => evidence.nemesis.during(peerEnds, partition.fromMs, toMs))
+        .some(({ peers: [peer = ''] }) => hasHandled(evidence, peer, call!, fromMs, toMs)),
+  },
+  {
+    // Only one peer has a client's TCP, TLS or WebSocket connection. The requests in flight are lost if that peer ends,
+    // and a server's CANCEL cannot reach the client while that peer is out of reach.
+    name: 'connection-lost',
+    kinds: ['bye-missed', 'left-ringing'],
+    covers: ({ call, method, fromMs, toMs }, evidence) => {
+      const { rig, nemesis } = evidence;
+      if (rig.plan.transport === 'UDP') return false;
+      // A client can send a later request on a new connection, but no peer can reach a client without one.
+      if (call!.from.role !== 'server' || method === 'BYE')
+        return (
+          toMs === Infinity &&
           nemesis
-            .during(peerEnds, partition.fromMs, toMs)
-            .some(({ peers: [peer = ''] }) => insight.hasHandled(peer, call!.callId, fromMs, toMs)),
+            .during(peerEnds, fromMs - resetMs, fromMs + transactionLimits.timeoutMs)
+            .some(({ peers: [peer = ''], stoppedMs }) =>
+              hasHandled(evidence, peer, call!, fromMs, stoppedMs + resetMs),
+            )
+        );
+      const cuts = [...divisions, 'cut', 'one-way-cut', 'pause'] as const;
+      return [
+        ...nemesis.during(peerEnds, call!.atMs, toMs),
+        ...nemesis.during(cuts, fromMs - noticeMs, fromMs + noticeMs),
+      ].some(({ peers }) => peers.some((it) => hasHandled(evidence, it, call!, 0, toMs)));
+    },
+  },
+  {
+    // An INVITE failed over from a paused server, which read its first copy later. No peer cancels that copy if the server
+    // was declared down, or if the peer that sent it has ended.
+    name: 'first-copy-not-cancelled',
+    kinds: ['answered-twice', 'left-ringing'],
+    covers: ({ instance, call }, { nemesis, insight, workload }) =>
+      workload.legsOf(call!).length > 1 &&
+      nemesis
+        .during(['server-pause'], call!.atMs)
+        .filter(({ server }) => server?.name === instance)
+        .some(
+          ({ toMs }) =>
+            toMs - call!.atMs >= declaredDownMsMin ||
+            nemesis
+              .during(peerEnds, call!.atMs, toMs)
+              .some(
+                ({ peers: [peer = ''] }) =>
+                  insight.hasHandled(peer, call!.callId, 0, toMs) !== false,
+              ),
         ),
   },
   {
@@ -209,36 +249,7 @@ const exceptions: readonly Exception[] = [
         .some(
           ({ peers: [peer = rig.deployment.peers.at(-1)!], toMs: startedMs }) =>
             nemesis.during(['packet-loss'], startedMs - noticeMs, startedMs).length > 0 &&
-            insight.hasHandled(peer, call!.callId, 0, toMs),
-        ),
-  },
-  {
-    // The TCP, TLS or WebSocket connection of the call ended with its peer, and with it the requests in flight.
-    name: 'connection-lost',
-    kinds: ['bye-missed', 'left-ringing'],
-    covers: ({ call, method, fromMs, toMs }, { rig, nemesis, insight }) =>
-      rig.plan.transport !== 'UDP' &&
-      nemesis.during(peerEnds, call!.atMs, Infinity).some(({ peers: [peer = ''], ...end }) => {
-        // A client can send a later request on a new connection, but no peer can reach a client without one.
-        const isToClient = call!.from.role === 'server' && method !== 'BYE';
-        const sinceMs = isToClient ? call!.atMs : fromMs;
-        return (
-          (isToClient || toMs === Infinity) &&
-          insight.hasHandled(peer, call!.callId, sinceMs, Math.min(toMs, end.toMs + noticeMs))
-        );
-      }),
-  },
-  {
-    // The peer with a client's connection was out of reach of the peer that got the server's CANCEL.
-    name: 'connection-out-of-reach',
-    kinds: ['left-ringing'],
-    covers: ({ call, fromMs }, { rig, nemesis, insight }) =>
-      rig.plan.transport !== 'UDP' &&
-      call!.from.role === 'server' &&
-      nemesis
-        .during(['partition', 'cut', 'one-way-cut', 'pause'], fromMs - noticeMs, fromMs + noticeMs)
-        .some(({ peers }) =>
-          peers.some((peer) => insight.hasHandled(peer, call!.callId, 0, Infinity)),
+            insight.hasHandled(peer, call!.callId, 0, toMs) !== false,
         ),
   },
   {
@@ -254,7 +265,7 @@ const exceptions: readonly Exception[] = [
         .during([...peerEnds, 'pause', 'partition'], call!.atMs, toMs)
         .some(
           ({ kind, peers: [peer = ''] }) =>
-            kind === 'partition' || insight.hasHandled(peer, call!.callId, 0, toMs),
+            kind === 'partition' || insight.hasHandled(peer, call!.callId, 0, toMs) !== false,
         ),
   },
   {
@@ -265,54 +276,6 @@ const exceptions: readonly Exception[] = [
       call!.from.role === 'server' &&
       workload.legsOf(call!).length > 1 &&
       nemesis.during(['partition', 'cut', 'one-way-cut'], call!.atMs, toMs).length > 0,
-  },
-  {
-    // The engine ended after it had got the offer. A later answer passes unchanged, and the next offer moves the call.
-    name: 'engine-ended',
-    kinds: ['no-audio', 'answer-not-relayed', 'answer-differs'],
-    covers: (suspect, evidence) =>
-      engineFaultsAt(suspect, evidence, engineEnds).some(({ fromMs }) => fromMs >= suspect.fromMs),
-  },
-  {
-    // The engine was silent for as long as an answer may wait, so the answer passed unchanged.
-    name: 'engine-silent-for-answer',
-    kinds: ['no-audio', 'answer-not-relayed', 'answer-differs'],
-    covers: (suspect, evidence) =>
-      engineFaultsAt(suspect, evidence, ['engine-pause']).some(
-        ({ fromMs, toMs }) =>
-          toMs - fromMs >= mediaLimits.answerMs - mediaLimits.tickMs &&
-          suspect.toMs <= toMs + noticeMs,
-      ),
-  },
-  {
-    // A 200 arrived after a BYE, a final failure or a CANCEL had released the session, or after another callee's 200.
-    name: 'answer-after-end',
-    kinds: ['answer-not-relayed', 'answer-differs'],
-    covers: ({ call, toMs }, { rig }) =>
-      rig.journal.exchanges.some(({ callId, method, message, sent, responses }) => {
-        if (callId !== call!.callId || sent === undefined) return false;
-        if (method === 'BYE') return sent.atMs < toMs;
-        if (method === 'CANCEL') return sent.atMs + 1_000 * mediaLimits.lingerSeconds < toMs;
-        const finals = responses.filter((it) => it.message.status >= 200 && it.atMs <= toMs);
-        return (
-          message.tag('to') === undefined &&
-          new Set(finals.map((it) => it.message.tag('to'))).size > 1
-        );
-      }),
-  },
-  {
-    // The engine had forgotten its reply when the last copy of an unacknowledged 200 arrived, so the version may differ.
-    name: 'copy-after-cached-reply',
-    kinds: ['answer-differs'],
-    covers: ({ fromMs, toMs }) => toMs - fromMs >= cookieMs,
-  },
-  {
-    // An engine failed or recovered between two copies of an offer, so they got different sessions. The receiver uses
-    // its first copy, and the other session is released.
-    name: 'copies-at-two-engines',
-    kinds: ['offer-differs'],
-    covers: ({ fromMs, toMs }, { nemesis }) =>
-      nemesis.during(engineFaults, fromMs - noticeMs, toMs).length > 0,
   },
   {
     // A peer rejected an outgoing call because no engine responded. The rejection was lost and a retransmission was
@@ -327,59 +290,27 @@ const exceptions: readonly Exception[] = [
         .find(({ callId }) => callId === call.callId)!
         .responses.some(({ message }) => message.status === 500),
   },
-  {
-    // The call still rings, because its caller has crashed or because of one of the exceptions above.
-    name: 'session-of-ringing-call',
-    kinds: ['session-left'],
-    covers: ({ call }, { workload }) =>
-      workload.legsOf(call!).some(({ dialog }) => dialog.state === 'ringing'),
-  },
-  {
-    // The server crashed with the call, and the other party's BYE was lost with its connection.
-    name: 'no-bye-arrived',
-    kinds: ['session-left'],
-    covers: ({ call }, { rig, nemesis, workload }) =>
-      rig.plan.transport !== 'UDP' &&
-      nemesis.during(peerEnds, call!.atMs, Infinity).length > 0 &&
-      (workload.isOrphan(call!) ||
-        workload.legsOf(call!).some(({ dialog }) => dialog.endedBy === 'crash')) &&
-      !rig.journal.exchanges.some(
-        ({ callId, method, copies, responses }) =>
-          callId === call!.callId && method === 'BYE' && copies.length + responses.length > 0,
-      ),
-  },
-  {
-    // A peer ended before it had released a session: the engine was not responding, or the INVITE had no final response yet.
-    name: 'release-lost-with-peer',
-    kinds: ['session-left'],
-    covers: ({ instance, call }, evidence) =>
-      evidence.nemesis
-        .during(peerEnds, call!.atMs, Infinity)
-        .some(({ peers: [peer = ''], stoppedMs }) => {
-          const faults = engineFaultsAt(
-            { instance, fromMs: call!.atMs, toMs: stoppedMs },
-            evidence,
-            engineFaults,
-          );
-          const { final } = evidence.rig.journal.exchanges.find(
-            ({ callId }) => callId === call!.callId,
-          )!;
-          const sinceMs =
-            (final?.atMs ?? Infinity) > stoppedMs
-              ? 0
-              : Math.min(stoppedMs, ...faults.map(({ fromMs }) => fromMs)) - passOnMs;
-          return evidence.insight.hasHandled(peer, call!.callId, sinceMs, stoppedMs);
-        }),
-  },
+  ...mediaExceptions,
 ];
 
-/** Returns the faults that struck the engine of a suspect in its period. */
-function engineFaultsAt(
-  { instance, fromMs, toMs }: Suspect,
-  { nemesis }: Evidence,
-  kinds: readonly FaultKind[],
-): Outage[] {
-  return nemesis.during(kinds, fromMs, toMs).filter(({ engine }) => engine?.name === instance);
+/** Returns the calls from which a call of a split conference is apart. The last suspect is the call that went astray. */
+function rivalsOf(suspect: Suspect, { suspects = [] }: Violation): TrackedCall[] {
+  const rivals = suspect === suspects.at(-1) ? suspects.slice(0, -1) : suspects.slice(-1);
+  return rivals.map(({ call }) => call!);
+}
+
+/** Whether a peer handled a message of a call just before it ended, or while it was cut off until it ended. */
+function endedWithEvent(call: TrackedCall, untilMs: number, evidence: Evidence): boolean {
+  const { nemesis } = evidence;
+  return nemesis.during(peerEnds, call.atMs, untilMs).some(({ peers: [peer = ''], stoppedMs }) => {
+    const cuts = nemesis
+      .during([...linkFaults, 'pause'], stoppedMs - noticeMs, stoppedMs)
+      .filter(
+        ({ kind, peers }) => peers.includes(peer) || ['bad-frames', ...divisions].includes(kind),
+      );
+    const sinceMs = Math.min(stoppedMs, ...cuts.map(({ fromMs }) => fromMs)) - passOnMs;
+    return stoppedMs <= untilMs && hasHandled(evidence, peer, call, sinceMs, stoppedMs);
+  });
 }
 
 /** Returns the faults that struck the server of an instance or its sidecar peer, or that divided the peers. */
@@ -392,7 +323,7 @@ function faultsAt(
   return nemesis
     .during(kinds, fromMs - noticeMs, toMs)
     .filter(({ kind, peers, server }) =>
-      kind === 'partition' ? isSidecar : server?.name === instance || peers.includes(instance),
+      divisions.includes(kind) ? isSidecar : server?.name === instance || peers.includes(instance),
     );
 }
 
@@ -401,7 +332,7 @@ export function excuse(violation: Violation, evidence: Evidence): string[] | Vio
   const { kind, suspects = [], amount = 1 } = violation;
   const possible = exceptions.filter(({ kinds }) => kinds.includes(kind));
   const names = suspects.map(
-    (suspect) => possible.find((it) => it.covers(suspect, evidence))?.name,
+    (suspect) => possible.find((it) => it.covers(suspect, evidence, violation))?.name,
   );
   const covered = names.filter((name) => name !== undefined);
   if (covered.length >= amount) return covered;

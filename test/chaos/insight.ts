@@ -1,69 +1,104 @@
+import type { KeyDigest } from '../../src/base/key-digest.ts';
 import { callName } from '../../src/calls/call-names.ts';
-import type { SipEvents } from '../../src/sip-proxy/events.ts';
+import { acceptsNewSessions, type ClusterView } from '../../src/cluster/view/index.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
-import { peerOf } from '../sim/site/site.ts';
+import type { SimulatedPeer } from '../../src/testing/peer.ts';
+import type { Hop } from '../../src/testing/trace.ts';
 import type { SimulatedDeployment } from '../scenarios/rig/simulated-deployment.ts';
+import { peerOf } from '../sim/site/site.ts';
 import type { ServerCall } from './server-calls.ts';
 
+/** The view of an ingress peer at the moment in which it received or routed a request. */
+export interface Routing {
+  readonly atMs: number;
+  readonly method: string;
+  /** The instances that the peer had declared down. */
+  readonly down: readonly string[];
+  /** Only the delivery of an initial INVITE has this member. */
+  readonly key?: KeyKnowledge;
+}
+
+/** What an ingress peer knew about a routing key. */
+interface KeyKnowledge {
+  readonly digest: KeyDigest;
+  /** The instance that the ring and the published entries named, if it accepted new sessions. */
+  readonly home: string | undefined;
+  /** The instances whose calls with this routing key were published at this peer. */
+  readonly published: readonly string[];
+  /** The instances whose calls with this routing key were known to this peer or to one within its reach. */
+  readonly withinReach: readonly string[];
+}
+
 /**
- * The facts from inside the peers that keep the exceptions narrow. Real processes do not reveal them, so there the
- * exceptions depend on the faults alone.
+ * The facts from inside the peers that keep the exceptions narrow. Real processes do not reveal them. A method then
+ * returns undefined, and its caller relies on what the parties saw.
  */
 export interface Insight {
   /** The requests that a ban has dropped. */
   readonly bannedRequests: readonly Pick<SipMessage, 'method' | 'callId'>[];
-  /** Whether any peer had declared an instance down at some time of a period. */
-  wasDeclaredDown(instance: string, fromMs: number, toMs: number): boolean;
+  routingsOf(callId: string): readonly Routing[] | undefined;
   /** Whether a server's own peer, or two others of which one had reached it before, found its port closed at some time of a period. */
   wasRefused(instance: string, fromMs: number, toMs: number): boolean;
   /** Whether a peer sent the INVITE of a call to a server, which need not have received it. */
   wasInvited(instance: string, callId: string): boolean;
-  /** Whether a peer handled a message of a call at some time of a period. */
-  hasHandled(peer: string, callId: string, fromMs: number, toMs: number): boolean;
+  /** Whether a message of a call was sent to or by a peer at some time of a period. */
+  hasHandled(peer: string, callId: string, fromMs: number, toMs: number): boolean | undefined;
+  /**
+   * Whether a process has ended by a certain time with the last copy of an entry of an instance's shard. It is the
+   * entry of a call, or that of a registration with the call's routing key.
+   */
+  wasLost(
+    table: 'calls' | 'bindings',
+    instance: string,
+    callId: string,
+    toMs: number,
+  ): boolean | undefined;
+  /** Returns the peers at which browsers sent requests at a certain time. */
+  webIngressAt(atMs: number): readonly string[] | undefined;
   /** Returns those of an instance's calls that the peers count, or those that they do not count. */
-  selectCounted(calls: readonly ServerCall[], isCounted: boolean): readonly ServerCall[];
-  /** Returns the peers that stored the tables of an instance before the first fault. */
-  keepersOf(instance: string): readonly string[];
+  selectCounted(
+    calls: readonly ServerCall[],
+    isCounted: boolean,
+  ): readonly ServerCall[] | undefined;
   /** Yields a sentence for each difference between the tables of the peers. */
   tableDifferences(): Iterable<string>;
 }
 
-export function noInsight(peers: readonly string[]): Insight {
+export function noInsight(): Insight {
+  const unknown = (): undefined => undefined;
   return {
     bannedRequests: [],
-    wasDeclaredDown: () => true,
+    routingsOf: unknown,
     wasRefused: () => false,
     wasInvited: () => false,
-    hasHandled: () => true,
-    selectCounted: (calls) => calls,
-    keepersOf: () => peers,
+    hasHandled: unknown,
+    wasLost: unknown,
+    webIngressAt: unknown,
+    selectCounted: unknown,
     tableDifferences: () => [],
   };
 }
 
 const sampleMs = 50;
 
+type Process = SimulatedPeer<unknown>;
+
 export class SimulatorInsight implements Insight {
   readonly bannedRequests: SipMessage[] = [];
   readonly #deployment: SimulatedDeployment;
-  readonly #watched = new WeakSet<SipEvents>();
-  /** The times at which each instance was down in the view of some process. */
-  readonly #downAtMs = new Map<string, number[]>();
+  readonly #watched = new WeakSet<Process>();
+  readonly #routings = new Map<string, Routing[]>();
+  /** The time at which the last copy of an entry was first lost, by shard, table and key. */
+  readonly #lostAtMs = new Map<string, number>();
   readonly #closedAt: (readonly [instance: string, atMs: number])[] = [];
-  readonly #keepers: ReadonlyMap<string, readonly string[]>;
 
   constructor(deployment: SimulatedDeployment) {
     this.#deployment = deployment;
-    const { tables } = deployment.site.cluster.running[0]!.core;
-    this.#keepers = new Map(
-      deployment.servers.map(({ name }) => [name, tables.keepersOf(name).map(peerOf)]),
-    );
     this.#sample();
   }
 
-  wasDeclaredDown(instance: string, fromMs: number, toMs: number): boolean {
-    const times = this.#downAtMs.get(instance) ?? [];
-    return times.some((atMs) => fromMs - sampleMs <= atMs && atMs <= toMs + sampleMs);
+  routingsOf(callId: string): readonly Routing[] {
+    return this.#routings.get(callId) ?? [];
   }
 
   wasRefused(instance: string, fromMs: number, toMs: number): boolean {
@@ -73,14 +108,14 @@ export class SimulatorInsight implements Insight {
   }
 
   wasInvited(instance: string, callId: string): boolean {
-    return this.#deployment.site.cluster.trace.hops.some(
+    return this.#hops.some(
       ({ subject, to, message }) =>
         subject === callId && to === `${instance}-app (UDP)` && message?.method === 'INVITE',
     );
   }
 
   hasHandled(peer: string, callId: string, fromMs: number, toMs: number): boolean {
-    return this.#deployment.site.cluster.trace.hops.some(
+    return this.#hops.some(
       ({ subject, atMs, from, to }) =>
         subject === callId &&
         fromMs <= atMs &&
@@ -89,20 +124,26 @@ export class SimulatorInsight implements Insight {
     );
   }
 
-  selectCounted(calls: readonly ServerCall[], isCounted: boolean): readonly ServerCall[] {
-    const { running } = this.#deployment.site.cluster;
-    const isKnown = ({ instance, call }: ServerCall): boolean =>
-      running.some(({ core }) => core.tracker.of(instance).has(callName(call.callId)));
-    return calls.filter((call) => isKnown(call) === isCounted);
+  wasLost(table: 'calls' | 'bindings', instance: string, callId: string, toMs: number): boolean {
+    const digest = this.routingsOf(callId).find(({ key }) => key)?.key?.digest;
+    const key = table === 'calls' ? callName(callId) : digest;
+    const lostAtMs = this.#lostAtMs.get(`${instance} ${table} ${key}`);
+    return lostAtMs !== undefined && lostAtMs <= toMs;
   }
 
-  keepersOf(instance: string): readonly string[] {
-    return this.#keepers.get(instance) ?? this.#deployment.peers;
+  webIngressAt(atMs: number): readonly string[] {
+    return this.#deployment.visits.flatMap((it) => (it.atMs === atMs ? it.peer : []));
+  }
+
+  selectCounted(calls: readonly ServerCall[], isCounted: boolean): readonly ServerCall[] {
+    const isKnown = ({ instance, call }: ServerCall): boolean =>
+      this.#running.some(({ core }) => core.tracker.of(instance).knows(call.callId));
+    return calls.filter((call) => isKnown(call) === isCounted);
   }
 
   /** All keepers of a shard have the same entries, and no other process has any. */
   *tableDifferences(): Iterable<string> {
-    const stores = this.#deployment.site.cluster.running.map(({ name, core: { tables } }) => ({
+    const stores = this.#running.map(({ name, core: { tables } }) => ({
       name,
       tables,
       shards: tables.snapshot(),
@@ -123,20 +164,83 @@ export class SimulatorInsight implements Insight {
     }
   }
 
-  #watchDrops(events: SipEvents | undefined): void {
-    if (events === undefined || this.#watched.has(events)) return;
-    this.#watched.add(events);
-    const dropped = events.dropped.bind(events);
+  get #running(): Process[] {
+    return this.#deployment.site.cluster.running;
+  }
+
+  get #hops(): readonly Hop[] {
+    return this.#deployment.site.cluster.trace.hops;
+  }
+
+  #watch(process: Process): void {
+    const events = process.core.sip.options?.events;
+    if (events === undefined || this.#watched.has(process)) return;
+    this.#watched.add(process);
+    const original = { ...events };
+    const stop = process.stop.bind(process);
     events.dropped = (request, reason) => {
       if (reason.startsWith('banned-')) this.bannedRequests.push(request.message);
-      dropped(request, reason);
+      original.dropped(request, reason);
     };
+    events.received = (request) => {
+      this.#recordRouting(process, request.message);
+      original.received(request);
+    };
+    events.delivering = (request, located, instance) => {
+      const { method, toTag } = request.message;
+      const isInitial = method === 'INVITE' && toTag === undefined;
+      this.#recordRouting(process, request.message, isInitial ? located.keyDigest : undefined);
+      original.delivering(request, located, instance);
+    };
+    process.stop = (isSudden) => {
+      this.#recordLosses(process);
+      stop(isSudden);
+    };
+  }
+
+  #recordRouting(process: Process, { callId, method }: SipMessage, digest?: KeyDigest): void {
+    const { servers, nowMs: atMs } = this.#deployment;
+    const down = servers.map(({ name }) => name).filter((name) => isDown(name, process.view));
+    const key = digest && { key: this.#knowledgeOf(process, digest) };
+    this.#routings.set(callId, [...this.routingsOf(callId), { atMs, method, down, ...key }]);
+  }
+
+  #knowledgeOf({ name, core, view }: Process, digest: KeyDigest): KeyKnowledge {
+    const { keyOverrides } = core.affinity;
+    const home = keyOverrides.homeOf(digest, view) ?? keyOverrides.ownerOf(digest, view) ?? '';
+    const holds = keyOverrides.holds.of(digest).filter(({ basis }) => basis === 'calls');
+    const reached = this.#running.filter(
+      (it) => it.name === name || core.world.links.isUp(it.name),
+    );
+    const withinReach = reached.flatMap(({ core: { affinity, world } }) =>
+      [...affinity.keys.values()].filter((keys) => keys.get(digest, world.clock.now())?.calls),
+    );
+    return {
+      digest,
+      home: acceptsNewSessions(view, home) ? home : undefined,
+      published: holds.map(({ instance }) => instance),
+      withinReach: withinReach.map(({ instance }) => instance),
+    };
+  }
+
+  #recordLosses(ending: Process): void {
+    const others = this.#running
+      .filter((it) => it !== ending)
+      .map((it) => it.core.tables.snapshot());
+    for (const [shard, entries] of ending.core.tables.snapshot()) {
+      for (const [entry, value] of entries) {
+        const name = `${shard} ${entry}`;
+        if (this.#lostAtMs.has(name) || others.some((it) => it.get(shard)?.get(entry) === value))
+          continue;
+        this.#lostAtMs.set(name, this.#deployment.nowMs);
+      }
+    }
   }
 
   #sample(): void {
     const { site, servers, nowMs } = this.#deployment;
-    for (const { core } of site.cluster.running) this.#watchDrops(core.sip.options?.events);
-    const serving = site.cluster.running.filter((it) => !it.isStill && it.core.life.hasJoined);
+    for (const process of this.#running) this.#watch(process);
+    const serving = this.#running.filter((it) => !it.isStill && it.core.life.hasJoined);
     for (const { name } of servers) {
       const refused = serving.filter(({ core }) => core.world.sipServers?.closedPortOf(name));
       const hosts = new Set(refused.map((process) => peerOf(process.name)));
@@ -144,14 +248,12 @@ export class SimulatorInsight implements Insight {
         ({ core }) => core.world.sipServers?.closedPortOf(name) === 'was-open',
       );
       if (hosts.has(name) || (hosts.size > 1 && wasOpen)) this.#closedAt.push([name, nowMs]);
-      const isDown = serving.some(({ view }) => {
-        const { status = 'disabled', health } = view.instances.get(name) ?? {};
-        return status === 'disabled' || status === 'joining' || health === 'gone';
-      });
-      if (!isDown) continue;
-      if (!this.#downAtMs.has(name)) this.#downAtMs.set(name, []);
-      this.#downAtMs.get(name)!.push(nowMs);
     }
     site.cluster.clock.after(sampleMs, () => this.#sample());
   }
+}
+
+function isDown(instance: string, { instances }: ClusterView): boolean {
+  const { status = 'disabled', health } = instances.get(instance) ?? {};
+  return status === 'disabled' || status === 'joining' || health === 'gone';
 }

@@ -39,12 +39,7 @@ for (const seed of seedsOf(1)) {
     const deployment = new RealDeployment(t, plan);
     await deployment.start(t);
     const rig = rigOf(row, deployment);
-    const outcome = await play(
-      history,
-      rig,
-      new Nemesis(rig, history),
-      noInsight(deployment.peers),
-    );
+    const outcome = await play(history, rig, new Nemesis(rig, history), noInsight());
     assert.ok(outcome.violations.length === 0, report(outcome, 'real-processes.test.ts'));
   });
 }

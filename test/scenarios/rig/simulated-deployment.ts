@@ -61,6 +61,8 @@ export class SimulatedDeployment implements Deployment {
   readonly carrier: AccountCarrier | undefined;
   readonly engines: Deployment['engines'];
   readonly browserHost = '198.51.100.200';
+  /** The ingress peer of each web request. */
+  readonly visits: { readonly atMs: number; readonly peer: string }[] = [];
   observer: Observer | undefined;
   readonly #time: VirtualTime;
   /** Whether promises must settle while time passes. */
@@ -75,7 +77,6 @@ export class SimulatedDeployment implements Deployment {
   readonly #deadServers = new Set<string>();
   readonly #moduleErrors: string[] = [];
   readonly #logs: string[] = [];
-  #visitCount = 0;
 
   /** @param isConcurrent whether several callers will wait at the same time, and peers will stop or start */
   constructor(plan: Plan, seed: number, isConcurrent = false) {
@@ -140,9 +141,10 @@ export class SimulatedDeployment implements Deployment {
     const lines = [`GET ${path} HTTP/1.1`, 'Host: a', ...headerLines(headers), '', ''];
     const parsed = parseRequestHead(Buffer.from(lines.join('\r\n')));
     assert.equal(parsed.kind, 'head');
-    const port = 1_024 + this.#visitCount++;
+    const port = 1_024 + this.visits.length;
     const remote = { address: this.browserHost, port, isTls: false, isTrusted: false };
     const peer = this.site.cluster.ingress(`${remote.address}:${port}`)!;
+    this.visits.push({ atMs: this.nowMs, peer: peerOf(peer.name) });
     const broken: Page = { status: 0, headers: [] };
     let page: Page | undefined;
     const answered = (response: Page = broken): void => void (page = response);

@@ -1,0 +1,143 @@
+import { rowNamed } from '../scenarios/options.ts';
+import type { FaultKind } from './faults.ts';
+import type { History } from './history.ts';
+
+/** A history that a seed once drew. The seed still selects the workload, but the faults are fixed. */
+interface Regression extends Pick<History, 'seed' | 'hostCount' | 'shutdown'> {
+  readonly name: string;
+  readonly row: string;
+  readonly faults: readonly [
+    FaultKind,
+    atMs: number,
+    forMs: number,
+    target: number,
+    other: number,
+  ][];
+}
+
+const table: readonly Regression[] = [
+  {
+    name: 'keepers restart while one is paused',
+    seed: 177,
+    row: 'instances=remote,pool=only-named,key=rule,caller=trunk,attempt=lost',
+    hostCount: 5,
+    shutdown: 'handover',
+    faults: [
+      ['pause', 5156, 9269, 3, 1],
+      ['kill', 7054, 3809, 2, 0],
+      ['sigterm', 7524, 1862, 1, 4],
+      ['pause', 11536, 7709, 0, 3],
+      ['restart', 14331, 1913, 4, 2],
+      ['power-cut', 17638, 2362, 2, 4],
+    ],
+  },
+  {
+    name: 'a server crashes while the peers are apart',
+    seed: 293,
+    row: 'instances=remote,key=rule,attempt=lost,logs=on',
+    hostCount: 3,
+    shutdown: 'handover',
+    faults: [
+      ['join', 5956, 1427, 0, 1],
+      ['pause', 6502, 11317, 1, 2],
+      ['bad-frames', 9450, 10469, 0, 2],
+      ['cut', 10177, 8374, 1, 2],
+      ['kill', 10259, 9586, 0, 2],
+      ['server-crash', 10642, 9358, 2, 1],
+    ],
+  },
+  {
+    name: 'worker processes stop slowly',
+    seed: 799,
+    row: 'workers=2,transport=tls,sprayer=per-packet,caller=trunk,attempt=rejected',
+    hostCount: 4,
+    shutdown: 'drain',
+    faults: [
+      ['cut', 5487, 6848, 1, 0],
+      ['partition', 8192, 1684, 2, 1],
+      ['sigterm', 12133, 6880, 2, 0],
+      ['sigterm', 15921, 1919, 1, 0],
+      ['pause', 16045, 3955, 0, 1],
+    ],
+  },
+  {
+    name: 'a server crashes while only one peer runs',
+    seed: 1005,
+    row: 'instances=remote,workers=2,sprayer=per-packet,pool=named,caller=trunk,attempt=lost,logs=on',
+    hostCount: 3,
+    shutdown: 'handover',
+    faults: [
+      ['partition', 7212, 8015, 2, 0],
+      ['kill', 7499, 7808, 1, 0],
+      ['server-crash', 7952, 10807, 2, 1],
+      ['reload', 7979, 707, 1, 0],
+      ['kill', 8622, 7315, 0, 2],
+      ['restart', 19422, 578, 1, 0],
+    ],
+  },
+  {
+    name: 'a handover meets lost packets',
+    seed: 1953,
+    row: 'workers=2,transport=ws,sprayer=per-packet,pool=named,key=rule',
+    hostCount: 4,
+    shutdown: 'handover',
+    faults: [
+      ['sigterm', 7516, 6773, 3, 2],
+      ['packet-loss', 13362, 6638, 2, 1],
+      ['kill', 18150, 1562, 2, 3],
+    ],
+  },
+  {
+    name: 'a release overtakes the offer at a slow engine',
+    seed: 50062,
+    row: 'sprayer=per-packet,key=rule,caller=account,attempt=lost,media=anchored',
+    hostCount: 10,
+    shutdown: 'drain',
+    faults: [
+      ['reload', 5399, 11188, 5, 8],
+      ['packet-loss', 8497, 10391, 2, 9],
+      ['engine-slow', 16647, 3353, 5, 1],
+    ],
+  },
+  {
+    name: 'a BYE is sent to a host that has lost power',
+    seed: 50102,
+    row: 'workers=2,transport=tcp,sprayer=per-packet,pool=named,key=rule,caller=account,attempt=lost,web=rules',
+    hostCount: 3,
+    shutdown: 'drain',
+    faults: [
+      ['bad-frames', 6776, 2171, 0, 1],
+      ['kill', 7601, 8838, 2, 1],
+      ['power-cut', 19875, 125, 1, 0],
+    ],
+  },
+  {
+    name: 'all keepers end in turn while their frames are lost',
+    seed: 50,
+    row: 'instances=remote,workers=2,sprayer=per-packet,pool=named,key=rule,caller=trunk,media=anchored',
+    hostCount: 3,
+    shutdown: 'handover',
+    faults: [
+      ['bad-frames', 3055, 11741, 0, 2],
+      ['power-cut', 4502, 9700, 1, 2],
+      ['kill', 6493, 691, 2, 1],
+      ['kill', 8090, 3828, 0, 1],
+    ],
+  },
+];
+
+/** Rare histories that have revealed a defect, by name. */
+export const regressions: ReadonlyMap<string, History> = new Map(
+  table.map(({ name, row, faults, ...site }) => [
+    name,
+    {
+      ...site,
+      row: rowNamed(row),
+      hasOffice: site.seed % 2 === 0,
+      busyMs: 20_000,
+      faults: faults.map(([kind, atMs, forMs, target, other], index) => {
+        return { index, kind, atMs, forMs, target, other };
+      }),
+    },
+  ]),
+);
