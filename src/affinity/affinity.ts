@@ -43,7 +43,7 @@ import { SharedKeys, type SharedKeysParts } from './shared-keys.ts';
 
 export interface AffinityOptions extends Pick<
   SharedKeysParts,
-  'self' | 'tables' | 'clock' | 'counters' | 'view' | 'isAlive' | 'returnedUnixMs'
+  'self' | 'tables' | 'clock' | 'counters' | 'view' | 'isAlive' | 'returnedUnixMs' | 'isUnverified'
 > {
   readonly config: OpenConnectionsParts['config'];
   /** Returns the other living peers. */

@@ -21,6 +21,8 @@ export interface KeyPublisherParts {
   readonly clock: Clock & { readonly unixMs: () => number };
   /** Returns the time at which an instance last returned after it was declared down, or 0. */
   readonly returnedUnixMs: (instance: string) => number;
+  /** Whether the calls of an instance may have been lost, and its server has not confirmed them yet. */
+  readonly isUnverified: (instance: string) => boolean;
 }
 
 /**
@@ -60,13 +62,14 @@ export class KeyPublisher {
 
   /** Returns how a routing key is active at an instance whose shard this peer keeps. */
   activityOf(instance: string, digest: KeyDigest, kind: ActivityKind): Activity | undefined {
-    const { keys, instanceKeys, clock, returnedUnixMs } = this.#parts;
+    const { keys, instanceKeys, clock, returnedUnixMs, isUnverified } = this.#parts;
     if (kind === 'connections') return instanceKeys.connectionsOf(instance, digest);
     const use = keys.get(instance)?.get(digest, clock.now());
     if (use === undefined || use.calls === 0) return undefined;
-    // Calls from before an outage may be gone, so they rank behind those that began elsewhere during the outage.
+    // Calls from before an outage may be gone. They rank like ringing ones until their server has confirmed them. If it
+    // cannot be asked, they only rank behind those that began elsewhere during the outage.
     const sinceMs = Math.max(this.#unixMsOf(use.sinceMs), returnedUnixMs(instance));
-    return { basis: 'calls', sinceMs, isRinging: !use.answered };
+    return { basis: 'calls', sinceMs, isRinging: !use.answered || isUnverified(instance) };
   }
 
   #isException(instance: string, digest: KeyDigest): boolean {

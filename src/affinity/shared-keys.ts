@@ -13,7 +13,7 @@ import { PublishedKeys } from './published-keys.ts';
 
 export interface SharedKeysParts
   extends
-    Pick<KeyPublisherParts, 'keyOverrides' | 'keys' | 'view' | 'returnedUnixMs'>,
+    Pick<KeyPublisherParts, 'keyOverrides' | 'keys' | 'view' | 'returnedUnixMs' | 'isUnverified'>,
     Pick<InstanceKeysParts, 'self' | 'counters' | 'isAlive'> {
   readonly tables: SharedTables;
   readonly clock: Clock & { readonly unixMs: () => number };

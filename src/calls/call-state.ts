@@ -1,5 +1,6 @@
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { transactionLimits } from '../sip/limits.ts';
+import { mergeLeases, type Lease } from './lease.ts';
 import { idLength, legLength, stages, type Stage } from './legs.ts';
 import { dialogLimits } from './limits.ts';
 import { awaitsCredentials, mergeTrunkLegs } from './trunk-legs.ts';
@@ -29,8 +30,10 @@ export type Call = readonly [
    * keeps its Call-ID (RFC 3261 section 8.1.3.4). It is 0 for a re-INVITE, which only supplies a missing routing key.
    */
   keyedUnixMs: number,
-  /** The INVITEs that came from a trunk or went to one, if there are any; see trunk-legs.ts. */
+  /** The INVITEs that came from a trunk or went to one; see trunk-legs.ts. It is omitted or empty if there are none. */
   trunkLegs?: readonly string[],
+  /** Present from `featureLevels.callLeases` on, until the call has ended. */
+  lease?: Lease,
 ];
 
 /** The position of each member of a {@link Call}. Released peers exchange the array, so no position may change. */
@@ -43,6 +46,7 @@ export const at = {
   isProxied: 5,
   keyedUnixMs: 6,
   trunkLegs: 7,
+  lease: 8,
 } as const;
 
 /**
@@ -61,9 +65,29 @@ const lifetimesMs: Readonly<Record<string, number>> = {
   [stages.challenged]: 0,
 };
 
+const noTrunkLegs: readonly string[] = [];
+
 /** Returns a state that contributes nothing but legs. */
 export function withLegs(legs: string): Call {
   return [legs, noDigest, '', 0, 0, 0, 0];
+}
+
+/** Adds a lease to a state that has no trunk legs. */
+export function withLease(call: Call, lease: Lease): Call {
+  const extended: [...Call] = [...call];
+  extended[at.trunkLegs] = noTrunkLegs;
+  extended[at.lease] = lease;
+  return extended;
+}
+
+export function hasTrunk(call: Call | undefined): boolean {
+  return (call?.[at.trunkLegs] ?? noTrunkLegs).length > 0;
+}
+
+/** Returns the `dialogOf` each dialog that has not ended. */
+export function liveDialogsOf([legs]: Call): string[] {
+  const live = split(legs).filter((leg) => leg.startsWith('d') && leg[idLength] !== stages.ended);
+  return live.map((leg) => leg.slice(1, idLength));
 }
 
 export function isAnswered([legs]: Call): boolean {
@@ -96,15 +120,15 @@ export function advanced([legs]: Call, to: 'over' | 'confirmed'): string {
  */
 export function lifeMsOf(call: Call): number {
   const legs = call[at.legs];
-  const trunkLegs = call[at.trunkLegs];
   let lifeMs = 0;
   for (let start = 0; start < legs.length && legs[start] === legs[0]; start += legLength)
     lifeMs = Math.max(lifeMs, lifetimesMs[legs[start + idLength]!]!);
-  if (lifeMs > 0 || trunkLegs === undefined || isAnswered(call)) return lifeMs;
-  return awaitsCredentials(trunkLegs) ? dialogLimits.trunkChallengeMs : 0;
+  if (lifeMs > 0 || !hasTrunk(call) || isAnswered(call)) return lifeMs;
+  return awaitsCredentials(call[at.trunkLegs]!) ? dialogLimits.trunkChallengeMs : 0;
 }
 
-export function mergeCalls(known: Call, other: Call): Call {
+/** @param keepsLease false among older peers, whose result must be the same */
+export function mergeCalls(known: Call, other: Call, keepsLease = true): Call {
   const isKnownKeyLater =
     known[at.keyedUnixMs] === other[at.keyedUnixMs]
       ? known[at.digest] > other[at.digest]
@@ -123,11 +147,15 @@ export function mergeCalls(known: Call, other: Call): Call {
   ];
   if (known[at.trunkLegs] !== undefined || other[at.trunkLegs] !== undefined)
     merged[at.trunkLegs] = trunkLegsOf(known, other);
+  const isOver = isAnswered(merged) && lifeMsOf(merged) === 0;
+  const lease = keepsLease && !isOver ? mergeLeases(known[at.lease], other[at.lease]) : undefined;
+  if (lease !== undefined) merged[at.lease] = lease;
   return merged.every((member, index) => member === known[index]) ? known : merged;
 }
 
 function trunkLegsOf(known: Call, other: Call): readonly string[] {
-  const before = known[at.trunkLegs] ?? [];
+  const before = known[at.trunkLegs] ?? noTrunkLegs;
+  if (!hasTrunk(known) && !hasTrunk(other)) return before;
   const merged = mergeTrunkLegs(
     [...before, ...(other[at.trunkLegs] ?? [])],
     split(known[at.legs] + other[at.legs]),

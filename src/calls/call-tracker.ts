@@ -2,15 +2,7 @@ import type { KeysInUse } from '../affinity/keys-in-use.ts';
 import type { Counters } from '../base/counters.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { SharedTable, SharedTables, TableChange } from '../cluster/tables/index.ts';
-import {
-  advanced,
-  at,
-  isAnswered,
-  lifeMsOf,
-  mergeCalls,
-  withLegs,
-  type Call,
-} from './call-state.ts';
+import { at, hasTrunk, isAnswered, lifeMsOf, mergeCalls, type Call } from './call-state.ts';
 import { Dialogs, type Coverage, type DialogsParts } from './dialogs.ts';
 import { dialogLimits } from './limits.ts';
 import { RecentNames } from './recent-names.ts';
@@ -24,8 +16,8 @@ import { ServerHistory } from './server-history.ts';
  * call keeps its routing key at its instance, and a trunk has a limit of concurrent calls. All five read this table.
  *
  * Each peer records the messages that pass it (dialogs.ts). The calls of an instance are in that instance's shard of the
- * shared tables, so they outlive the peer that saw them. A call whose end is never seen expires (call-state.ts), and a
- * server that restarts loses all its calls (server-history.ts).
+ * shared tables, so they outlive the peer that saw them. If the end of a call is never seen, its server is asked
+ * (`core/call-audit.ts`). A call that cannot be asked about expires (call-state.ts), or ends with its server's closed port.
  */
 
 export interface CallTrackerParts {
@@ -36,8 +28,11 @@ export interface CallTrackerParts {
   readonly clock: DialogsParts['clock'];
   readonly counters: Counters;
   readonly keysOf: (instance: string) => KeysInUse;
+  readonly hasLeases: DialogsParts['hasLeases'];
+  readonly onAnswered: (instance: string, name: string) => void;
+  readonly onRestart: (instance: string) => void;
   /** Called when {@link ServerHistory.returnedUnixMs} has changed for an instance. */
-  readonly onReturn: () => void;
+  readonly onReturn: (instance: string) => void;
   readonly onClosedReport: (instance: string) => void;
   /** Called when a call with a trunk has changed, in a shard that this peer keeps. */
   readonly onTrunkCall: (change: TableChange<Call>) => void;
@@ -53,7 +48,8 @@ export class CallTracker {
   readonly #dialogs = new Map<string, Dialogs>();
 
   constructor(parts: CallTrackerParts) {
-    const { instance, coverage, tables, clock, counters, onReturn, onClosedReport } = parts;
+    const { instance, coverage, tables, clock, counters, hasLeases, onReturn, onClosedReport } =
+      parts;
     this.#parts = parts;
     this.#calls = tables.define<Call>({
       name: 'calls',
@@ -61,10 +57,9 @@ export class CallTracker {
       entriesMax: dialogLimits.callsMax,
       onEvicted: () => counters.count('dialogs_forgotten', 'calls-full'),
       lifeMs: lifeMsOf,
-      merge: mergeCalls,
+      merge: (known, other) => mergeCalls(known, other, hasLeases()),
       onChange: (change) => {
-        if ((change.value ?? change.before)?.[at.trunkLegs] !== undefined)
-          parts.onTrunkCall(change);
+        if (hasTrunk(change.value ?? change.before)) parts.onTrunkCall(change);
         this.#changed(change);
       },
     });
@@ -73,10 +68,11 @@ export class CallTracker {
       onRestart: (server) => {
         for (const [name, call] of this.#calls.entriesOf(server))
           this.#endIfLost(server, name, call);
+        parts.onRestart(server);
       },
     });
     const rung = new RecentNames(dialogLimits.ringingMax, dialogLimits.ringingRefreshMs);
-    this.#dialogsParts = { calls: this.#calls, clock, rung };
+    this.#dialogsParts = { calls: this.#calls, clock, rung, hasLeases };
     this.#dialogs.set(instance, (this.own = new Dialogs(instance, coverage, this.#dialogsParts)));
   }
 
@@ -87,9 +83,10 @@ export class CallTracker {
     return dialogs;
   }
 
-  /** Lists the calls of an instance by their `callName`. */
-  callsOf(instance: string): Iterable<readonly [name: string, call: Call]> {
-    return this.#calls.entriesOf(instance);
+  /** Whether nothing was seen of a call after its server's port was closed. */
+  isLost(instance: string, name: string, call: Call): boolean {
+    const seenUnixMs = Math.max(call[at.beganUnixMs], call[at.refreshedUnixMs]);
+    return this.history.precedesRestart(instance, this.#calls.ageMs(instance, name), seenUnixMs);
   }
 
   /** Releases what this peer has allocated for instances that have left the cluster. */
@@ -110,7 +107,9 @@ export class CallTracker {
       !isAnswered(before!)
     )
       this.#parts.keysOf(instance).countAnswered(value[at.digest], 1);
-    if (value !== undefined && before === undefined) this.#endIfLost(instance, key, value);
+    if (value === undefined) return;
+    if (isAnswered(value) && !(before && isAnswered(before))) this.#parts.onAnswered(instance, key);
+    if (before === undefined) this.#endIfLost(instance, key, value);
   }
 
   #useKey(instance: string, call: Call): void {
@@ -132,11 +131,9 @@ export class CallTracker {
     keysOf(instance).callEnded(digest, isAnswered(call) && tables.owns(instance), clock.now());
   }
 
-  /** Ends a call of which nothing was seen after its server's port was closed. */
+  /** An answered call with a lease is left to the audit, which asks the server if it can. */
   #endIfLost(instance: string, name: string, call: Call): void {
-    const seenUnixMs = Math.max(call[at.beganUnixMs], call[at.refreshedUnixMs]);
-    const ageMs = this.#calls.ageMs(instance, name);
-    if (this.history.precedesRestart(instance, ageMs, seenUnixMs))
-      this.#calls.merge(instance, name, withLegs(advanced(call, 'over')), false);
+    if (this.isLost(instance, name, call) && !(isAnswered(call) && this.#parts.hasLeases()))
+      this.of(instance).forget(name);
   }
 }

@@ -3,10 +3,20 @@ import { own } from '../base/bounded-cache.ts';
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import type { SharedTable } from '../cluster/tables/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
-import { isChallenge, type DialogState, type SipMessage } from '../sip/index.ts';
+import { isChallenge, isDialogProbe, type DialogState, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { callName, callOf, dialogOf, inviteOf } from './call-names.ts';
-import { advanced, at, isAnswered, stageOf, withLegs, type Call } from './call-state.ts';
+import {
+  advanced,
+  at,
+  isAnswered,
+  liveDialogsOf,
+  stageOf,
+  withLease,
+  withLegs,
+  type Call,
+} from './call-state.ts';
+import { leaseOfInvite, leaseOfResponse } from './lease.ts';
 import { legOf, stages } from './legs.ts';
 import { dialogLimits } from './limits.ts';
 import { RecentNames } from './recent-names.ts';
@@ -16,14 +26,25 @@ export interface ListedCall {
   readonly callId: string;
   readonly ageMs: number;
   readonly isRinging: boolean;
+  /** The time since a message or a probe last confirmed the call. Peers of 0.4.0 omit it. */
+  readonly silentMs?: number;
 }
+
+export type NamedCall = readonly [name: string, call: Call];
 
 export interface DialogsParts {
   readonly calls: SharedTable<Call>;
   readonly clock: { readonly now: () => number; readonly unixMs: () => number };
   /** The INVITEs whose provisional response this peer has recently recorded. */
   readonly rung: RecentNames;
+  /** Whether the cluster has reached `featureLevels.callLeases`. */
+  readonly hasLeases: () => boolean;
 }
+
+/** A 481 or 408 to these requests ends a call, whereas one to a NOTIFY ends only a subscription (RFC 5057 section 5). */
+const endingMethods: ReadonlySet<string> = new Set(['INVITE', 'UPDATE', 'INFO', 'OPTIONS']);
+/** A 2xx to these requests renews a call. OPTIONS is missing, because some user agents accept it in any dialog. */
+const renewingMethods: ReadonlySet<string> = new Set(['INFO', 'MESSAGE', 'NOTIFY', 'REFER']);
 
 /**
  * How much of an instance's traffic passes this peer. With `all`, the peer also waits for the ACK of each 2xx. With
@@ -41,7 +62,7 @@ export type Direction = 'to' | 'from';
  * dialog ends the call. Only a peer that keeps the instance's shard can read the calls.
  */
 export class Dialogs {
-  readonly #instance: string;
+  readonly instance: string;
   readonly #coverage: Coverage;
   readonly #parts: DialogsParts;
   /** Recently challenged calls, whose request will be repeated with credentials (RFC 3261 section 22.2). */
@@ -49,13 +70,13 @@ export class Dialogs {
   #requests = 0;
 
   constructor(instance: string, coverage: Coverage, parts: DialogsParts) {
-    this.#instance = instance;
+    this.instance = instance;
     this.#coverage = coverage;
     this.#parts = parts;
   }
 
   get size(): number {
-    return this.#parts.calls.sizeOf(this.#instance);
+    return this.#parts.calls.sizeOf(this.instance);
   }
 
   /** The number of requests so far, in or outside calls. OPTIONS is excluded, because pings continue during a drain. */
@@ -69,49 +90,64 @@ export class Dialogs {
    * @param name The {@link callName} of the Call-ID.
    */
   has(name: string): boolean {
-    const call = this.#get(name);
+    const call = this.get(name);
     if (call !== undefined) return call[at.isProxied] === 0;
     return this.#challenged?.has(this.#parts.clock.now(), name) === true;
   }
 
+  get(name: string): Call | undefined {
+    return this.#parts.calls.get(this.instance, name);
+  }
+
+  /** Returns the time since a message or a probe last changed or renewed a call. */
+  silentMs(name: string): number {
+    return this.#parts.calls.ageMs(this.instance, name);
+  }
+
   knows(callId: string): boolean {
-    return this.#get(callName(callId)) !== undefined;
+    return this.get(callName(callId)) !== undefined;
+  }
+
+  /** Lists the calls by their {@link callName}. The table may change meanwhile. */
+  all(): Generator<NamedCall, undefined> {
+    return this.#parts.calls.entriesOf(this.instance);
   }
 
   /** Returns up to `count` calls, the oldest first. */
-  oldest(count: number): ListedCall[] {
-    const { calls, clock } = this.#parts;
-    const all = Array.from(calls.entriesOf(this.#instance), ([, call]) => call);
-    return all
-      .sort((one, other) => one[at.beganUnixMs] - other[at.beganUnixMs])
-      .slice(0, count)
-      .map((call) => ({
-        callId: call[at.callId],
-        ageMs:
-          call[at.beganUnixMs] === 0
-            ? 0
-            : Math.max(0, Math.round(clock.unixMs() - call[at.beganUnixMs])),
-        isRinging: !isAnswered(call),
-      }));
+  oldest(count: number, calls: Iterable<NamedCall> = this.all()): NamedCall[] {
+    const byAge = [...calls].sort(
+      ([, one], [, next]) => one[at.beganUnixMs] - next[at.beganUnixMs],
+    );
+    return byAge.slice(0, count);
   }
+
+  readonly listed = ([name, call]: NamedCall): ListedCall => {
+    const nowUnixMs = this.#parts.clock.unixMs();
+    return {
+      callId: call[at.callId],
+      ageMs: Math.max(0, Math.round(nowUnixMs - (call[at.beganUnixMs] || nowUnixMs))),
+      isRinging: !isAnswered(call),
+      silentMs: Math.max(0, Math.round(this.silentMs(name))),
+    };
+  };
 
   /** @param name The {@link callName} of the Call-ID. */
   isRinging(name: string): boolean {
-    const call = this.#get(name);
+    const call = this.get(name);
     return call !== undefined && !isAnswered(call);
   }
 
   /** Selects the current calls, or those that ring, and returns a function that counts how many of them still do. */
   watch(selected: 'active' | 'ringing'): () => number {
     const isSelected = (name: string): boolean =>
-      selected === 'active' ? this.#get(name) !== undefined : this.isRinging(name);
-    let names = Array.from(this.#parts.calls.entriesOf(this.#instance), ([name]) => name);
+      selected === 'active' ? this.get(name) !== undefined : this.isRinging(name);
+    let names = Array.from(this.all(), ([name]) => name);
     return () => (names = names.filter(isSelected)).length;
   }
 
   /** @param envelope The envelope of a request to the instance, which supplies its routing key. */
   observe(message: SipMessage, direction: Direction, envelope?: Envelope): void {
-    if (message.callId === '') return;
+    if (message.callId === '' || isDialogProbe(message)) return;
     if (!message.isRequest) return this.#response(message, direction === 'from' ? 'i' : 'o');
     const { method } = message;
     const kind = direction === 'to' ? 'i' : 'o';
@@ -138,6 +174,20 @@ export class Dialogs {
     this.#merge(name, withLegs(legOf('d', dialog, stages.ended)));
   }
 
+  /** Ends all INVITEs and dialogs of a call. */
+  forget(name: string): void {
+    const known = this.get(name);
+    if (known !== undefined) this.#merge(name, withLegs(advanced(known, 'over')), false);
+  }
+
+  /** Restarts the lifetime of an answered call, even if the previous renewal came from a peer whose clock is ahead. */
+  renew(name: string): void {
+    const known = this.get(name);
+    if (known === undefined || !isAnswered(known)) return;
+    const unixMs = Math.max(Math.round(this.#parts.clock.unixMs()), known[at.refreshedUnixMs] + 1);
+    this.#merge(name, ['', noDigest, '', 0, unixMs, 0, 0], false);
+  }
+
   /** Records the trunk of an INVITE (trunk-legs.ts). That begins no call, because the INVITE may never arrive. */
   addTrunkLeg(name: string, trunkLeg: string, isUrgent: boolean): void {
     this.#merge(name, ['', noDigest, '', 0, 0, 0, 0, [trunkLeg]], isUrgent);
@@ -156,41 +206,59 @@ export class Dialogs {
 
   /** Removes a call that another instance has taken over, and that may come back. */
   takenOver(callId: string): void {
-    this.#parts.calls.forget(this.#instance, callName(callId));
+    this.#parts.calls.forget(this.instance, callName(callId));
   }
 
   /** A re-INVITE restores a call that is unknown, together with its routing key. */
   #invited(message: SipMessage, kind: 'i' | 'o', envelope: Envelope | undefined): void {
     const { callId } = message;
     const name = callOf(message);
-    const known = this.#get(name);
+    const known = this.get(name);
     const leg = legOf(kind, inviteOf(message), stages.trying);
     const isEarly = known !== undefined && !isAnswered(known);
     const isFurther = isEarly && stageOf(known, leg) === undefined;
     const isProxied = kind === 'o' && isFurther;
     const digest = envelope === undefined ? noDigest : own(ruleKeyOf(envelope, message));
     const isInitial = message.toTag === undefined && (known === undefined || isFurther);
+    const call = this.#newCall(leg, callId, { digest, isProxied, isInitial });
+    const hasContact = kind === 'o' && this.#parts.hasLeases();
     // The first response follows within moments, and then shares the frame.
-    this.#merge(name, this.#newCall(leg, callId, { digest, isProxied, isInitial }), false);
+    this.#merge(name, hasContact ? withLease(call, leaseOfInvite(message)) : call, false);
   }
 
   #response(message: SipMessage, kind: 'i' | 'o'): void {
     const { status, cseqMethod } = message;
+    if (status >= 200 && cseqMethod !== 'BYE' && this.#parts.hasLeases()) this.#inDialog(message);
     if (!isChallenge(status) && cseqMethod !== 'INVITE') return;
     const name = callOf(message);
     if (isChallenge(status)) this.#challenge(name);
     if (cseqMethod !== 'INVITE') return;
     if (status < 200) this.#rang(name, legOf(kind, inviteOf(message), stages.ringing));
-    else if (status < 300) this.#answered(name, message);
+    else if (status < 300) this.#answered(name, message, kind);
     else {
       const stage = isChallenge(status) ? stages.challenged : stages.rejected;
       this.#merge(name, withLegs(legOf(kind, inviteOf(message), stage)));
     }
   }
 
+  /** Renews or ends a call by the final response to a request that may be in its dialog (RFC 3261 section 12.2.1.2). */
+  #inDialog(response: SipMessage): void {
+    const { status, cseqMethod } = response;
+    if (status < 300 && renewingMethods.has(cseqMethod)) this.renew(callOf(response));
+    else if (status < 300 && cseqMethod === 'UPDATE')
+      this.#merge(callOf(response), withLease(withLegs(''), leaseOfResponse(response, undefined)));
+    else if ((status === 481 || status === 408) && endingMethods.has(cseqMethod)) {
+      const [name, dialog] = [callOf(response), dialogOf(response)];
+      const isTracked = liveDialogsOf(this.get(name) ?? withLegs('')).includes(dialog);
+      // A peer that cannot read the call does not know whether a 408 belongs to an initial request.
+      if (this.#parts.calls.keeps(this.instance) ? isTracked : status === 481)
+        this.ended(name, dialog);
+    }
+  }
+
   #challenge(name: string): void {
     const { calls, clock } = this.#parts;
-    if (!calls.keeps(this.#instance)) return;
+    if (!calls.keeps(this.instance)) return;
     this.#challenged ??= new RecentNames(dialogLimits.challengedMax, transactionLimits.timeoutMs);
     this.#challenged.add(clock.now(), name);
   }
@@ -199,13 +267,13 @@ export class Dialogs {
   #rang(name: string, leg: string): void {
     const { rung, clock } = this.#parts;
     const nowMs = clock.now();
-    if (rung.has(nowMs, leg, this.#instance)) return;
-    rung.add(nowMs, leg, this.#instance);
+    if (rung.has(nowMs, leg, this.instance)) return;
+    rung.add(nowMs, leg, this.instance);
     this.#merge(name, [leg, noDigest, '', 0, Math.round(clock.unixMs()), 0, 0], false);
   }
 
-  #answered(name: string, message: SipMessage): void {
-    const known = this.#get(name);
+  #answered(name: string, message: SipMessage, kind: 'i' | 'o'): void {
+    const known = this.get(name);
     const dialog = dialogOf(message);
     const confirmed = legOf('d', dialog, stages.confirmed);
     const isConfirmed = known !== undefined && stageOf(known, confirmed) === stages.confirmed;
@@ -216,12 +284,15 @@ export class Dialogs {
     const callId = call[at.callId];
     const beganUnixMs = call[at.beganUnixMs];
     const refreshedUnixMs = mustWait ? 0 : Math.round(this.#parts.clock.unixMs());
-    this.#merge(name, [leg, noDigest, callId, beganUnixMs, refreshedUnixMs, 0, 0], !mustWait);
+    const answer: Call = [leg, noDigest, callId, beganUnixMs, refreshedUnixMs, 0, 0];
+    if (!this.#parts.hasLeases()) return this.#merge(name, answer, !mustWait);
+    const lease = leaseOfResponse(message, kind === 'i' ? this.instance : undefined);
+    this.#merge(name, withLease(answer, lease), !mustWait);
   }
 
   #acknowledged(message: SipMessage): void {
     const name = callOf(message);
-    const known = this.#get(name);
+    const known = this.get(name);
     if (known !== undefined && isAnswered(known))
       this.#merge(name, withLegs(advanced(known, 'confirmed')));
   }
@@ -229,7 +300,7 @@ export class Dialogs {
   /** A CANCEL only shortens the wait for the final response, so a peer that cannot read the call skips it. */
   #cancelled(message: SipMessage, kind: 'i' | 'o'): void {
     const name = callOf(message);
-    const known = this.#get(name);
+    const known = this.get(name);
     const leg = legOf(kind, inviteOf(message), stages.cancelled);
     if (known !== undefined && stageOf(known, leg) !== undefined)
       this.#merge(name, withLegs(leg), false);
@@ -246,11 +317,7 @@ export class Dialogs {
     return [leg, digest, text, nowUnixMs, 0, isProxied ? 1 : 0, keyedUnixMs];
   }
 
-  #get(name: string): Call | undefined {
-    return this.#parts.calls.get(this.#instance, name);
-  }
-
   #merge(name: string, call: Call, isUrgent = true): void {
-    this.#parts.calls.merge(this.#instance, name, call, isUrgent);
+    this.#parts.calls.merge(this.instance, name, call, isUrgent);
   }
 }

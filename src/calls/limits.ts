@@ -4,6 +4,8 @@ export const dialogLimits = {
   callsMax: 262_144,
   /** The length to which the Call-ID of a tracked call is truncated. It is kept only to be shown during a drain. */
   callIdCharactersMax: 128,
+  /** The maximum size of the tags, Contact and route set that a probe needs. A call with larger ones is never asked about. */
+  pathCharactersMax: 2_048,
   /** The maximum number of INVITEs or dialogs of one call. Above it, those that have ended are forgotten first. */
   forksMax: 16,
   /** The time after a provisional response in which further ones are not recorded, and for how many INVITEs. */
@@ -21,7 +23,7 @@ export const dialogLimits = {
   trunkChallengeMs: 1_000,
   /** The time after which a ringing call is considered ended. It exceeds Timer C (RFC 3261 section 16.6). */
   earlyMs: 200_000,
-  /** The time after which a confirmed call is considered ended although no BYE was seen. */
+  /** The time after which a confirmed call is considered ended if neither a request nor a probe has renewed it. */
   confirmedMs: 86_400_000,
   /**
    * The number of calls for which the peer remembers that a client reconnected on another flow. With more
@@ -37,6 +39,57 @@ export const dialogLimits = {
   registeredFlowsMax: 131_072,
   /** The number of a client's latest flows that are kept in case their registrations arrive out of order. */
   clientFlowsMax: 4,
+} as const;
+
+/** Limits of the probes that ask a server whether it still has a call. */
+export const probeLimits = {
+  /** Each step of an audit visits at most so many calls of an instance, and sends its server at most so many probes. */
+  stepMs: 100,
+  callsPerStep: 200,
+  probesPerStep: 8,
+  /** The pause after a round through all calls of an instance. */
+  roundPauseMs: 1_000,
+  /** The silence after which a call is asked about: ordinarily, and while it is in doubt. */
+  silenceMs: 300_000,
+  doubtedSilenceMs: 20_000,
+  /** The time for which calls stay in doubt after an outage. Asterisk confirms an ended call for 32 s. */
+  doubtMs: 45_000,
+  /** The fraction of a trunk's `callsMax` from which its calls are in doubt. */
+  trunkShare: 0.9,
+  /** The time after which a probe without a conclusive response is repeated. */
+  retryMs: 10_000,
+  /** The time for which a response is awaited. A proxy gives up after 32 s (RFC 3261 section 17.1.2.2). */
+  responseMs: 40_000,
+  /** The number of probes in a row that a proxy cannot deliver, after which the call is considered ended. */
+  missesMax: 9,
+  /** The time by which a refresh may be late. If one was missed, the next is due just when the session timer expires. */
+  refreshGraceMs: 5_000,
+  /** The time for which the port of a remote server, or of a peer's own, must stay closed before its calls end. */
+  portClosedMs: 90_000,
+  ownPortClosedMs: 5_000,
+  /** The time between two steps that shows that this process was paused. */
+  stalledMs: 5_000,
+  /** The time from the answer of a call until its server is tested with it, so that the ACK comes first. */
+  acknowledgedMs: 200,
+  /** The time for which a call that has just been answered is sure to exist, unless its BYE is on its way. */
+  freshMs: 500,
+  crossingByeMs: 2_000,
+  /** The interval between the tests of a server. After a failed test it begins at the minimum, and doubles. */
+  testIntervalMs: 600_000,
+  testPauseMsMin: 2_000,
+  /** The number of tests without any response above which a server is reported as one that cannot be asked. */
+  silentTestsMax: 3,
+  /** The time for which the result of a test is kept without another test. */
+  testResultMs: 30 * 86_400_000,
+} as const;
+
+/** Limits of `sailring calls`. */
+export const callQueryLimits = {
+  /** The number of calls that are listed, the oldest first. All matching calls are counted, checked or forgotten. */
+  listedMax: 200,
+  /** The time for which the reply of another peer is awaited, and its maximum size. */
+  replyMs: 3_000,
+  replyBytesMax: 16 * 2 ** 20,
 } as const;
 
 /** Limits of the call counts that peers exchange for `least-calls` and `callsMax`. */

@@ -9,7 +9,7 @@ export interface ServerHistoryParts {
   readonly clock: { readonly unixMs: () => number };
   readonly counters: Counters;
   readonly onRestart: (instance: string) => void;
-  readonly onReturn: () => void;
+  readonly onReturn: (instance: string) => void;
   /** Called when a peer has reported that it finds the port of an instance closed. */
   readonly onClosedReport: (instance: string) => void;
 }
@@ -57,7 +57,7 @@ export class ServerHistory {
         if (shard === globalShard || key === whole) return;
         if (key !== returned) this.#findRestart(shard);
         if (value === undefined) return;
-        if (key === returned) return onReturn();
+        if (key === returned) return onReturn(shard);
         if (this.#restartKeys.has(shard)) onRestart(shard);
         if (key !== restart) onClosedReport(shard);
       },
@@ -105,6 +105,17 @@ export class ServerHistory {
     const restartUnixMs = this.#events.get(instance, key)!;
     const leadMs = ageMs - this.#events.ageMs(instance, key);
     return leadMs > (atUnixMs > restartUnixMs ? transactionLimits.timeoutMs : 0);
+  }
+
+  /** Returns the time since the port of an instance was last proven to be closed, or 0. */
+  sinceRestartMs(instance: string): number {
+    const key = this.#restartKeys.get(instance);
+    return key === undefined ? 0 : this.#events.ageMs(instance, key);
+  }
+
+  /** Returns the time since an instance last returned, or Infinity. */
+  sinceReturnMs(instance: string): number {
+    return this.#events.ageMs(instance, returned);
   }
 
   /** Returns the time at which an instance last returned, or 0. Its earlier calls may have ended unseen. */

@@ -12,10 +12,10 @@ import {
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { SipMessage } from '../sip/index.ts';
 import { callName, inviteOf } from './call-names.ts';
-import { at, isAnswered, type Call } from './call-state.ts';
+import { at, hasTrunk, isAnswered, type Call } from './call-state.ts';
 import type { CallTracker } from './call-tracker.ts';
 import { legOf, stages } from './legs.ts';
-import { callCountLimits, dialogLimits } from './limits.ts';
+import { callCountLimits, dialogLimits, probeLimits } from './limits.ts';
 import { channelOf, occupiedChannels } from './trunk-legs.ts';
 
 /*
@@ -36,7 +36,7 @@ export interface TrunkCallsParts {
 
 /** The part that enforces `callsMax`, and therefore needs the counts of some channels at once. */
 export interface CallsMaxWatcher {
-  hasCallsMax(channel: string): boolean;
+  callsMaxOf(channel: string): number | undefined;
   /** Receives the `callName` of each call that the count of a channel has begun to include. */
   counted(channel: string, calls: readonly string[]): void;
 }
@@ -94,6 +94,14 @@ export class TrunkCalls {
     return sum;
   }
 
+  /** Whether a call occupies a channel that has almost reached its `callsMax`. */
+  isNearLimit(call: Call): boolean {
+    return channelsOf(call).some((channel) => {
+      const callsMax = this.watcher?.callsMaxOf(channel) ?? Infinity;
+      return this.callsOn(channel) >= probeLimits.trunkShare * callsMax;
+    });
+  }
+
   /** Implements `SipEvents.delivering`. After a failover, a silent instance still tracks the call, but without its trunk. */
   delivering({ message, trunk }: TrunkRequest, _located: unknown, instance: string): void {
     if (trunk === undefined || !isNewCall(message)) return;
@@ -135,7 +143,7 @@ export class TrunkCalls {
   }
 
   #hasCallsMax(channel: string): boolean {
-    return this.watcher?.hasCallsMax(channel) === true;
+    return this.watcher?.callsMaxOf(channel) !== undefined;
   }
 
   #add(channel: string, instance: string, name: string, change: 1 | -1): void {
@@ -198,10 +206,8 @@ export function isNewCall({ method, toTag }: SipMessage): boolean {
   return method === 'INVITE' && toTag === undefined;
 }
 
-function channelsOf(call: Call | undefined): string[] {
-  if (call === undefined) return [];
-  const trunkLegs = call[at.trunkLegs];
-  return trunkLegs === undefined ? [] : occupiedChannels(trunkLegs, isAnswered(call));
+export function channelsOf(call: Call | undefined): string[] {
+  return call && hasTrunk(call) ? occupiedChannels(call[at.trunkLegs]!, isAnswered(call)) : [];
 }
 
 function keyOf(channel: string, instance: string): string {

@@ -6,6 +6,7 @@ import type { ExplainOptions } from './dcr/dcr-explain.ts';
 import type { TestOptions } from './dcr/dcr-test.ts';
 import { basePortMax } from './local-cluster/cluster-ports.ts';
 import { addBan } from './commands/ban-command.ts';
+import { addCalls } from './commands/calls-command.ts';
 import { addCompletion } from './commands/completion-command.ts';
 import { addExplain } from './explain/explain-command.ts';
 import { addConfig } from './commands/config-command.ts';
@@ -104,6 +105,7 @@ function createProgram(out: CliOutput, done: Done): Command {
   addRules(program, out, done);
   addPolicy(program, out, done);
   addPin(program, out, done);
+  addCalls(program, out, done);
   addBan(program, out, done);
   addKeys(program, out, done);
   program.commandsGroup('Other:');

@@ -143,4 +143,6 @@ export const featureLevels = {
   raisedLinkLimit: 5,
   /** A peer can export the problems of the cluster as metrics. Only that peer's own level matters. */
   problemMetrics: 5,
+  /** A tracked call has a lease, and its server is asked about it. An older peer would drop the lease in each merge. */
+  callLeases: 6,
 } as const;

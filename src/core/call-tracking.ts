@@ -24,6 +24,7 @@ interface Node {
   readonly legacy: LevelSwitch;
   readonly servers: RemoteServers;
   readonly life: LifeCycle;
+  readonly isAnyPeerAway: boolean;
 }
 
 /** Passes the messages of all instances, and the changes of their health, to the call tracker. */
@@ -101,7 +102,10 @@ export class CallTracking {
       closedPort === 'was-open' || tracker.history.openReports(instance, host).includes('was-open');
     if (instance !== own && !(isEvidence && sharesTables(view()))) return;
     this.#closed.add(instance);
-    const isAlone = tables.keepersOf(instance).every((keeper) => hostOf(keeper) === host);
+    // A peer that a firewall has cut off from the server and from the other peers is not alone.
+    const isAlone =
+      !this.#node.isAnyPeerAway &&
+      tables.keepersOf(instance).every((keeper) => hostOf(keeper) === host);
     if (instance === own || (isAlone && closedPort === 'was-open'))
       tracker.history.portClosed(instance);
     else tracker.history.reportClosed(instance, host, closedPort);

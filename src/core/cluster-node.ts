@@ -26,6 +26,7 @@ import { LevelSwitch } from '../legacy/level-switch.ts';
 import { replicationRequest } from '../replication/index.ts';
 import { SessionRouter } from '../replication/session-router.ts';
 import { Stamper } from '../routing/stamp.ts';
+import { CallAudit } from './call-audit.ts';
 import { CallTracking } from './call-tracking.ts';
 import { DirectUpstreams } from './direct-upstreams.ts';
 import { handoverObstacle } from './handover.ts';
@@ -60,6 +61,7 @@ export class ClusterNode {
   readonly keySelector: KeySelector;
   readonly tracker: CallTracker;
   readonly tracking: CallTracking;
+  readonly audit: CallAudit;
   readonly trunkCalls: TrunkCalls;
   readonly legacy: LevelSwitch;
   /** The calls of the local instance. */
@@ -199,9 +201,7 @@ export class ClusterNode {
         isSelfContained: !hasSipServer && config.instance === undefined,
       },
       isActive: (peer) => this.#isActive(peer),
-      isAnyPeerAway: () =>
-        this.membership.members().some(({ state, announced }) => announced && state === 'dead') ||
-        [...this.#peers.keys()].some((peer) => !world.links.isUp(peer)),
+      isAnyPeerAway: () => this.isAnyPeerAway,
     }));
     const { dispatcher } = this;
     const affinity = (this.affinity = new Affinity({
@@ -211,6 +211,7 @@ export class ClusterNode {
       isAlive: (peer, started) =>
         started === (peer === config.name ? epoch : this.#peers.get(peer)?.announced.epoch),
       returnedUnixMs: (name) => this.tracker.history.returnedUnixMs(name),
+      isUnverified: (name) => this.audit.isUnverified(name),
       followsRegistrations: () => hasRules() && config.sip.registrationAffinity,
       mayServeHttp: (name) =>
         view().instances.get(name)?.isServer !== true ||
@@ -234,7 +235,13 @@ export class ClusterNode {
       ...{ ...common, tables },
       coverage: hasWorkers ? 'some' : 'all',
       keysOf: (name) => affinity.keysOf(name),
-      onReturn: () => affinity.shared.rescan(),
+      hasLeases: () => view().level >= featureLevels.callLeases,
+      onAnswered: (name, call) => this.audit.answered(name, call),
+      onRestart: (name) => this.audit.serverChanged(name),
+      onReturn: (name) => {
+        affinity.shared.rescan();
+        this.audit.serverChanged(name);
+      },
       onClosedReport: (name) => this.tracking.confirmClosed(name),
       onTrunkCall: (change) => this.trunkCalls.changed(change),
     }));
@@ -249,6 +256,7 @@ export class ClusterNode {
       onChange: healthChanged,
     }));
     this.tracking = new CallTracking(this);
+    this.audit = new CallAudit(this);
     this.legacy = new LevelSwitch({
       ...{ ...common, tables, dispatcher, affinity, tracker, calls, hasRules },
       name: config.name,
@@ -318,12 +326,21 @@ export class ClusterNode {
     return life.hasJoined && life.status !== 'ready' && !membership.isCovered && this.isReplaceable;
   }
 
+  /** Whether a peer is out of reach that may still be serving. */
+  get isAnyPeerAway(): boolean {
+    return (
+      this.membership.members().some(({ state, announced }) => announced && state === 'dead') ||
+      [...this.#peers.keys()].some((peer) => !this.world.links.isUp(peer))
+    );
+  }
+
   /** Must be called when a link to a peer has come up. */
   peerUp(peer: string): void {
     if (this.upstreams.takeKept(peer))
       this.messenger.notify(peer, { kind: 'server-adopted', instance: peer });
     this.membership.peerUp();
     this.tables.peerUp(peer);
+    this.audit.peersChanged();
     this.legacy.announcers?.peerUp(peer);
     this.sessions?.store.linkUp(peer);
   }
@@ -343,6 +360,7 @@ export class ClusterNode {
     for (const each of [affinity, calls, availability, sessions, servers, membership]) each?.stop();
     for (const each of [this.keySelector, this.tables, this.tracking, this.legacy]) each.stop();
     this.trunkCalls.stop();
+    this.audit.stop();
     this.overload.stop();
     this.sipLogs?.stop();
     this.floating?.stop();
@@ -375,8 +393,10 @@ export class ClusterNode {
     this.legacy.setPeers([...this.#peers.keys()]);
     const hasRestarted = ({ name, announced }: LivingPeer): boolean =>
       before.get(name)?.announced.epoch !== announced.epoch;
-    if (this.tables.setPeers(sharing.map(tablePeerOf)) || others.some(hasRestarted))
+    if (this.tables.setPeers(sharing.map(tablePeerOf)) || others.some(hasRestarted)) {
       this.affinity.shared.peersChanged();
+      this.audit.peersChanged();
+    }
     this.servers.membersChanged();
     this.state.membersChanged(
       living.flatMap(({ name, announced: { stateDigest: digest } }) =>

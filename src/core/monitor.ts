@@ -3,6 +3,7 @@ import type { Unavailability } from '../base/health.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { ServerAddress } from '../base/server.ts';
 import { Timer } from '../base/timer.ts';
+import type { Dialogs, ListedCall } from '../calls/dialogs.ts';
 import {
   instanceNameOf,
   isLiving,
@@ -271,13 +272,13 @@ export class Monitor {
   #callDetails(): Pick<PeerReport, 'oldestCalls' | 'shards' | 'unacknowledged'> {
     const { dialogs, life, tables, view } = this.#node;
     if (!sharesTables(view()))
-      return { oldestCalls: life.status === 'ready' ? [] : dialogs.oldest(listedCallsMax) };
+      return { oldestCalls: life.status === 'ready' ? [] : oldestOf(dialogs) };
     const shards = this.#keptInstances().map((name) => this.#shard(name));
     return { oldestCalls: [], shards, unacknowledged: tables.unacknowledgedInstances() };
   }
 
   #shard(instance: string): ShardReport {
-    const { config, tables, tracker, affinity, view } = this.#node;
+    const { config, tables, tracker, affinity, audit, view } = this.#node;
     const dialogs = tracker.of(instance);
     const isOwner = tables.owns(instance);
     const isListed = isOwner && view().instances.get(instance)?.status !== 'ready';
@@ -289,7 +290,8 @@ export class Monitor {
       isComplete: tracker.history.isComplete(instance),
       calls: dialogs.size,
       registrations: affinity.shared.instanceKeys.registrationsAt(instance),
-      oldestCalls: isListed ? dialogs.oldest(listedCallsMax) : [],
+      oldestCalls: isListed ? oldestOf(dialogs) : [],
+      probeObstacle: audit.of(instance)?.test.obstacle,
     };
   }
 
@@ -378,6 +380,10 @@ export class Monitor {
       };
     });
   }
+}
+
+function oldestOf(dialogs: Dialogs): ListedCall[] {
+  return dialogs.oldest(listedCallsMax).map(dialogs.listed);
 }
 
 function usageSince(usage?: TrunkUsage, before?: TrunkUsage): TrunkUsage | undefined {

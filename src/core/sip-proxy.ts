@@ -233,6 +233,7 @@ export class SipProxy implements ApplicationOutlet {
 
   /** Receives a response from a SIP server. `instance` is as for {@link serverRequest}. */
   serverResponse(message: Buffer, instance: string | undefined): void {
+    if (this.#node.audit.probes.takeResponse(message)) return;
     this.pipeline?.receiveResponse(message, this.#sender(instance));
   }
 

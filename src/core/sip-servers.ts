@@ -134,6 +134,11 @@ export class MonitoredSipServers implements SipServers {
     this.#monitors.get(instance)?.sender.keepAlive();
   }
 
+  sendProbe(instance: string, build: (viaStart: string) => Buffer): void {
+    const monitor = this.#isStopped ? undefined : this.#monitors.get(instance);
+    monitor?.sender.probe(build(`SIP/2.0/${monitor.transport} ${this.localAddress}`));
+  }
+
   closedPortOf(instance: string): SipMonitor['closedPort'] {
     return this.#monitors.get(instance)?.closedPort;
   }

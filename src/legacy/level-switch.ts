@@ -151,7 +151,7 @@ export class LevelSwitch {
     const calls = owned
       .filter((instance) => view().instances.get(instance)?.isServer === true)
       .flatMap((instance) =>
-        [...tracker.callsOf(instance)]
+        [...tracker.of(instance).all()]
           .filter(([, state]) => isAnswered(state))
           .map(([call, state]): KeyedCall => ({
             kind: 'keyed-call',

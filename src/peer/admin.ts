@@ -2,6 +2,7 @@ import type { Logger } from 'pino';
 import {
   AdminServer,
   banPages,
+  callPages,
   configPages,
   enginePages,
   explainPages,
@@ -17,6 +18,7 @@ import {
   type ExplainSource,
   type PeerStatus,
 } from '../admin/index.ts';
+import type { CallsSource } from '../admin/call-pages.ts';
 import { callsSource } from '../admin/overview/call-counts.ts';
 import { clusterNotices, type Notice } from '../admin/notices.ts';
 import { overviewPages, overviewSource, ownWarnings } from '../admin/overview/cluster-overview.ts';
@@ -106,6 +108,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
       ...policyPages(state, audit),
       ...pinsPages(state, view, audit),
       ...banPages(core.sip.bans, audit),
+      ...callPages(callsSourceOf(core), audit),
       ...enginePages(core.sip.media, overview, audit),
       ...statePages(state),
       ...explainPages(explainer),
@@ -114,6 +117,18 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
     ],
   };
   return new AdminServer(config.admin, source, audit);
+}
+
+function callsSourceOf(core: Core): CallsSource {
+  const { config, world, view, membership, tables, keySelector, audit } = core;
+  return {
+    ...{ clock: world.clock, links: world.links, view, apply: audit.apply },
+    otherPeers: () =>
+      livingPeers(membership.members()).flatMap(({ name }) => (name === config.name ? [] : name)),
+    trunkNames: () => config.trunks.map(({ name }) => name),
+    instanceNames: () => [...new Set([...view().instances.keys(), ...tables.keptInstances()])],
+    spellingOf: (key) => keySelector.keys.spellingOf(key),
+  };
 }
 
 /**

@@ -1,7 +1,14 @@
 import type { RequestCounts } from '../base/request-counts.ts';
 import type { Found } from '../media/sessions.ts';
 import type { Located } from '../routing/locate.ts';
-import { hash64, HeaderId, type Rejection, type SipMessage, type Via } from '../sip/index.ts';
+import {
+  hash64,
+  HeaderId,
+  isDialogProbe,
+  type Rejection,
+  type SipMessage,
+  type Via,
+} from '../sip/index.ts';
 import type { FlowId } from './flows/flow-id.ts';
 import type { SipRequest } from './request.ts';
 
@@ -69,7 +76,7 @@ export const noEvents: SipEvents = {
 export function requestMetrics(counts: RequestCounts, now: () => number): Partial<SipEvents> {
   return {
     delivering: ({ message, isOwn }, _, instance) => {
-      if (isOwn === true) return;
+      if (isOwn === true || isDialogProbe(message)) return;
       counts.delivering(message, instance, now());
       if (message.method === 'REGISTER')
         counts.of(instance).registering(hash64(message.first(HeaderId.to)), now());
@@ -81,7 +88,7 @@ export function requestMetrics(counts: RequestCounts, now: () => number): Partia
       // Servers keep notifying and probing phones that are switched off, which is no failure of the cluster.
       if (cause === 'outgoing-unreachable' && message.method !== 'INVITE') return;
       // A rejection by a limit that the operator has set is no failure either.
-      if (cause === 'trunk-limit') return;
+      if (cause === 'trunk-limit' || isDialogProbe(message)) return;
       counts.rejected(message, status, now());
     },
   };

@@ -1,5 +1,5 @@
 import type { Envelope } from '../routing/envelope.ts';
-import { parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
+import { isDialogProbe, parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
 import type { Arrival } from './arrival.ts';
 import { Directory } from './directory/directory.ts';
 import { Searcher } from './directory/search.ts';
@@ -238,7 +238,10 @@ export class Pipeline {
   #answer(request: SipRequest, rejection: Rejection): void {
     this.transactions.ringing.rejected(request.message);
     request.media?.rejected(request.message, rejection.status);
-    const reason = sendOwnResponse(request, rejection, this.#options);
+    // The sender of a dialog probe would take a 500 for the response of the party that was not reached.
+    const isTimeout = rejection.status === 500 && isDialogProbe(request.message);
+    const response = isTimeout ? { ...rejection, status: 408 } : rejection;
+    const reason = sendOwnResponse(request, response, this.#options);
     if (reason !== undefined) this.#drop(reason);
   }
 

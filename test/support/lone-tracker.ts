@@ -21,6 +21,9 @@ export function loneTracker(clock: Clock = new Clock(), keys = new KeysInUse('a'
   const tracker = new CallTracker({
     ...{ instance: 'a', coverage: 'all', tables, clock: time, counters },
     keysOf: () => keys,
+    hasLeases: () => true,
+    onAnswered: ignore,
+    onRestart: ignore,
     onReturn: ignore,
     onClosedReport: ignore,
     onTrunkCall: ignore,

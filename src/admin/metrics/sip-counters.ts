@@ -115,6 +115,10 @@ export const sipCounters: CounterTexts = {
     resolved failed too-many-addresses table-full start-timeout`,
   transactions_forgotten: `Transaction directory entries that were evicted before they expired.
     invite other`,
+  call_probes: `Probes that asked a server about a call or tested the server (sent), and their results.
+    sent confirmed denied unreachable unanswered`,
+  calls_corrected: `Calls that stopped counting without a BYE, by the evidence that they were over.
+    denied session-expired unreachable port-closed operator`,
   dialogs_forgotten: `Calls that were not tracked because the call table was full.
     calls-full`,
   enum_lookups: `ENUM lookups of telephone numbers, by result.

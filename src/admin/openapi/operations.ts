@@ -24,6 +24,14 @@ const create = { create: 'set to 1 to allow an instance that has not joined yet'
 /** A change to the cluster state fails with 503 while the peer is joining, and with 507 if the state is full. */
 const rejections = { 503: 'Fault', 507: 'Fault' } as const;
 
+const callFilters = {
+  instance: 'only the calls of this instance',
+  trunk: 'only the calls on this trunk',
+  key: 'only the calls with this routing key, in any pool',
+  'call-id': 'only the call with this Call-ID',
+};
+const callAnswers = { 200: 'Calls', 400: 'Fault', 404: 'Fault', 409: 'Fault' } as const;
+
 /** All routes of the admin server. A path that ends in `/` is followed by a name. */
 export const operations: Readonly<Record<`${Route['method']} /${string}`, Operation>> = {
   'GET /livez': {
@@ -151,6 +159,24 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
       pool: 'the pool, if the routing key is pinned in several',
     },
     answers: { 200: 'PinChanged', 400: 'Fault', 404: 'Fault', 409: 'Fault', ...rejections },
+  },
+  'GET /calls': {
+    id: 'getCalls',
+    summary: 'List the oldest calls that the cluster counts',
+    query: callFilters,
+    answers: callAnswers,
+  },
+  'POST /calls/check': {
+    id: 'checkCalls',
+    summary: 'Begin to ask the servers whether they still have these calls',
+    query: callFilters,
+    answers: callAnswers,
+  },
+  'DELETE /calls': {
+    id: 'forgetCalls',
+    summary: 'Stop counting calls without ending them; a filter is required',
+    query: callFilters,
+    answers: callAnswers,
   },
   'GET /bans': {
     id: 'getBans',

@@ -324,6 +324,23 @@ export const shapes = {
   Engine: engine,
   EngineStatus: engineStatus,
   EngineChange: z.object({ status: z.enum(['draining', 'enabled']) }),
+  Calls: z.object({
+    count: count.describe('all calls that matched when the request arrived'),
+    calls: z
+      .array(
+        z.object({
+          instance: text,
+          callId: text,
+          ageMs: count,
+          isRinging: z.boolean(),
+          silentMs: count.describe('time since a message or a probe last confirmed the call'),
+          canBeAsked: z.boolean(),
+          trunks: texts,
+        }),
+      )
+      .describe('the oldest of them'),
+    silentPeers: texts.describe('peers that did not reply, so that calls may be missing'),
+  }),
   Bans: z.object({ bans: z.array(ban), isAutomatic: z.boolean() }),
   Ban: ban,
   NewBan: z.object({

@@ -1,8 +1,9 @@
 import { sharesTables } from '../../affinity/key-overrides.ts';
+import type { ProbeObstacle } from '../../calls/server-test.ts';
 import { livingPeers } from '../../cluster/view/index.ts';
 import type { LocalKnowledge, ShardReport } from '../../diagnostics/overview/report.ts';
 import type { Reports } from './reports.ts';
-import type { InstanceOverview, Overview } from './shape.ts';
+import type { InstanceOverview, Note, Overview } from './shape.ts';
 import { namesText } from './words.ts';
 
 type Uncertainty = NonNullable<InstanceOverview['uncertainty']>;
@@ -62,6 +63,27 @@ function passingCause(
   return ahead.length === 0
     ? undefined
     : `changes to its calls have not arrived from ${namesText(ahead)}`;
+}
+
+const obstacleTexts: Readonly<Record<ProbeObstacle, string>> = {
+  'confirms-all': 'responds alike to an INFO in a live and in an unknown dialog',
+  'denies-all': 'responds with 481 to an INFO in a live dialog',
+  silent: 'does not respond to an INFO',
+};
+
+/** Returns one note for each reason why servers cannot be asked about their calls. */
+export function probeNotes(instances: readonly InstanceOverview[], reports: Reports): Note[] {
+  return Object.entries(obstacleTexts).flatMap(([obstacle, cause]) => {
+    const names = instances
+      .map(({ name }) => name)
+      .filter((name) => ownerOf(name, reports)?.probeObstacle === obstacle);
+    if (names.length === 0) return [];
+    return {
+      text: `the calls of ${namesText(names)} cannot be checked, because the SIP server ${cause}`,
+      advice:
+        'A call whose BYE is lost counts for 24 hours. Enable session timers, or remove it with "sailring calls forget". Set health.probeCalls to false to hide this note.',
+    };
+  });
 }
 
 /** Returns a function that lists the calls of each instance for `GET /instances`, so that it agrees with the overview. */

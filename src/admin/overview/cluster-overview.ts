@@ -118,15 +118,9 @@ async function ask(
   peer: string,
   query: ReportQuery,
 ): Promise<PeerReport | undefined> {
-  const { promise, resolve } = Promise.withResolvers<PeerReport | undefined>();
-  const exchange = reportRequest.send(links, peer, query, resolve);
-  if (exchange === undefined) return undefined;
-  const cancel = clock.schedule(clock.now() + overviewLimits.reportTimeoutMs, () => {
-    exchange.reset('timeout');
-    resolve(undefined);
-  });
-  const report = await promise;
-  cancel();
+  const reply = reportRequest.ask(links, clock, peer, query, overviewLimits.reportTimeoutMs);
+  if (reply === undefined) return undefined;
+  const report = await reply;
   if (report === undefined) counters.count('overview_reports', 'unanswered');
   return report;
 }

@@ -3,6 +3,7 @@ import { isOptionalHttpServer } from '../../cluster/view/index.ts';
 import { overviewLimits } from '../../diagnostics/overview/limits.ts';
 import type { LocalKnowledge } from '../../diagnostics/overview/report.ts';
 import type { Split } from '../../diagnostics/overview/split-keys.ts';
+import { probeNotes } from './call-counts.ts';
 import { judgeEngines } from './engines.ts';
 import { judgeFloating } from './floating.ts';
 import { judgeGuessers } from './guessers.ts';
@@ -27,7 +28,8 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
   const trunks = judgeTrunks(peers);
   const engines = judgeEngines(peers);
   const { floating, problems: ofFloating } = judgeFloating(peers);
-  const { notes, problems: ofGuessers } = judgeGuessers(known.bans());
+  const guessers = judgeGuessers(known.bans());
+  const notes = [...guessers.notes, ...probeNotes(instances, reports)];
   const found = [
     ...ofFloating,
     ...peers.flatMap(({ problems }) => problems),
@@ -42,7 +44,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...fileProblems(peers),
     ...absentHostProblems(peers),
     ...notices(peers),
-    ...ofGuessers,
+    ...guessers.problems,
   ];
   if (!found.some(({ kind }) => kind === 'requests' || kind === 'instance' || kind === 'peer'))
     found.push(...lesserRequestProblems(total));

@@ -86,7 +86,14 @@ const instance = z.object({
   ...traffic.shape,
   share: ratio.nullable().describe("share of its pool's requests; null without requests"),
   oldestCalls: z
-    .array(z.object({ callId: text, ageMs: count, isRinging: z.boolean() }))
+    .array(
+      z.object({
+        callId: text,
+        ageMs: count,
+        isRinging: z.boolean(),
+        silentMs: count.exactOptional().describe('time since the call was last confirmed'),
+      }),
+    )
     .exactOptional()
     .describe(
       'the oldest calls of a draining instance; omitted for a remote server while the cluster has peers of 0.3.0 or earlier',

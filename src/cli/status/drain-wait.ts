@@ -110,7 +110,7 @@ function progressPrinter(
 function timedOut({ name, timeoutMs, out }: DrainWait, work: string): number {
   printError(
     out,
-    `the drain timed out after ${durationText(timeoutMs)}: ${name} ${work}; it goes on draining, so wait again, or run "sailring instance disable ${name}" to move its sessions`,
+    `the drain timed out after ${durationText(timeoutMs)}: ${name} ${work}; it goes on draining, so wait again, inspect its calls with "sailring calls --instance ${name}", or run "sailring instance disable ${name}" to move its sessions`,
   );
   return 1;
 }
@@ -161,17 +161,21 @@ async function callLines({ client }: DrainWait, row: InstanceOverview): Promise<
   const calls = (row.oldestCalls ?? []).slice(0, overviewLimits.listedCallsMax);
   if (calls.length === 0) return [];
   const rows = await Promise.all(
-    calls.map(async ({ callId, ageMs, isRinging }) => {
+    calls.map(async ({ callId, ageMs, isRinging, silentMs }) => {
       const answer = await client.request('GET', `/trace?call-id=${encodeURIComponent(callId)}`);
       const { peers = [] } = (answer?.body ?? {}) as Partial<ApiBody<'Traced'>>;
       const hops = peers.flatMap((peer) => ('hops' in peer ? peer.hops : []));
       const [first] = hops.toSorted((one, other) => one.atMs - other.atMs);
       const state = isRinging ? 'ringing' : 'answered';
-      return [durationText(ageMs), state, first?.from ?? '-', first?.to ?? '-', callId];
+      const confirmed = silentMs === undefined ? '-' : `${durationText(silentMs)} ago`;
+      return [durationText(ageMs), state, confirmed, first?.from ?? '-', first?.to ?? '-', callId];
     }),
   );
   const omitted = (row.calls ?? 0) - calls.length;
   const rest = omitted > 0 ? [`and ${omitted} newer calls`] : [];
-  const lines = [...table(['age', 'state', 'caller', 'callee', 'Call-ID'], rows), ...rest];
+  const lines = [
+    ...table(['age', 'state', 'confirmed', 'caller', 'callee', 'Call-ID'], rows),
+    ...rest,
+  ];
   return lines.map((line) => `  ${line}`);
 }

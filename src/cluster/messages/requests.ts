@@ -1,3 +1,4 @@
+import type { Clock } from '../../base/clock.ts';
 import { noDigest } from '../../base/key-digest.ts';
 import {
   HeaderBlock,
@@ -83,6 +84,24 @@ export class PeerRequest<Content, Reply> {
     const receiver = links.openHttp(peer, head, envelope, exchange);
     if (receiver !== undefined) exchange.say(body, receiver);
     return receiver;
+  }
+
+  /** Sends the request with a timeout. The result is undefined at once if there is no link, and later if there is no reply. */
+  ask(
+    links: RequestLinks,
+    clock: Clock,
+    peer: string,
+    content: Content,
+    timeoutMs: number,
+  ): Promise<Reply | undefined> | undefined {
+    const { promise, resolve } = Promise.withResolvers<Reply | undefined>();
+    const exchange = this.send(links, peer, content, resolve);
+    if (exchange === undefined) return undefined;
+    const cancel = clock.schedule(clock.now() + timeoutMs, () => {
+      exchange.reset('timeout');
+      resolve(undefined);
+    });
+    return promise.finally(cancel);
   }
 
   /** Serves a received request with `handle`. Content that is not JSON throws, which resets the exchange. */

@@ -63,6 +63,12 @@ export const health = z.strictObject({
     .describe(
       'Active health checks: also probes servers that are up. SIP servers get OPTIONS. HTTP servers are probed only if `path`, `host`, `port` or `expectedStatuses` is set too.',
     ),
+  probeCalls: z
+    .boolean()
+    .default(true)
+    .describe(
+      'Asks a SIP server with an in-dialog INFO whether it still has a call that is in doubt. Without it, a call whose BYE is lost counts for 24 hours.',
+    ),
   // Parsing does not fill in this default, because only a path that the file sets allows active checks.
   path: absolutePath
     .exactOptional()

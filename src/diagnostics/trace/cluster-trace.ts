@@ -86,15 +86,9 @@ export class ClusterTrace {
 
   async #ask<Answer>(peer: string, question: PeerQuery): Promise<Answer | string> {
     const { links, clock, counters } = this.#options;
-    const { promise, resolve } = Promise.withResolvers<unknown>();
-    const exchange = traceRequest.send(links, peer, question, resolve);
-    if (exchange === undefined) return 'there is no link to it';
-    const cancel = clock.schedule(clock.now() + traceLimits.askMs, () => {
-      exchange.reset('timeout');
-      resolve(undefined);
-    });
-    const reply = await promise;
-    cancel();
+    const asked = traceRequest.ask(links, clock, peer, question, traceLimits.askMs);
+    if (asked === undefined) return 'there is no link to it';
+    const reply = await asked;
     if (reply !== undefined) return reply as Answer | string;
     counters.count('trace', 'unanswered');
     return 'it did not answer';

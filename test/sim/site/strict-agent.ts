@@ -327,6 +327,9 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     if (repeated !== undefined) return transactions.resend(repeated);
     const transaction = transactions.accept(request, channel);
     if (method === 'CANCEL') return this.#cancelled(transaction);
+    // A CSeq of 0 is lower than any that these user agents send (RFC 3261 section 12.2.2).
+    if (request.cseq === 0 && known !== undefined)
+      return transactions.respond(transaction, known.dialog.state === 'ended' ? 481 : 500, '');
     if (request.tag('to') !== undefined && known === undefined)
       return transactions.respond(transaction, 481, this.#newTag());
     if (method !== 'INVITE') return this.#replyTo(transaction, known?.dialog);

@@ -156,9 +156,9 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     };
   }
 
-  hasCallsMax(channel: string): boolean {
+  callsMaxOf(channel: string): number | undefined {
     const [trunk, direction] = splitChannel(channel);
-    return limitsOf(this.#parts.trunks.named(trunk), direction).callsMax !== undefined;
+    return limitsOf(this.#parts.trunks.named(trunk), direction).callsMax;
   }
 
   counted(channel: string, calls: readonly string[]): void {

@@ -1,0 +1,194 @@
+import type { Counters } from '../base/counters.ts';
+import type { ProbedDialog } from '../sip/index.ts';
+import { at, isAnswered, liveDialogsOf, type Call } from './call-state.ts';
+import type { CallTracker } from './call-tracker.ts';
+import { outcomeOf } from './dialog-probes.ts';
+import type { Dialogs, NamedCall } from './dialogs.ts';
+import { hasPath, probeFor, sessionMsOf } from './lease.ts';
+import { probeLimits } from './limits.ts';
+import { ServerTest, type ServerTestParts } from './server-test.ts';
+
+export interface InstanceAuditParts extends ServerTestParts {
+  readonly tracker: CallTracker;
+  readonly counters: Counters;
+  readonly isNearTrunkLimit: (call: Call) => boolean;
+}
+
+/** The state of an instance and of the cluster at one step of an audit. */
+export interface Circumstances {
+  /** Whether this peer can send to the server, and `health.probeCalls` allows it. */
+  readonly canProbe: boolean;
+  /** Whether a drain waits for the calls, or the instance has reached `callsMax`. */
+  readonly matters: boolean;
+  /** Whether this peer has the whole shard, and has not lately been out of touch with another peer. */
+  readonly isInformed: boolean;
+  /** Whether the server's port has stayed closed for so long that no probe is going to decide. */
+  readonly isStopped: boolean;
+}
+
+/** A call whose latest probe has neither confirmed nor denied it. */
+interface OpenQuestion {
+  readonly askedAtMs: number;
+  /** The number of probes in a row that a responding proxy could not deliver. */
+  readonly misses: number;
+}
+
+/** Walks round and round the answered calls of one instance, asks about those in doubt, and ends those that are over. */
+export class InstanceAudit {
+  readonly test: ServerTest;
+  readonly #instance: string;
+  readonly #parts: InstanceAuditParts;
+  readonly #dialogs: Dialogs;
+  readonly #open = new Map<string, OpenQuestion>();
+  /** The calls that an operator wants to be checked. They do not wait for the round. */
+  readonly #requested = new Set<string>();
+  #round: Iterator<NamedCall> | undefined;
+  /** The calls that were last confirmed before this time are due at once. */
+  #doubtedAtMs = -Infinity;
+  #doubtedUntilMs = -Infinity;
+  /** The server's return after which all calls have been confirmed, and the one that the current round may add. */
+  #verifiedReturn: number | undefined;
+  #roundReturn: number | undefined;
+
+  constructor(instance: string, parts: InstanceAuditParts) {
+    this.#instance = instance;
+    this.#parts = parts;
+    this.#dialogs = parts.tracker.of(instance);
+    this.test = new ServerTest(instance, parts);
+  }
+
+  /** Whether no call from before the server's latest outage still awaits its probe. */
+  get isVerified(): boolean {
+    return this.#verifiedReturn === this.#parts.tracker.history.returnedUnixMs(this.#instance);
+  }
+
+  /** Makes all calls due, and keeps them in doubt for as long as a server may still confirm a call that has ended. */
+  doubt(): void {
+    this.#doubtedAtMs = this.#parts.clock.now();
+    this.#doubtedUntilMs = this.#doubtedAtMs + probeLimits.doubtMs;
+    this.#open.clear();
+    this.test.reset();
+  }
+
+  check(name: string): void {
+    this.#requested.add(name);
+    this.#open.delete(name);
+  }
+
+  /** Stops counting a call. Its parties are not told. */
+  end(name: string, reason: 'port-closed' | 'session-expired' | 'unreachable' | 'operator'): void {
+    this.#parts.counters.count('calls_corrected', reason);
+    this.#dialogs.forget(name);
+  }
+
+  /** Tests the server with a call that has just been answered. */
+  testWith(name: string): void {
+    const call = this.#dialogs.get(name);
+    const [probe] = call === undefined ? [] : probesOf(call).values();
+    if (probe === undefined || this.#dialogs.silentMs(name) > probeLimits.freshMs) return;
+    this.test.run(probe, () => this.#dialogs.get(name) !== undefined);
+  }
+
+  /** Continues the round. Returns whether it has ended. */
+  step(circumstances: Circumstances): boolean {
+    const { tracker, clock } = this.#parts;
+    if (circumstances.matters) {
+      if (clock.now() >= this.#doubtedUntilMs) this.doubt();
+      this.#doubtedUntilMs = clock.now() + probeLimits.doubtMs;
+    }
+    if (this.#round === undefined) {
+      this.#round = this.#dialogs.all();
+      this.#roundReturn = tracker.history.returnedUnixMs(this.#instance);
+    }
+    const { callsPerStep, probesPerStep } = probeLimits;
+    const isReliable = this.test.result === 'reliable';
+    let sent = 0;
+    for (const name of this.#requested) {
+      if (sent >= probesPerStep) break;
+      this.#requested.delete(name);
+      const call = this.#dialogs.get(name);
+      if (call !== undefined && circumstances.canProbe) sent += this.#ask(name, call);
+    }
+    for (let visited = 0; visited < callsPerStep && sent < probesPerStep; visited++) {
+      const next = this.#round.next();
+      if (next.done === true) return this.#endRound();
+      sent += this.#visit(next.value, circumstances, isReliable);
+    }
+    return false;
+  }
+
+  #endRound(): true {
+    this.#round = undefined;
+    this.#verifiedReturn = this.#roundReturn;
+    for (const name of this.#open.keys()) if (!this.#dialogs.get(name)) this.#open.delete(name);
+    return true;
+  }
+
+  /** Returns the number of probes that it has sent. */
+  #visit(
+    [name, call]: NamedCall,
+    { canProbe, isInformed, isStopped }: Circumstances,
+    isReliable: boolean,
+  ): number {
+    if (!isAnswered(call)) return 0;
+    const { tracker, clock, isNearTrunkLimit } = this.#parts;
+    const [lease, silentMs] = [call[at.lease], this.#dialogs.silentMs(name)];
+    const isAskable = isReliable && hasPath(lease);
+    if ((isStopped || !isAskable) && tracker.isLost(this.#instance, name, call))
+      this.end(name, 'port-closed');
+    else if (lease && isInformed && silentMs > sessionMsOf(lease) + probeLimits.refreshGraceMs)
+      this.end(name, 'session-expired');
+    if (this.#dialogs.get(name) === undefined) return 0;
+    if (isAskable && silentMs > tracker.history.sinceReturnMs(this.#instance))
+      this.#roundReturn = undefined;
+    if (!canProbe) return 0;
+    const nowMs = clock.now();
+    const isInDoubt = nowMs < this.#doubtedUntilMs || isNearTrunkLimit(call);
+    const silentMsMax = isInDoubt ? probeLimits.doubtedSilenceMs : probeLimits.silenceMs;
+    if (silentMs > Math.min(silentMsMax, nowMs - this.#doubtedAtMs)) return this.#ask(name, call);
+    this.#open.delete(name);
+    return 0;
+  }
+
+  #ask(name: string, call: Call): number {
+    const { clock, probes, counters } = this.#parts;
+    const open = this.#open.get(name);
+    if (open !== undefined && clock.now() - open.askedAtMs < probeLimits.retryMs) return 0;
+    const dialogs = probesOf(call);
+    const [first] = dialogs.values();
+    if (first === undefined) return 0;
+    if (!this.test.mayAsk) {
+      if (this.test.result === undefined && this.test.isDue) this.test.run(first);
+      return 0;
+    }
+    // A user agent that ignores a probe proves nothing, whereas a proxy that works has lost touch with the party.
+    const mayCount = open !== undefined && first.routes !== '' && this.test.result === 'reliable';
+    const misses = mayCount && this.test.isResponding(first) ? open.misses + 1 : 0;
+    if (misses >= probeLimits.missesMax) {
+      this.end(name, 'unreachable');
+      return 0;
+    }
+    this.#open.set(name, { askedAtMs: clock.now(), misses });
+    for (const [dialog, probe] of dialogs) {
+      probes.ask(this.#instance, probe, (status) => {
+        const outcome = outcomeOf(status);
+        counters.count('call_probes', outcome);
+        if (outcome === 'confirmed') this.#dialogs.renew(name);
+        if (outcome !== 'denied' || !this.#dialogs.get(name)) return;
+        counters.count('calls_corrected', 'denied');
+        this.#dialogs.ended(name, dialog);
+      });
+    }
+    return dialogs.size;
+  }
+}
+
+/** Returns the probe for each dialog of a call that can be asked about. */
+export function probesOf(call: Call): Map<string, ProbedDialog> {
+  const lease = call[at.lease];
+  const probes = liveDialogsOf(call).flatMap((dialog) => {
+    const probe = lease && probeFor(lease, dialog, call[at.callId]);
+    return probe === undefined ? [] : [[dialog, probe] as const];
+  });
+  return new Map(probes);
+}

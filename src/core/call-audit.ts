@@ -1,0 +1,163 @@
+import { Timer } from '../base/timer.ts';
+import { applyQuery, callsRequest, type CallQuery, type FoundCalls } from '../calls/call-query.ts';
+import { DialogProbes } from '../calls/dialog-probes.ts';
+import {
+  InstanceAudit,
+  type Circumstances,
+  type InstanceAuditParts,
+} from '../calls/instance-audit.ts';
+import { dialogLimits, probeLimits } from '../calls/limits.ts';
+import type { TestResult } from '../calls/server-test.ts';
+import { featureLevels } from '../cluster/features.ts';
+import { poolHealth } from '../config/index.ts';
+import { hash64 } from '../sip/index.ts';
+import type { ClusterNode } from './cluster-node.ts';
+
+/*
+ * Compares the tracked calls with their servers, because a peer may miss the BYE of a call, or the restart of a server.
+ *
+ * An answered call is a lease, which each successful request in its dialog renews. The owner of an instance's shard sends
+ * the server a probe (`sip/dialog-probe.ts`) for each call that is in doubt: while a drain or a limit depends on it, after
+ * the server or a peer has been away, and after a long silence. A probe only corrects the table, and never ends a call.
+ *
+ * This class decides which instances are audited, and when. `calls/instance-audit.ts` decides about each call.
+ */
+export class CallAudit {
+  readonly probes: DialogProbes;
+  readonly #node: ClusterNode;
+  readonly #parts: InstanceAuditParts;
+  /** The audits of the instances whose shard this peer owns. */
+  readonly #audits = new Map<string, InstanceAudit>();
+  /** The instances whose test is about to begin. */
+  readonly #awaitingTest = new Set<string>();
+  readonly #timer: Timer;
+  #steppedAtMs: number;
+  /** The latest time at which this peer may have missed the messages that other peers saw. */
+  #awayAtMs: number;
+
+  constructor(node: ClusterNode) {
+    const { config, world, tables, tracker } = node;
+    const { clock, counters, epoch } = world;
+    this.#node = node;
+    this.probes = new DialogProbes({
+      ...{ clock, counters, token: hash64(config.name, ` ${epoch}`) },
+      send: (instance, build) => world.sipServers?.sendProbe(instance, build),
+    });
+    const results = tables.define<TestResult>({
+      name: 'server-tests',
+      level: featureLevels.callLeases,
+      entriesMax: dialogLimits.historyMax,
+      onEvicted: () => counters.count('shared_tables', 'history-full'),
+      lifeMs: () => probeLimits.testResultMs,
+    });
+    this.#parts = {
+      ...{ clock, counters, tracker, results, probes: this.probes },
+      isEnabled: (name) => poolHealth(config, node.view().instances.get(name)?.pool).probeCalls,
+      isNearTrunkLimit: (call) => node.trunkCalls.isNearLimit(call),
+    };
+    node.dispatcher.serve(callsRequest, this.apply);
+    this.#steppedAtMs = this.#awayAtMs = clock.now();
+    this.#timer = new Timer(clock, () => this.#step());
+    this.#timer.set(clock.now() + probeLimits.roundPauseMs);
+  }
+
+  /** Returns the audit of an instance if this peer owns its shard. */
+  of(instance: string): InstanceAudit | undefined {
+    const { tables, view } = this.#node;
+    if (view().level < featureLevels.callLeases || !tables.owns(instance)) return undefined;
+    let audit = this.#audits.get(instance);
+    if (audit === undefined) {
+      this.#audits.set(instance, (audit = new InstanceAudit(instance, this.#parts)));
+      // The former owner may have left questions open.
+      audit.doubt();
+    }
+    return audit;
+  }
+
+  /** Applies an operator's query to the instances whose shard this peer owns. */
+  readonly apply = (query: CallQuery): FoundCalls[] => {
+    const { tables, tracker } = this.#node;
+    this.#timer.noLaterThan(this.#steppedAtMs + probeLimits.stepMs);
+    return (query.instance === undefined ? tables.keptInstances() : [query.instance]).flatMap(
+      (name) => {
+        const audit = this.of(name);
+        return audit === undefined ? [] : [applyQuery(query, tracker.of(name), audit)];
+      },
+    );
+  };
+
+  /** Whether the calls of an instance may have been lost in an outage of its server, and have not been confirmed since. */
+  isUnverified(instance: string): boolean {
+    const audit = this.of(instance);
+    if (audit?.test.result !== 'reliable') return false;
+    const { health = 'up' } = this.#node.view().instances.get(instance) ?? { health: 'gone' };
+    return health === 'gone' || !audit.isVerified;
+  }
+
+  /** Must be called when a call of an instance has been answered. */
+  answered(instance: string, name: string): void {
+    if (this.#awaitingTest.has(instance) || this.of(instance)?.test.isDue !== true) return;
+    const { clock } = this.#node.world;
+    this.#awaitingTest.add(instance);
+    clock.schedule(clock.now() + probeLimits.acknowledgedMs, () => {
+      this.#awaitingTest.delete(instance);
+      if (this.#canProbe(instance)) this.of(instance)?.testWith(name);
+    });
+  }
+
+  /** Must be called when a server's port was found closed, or when the server has returned. */
+  serverChanged(instance: string): void {
+    this.#audits.get(instance)?.doubt();
+    this.#timer.noLaterThan(this.#steppedAtMs + probeLimits.stepMs);
+  }
+
+  /** Must be called when a peer has come or gone, because the end of any call may have been lost with it. */
+  peersChanged(): void {
+    this.#awayAtMs = this.#node.world.clock.now();
+    for (const audit of this.#audits.values()) audit.doubt();
+  }
+
+  stop(): void {
+    this.#timer.stop();
+  }
+
+  #step(): void {
+    const { world, tables, affinity } = this.#node;
+    const nowMs = world.clock.now();
+    if (nowMs - this.#steppedAtMs > probeLimits.stalledMs) this.peersChanged();
+    if (this.#node.isAnyPeerAway) this.#awayAtMs = nowMs;
+    this.#steppedAtMs = nowMs;
+    this.#timer.set(nowMs + probeLimits.roundPauseMs);
+    this.probes.expire();
+    for (const instance of new Set([...tables.keptInstances(), ...this.#audits.keys()])) {
+      const audit = this.of(instance);
+      if (audit === undefined) this.#audits.delete(instance);
+      if (audit === undefined || !tables.isCaughtUp(instance)) continue;
+      const wasVerified = audit.isVerified;
+      if (!audit.step(this.#circumstancesOf(instance))) this.#timer.set(nowMs + probeLimits.stepMs);
+      if (audit.isVerified && !wasVerified) affinity.shared.rescan();
+    }
+  }
+
+  #canProbe(instance: string): boolean {
+    const health = this.#node.world.sipServers?.healthOf(instance) ?? 'gone';
+    return health !== 'gone' && this.#parts.isEnabled(instance);
+  }
+
+  #circumstancesOf(instance: string): Circumstances {
+    const { instance: own, world, tracker, calls, life, view } = this.#node;
+    const status = instance === own ? life.status : view().instances.get(instance)?.status;
+    const isInformed = world.clock.now() - this.#awayAtMs > probeLimits.doubtMs;
+    const isClosed = world.sipServers?.closedPortOf(instance) !== undefined;
+    const closedMs = isClosed ? tracker.history.sinceRestartMs(instance) : 0;
+    return {
+      canProbe: this.#canProbe(instance),
+      matters: status === 'draining' || status === 'disabled' || calls.isFull(instance),
+      isInformed,
+      isStopped:
+        instance === own
+          ? closedMs >= probeLimits.ownPortClosedMs
+          : closedMs >= probeLimits.portClosedMs && isInformed,
+    };
+  }
+}
