@@ -145,7 +145,8 @@ export class InstanceAudit {
     const nowMs = clock.now();
     const isInDoubt = nowMs < this.#doubtedUntilMs || isNearTrunkLimit(call);
     const silentMsMax = isInDoubt ? probeLimits.doubtedSilenceMs : probeLimits.silenceMs;
-    if (silentMs > Math.min(silentMsMax, nowMs - this.#doubtedAtMs)) return this.#ask(name, call);
+    const doubtedAtMs = this.#open.get(name)?.askedAtMs ?? this.#doubtedAtMs;
+    if (silentMs > Math.min(silentMsMax, nowMs - doubtedAtMs)) return this.#ask(name, call);
     this.#open.delete(name);
     return 0;
   }

@@ -63,6 +63,7 @@ export class TrunkCalls {
   readonly #due = new Map<string, string[]>();
   /** The instance to which this peer last delivered each recent INVITE from a trunk. */
   readonly #deliveredTo = new BoundedCache<string>(dialogLimits.ringingMax);
+  readonly #nearLimitUntilMs = new Map<string, number>();
   readonly #dueTimer: Timer;
   readonly #reviewTimer: Timer;
   #reportedAtMs = -Infinity;
@@ -94,11 +95,17 @@ export class TrunkCalls {
     return sum;
   }
 
-  /** Whether a call occupies a channel that has almost reached its `callsMax`. */
+  /**
+   * Whether a call occupies a channel that has lately been close to its `callsMax`. The first calls that turn out to be
+   * over lower the count, which must not spare the others their probe.
+   */
   isNearLimit(call: Call): boolean {
+    const nowMs = this.#parts.clock.now();
     return channelsOf(call).some((channel) => {
       const callsMax = this.watcher?.callsMaxOf(channel) ?? Infinity;
-      return this.callsOn(channel) >= probeLimits.trunkShare * callsMax;
+      if (this.callsOn(channel) >= probeLimits.trunkShare * callsMax)
+        this.#nearLimitUntilMs.set(channel, nowMs + probeLimits.doubtMs);
+      return nowMs < (this.#nearLimitUntilMs.get(channel) ?? 0);
     });
   }
 

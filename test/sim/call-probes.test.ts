@@ -90,6 +90,20 @@ describe('a call whose BYE was lost', () => {
     assert.equal(site.counted, 8);
   });
 
+  it('frees all channels of a full trunk after an outage, although the first denials take it below its limit', () => {
+    const trunks = [{ name: 'acme', sources: ['203.0.113.1'], limits: { callsMax: 30 } }];
+    const site = new CallSite({ remoteServers: 2, config: { trunks } });
+    const carrier = site.site.client('gw', 'UDP', '203.0.113.1:5060');
+    const { wire } = site.site;
+    const calls = Array.from({ length: 6 }, () => site.place(5, () => carrier.call('sip:1@a.example')));
+    vanish(calls.slice(0, 4).flat());
+    wire.weather = { ...wire.weather, loss: 1 };
+    site.run(34_000);
+    wire.weather = { ...wire.weather, loss: 0 };
+    site.run(probeLimits.retryMs + 2_000);
+    assert.equal(site.counted, 10);
+  });
+
   it('is asked about after a peer has been away, and again in case the server confirms an ended call for 32 s', () => {
     const site = new CallSite();
     const [first, second] = site.place(3);
