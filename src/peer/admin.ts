@@ -119,7 +119,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
   return new AdminServer(config.admin, source, audit);
 }
 
-function callsSourceOf(core: Core): CallsSource {
+export function callsSourceOf(core: Core): CallsSource {
   const { config, world, view, membership, tables, keySelector, audit } = core;
   return {
     ...{ clock: world.clock, links: world.links, view, apply: audit.apply },

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
 import { callOf, dialogOf, inviteOf } from '../../../src/calls/call-names.ts';
+import { at, type Call } from '../../../src/calls/call-state.ts';
+import { featureLevels } from '../../../src/cluster/features.ts';
+import type { WireEntry } from '../../../src/cluster/tables/table-sync.ts';
 import { stages } from '../../../src/calls/legs.ts';
 import { globalShard, SharedTables } from '../../../src/cluster/tables/index.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
@@ -80,14 +83,16 @@ describe('The shared tables', () => {
 
   for (const level of new Set(Object.values(tables).map(({ level }) => level)))
     it(`of level ${level} are still written as they were recorded`, () => {
-      const written = new Set(writtenEntries(1, level).map(formOf));
-      const recorded = Object.entries(tables)
-        .filter(([, table]) => table.level === level)
-        .flatMap(([name, { entries }]) =>
-          entries.map(({ shard, key, version, value }) =>
-            formOf([name, shard, key, version, 0, value]),
-          ),
-        );
+      const entries = writtenEntries(1, level);
+      const written = new Set(entries.map(formOf));
+      const hasLease = ([table, , , , , value]: WireEntry): boolean =>
+        table === 'calls' && (value as Call)[at.lease] !== undefined;
+      assert.equal(entries.some(hasLease), level >= featureLevels.callLeases);
+      const recorded = Object.entries(tables).flatMap(([name, table]) =>
+        table.entries
+          .filter((entry) => (entry.level ?? table.level) === level)
+          .map(({ shard, key, version, value }) => formOf([name, shard, key, version, 0, value])),
+      );
       assert.deepEqual(
         recorded.filter((form) => !written.has(form)),
         [],

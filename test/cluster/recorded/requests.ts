@@ -1,3 +1,4 @@
+import type { callsRequest } from '../../../src/calls/call-query.ts';
 import type { PeerRequest } from '../../../src/cluster/messages/index.ts';
 import type { logReportsRequest } from '../../../src/diagnostics/logs/sip-logs.ts';
 import type { PeerReport, reportRequest } from '../../../src/diagnostics/overview/report.ts';
@@ -36,14 +37,38 @@ const laterReport: Partial<PeerReport> = {
   fileError: 'peer.yaml:3:1: error: unknown key',
 };
 
+const call = { callId: 'call-1@client', ageMs: 9_000, isRinging: false, silentMs: 4_000 };
+const shard = { instance: 'p2', rank: 0, isOwner: true, isCaughtUp: true, isComplete: true };
+
+/** The members that reports have gained since 0.4.0. */
+const latestReport: Partial<PeerReport> = {
+  oldestCalls: [call],
+  shards: (['confirms-all', 'denies-all', 'silent'] as const).map((probeObstacle) => ({
+    ...shard,
+    ...{ calls: 1, registrations: 0, oldestCalls: [call], probeObstacle },
+  })),
+};
+
 const reports = recorded['POST /report'];
+const filters = { instance: 'p2', trunk: 'acme', digests: ['1HNeOiZeFu7gP1lxi5tdAw'] };
 
 export const requests = {
   ...recorded,
-  'POST /report': [...reports, { ...reports[0], reply: { ...reports[0]!.reply, ...laterReport } }],
+  'POST /report': [
+    ...reports,
+    ...[laterReport, latestReport].map((members) => ({
+      ...reports[0],
+      reply: { ...reports[0]!.reply, ...members },
+    })),
+  ],
+  'POST /calls': ['list', 'check', 'forget'].map((action) => ({
+    content: { action, ...filters, callId: call.callId },
+    reply: [['p2', 1, [{ ...call, instance: 'p2', canBeAsked: true, trunks: ['acme'] }]]],
+  })),
 } as unknown as {
   readonly 'POST /sessions': Exchanges<typeof replicationRequest>;
   readonly 'GET /trace': Exchanges<typeof traceRequest>;
   readonly 'POST /log-reports': Exchanges<typeof logReportsRequest>;
+  readonly 'POST /calls': Exchanges<typeof callsRequest>;
   readonly 'POST /report': Exchanges<typeof reportRequest>;
 };

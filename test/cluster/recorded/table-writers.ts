@@ -172,7 +172,11 @@ export function formOf([table, shard, key, version, , value]: WireEntry): string
     .replace(/\bp\d\b/gu, 'PEER')
     .replace(/\bs\d\b/gu, 'SERVER');
   if (!tablesOfCalls.includes(table)) return text;
-  return text.replace(/\b[0-9a-z]{13}\b/gu, 'HASH').replace(/"([iod])[0-9a-z]{13}/gu, '"$1 HASH ');
+  return text
+    .replace(/-\d+"/gu, '-N"')
+    .replace(/@[\d.]+/gu, '@HOST')
+    .replace(/\b[0-9a-z]{13}\b/gu, 'HASH')
+    .replace(/"([iod])[0-9a-z]{13}/gu, '"$1 HASH ');
 }
 
 /** Returns all entries that peers send each other at a cluster protocol level. */
@@ -183,7 +187,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
       entries.push(...(JSON.parse(text) as { entries: WireEntry[] }).entries);
       return [0];
     };
-    announceLevel(cluster, 'p3', level);
+    announceLevel(cluster, 'p1', level);
   };
   for (const script of [calls, registrations, displacedKeys, bans, trunks, web])
     script(seed, watch);

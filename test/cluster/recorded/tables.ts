@@ -7,6 +7,8 @@ import recorded from './tables.json' with { type: 'json' };
  */
 
 export interface RecordedEntry {
+  /** The cluster protocol level from which the value is written, if that is above the level of its table. */
+  readonly level?: number;
   readonly shard: string;
   readonly key: string;
   readonly version: number;
@@ -26,12 +28,13 @@ const failure = recorded['auth-failures'].entries[0]!.value;
 const ban = recorded.bans.entries[0]!.value;
 const attempt = recorded['trunk-registrants'].entries[0]!.value;
 
-/** Values with the words and members that 0.4.0 declares, but that the scripts do not reach. */
+/** Values with the words and members that the types declare, but that the scripts do not reach. */
 export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
   'active-keys': [['yielding', atMs, false]],
   rooms: [['p1', 1, 'yielding', atMs]],
   'auth-failures': ['forbidden', 'register-forbidden'].map((kind) => ({ ...failure, kind })),
   bans: [{ ...ban, account: undefined, spared: ['2a9n7cln8s8lg'] }],
+  'server-tests': ['confirms-all', 'denies-all'],
   'trunk-registrants': [{ ...attempt, state: 'unreachable', isPassedOn: true }],
 };
 

@@ -42,7 +42,8 @@ export class TrunkSite {
     for (const agent of [...this.gateways, ...this.servers]) {
       const seen = this.servers.includes(agent) ? this.atServers : this.atCarrier;
       agent.behaviour = () => ({ ringMs: 500 });
-      agent.admits = (message) => message.method === 'OPTIONS' || seen.push(message) > 0;
+      agent.admits = (message) =>
+        message.method === 'OPTIONS' || message.cseq === 0 || seen.push(message) > 0;
     }
     this.configure(trunk);
     this.run(5_000);
