@@ -5,7 +5,9 @@ import { it, type TestContext } from 'node:test';
 import { requireAsterisk } from '../support/asterisk.ts';
 import { hosts, startAsteriskSite, type AsteriskSite } from '../support/asterisk-site.ts';
 import type { Baresip } from '../support/baresip.ts';
+import { untilConfirmed } from '../support/counted-calls.ts';
 import { requireNamespaces } from '../support/namespaces.ts';
+import { suite } from '../support/suite.ts';
 import { hasTone, wavBytesPerSecond, wavHeaderBytes } from '../support/tone.ts';
 import { requireTool } from '../support/tools.ts';
 
@@ -57,6 +59,31 @@ const features: Record<string, (office: Office, t: TestContext) => Promise<void>
     t.diagnostic(`${users.join()} are registered at ${homes.join()}`);
     assert.ok(new Set(homes).size > 1);
     await callEveryPhone(office);
+  },
+
+  'probes confirm both legs of a live call, and deny them once their BYEs are lost': async (
+    office,
+    t,
+  ) => {
+    const { site, servers, phones } = office;
+    const home = await hostOf(office, 'carol');
+    await call(office, 'carol', 'dave');
+    const { count } = JSON.parse((await site.admin(home, '/calls'))!) as { count: number };
+    assert.ok(count >= 2);
+    await untilConfirmed(site, home, count);
+    // Asterisk confirms a dialog for as long as it retransmits its BYE, which is 32 s.
+    if (suite === 'release' && requireTool('nft', t)) {
+      const chain = 'add table t; add chain t out { type filter hook output priority 0; }';
+      const dropByes = `${chain}; add rule t out udp dport 5070 @th,64,24 0x425945 drop`;
+      for (const host of hosts) await site.run(host, 'nft', [dropByes]);
+      for (const server of servers.values()) await server.command('channel request hangup all');
+      await untilConfirmed(site, home, 0);
+      const metrics = await Promise.all(hosts.map((host) => site.admin(host, '/metrics')));
+      assert.match(metrics.join(), /calls_corrected_total\{.*reason="denied".*\} [1-9]/u);
+      for (const host of hosts) await site.run(host, 'nft', ['delete table t']);
+      phones.dave.type('/hangup\n');
+    }
+    await hangUp(office, [phones.carol]);
   },
 
   'a browser over WSS is called and calls': async (office) => {

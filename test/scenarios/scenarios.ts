@@ -86,6 +86,18 @@ scenario('trunk-limit', async (rig) => {
   await rig.hangUp(await rig.establish([...rig.dialIn(2), ...(await rig.dialOut(2))]));
 }).without(...similar, { caller: 'phone' }, { transport: 'ws' }, { key: 'rule' });
 
+scenario('lost-bye', async (rig) => {
+  const all = await rig.establish([...rig.dialIn(several), ...(await rig.dialOut(several / 2))]);
+  await rig.pass(1_000);
+  const live = all.filter((_, at) => at % 2 === 0);
+  for (const { caller, callee } of all.filter((it) => !live.includes(it)))
+    caller.state = callee.state = 'ended';
+  for (const server of rig.servers) await rig.drain(server);
+  await rig.pass(spreadMs);
+  await rig.expectCallCounts(live);
+  await rig.hangUp(live);
+}).without(...similar, { instances: 'embedded' }, { media: 'anchored' }, { logs: 'on' });
+
 // The peers log a rejected password, which is where it could leak.
 scenario('wrong-password', async (rig) => {
   const carrier = rig.deployment.carrier!;

@@ -92,6 +92,11 @@ export class Phone {
     return first.callId;
   }
 
+  /** Drops a call without a BYE, as after a restart. */
+  forget(callId: string): void {
+    this.#dialogs.delete(callId);
+  }
+
   /** Gives the final status. */
   hangUp(callId: string): Promise<number> {
     return this.send('BYE', callId);
@@ -138,6 +143,7 @@ export class Phone {
     }
     const { callId, method } = message;
     if (method === 'INVITE') this.#invited(message);
+    else if (message.cseqNumber === 0) this.#respond(message, this.hasCall(callId) ? 500 : 481);
     else if (method !== 'ACK') this.#respond(message, 200);
     const cancelled = method === 'CANCEL' ? this.#ringing.get(callId) : undefined;
     if (cancelled !== undefined) this.#respond(cancelled, 487);
