@@ -2,7 +2,6 @@ import type { Counters } from '../base/counters.ts';
 import type { ProbedDialog } from '../sip/index.ts';
 import { at, isAnswered, liveDialogsOf, type Call } from './call-state.ts';
 import type { CallTracker } from './call-tracker.ts';
-import { outcomeOf } from './dialog-probes.ts';
 import type { Dialogs, NamedCall } from './dialogs.ts';
 import { hasPath, probeFor, sessionMsOf } from './lease.ts';
 import { probeLimits } from './limits.ts';
@@ -45,7 +44,8 @@ export class InstanceAudit {
   #round: Iterator<NamedCall> | undefined;
   /** The calls that were last confirmed before this time are due at once. */
   #doubtedAtMs = -Infinity;
-  #doubtedUntilMs = -Infinity;
+  /** The latest time at which a drain or `callsMax` depended on the calls. */
+  #matteredAtMs = -Infinity;
   /** The server's return after which all calls have been confirmed, and the one that the current round may add. */
   #verifiedReturn: number | undefined;
   #roundReturn: number | undefined;
@@ -65,7 +65,6 @@ export class InstanceAudit {
   /** Makes all calls due, and keeps them in doubt for as long as a server may still confirm a call that has ended. */
   doubt(): void {
     this.#doubtedAtMs = this.#parts.clock.now();
-    this.#doubtedUntilMs = this.#doubtedAtMs + probeLimits.doubtMs;
     this.#open.clear();
     this.test.reset();
   }
@@ -93,15 +92,16 @@ export class InstanceAudit {
   step(circumstances: Circumstances): boolean {
     const { tracker, clock } = this.#parts;
     if (circumstances.matters) {
-      if (clock.now() >= this.#doubtedUntilMs) this.doubt();
-      this.#doubtedUntilMs = clock.now() + probeLimits.doubtMs;
+      // An instance may reach its limit again and again, which must not make all calls due each time.
+      if (clock.now() - this.#matteredAtMs > probeLimits.doubtedSilenceMs) this.doubt();
+      this.#matteredAtMs = clock.now();
     }
     if (this.#round === undefined) {
       this.#round = this.#dialogs.all();
       this.#roundReturn = tracker.history.returnedUnixMs(this.#instance);
     }
     const { callsPerStep, probesPerStep } = probeLimits;
-    const isReliable = this.test.result === 'reliable';
+    const isReliable = this.test.hasPassed;
     let sent = 0;
     for (const name of this.#requested) {
       if (sent >= probesPerStep) break;
@@ -143,7 +143,8 @@ export class InstanceAudit {
       this.#roundReturn = undefined;
     if (!canProbe) return 0;
     const nowMs = clock.now();
-    const isInDoubt = nowMs < this.#doubtedUntilMs || isNearTrunkLimit(call);
+    const sinceMs = nowMs - Math.max(this.#doubtedAtMs, this.#matteredAtMs);
+    const isInDoubt = sinceMs < probeLimits.doubtMs || isNearTrunkLimit(call);
     const silentMsMax = isInDoubt ? probeLimits.doubtedSilenceMs : probeLimits.silenceMs;
     const doubtedAtMs = this.#open.get(name)?.askedAtMs ?? this.#doubtedAtMs;
     if (silentMs > Math.min(silentMsMax, nowMs - doubtedAtMs)) return this.#ask(name, call);
@@ -163,7 +164,7 @@ export class InstanceAudit {
       return 0;
     }
     // A user agent that ignores a probe proves nothing, whereas a proxy that works has lost touch with the party.
-    const mayCount = open !== undefined && first.routes !== '' && this.test.result === 'reliable';
+    const mayCount = open !== undefined && first.routes !== '' && this.test.hasPassed;
     const misses = mayCount && this.test.isResponding(first) ? open.misses + 1 : 0;
     if (misses >= probeLimits.missesMax) {
       this.end(name, 'unreachable');
@@ -172,7 +173,7 @@ export class InstanceAudit {
     this.#open.set(name, { askedAtMs: clock.now(), misses });
     for (const [dialog, probe] of dialogs) {
       probes.ask(this.#instance, probe, (status) => {
-        const outcome = outcomeOf(status);
+        const outcome = this.test.outcomeOf(status, probe);
         counters.count('call_probes', outcome);
         if (outcome === 'confirmed') this.#dialogs.renew(name);
         if (outcome !== 'denied' || !this.#dialogs.get(name)) return;

@@ -1,13 +1,16 @@
 import type { Clock } from '../base/clock.ts';
 import type { SharedTable } from '../cluster/tables/index.ts';
 import type { ProbedDialog } from '../sip/index.ts';
-import { outcomeOf, type DialogProbes } from './dialog-probes.ts';
+import { outcomeOf, type DialogProbes, type ProbeOutcome } from './dialog-probes.ts';
 import { probeLimits } from './limits.ts';
 
-/** Whether a server's responses tell a live call from an unknown one, or else how they fail to. */
-export type TestResult = 'reliable' | 'confirms-all' | 'denies-all';
+/** The status by which a server tells an unknown dialog from a live one, or else how its responses fail to do that. */
+export type TestResult = number | 'confirms-all' | 'denies-all';
 
-export type ProbeObstacle = Exclude<TestResult, 'reliable'> | 'silent';
+export type ProbeObstacle = Exclude<TestResult, number> | 'silent';
+
+/** A server may take a request in an unknown dialog for that of a stranger. Asterisk challenges it, for example. */
+const strangerStatuses: readonly number[] = [401, 403, 404, 407];
 
 export interface ServerTestParts {
   /** Whether `health.probeCalls` is set for an instance. */
@@ -49,22 +52,30 @@ export class ServerTest {
     return this.isEnabled ? this.#parts.results.get(this.#instance, resultKey) : undefined;
   }
 
+  get hasPassed(): boolean {
+    return typeof this.result === 'number';
+  }
+
   get isDue(): boolean {
     return this.#parts.clock.now() >= this.#dueAtMs;
   }
 
   /** If no new call was there to test a server with, it is trusted to follow RFC 3261 once it has rejected the invented dialog. */
   get mayAsk(): boolean {
-    if (this.result !== undefined) return this.result === 'reliable';
+    if (this.result !== undefined) return this.hasPassed;
     return this.#respondedAtMs > -Infinity && this.#parts.clock.now() >= this.#testingUntilMs;
   }
 
   /** Why the server cannot be asked, or undefined if it can or if that is still unknown. */
   get obstacle(): ProbeObstacle | undefined {
     const { result } = this;
-    if (result !== undefined) return result === 'reliable' ? undefined : result;
+    if (result !== undefined) return typeof result === 'number' ? undefined : result;
     const isSilent = this.#respondedAtMs === -Infinity;
     return isSilent && this.#failures > probeLimits.silentTestsMax ? 'silent' : undefined;
+  }
+
+  outcomeOf(status: number, { routes }: ProbedDialog): ProbeOutcome {
+    return routes === '' && status === this.result ? 'denied' : outcomeOf(status);
   }
 
   /** Whether the server has just responded about an invented dialog. It asks again if that is due. */
@@ -92,8 +103,9 @@ export class ServerTest {
       this.#testingUntilMs = clock.now() + freshMs + probeLimits.crossingByeMs;
       probes.ask(this.#instance, model, (status) => {
         const outcome = outcomeOf(status);
-        if (outcome === 'confirmed')
-          this.#record(status === invented ? 'confirms-all' : 'reliable');
+        const isOwn = model.routes === '' && strangerStatuses.includes(invented);
+        if (status === invented && outcome !== 'denied') this.#record('confirms-all');
+        else if (outcome === 'confirmed') this.#record(isOwn ? invented : 481);
         else if (outcome === 'denied' && isInTime())
           clock.schedule(clock.now() + probeLimits.crossingByeMs, () => {
             if (isLive()) this.#record('denies-all');
@@ -114,7 +126,7 @@ export class ServerTest {
   #record(result: TestResult): void {
     const { clock, results } = this.#parts;
     results.set(this.#instance, resultKey, result);
-    if (result !== 'reliable') return;
+    if (typeof result !== 'number') return;
     this.#failures = 0;
     this.#dueAtMs = clock.now() + probeLimits.testIntervalMs;
   }

@@ -89,7 +89,7 @@ export class CallAudit {
   /** Whether the calls of an instance may have been lost in an outage of its server, and have not been confirmed since. */
   isUnverified(instance: string): boolean {
     const audit = this.of(instance);
-    if (audit?.test.result !== 'reliable') return false;
+    if (audit?.test.hasPassed !== true) return false;
     const { health = 'up' } = this.#node.view().instances.get(instance) ?? { health: 'gone' };
     return health === 'gone' || !audit.isVerified;
   }

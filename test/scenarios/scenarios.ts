@@ -1,4 +1,4 @@
-import { callCountLimits } from '../../src/calls/limits.ts';
+import { callCountLimits, probeLimits } from '../../src/calls/limits.ts';
 import { banDefaults, banLimits } from '../../src/sip-proxy/bans/limits.ts';
 import type { TextMessage } from '../sim/site/text-message.ts';
 import type { Row } from './options.ts';
@@ -89,11 +89,15 @@ scenario('trunk-limit', async (rig) => {
 scenario('lost-bye', async (rig) => {
   const all = await rig.establish([...rig.dialIn(several), ...(await rig.dialOut(several / 2))]);
   await rig.pass(1_000);
-  const live = all.filter((_, at) => at % 2 === 0);
-  for (const { caller, callee } of all.filter((it) => !live.includes(it)))
-    caller.state = callee.state = 'ended';
-  for (const server of rig.servers) await rig.drain(server);
-  await rig.pass(spreadMs);
+  const { from: draining } = all.at(-1)!;
+  const own = all.filter(({ from, to }) => from === draining || to === draining);
+  const lost = own.toReversed().filter((_, at) => at % 2 === 0);
+  const live = all.filter((it) => !lost.includes(it));
+  for (const { caller, callee } of lost) caller.state = callee.state = 'ended';
+  await rig.drain(draining);
+  // In some rows the first probe is lost.
+  await rig.pass(rig.losses.length > 0 ? 3 * probeLimits.retryMs : spreadMs);
+  await rig.untilRegistered();
   await rig.expectCallCounts(live);
   await rig.hangUp(live);
 }).without(...similar, { instances: 'embedded' }, { media: 'anchored' }, { logs: 'on' });

@@ -95,7 +95,9 @@ describe('a call whose BYE was lost', () => {
     const site = new CallSite({ remoteServers: 2, config: { trunks } });
     const carrier = site.site.client('gw', 'UDP', '203.0.113.1:5060');
     const { wire } = site.site;
-    const calls = Array.from({ length: 6 }, () => site.place(5, () => carrier.call('sip:1@a.example')));
+    const calls = Array.from({ length: 6 }, () =>
+      site.place(5, () => carrier.call('sip:1@a.example')),
+    );
     vanish(calls.slice(0, 4).flat());
     wire.weather = { ...wire.weather, loss: 1 };
     site.run(34_000);
@@ -284,6 +286,28 @@ describe('a server whose port is closed', () => {
     site.run(3_000);
     assert.notEqual(second, first);
     assert.equal(serverOf(site.place(1)[0]!), second);
+  });
+});
+
+describe('a server that challenges a request in an unknown dialog', () => {
+  it('denies a call with that status, whereas a status of overload denies nothing', () => {
+    for (const [status, left] of [
+      [401, 1],
+      [503, 2],
+    ] as const) {
+      const site = new CallSite();
+      const { transactions, received } = site.server;
+      site.server.intercepts = (message, channel) => {
+        const dialog = received.find(({ callId }) => callId === message.first('call-id'));
+        if (message.cseq !== 0 || dialog?.state === 'established') return false;
+        transactions.respond(transactions.accept(message, channel), status, '');
+        return true;
+      };
+      vanish(site.place(2).slice(1));
+      site.drain('s1');
+      site.run(120_000);
+      assert.equal(site.counted, left);
+    }
   });
 });
 

@@ -111,12 +111,14 @@ export class Journal implements Observer {
   }
 
   sent(packet: Packet): void {
+    if (isDialogProbe(packet)) return;
     const exchange = this.#exchangeOf(packet, packet.message.status > 0);
     if (packet.message.status === 0) exchange.sent ??= packet;
     else exchange.replies.push(packet);
   }
 
   received(packet: Packet): void {
+    if (isDialogProbe(packet)) return;
     const { copies, responses } = this.#exchangeOf(packet, packet.message.status === 0);
     (packet.message.status === 0 ? copies : responses).push(packet);
   }
@@ -198,6 +200,11 @@ export class Journal implements Observer {
     this.#exchanges.set(key, exchange);
     return exchange;
   }
+}
+
+/** All probes of a dialog have the same CSeq, so they are no exchange. */
+function isDialogProbe({ message }: Packet): boolean {
+  return message.method === 'INFO' && message.cseq === 0;
 }
 
 function keyOf(header: (name: string) => string, sequence: string, method: string): string {
