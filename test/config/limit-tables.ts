@@ -9,7 +9,7 @@ import {
 import { admissionQueueLimits, windowLimits } from '../../src/overload/limits.ts';
 import { accountLimits } from '../../src/sip-proxy/trunks/account/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
-import { dialogLimits } from '../../src/calls/limits.ts';
+import { callQueryLimits, dialogLimits, probeLimits } from '../../src/calls/limits.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
 import { clusterLimits, serverLimits } from '../../src/cluster/state/limits.ts';
 import { configLimits, processLimits } from '../../src/config/limits.ts';
@@ -145,7 +145,9 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['SDP remembered for forked calls', `${count(mediaLimits.forkBodiesMax)} bodies of ${bytes(mediaLimits.forkBodyBytesMax)}`, 'A further callee has no audio if it chooses another codec, or answers without SDP.', 'media_limits{fork-body}'],
     ['Calls tracked at one peer, for all instances', count(dialogLimits.callsMax), 'The oldest call of the busiest instance is no longer counted, and a drain does not wait for it.', 'dialogs_forgotten{calls-full}'],
     ['Ringing call without a final response', time(dialogLimits.earlyMs), 'The call is no longer counted.'],
-    ['Answered call without a BYE', time(dialogLimits.confirmedMs), 'The call is no longer counted.'],
+    ['Answered call that no request or probe renews', time(dialogLimits.confirmedMs), 'The call is no longer counted.'],
+    ['Probes about calls, for one server', `${count((1_000 * probeLimits.probesPerStep) / probeLimits.stepMs)} per second`, 'The other calls are asked about later.', 'call_probes{sent}'],
+    ['Tags, Contact and route set of a call', bytes(dialogLimits.pathCharactersMax), 'The call gets no probes, and `sailring calls` says so.'],
     ['Routing keys in use at an instance', count(leaseLimits.keysMax), 'The oldest key without calls loses its affinity lease, so its sessions may be split when the ring changes.', 'claims{keys-full}'],
     ['Routing keys that keep their spelling after an upgrade', count(formerKeyLimits.keysMax), 'Further keys change their spelling at once, and may start a new session.', 'claims{former-keys-full}'],
     ['Affinity lease of an unused routing key', `${time(leaseLimits.emptyMs)} after a call, ${time(leaseLimits.sessionMs)} after HTTP`, 'The routing key follows the ring again.'],
@@ -237,6 +239,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Moves of the floating addresses that a peer keeps', count(overviewLimits.floatingMovesMax), 'The oldest move disappears.'],
     ['Seeds whose last peer the cluster remembers', count(overviewLimits.seedNamesMax), 'The status no longer warns if the peer of the oldest seed stops.', 'seed_names{evicted}'],
     ['Calls that are listed for a draining instance', count(overviewLimits.listedCallsMax), 'Only the oldest calls are listed. The count includes all calls.'],
+    ['Calls that `sailring calls` lists', count(callQueryLimits.listedMax), 'Only the oldest calls are listed. All of them are counted, checked or forgotten.'],
     ["Peers that export the cluster's problems as metrics", count(overviewLimits.problemExportersMax), 'Only the first peers by name export them, so scrape all peers.'],
     ['Calls in the trace buffer', count(traceLimits.callsKept), 'The oldest call disappears from `sailring trace`.', 'trace'],
     ['Unfinished call records, or SIP lines of the access log, at one peer', count(recordLimits.entriesMax), 'The oldest is written early.', 'sip_log_events{evicted}'],
