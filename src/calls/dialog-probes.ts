@@ -45,16 +45,23 @@ export class DialogProbes {
     this.#parts = parts;
   }
 
-  /** @param responded called with the final status, or not at all */
+  /**
+   * A caller first gets an OPTIONS, which sets its remote CSeq number so that it rejects the INFO. Asterisk without
+   * `res_pjsip_empty_info` would accept the INFO, never respond, and keep the dialog for ever.
+   *
+   * @param responded called with the final status, or not at all
+   */
   ask(instance: string, dialog: ProbedDialog, responded: Pending['responded']): void {
-    this.#send(instance, dialog, 70, responded);
+    const ask = (): void => this.#send(instance, 'INFO', dialog, 70, responded);
+    if (dialog.isCaller) this.#send(instance, 'OPTIONS', dialog, 70, ask);
+    else ask();
   }
 
   /** Asks about a dialog that resembles a real one but does not exist. A proxy must respond to that itself. */
   askAboutInvented(instance: string, model: ProbedDialog, responded: Pending['responded']): void {
     const callId = `invented-${this.#parts.token}-${this.#count}`;
     const dialog = { ...model, callId, toTag: 'invented', fromTag: 'invented', routes: '' };
-    this.#send(instance, dialog, model.routes === '' ? 70 : 0, responded);
+    this.#send(instance, 'INFO', dialog, model.routes === '' ? 70 : 0, responded);
   }
 
   /** Takes a response of a server if it belongs to a probe, and returns whether it does. */
@@ -84,6 +91,7 @@ export class DialogProbes {
 
   #send(
     instance: string,
+    method: 'INFO' | 'OPTIONS',
     dialog: ProbedDialog,
     maxForwards: number,
     responded: Pending['responded'],
@@ -92,6 +100,8 @@ export class DialogProbes {
     const branch = `${branchStart}${token}-${++this.#count}`;
     this.#pending.set(branch, { callId: dialog.callId, sentAtMs: clock.now(), responded });
     counters.count('call_probes', 'sent');
-    send(instance, (via) => buildDialogProbe(dialog, `${via};branch=${branch};rport`, maxForwards));
+    send(instance, (via) =>
+      buildDialogProbe(method, dialog, `${via};branch=${branch};rport`, maxForwards),
+    );
   }
 }

@@ -2,6 +2,7 @@ import type { Counters } from '../base/counters.ts';
 import type { ProbedDialog } from '../sip/index.ts';
 import { at, isAnswered, liveDialogsOf, type Call } from './call-state.ts';
 import type { CallTracker } from './call-tracker.ts';
+import { outcomeOf } from './dialog-probes.ts';
 import type { Dialogs, NamedCall } from './dialogs.ts';
 import { hasPath, probeFor, sessionMsOf } from './lease.ts';
 import { probeLimits } from './limits.ts';
@@ -124,7 +125,7 @@ export class InstanceAudit {
     return true;
   }
 
-  /** Returns the number of probes that it has sent. */
+  /** Returns the number of requests that it has caused. */
   #visit(
     [name, call]: NamedCall,
     { canProbe, isInformed, isStopped }: Circumstances,
@@ -173,7 +174,7 @@ export class InstanceAudit {
     this.#open.set(name, { askedAtMs: clock.now(), misses });
     for (const [dialog, probe] of dialogs) {
       probes.ask(this.#instance, probe, (status) => {
-        const outcome = this.test.outcomeOf(status, probe);
+        const outcome = outcomeOf(status);
         counters.count('call_probes', outcome);
         if (outcome === 'confirmed') this.#dialogs.renew(name);
         if (outcome !== 'denied' || !this.#dialogs.get(name)) return;
@@ -181,7 +182,7 @@ export class InstanceAudit {
         this.#dialogs.ended(name, dialog);
       });
     }
-    return dialogs.size;
+    return [...dialogs.values()].reduce((sum, { isCaller }) => sum + (isCaller ? 2 : 1), 0);
   }
 }
 

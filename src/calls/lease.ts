@@ -88,12 +88,19 @@ export function hasPath(lease: Lease | undefined): boolean {
  */
 export function probeFor([paths]: Lease, dialog: string, callId: string): ProbedDialog | undefined {
   const probes = paths.flatMap(([toTag, fromTag, , , longCallId]) => {
-    const [, isCallee, contact = '', routes = ''] = paths.find(([tag]) => tag === toTag)!;
+    const [, callerTag, contact = '', routes = ''] = paths.find(([tag]) => tag === toTag)!;
     const uri = parseNameAddress(contact)?.uri ?? '';
     if (!/^sips?:\S+$/iu.test(uri) || dialogOf({ fromTag, toTag }) !== dialog) return [];
-    return { isCallee, probe: { callId: longCallId || callId, toTag, fromTag, uri, routes } };
+    return {
+      callId: longCallId || callId,
+      toTag,
+      fromTag,
+      uri,
+      routes,
+      isCaller: callerTag === '',
+    };
   });
-  return (probes.find(({ isCallee }) => isCallee !== '') ?? probes[0])?.probe;
+  return probes.find(({ isCaller }) => !isCaller) ?? probes[0];
 }
 
 /** The server's side of the route set is above the last Record-Routes that carry the stamp of its instance. */

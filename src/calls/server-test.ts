@@ -1,16 +1,13 @@
 import type { Clock } from '../base/clock.ts';
 import type { SharedTable } from '../cluster/tables/index.ts';
 import type { ProbedDialog } from '../sip/index.ts';
-import { outcomeOf, type DialogProbes, type ProbeOutcome } from './dialog-probes.ts';
+import { outcomeOf, type DialogProbes } from './dialog-probes.ts';
 import { probeLimits } from './limits.ts';
 
-/** The status by which a server tells an unknown dialog from a live one, or else how its responses fail to do that. */
-export type TestResult = number | 'confirms-all' | 'denies-all';
+/** Whether a server's responses tell a live call from an unknown one, or else how they fail to. */
+export type TestResult = 'reliable' | 'confirms-all' | 'denies-all';
 
-export type ProbeObstacle = Exclude<TestResult, number> | 'silent';
-
-/** A server may take a request in an unknown dialog for that of a stranger. Asterisk challenges it, for example. */
-const strangerStatuses: readonly number[] = [401, 403, 404, 407];
+export type ProbeObstacle = Exclude<TestResult, 'reliable'> | 'silent';
 
 export interface ServerTestParts {
   /** Whether `health.probeCalls` is set for an instance. */
@@ -53,7 +50,7 @@ export class ServerTest {
   }
 
   get hasPassed(): boolean {
-    return typeof this.result === 'number';
+    return this.result === 'reliable';
   }
 
   get isDue(): boolean {
@@ -69,13 +66,9 @@ export class ServerTest {
   /** Why the server cannot be asked, or undefined if it can or if that is still unknown. */
   get obstacle(): ProbeObstacle | undefined {
     const { result } = this;
-    if (result !== undefined) return typeof result === 'number' ? undefined : result;
+    if (result !== undefined) return result === 'reliable' ? undefined : result;
     const isSilent = this.#respondedAtMs === -Infinity;
     return isSilent && this.#failures > probeLimits.silentTestsMax ? 'silent' : undefined;
-  }
-
-  outcomeOf(status: number, { routes }: ProbedDialog): ProbeOutcome {
-    return routes === '' && status === this.result ? 'denied' : outcomeOf(status);
   }
 
   /** Whether the server has just responded about an invented dialog. It asks again if that is due. */
@@ -103,9 +96,8 @@ export class ServerTest {
       this.#testingUntilMs = clock.now() + freshMs + probeLimits.crossingByeMs;
       probes.ask(this.#instance, model, (status) => {
         const outcome = outcomeOf(status);
-        const isOwn = model.routes === '' && strangerStatuses.includes(invented);
-        if (status === invented && outcome !== 'denied') this.#record('confirms-all');
-        else if (outcome === 'confirmed') this.#record(isOwn ? invented : 481);
+        if (outcome === 'confirmed')
+          this.#record(status === invented ? 'confirms-all' : 'reliable');
         else if (outcome === 'denied' && isInTime())
           clock.schedule(clock.now() + probeLimits.crossingByeMs, () => {
             if (isLive()) this.#record('denies-all');
@@ -126,7 +118,7 @@ export class ServerTest {
   #record(result: TestResult): void {
     const { clock, results } = this.#parts;
     results.set(this.#instance, resultKey, result);
-    if (typeof result !== 'number') return;
+    if (result !== 'reliable') return;
     this.#failures = 0;
     this.#dueAtMs = clock.now() + probeLimits.testIntervalMs;
   }

@@ -16,23 +16,30 @@ export interface ProbedDialog {
   readonly uri: string;
   /** The value of the Route header, or an empty string if the server is the user agent itself. */
   readonly routes: string;
+  /** Whether the receiver has sent the INVITE. It may then have received no request yet, and accept any CSeq number. */
+  readonly isCaller: boolean;
 }
 
 /** Dialogs are matched by their tags alone (RFC 3261 section 12.2.2), so From and To can show what the request is. */
 const party = '<sip:dialog-probe@sailring.invalid>';
 
-export function buildDialogProbe(dialog: ProbedDialog, via: string, maxForwards: number): Buffer {
+export function buildDialogProbe(
+  method: 'INFO' | 'OPTIONS',
+  dialog: ProbedDialog,
+  via: string,
+  maxForwards: number,
+): Buffer {
   const { callId, toTag, fromTag, uri, routes } = dialog;
   const tagged = (tag: string): string => (tag === '' ? party : `${party};tag=${tag}`);
   const lines = [
-    `INFO ${uri} SIP/2.0`,
+    `${method} ${uri} SIP/2.0`,
     `Via: ${via}`,
     ...(routes === '' ? [] : [`Route: ${routes}`]),
     `Max-Forwards: ${maxForwards}`,
     `From: ${tagged(fromTag)}`,
     `To: ${tagged(toTag)}`,
     `Call-ID: ${callId}`,
-    'CSeq: 0 INFO',
+    `CSeq: 0 ${method}`,
     'Content-Length: 0',
   ];
   return Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1');

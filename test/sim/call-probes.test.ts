@@ -289,24 +289,16 @@ describe('a server whose port is closed', () => {
   });
 });
 
-describe('a server that challenges a request in an unknown dialog', () => {
-  it('denies a call with that status, whereas a status of overload denies nothing', () => {
-    for (const [status, left] of [
-      [401, 1],
-      [503, 2],
-    ] as const) {
-      const site = new CallSite();
-      const { transactions, received } = site.server;
-      site.server.intercepts = (message, channel) => {
-        const dialog = received.find(({ callId }) => callId === message.first('call-id'));
-        if (message.cseq !== 0 || dialog?.state === 'established') return false;
-        transactions.respond(transactions.accept(message, channel), status, '');
-        return true;
-      };
-      vanish(site.place(2).slice(1));
-      site.drain('s1');
-      site.run(120_000);
-      assert.equal(site.counted, left);
+describe('a server that has placed a call', () => {
+  it('never gets an INFO as the first request in the dialog, because it might not respond', () => {
+    const site = new CallSite();
+    const calls = site.place(20, () => site.server.call(`sip:bob@${site.callee.address}`));
+    site.site.wire.weather = { ...site.site.wire.weather, loss: 0.2 };
+    site.drain('s1');
+    site.run(60_000);
+    for (const { caller } of calls) {
+      const own = site.probes.filter(({ message }) => message.first('call-id') === caller.callId);
+      assert.match(own.map(({ message }) => message.method).join(), /^OPTIONS,.*INFO/u);
     }
   });
 });

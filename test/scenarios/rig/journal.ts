@@ -204,7 +204,7 @@ export class Journal implements Observer {
 
 /** All probes of a dialog have the same CSeq, so they are no exchange. */
 function isDialogProbe({ message }: Packet): boolean {
-  return message.method === 'INFO' && message.cseq === 0;
+  return message.first('from').includes('dialog-probe@');
 }
 
 function keyOf(header: (name: string) => string, sequence: string, method: string): string {
