@@ -30,6 +30,8 @@ export interface Environment {
   readonly links: SimulatedLinks;
   readonly membership: SimulatedMembership;
   readonly random: () => number;
+  /** The error of the wall clock of each process, by its name. It outlasts a restart. */
+  readonly clocksAheadMs: Map<string, number>;
   /** Whether each peer has its own request statistics. */
   readonly countsRequests?: boolean | undefined;
 }
@@ -290,7 +292,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
   }
 
   #createWorld(config: Config, epoch: number): World {
-    const { clock, network, links, membership, random } = this.environment;
+    const { clock, clocksAheadMs, network, links, membership, random } = this.environment;
     const { name, instance = name } = config;
     const schedule: Clock['schedule'] = (atMs, callback) =>
       clock.schedule(atMs, () => this.run(callback));
@@ -315,7 +317,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
         schedule,
         after: (delayMs, callback) => schedule(clock.nowMs + delayMs, callback),
         originMs,
-        unixMs: () => Math.floor(originMs + clock.nowMs),
+        unixMs: () => Math.floor(originMs + clock.nowMs + (clocksAheadMs.get(name) ?? 0)),
       },
       log: { ...stubs.log, error: (fields) => this.defects.push(fields) },
       counters: this.counters,

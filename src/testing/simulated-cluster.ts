@@ -101,6 +101,7 @@ export class SimulatedCluster<Application> {
       clock,
       trace,
       random,
+      clocksAheadMs: new Map(),
       network: this.network,
       links: this.#links,
       membership: this.#membership,

@@ -63,6 +63,9 @@ function* byesToCarrier({ rig, workload, nemesis }: Evidence): Iterable<Violatio
       const answer = all[0]!.replies.find((it) => it.message.tag('to') === message.tag('to'));
       const gateway = answer?.party ?? from;
       if (gateway.role !== 'gateway') continue;
+      // A gateway that has called may have missed the answer, or may have forgotten the call.
+      const dialogs = [...call.call.dialogs.values()];
+      if (gateway === from && dialogs.every(({ endedBy }) => endedBy === 'forgotten')) continue;
       if (replies.some((it) => it.party === gateway && it.message.status === 200)) continue;
       const [fromMs, toMs] = [sent.atMs, final?.atMs ?? Infinity];
       if (nemesis.during(serverEnds, fromMs, toMs).some((it) => it.server === sent.party)) continue;

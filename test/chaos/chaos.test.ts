@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { rowNamed } from '../scenarios/options.ts';
 import { bySuite, suite } from '../support/suite.ts';
-import { engineFaults, faultKinds } from './faults.ts';
+import { allKinds } from './faults.ts';
 import { describeSite, historyOf, type Fault, type History } from './history.ts';
 import { report, seedsOf, selectedHistory, shrink, simulate, simulatedChoices } from './play.ts';
 import { regressions } from './regressions.ts';
@@ -51,9 +52,13 @@ describe('the chaos test', { skip: isPartial }, () => {
 
   it('plans every kind of fault, and ends the last fault of a history with its workload', () => {
     const histories = Array.from({ length: 100 }, (_, seed) => historyOf(seed, simulatedChoices));
-    const kinds = histories.flatMap((it) => it.faults.map(({ kind }) => kind));
-    assert.deepEqual(new Set(kinds), new Set([...faultKinds, ...engineFaults]));
-    for (const { faults: planned, busyMs } of histories)
-      assert.equal(Math.max(...planned.map(({ atMs, forMs }) => atMs + forMs)), busyMs);
+    const planned = histories.flatMap((it) => it.faults);
+    assert.deepEqual(new Set(planned.map(({ kind }) => kind)), new Set(allKinds));
+    assert.ok(planned.some(({ forMs }) => forMs > tableLimits.awayTombstoneMs));
+    for (const { faults: own, busyMs, lull } of histories) {
+      const endMs = Math.max(...own.map(({ atMs, forMs }) => atMs + forMs));
+      if (lull === undefined) assert.equal(endMs, busyMs);
+      else assert.ok(lull.atMs + lull.forMs <= endMs && endMs <= busyMs + lull.forMs);
+    }
   });
 });

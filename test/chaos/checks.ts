@@ -18,11 +18,13 @@ type Violations = AsyncIterable<Violation>;
 const spreadMs = 2_000;
 /** The time within which a party gets a response, or gives up on it (RFC 3261 section 17.1). */
 const transactionMs = 33_000;
+/** The time within which a count is right once it matters. */
+const correctionMs = 120_000;
 const newCallersPerKey = 2;
 
 /** Runs all checks on a cluster that has been whole for ten seconds. It drains instances and ends all traffic. */
 export async function* check(evidence: Evidence): Violations {
-  const { rig, workload } = evidence;
+  const { rig, workload, insight } = evidence;
   yield* sameTables(evidence);
   yield* rightCounts(evidence, []);
   yield* rightTrunkCounts(evidence);
@@ -35,17 +37,24 @@ export async function* check(evidence: Evidence): Violations {
 
   // The ring may lead new callers to their conference by chance. During a drain, only the tables can.
   const drained = busiest(evidence);
+  const counted = insight.selectCounted(runningCalls(evidence), true) ?? [];
   for (const instance of drained) await rig.deployment.drain(instance);
   await rig.pass(spreadMs);
   yield* newCallers(evidence);
+  yield* rightCounts(evidence, drained);
+  yield* harmlessProbes(evidence, counted);
 
   await refreshMedia(evidence);
   await endCalls(evidence);
   yield* rightCounts(evidence, drained);
   yield* freeKeys(evidence, drained);
   await endCalls(evidence);
+  const all = rig.deployment.servers.map(({ name }) => name);
+  for (const instance of all) if (!drained.includes(instance)) await rig.deployment.drain(instance);
+  await rig.pass(spreadMs);
+  yield* rightCounts(evidence, all);
   yield* rightTrunkCounts(evidence);
-  yield* drainsEnd(evidence, drained);
+  yield* drainsEnd(evidence, all);
   yield* sameTables(evidence, longestDelayMs(evidence));
   for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
   yield* bannedRequests(evidence);
@@ -229,8 +238,47 @@ async function* sameTables({ rig, insight }: Evidence, delayMs = 0): Violations 
     if (before.has(text)) yield { kind: 'tables-differ', text };
 }
 
-/** The overviews of the first and the last peer show each instance's real calls, and no state that a fault has left. */
+/** No count is too low. The count of a draining instance matters, so within two minutes it is not too high either. */
 async function* rightCounts(evidence: Evidence, drained: readonly string[]): Violations {
+  const { rig } = evidence;
+  const endMs = rig.deployment.nowMs + correctionMs;
+  const isTooHigh = ({ kind }: Violation): boolean => kind === 'count-too-high';
+  let found = await Array.fromAsync(wrongCounts(evidence, drained));
+  yield* found.filter((it) => !isTooHigh(it));
+  for (
+    let pauseMs = spreadMs;
+    found.some(isTooHigh) && rig.deployment.nowMs < endMs;
+    pauseMs *= 2
+  ) {
+    await rig.pass(Math.min(pauseMs, endMs - rig.deployment.nowMs));
+    found = await Array.fromAsync(wrongCounts(evidence, drained));
+  }
+  yield* found.filter(isTooHigh);
+}
+
+function runningCalls(evidence: Evidence): ServerCall[] {
+  return serverCalls(evidence).filter(({ state }) => state === 'running');
+}
+
+/** A drain makes the peers probe the calls of an instance. Neither a running call nor its record ends because of that. */
+function* harmlessProbes(evidence: Evidence, counted: readonly ServerCall[]): Iterable<Violation> {
+  const { rig, insight } = evidence;
+  const running = runningCalls(evidence);
+  const forgotten = insight.selectCounted(running, false) ?? [];
+  for (const { call, instance } of counted) {
+    const { callId } = call;
+    const isThis = (it: ServerCall): boolean => it.call === call && it.instance === instance;
+    const isHungUp = rig.journal.exchanges.some(
+      (it) => it.callId === callId && it.method === 'BYE' && it.sent !== undefined,
+    );
+    if (isHungUp || (running.some(isThis) && !forgotten.some(isThis))) continue;
+    const text = `no party has ended ${callId} at ${instance}, but the call or its record is gone`;
+    yield { kind: 'live-call-ended', text, callId };
+  }
+}
+
+/** The overviews of the first and the last peer show each instance's real calls, and no state that a fault has left. */
+async function* wrongCounts(evidence: Evidence, drained: readonly string[]): Violations {
   const { deployment, journal } = evidence.rig;
   for (const peer of [deployment.peers[0]!, deployment.peers.at(-1)!]) {
     const before = serverCalls(evidence);
@@ -254,6 +302,7 @@ async function* rightCounts(evidence: Evidence, drained: readonly string[]): Vio
       const text = `${peer} counts ${counted} calls at ${name}, which has ${real}`;
       if (least <= count && count <= most) continue;
       const isHigh = count > most;
+      if (isHigh && !drained.includes(name)) continue;
       const over = [
         ...earlier.filter((it) => it.state === 'over'),
         ...phantoms(earlier, evidence.workload.calls, [name]),
@@ -276,7 +325,7 @@ async function* rightTrunkCounts(evidence: Evidence): Violations {
   const isOnTrunk = ({ from, target }: TrackedCall): boolean =>
     from.role === 'gateway' || (from.role === 'server' && !('phone' in target));
   const before = await rig.deployment.overview();
-  const earlier = serverCalls(evidence).filter(({ state }) => state === 'running');
+  const earlier = runningCalls(evidence);
   await rig.pass(spreadMs);
   const { trunks, totals } = await rig.deployment.overview();
   const count = trunks[0]!.incoming!.calls + trunks[0]!.outgoing!.calls;

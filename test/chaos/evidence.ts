@@ -23,6 +23,7 @@ export type ViolationKind =
   | 'count-too-low'
   | 'count-too-high'
   | 'trunk-count-leaks'
+  | 'live-call-ended'
   | 'wrong-state'
   | 'answered-twice'
   | 'left-ringing'
@@ -48,8 +49,7 @@ export interface Suspect {
   readonly call?: TrackedCall;
   /** Whether the instance has never had the call. */
   readonly isPhantom?: boolean;
-  /** Whether the call ended in a crash of its server. */
-  readonly hasCrashed?: boolean;
+
   /** The request that went astray. */
   readonly method?: string;
 }

@@ -1,7 +1,14 @@
 import { transactionLimits } from '../../src/sip/limits.ts';
 import { hasHandled, noticeMs, passOnMs, type Exception } from './circumstances.ts';
 import type { Evidence, Suspect, Violation, ViolationKind } from './evidence.ts';
-import { engineFaults, peerEnds, serverEnds, type FaultKind, type Outage } from './faults.ts';
+import {
+  divisions,
+  engineFaults,
+  peerEnds,
+  sipBlocks,
+  type FaultKind,
+  type Outage,
+} from './faults.ts';
 import type { Routing } from './insight.ts';
 import { mediaExceptions } from './media-exceptions.ts';
 import type { TrackedCall } from './workload.ts';
@@ -15,9 +22,9 @@ import type { TrackedCall } from './workload.ts';
 const declaredDownMsMin = 2_000;
 /** The time until a client notices that the host at the other end of its connection has lost power. */
 const resetMs = 3_000;
+/** The time at which a client sends the last copy of a request over UDP (RFC 3261 section 17.1). */
+const lastCopyMs = 31_500;
 
-/** The faults that divide the peers into two sides. */
-const divisions: readonly FaultKind[] = ['partition'];
 const linkFaults: readonly FaultKind[] = [...divisions, 'cut', 'one-way-cut', 'bad-frames'];
 
 /** The violations that follow if the peers do not know of a running call or a registration. */
@@ -28,30 +35,27 @@ const ofMissingRecord: readonly ViolationKind[] = [
   'connection-misses-room',
   'caller-misses-registrar',
 ];
-const ofWrongRecord: readonly ViolationKind[] = [
-  ...ofMissingRecord,
-  'count-too-high',
-  'key-stays-at-draining',
-];
 
 export const exceptions: readonly Exception[] = [
   {
     // The peer that routed a request had declared its instance down, so the request failed over. A caller then misses
-    // the conference, a retransmitted INVITE may be answered twice, and a BYE gets 481.
+    // the conference, a retransmitted INVITE may be answered twice, and a BYE gets 481. A CANCEL is lost only if the
+    // instance stays down for its whole transaction.
     name: 'declared-down',
-    kinds: ['split-conference', 'answered-twice', 'bye-missed'],
+    kinds: ['split-conference', 'answered-twice', 'bye-missed', 'left-ringing'],
     covers: (suspect, evidence, violation) => {
       const { instance, call, fromMs, toMs } = suspect;
       const calls = violation.kind === 'split-conference' ? rivalsOf(suspect, violation) : [call!];
       const hadItDown = ({ atMs, down }: Routing): boolean =>
         fromMs <= atMs && atMs <= toMs && down.includes(instance);
-      return faultsAt(suspect, evidence, ['server-pause', 'pause', ...divisions]).some(
+      return faultsAt(suspect, evidence, ['server-pause', 'pause', 'partition', ...sipBlocks]).some(
         (fault) =>
-          Math.min(fault.toMs, toMs) - fault.fromMs >= declaredDownMsMin &&
+          (violation.kind !== 'left-ringing' || fault.toMs >= fromMs + lastCopyMs) &&
+          (fault.kind === 'firewall' ||
+            Math.min(fault.toMs, toMs) - fault.fromMs >= declaredDownMsMin) &&
           calls.some(
             ({ callId }) =>
-              evidence.insight.routingsOf(callId)?.some(hadItDown) ??
-              !divisions.includes(fault.kind),
+              evidence.insight.routingsOf(callId)?.some(hadItDown) ?? fault.kind.endsWith('pause'),
           ),
       );
     },
@@ -120,57 +124,6 @@ export const exceptions: readonly Exception[] = [
     },
   },
   {
-    // A peer forwarded the message that ended a call, and ended before it could pass the event on.
-    name: 'event-lost-with-peer',
-    kinds: ofWrongRecord,
-    covers: ({ call, isPhantom }, evidence, { kind }) =>
-      call !== undefined &&
-      isPhantom !== true &&
-      kind !== 'count-too-low' &&
-      kind !== 'split-conference' &&
-      endedWithEvent(call, Infinity, evidence),
-  },
-  {
-    // The server crashed with the call, and was back before its own peer, or two others, had found its port closed. A
-    // report is also lost if its peer ends while it cannot reach the others.
-    name: 'restart-not-noticed',
-    kinds: ofWrongRecord,
-    covers: ({ instance, fromMs, hasCrashed }, { nemesis, insight }) =>
-      hasCrashed === true &&
-      nemesis
-        .during(serverEnds, fromMs, Infinity)
-        .filter((crash) => crash.server?.name === instance)
-        .some(
-          (crash) =>
-            !insight.wasRefused(instance, crash.fromMs, crash.toMs) ||
-            [peerEnds, linkFaults].every(
-              (kinds) => nemesis.during(kinds, crash.fromMs, crash.toMs).length > 0,
-            ),
-        ),
-  },
-  {
-    // An INVITE to which a server has never responded counts there for 32 s, even if the call has gone elsewhere.
-    name: 'invite-without-response',
-    kinds: ofWrongRecord,
-    covers: ({ instance, call, isPhantom }, { rig, insight }) =>
-      isPhantom === true &&
-      rig.deployment.nowMs < call!.atMs + 2 * transactionLimits.timeoutMs &&
-      (insight.wasInvited(instance, call!.callId) ||
-        rig.journal.exchanges
-          .find(({ callId }) => callId === call!.callId)!
-          .receivers.some(({ name }) => name === instance)),
-  },
-  {
-    // An outgoing call was answered after its server had crashed. It counts until the callee gives up waiting for the ACK.
-    name: 'answer-to-crashed-server',
-    kinds: ['count-too-high'],
-    covers: ({ instance, call }, { rig, nemesis }) =>
-      call?.from.name === instance &&
-      call.call.status === undefined &&
-      rig.deployment.nowMs < call.atMs + 2 * transactionLimits.timeoutMs &&
-      nemesis.during(serverEnds, call.atMs, Infinity).some((it) => it.server?.name === instance),
-  },
-  {
     // A peer that started during a partition knew nothing of the instance at which the call rang.
     name: 'started-in-partition',
     kinds: ['left-ringing'],
@@ -179,6 +132,26 @@ export const exceptions: readonly Exception[] = [
         .during(divisions, fromMs, toMs)
         .flatMap((partition) => evidence.nemesis.during(peerEnds, partition.fromMs, toMs))
         .some(({ peers: [peer = ''] }) => hasHandled(evidence, peer, call!, fromMs, toMs)),
+  },
+  {
+    // The network blocked a request or its response for the whole transaction, or blocked its only copy on a connection.
+    name: 'no-path',
+    kinds: ['bye-missed', 'bye-misses-carrier', 'left-ringing'],
+    covers: ({ instance, call, fromMs, toMs }, { rig, nemesis, insight }) => {
+      const endMs = Math.min(toMs, fromMs + lastCopyMs);
+      return nemesis
+        .during(sipBlocks, fromMs, endMs)
+        .filter((block) => rig.plan.transport !== 'UDP' || block.toMs >= endMs)
+        .some(
+          (block) =>
+            (block.kind === 'unplug' && block.peers.includes(instance)) ||
+            insight.wasBlocked(
+              call!.callId,
+              Math.max(fromMs, block.fromMs),
+              Math.min(endMs, block.toMs),
+            ),
+        );
+    },
   },
   {
     // Only one peer has a client's TCP, TLS or WebSocket connection. The requests in flight are lost if that peer ends,
@@ -313,7 +286,7 @@ function endedWithEvent(call: TrackedCall, untilMs: number, evidence: Evidence):
   });
 }
 
-/** Returns the faults that struck the server of an instance or its sidecar peer, or that divided the peers. */
+/** Returns the faults that struck the server of an instance or its sidecar peer, or that may have kept a peer from it. */
 function faultsAt(
   { instance, fromMs, toMs }: Suspect,
   { nemesis, rig }: Evidence,
@@ -323,7 +296,9 @@ function faultsAt(
   return nemesis
     .during(kinds, fromMs - noticeMs, toMs)
     .filter(({ kind, peers, server }) =>
-      divisions.includes(kind) ? isSidecar : server?.name === instance || peers.includes(instance),
+      kind === 'partition'
+        ? isSidecar
+        : sipBlocks.includes(kind) || server?.name === instance || peers.includes(instance),
     );
 }
 

@@ -4,6 +4,9 @@ import { ruleFile } from '../scenarios/rig/plan.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
 import { SimulatedDeployment } from '../scenarios/rig/simulated-deployment.ts';
 import type { SimulatedEngine } from '../sim/site/simulated-engine.ts';
+import { peerOf } from '../sim/site/site.ts';
+import { StrictAgent } from '../sim/site/strict-agent.ts';
+import type { Barrier } from '../sim/site/wire.ts';
 import { Dice, type Fault, type History } from './history.ts';
 
 /** A fault as it happened. */
@@ -40,6 +43,8 @@ interface Definition {
 
 const lostPacketShare = 0.1;
 const partitionNoticedMs = 3_000;
+/** The time until the sprayer's health check has noticed a change. */
+const sprayerMs = 1_000;
 /** The time until a supervisor starts a peer that has exited. */
 const supervisorMs = 300;
 
@@ -66,6 +71,51 @@ async function cut(stage: Stage, isOneWay: boolean): Promise<void> {
   }
   await stage.rig.pass(stage.forMs);
   for (const pair of pairs) links.join(...pair);
+}
+
+async function divide(stage: Stage): Promise<void> {
+  const { site } = simulated(stage);
+  const side = stage.peers.flatMap((peer) => site.processesOf(peer));
+  site.cluster.divide(side, stage.forMs, partitionNoticedMs);
+  await stage.rig.pass(stage.forMs);
+}
+
+/** Returns the host of an endpoint. The sidecar server `p1-app` and the worker process `p1.2` are both on `p1`. */
+function hostOf(endpoint: string): string {
+  return peerOf(endpoint.replace(/-app$/u, ''));
+}
+
+/** Blocks SIP between different hosts while another part of a fault lasts. */
+async function blockSip(stage: Stage, barrier: Barrier, lasting: Promise<void>): Promise<void> {
+  const { barriers } = simulated(stage).site.wire;
+  const betweenHosts: Barrier = (from, to) =>
+    hostOf(from) === hostOf(to) ? undefined : barrier(hostOf(from), hostOf(to));
+  barriers.add(betweenHosts);
+  await lasting;
+  barriers.delete(betweenHosts);
+}
+
+function setClock(stage: Stage, aheadMs: number): void {
+  const { site } = simulated(stage);
+  const { clocksAheadMs } = site.cluster.peer(stage.peer).environment;
+  for (const name of site.processesOf(stage.peer)) clocksAheadMs.set(name, aheadMs);
+}
+
+/** Makes the callers of every third call forget it. Their servers later miss the media, and half of them send a BYE. */
+async function vanish({ rig, forMs, outage }: Stage): Promise<void> {
+  const forget = (parties: readonly Party[], callId: string): void => {
+    for (const { agent } of parties) if (agent instanceof StrictAgent) agent.forget(callId);
+  };
+  const callers = rig.parties.filter(({ role }) => role !== 'server');
+  const dialogs = rig.servers
+    .flatMap(({ agent }) => agent.received.filter(({ state }) => state === 'established'))
+    .filter((_, at) => at % 3 === outage.fault.target % 3);
+  for (const { callId } of dialogs) forget(callers, callId);
+  await rig.pass(forMs);
+  for (const [at, dialog] of dialogs.entries()) {
+    if (at % 2 === 0) forget(rig.servers, dialog.callId);
+    else dialog.hangUp();
+  }
 }
 
 /** Defines a fault of a media engine by the steps that begin and end it. */
@@ -151,15 +201,7 @@ const definitions = {
   'one-way-cut': { strikes: 'pair', inject: (stage) => cut(stage, true) },
   cut: { strikes: 'pair', inject: (stage) => cut(stage, false) },
   /** All peers still reach the servers and the clients. */
-  partition: {
-    strikes: 'side',
-    async inject(stage) {
-      const { site } = simulated(stage);
-      const side = stage.peers.flatMap((peer) => site.processesOf(peer));
-      site.cluster.divide(side, stage.forMs, partitionNoticedMs);
-      await stage.rig.pass(stage.forMs);
-    },
-  },
+  partition: { strikes: 'side', inject: divide },
   'packet-loss': {
     strikes: 'cluster',
     async inject(stage) {
@@ -190,6 +232,54 @@ const definitions = {
       await deployment.setRules(ruleFile({ ...plan, rules })!);
     },
   },
+  /** The host keeps running without a network, and so does its sidecar server. */
+  unplug: {
+    strikes: 'peer',
+    async inject(stage) {
+      const { site } = simulated(stage);
+      const barrier: Barrier = (...hosts) => (hosts.includes(stage.peer) ? 'lost' : undefined);
+      site.unplugged.add(stage.peer);
+      site.cluster.clock.after(sprayerMs, () => site.checkHealth());
+      await blockSip(stage, barrier, divide(stage));
+      site.unplugged.delete(stage.peer);
+      site.cluster.clock.after(sprayerMs, () => site.checkHealth());
+    },
+  },
+  /** The other hosts of the site reject the packets of one host, so their ports seem closed. Clients still reach it. */
+  firewall: {
+    strikes: 'peer',
+    inject(stage) {
+      const { peers, servers } = stage.deployment;
+      const isInside = (host: string): boolean =>
+        peers.includes(host) || servers.some(({ name }) => name === host);
+      const barrier: Barrier = (...hosts) =>
+        hosts.includes(stage.peer) && hosts.every(isInside) ? 'refused' : undefined;
+      return blockSip(stage, barrier, divide(stage));
+    },
+  },
+  /** All SIP between hosts is lost, while gossip and the links work. */
+  'sip-outage': {
+    strikes: 'cluster',
+    inject: (stage) => blockSip(stage, () => 'lost', stage.rig.pass(stage.forMs)),
+  },
+  /** The wall clock of a peer is wrong for a while, and is then corrected in one step. */
+  'clock-step': {
+    strikes: 'peer',
+    async inject(stage) {
+      setClock(stage, stage.outage.fault.aheadMs!);
+      await stage.rig.pass(stage.forMs);
+      setClock(stage, 0);
+    },
+  },
+  /** The wall clock of a peer stays wrong, also during the checks. */
+  'clock-skew': {
+    strikes: 'peer',
+    inject(stage) {
+      setClock(stage, stage.outage.fault.aheadMs!);
+      return stage.rig.pass(stage.forMs);
+    },
+  },
+  vanish: { strikes: 'cluster', inject: vanish },
   'engine-crash': ofEngine(
     (it) => it.crash('process'),
     (it) => it.start(),
@@ -217,10 +307,19 @@ const definitions = {
 } satisfies Record<string, Definition>;
 
 export type FaultKind = keyof typeof definitions;
-const allKinds = Object.keys(definitions) as FaultKind[];
+export const allKinds = Object.keys(definitions) as FaultKind[];
 export const engineFaults = allKinds.filter((kind) => definitions[kind].strikes === 'engine');
-/** The faults that every site can have. */
-export const faultKinds = allKinds.filter((kind) => !engineFaults.includes(kind));
+/** The faults that divide the peers into two sides. */
+export const divisions: readonly FaultKind[] = ['partition', 'unplug', 'firewall'];
+/** The faults that block SIP between some hosts. */
+export const sipBlocks: readonly FaultKind[] = ['unplug', 'firewall', 'sip-outage'];
+/** The faults that may last for minutes or hours. */
+export const longFaults: readonly FaultKind[] = ['partition', ...sipBlocks];
+export const clockFaults: readonly FaultKind[] = ['clock-step', 'clock-skew'];
+/** The short faults that every site can have. */
+export const faultKinds = allKinds.filter(
+  (kind) => ![...engineFaults, ...sipBlocks, ...clockFaults, 'vanish'].includes(kind),
+);
 /** The faults in which the processes of a peer end. */
 export const peerEnds: readonly FaultKind[] = ['kill', 'restart', 'power-cut', 'sigterm'];
 /** The faults in which a server loses its state. */
@@ -307,8 +406,17 @@ export class Nemesis {
   }
 }
 
-export function describeOutage({ kind, peers, server, engine, fromMs, toMs }: Outage): string {
+export function describeOutage({
+  fault,
+  kind,
+  peers,
+  server,
+  engine,
+  fromMs,
+  toMs,
+}: Outage): string {
   const names = new Set([...peers, (server ?? engine)?.name ?? '']);
   const subject = [kind, ...names].join(' ').trim();
-  return `${subject} from ${Math.round(fromMs)} to ${Math.round(toMs)} ms`;
+  const error = fault.aheadMs === undefined ? '' : ` by ${fault.aheadMs} ms`;
+  return `${subject}${error} from ${Math.round(fromMs)} to ${Math.round(toMs)} ms`;
 }

@@ -13,7 +13,11 @@ export interface Fault {
   readonly target: number;
   /** Another peer, for the faults that involve two. */
   readonly other: number;
+  /** The error of a wrong clock. It is negative if the clock is behind. */
+  readonly aheadMs?: number;
 }
+
+export type Lull = Pick<Fault, 'atMs' | 'forMs'>;
 
 /** Everything that a seed selects, except the workload. */
 export interface History {
@@ -21,10 +25,12 @@ export interface History {
   readonly row: Row;
   readonly hostCount: number;
   readonly shutdown: 'drain' | 'handover';
-  /** Whether a password guesser and an office take part. They do for even seeds. */
+  /** Whether a password guesser and an office take part. They do for even seeds, unless the bans would expire in a lull. */
   readonly hasOffice: boolean;
-  /** The time for which the workload starts new calls. The last fault is planned to end at the same time. */
+  /** The time for which the workload starts new calls. The last fault is planned to end with it. */
   readonly busyMs: number;
+  /** A long outage interrupts that time with a period without new calls, which is cheap to simulate. */
+  readonly lull?: Lull;
   readonly faults: readonly Fault[];
   /** Selects frames of the shared tables that are always lost, to plant a defect. */
   readonly losesFrame?: (text: string) => boolean;
@@ -37,19 +43,32 @@ export interface Choices {
   readonly kinds: readonly FaultKind[];
   /** A row with anchoring gets up to two of these faults in addition. */
   readonly engineKinds?: readonly FaultKind[];
+  /** Some histories get one of these faults in addition, for minutes or for more than an hour. */
+  readonly longKinds?: readonly FaultKind[];
+  /** Some histories get one fault of each of these lists in addition. */
+  readonly furtherKinds?: readonly (readonly FaultKind[])[];
   readonly busyMs: number;
 }
 
 const faultsMax = 6;
 /** The time in which the first conferences begin undisturbed. */
 const calmMs = 2_000;
+/** The shares of the histories that have a long outage, and that have a fault of each further list. */
+const longShare = 0.25;
+const furtherShare = 0.25;
+/** The share of the long outages that outlast the tombstones of the shared tables. */
+const hourShare = 0.16;
+/** An hour takes several seconds to simulate, so the seeds that run for each commit have none. */
+const firstHourSeed = 13;
+const clockErrorsMs = [3_000, 20_000, 300_000, 3_600_000];
 
 /** A stream of random choices. Each purpose has its own, so that removing a fault does not change the workload. */
 export class Dice {
   readonly next: () => number;
 
-  constructor(seed: number, purpose: 'history' | 'workload' | 'frames') {
-    this.next = seededRandom(3 * seed + ['history', 'workload', 'frames'].indexOf(purpose));
+  constructor(seed: number, purpose: 'history' | 'workload' | 'frames' | 'further') {
+    const at = ['history', 'workload', 'frames'].indexOf(purpose);
+    this.next = seededRandom(at < 0 ? 2 ** 30 + seed : 3 * seed + at);
   }
 
   /** Returns an integer from `min` up to, but not including, `max`. */
@@ -66,10 +85,8 @@ export class Dice {
   }
 }
 
-export function historyOf(
-  seed: number,
-  { rows, hostCounts, kinds, engineKinds = [], busyMs }: Choices,
-): History {
+export function historyOf(seed: number, choices: Choices): History {
+  const { rows, hostCounts, kinds, engineKinds = [], busyMs } = choices;
   const dice = new Dice(seed, 'history');
   const [drawnRow, hostCount] = [dice.pick(rows), dice.pick(hostCounts)];
   // Twenty processes would take as long as all other histories together.
@@ -81,15 +98,72 @@ export function historyOf(
     const kind = dice.pick(at < count ? kinds : engineKinds);
     const isShort = kind === 'restart' || dice.chance(0.25);
     const forMs = isShort ? dice.between(100, 2_000) : dice.between(2_000, 0.6 * busyMs);
-    const target = dice.between(0, hostCount);
-    const other = (target + dice.between(1, hostCount)) % hostCount;
-    return { kind, forMs, target, other, atMs: dice.between(calmMs, busyMs - forMs) };
+    return {
+      kind,
+      forMs,
+      ...targetsOf(dice, hostCount),
+      atMs: dice.between(calmMs, busyMs - forMs),
+    };
   });
   const delayMs = busyMs - Math.max(...drawn.map(({ atMs, forMs }) => atMs + forMs));
-  const faults = drawn
+  const short = drawn.map((fault) => ({ ...fault, atMs: fault.atMs + delayMs }));
+  const further = new Dice(seed, 'further');
+  short.push(...furtherFaults(further, hostCount, choices));
+  const [long, lull] = longOutage(further, { seed, hostCount }, choices) ?? [];
+  const faults = short
+    .map((fault) => ({ ...fault, atMs: afterLull(fault.atMs, lull) }))
+    .concat(long ?? [])
     .toSorted((one, other) => one.atMs - other.atMs)
-    .map((fault, index) => ({ ...fault, index, atMs: fault.atMs + delayMs }));
-  return { seed, row, hostCount, shutdown, hasOffice: seed % 2 === 0, busyMs, faults };
+    .map((fault, index) => ({ ...fault, index }));
+  const hasOffice = seed % 2 === 0 && lull === undefined;
+  return { seed, row, hostCount, shutdown, hasOffice, busyMs, faults, ...(lull && { lull }) };
+}
+
+/** Converts a moment of the busy time into one of a history with a lull. */
+export function afterLull(atMs: number, lull: Lull | undefined): number {
+  return lull !== undefined && atMs >= lull.atMs ? atMs + lull.forMs : atMs;
+}
+
+function targetsOf(dice: Dice, hostCount: number): Pick<Fault, 'target' | 'other'> {
+  const target = dice.between(0, hostCount);
+  return { target, other: (target + dice.between(1, hostCount)) % hostCount };
+}
+
+function furtherFaults(
+  dice: Dice,
+  hostCount: number,
+  { furtherKinds = [], busyMs }: Choices,
+): Omit<Fault, 'index'>[] {
+  return furtherKinds
+    .filter(() => dice.chance(furtherShare))
+    .map((kinds) => {
+      const [kind, forMs] = [dice.pick(kinds), dice.between(2_000, 0.6 * busyMs)];
+      const atMs = kind === 'clock-skew' ? 0 : dice.between(calmMs, busyMs - forMs);
+      const aheadMs = dice.pick([1, -1]) * dice.pick(clockErrorsMs);
+      const error = kind.startsWith('clock') && { aheadMs };
+      return { kind, atMs, forMs, ...targetsOf(dice, hostCount), ...error };
+    });
+}
+
+/** The outage begins before its lull and ends after it, so that calls arrive while the peers notice both changes. */
+function longOutage(
+  dice: Dice,
+  { seed, hostCount }: Pick<History, 'seed' | 'hostCount'>,
+  { longKinds, busyMs }: Choices,
+): [Omit<Fault, 'index'>, Lull] | undefined {
+  if (longKinds === undefined || !dice.chance(longShare)) return undefined;
+  const minuteMs = 60_000;
+  const [minMs, maxMs] =
+    dice.chance(hourShare) && hostCount <= 5 && seed >= firstHourSeed
+      ? [61 * minuteMs, 66 * minuteMs]
+      : dice.pick([
+          [33_000, minuteMs],
+          [minuteMs, 6 * minuteMs],
+        ] as const);
+  const lull = { atMs: busyMs / 2, forMs: dice.between(minMs, maxMs) };
+  const atMs = dice.between(calmMs, lull.atMs);
+  const forMs = afterLull(dice.between(lull.atMs, busyMs), lull) - atMs;
+  return [{ kind: dice.pick(longKinds), atMs, forMs, ...targetsOf(dice, hostCount) }, lull];
 }
 
 export function describeSite({ seed, row, hostCount, shutdown }: History): string {

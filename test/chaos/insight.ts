@@ -37,10 +37,8 @@ export interface Insight {
   /** The requests that a ban has dropped. */
   readonly bannedRequests: readonly Pick<SipMessage, 'method' | 'callId'>[];
   routingsOf(callId: string): readonly Routing[] | undefined;
-  /** Whether a server's own peer, or two others of which one had reached it before, found its port closed at some time of a period. */
-  wasRefused(instance: string, fromMs: number, toMs: number): boolean;
-  /** Whether a peer sent the INVITE of a call to a server, which need not have received it. */
-  wasInvited(instance: string, callId: string): boolean;
+  /** Whether a SIP message of a call that was sent in a period did not arrive. */
+  wasBlocked(callId: string, fromMs: number, toMs: number): boolean | undefined;
   /** Whether a message of a call was sent to or by a peer at some time of a period. */
   hasHandled(peer: string, callId: string, fromMs: number, toMs: number): boolean | undefined;
   /**
@@ -69,8 +67,7 @@ export function noInsight(): Insight {
   return {
     bannedRequests: [],
     routingsOf: unknown,
-    wasRefused: () => false,
-    wasInvited: () => false,
+    wasBlocked: unknown,
     hasHandled: unknown,
     wasLost: unknown,
     webIngressAt: unknown,
@@ -90,7 +87,6 @@ export class SimulatorInsight implements Insight {
   readonly #routings = new Map<string, Routing[]>();
   /** The time at which the last copy of an entry was first lost, by shard, table and key. */
   readonly #lostAtMs = new Map<string, number>();
-  readonly #closedAt: (readonly [instance: string, atMs: number])[] = [];
 
   constructor(deployment: SimulatedDeployment) {
     this.#deployment = deployment;
@@ -101,16 +97,14 @@ export class SimulatorInsight implements Insight {
     return this.#routings.get(callId) ?? [];
   }
 
-  wasRefused(instance: string, fromMs: number, toMs: number): boolean {
-    return this.#closedAt.some(
-      ([name, atMs]) => name === instance && fromMs <= atMs && atMs <= toMs,
-    );
-  }
-
-  wasInvited(instance: string, callId: string): boolean {
+  wasBlocked(callId: string, fromMs: number, toMs: number): boolean {
     return this.#hops.some(
-      ({ subject, to, message }) =>
-        subject === callId && to === `${instance}-app (UDP)` && message?.method === 'INVITE',
+      ({ subject, leg, atMs, fate }) =>
+        subject === callId &&
+        leg === 'outside' &&
+        fromMs <= atMs &&
+        atMs <= toMs &&
+        fate !== 'arrived',
     );
   }
 
@@ -238,18 +232,8 @@ export class SimulatorInsight implements Insight {
   }
 
   #sample(): void {
-    const { site, servers, nowMs } = this.#deployment;
     for (const process of this.#running) this.#watch(process);
-    const serving = this.#running.filter((it) => !it.isStill && it.core.life.hasJoined);
-    for (const { name } of servers) {
-      const refused = serving.filter(({ core }) => core.world.sipServers?.closedPortOf(name));
-      const hosts = new Set(refused.map((process) => peerOf(process.name)));
-      const wasOpen = refused.some(
-        ({ core }) => core.world.sipServers?.closedPortOf(name) === 'was-open',
-      );
-      if (hosts.has(name) || (hosts.size > 1 && wasOpen)) this.#closedAt.push([name, nowMs]);
-    }
-    site.cluster.clock.after(sampleMs, () => this.#sample());
+    this.#deployment.site.cluster.clock.after(sampleMs, () => this.#sample());
   }
 }
 

@@ -54,18 +54,22 @@ export const mediaExceptions: readonly Exception[] = [
       ).length > 1,
   },
   {
-    // No peer has seen the call end. It still rings, or it was answered and no BYE of it has passed a peer.
+    // No peer has seen the call end: it still rings, or the BYE or CANCEL that should end it has not passed a peer.
     name: 'end-never-seen',
     kinds: ['session-left'],
     covers: ({ call }, { rig, workload }) => {
       const dialogs = workload.legsOf(call!).map(({ dialog }) => dialog);
-      const hasBye = rig.journal.exchanges.some(
-        ({ callId, method, copies, responses }) =>
-          callId === call!.callId && method === 'BYE' && copies.length + responses.length > 0,
-      );
+      const hasPassed = (method: string): boolean =>
+        rig.journal.exchanges.some(
+          (it) =>
+            it.callId === call!.callId &&
+            it.method === method &&
+            it.copies.length + it.responses.length > 0,
+        );
+      if (dialogs.some(({ state }) => state === 'ringing')) return true;
+      if (dialogs.some(({ wasAnswered }) => wasAnswered)) return !hasPassed('BYE');
       return (
-        dialogs.some(({ state }) => state === 'ringing') ||
-        (!hasBye && dialogs.some(({ wasAnswered }) => wasAnswered))
+        call!.call.hasRung === true && call!.call.response === undefined && !hasPassed('CANCEL')
       );
     },
   },

@@ -7,15 +7,23 @@ import { SimulatedDeployment, simulatedPremises } from '../scenarios/rig/simulat
 import { check } from './checks.ts';
 import type { Evidence, Violation, ViolationKind } from './evidence.ts';
 import { excuse } from './exceptions.ts';
-import { describeOutage, engineFaults, faultKinds, Nemesis, type Outage } from './faults.ts';
-import { describeSite, historyOf, type Choices, type History } from './history.ts';
+import {
+  clockFaults,
+  describeOutage,
+  engineFaults,
+  faultKinds,
+  longFaults,
+  Nemesis,
+  type Outage,
+} from './faults.ts';
+import { afterLull, describeSite, historyOf, type Choices, type History } from './history.ts';
 import { SimulatorInsight, type Insight } from './insight.ts';
 import { Workload } from './workload.ts';
 
 /*
  * Tests the cluster under random, overlapping faults, in the manner of Jepsen.
  *
- * A seed selects a row of the scenario suite and up to six faults (history.ts, faults.ts), and a workload that does not
+ * A seed selects a row of the scenario suite and its faults (history.ts, faults.ts), and a workload that does not
  * depend on them (workload.ts). Ten seconds after the last fault, the guarantees are checked (checks.ts). A violation
  * fails the test unless a named exception covers it (exceptions.ts). A failing history is shrunk to the faults that it
  * needs.
@@ -50,6 +58,8 @@ export const simulatedChoices: Choices = {
   hostCounts: [...Array<number>(10).fill(3), ...Array<number>(5).fill(4), 5, 5, 5, 5, 10],
   kinds: [...faultKinds, 'kill', 'pause', 'cut', 'partition', 'server-crash'],
   engineKinds: engineFaults,
+  longKinds: longFaults,
+  furtherKinds: [clockFaults, ['vanish']],
   busyMs: 20_000,
 };
 
@@ -91,7 +101,11 @@ export async function play(
   const workload = new Workload(rig, history, nemesis);
   await rig.untilRegistered();
   await workload.prepare();
-  await Promise.all([workload.run(), nemesis.run(), rig.pass(history.busyMs)]);
+  await Promise.all([
+    workload.run(),
+    nemesis.run(),
+    rig.pass(afterLull(history.busyMs, history.lull)),
+  ]);
   // An operator whose command was lost with a peer, or conflicted with one from across a partition, repeats it.
   await rig.pass(recoveryMs / 5);
   for (const { server } of nemesis.during(['drain'], 0, Infinity))

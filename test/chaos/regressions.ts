@@ -124,6 +124,17 @@ const table: readonly Regression[] = [
       ['kill', 8090, 3828, 0, 1],
     ],
   },
+  {
+    name: 'a host returns with the dead call of a conference',
+    seed: 50073,
+    row: 'transport=tcp,pool=named,key=rule,caller=trunk,attempt=lost,media=anchored,web=rules',
+    hostCount: 4,
+    shutdown: 'handover',
+    faults: [
+      ['power-cut', 10411, 6904, 3, 1],
+      ['sigterm', 13467, 3437, 0, 3],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */

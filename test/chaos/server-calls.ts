@@ -25,30 +25,15 @@ export function serverCalls({ rig, workload }: Evidence): ServerCall[] {
     const isShared = ({ state }: Dialog): boolean =>
       (state === 'established' && own.length > 0 && own.every((it) => it.state === state)) ||
       (state === 'ringing' && isRinging);
-    const at = (
-      server: Party,
-      isRunning: boolean,
-      isOver: boolean,
-      hasCrashed = false,
-    ): ServerCall => ({
+    const at = (server: Party, isRunning: boolean, isOver: boolean): ServerCall => ({
       ...periodAt(server, exchanges.get(call.callId)!),
       call,
-      hasCrashed,
       instance: server.name,
       state: isRunning ? 'running' : isOver ? 'over' : 'unclear',
     });
     if (call.from.role !== 'server')
-      return legs.map(({ party, dialog }) =>
-        // A crash also ends the retransmissions of a final response that was lost.
-        at(
-          party,
-          isShared(dialog),
-          hasEnded(dialog),
-          dialog.endedBy === 'crash' || !call.call.response,
-        ),
-      );
-    if (workload.isOrphan(call))
-      return at(call.from, false, true, status === undefined || own[0]?.endedBy === 'crash');
+      return legs.map(({ party, dialog }) => at(party, isShared(dialog), hasEnded(dialog)));
+    if (workload.isOrphan(call)) return at(call.from, false, true);
     const isRunning = legs.some(({ dialog }) => isShared(dialog));
     return at(call.from, isRunning, call.call.response !== undefined && own.every(hasEnded));
   });

@@ -3,7 +3,7 @@ import type { Member, Party } from '../scenarios/rig/deployment.ts';
 import { Office } from '../scenarios/rig/office.ts';
 import type { Binding, Browser, PlacedCall, Rig, Target, User } from '../scenarios/rig/rig.ts';
 import { serverEnds, type Nemesis } from './faults.ts';
-import { Dice, type History } from './history.ts';
+import { afterLull, Dice, type History, type Lull } from './history.ts';
 
 /** The course of a call. */
 interface Plot {
@@ -46,6 +46,8 @@ export interface WebSession {
   readonly visits: { readonly instance: string; readonly fromMs: number; readonly toMs: number }[];
 }
 
+type Action = [atMs: number, act: () => unknown];
+
 /** The routing keys of rooms, by what happens in them besides short calls. */
 const rooms = {
   /** These conferences begin before the first fault. */
@@ -62,6 +64,8 @@ const accountCallCount = 10;
 const refreshesPerPhone = 4;
 /** A short call ends this long after its INVITE at the latest, which is before the checks. */
 const shortCallMsMax = 7_000;
+/** Phones refresh their registrations after half of their lifetime. */
+const registerEveryMs = 1_800_000;
 const lasting: Plot = { ringMs: 50, forMs: Infinity, actor: 'caller', hasReInvite: false };
 
 /** Each INVITE says how long it is to ring, because calls with different plots go to the same user. */
@@ -86,7 +90,7 @@ export class Workload {
   readonly #callers: Party[];
   readonly #rooms: Target[];
   readonly #outgoing: [Party, Target][] = [];
-  readonly #actions: [atMs: number, act: () => unknown][] = [];
+  readonly #actions: Action[] = [];
   #turn = 0;
 
   constructor(rig: Rig, history: History, nemesis: Nemesis) {
@@ -138,7 +142,10 @@ export class Workload {
   async run(): Promise<void> {
     const { deployment } = this.#rig;
     const startMs = deployment.nowMs;
-    for (const [atMs, act] of this.#actions.toSorted(([one], [other]) => one - other)) {
+    const { lull } = this.#history;
+    const actions = this.#actions.map(([atMs, act]): Action => [afterLull(atMs, lull), act]);
+    if (lull !== undefined) actions.push(...this.#duringLull(lull));
+    for (const [atMs, act] of actions.toSorted(([one], [other]) => one - other)) {
       await this.#rig.pass(startMs + atMs - deployment.nowMs);
       void act();
     }
@@ -194,6 +201,24 @@ export class Workload {
   stop(): void {
     for (const member of this.members) member.leave();
     for (const tracked of this.calls) this.end(tracked);
+  }
+
+  /** Early in a lull, the callers give up on ringing calls, and the two parties in turn end every third other call. */
+  #duringLull({ atMs, forMs }: Lull): Action[] {
+    const thinOut = (): void => {
+      for (const [at, tracked] of this.calls.entries()) {
+        if (this.#isStopped(tracked.from)) continue;
+        if (tracked.call.status === undefined || at % 6 === 0) this.end(tracked);
+        else if (at % 6 === 3) {
+          for (const { party, dialog } of this.legsOf(tracked))
+            if (dialog.state === 'established' && !this.#isStopped(party)) dialog.hangUp();
+        }
+      }
+    };
+    const actions: Action[] = [[atMs + shortCallMsMax, thinOut]];
+    for (let afterMs = registerEveryMs; afterMs < forMs; afterMs += registerEveryMs)
+      for (const it of this.subscribers) actions.push([atMs + afterMs, () => this.#register(it)]);
+    return actions;
   }
 
   async #prepareOffice(): Promise<void> {

@@ -92,7 +92,7 @@ export class PeerSockets {
       send,
       probe: send,
       isRefusing: ({ host, port, transport }) =>
-        !this.#options.wire.hasListener(viaTransports[transport], `${host}:${port}`),
+        this.#options.wire.refuses(this.inner, viaTransports[transport], `${host}:${port}`),
       answer: (flow, { message, address, port }) => {
         const transport = flow === applicationUdpFlow ? 'UDP' : 'TCP';
         (this.#connection(flow) ?? this.#innerPool.to(transport, `${address}:${port}`)).send(

@@ -68,6 +68,8 @@ export class Site {
   readonly servers = new Map<string, StrictAgent>();
   /** The sockets of each process, by its name. */
   readonly sockets = new Map<string, PeerSockets>();
+  /** The peers that fail the sprayer's health check, because it cannot reach them. */
+  readonly unplugged = new Set<string>();
   readonly #dns = new Map<string, readonly string[]>();
   /** The processes of each peer that the shared addresses lead to. The first peer holds the floating addresses. */
   #reached: PeerSockets[][] = [];
@@ -250,7 +252,8 @@ export class Site {
     const former = this.#reached.map(([first]) => first!.outer.name);
     const healthy = [...new Set([...former, ...this.#peers])].filter((name) => {
       const { isRunning, isStill, core } = this.cluster.peer(name);
-      return isRunning && !isStill && core.life.hasJoined && core.life.leftMs === 0;
+      const isReached = isRunning && !isStill && !this.unplugged.has(name);
+      return isReached && core.life.hasJoined && core.life.leftMs === 0;
     });
     if (healthy.length > 0) this.#reached = healthy.map((peer) => this.#socketsOf(peer));
   }

@@ -69,7 +69,8 @@ export interface Dialog {
   /** `unacknowledged` means that the callee has sent its 200 and waits for the ACK. */
   state: 'ringing' | 'unacknowledged' | 'established' | 'ended';
   wasAnswered: boolean;
-  endedBy?: 'rejection' | 'cancel' | 'own-bye' | 'remote-bye' | 'missing-ack' | 'crash';
+  endedBy?:
+    'rejection' | 'cancel' | 'own-bye' | 'remote-bye' | 'missing-ack' | 'crash' | 'forgotten';
   /** The final status of this side's BYE. */
   byeStatus?: number;
   /** The SDP that this side sends, and the latest one that it has received. */
@@ -153,6 +154,15 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     this.transactions.crash();
     for (const { dialog } of this.#dialogs.values()) end(dialog, 'crash');
     this.#dialogs.clear();
+  }
+
+  /** Ends the dialogs of one call without a message. */
+  forget(callId: string): void {
+    for (const [key, { dialog }] of this.#dialogs) {
+      if (dialog.callId !== callId) continue;
+      end(dialog, 'forgotten');
+      this.#dialogs.delete(key);
+    }
   }
 
   receive(bytes: Buffer, channel: Channel): void {

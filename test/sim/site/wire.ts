@@ -23,6 +23,9 @@ export interface Channel {
 /** The network as a user agent uses it. {@link Wire} simulates it, and end-to-end tests give it real sockets. */
 export type Transports = Pick<Wire, 'listen' | 'open'>;
 
+/** Decides the fate of the traffic between two endpoints, by their names. It passes if the result is undefined. */
+export type Barrier = (from: string, to: string) => 'lost' | 'refused' | undefined;
+
 interface ConnectionEnd extends Channel {
   readonly owner: Endpoint;
   isOpen: boolean;
@@ -32,6 +35,8 @@ interface ConnectionEnd extends Channel {
 }
 
 const synRetransmissionMs = 1_000;
+/** The time until a connection breaks whose segments are lost. */
+const connectionTimeoutMs = 3_000;
 
 export function splitAddress(hostPort: string): { address: string; port: number } {
   const [address = '', port = '5060'] = hostPort.split(':');
@@ -49,6 +54,7 @@ export class Wire {
   /** The position of one datagram to lose, counted from 0, in addition to the random losses. */
   lostDatagram: number | undefined;
   weather: Omit<Weather, 'duplicates'>;
+  readonly barriers = new Set<Barrier>();
   readonly #environment: Pick<Environment, 'clock' | 'trace' | 'random'>;
   readonly #listeners = new Map<string, (source: string) => Endpoint>();
   readonly #connections: ConnectionEnd[] = [];
@@ -67,8 +73,11 @@ export class Wire {
     this.#listeners.set(`${transport} ${address}`, choose);
   }
 
-  hasListener(transport: SipTransport, address: string): boolean {
-    return this.#listeners.has(`${transport} ${address}`);
+  /** Whether a message from an endpoint to an address causes a transport error. */
+  refuses(from: Endpoint, transport: SipTransport, address: string): boolean {
+    const choose = this.#listeners.get(`${transport} ${address}`);
+    if (choose === undefined) return true;
+    return this.barriers.size > 0 && this.#fateOf(from, choose('')) === 'refused';
   }
 
   /** Closes a port, so that its address refuses. */
@@ -91,6 +100,11 @@ export class Wire {
     }
   }
 
+  #fateOf(from: Endpoint, to: Endpoint | undefined): ReturnType<Barrier> {
+    if (to === undefined || this.barriers.size === 0) return undefined;
+    return [...this.barriers].map((barrier) => barrier(from.name, to.name)).find(Boolean);
+  }
+
   #latencyMs(): number {
     const { latencyMsMin, latencyMsMax } = this.weather;
     return latencyMsMin + this.#environment.random() * (latencyMsMax - latencyMsMin);
@@ -111,11 +125,12 @@ export class Wire {
     const receiver = this.#listeners.get(`UDP ${to}`)?.(local);
     const hop = this.#trace(from, receiver?.name ?? to, 'UDP', bytes);
     const isLost = this.datagramCount++ === this.lostDatagram || random() < this.weather.loss;
+    const fate = this.#fateOf(from, receiver);
     clock.after(this.#latencyMs(), () => {
-      if (receiver === undefined) {
+      if (receiver === undefined || fate === 'refused') {
         hop.fate = 'refused';
         failed?.();
-      } else if (isLost || !receiver.isRunning) hop.fate = 'lost';
+      } else if (isLost || fate === 'lost' || !receiver.isRunning) hop.fate = 'lost';
       else receiver.receive(Buffer.from(bytes), this.open(receiver, 'UDP', to, local));
     });
   }
@@ -129,11 +144,12 @@ export class Wire {
     const attempt = (): void => {
       if (!owner.isRunning) return;
       const receiver = this.#listeners.get(`${transport} ${remote}`)?.(source);
-      if (receiver?.isRunning === false && clock.nowMs < deadlineMs) {
+      const fate = this.#fateOf(owner, receiver);
+      if ((receiver?.isRunning === false || fate === 'lost') && clock.nowMs < deadlineMs) {
         clock.after(synRetransmissionMs, attempt);
         return;
       }
-      if (receiver?.isRunning === true) {
+      if (receiver?.isRunning === true && fate === undefined) {
         near.other = this.#createEnd(receiver, transport, source, []);
         near.other.other = near;
       } else near.isOpen = false;
@@ -156,7 +172,10 @@ export class Wire {
         this.#trace(owner, remote, transport, bytes).fate = 'refused';
         clock.after(0, () => failed?.());
       } else if (other === undefined) waiting.push([bytes, failed]);
-      else {
+      else if (this.#fateOf(owner, other.owner) !== undefined) {
+        this.#trace(owner, other.owner.name, transport, bytes).fate = 'lost';
+        clock.after(connectionTimeoutMs, () => (end.isOpen = other.isOpen = false));
+      } else {
         const hop = this.#trace(owner, other.owner.name, transport, bytes);
         end.lastArrivalMs = Math.max(end.lastArrivalMs, clock.nowMs + this.#latencyMs());
         clock.at(end.lastArrivalMs, () => {
