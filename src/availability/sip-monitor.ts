@@ -55,11 +55,10 @@ const healthMessages = {
 } as const;
 
 /**
- * Matches the CSeq header of BYE, CANCEL, PRACK, UPDATE, INFO and dialog probes. These requests belong to an existing call, so their
+ * Matches the CSeq header of BYE, CANCEL, PRACK, UPDATE and INFO. These requests belong to an existing call, so their
  * responses do not show whether the server accepts new calls.
  */
-const continuing =
-  /^CSeq[ \t]*:[ \t]*(?:0 OPTIONS|\d+[ \t]+(?:BYE|CANCEL|PRACK|UPDATE|INFO))[ \t]*$/im;
+const continuing = /^CSeq[ \t]*:[ \t]*\d+[ \t]+(?:BYE|CANCEL|PRACK|UPDATE|INFO)[ \t]*$/im;
 
 const registering = /^CSeq[ \t]*:[ \t]*\d+[ \t]+REGISTER[ \t]*$/im;
 

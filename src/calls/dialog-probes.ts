@@ -45,23 +45,20 @@ export class DialogProbes {
     this.#parts = parts;
   }
 
-  /**
-   * A caller first gets an OPTIONS, which sets its remote CSeq number so that it rejects the INFO. Asterisk without
-   * `res_pjsip_empty_info` would accept the INFO, never respond, and keep the dialog for ever.
-   *
-   * @param responded called with the final status, or not at all
-   */
+  /** @param responded called with the final status, or not at all */
   ask(instance: string, dialog: ProbedDialog, responded: Pending['responded']): void {
-    const ask = (): void => this.#send(instance, 'INFO', dialog, 70, responded);
-    if (dialog.isCaller) this.#send(instance, 'OPTIONS', dialog, 70, ask);
-    else ask();
+    // A stray ACK is ignored, except that PJSIP stores its number and then rejects the INFO. Asterisk without
+    // `res_pjsip_empty_info` would otherwise accept the INFO, never respond, and keep the dialog for ever.
+    if (dialog.isCaller) this.#send(instance, 'ACK', dialog, 70);
+    this.#await(this.#send(instance, 'INFO', dialog, 70), dialog, responded);
   }
 
   /** Asks about a dialog that resembles a real one but does not exist. A proxy must respond to that itself. */
   askAboutInvented(instance: string, model: ProbedDialog, responded: Pending['responded']): void {
     const callId = `invented-${this.#parts.token}-${this.#count}`;
     const dialog = { ...model, callId, toTag: 'invented', fromTag: 'invented', routes: '' };
-    this.#send(instance, 'INFO', dialog, model.routes === '' ? 70 : 0, responded);
+    const maxForwards = model.routes === '' ? 70 : 0;
+    this.#await(this.#send(instance, 'INFO', dialog, maxForwards), dialog, responded);
   }
 
   /** Takes a response of a server if it belongs to a probe, and returns whether it does. */
@@ -89,19 +86,23 @@ export class DialogProbes {
     }
   }
 
+  /** Returns the branch of the request. */
   #send(
     instance: string,
-    method: 'INFO' | 'OPTIONS',
+    method: 'INFO' | 'ACK',
     dialog: ProbedDialog,
     maxForwards: number,
-    responded: Pending['responded'],
-  ): void {
-    const { clock, counters, token, send } = this.#parts;
+  ): string {
+    const { counters, token, send } = this.#parts;
     const branch = `${branchStart}${token}-${++this.#count}`;
-    this.#pending.set(branch, { callId: dialog.callId, sentAtMs: clock.now(), responded });
     counters.count('call_probes', 'sent');
     send(instance, (via) =>
       buildDialogProbe(method, dialog, `${via};branch=${branch};rport`, maxForwards),
     );
+    return branch;
+  }
+
+  #await(branch: string, { callId }: ProbedDialog, responded: Pending['responded']): void {
+    this.#pending.set(branch, { callId, sentAtMs: this.#parts.clock.now(), responded });
   }
 }

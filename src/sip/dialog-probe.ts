@@ -24,7 +24,7 @@ export interface ProbedDialog {
 const party = '<sip:dialog-probe@sailring.invalid>';
 
 export function buildDialogProbe(
-  method: 'INFO' | 'OPTIONS',
+  method: 'INFO' | 'ACK',
   dialog: ProbedDialog,
   via: string,
   maxForwards: number,

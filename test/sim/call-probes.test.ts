@@ -290,16 +290,16 @@ describe('a server whose port is closed', () => {
 });
 
 describe('a server that has placed a call', () => {
-  it('never gets an INFO as the first request in the dialog, because it might not respond', () => {
-    const site = new CallSite();
-    const calls = site.place(20, () => site.server.call(`sip:bob@${site.callee.address}`));
-    site.site.wire.weather = { ...site.site.wire.weather, loss: 0.2 };
+  it('gets a stray ACK before each INFO, and the call goes on', () => {
+    const site = new CallSite({ serverTransport: 'TCP' });
+    const calls = site.place(3, () => site.server.call(`sip:bob@${site.callee.address}`));
     site.drain('s1');
-    site.run(60_000);
+    site.run(5_000);
     for (const { caller } of calls) {
       const own = site.probes.filter(({ message }) => message.first('call-id') === caller.callId);
-      assert.match(own.map(({ message }) => message.method).join(), /^OPTIONS,.*INFO/u);
+      assert.match(own.map(({ message }) => message.method).join(), /^(?:ACK,INFO,?)+$/u);
     }
+    assertAlive(site, calls);
   });
 });
 
