@@ -85,6 +85,8 @@ export function unreadyReasons(status: PeerStatus): string[] {
     if (status.areAllServersDown === true) reasons.push('the servers of all instances are down');
   }
   if (status.isOverloaded === true) reasons.push('the peer is overloaded, and most peers are not');
+  if (status.isOutdated === true)
+    reasons.push('the peer has been away, and is still copying the shared tables');
   const { isOverdue, digest, clusters = 'none' } = status.rules;
   if (isOverdue)
     reasons.push(`its rules (${digest}) differ from those of the cluster (${clusters})`);

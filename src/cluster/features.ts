@@ -145,4 +145,6 @@ export const featureLevels = {
   problemMetrics: 5,
   /** A tracked call has a lease, and its server is asked about it. An older peer would drop the lease in each merge. */
   callLeases: 6,
+  /** Peers confirm that a copy of the shared tables is complete, and share the record of which peers are absent. */
+  tableCopies: 6,
 } as const;

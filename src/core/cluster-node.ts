@@ -175,6 +175,7 @@ export class ClusterNode {
       stamper: this.stamper,
       state: this.state,
       upstreams: this.upstreams,
+      tables: () => this.tables,
       health: () => this.availability.localHealth(instance),
       extent: () => this.availability.localExtent(instance),
       isHttpDown: () => isHttpDown(instance),
@@ -201,7 +202,8 @@ export class ClusterNode {
         isSelfContained: !hasSipServer && config.instance === undefined,
       },
       isActive: (peer) => this.#isActive(peer),
-      isAnyPeerAway: () => this.isAnyPeerAway,
+      awayPeers: () => this.membership.awayPeers(),
+      onCopied: () => this.membership.checkJoin(),
     }));
     const { dispatcher } = this;
     const affinity = (this.affinity = new Affinity({
@@ -328,10 +330,7 @@ export class ClusterNode {
 
   /** Whether a peer is out of reach that may still be serving. */
   get isAnyPeerAway(): boolean {
-    return (
-      this.membership.members().some(({ state, announced }) => announced && state === 'dead') ||
-      [...this.#peers.keys()].some((peer) => !this.world.links.isUp(peer))
-    );
+    return this.membership.awayPeers().length > 0;
   }
 
   /** Must be called when a link to a peer has come up. */

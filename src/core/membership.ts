@@ -2,6 +2,7 @@ import type { Extent, Health } from '../base/health.ts';
 import { Timer } from '../base/timer.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { Differences } from '../cluster/state/index.ts';
+import type { SharedTables } from '../cluster/tables/index.ts';
 import {
   acceptsNewSessions,
   announcedMember,
@@ -63,6 +64,7 @@ export interface MembershipOptions {
   readonly stamper: Stamper;
   readonly state: Pick<SharedState, 'bytes' | 'announced' | 'isCaughtUp' | 'flags' | 'received'>;
   readonly upstreams: Pick<DirectUpstreams, 'withInstances'>;
+  readonly tables: () => Pick<SharedTables, 'isCopying' | 'isOutdated'>;
   /** Returns the health of the local instance. */
   readonly health: () => Health;
   readonly extent: () => Extent | undefined;
@@ -157,7 +159,8 @@ export class Membership {
 
   /** Whether new sessions should go to other peers. */
   get isUnready(): boolean {
-    return this.minority === 'unready' || this.differences.isHarmful;
+    const { isOutdated } = this.#options.tables();
+    return this.minority === 'unready' || this.differences.isHarmful || isOutdated;
   }
 
   /** The other live worker processes that serve the local instance. */
@@ -180,6 +183,13 @@ export class Membership {
   /** Returns all members that gossip knows, including dead ones. */
   members(): readonly AnnouncedMember[] {
     return (this.#options.world.gossip?.members() ?? []).map(announcedMember);
+  }
+
+  /** Returns the peers that have failed or have no link. Unlike a peer that has left, they may still be running. */
+  awayPeers(): string[] {
+    const failed = this.members().filter(({ state, announced }) => announced && state === 'dead');
+    const unlinked = this.#peers.filter((name) => !this.#options.world.links.isUp(name));
+    return [...failed.map(({ name }) => name), ...unlinked];
   }
 
   /** Returns the health of an instance in the view, or undefined if the view has no such instance. */
@@ -205,7 +215,7 @@ export class Membership {
   /**
    * Settles when the peer may serve. A peer with seeds or discovery waits up to `peerLimits.joinWaitMs` for another
    * member, for the cluster state and for links to all members. Without a link to a member, that member's calls would
-   * fail over.
+   * fail over. The peer then waits for its copy of the shared tables, which say where routing keys are in use.
    *
    * The wait has no time limit in two cases: no other member has been found and `gossip.allowAlone` is not set, or all
    * other nodes reject this peer.
@@ -226,7 +236,7 @@ export class Membership {
       this.#until(() => hasMet() && this.#isLinked() && state.isCaughtUp),
       new Promise<void>((resolve) => world.clock.after(peerLimits.joinWaitMs, resolve)),
     ]);
-    await this.#until(() => !this.#isRejected());
+    await this.#until(() => !this.#isRejected() && !this.#options.tables().isCopying);
     if (state.isCaughtUp) return;
     world.counters.count('cluster_state', 'not-caught-up');
     world.log.warn(

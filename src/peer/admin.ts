@@ -198,6 +198,7 @@ function readinessFlags(core: Core): Partial<PeerStatus> {
   return {
     ...(membership.isCovered ? { isCovered: true } : {}),
     ...(core.overload.readiness.isUnready ? { isOverloaded: true } : {}),
+    ...(core.tables.isOutdated ? { isOutdated: true } : {}),
     ...(areAllServersDown(core) ? { areAllServersDown: true } : {}),
     ...(config.http.unavailableHost && { hasUnavailableHost: true }),
   };

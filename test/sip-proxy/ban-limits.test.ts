@@ -44,7 +44,7 @@ class LonePeer {
       ...{ self: { name: 'a', instance: 'a', isSelfContained: false }, clock, counters },
       links: () => ({ isUp: () => false, isCongested: () => false, sendTables: () => false }),
       isActive: () => true,
-      isAnyPeerAway: () => false,
+      awayPeers: () => [],
     });
     this.list = new BanList({
       ...{ tables, clock, counters },

@@ -16,7 +16,7 @@ export function loneTracker(clock: Clock = new Clock(), keys = new KeysInUse('a'
     counters,
     links: () => ({ isUp: () => false, isCongested: () => false, sendTables: () => false }),
     isActive: () => true,
-    isAnyPeerAway: () => false,
+    awayPeers: () => [],
   });
   const tracker = new CallTracker({
     ...{ instance: 'a', coverage: 'all', tables, clock: time, counters },

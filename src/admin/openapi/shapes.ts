@@ -105,6 +105,10 @@ const peerStatus = z.object({
     .literal(true)
     .exactOptional()
     .describe('the peer is not ready because it is overloaded and most peers are not'),
+  isOutdated: z
+    .literal(true)
+    .exactOptional()
+    .describe('the peer has been away, and is not ready until it has copied the shared tables'),
   areAllServersDown: z
     .literal(true)
     .exactOptional()

@@ -112,8 +112,9 @@ export async function createOfflinePeer(
     sip.listeners.map(({ address, port }) => formatHostPort(address, port)),
   );
   core.life.joined();
+  core.tables.setPeers([]);
   // Advance the simulated clock and fire the timer that rebuilds the ring. Then advance the clock again, past the
-  // period in which a changed ring counts as still converging.
+  // period in which a changed ring counts as still converging. A peer without neighbours does not take that for a stall.
   nowMs = hourMs;
   for (const fire of [...timers]) if (timers.delete(fire)) fire();
   nowMs += hourMs;

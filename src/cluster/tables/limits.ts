@@ -28,6 +28,16 @@ export const tableLimits = {
   tombstoneMs: 32_000,
   /** The time for which a tombstone is kept while a peer is away, because that peer may still have the entry. */
   awayTombstoneMs: 3_600_000,
-  /** The time after which a new keeper assumes that it has received its shard. */
+  /** The time after which a peer that is stalled or out of reach counts as absent. */
+  absenceMsMin: 32_000,
+  /** The time for which the tombstones of the entries that an absent peer can have are retained. */
+  absenceMsMax: 7 * 86_400_000,
+  absentPeersMax: 1_024,
+  /**
+   * The time that peers get to notice a new keeper and to send it the entries that they still have to hand over. A copy
+   * also waits this long for a neighbour that has no link or cannot confirm the copy.
+   */
   catchUpMs: 3_000,
+  /** The longest time for which a peer waits for a linked neighbour to complete a copy. */
+  copyMsMax: 30_000,
 } as const;

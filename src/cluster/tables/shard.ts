@@ -15,6 +15,8 @@ export interface Entry<Value = unknown> {
   isLive: boolean;
   /** The monotonic time of the last change. Peers exchange it as an age, so their clocks need not agree. */
   changedAtMs: number;
+  /** The monotonic time since which other peers can have the entry; -Infinity if it came with a copy of its shard. */
+  readonly createdAtMs: number;
   /** Counts the changes at this peer, so that an acknowledgement can be matched with the state that was sent. */
   changes: number;
   /** In a shard that this peer does not keep, the time at which a keeper acknowledged the present state. */
@@ -29,6 +31,8 @@ export interface Entry<Value = unknown> {
 export interface Section<Value = unknown> {
   readonly live: OldestFirstMap<string, Entry<Value>>;
   readonly tombstones: OldestFirstMap<string, Entry<Value>>;
+  /** The old tombstones that an absent peer still needs; see `absences.ts`. */
+  readonly retained: OldestFirstMap<string, Entry<Value>>;
 }
 
 /** The digests of a shard without live entries. */
@@ -56,7 +60,7 @@ export class Shard {
   }
 
   get isEmpty(): boolean {
-    return [...this.sections.values()].every((each) => each.live.size + each.tombstones.size === 0);
+    return this.entries().next().done === true;
   }
 
   /** The digest of each bucket. */
@@ -86,7 +90,8 @@ export class Shard {
   sectionOf<Value>(table: string): Section<Value> {
     let section = this.sections.get(table);
     if (section === undefined) {
-      section = { live: new OldestFirstMap(Infinity), tombstones: new OldestFirstMap(Infinity) };
+      const part = (): Section['live'] => new OldestFirstMap(Infinity);
+      section = { live: part(), tombstones: part(), retained: part() };
       this.sections.set(table, section);
     }
     return section as Section<Value>;
@@ -101,9 +106,10 @@ export class Shard {
 
   /** Lists all entries, including tombstones. */
   *entries(): Generator<Entry> {
-    for (const { live, tombstones } of this.sections.values()) {
+    for (const { live, tombstones, retained } of this.sections.values()) {
       yield* live.values();
       yield* tombstones.values();
+      yield* retained.values();
     }
   }
 

@@ -1,10 +1,13 @@
 import type { Clock } from '../../base/clock.ts';
 import { Timer } from '../../base/timer.ts';
-import { ownLevel } from '../features.ts';
+import { hash64 } from '../../sip/index.ts';
+import { featureLevels, ownLevel } from '../features.ts';
+import { Absences } from './absences.ts';
 import { tableLimits } from './limits.ts';
 import { globalShard, isInstanceShard, Placement, type TablePeer } from './placement.ts';
 import { Shard } from './shard.ts';
 import { SharedTable, type TableDefinition, type TableHost } from './table.ts';
+import { TableCopy } from './table-copy.ts';
 import { TableSync, type TableSyncParts, type WireEntry } from './table-sync.ts';
 
 /*
@@ -18,6 +21,7 @@ import { TableSync, type TableSyncParts, type WireEntry } from './table-sync.ts'
  * until a keeper acknowledges it, which also moves the shards when peers come and go. Keepers compare digests when a
  * link comes up, when the peers change, and periodically, and exchange the entries that differ (table-sync.ts). All
  * keepers resolve a conflict alike (table.ts), so a lost, repeated or reordered frame leaves no lasting difference.
+ * A new or returning peer learns when it has its shards (table-copy.ts), and loses its stale entries (absences.ts).
  *
  * To share a new table, call `define`. A peer withholds each table whose level is above the cluster protocol level,
  * because its digests would never equal those of an older peer that lacks the table. Below `featureLevels.sharedTables`
@@ -29,8 +33,10 @@ export interface SharedTablesParts extends Pick<TableSyncParts, 'counters' | 'li
   readonly clock: Clock & { readonly unixMs: () => number };
   /** Whether a peer has joined and is not suspected, so that it can act on the shards that it keeps. */
   readonly isActive: (peer: string) => boolean;
-  /** Whether a peer is out of reach that may return with the entries that it had. */
-  readonly isAnyPeerAway: () => boolean;
+  /** Returns the peers that are out of reach, and may return with the entries that they had. */
+  readonly awayPeers: () => readonly string[];
+  /** Called when {@link SharedTables.isCopying} has become false. */
+  readonly onCopied?: () => void;
 }
 
 export class SharedTables {
@@ -41,6 +47,8 @@ export class SharedTables {
   readonly #withheld = new Set<string>();
   readonly #host: TableHost;
   readonly #sync: TableSync;
+  readonly #copy: TableCopy;
+  readonly #absences: Absences;
   readonly #timer: Timer;
   #level = ownLevel;
   #placement: Placement;
@@ -48,6 +56,7 @@ export class SharedTables {
   #fingerprint = '';
   #placedAtMs: number;
   #awayAtMs = -Infinity;
+  #absentAtMs = -Infinity;
   #compareAtMs = 0;
   #comparisons = 0;
   /** The peers whose link has come up since the last comparison, other than neighbours. */
@@ -66,21 +75,45 @@ export class SharedTables {
         isCaughtUp: (shard) => this.isCaughtUp(shard),
         store: (entry) => this.#store(entry),
         remove: (entry) => this.#tables.get(entry.table)?.remove(entry),
+        onMark: (peer, mark) => this.#copy.receive(peer, mark),
       },
       Math.round(clock.unixMs()),
     );
+    this.#copy = new TableCopy({
+      now: clock.now,
+      counters,
+      isUp: (peer) => links().isUp(peer),
+      hasMarks: () => this.#level >= featureLevels.tableCopies,
+      send: (peer, mark) => this.#sync.mark(peer, mark),
+      onCopied: () => parts.onCopied?.(),
+    });
     this.#host = {
       shards,
       now: clock.now,
       unixMs: clock.unixMs,
       keeps: (name) => this.keeps(name),
+      isCaughtUp: (name) => this.isCaughtUp(name),
+      isRetained: ({ createdAtMs, changedAtMs }) =>
+        createdAtMs < this.#absentAtMs && clock.now() - changedAtMs < tableLimits.absenceMsMax,
+      onRetainedFull: () => counters.count('shared_tables', 'tombstones-full'),
       shardOf: (name) => this.#shardOf(name),
       publish: (entry, isUrgent) => {
         if (!this.#withheld.has(entry.table)) this.#sync.publish(entry, isUrgent);
       },
     };
+    this.#absences = new Absences(self.name, this, counters);
     this.#timer = new Timer(clock, () => this.#tick());
     this.#timer.set(clock.now() + tableLimits.sweepMs);
+  }
+
+  /** Whether this peer is still receiving shards from its neighbours. */
+  get isCopying(): boolean {
+    return this.#copy.isRunning;
+  }
+
+  /** Whether this peer has been absent, so that others route better until it has copied their tables. */
+  get isOutdated(): boolean {
+    return this.#copy.isOutdated;
   }
 
   define<Value>(definition: TableDefinition<Value>): SharedTable<Value> {
@@ -113,10 +146,11 @@ export class SharedTables {
     return this.keepersOf(shard).filter(this.#mayOwn);
   }
 
-  /** Whether this peer has kept a shard for so long that the absence of an entry means something. */
+  /** Whether this peer has received a shard, so that the absence of an entry means something. */
   isCaughtUp(shard: string): boolean {
     const sinceMs = this.#shards.get(shard)?.keptSinceMs ?? this.#placedAtMs;
-    return this.keeps(shard) && this.#parts.clock.now() - sinceMs >= tableLimits.catchUpMs;
+    const isSettled = this.#parts.clock.now() - sinceMs >= tableLimits.catchUpMs;
+    return isSettled && this.keeps(shard) && this.#copy.covers(sinceMs);
   }
 
   /** Lists the instances whose shard this peer keeps and has entries of. */
@@ -156,8 +190,9 @@ export class SharedTables {
     if (fingerprint === this.#fingerprint) return false;
     this.#fingerprint = fingerprint;
     this.#placement = new Placement([self, ...others]);
-    this.#placedAtMs = clock.now();
     this.#neighbours = this.#placement.neighboursOf(self.name);
+    this.#copy.start(this.#neighbours, hash64(this.#placement.names.join()));
+    this.#placedAtMs = clock.now();
     this.#sync.doubt(() => true);
     for (const shard of [...this.#shards.values()]) {
       const isKept = this.keeps(shard.name);
@@ -176,6 +211,7 @@ export class SharedTables {
     // If all peers compared at once, a new peer would receive the global shard from each of them.
     if (this.#neighbours.includes(peer)) this.#sync.compare(peer);
     else this.#linked.add(peer);
+    this.#copy.peerUp(peer);
   }
 
   /** Handles a `Tables` frame. */
@@ -229,13 +265,18 @@ export class SharedTables {
   }
 
   #tick(): void {
-    const { clock, isAnyPeerAway } = this.#parts;
+    const { clock, awayPeers } = this.#parts;
     const { sweepMs, tombstoneMs, awayTombstoneMs, compareMs } = tableLimits;
     const nowMs = clock.now();
     this.#timer.set(nowMs + sweepMs);
-    if (isAnyPeerAway()) this.#awayAtMs = nowMs;
+    this.#copy.tick();
+    const away = awayPeers();
+    if (away.length > 0) this.#awayAtMs = nowMs;
+    this.#absentAtMs = this.#absences.update(away, this.isCopying, nowMs);
     const keptMs = nowMs - this.#awayAtMs < tombstoneMs ? awayTombstoneMs : tombstoneMs;
-    for (const table of this.#tables.values()) table.sweep(nowMs - keptMs);
+    // A copy may bring old tombstones before the record of the absence for which they are retained.
+    const beforeMs = this.isCopying ? -Infinity : nowMs - keptMs;
+    for (const table of this.#tables.values()) table.sweep(beforeMs);
     for (const [name, shard] of this.#shards) {
       if (shard.isEmpty) this.#shards.delete(name);
       else shard.hashChanges();

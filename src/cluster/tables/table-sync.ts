@@ -3,6 +3,7 @@ import type { Counters } from '../../base/counters.ts';
 import { Timer } from '../../base/timer.ts';
 import { tableLimits } from './limits.ts';
 import { bucketOf, noDigests, type Entry, type Shard } from './shard.ts';
+import type { CopyMark } from './table-copy.ts';
 
 /** An entry on the wire. */
 export type WireEntry = readonly [
@@ -37,6 +38,7 @@ interface Frame {
   readonly totals?: readonly (readonly [shard: string, total: number])[];
   /** The digest of each bucket. It is null for a bucket that is already known to be equal; see also {@link unknown}. */
   readonly buckets?: readonly (readonly [string, Round, readonly (number | null)[]])[];
+  readonly marks?: readonly CopyMark[];
 }
 
 /** What waits to be sent to one peer. Entries and digests are read when they are sent. */
@@ -45,6 +47,7 @@ interface Outbox {
   /** The entries of a repair or a handover, which must not delay the changes. */
   readonly backlog: Set<Entry>;
   readonly rounds: Map<string, { readonly round: Round; readonly buckets?: ReadonlySet<number> }>;
+  readonly marks: CopyMark[];
   acks: number[];
   isTotalsDue: boolean;
   dueMs: number;
@@ -72,6 +75,7 @@ export interface TableSyncParts {
   readonly store: (entry: WireEntry) => boolean;
   /** Removes an entry that a keeper has acknowledged. */
   readonly remove: (entry: Entry) => void;
+  readonly onMark: (peer: string, mark: CopyMark) => void;
 }
 
 /** The protocol of the shared tables: it sends changes, compares digests, repairs differences and hands entries over. */
@@ -101,6 +105,12 @@ export class TableSync {
   compare(peer: string): void {
     const outbox = this.#outboxOf(peer, 0);
     if (outbox !== undefined) outbox.isTotalsDue = true;
+  }
+
+  /** Sends a mark behind all entries and digests that wait for a peer. Step 0 also starts a comparison. */
+  mark(peer: string, mark: CopyMark): void {
+    if (mark[1] === 0) this.compare(peer);
+    this.#outboxOf(peer, 0)?.marks.push(mark);
   }
 
   /**
@@ -138,7 +148,9 @@ export class TableSync {
 
   /** Peers are authenticated, so the JSON is trusted and not validated. */
   receive(json: Buffer): void {
-    const { from, entries, offer, acks, totals, buckets } = JSON.parse(json.toString()) as Frame;
+    const { from, entries, offer, acks, totals, buckets, marks } = JSON.parse(
+      json.toString(),
+    ) as Frame;
     const rejected = entries?.filter((entry) => !this.#parts.store(entry)) ?? [];
     // A peer that does not keep an entry must not acknowledge it, or two peers could each leave it to the other.
     if (offer !== undefined && rejected.length === 0)
@@ -147,6 +159,7 @@ export class TableSync {
     if (totals !== undefined) this.#compareTotals(from, new Map(totals));
     for (const [shard, round, digests] of buckets ?? [])
       this.#compareBuckets(from, shard, round, digests);
+    marks?.forEach((mark) => this.#parts.onMark(from, mark));
   }
 
   stop(): void {
@@ -217,7 +230,7 @@ export class TableSync {
     let outbox = this.#outboxes.get(peer);
     if (outbox === undefined) {
       const queues = { changes: new Set<Entry>(), backlog: new Set<Entry>(), acks: [] };
-      outbox = { ...queues, rounds: new Map(), isTotalsDue: false, dueMs: Infinity };
+      outbox = { ...queues, rounds: new Map(), marks: [], isTotalsDue: false, dueMs: Infinity };
       this.#outboxes.set(peer, outbox);
     }
     outbox.dueMs = Math.min(outbox.dueMs, clock.now() + delayMs);
@@ -288,7 +301,7 @@ export class TableSync {
     return { offer: this.#lastOffer };
   }
 
-  #takeDigests(peer: string, outbox: Outbox): Pick<Frame, 'totals' | 'buckets'> {
+  #takeDigests(peer: string, outbox: Outbox): Pick<Frame, 'totals' | 'buckets' | 'marks'> {
     const { rounds, isTotalsDue } = outbox;
     const buckets = [...rounds].slice(0, tableLimits.shardsPerFrame).map(([name, next]) => {
       rounds.delete(name);
@@ -304,7 +317,12 @@ export class TableSync {
           .map(({ name, total }) => [name, total] as const)
           .filter(([, total]) => total !== 0)
       : undefined;
-    return { ...(totals && { totals }), ...(buckets.length > 0 && { buckets }) };
+    const marks = rounds.size === 0 ? outbox.marks.splice(0) : [];
+    return {
+      ...(totals && { totals }),
+      ...(buckets.length > 0 && { buckets }),
+      ...(marks.length > 0 && { marks }),
+    };
   }
 }
 
@@ -312,6 +330,8 @@ function queueRepair({ backlog }: Outbox, shard: Shard, buckets: ReadonlySet<num
   for (const entry of shard.sharedEntries()) if (buckets.has(bucketOf(entry))) backlog.add(entry);
 }
 
-function isEmpty({ changes, backlog, rounds, acks, isTotalsDue }: Outbox): boolean {
-  return changes.size + backlog.size + rounds.size + acks.length === 0 && !isTotalsDue;
+function isEmpty({ changes, backlog, rounds, marks, acks, isTotalsDue }: Outbox): boolean {
+  return (
+    changes.size + backlog.size + rounds.size + marks.length + acks.length === 0 && !isTotalsDue
+  );
 }

@@ -38,6 +38,10 @@ export interface TableHost {
   readonly now: () => number;
   readonly unixMs: () => number;
   readonly keeps: (shard: string) => boolean;
+  readonly isCaughtUp: (shard: string) => boolean;
+  /** Whether an absent peer may still have an entry that has been deleted. */
+  readonly isRetained: (tombstone: Entry) => boolean;
+  readonly onRetainedFull: () => void;
   /** Returns a shard, and creates it if this peer has none of its entries yet. */
   readonly shardOf: (name: string) => Shard;
   /** Sends a changed entry to the other keepers of its shard. */
@@ -48,8 +52,7 @@ export interface TableHost {
 export class SharedTable<Value> {
   readonly #definition: TableDefinition<Value>;
   readonly #host: TableHost;
-  #liveCount = 0;
-  #tombstoneCount = 0;
+  readonly #counts: Record<keyof Section, number> = { live: 0, tombstones: 0, retained: 0 };
   #sweep: Iterator<Entry<Value>, undefined> | undefined;
 
   constructor(definition: TableDefinition<Value>, host: TableHost) {
@@ -123,11 +126,11 @@ export class SharedTable<Value> {
     const known = this.#find(shard, key);
     const value = known === undefined ? state.value : this.#winner(known, state);
     if (known?.value === value && state.version <= known.version) return undefined;
-    const entry = known ?? this.#create(shard, key);
+    const entry = known ?? this.#create(shard, key, state.changedAtMs);
     const before = entry.isLive ? entry.value! : undefined;
     const isLive = value !== null && this.#definition.lifeMs(value) > 0;
     // A live entry keeps its place, so that the oldest one is evicted first.
-    if (known === undefined || !isLive || !entry.isLive) this.#move(entry, isLive, !known);
+    if (!isLive || !entry.isLive) this.#move(entry, isLive ? 'live' : 'tombstones');
     entry.version = Math.max(entry.version, state.version);
     entry.value = value;
     entry.changedAtMs = Math.max(entry.changedAtMs, state.changedAtMs);
@@ -141,16 +144,7 @@ export class SharedTable<Value> {
 
   /** Removes an entry at this peer only. */
   remove(entry: Entry): void {
-    const { live, tombstones } = this.#sectionOf(entry.shard);
-    const wasLive = entry.isLive;
-    const entries = wasLive ? live : tombstones;
-    if (entries.get(entry.key) !== entry) return;
-    entries.delete(entry.key);
-    if (!wasLive) {
-      this.#tombstoneCount--;
-      return;
-    }
-    this.#liveCount--;
+    if (!this.#takeOut(entry) || !entry.isLive) return;
     entry.isLive = false;
     entry.shard.changed(entry);
     this.#report(entry, undefined, entry.value as Value);
@@ -167,14 +161,18 @@ export class SharedTable<Value> {
 
   /** Expires the next batch of live entries, and removes the tombstones that were written before a given time. */
   sweep(tombstonesBeforeMs: number): void {
-    if (this.#liveCount + this.#tombstoneCount === 0) return;
+    if (Object.values(this.#counts).every((count) => count === 0)) return;
     for (const shard of this.#host.shards.values()) {
       const section = shard.sections.get(this.#definition.name);
       if (section === undefined) continue;
-      section.live.releaseIterator();
-      section.tombstones.releaseIterator();
-      for (const entry of section.tombstones.values()) {
+      const { live, tombstones, retained } = section;
+      [live, tombstones, retained].forEach((part) => part.releaseIterator());
+      for (const entry of tombstones.values()) {
         if (entry.changedAtMs > tombstonesBeforeMs) break;
+        this.#retire(entry as Entry<Value>);
+      }
+      for (const entry of retained.values()) {
+        if (this.#host.isRetained(entry)) break;
         this.remove(entry);
       }
     }
@@ -215,7 +213,7 @@ export class SharedTable<Value> {
     return JSON.stringify(value) > JSON.stringify(known.value) ? value : known.value;
   }
 
-  #create(shard: Shard, key: string): Entry<Value> {
+  #create(shard: Shard, key: string, changedAtMs: number): Entry<Value> {
     return {
       table: this.#definition.name,
       shard,
@@ -224,6 +222,7 @@ export class SharedTable<Value> {
       value: null,
       isLive: false,
       changedAtMs: -Infinity,
+      createdAtMs: this.#host.isCaughtUp(shard.name) ? changedAtMs : -Infinity,
       changes: 0,
       acknowledgedAtMs: undefined,
       hash: 0,
@@ -231,18 +230,32 @@ export class SharedTable<Value> {
     };
   }
 
-  /** Makes an entry the newest live entry or the newest tombstone. */
-  #move(entry: Entry<Value>, isLive: boolean, isNew: boolean): void {
-    const { live, tombstones } = this.#sectionOf(entry.shard);
-    if (!isNew) {
-      (entry.isLive ? live : tombstones).delete(entry.key);
-      if (entry.isLive) this.#liveCount--;
-      else this.#tombstoneCount--;
-    }
-    (isLive ? live : tombstones).set(entry.key, entry);
-    if (isLive) this.#liveCount++;
-    else this.#tombstoneCount++;
-    entry.isLive = isLive;
+  /** Makes an entry the newest one in a part of its section. */
+  #move(entry: Entry<Value>, part: keyof Section): void {
+    this.#takeOut(entry);
+    this.#sectionOf(entry.shard)[part].set(entry.key, entry);
+    this.#counts[part]++;
+    entry.isLive = part === 'live';
+  }
+
+  /** Returns false if the section of an entry does not have it. */
+  #takeOut(entry: Entry): boolean {
+    const section = this.#sectionOf(entry.shard);
+    const deadPart = section.retained.get(entry.key) === entry ? 'retained' : 'tombstones';
+    const part = entry.isLive ? 'live' : deadPart;
+    if (section[part].get(entry.key) !== entry) return false;
+    section[part].delete(entry.key);
+    this.#counts[part]--;
+    return true;
+  }
+
+  /** Removes a tombstone, unless an absent peer needs it. */
+  #retire(entry: Entry<Value>): void {
+    if (!this.#host.isRetained(entry)) return this.remove(entry);
+    this.#move(entry, 'retained');
+    if (this.#counts.retained <= this.#definition.entriesMax) return;
+    this.#host.onRetainedFull();
+    this.remove(this.#oldest('retained'));
   }
 
   #report({ shard, key }: Entry, value: Value | undefined, before: Value | undefined): void {
@@ -252,29 +265,29 @@ export class SharedTable<Value> {
 
   #enforceLimit(): void {
     const { entriesMax } = this.#definition;
-    if (this.#liveCount > entriesMax) this.#evict();
-    if (this.#tombstoneCount <= entriesMax) return;
-    this.#largest('tombstones').tombstones.evict();
-    this.#tombstoneCount--;
+    if (this.#counts.live > entriesMax) this.#evict();
+    if (this.#counts.tombstones > entriesMax) this.#retire(this.#oldest('tombstones'));
   }
 
   /** The eviction is a write like any other, because a repair would otherwise bring the entry back. */
   #evict(): void {
-    const { live } = this.#largest('live');
-    const oldest = live.evict();
-    live.set(oldest.key, oldest);
+    const oldest = this.#oldest('live');
     this.#definition.onEvicted();
     this.set(oldest.shard.name, oldest.key, null, false);
   }
 
-  #largest(part: keyof Section): Section<Value> {
-    const sections = Array.from(this.#host.shards.values(), (shard) => this.#sectionOf(shard));
-    return sections.reduce((most, each) => (each[part].size > most[part].size ? each : most));
+  /** Returns the oldest entry of the shard in which a part is largest. The caller must move or remove it. */
+  #oldest(part: keyof Section): Entry<Value> {
+    const all = Array.from(this.#host.shards.values(), (shard) => this.#sectionOf(shard)[part]);
+    const largest = all.reduce((most, each) => (each.size > most.size ? each : most));
+    const oldest = largest.evict();
+    largest.set(oldest.key, oldest);
+    return oldest;
   }
 
   #find(shard: Shard, key: string): Entry<Value> | undefined {
-    const { live, tombstones } = this.#sectionOf(shard);
-    return live.get(key) ?? tombstones.get(key);
+    const { live, tombstones, retained } = this.#sectionOf(shard);
+    return live.get(key) ?? tombstones.get(key) ?? retained.get(key);
   }
 
   #sectionOf(shard: Shard): Section<Value> {

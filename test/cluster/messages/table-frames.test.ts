@@ -15,6 +15,7 @@ import { parsed } from '../../support/pipeline-parts.ts';
 import { sip } from '../../support/sip-text.ts';
 import { formOf, writtenEntries } from '../recorded/table-writers.ts';
 import {
+  copyFrames,
   frames,
   hashedMessage,
   placements,
@@ -46,9 +47,11 @@ function definedTables() {
 function peerWith(name: string, { shard, key, version, value }: RecordedEntry) {
   const site = peersNamed(2);
   const { tables: receiver } = site.peer('p1');
-  receiver.define({ name, level: 5, entriesMax: 1, onEvicted: ignore, lifeMs: () => Infinity });
-  site.delaysOf = () => [];
+  // The shared tables define this one themselves.
+  if (name !== 'absent-peers')
+    receiver.define({ name, level: 5, entriesMax: 1, onEvicted: ignore, lifeMs: () => Infinity });
   site.clock.run(tableLimits.catchUpMs + tableLimits.sweepMs / 2);
+  site.delaysOf = () => [];
   const exchange = (frame: object): unknown[] => {
     site.frames.length = 0;
     receiver.receive(Buffer.from(JSON.stringify({ entries: [], from: 'p2', ...frame })));
@@ -117,6 +120,15 @@ describe('The shared tables', () => {
     site.clock.run(2 * tableLimits.compareMs);
     assert.deepEqual(
       frames.filter((frame) => !site.frames.includes(frame)),
+      [],
+    );
+  });
+
+  it('confirm a copy with the recorded frames', () => {
+    const site = peersNamed(2);
+    site.clock.run(tableLimits.batchMs);
+    assert.deepEqual(
+      copyFrames.filter((frame) => !site.frames.includes(frame)),
       [],
     );
   });

@@ -161,6 +161,13 @@ function web(seed: number, watch: Watch): void {
   site.run(5_000);
 }
 
+function absence(seed: number, watch: Watch): void {
+  const { cluster } = siteOf(seed, {});
+  watch(cluster);
+  cluster.kill('p2', 'host', 3_000);
+  cluster.clock.run(40_000);
+}
+
 /** The entries of these tables contain hashes of Call-IDs, tags and branches, which differ between runs. */
 const tablesOfCalls = ['calls', 'trunk-calls', 'trunk-starts', 'trunk-reinvites'];
 
@@ -189,7 +196,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     };
     announceLevel(cluster, 'p1', level);
   };
-  for (const script of [calls, registrations, displacedKeys, bans, trunks, web])
+  for (const script of [calls, registrations, displacedKeys, bans, trunks, web, absence])
     script(seed, watch);
   return entries;
 }

@@ -77,3 +77,11 @@ export const frames = [
   '{"entries":[],"from":"p6","acks":[1000000000001]}',
   '{"entries":[],"from":"p6","totals":[["s2",-1876839728]]}',
 ];
+
+/** From level 6: frames with which the peers `p1` and `p2` begin and end their copies. */
+export const copyFrames = [
+  '{"entries":[],"from":"p2","totals":[],"marks":[["2jjh7459ej16o",0,true]]}',
+  '{"entries":[],"from":"p1","marks":[["2jjh7459ej16o",1,true]]}',
+  '{"entries":[],"from":"p1","marks":[["2jjh7459ej16o",3,true]]}',
+  '{"entries":[],"from":"p2","marks":[["2jjh7459ej16o",4,true]]}',
+];

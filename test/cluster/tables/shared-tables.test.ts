@@ -117,7 +117,7 @@ describe('the shared tables', () => {
     site.peer('p1').table.delete('s1', 'k');
     site.clock.run(tableLimits.awayTombstoneMs / 2);
     site.cutOff.clear();
-    site.clock.run(10_000);
+    site.clock.run(10_000 + tableLimits.absenceMsMin);
     assertContent(site, new Map());
   });
 

@@ -13,6 +13,10 @@ export class TablePeers {
   readonly frames: string[] = [];
   /** The peers without links. The others still count them as members. */
   readonly cutOff = new Set<string>();
+  /** The peers that the others no longer report as away, as gossip does after an hour. */
+  readonly forgotten = new Set<string>();
+  /** The time by which all monotonic clocks have jumped. */
+  skippedMs = 0;
   /** Returns the delay of each copy of a frame. */
   delaysOf: (text: string) => readonly number[] = () => [1];
   entriesMax = 100_000;
@@ -39,13 +43,17 @@ export class TablePeers {
     const tables: SharedTables = new SharedTables({
       self: tablePeer(name),
       clock: {
-        ...{ now: clock.now, schedule: clock.schedule },
+        now: () => clock.nowMs + this.skippedMs,
+        schedule: (atMs, callback) => clock.schedule(atMs - this.skippedMs, callback),
         unixMs: () => 1e12 + clockAheadMs + clock.nowMs,
       },
       counters,
       links: () => ({ isUp, isCongested: () => false, sendTables }),
       isActive: () => true,
-      isAnyPeerAway: () => this.cutOff.size > 0,
+      awayPeers: () =>
+        [...this.peers.keys()].filter(
+          (other) => other !== name && !this.forgotten.has(other) && !isUp(other),
+        ),
     });
     /** The live entries according to the table's reports of changes. */
     const reported = new Map<string, string>();
