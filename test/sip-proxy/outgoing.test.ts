@@ -395,6 +395,19 @@ describe('a flow token', () => {
     assert.deepEqual([other.ports.onFlows[0]?.peer, other.ports.onFlows[0]?.flow], ['a', 'x4-17']);
   });
 
+  it('gives a CANCEL the Via address of its INVITE, even if the peers have no common address', () => {
+    const [path] = new Peer('a').inbound(register, wss).headers('path');
+    const call = { ...fromApplication, uri: 'sip:js@abc.invalid', extra: [`Route: ${path!}`] };
+    const sentBys = ['INVITE', 'CANCEL'].map((method, at) => {
+      const [name, own] = [['b', 'c'][at]!, `192.0.2.${at + 2}:443`];
+      const listener = listenerNames({ transport: 'WSS', own, advertised: own });
+      const peer = new Peer(name, { names: sipNamesOf(name, { listeners: [listener] }) });
+      peer.sendIfOutgoing({ ...call, method });
+      return parsed(peer.ports.onFlows[0]!.message).topVia?.sentBy;
+    });
+    assert.deepEqual(sentBys, ['sip.example.net:443', 'sip.example.net:443']);
+  });
+
   it('of a Path leads anybody there, of a Record-Route the application alone', () => {
     const peer = new Peer('a');
     const [path] = peer.inbound(register, wss).headers('path');

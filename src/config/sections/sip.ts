@@ -246,7 +246,7 @@ export const sip = z.strictObject({
     .boolean()
     .default(false)
     .describe(
-      'Always writes `publicAddress` into the Via of outgoing requests. Otherwise a peer writes its own address on a flow, and where its port differs from the public port.',
+      "Always writes `publicAddress` into the Via of outgoing requests. Otherwise a peer writes its own address where its port differs from the public port, except on a client's connection.",
     ),
   pathUnasked: z
     .boolean()

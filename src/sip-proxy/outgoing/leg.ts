@@ -1,7 +1,7 @@
 import type { ClusterView, InstanceView } from '../../cluster/view/index.ts';
 import { digestOf } from '../../routing/routing-key.ts';
 import type { Stamp } from '../../routing/stamp.ts';
-import type { ListenerNames } from '../arrival.ts';
+import type { ListenerNames, SipTransport } from '../arrival.ts';
 import { sessionKeyOf } from '../module-flow.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
@@ -34,7 +34,7 @@ export function writeFor(hop: Hop, request: SipRequest, options: PipelineOptions
     gateway: hop.target.gateway,
     listener: hop.listener,
     challenges: hop.challenges,
-    sentBy: sentByOf(hop, options),
+    sentBy: sentByOf(hop.listener, hop.target.transport, options),
     routeInterface: { scheme: schemeOf(request), user: '', address: advertised, transport },
   };
   return rewriteOutgoing(
@@ -75,11 +75,14 @@ export function senderView(
  * source address (section 18.2.2). A carrier that ignores `rport` (RFC 3581) uses the port of the sent-by, so the peer
  * writes its own address if the two ports differ.
  */
-function sentByOf({ listener, target }: Hop, { config }: PipelineOptions): string {
-  const { advertised, own } = listener;
+export function sentByOf(
+  { advertised, own }: Pick<ListenerNames, 'advertised' | 'own'>,
+  transport: SipTransport,
+  { config }: PipelineOptions,
+): string {
   const isShared =
     config.sip.useIpLoadBalancerAddressInViaHeaders ||
     advertised.endsWith(own.slice(own.lastIndexOf(':')));
   const sentBy = isShared ? advertised : own;
-  return target.transport === 'UDP' ? `${sentBy};rport` : sentBy;
+  return transport === 'UDP' ? `${sentBy};rport` : sentBy;
 }

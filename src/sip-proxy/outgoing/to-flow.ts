@@ -1,4 +1,4 @@
-import { readUri, type Rejection, type SipMessage } from '../../sip/index.ts';
+import { readRouteUri, readUri, type Rejection, type SipMessage } from '../../sip/index.ts';
 import type { ListenerNames, SipNames } from '../arrival.ts';
 import { flowOf, withoutLocalAddress } from '../flows/client-address.ts';
 import { farEndParameter, readFarEnd, scopeOfTo } from '../flows/far-end.ts';
@@ -26,7 +26,7 @@ import type { Challenges } from '../trunks/account/challenges.ts';
 import { advertising } from '../trunks/advertised-names.ts';
 import { atLevel } from '../trunks/trunk-dialogs.ts';
 import type { Trunk } from '../trunks/trunks.ts';
-import { senderView, stampOf } from './leg.ts';
+import { senderView, sentByOf, stampOf } from './leg.ts';
 import { sendOut, type Outgoing } from './to-target.ts';
 
 /** The rejection of a request for a flow that no longer exists (RFC 5626 section 5.3). */
@@ -68,6 +68,9 @@ export function sendToFlow(
     sendOut(request, options, { ...outgoing, reject: () => reject(request, flowGone) });
   } else if (mayWaitForFlow(request, token, options)) {
     options.counters.count('sip_drops', 'instance-silent');
+    // With an unreliable destination, the table retransmits for a sender on a connection.
+    const unreliable = soleDestination(false, () => undefined);
+    if (request.arrival.transport !== 'UDP') outgoing.table.track(request, unreliable);
   } else reject(request, flowGone);
 }
 
@@ -101,16 +104,17 @@ function flowDestination(
 }
 
 /**
- * Whether a request of a call is left to its sender's retransmissions, because the peer that holds the flow may only be
- * slow or cut off. After a 430, the client would never learn that its call has ended.
+ * Whether a request of a call is left to retransmissions, because the peer that holds the flow may only be slow or cut
+ * off. After a 430, the client would never learn that its call has ended. A CANCEL waits even for a peer that was declared
+ * dead, because no response to it would end its sender's wait for the INVITE (RFC 3261 section 9.1).
  */
 function mayWaitForFlow(
   { message, arrival }: SipRequest,
   { peer }: FlowToken,
-  { ports }: PipelineOptions,
+  { ports, names }: PipelineOptions,
 ): boolean {
-  const isOfCall = message.toTag !== undefined || message.method === 'CANCEL';
-  return isOfCall && arrival.transport === 'UDP' && ports.isSilent(peer);
+  if (message.method === 'CANCEL') return peer !== names.self;
+  return message.toTag !== undefined && arrival.transport === 'UDP' && ports.isSilent(peer);
 }
 
 function writeForFlow(
@@ -124,14 +128,14 @@ function writeForFlow(
   const { transport, target } = token;
   const own = listenerOfFlow(token, names);
   const listener = own && advertising(own, trunk);
-  // Responses return on the connection, so the address in the Via matters only over UDP.
   const address = listener?.advertised ?? names.publicAddress;
-  const named = options.config.sip.useIpLoadBalancerAddressInViaHeaders
-    ? address
-    : (listener?.own ?? address);
-  // The datagram may leave from another peer or from the sprayer's address, so the Via asks for `rport` (RFC 3581).
+  // The client matches a CANCEL by the sent-by of our Via (RFC 3261 section 17.2.3), so every peer must write the same
+  // one. Over UDP, the port also decides where the responses go.
+  const advertised = addressInPath(request, token) ?? address;
   const sentBy =
-    target === undefined ? named + farEndForReconnect(request, options) : `${named};rport`;
+    target === undefined
+      ? advertised + farEndForReconnect(request, options)
+      : sentByOf({ advertised, own: listener?.own ?? address }, transport, options);
   // If the request comes from outside the cluster, our Record-Route repeats its flow token unchanged. If it comes from
   // an application, our Record-Route gets a flow token that is valid for this dialog only.
   const isOutside = request.sender === undefined;
@@ -154,6 +158,12 @@ function writeForFlow(
     leg,
     options,
   );
+}
+
+/** Returns the address at which a client has registered. It is the same at every peer, even without a public address. */
+function addressInPath({ recognised }: SipRequest, token: FlowToken): string | undefined {
+  const uris = token.isPath ? recognised.removed.map((route) => readRouteUri(route.text)) : [];
+  return uris.find((uri) => uri?.user === token.text)?.hostPort;
 }
 
 /** Returns the trunk that a dialog remembers for the receiver of a request, whose settings then apply. */

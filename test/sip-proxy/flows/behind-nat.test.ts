@@ -63,7 +63,10 @@ describe('a phone behind an address translator', () => {
       const [sent] = peer.onFlows;
       assert.deepEqual([sent?.peer, sent?.flow], ['b', 'u0']);
       assert.deepEqual(sent?.target, { ...outside, serverName: '' });
-      assert.match(parsed(sent.message).header('via')!, /^SIP\/2\.0\/UDP 192\.0\.2\.1:5060;rport;/);
+      assert.match(
+        parsed(sent.message).header('via')!,
+        /^SIP\/2\.0\/UDP sip\.example\.net:5060;rport;/,
+      );
     });
   }
 
