@@ -1,12 +1,15 @@
+import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { Log } from '../../base/log.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { sdpOf, withSdp } from '../../media/sdp-body.ts';
 import { Edits, parseSipMessage, type Rejection, type SipMessage } from '../../sip/index.ts';
 import { peersOf } from '../directory/entry-holders.ts';
+import { forwardingLimits } from '../limits.ts';
 import type { MediaAnchoring } from '../ports.ts';
 import { chargedAddress, type RequestMedia, type SipRequest } from '../request.ts';
 import { addToOwnRecordRoutes } from '../rewrite/record-route.ts';
 import type { Outcome } from '../stage.ts';
+import { nameOf } from '../transactions/table.ts';
 import { anchorParameter, anchorsOfRoutes, readAnchors, type Anchor } from './anchor.ts';
 import { CallQueues, type Work } from './call-queues.ts';
 import { ForkMemory } from './fork-memory.ts';
@@ -46,6 +49,11 @@ export class Anchoring implements MediaAnchoring {
   readonly unanswered: UnansweredOffers;
   readonly #parts: AnchoringParts;
   readonly #log: Log<'warn'>;
+  /**
+   * The rejections of servers' requests, by transaction. A retransmission must get the same response (RFC 3261 section
+   * 17.2.1), because the call table has recorded the end of its call.
+   */
+  readonly #rejections = new BoundedCache<Rejection>(forwardingLimits.callsRemembered);
 
   /** @param guard runs a step, and catches its exceptions */
   constructor(
@@ -68,6 +76,9 @@ export class Anchoring implements MediaAnchoring {
     const { message } = request;
     const anchorer = this.#anchorerOf(request);
     if (anchorer === undefined && !this.queues.has(message)) return this.#pass(request);
+    const answer =
+      request.sender === undefined ? undefined : this.#rejections.peek(nameOf(message));
+    if (answer !== undefined && message.method === 'INVITE') return { kind: 'answer', answer };
     const start = (resume: (outcome: Outcome<SipRequest>) => void): void => {
       const work: Work = (done) => {
         if (anchorer === undefined) done(() => resume(this.#pass(request)));
@@ -135,7 +146,10 @@ export class Anchoring implements MediaAnchoring {
       arrival.transport === 'UDP' && sender === undefined && message.toTag === undefined;
     if (mayHaveCopies && peer.isResuming() && peersOf(view()).length > 1)
       return { kind: 'drop', reason: 'stood-still' };
-    if ('status' in result) return { kind: 'answer', answer: result };
+    if ('status' in result) {
+      if (sender !== undefined) this.#rejections.set(nameOf(message), result);
+      return { kind: 'answer', answer: result };
+    }
     const [first] = result.anchors;
     if (first === undefined) return request;
     return { ...request, media: this.#mediaOf(request, result, first) };
