@@ -32,6 +32,8 @@ export const healthLimits = {
   statusPauseMsMax: 30_000,
   /** The time in ms for which a response to a probe is accepted (RFC 3261 timer F). */
   probeAnswerMs: 32_000,
+  /** For this time in ms, a test of a sent-by address is repeated on each tick. Afterwards it follows the keep-alives. */
+  sentByRetriesMs: 2_000,
   /** The default of `health.timeoutMs`. */
   httpProbeMs: 5_000,
   /** The default of `health.fall`. */

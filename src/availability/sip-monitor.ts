@@ -2,7 +2,7 @@ import type { Counters } from '../base/counters.ts';
 import type { Health, ProbeResult, Unavailability } from '../base/health.ts';
 import type { Log } from '../base/log.ts';
 import { viaTransports, type Server } from '../base/server.ts';
-import { calleeIn, isCalleeFailure } from '../sip/index.ts';
+import { calleeIn, hash64, isCalleeFailure } from '../sip/index.ts';
 import { healthLimits } from './limits.ts';
 import { ServerHealth, type HealthCause, type HealthRules } from './server-health.ts';
 import { SipProbe, type SipProbeOptions } from './sip-probe.ts';
@@ -38,6 +38,8 @@ export interface SipMonitorOptions extends Omit<SipProbeOptions, 'transport'> {
   readonly open: (monitor: SipMonitor) => SipServerTransport;
   /** Resolves the server's host name again, because an unreachable server may have moved. */
   readonly resolve: () => void;
+  /** Queries one peer, or else all, and calls `passed` if {@link SipMonitor.hasPassed} is true there. */
+  readonly queryPeers: (test: string, passed: () => void, peer?: string) => void;
 }
 
 /** The log message for each change of a server's health. */
@@ -84,6 +86,7 @@ export class SipMonitor {
   #probedUntilMs = 0;
   /** For each sent-by address that was tested, whether the response to a probe with that address has arrived. */
   readonly #sentBys = new Map<string, boolean>();
+  #sentByRetriesUntilMs = 0;
   /** The time at which the oldest probe without a response was sent. */
   #probedAtMs = Infinity;
   #keptAliveMs: number;
@@ -134,14 +137,31 @@ export class SipMonitor {
   /**
    * Returns whether the server's responses are known to reach this peer if the Via has a sent-by address that is not
    * this peer's. That requires the server to implement `received`, and `rport` too if the port differs. The first call
-   * for an address sends a probe, which {@link resolved} repeats until its response arrives.
+   * for an address sends a probe, which is repeated until its response arrives or another peer reports that result.
    */
   acceptsSentBy(sentBy: string): boolean {
     if (!this.#sentBys.has(sentBy)) {
       this.#sentBys.set(sentBy, false);
       this.#probeSentBy(sentBy);
+      this.#sentByRetriesUntilMs = this.#options.now() + healthLimits.sentByRetriesMs;
     }
     return this.#sentBys.get(sentBy) === true;
+  }
+
+  /** Answers another peer's query for the result of a sent-by test. */
+  hasPassed(test: string): boolean {
+    return [...this.#sentBys].some(([sentBy, isOk]) => isOk && this.#testOf(sentBy) === test);
+  }
+
+  /**
+   * Queries one peer, or else all, for the sent-by tests that have no result here. The server may be paused or the probe
+   * lost, and meanwhile this peer's copy of a request would not match the transaction that another peer has begun.
+   */
+  learnSentBys(peer?: string): void {
+    for (const [sentBy, isAccepted] of this.#sentBys) {
+      if (isAccepted) continue;
+      this.#options.queryPeers(this.#testOf(sentBy), () => this.#sentByAccepted(sentBy), peer);
+    }
   }
 
   /** Sends a fully rewritten request. Returns false if it was not sent. */
@@ -202,6 +222,10 @@ export class SipMonitor {
   tick(nowMs: number): void {
     if (nowMs >= this.#probedUntilMs) this.#probedUntilMs = 0;
     if (nowMs - this.#probedAtMs >= healthLimits.probeAnswerMs) this.#probeEnded(0);
+    if (nowMs < this.#sentByRetriesUntilMs) {
+      if (this.health === 'up') this.#repeatSentByProbes();
+      this.learnSentBys();
+    }
     if (this.#health.tick(nowMs)) {
       this.#probedAtMs = Math.min(this.#probedAtMs, nowMs);
       this.#health.asked();
@@ -232,6 +256,13 @@ export class SipMonitor {
     const atMs = this.#options.now();
     const acceptedAtMs = status >= 200 && status < 300 ? atMs : this.lastProbe?.acceptedAtMs;
     this.lastProbe = { status, atMs, acceptedAtMs };
+  }
+
+  /** Names a sent-by test. Its result holds at every peer that reaches the same server and equally depends on `rport`. */
+  #testOf(sentBy: string): string {
+    const { hostPort, localAddress } = this.#options;
+    const needsRport = !localAddress().endsWith(sentBy.slice(sentBy.lastIndexOf(':')));
+    return hash64(`${hostPort} ${sentBy} ${needsRport}`);
   }
 
   #repeatSentByProbes(): void {

@@ -137,6 +137,13 @@ export class Dialogs {
     return call !== undefined && !isAnswered(call);
   }
 
+  /** Whether the instance has been sent the INVITE of a CANCEL, and has no final response to it yet. */
+  hasInviteOf(cancel: SipMessage): boolean {
+    const call = this.get(callOf(cancel));
+    const stage = call && stageOf(call, legOf('i', inviteOf(cancel), stages.trying));
+    return stage !== undefined && stage < stages.rejected;
+  }
+
   /** Selects the current calls, or those that ring, and returns a function that counts how many of them still do. */
   watch(selected: 'active' | 'ringing'): () => number {
     const isSelected = (name: string): boolean =>

@@ -147,4 +147,6 @@ export const featureLevels = {
   callLeases: 6,
   /** Peers confirm that a copy of the shared tables is complete, and share the record of which peers are absent. */
   tableCopies: 6,
+  /** Peers share their tests of a server's Via address, and announce a response that could not reach its ingress peer. */
+  sharedTransactions: 6,
 } as const;

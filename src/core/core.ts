@@ -1,3 +1,4 @@
+import { answerOf } from '../cluster/messages/index.ts';
 import type { Config } from '../config/index.ts';
 import type { KnownPeer } from '../diagnostics/explain/index.ts';
 import { reportRequest } from '../diagnostics/overview/report.ts';
@@ -50,6 +51,9 @@ export class Core extends ClusterNode {
     this.monitor = new Monitor(this, sip.trunks.monitor, () => this.bans(), sip.media);
     const { dispatcher } = this;
     subscribeSip(dispatcher, sip);
+    dispatcher.answer('find-sent-by', (query) =>
+      world.sipServers?.hasPassed(query) === true ? answerOf('yes') : undefined,
+    );
     dispatcher.serve(traceRequest, (query) => answerTo(query, this.trace));
     dispatcher.serve(reportRequest, this.monitor.report);
     this.linkHandler = {
@@ -102,6 +106,7 @@ export class Core extends ClusterNode {
 
   override peerUp(peer: string): void {
     super.peerUp(peer);
+    this.world.sipServers?.peerUp(peer);
     this.http.issuerReplicas.peerUp();
   }
 

@@ -29,6 +29,9 @@ export function subscribePipeline(
   });
   dispatcher.on('invite-diverted', (message) => pipeline()?.divertedInvites.announced(message));
   dispatcher.on('invite-conflict', (message) => pipeline()?.divertedInvites.conflict(message));
+  dispatcher.on('invite-responded', ({ branch }) =>
+    pipeline()?.transactions.respondedElsewhere(branch),
+  );
   dispatcher.answer('find-transaction', ({ transaction, proposed }) =>
     pipeline()?.directory.answer(transaction, proposed),
   );

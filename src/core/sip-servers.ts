@@ -6,12 +6,14 @@ import type { Health, Unavailability } from '../base/health.ts';
 import { isAlike } from '../base/is-alike.ts';
 import type { Log } from '../base/log.ts';
 import { Timer } from '../base/timer.ts';
+import type { SentByQuery } from '../cluster/messages/index.ts';
 import { formatHostPort } from '../config/address.ts';
 import type { HealthConfig } from '../config/config.ts';
 import { poolHealth } from '../config/index.ts';
 import { remoteSipSettings } from '../config/sections/remote-settings.ts';
 import type { SipServer } from '../io/upstream-sip/server.ts';
 import type { ListenerNames } from '../sip-proxy/arrival.ts';
+import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import type { SipServers } from './world.ts';
@@ -42,6 +44,8 @@ export interface SipServersOptions {
   readonly health: HealthConfig;
   /** Called when the result of `healthOf` or `acceptsSentBy` changes for an instance. */
   readonly healthChanged: (instance: string) => void;
+  /** Queries one peer, or else all, for the result of a sent-by test. Without it, each server's own responses decide. */
+  readonly queryPeers?: (query: SentByQuery, passed: () => void, peer?: string) => void;
   /** Returns a new token for the probes of a server. A client that could guess it could forge their responses. */
   readonly newToken: () => string;
   readonly clock: Clock;
@@ -70,6 +74,10 @@ export function sipServerOptionsOf(
     },
     health: poolHealth(config, config.pool),
     healthChanged: (name) => node.healthChanged(name),
+    queryPeers: (query, passed, peer) => {
+      const others = peersOf(node.view()).filter((name) => name !== config.name);
+      node.messenger.query(peer === undefined ? others : [peer], query, (yes) => yes && passed());
+    },
     clock,
     counters,
     log,
@@ -148,6 +156,14 @@ export class MonitoredSipServers implements SipServers {
     return this.#monitors.get(instance)?.acceptsSentBy(sentBy) === true;
   }
 
+  hasPassed({ instance, test }: SentByQuery): boolean {
+    return this.#monitors.get(instance)?.hasPassed(test) === true;
+  }
+
+  peerUp(peer: string): void {
+    for (const monitor of this.#servers.keys()) monitor.learnSentBys(peer);
+  }
+
   /** Replaces all servers except that of the local instance. An unchanged server keeps its state. */
   setServers(servers: readonly SipServer[]): void {
     const { own, withSettings } = this.#options;
@@ -220,7 +236,7 @@ export class MonitoredSipServers implements SipServers {
 
   #create(server: SipServer): SipMonitor {
     const { sockets, health, healthChanged, newToken, clock, counters, log } = this.#options;
-    const { host, port } = server;
+    const { instance, host, port } = server;
     const created: SipMonitor = new SipMonitor({
       server,
       health: server.health ?? health,
@@ -232,8 +248,10 @@ export class MonitoredSipServers implements SipServers {
       log,
       open: (monitor) => sockets.open(server, monitor),
       resolve: () => sockets.resolve(created),
+      queryPeers: (test, passed, peer) =>
+        this.#options.queryPeers?.({ kind: 'find-sent-by', instance, test }, passed, peer),
       healthChanged: () => {
-        for (const [instance, it] of this.#monitors) if (it === created) healthChanged(instance);
+        for (const [name, it] of this.#monitors) if (it === created) healthChanged(name);
       },
     });
     this.#servers.set(created, server);

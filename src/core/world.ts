@@ -5,6 +5,7 @@ import type { Health, HealthState, ProbeResult, Unavailability } from '../base/h
 import type { FloatingPresence } from '../diagnostics/overview/floating-log.ts';
 import type { Log } from '../base/log.ts';
 import type { Server } from '../base/server.ts';
+import type { SentByQuery } from '../cluster/messages/index.ts';
 import type { RulesRunner } from '../cluster/state/index.ts';
 import type { UnknownSource } from '../cluster/state/differences.ts';
 import type { RecordOutputs } from '../diagnostics/logs/line.ts';
@@ -154,6 +155,10 @@ export interface SipServers {
   sendProbe(instance: string, build: (viaStart: string) => Buffer): void;
   /** Whether the responses of a UDP server are known to reach this peer if our Via has this sent-by address. */
   acceptsSentBy(instance: string, sentBy: string): boolean;
+  /** Answers another peer's query for the result of {@link acceptsSentBy}. */
+  hasPassed(query: SentByQuery): boolean;
+  /** Queries a peer whose link has come up for the results of {@link acceptsSentBy} that this peer lacks. */
+  peerUp(peer: string): void;
   deliver(instance: string, message: Buffer): boolean;
   deliverResponse(instance: string, message: Buffer): boolean;
   answer(flow: string, target: ResponseTarget): void;

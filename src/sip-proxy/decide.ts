@@ -398,11 +398,22 @@ export class Decider {
     if (rejection === 'stale') return { kind: 'drop', reason: 'stale' };
     if (rejection !== undefined) return { kind: 'answer', answer: rejection };
     if (queried === undefined) return undefined;
-    const { known, proposal } = queried;
+    const { known = this.#recoverEntry(request, transaction), proposal } = queried;
     const answer = this.#directory.rejectionOf(request.message, transaction);
     if (known === undefined && answer !== undefined) return { kind: 'answer', answer };
     const located = known === undefined ? proposal : locateKnown(known, this.#options.view());
     return located && routeTo(located, request, transaction, known);
+  }
+
+  /** Restores the directory entry of a CANCEL's INVITE from the call table, which outlives restarts of the peers. */
+  #recoverEntry(request: SipRequest, transaction: string): Assignment | undefined {
+    const { instancesWithInvite, view } = this.#options;
+    const [instance] =
+      request.message.method === 'CANCEL' ? instancesWithInvite(request.message) : [];
+    if (instance === undefined) return undefined;
+    const entry = { instance, keyDigest: digestAt(view(), instance, this.#digestOf(request)) };
+    this.#directory.store(transaction, entry);
+    return entry;
   }
 
   /**

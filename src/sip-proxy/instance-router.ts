@@ -88,7 +88,10 @@ export class InstanceRouter {
     if (this.#awaitsLinks()) return this.#reject(request, waitForInstance);
     const decision = this.#decider.decide(request);
     if (decision.kind === 'pending') return decision.wait(this.#routeAgain);
-    if (decision.kind !== 'route') return this.#reject(request, decision);
+    if (decision.kind !== 'route') {
+      const isPostponed = this.strayCancels.postpones(request, decision);
+      return this.#reject(request, isPostponed ? waitForInstance : decision);
+    }
     if (isOvertaken(request, decision)) {
       this.#tools.table.ringing.rejected(request.message);
       return this.#reject(request, { kind: 'drop', reason: 'stale' });
@@ -147,10 +150,8 @@ export class InstanceRouter {
     const transaction = transactionOf(request, options.view().pools !== undefined);
     otherPeers.cancelSeen(request.message, transaction, (isCancelled) =>
       guard(() => {
-        if (!isCancelled) {
-          this.strayCancels.delivering(request, decision);
-          return this.#deliver(request, decision);
-        }
+        this.strayCancels.delivering(request, decision);
+        if (!isCancelled) return this.#deliver(request, decision);
         // The other peer may die before its own CANCEL has arrived.
         deliver({ ...request, isOwn: true }, decision, options, []);
         this.#reject(request, { kind: 'answer', answer: cancelAccepted });

@@ -40,8 +40,9 @@ export const forwardingLimits = {
    * (RFC 4320 section 4.1).
    */
   longSilenceMs: 8_000,
-  /** The interval at which a call without a response checks whether its server has failed its health check. */
+  /** The interval at which a call without a response checks its server's health, and for how long a call over UDP does. */
   silenceCheckMs: 250,
+  hangCheckMs: 6_000,
   /** A target that was silent or unreachable is tried last for this long. */
   avoidedMs: 30_000,
   /** The number of such targets that a peer remembers. The cache has two generations of this size. */

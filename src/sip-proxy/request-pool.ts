@@ -22,7 +22,7 @@ import { RuleSubject } from './rule-subject.ts';
  */
 
 const unknownPool: Rejection = { status: 404, reason: 'Not Found', cause: 'unknown-pool' };
-const unknownCall: Rejection = {
+export const unknownCall: Rejection = {
   status: 481,
   reason: 'Call/Transaction Does Not Exist',
   cause: 'pool-undecided',

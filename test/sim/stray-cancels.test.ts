@@ -100,22 +100,33 @@ describe('a CANCEL ends its call', () => {
 
 describe('a CANCEL of an unknown transaction', () => {
   /** Returns the number of servers that get a CANCEL whose INVITE they have not seen, and the statuses that its sender gets. */
-  function cancelUnknown(site: Site): [servers: number, statuses: number[]] {
-    const [phone, statuses] = [site.client('phone', 'UDP'), [] as number[]];
+  function cancelUnknown(
+    site: Site,
+    transport: ClientTransport = 'UDP',
+    waitMs = 5_000,
+  ): [servers: number, statuses: number[]] {
+    const [phone, statuses] = [site.client('phone', transport), [] as number[]];
     const reached = new Set<StrictAgent>();
     for (const server of site.servers.values())
       server.admits = ({ method }) => method !== 'CANCEL' || Boolean(reached.add(server));
     phone.admits = ({ status }) => Boolean(statuses.push(status));
     phone.send('CANCEL', 'sip:callee@example.com', {}, () => undefined);
-    site.cluster.clock.run(5_000);
+    site.cluster.clock.run(waitMs);
     return [reached.size, statuses];
   }
 
-  it('reaches all servers after a change in the cluster, and gets a single 481', () => {
-    const site = siteWith({});
-    site.kill('p3', 'process');
-    site.cluster.clock.run(5_000);
-    assert.deepEqual(cancelUnknown(site), [3, [481]]);
+  it('reaches all servers after a change in the cluster, and gets a single 481 after 24 s', () => {
+    const results = [23_000, 32_000].map((waitMs) => {
+      const site = siteWith({});
+      site.kill('p3', 'process');
+      site.cluster.clock.run(5_000);
+      return cancelUnknown(site, 'UDP', waitMs).join();
+    });
+    assert.deepEqual(results, ['3,', '3,481']);
+  });
+
+  it('gets its 481 at once if nobody would retransmit it', () => {
+    assert.deepEqual(cancelUnknown(siteWith({ serverTransport: 'TCP' }), 'TCP'), [3, [481]]);
   });
 
   it('reaches one server of a cluster that has long been stable', () => {

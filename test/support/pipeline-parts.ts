@@ -326,6 +326,7 @@ export function pipelineOptions(
     config: configWith(),
     algorithm: () => 'consistent-hash',
     hasCall: () => false,
+    instancesWithInvite: () => [],
     callCounts: new CallCounts(),
     callsAtServers: new BoundedCache(dialogLimits.callsMax),
     keyOverrides: new KeyOverrides(),

@@ -172,6 +172,21 @@ export interface DetourOffer {
   readonly via: string;
 }
 
+/** Reports that the sender has forwarded a response to an INVITE in place of an ingress peer that it has no link to. */
+export interface InviteResponded {
+  readonly kind: 'invite-responded';
+  /** The branch of our Via, without the ID of the attempt. */
+  readonly branch: string;
+}
+
+/** Queries whether a SIP server has passed a test of the shared Via address. Any answer means yes. */
+export interface SentByQuery {
+  readonly kind: 'find-sent-by';
+  readonly instance: string;
+  /** The name of the test; see `SipMonitor`. */
+  readonly test: string;
+}
+
 /** Queries for a peer that has links to both `from` and `to`. That peer responds with its own name. */
 export interface DetourQuery {
   readonly kind: 'find-detour';
@@ -227,6 +242,7 @@ export type Notification =
   | WindowReport
   | InviteDiverted
   | InviteConflict
+  | InviteResponded
   | DetourOffer
   | RegisteredFlow
   | DirectoryEntry
@@ -350,6 +366,7 @@ export type Query =
   | PrimaryQuery
   | IssuerQuery
   | DetourQuery
+  | SentByQuery
   | ForwardingQuery;
 
 /** A received notification that could not be decoded. */

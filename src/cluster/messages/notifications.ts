@@ -184,6 +184,12 @@ export const notificationTable = new MessageTable<Notification, Assignment>({
     encode: ({ transaction, instance }) => fields(transaction, instance, ''),
     decode: (transaction, { instance }) => ({ kind: 'invite-conflict', transaction, instance }),
   },
+  'invite-responded': {
+    prefix: 'y',
+    level: featureLevels.sharedTransactions,
+    encode: ({ branch }) => fields('', branch, ''),
+    decode: (_text, { instance: branch }) => ({ kind: 'invite-responded', branch }),
+  },
   // This completes the answer to `find-detour`, whose sender has already checked the level.
   detour: {
     prefix: 'd',

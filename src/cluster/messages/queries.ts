@@ -91,6 +91,13 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
     encode: ({ offer }) => bare(offer),
     decode: (offer) => (/^[0-9a-v]{13}$/.test(offer) ? { kind: 'find-offer', offer } : undefined),
   },
+  'find-sent-by': {
+    prefix: 'v',
+    level: featureLevels.sharedTransactions,
+    encode: ({ test, instance }) => fields(test, instance, ''),
+    decode: (test, assignment) =>
+      assignment && { kind: 'find-sent-by', instance: assignment.instance, test },
+  },
   'cancel-forwarded': {
     prefix: 'x',
     level: featureLevels.transactionState,

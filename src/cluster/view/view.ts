@@ -161,6 +161,8 @@ export interface ClusterView {
   readonly pastRings: readonly PastRing[];
   /** The time until which peers may route one transaction differently, because the ring or the rules have changed. */
   readonly convergingUntilMs: number;
+  /** The time at which {@link peers} last changed without the ring, as it does if the peers have no instances of their own. */
+  readonly peersSinceMs?: number;
   /** Whether the living peers announce different rules or prefix tables, as they do until all have been reloaded. */
   readonly hasMixedRules?: boolean;
   /** The time until which other peers may still act on the previous cluster protocol level. */
@@ -288,7 +290,9 @@ export function viewWithRing(
   members: readonly AnnouncedMember[],
   nowMs: number,
 ): ClusterView {
-  const view = { ...previous, ...instancesOf(previous.self, members, nowMs, previous) };
+  const seen = instancesOf(previous.self, members, nowMs, previous);
+  const peersChange = seen.peers === previous.peers ? {} : { peersSinceMs: nowMs };
+  const view = { ...previous, ...seen, ...peersChange };
   if (view.level === previous.level)
     return view.hasMixedRules === previous.hasMixedRules ? view : converging(view, nowMs);
   // A change of the cluster protocol level reaches the peers at different times.

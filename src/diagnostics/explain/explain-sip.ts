@@ -179,7 +179,8 @@ function isRemembered({ outcome }: TracedRun): boolean {
 
 function withoutMemory(options: SilentOptions): SilentOptions {
   const callsAtServers = new ReadOnlyCalls(undefined);
-  return { ...options, memory: new TransactionMemory(), callsAtServers, hasCall: () => false };
+  const noCalls = { callsAtServers, hasCall: () => false, instancesWithInvite: () => [] };
+  return { ...options, memory: new TransactionMemory(), ...noCalls };
 }
 
 /**

@@ -8,7 +8,10 @@ import { usableVia } from '../flows/client-address.ts';
 import { slowLinkLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
+import { unknownCall } from '../request-pool.ts';
 import { branchOf } from '../rewrite/branch.ts';
+import type { Verdict } from '../stage.ts';
+import { isReliableTo } from './to-instance.ts';
 
 /*
  * Handles a CANCEL that cannot be sent to the instance of its INVITE. Any other instance responds 481 (RFC 3261 section
@@ -16,9 +19,15 @@ import { branchOf } from '../rewrite/branch.ts';
  *
  * - If the directory names an instance that is away, the CANCEL fails over, because the INVITE may have done so too. The
  *   481 is withheld for a while, so that a retransmission can reach the instance when it returns.
- * - If the directory has no entry, it may have been lost with a peer. All instances of the pool then get the CANCEL, and
- *   the caller gets one response.
+ * - If neither the directory nor the call table has the INVITE, its entry may have been lost with a peer, or be on the
+ *   other side of a partition. All instances of the pool then get the CANCEL, and the 481 is withheld in the same way.
+ *   It is also withheld while the peers converge, because another peer may have chosen another instance.
+ * - If the call table shows the INVITE at several instances, as after a failover from a paused server, each of them gets
+ *   the CANCEL.
  */
+
+/** A cluster that has been calm for this long has lost no entries, so it neither multiplies nor delays invented CANCELs. */
+const stableMs = transactionLimits.timeoutMs + transactionLimits.inviteTimeoutMs;
 
 interface Stray {
   /** The time until which every 481 is withheld. */
@@ -40,18 +49,16 @@ export class StrayCancels {
 
   /** Must be called before a CANCEL is delivered, because an embedded module responds during the delivery. */
   delivering(request: SipRequest, route: SipRoute): void {
-    const { ports, now } = this.#options;
     const { known, located } = route;
-    const isAway =
-      known !== undefined &&
-      (known.instance !== located.instance || ports.linkTo(known.instance) === 'down');
-    const others = known === undefined ? this.#otherInstances(request, route) : [];
-    if (!isAway && others.length === 0) return;
-    const branch = branchOf(request.message, usableVia(request.message));
-    const strays = (this.#strays ??= new BoundedCache(slowLinkLimits.lookupsRemembered));
-    const { untilMs = isAway ? now() + slowLinkLimits.heldMsMax : 0 } = strays.peek(branch) ?? {};
-    const stray = { untilMs, copies: others.length };
-    strays.set(branch, stray);
+    const namesInstance = ['stamp', 'stamp-key', 'addressed'].includes(located.reason);
+    const doubtMs = known === undefined ? stableMs : transactionLimits.timeoutMs;
+    const isInDoubt = !namesInstance && this.#calmMs < doubtMs;
+    const open = this.#options.instancesWithInvite(request.message);
+    const copies = open.filter((name) => name !== located.instance);
+    const others = isInDoubt && known === undefined ? this.#otherInstances(request, route) : copies;
+    const mayWait = this.#mayWait(request, route, isInDoubt);
+    if (!mayWait && others.length === 0) return;
+    const stray = this.#remember(request, mayWait, others.length);
     for (const instance of others) {
       if (!deliverTo(instance, { ...request, isOwn: true }, route, this.#options)) stray.copies--;
     }
@@ -67,15 +74,42 @@ export class StrayCancels {
     return true;
   }
 
-  /** A stable cluster has lost no entries, so it does not multiply the CANCELs that anybody can invent. */
+  /** Whether a CANCEL whose pool is unknown waits for a peer that knows its INVITE, instead of getting 481. */
+  postpones(request: SipRequest, verdict: Verdict): boolean {
+    if (verdict.kind !== 'answer' || verdict.answer !== unknownCall) return false;
+    if (request.message.method !== 'CANCEL' || this.#calmMs >= stableMs) return false;
+    return this.#options.now() < this.#remember(request, true, 0).untilMs;
+  }
+
+  /** Whether the 481 is withheld. With a connection on both sides, nobody would retransmit the CANCEL (RFC 3261 section 17.1.2.2). */
+  #mayWait(request: SipRequest, { known, located }: SipRoute, isInDoubt: boolean): boolean {
+    const { instance = '' } = located;
+    const isReliable = isReliableTo(instance, request, this.#options);
+    if (isInDoubt && (request.arrival.transport === 'UDP' || !isReliable)) return true;
+    if (known === undefined) return false;
+    return known.instance !== instance || this.#options.ports.linkTo(instance) === 'down';
+  }
+
+  /** The time since the latest change of the ring, the rules or the peers. */
+  get #calmMs(): number {
+    const { convergingUntilMs, peersSinceMs = -Infinity } = this.#options.view();
+    const ringSinceMs = (convergingUntilMs || -Infinity) - transactionLimits.timeoutMs;
+    return this.#options.now() - Math.max(ringSinceMs, peersSinceMs);
+  }
+
+  #remember({ message }: SipRequest, mayWait: boolean, copies: number): Stray {
+    const branch = branchOf(message, usableVia(message));
+    const strays = (this.#strays ??= new BoundedCache(slowLinkLimits.lookupsRemembered));
+    const waitsUntilMs = mayWait ? this.#options.now() + slowLinkLimits.heldMsMax : 0;
+    const stray = { untilMs: strays.peek(branch)?.untilMs ?? waitsUntilMs, copies };
+    strays.set(branch, stray);
+    return stray;
+  }
+
   #otherInstances({ arrival }: SipRequest, { located }: SipRoute): readonly string[] {
-    const { instance, reason, keyDigest } = located;
-    if (reason === 'stamp' || reason === 'stamp-key' || reason === 'addressed') return [];
+    const { instance, keyDigest } = located;
     const view = this.#options.view();
-    const { convergingUntilMs, instances } = view;
-    const isStable = this.#options.now() >= convergingUntilMs + transactionLimits.inviteTimeoutMs;
-    if (isStable || convergingUntilMs === 0) return [];
-    const others = [...instances.values()]
+    const others = [...view.instances.values()]
       .filter(({ name, status }) => name !== instance && status !== 'disabled')
       .flatMap(({ name }) => (mayServe(view, name, keyDigest) ? name : []));
     return this.#searcher.maySearch(others.length, arrival.address) ? others : [];

@@ -11,6 +11,7 @@ import {
 } from '../../sip/index.ts';
 import { sipTimers, transactionLimits } from '../../sip/limits.ts';
 import { TransactionTimers } from '../../sip/transaction-timers.ts';
+import { peersOf } from '../directory/entry-holders.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
 import { usableVia } from '../flows/client-address.ts';
 import { forwardingLimits } from '../limits.ts';
@@ -239,14 +240,23 @@ export class TransactionTable {
    */
   #inherit({ status, cseqMethod, topVia }: SipMessage, branch: string): boolean {
     if (cseqMethod !== 'INVITE') return false;
-    const isCancelled = this.#inherited.peek(branch) === 'cancelled';
-    if (isCancelled) return false;
+    const known = this.#inherited.peek(branch);
+    if (known === 'cancelled') return false;
     if ((status === 503 || status === 487) && topVia?.branch !== branch) {
       this.#options.counters.count('sip_drops', 'abandoned-attempt');
       return true;
     }
     this.#inherited.set(branch, 'responded');
+    // The ingress peer may only lack a link to this one. A third peer then answers its query in `retains`.
+    const { view, ports } = this.#options;
+    for (const peer of known === undefined ? peersOf(view()) : [])
+      if (peer !== view().self) ports.notify(peer, { kind: 'invite-responded', branch });
     return false;
+  }
+
+  /** Records that a response has bypassed the ingress peer of its INVITE, which must then not try the next destination. */
+  respondedElsewhere(name: string): void {
+    if (this.#inherited.peek(name) === undefined) this.#inherited.set(name, 'responded');
   }
 
   /** Records that a CANCEL is sent to all targets, because no live peer has the state of its INVITE. */
@@ -670,8 +680,12 @@ export class TransactionTable {
   }
 
   #checkSilence(transaction: Transaction, nowMs: number): void {
-    const isConfirmed = transaction.running.destination.isUnresponsive?.() ?? true;
-    transaction.failOverAt = isConfirmed ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
+    const { running, endAt, isSenderReliable } = transaction;
+    const isConfirmed = running.destination.isUnresponsive?.() ?? true;
+    // A much later hang does not explain the silence. This copy was probably lost, and another peer has forwarded the next.
+    const overdueMs = nowMs - (endAt - timeoutMs) - running.destination.silenceMs;
+    const isOver = isConfirmed || (!isSenderReliable && overdueMs >= forwardingLimits.hangCheckMs);
+    transaction.failOverAt = isOver ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
     this.#schedule(transaction);
     if (isConfirmed) this.#leaveSilent(transaction);
   }

@@ -119,10 +119,10 @@ function mayFailOver(
 }
 
 /** No message is lost on the way to an embedded module, so the peer leaves retransmission to the sender. */
-function isReliableTo(name: string, { arrival }: SipRequest, { view }: PipelineOptions): boolean {
-  const instance = view().instances.get(name);
+export function isReliableTo(name: string, request: SipRequest, options: PipelineOptions): boolean {
+  const instance = options.view().instances.get(name);
   const isServer = instance !== undefined && instance.applications.length > 0;
-  return (isServer ? instance.sipTransport : arrival.transport) !== 'UDP';
+  return (isServer ? instance.sipTransport : request.arrival.transport) !== 'UDP';
 }
 
 interface InstanceAttempt {

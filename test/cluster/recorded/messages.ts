@@ -25,6 +25,10 @@ export const notifications: readonly (readonly [Notification, hex: string])[] = 
     '0a2f522d0a0e69736531706d6966683167757136121b0a016212164d3370596f7066314f5f385541656f765f6765693041',
   ],
   [
+    { kind: 'invite-responded', branch },
+    '0a1f521d0a017912180a16303132333435363738396162636465666768696a6b6c',
+  ],
+  [
     { kind: 'lease', digest, instance, sinceMs },
     '0a40523e0a1f6b4d3370596f7066314f5f385541656f765f67656930416d786a3365693633121b0a016212164d3370596f7066314f5f385541656f765f6765693041',
   ],
@@ -295,6 +299,10 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
       hasWaited: true,
     },
     '0a2b5a290801121d6c6f3135696e7262396b39326b636c73303132333435363738396162631a060a0461636d65',
+  ],
+  [
+    { kind: 'find-sent-by', instance, test: '0123456789abc' },
+    '0a195a170801120e76303132333435363738396162631a030a0162',
   ],
   [{ kind: 'find-offer', offer: '0123456789abc' }, '0a145a120801120e6f30313233343536373839616263'],
   [
