@@ -2,11 +2,6 @@
 export interface LinkFindings {
   /** The reason why there is no link. Undefined if the link is up or has not been tried yet. */
   readonly failure: LinkFailure | undefined;
-  /**
-   * The time in ms by which the remote peer's clock is ahead of the local one. Undefined if it does not report its
-   * time.
-   */
-  readonly clockAheadMs: number | undefined;
   /** Set if the link to the peer is up, but the peer has no link to this one. */
   readonly isOneWay?: true;
 }

@@ -149,4 +149,6 @@ export const featureLevels = {
   tableCopies: 6,
   /** Peers share their tests of a server's Via address, and announce a response that could not reach its ingress peer. */
   sharedTransactions: 6,
+  /** A peer responds to queries for its wall clock. This depends only on the queried peer's level. */
+  clockQueries: 6,
 } as const;

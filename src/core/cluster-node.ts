@@ -173,6 +173,7 @@ export class ClusterNode {
       config,
       world,
       stamper: this.stamper,
+      messenger,
       state: this.state,
       upstreams: this.upstreams,
       tables: () => this.tables,
@@ -369,6 +370,7 @@ export class ClusterNode {
     const { dispatcher, membership, sipLogs } = this;
     const store = this.sessions?.store;
     dispatcher.on('server-adopted', () => membership.skipRampUp());
+    dispatcher.answer('read-clock', () => answerOf(String(this.world.clock.unixMs())));
     dispatcher.answer('find-primary', (query) => answerOf(store?.findPrimary(query), query.digest));
     dispatcher.serve(replicationRequest, store && ((message) => store.receive(message)));
     dispatcher.serve(logReportsRequest, (batch) => sipLogs?.receive(batch) ?? false);

@@ -25,8 +25,9 @@ export const peerLimits = {
   differencesMs: 1_000,
   /** The time after which a missing link to a live peer is reported. */
   unlinkedMs: 10_000,
-  /** The clock offset between two peers at which a warning is logged. */
-  clockDifferenceMs: 10_000,
+  /** The clock offset between two peers above which a warning is logged, and the interval at which it is measured. */
+  clockDifferenceMs: 1_000,
+  clockCompareMs: 5_000,
 } as const;
 
 /** The timing of the ways around a link that is down while its peer is alive. */

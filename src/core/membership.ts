@@ -1,6 +1,8 @@
 import type { Extent, Health } from '../base/health.ts';
 import { Timer } from '../base/timer.ts';
 import { featureLevels } from '../cluster/features.ts';
+import type { Messenger } from '../cluster/messages/index.ts';
+import { ClockOffsets } from '../cluster/state/clock-offsets.ts';
 import { Differences } from '../cluster/state/index.ts';
 import type { SharedTables } from '../cluster/tables/index.ts';
 import {
@@ -62,6 +64,7 @@ export interface MembershipOptions {
     };
   };
   readonly stamper: Stamper;
+  readonly messenger: Messenger;
   readonly state: Pick<SharedState, 'bytes' | 'announced' | 'isCaughtUp' | 'flags' | 'received'>;
   readonly upstreams: Pick<DirectUpstreams, 'withInstances'>;
   readonly tables: () => Pick<SharedTables, 'isCopying' | 'isOutdated'>;
@@ -116,7 +119,9 @@ export class Membership {
       optionalPoolsOf(config),
     );
     this.#rampUp = new RampUp(config.rampUp);
+    const clocks = new ClockOffsets(clock, options.messenger);
     this.differences = new Differences({
+      clocksAheadMs: clocks.aheadMs,
       name: config.name,
       log,
       counters,
@@ -139,6 +144,7 @@ export class Membership {
       rampUp: new Timer(clock, () => this.announce()),
       minority: new Timer(clock, () => this.#checkMinority()),
       differences: new Timer(clock, () => {
+        clocks.compare(this.#linkedPeersFrom(featureLevels.clockQueries));
         this.differences.look();
         // A joining peer waits while other nodes reject it. A recorded rejection expires without an event, so the join
         // condition must be polled.
@@ -416,6 +422,11 @@ export class Membership {
   #others(): readonly AnnouncedMember[] {
     const { name } = this.#options.config;
     return this.members().filter((member) => member.name !== name && isLiving(member));
+  }
+
+  #linkedPeersFrom(level: number): string[] {
+    const able = this.#others().filter(({ announced }) => (announced?.level ?? 0) >= level);
+    return able.map(({ name }) => name).filter((name) => this.#options.world.links.isUp(name));
   }
 
   /** Starts a slow start if the instance becomes ready in a running cluster and no other worker already serves it. */

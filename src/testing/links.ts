@@ -162,7 +162,6 @@ export class SimulatedLinks {
         return {
           failure:
             sinceMs === undefined ? undefined : { details: 'silent', isDistrust: false, sinceMs },
-          clockAheadMs: undefined,
           ...(isOneWay ? { isOneWay } : {}),
         };
       },

@@ -107,6 +107,7 @@ async function start(
     advertised: () => ({ link: '127.0.0.1:1', sipInternal: '127.0.0.1:2', ...places }),
   };
   const side: Membership = new Membership({
+    messenger: { notify: () => undefined, query: () => undefined },
     tables: () => ({ isCopying: false, isOutdated: false }),
     extent: () => undefined,
     isHttpDown: () => undefined,

@@ -356,7 +356,13 @@ export interface OfferQuery {
   readonly offer: string;
 }
 
+/** Queries the receiver's wall clock. The `instance` of the result is its Unix time in ms. */
+export interface ClockQuery {
+  readonly kind: 'read-clock';
+}
+
 export type Query =
+  | ClockQuery
   | OfferQuery
   | TrunkCallQuery
   | TransactionQuery

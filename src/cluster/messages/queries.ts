@@ -98,6 +98,13 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
     decode: (test, assignment) =>
       assignment && { kind: 'find-sent-by', instance: assignment.instance, test },
   },
+  // The sender omits the peers below `featureLevels.clockQueries`.
+  'read-clock': {
+    prefix: 'w',
+    level: everyLevel,
+    encode: () => bare(''),
+    decode: (text) => (text === '' ? { kind: 'read-clock' } : undefined),
+  },
   'cancel-forwarded': {
     prefix: 'x',
     level: featureLevels.transactionState,

@@ -65,6 +65,8 @@ export interface DifferencesParts {
   readonly stamper: { knows(digest: string): boolean };
   readonly living: () => readonly AnnouncingPeer[];
   readonly links: () => { findings(peer: string): LinkFindings };
+  /** The time in ms by which each peer with a different clock is ahead. */
+  readonly clocksAheadMs: ReadonlyMap<string, number>;
   /** Returns the nodes that speak the gossip protocol but are not members. */
   readonly unknownSources: () => readonly UnknownSource[];
   /** Returns whether any instance, rule or configuration key names a pool. */
@@ -137,6 +139,7 @@ export class Differences {
       ...this.#ofStamps(),
       ...this.#ofLinks(),
       ...this.#ofInboundLinks(),
+      ...this.#ofClocks(),
       ...this.#ofPools(),
       ...this.#ofUnknownSources(),
     ];
@@ -183,7 +186,7 @@ export class Differences {
     const differences: Difference[] = [];
     for (const { name: peer, announced } of living()) {
       if (peer === name) continue;
-      const { failure, clockAheadMs = 0 } = links().findings(peer);
+      const { failure } = links().findings(peer);
       // Wait before reporting a link failure as a mismatch. The other peer may have just died, and gossip still lists
       // it as alive.
       const isSettled = failure !== undefined && now() - failure.sinceMs >= peerLimits.unlinkedMs;
@@ -194,11 +197,6 @@ export class Differences {
         const text = `is unreachable over the link at ${announced.link}, so requests for its instance go to other instances; ${cause}: ${failure.details === 'silent' ? 'connection timed out' : failure.details}`;
         const isBlockedLink = !failure.isDistrust;
         differences.push({ kind: 'link', peer, text, isHarmful: isJoining(), isBlockedLink });
-      }
-      if (Math.abs(clockAheadMs) >= peerLimits.clockDifferenceMs) {
-        const seconds = Math.round(Math.abs(clockAheadMs) / 1_000);
-        const text = `has a clock ${seconds} s ${clockAheadMs > 0 ? 'ahead of' : 'behind'} this peer's, so a newer change to a replicated session may lose to an older one; synchronize both clocks with NTP`;
-        differences.push({ kind: 'clock', peer, text, isHarmful: false });
       }
     }
     return differences;
@@ -222,6 +220,14 @@ export class Differences {
     return peers
       .filter((peer) => this.oneWayForMs(peer) !== undefined)
       .map((peer) => ({ kind: 'link-inbound', peer, text, isHarmful: false, isBlockedLink: true }));
+  }
+
+  #ofClocks(): Difference[] {
+    return Array.from(this.#parts.clocksAheadMs, ([peer, aheadMs]) => {
+      const seconds = Math.round(Math.abs(aheadMs) / 100) / 10;
+      const text = `has a clock ${seconds} s ${aheadMs > 0 ? 'ahead of' : 'behind'} this peer's, so a newer change to a registration or a session may lose to an older one; synchronize both clocks with NTP`;
+      return { kind: 'clock', peer, text, isHarmful: false };
+    });
   }
 
   #ofPools(): Difference[] {

@@ -62,7 +62,6 @@ export class Connection {
   readonly #onExchangeClosed: () => void;
   #exchanges: OutboundExchanges | undefined;
   #epoch = 0;
-  #clockAheadMs: number | undefined;
   #isUp = false;
   #isLeaving = false;
   #isEnded = false;
@@ -91,14 +90,6 @@ export class Connection {
    */
   get epoch(): number {
     return this.#epoch;
-  }
-
-  /**
-   * The time in ms by which the peer's clock was ahead of ours at its hello, or undefined if it did not report its
-   * clock.
-   */
-  get clockAheadMs(): number | undefined {
-    return this.#clockAheadMs;
   }
 
   get sip(): Lane | undefined {
@@ -177,7 +168,6 @@ export class Connection {
       return undefined;
     }
     this.#epoch = hello.epoch;
-    if (hello.clockMs > 0) this.#clockAheadMs = hello.clockMs - Date.now();
     const greeting = this.#greeting(kind, lane, hello);
     const waiting = [...this.#lanes.values()].some(
       (other) => other !== lane && other.greeting === undefined,

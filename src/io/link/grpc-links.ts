@@ -123,7 +123,7 @@ export class GrpcLinks implements Links {
 
   findings(peer: string): LinkFindings {
     const link = this.#outbound.get(peer);
-    if (link === undefined) return { failure: undefined, clockAheadMs: undefined };
+    if (link === undefined) return { failure: undefined };
     const isOneWay = link.isUp && this.#accepted?.sip(peer) === undefined;
     return isOneWay ? { ...link.findings, isOneWay } : link.findings;
   }

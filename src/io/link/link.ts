@@ -38,7 +38,7 @@ export interface Links {
    * Gossip may not have detected the exit yet.
    */
   hasEnded(peer: string): boolean;
-  /** Returns the last connection failure and the clock offset of a peer. */
+  /** Returns the last connection failure of a peer. */
   findings(peer: string): LinkFindings;
   /**
    * Relays a fully rewritten SIP request to the instance's peer. Returns false if it was not sent: try the next

@@ -43,7 +43,6 @@ export class OutboundLink {
   #leavingEpoch = -1;
   #isClosed = false;
   #failure: LinkFailure | undefined;
-  #clockAheadMs: number | undefined;
 
   constructor(context: LaneContext, trust: Trust, peer: LinkPeer, onExchangeClosed: () => void) {
     this.#context = context;
@@ -79,9 +78,9 @@ export class OutboundLink {
     return this.#hasEnded;
   }
 
-  /** The last connection failure and the peer's clock offset. See {@link LinkFindings}. */
+  /** The last connection failure. See {@link LinkFindings}. */
   get findings(): LinkFindings {
-    return { failure: this.#failure, clockAheadMs: this.#clockAheadMs };
+    return { failure: this.#failure };
   }
 
   /**
@@ -147,7 +146,6 @@ export class OutboundLink {
           this.#failures = 0;
           this.#failure = undefined;
           this.#hasEnded = false;
-          this.#clockAheadMs = connection.clockAheadMs;
           this.#upSinceMs = performance.now();
           const { log, onPeerUp } = this.#context;
           log.info({ peer: this.#peer.name }, 'link is up');

@@ -138,7 +138,7 @@ describe('The messenger', () => {
         .join(' '),
     );
     assert.deepEqual(added, [
-      'detour directory-entry find-call find-primary find-transaction gateway-health invite-conflict',
+      'detour directory-entry find-call find-primary find-transaction gateway-health invite-conflict read-clock',
       'call-count call-event find-issuer find-key lease',
       'dialog-ended',
       'call-moved cancel-forwarded claim-forwarded find-detour hold holds-reset invite-diverted issuer-entry ' +

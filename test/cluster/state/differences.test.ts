@@ -11,12 +11,13 @@ import type { Announcement, LivingPeer } from '../../../src/cluster/view/index.t
 const stamper = (...secrets: readonly string[]): Stamper =>
   new Stamper(secrets.map((secret) => ({ id: `k${secret}`, secret: Buffer.alloc(32, secret) })));
 
-const fitting: LinkFindings = { failure: undefined, clockAheadMs: 12 };
+const fitting: LinkFindings = { failure: undefined };
 
 class Given {
   readonly living: LivingPeer[] = [];
   readonly findings: Map<string, LinkFindings> = new Map<string, LinkFindings>();
   unknownSources: readonly UnknownSource[] = [];
+  readonly clocksAheadMs = new Map<string, number>();
   isJoining = false;
   readonly harms: boolean[] = [];
   readonly lines: string[] = [];
@@ -36,6 +37,7 @@ class Given {
       stamper: own,
       living: () => this.living,
       links: () => ({ findings: (peer) => this.findings.get(peer) ?? fitting }),
+      clocksAheadMs: this.clocksAheadMs,
       unknownSources: () => this.unknownSources,
       isJoining: () => this.isJoining,
       onHarm: () => this.harms.push(this.differences.isHarmful),
@@ -107,7 +109,6 @@ describe('differences between peers', () => {
     const nowMs = performance.now();
     const failing = (details: string, isDistrust: boolean, sinceMs: number): LinkFindings => ({
       failure: { details, isDistrust, sinceMs },
-      clockAheadMs: undefined,
     });
     given.findings.set('b', failing('certificate does not name b', true, nowMs));
     given.findings.set('c', failing('ECONNREFUSED', false, nowMs));
@@ -125,14 +126,7 @@ describe('differences between peers', () => {
 
   it('are clocks far apart', () => {
     const given = new Given(stamper('1'));
-    for (const [name, clockAheadMs] of [
-      ['b', peerLimits.clockDifferenceMs - 1],
-      ['c', -90_000],
-      ['d', 90_000],
-    ] as const) {
-      given.member(name, undefined, 2);
-      given.findings.set(name, { failure: undefined, clockAheadMs });
-    }
+    given.clocksAheadMs.set('c', -90_000).set('d', 90_000);
     assert.deepEqual(given.look(), ['clock c', 'clock d']);
     assert.match(given.lines.join(), /c has a clock 90 s behind .*d has a clock 90 s ahead of/);
   });
