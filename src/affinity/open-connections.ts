@@ -44,6 +44,8 @@ interface InstanceRooms {
   readonly rooms: Map<KeyDigest | Connection, Room>;
   /** The reason for which the rooms are being closed one after another, and the time at which that began. */
   exit: { readonly cause: ExitCause; readonly sinceMs: number } | undefined;
+  /** Whether this peer delivers to the instance's server itself, and not through a sidecar peer. */
+  isDirect: boolean;
 }
 
 /** The instance drains, the instance is disabled or dead, or this peer shuts down. */
@@ -151,6 +153,7 @@ export class OpenConnections {
     const known = this.#instances.get(instance) ?? {
       rooms: new Map<KeyDigest | Connection, Room>(),
       exit: undefined,
+      isDirect: this.#isDirect(instance),
     };
     this.#instances.set(instance, known);
     const room = known.rooms.get(digest || connection) ?? this.#newRoom(connection, nowMs);
@@ -198,6 +201,11 @@ export class OpenConnections {
       // The requests have all moved at once, so a room that waited for its turn would be split meanwhile.
       if (this.isFailingOver(instance))
         for (const [id, room] of known.rooms) this.#close(room, id, 'ejected');
+      const isDirect = this.#isDirect(instance);
+      // A sidecar peer that has handed its server over waits for the connections that still lead through it.
+      if (isDirect && !known.isDirect)
+        for (const [id, room] of known.rooms) this.#closeInTurn(room, id, 'shutdown');
+      known.isDirect = isDirect;
       const cause = this.#exitCauseOf(instance);
       if (cause !== known.exit?.cause) known.exit = cause && { cause, sinceMs: nowMs };
       this.#closeDueRooms(known, nowMs);
@@ -205,6 +213,11 @@ export class OpenConnections {
     }
     const isBusy = this.#instances.size + this.#pending.size + this.#closing.size > 0;
     if (isBusy) this.#timer.noLaterThan(nowMs + connectionLimits.checkIntervalMs);
+  }
+
+  #isDirect(instance: string): boolean {
+    const { view, mayServeHttp } = this.#parts;
+    return view().instances.get(instance)?.isServer === true && mayServeHttp(instance);
   }
 
   #exitCauseOf(instance: string): ExitCause | undefined {

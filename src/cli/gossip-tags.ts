@@ -11,6 +11,7 @@ import { applicationAddresses, formatPath, valueError } from '../config/index.ts
 import { listenerNames } from '../io/sip/listener-names.ts';
 import { announcementTags, fitTags, traitsOf } from '../cluster/view/announcement.ts';
 import { ownLevel } from '../cluster/features.ts';
+import { webServerOf } from '../core/handover.ts';
 
 /** Assume five digits for every port, because port 0 and worker processes bind other ports than the configured ones. */
 const longestPort = 65_535;
@@ -52,6 +53,7 @@ export function checkGossipTags(config: Config): {
     sipInternal: sip.text,
     sipTransport: 'UDP',
     applications,
+    webServer: webServerOf(config),
     ...traitsOf({
       jvmRoute: http.jvmRoute,
       health: 'gone',

@@ -151,4 +151,6 @@ export const featureLevels = {
   sharedTransactions: 6,
   /** A peer responds to queries for its wall clock. This depends only on the queried peer's level. */
   clockQueries: 6,
+  /** Peers deliver to the web server of a sidecar peer that restarts. An older peer would fail its sessions over. */
+  webHandover: 6,
 } as const;

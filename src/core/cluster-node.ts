@@ -27,6 +27,7 @@ import { replicationRequest } from '../replication/index.ts';
 import { SessionRouter } from '../replication/session-router.ts';
 import { Stamper } from '../routing/stamp.ts';
 import { CallAudit } from './call-audit.ts';
+import { AdoptedWebServers } from './adopted-web-servers.ts';
 import { CallTracking } from './call-tracking.ts';
 import { DirectUpstreams } from './direct-upstreams.ts';
 import { handoverObstacle } from './handover.ts';
@@ -130,12 +131,19 @@ export class ClusterNode {
         this.membership.startConverging();
       },
     });
+    const refreshSoon = (): void =>
+      void clock.schedule(clock.now(), () => this.membership.refresh());
     this.upstreams = new DirectUpstreams({
+      web: new AdoptedWebServers({
+        http: () => world.httpServers,
+        path: () => config.health.path ?? '/',
+        onProbed: (name, isReached) => (isReached ? refreshSoon() : this.#reportUnreachable(name)),
+      }),
       self: config.name,
       instance,
       sip: () => world.sipServers,
       now: world.clock.now,
-      onCutOff: () => void world.clock.schedule(world.clock.now(), () => this.membership.refresh()),
+      onCutOff: refreshSoon,
       isLinked: (peer) => world.links.isUp(peer),
       hasEnded: (peer) => world.links.hasEnded(peer),
       isDisabled: (name) => this.state.instance(name)?.status === 'disabled',
@@ -370,10 +378,18 @@ export class ClusterNode {
     const { dispatcher, membership, sipLogs } = this;
     const store = this.sessions?.store;
     dispatcher.on('server-adopted', () => membership.skipRampUp());
+    dispatcher.on('web-unreachable', ({ peer }) => this.life.webServerUnreachable(peer));
     dispatcher.answer('read-clock', () => answerOf(String(this.world.clock.unixMs())));
     dispatcher.answer('find-primary', (query) => answerOf(store?.findPrimary(query), query.digest));
     dispatcher.serve(replicationRequest, store && ((message) => store.receive(message)));
     dispatcher.serve(logReportsRequest, (batch) => sipLogs?.receive(batch) ?? false);
+  }
+
+  #reportUnreachable(instance: string): void {
+    for (const [name, peer] of this.#peers) {
+      if (instanceNameOf(peer) === instance)
+        this.messenger.notify(name, { kind: 'web-unreachable', peer: this.config.name });
+    }
   }
 
   #isActive(peer: string): boolean {

@@ -12,6 +12,7 @@ import {
   type Announcement,
 } from '../cluster/view/index.ts';
 import { featureLevels } from '../cluster/features.ts';
+import type { AdoptedWebServers } from './adopted-web-servers.ts';
 import { withHandoversReady } from './handover.ts';
 import { detourLimits } from './limits.ts';
 import { tcpSentBy, udpSentByCandidates } from './shared-sent-by.ts';
@@ -23,6 +24,7 @@ export interface DirectUpstreamsOptions {
   readonly instance: string;
   readonly sip: () =>
     Pick<SipServers, 'setServers' | 'healthOf' | 'localAddress' | 'acceptsSentBy'> | undefined;
+  readonly web?: Pick<AdoptedWebServers, 'follow' | 'isReached'>;
   /** Returns monotonic time in ms. */
   readonly now: () => number;
   /** Asks for a new cluster view, because a server whose peer has no link is to be adopted. */
@@ -50,7 +52,8 @@ export interface DirectUpstreamsOptions {
  *
  * An adopted upstream joins the view only after it has responded to a probe, and leaves it when its own peer is linked
  * again. Until then, or if it died with its peer, its sessions fail over as usual. It keeps its routing keys
- * unless it was being drained; see `handover.ts`.
+ * unless it was being drained; see `handover.ts`. Its web server is then adopted too, and a web server without a SIP
+ * server takes the place of that.
  */
 export class DirectUpstreams {
   readonly #options: DirectUpstreamsOptions;
@@ -94,6 +97,12 @@ export class DirectUpstreams {
     this.#update(members);
     const all = this.#withServers(members);
     return retainsKeys ? withHandoversReady(all) : all;
+  }
+
+  /** Whether this peer delivers directly to the web server of another sidecar peer. */
+  servesHttp(instance: string): boolean {
+    const isReached = this.#options.web?.isReached(instance) === true;
+    return isReached && this.#adopted.some(({ name }) => name === instance);
   }
 
   /** Returns whether this peer kept an instance on the ring while its peer was away, and resets that record. */
@@ -153,11 +162,11 @@ export class DirectUpstreams {
       (member) =>
         member.name !== self &&
         member.name !== instance &&
-        isReached(member, here) &&
+        (isReached(member, here) || hasOnlyWebServer(member)) &&
         !isDisabled(member.name),
     );
     const living = servers.filter((member) => !hasGone(member) || workers.has(member.name));
-    this.#reachable = new Set(living.map(({ name }) => name));
+    this.#reachable = new Set(living.filter((it) => !hasOnlyWebServer(it)).map(({ name }) => name));
     for (const name of this.#awaited.keys()) {
       const processes = [name, ...(workers.get(name) ?? []).map((worker) => worker.name)];
       if (!this.#reachable.has(name) || processes.some(isLinked)) this.#awaited.delete(name);
@@ -173,6 +182,9 @@ export class DirectUpstreams {
     const isSame = namesOf(probed) === namesOf(this.#probed);
     this.#probed = probed;
     if (!isSame) this.#open();
+    const leaving = servers.filter((it) => probed.includes(it) || it.announced?.isHandingOver);
+    const kept = leaving.filter(({ name }) => this.#wereReady.has(name));
+    this.#options.web?.follow(hasLevel(members, featureLevels.webHandover) ? kept : [], members);
   }
 
   /**
@@ -256,8 +268,10 @@ export class DirectUpstreams {
    * Returns the member that represents a dead peer's SIP server, with the settings that the peer had announced. The
    * list is empty unless the server responds to probes.
    */
-  #asAdopted({ name, address, announced }: AnnouncedMember): readonly AnnouncedMember[] {
-    const health = this.#options.sip()?.healthOf(name);
+  #asAdopted(member: AnnouncedMember): readonly AnnouncedMember[] {
+    const { name, address, announced } = member;
+    const webHealth = this.servesHttp(name) ? 'up' : undefined;
+    const health = hasOnlyWebServer(member) ? webHealth : this.#options.sip()?.healthOf(name);
     if (health === 'gone') this.#kept.delete(name);
     if (announced === undefined || health === undefined || health === 'gone') return [];
     const { weight, sipTransport, applications } = announced;
@@ -324,6 +338,10 @@ function namesOf(members: readonly AnnouncedMember[]): string {
 function isReached({ announced, address }: AnnouncedMember, here: string | undefined): boolean {
   const host = parseHostPort(announced?.applications[0] ?? '')?.host;
   return host !== undefined && (!isLoopback(host) || address === here || address === host);
+}
+
+function hasOnlyWebServer({ announced }: AnnouncedMember): boolean {
+  return announced?.webServer !== undefined && announced.applications.length === 0;
 }
 
 function sipServerOf({ name, announced }: AnnouncedMember): readonly SipServer[] {

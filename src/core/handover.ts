@@ -4,20 +4,32 @@ import {
   isLiving,
   type AnnouncedMember,
   type ClusterView,
+  type WebServer,
 } from '../cluster/view/index.ts';
-import { isLoopback } from '../config/address.ts';
+import { formatHostPort, isLoopback, isWildcard } from '../config/address.ts';
 import type { Config } from '../config/index.ts';
+import { isAmbiguous } from './adopted-web-servers.ts';
 
 /*
  * A handover keeps an instance on the ring while its peer restarts, so that no routing key moves.
  *
  * A stopping peer announces `draining` and then `disabled` as usual, which is what older peers and health checks act on.
- * It adds the mark `isHandingOver`, and all peers then treat the instance as ready. The other peers adopt its SIP server
- * (direct-upstreams.ts) and deliver to it until the new process has joined. That process skips its ramp-up.
+ * It adds the mark `isHandingOver`, and all peers then treat the instance as ready. The other peers adopt its servers
+ * (direct-upstreams.ts) and deliver to them until the new process has joined. That process skips its ramp-up. A peer
+ * that cannot reach the web server says so, and the handover becomes a drain.
  *
  * A stop signal does not show whether the server will keep running, so the operator must ask for a handover, with
  * `sailring handover` or `shutdown: handover`.
  */
+
+/** Returns the local web server, unless it needs this peer's session values or its address leads every host to itself. */
+export function webServerOf({ application }: Config): WebServer | undefined {
+  if (application.kind !== 'upstream' || application.proxyKeep === true) return undefined;
+  const { http } = application;
+  if (http === undefined || isLoopback(http.host) || isWildcard(http.host)) return undefined;
+  const address = formatHostPort(http.host, http.port).toLowerCase();
+  return { address, protocol: http.protocol, isTls: http.tls?.enabled === true };
+}
 
 /** Returns why other peers cannot serve the local instance without this peer, or undefined if they can. */
 export function handoverObstacle(
@@ -26,17 +38,30 @@ export function handoverObstacle(
   members: readonly AnnouncedMember[],
   hasRules: boolean,
 ): string | undefined {
-  if (application.kind !== 'upstream' || application.sip === undefined)
-    return 'this peer has no SIP server of its own';
+  if (application.kind !== 'upstream') return 'this peer has no server of its own';
   const { sip, http, proxyKeep } = application;
-  if (isLoopback(sip.host)) return `other peers cannot reach the SIP server at ${sip.host}`;
-  if (http !== undefined) return "other peers cannot deliver to this peer's HTTP server";
+  if (sip !== undefined && isLoopback(sip.host))
+    return `other peers cannot reach the SIP server at ${sip.host}`;
   if (proxyKeep === true) return "other peers cannot supply the server's session values";
-  if (!hasRules) return 'without routing rules, no routing key outlives its call';
+  if (!hasRules && http === undefined)
+    return 'without routing rules, no routing key outlives its call';
   if (level < featureLevels.restarts) return 'a peer runs a release before 0.3.0';
   const isOther = (member: AnnouncedMember): boolean =>
     isLiving(member) && member.announced !== undefined && instanceNameOf(member) !== instance;
-  return members.some(isOther) ? undefined : 'no other peer is running';
+  if (!members.some(isOther)) return 'no other peer is running';
+  return http && webObstacle(http.host, instance, level, members);
+}
+
+function webObstacle(
+  host: string,
+  instance: string,
+  level: number,
+  members: readonly AnnouncedMember[],
+): string | undefined {
+  const web = members.find(({ name }) => name === instance)?.announced?.webServer;
+  if (web === undefined) return `other peers cannot reach the HTTP server at ${host}`;
+  if (isAmbiguous(web, members)) return `another peer's HTTP server is at ${web.address} too`;
+  return level < featureLevels.webHandover ? 'a peer runs a release before 0.5.0' : undefined;
 }
 
 /** Shows the peers that are handing over as ready, unless a ready worker process of their instance can take the load. */

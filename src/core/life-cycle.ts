@@ -158,10 +158,20 @@ export class LifeCycle {
     this.#handover = { active: dialogs.watch('active') };
     log.info(
       {},
-      'the SIP server keeps its routing keys and gets new calls through the other peers; run "sailring instance drain" if it will stop too',
+      'the server keeps its routing keys and gets new sessions through the other peers; run "sailring instance drain" if it will stop too',
     );
     this.#beginDrain();
     return undefined;
+  }
+
+  /** Turns a handover into a drain, because a peer cannot deliver to the web server. */
+  webServerUnreachable(peer: string): void {
+    if (this.#handover === undefined) return;
+    this.#options.log.warn(
+      { peer },
+      `${peer} cannot reach the HTTP server, so the instance drains instead of being handed over; check application.http.host and the firewall`,
+    );
+    this.#cancelHandover();
   }
 
   /** Turns a handover into an ordinary drain, because an operator wants to empty the server. */

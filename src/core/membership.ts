@@ -37,6 +37,7 @@ import { joinsRunningCluster, Minority, RampUp } from '../ring/index.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import type { DirectUpstreams } from './direct-upstreams.ts';
+import { webServerOf } from './handover.ts';
 import { peerLimits } from './limits.ts';
 import type { SharedState } from './shared-state.ts';
 import type { World } from './world.ts';
@@ -74,7 +75,7 @@ export interface MembershipOptions {
   readonly isHttpDown: () => true | undefined;
   /** Whether this process announces that it is overloaded. */
   readonly isOverloaded: () => boolean;
-  /** Whether this peer is stopping and leaves its SIP server to the other peers. */
+  /** Whether this peer is stopping and leaves its servers to the other peers. */
   readonly isHandingOver?: () => boolean;
   /** Returns the time since which this host has the floating addresses; see `floating.ts`. */
   readonly floatingSince?: () => number | undefined;
@@ -404,6 +405,7 @@ export class Membership {
       ...world.advertised(),
       sipTransport: world.sipServers?.transport ?? 'UDP',
       applications: sip === undefined ? [] : applicationAddresses(sip),
+      webServer: webServerOf(config),
       stateDigest: state.announced,
       rulesDigest: world.rules.digest,
       stampKey: stamper.signerDigest,

@@ -6,6 +6,7 @@ import type { FloatingPresence } from '../diagnostics/overview/floating-log.ts';
 import type { Log } from '../base/log.ts';
 import type { Server } from '../base/server.ts';
 import type { SentByQuery } from '../cluster/messages/index.ts';
+import type { WebServer } from '../cluster/view/index.ts';
 import type { RulesRunner } from '../cluster/state/index.ts';
 import type { UnknownSource } from '../cluster/state/differences.ts';
 import type { RecordOutputs } from '../diagnostics/logs/line.ts';
@@ -168,6 +169,10 @@ export interface SipServers {
 export interface HttpServers {
   /** Replaces the remote servers. */
   setServers(servers: readonly Server[]): void;
+  /** Replaces the web servers of other peers that this peer may adopt. Running requests to the former ones continue. */
+  setAdopted(servers: ReadonlyMap<string, WebServer>): void;
+  adoptedPoolOf(instance: string): HttpPool | undefined;
+  /** Includes an adopted web server while `DirectUpstreams.servesHttp` is true for it. */
   poolOf(instance: string): HttpPool | undefined;
 }
 
@@ -206,5 +211,5 @@ export const stubs = {
     syncWith: ignore,
     probeSoon: ignore,
   },
-  httpServers: { setServers: ignore, poolOf: ignore },
+  httpServers: { setServers: ignore, setAdopted: ignore, adoptedPoolOf: ignore, poolOf: ignore },
 } as const;

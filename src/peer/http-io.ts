@@ -2,7 +2,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { LimitedLog } from '../base/limited-log.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { Server } from '../base/server.ts';
-import { acceptsNewSessions, livingPeers, ringsFor } from '../cluster/view/index.ts';
+import {
+  acceptsNewSessions,
+  livingPeers,
+  ringsFor,
+  type WebServer,
+} from '../cluster/view/index.ts';
 import { formatHostPort, parseHostPort } from '../config/address.ts';
 import type { Config, HealthConfig, UpstreamHttpConfig } from '../config/index.ts';
 import { upstreamHttp } from '../config/sections/application.ts';
@@ -42,6 +47,15 @@ function fallbackSettings({
   });
 }
 
+/** Returns the settings of another sidecar peer's web server. That peer decides the protocol, and whether TLS is used. */
+function adoptedSettings(peer: Config, name: string, server: WebServer): UpstreamHttpConfig {
+  const own = peer.application.kind === 'upstream' ? peer.application.http : undefined;
+  const address = parseHostPort(server.address) ?? { host: server.address, port: 0 };
+  const { tls, ...settings } = remoteHttpSettings(peer, name, address, own);
+  const secure = server.isTls ? { tls: { ...tls, enabled: true } } : {};
+  return { ...settings, protocol: server.protocol, ...secure };
+}
+
 /** The HTTP listeners of a peer, and its connection pools to upstream servers. */
 export class HttpIo implements HttpServers {
   /** The pool of the local application; undefined if that is not an HTTP server. */
@@ -52,6 +66,9 @@ export class HttpIo implements HttpServers {
   readonly #fallback: UpstreamHttpPool | undefined;
   /** The connection pools of the remote servers, by instance. */
   readonly #servers = new Map<string, { settings: ServerSettings; pool: UpstreamHttpPool }>();
+  /** The connection pools of the other sidecar peers' web servers, by address. */
+  readonly #adoptedPools = new Map<string, UpstreamHttpPool>();
+  #adopted: ReadonlyMap<string, WebServer> = new Map();
   readonly #tls: UpstreamTls;
   readonly #listeners: HttpListeners;
   #stopped: Promise<void> | undefined;
@@ -88,7 +105,34 @@ export class HttpIo implements HttpServers {
   }
 
   poolOf(instance: string): UpstreamHttpPool | undefined {
-    return instance === this.#core.instance ? this.upstream : this.#servers.get(instance)?.pool;
+    if (instance === this.#core.instance) return this.upstream;
+    if (this.#core.upstreams.servesHttp(instance)) return this.adoptedPoolOf(instance);
+    return this.#servers.get(instance)?.pool;
+  }
+
+  setAdopted(servers: ReadonlyMap<string, WebServer>): void {
+    this.#adopted = servers;
+    const wanted = new Set(Array.from(servers.values(), ({ address }) => address));
+    for (const [address, pool] of this.#adoptedPools) {
+      if (wanted.has(address) || pool.exchanges > 0) continue;
+      this.#adoptedPools.delete(address);
+      void pool.stop();
+    }
+  }
+
+  adoptedPoolOf(instance: string): UpstreamHttpPool | undefined {
+    const server = this.#adopted.get(instance);
+    if (server === undefined) return undefined;
+    const { config, membership } = this.#core;
+    const pool =
+      this.#adoptedPools.get(server.address) ??
+      this.#createPool(
+        adoptedSettings(config, instance, server),
+        instance,
+        poolHealth(config, membership.view.instances.get(instance)?.pool),
+      );
+    this.#adoptedPools.set(server.address, pool);
+    return pool;
   }
 
   setServers(servers: readonly Server[]): void {
@@ -153,6 +197,7 @@ export class HttpIo implements HttpServers {
     this.#tls.stop();
     await this.#fallback?.stop();
     await Promise.all([...this.#servers.values()].map(({ pool }) => pool.stop()));
+    await Promise.all([...this.#adoptedPools.values()].map((pool) => pool.stop()));
   }
 
   /**

@@ -301,6 +301,12 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     const send: World['sip']['send'] = ({ address, port }, message) =>
       network.send(this.address, `${address}:${port}`, message, name);
     const isServer = (it: string): boolean => config.instances.list.some((one) => one.name === it);
+    const poolOf = (it: string): HttpPool | undefined => {
+      const serve = this.#hosted.http;
+      return (
+        serve && { health: 'up', ...this.httpHealth.get(it), serve, clientGone: () => undefined }
+      );
+    };
     const write = (record: object): void => {
       this.records.push(JSON.parse(JSON.stringify(record)) as Record<string, unknown>);
     };
@@ -353,10 +359,10 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
       sipServers: undefined,
       httpServers: {
         ...stubs.httpServers,
+        adoptedPoolOf: poolOf,
         poolOf: (it) => {
-          const checked = this.httpHealth.get(it);
-          const serve = isServer(it) || checked !== undefined ? this.#hosted.http : undefined;
-          return serve && { health: 'up', ...checked, serve, clientGone: () => undefined };
+          const isDirect = isServer(it) || this.core.upstreams.servesHttp(it);
+          return isDirect || this.httpHealth.has(it) ? poolOf(it) : undefined;
         },
       },
       application: {

@@ -77,7 +77,7 @@ describe('sailring handover', { timeout: 120_000 }, () => {
     await given.ready();
     const { exitCode, err } = await given.ask('handover');
     assert.equal(exitCode, 1);
-    assert.match(err, /no handover is possible, because this peer has no SIP server of its own/);
+    assert.match(err, /no handover is possible, because this peer has no server of its own/);
     assert.equal((await given.json('/status'))['state'], 'ready');
   });
 });

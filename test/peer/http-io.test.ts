@@ -66,6 +66,7 @@ describe('A reload of the limits of HTTP servers', { timeout: 120_000 }, () => {
         world,
         instance: 'peer',
         http: {},
+        upstreams: { servesHttp: () => false },
         servers: { servers: config.instances.list },
       };
       const descriptors = { track: () => undefined, hasRoom: () => true };

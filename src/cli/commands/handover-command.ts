@@ -2,13 +2,13 @@ import type { Command } from 'commander';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';
 
-/** Adds `sailring handover`, which prepares one peer for a restart during which its SIP server keeps running. */
+/** Adds `sailring handover`, which prepares one peer for a restart during which its server keeps running. */
 export function addHandover(program: Command, out: CliOutput, done: Done): void {
   const command = program
     .command('handover')
-    .summary('prepare a restart of a peer whose SIP server keeps running')
+    .summary('prepare a restart of a peer whose server keeps running')
     .description(
-      'Leaves the SIP server of one peer to the other peers, so that no routing key moves while the peer restarts. The peer reports that it is not ready until it has restarted. Do not use this command if the server or its host will stop. If no handover is possible, the exit code is 1, and SIGTERM drains the instance as usual.',
+      'Leaves the SIP and web servers of one peer to the other peers, so that no routing key moves while the peer restarts. The peer reports that it is not ready until it has restarted. Do not use this command if the server or its host will stop. If no handover is possible, the exit code is 1, and SIGTERM drains the instance as usual.',
     );
   withAdminOptions(command)
     .addHelpText('after', '\nExample:\n  sailring handover; systemctl restart sailring')
@@ -23,6 +23,6 @@ async function handOver(options: AdminOptions, out: CliOutput): Promise<number> 
     printError(out, 'the peer runs a release before 0.4.0; restart it without this command');
     return 1;
   }
-  client.print(answer, () => 'the SIP server keeps its routing keys; restart the peer now');
+  client.print(answer, () => 'the server keeps its routing keys; restart the peer now');
   return 0;
 }

@@ -90,6 +90,12 @@ export interface ServerAdopted {
   readonly instance: string;
 }
 
+/** Reports to a sidecar peer that the sender, `peer`, has had no response from its web server. */
+export interface WebUnreachable {
+  readonly kind: 'web-unreachable';
+  readonly peer: string;
+}
+
 /** Reports a BYE to the processes of an instance that have not seen it, one of which may be tracking the call. */
 export interface DialogEnded {
   readonly kind: 'dialog-ended';
@@ -252,6 +258,7 @@ export type Notification =
   | KeyedCall
   | RegistrationReport
   | ServerAdopted
+  | WebUnreachable
   | DialogEnded
   | CallCount
   | CallEventReport

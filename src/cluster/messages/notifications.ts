@@ -103,6 +103,13 @@ export const notificationTable = new MessageTable<Notification, Assignment>({
     decode: (text, { instance }) =>
       text === '' ? { kind: 'server-adopted', instance } : undefined,
   },
+  'web-unreachable': {
+    prefix: 'u',
+    level: featureLevels.webHandover,
+    encode: ({ peer }) => fields('', peer, ''),
+    decode: (text, { instance: peer }) =>
+      text === '' ? { kind: 'web-unreachable', peer } : undefined,
+  },
   'dialog-ended': {
     prefix: 'e',
     level: featureLevels.workers,

@@ -6,6 +6,14 @@ import { tagsBytes, type Member, type Tags } from '../../gossip/index.ts';
 /** The life-cycle state of an instance, as its peer announces it by gossip. */
 export type InstanceStatus = 'joining' | 'ready' | 'draining' | 'disabled';
 
+/** The web server of a sidecar peer, as other peers must connect to it. */
+export interface WebServer {
+  /** The `host:port`, in lower case. */
+  readonly address: string;
+  readonly protocol: 'http1' | 'http2';
+  readonly isTls: boolean;
+}
+
 /** The facts that a peer publishes about itself in its gossip tags. */
 export interface Announcement {
   /** The highest cluster protocol level that the peer's version supports. */
@@ -18,7 +26,7 @@ export interface Announcement {
    * and that instance has the name of the first worker; see {@link instanceNameOf}.
    */
   readonly isFurtherWorker?: true;
-  /** Set while the peer stops and leaves its SIP server to the other peers; see `core/handover.ts`. */
+  /** Set while the peer stops and leaves its servers to the other peers; see `core/handover.ts`. */
   readonly isHandingOver?: true;
   readonly weight: number;
   /**
@@ -32,6 +40,8 @@ export interface Announcement {
   readonly sipTransport: 'UDP' | 'TCP' | 'TLS';
   /** The `host:port` of each of the instance's SIP servers, in lower case; empty for an embedded module. */
   readonly applications: readonly string[];
+  /** Omitted if the instance has no web server that other hosts could reach. */
+  readonly webServer?: WebServer | undefined;
   /** The suffix of the application's session IDs ({@link isJvmRoute}); omitted if they have none. */
   readonly jvmRoute?: string;
   /** The health of the instance's application; omitted while it is `up`. */
@@ -145,12 +155,13 @@ function statusForOlderPeers({ status, pool, selectsPools }: Announcement): Inst
  * application's address, other peers could not map that address to a single instance.
  */
 function instanceTags(announcement: Announcement): Record<string, string> {
-  const { applications, jvmRoute, pool, priority, group, heir } = announcement;
+  const { applications, webServer: web, jvmRoute, pool, priority, group, heir } = announcement;
   // An older peer adopts the server of a disabled peer, so a pooled instance uses tags that it does not read.
   const [app, jvm] = pool === undefined ? ['app', 'jvm'] : ['pa', 'pj'];
   return {
     ...(applications.length === 0 ? {} : { [app]: applications.join(',') }),
     ...(jvmRoute === undefined ? {} : { [jvm]: jvmRoute }),
+    ...(web && { web: `${web.protocol}${web.isTls ? 's' : ''}:${web.address}` }),
     ...(priority === undefined ? {} : { pr: String(priority) }),
     ...(group === undefined ? {} : { gr: group }),
     ...(heir === undefined ? {} : { hr: heir }),
@@ -162,6 +173,7 @@ function instanceTags(announcement: Announcement): Record<string, string> {
  * without these tags.
  */
 const optionalTags = new Map([
+  ['web', 'address of the web server'],
   ['ol', 'overload'],
   ['sk', 'stamp key digest'],
   ['share', 'ramp-up share'],
@@ -224,6 +236,7 @@ export function readAnnouncement(tags: Readonly<Record<string, string>>): Announ
     sipInternal: sip[2]!,
     sipTransport: announcedTransport(sip[1]!, tags['tls']),
     ...announcedServer(tags),
+    ...announcedWebServer(tags['web']),
     ...announcedHealth(tags['dn'], tags['de']),
     ...announcedHttpFailure(tags['hd']),
     ...announcedFailover(tags),
@@ -290,6 +303,13 @@ function announcedServer(
     applications: (tags['app'] ?? tags['pa'] ?? '').split(',').filter((address) => address !== ''),
     ...(jvmRoute !== undefined && isJvmRoute(jvmRoute) ? { jvmRoute } : {}),
   };
+}
+
+function announcedWebServer(tag = ''): Pick<Announcement, 'webServer'> {
+  const [, protocol, tls, address] = /^(http[12])(s?):(.+:\d+)$/.exec(tag) ?? [];
+  if (address === undefined) return {};
+  const server = { address, protocol: protocol as WebServer['protocol'], isTls: tls === 's' };
+  return { webServer: server };
 }
 
 /** Decodes the health tag. An unknown value from a later version counts as `avoided`. */

@@ -9,6 +9,7 @@ export {
   type AnnouncedMember,
   type Announcement,
   type InstanceStatus,
+  type WebServer,
 } from './announcement.ts';
 export type { Pool, PoolFallbacks } from './pools.ts';
 export { isOptionalHttpServer, isOptionalPool } from './optional-pools.ts';

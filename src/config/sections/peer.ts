@@ -126,7 +126,7 @@ export const drainKeys = {
     .enum(['drain', 'handover'])
     .default('drain')
     .describe(
-      'What SIGTERM does with a sidecar SIP server. `drain` waits until the server has no calls. `handover` leaves the running server to the other peers if they can reach it, as after `sailring handover`.',
+      'What SIGTERM does with a sidecar SIP or web server. `drain` waits until the server has no calls. `handover` leaves the running server to the other peers if they can reach it, as after `sailring handover`.',
     )
     .meta({ reloadable: true }),
 };

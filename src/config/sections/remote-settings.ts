@@ -64,15 +64,19 @@ interface RemoteSettings {
   readonly overrides?: readonly Parsed<typeof override>[];
 }
 
-/** Returns the complete settings of a remote HTTP server, in the same form as those of a sidecar server. */
+/**
+ * Returns the complete settings of a remote HTTP server, in the same form as those of a sidecar server.
+ * @param sidecar the settings of the peer's own server, which are the lowest layer for an adopted one
+ */
 export function remoteHttpSettings(
   { instances, http }: { readonly instances: RemoteSettings; readonly http: HttpConfig },
   name: string,
   { host, port }: ServerAddress,
+  sidecar?: UpstreamHttpConfig,
 ): UpstreamHttpConfig {
   const inherited = { timeouts: { responseMs: inheritedResponseMs(http.timeouts) } };
   const own = instances.overrides?.find((one) => one.name === name);
-  const layers = mergeLayers(inherited, instances.defaults?.http, own?.http);
+  const layers = mergeLayers(inherited, sidecar, instances.defaults?.http, own?.http);
   // The address is not parsed again, because a registration accepts host names that the configuration does not.
   return { ...upstreamHttp.parse({ ...layers, host: 'localhost' }), host, port };
 }

@@ -87,6 +87,7 @@ export const notifications: readonly (readonly [Notification, hex: string])[] = 
     { kind: 'registration', digest, instance, atMs: sinceMs, expiresSeconds: 0, soleClient: '' },
     '0a2d522b0a206f674d3370596f7066314f5f385541656f765f67656930416d786a336569363312070a01621202302e',
   ],
+  [{ kind: 'web-unreachable', peer: 'b' }, '0a0a52080a017512030a0162'],
   [{ kind: 'server-adopted', instance }, '0a0b52090a026f6112030a0162'],
   [
     { kind: 'dialog-ended', instance, call, dialog: hash64('d') },

@@ -27,6 +27,14 @@ const plainTags = {
 export const announcements: readonly (readonly [Announcement, tags: Record<string, string>])[] = [
   [plain, plainTags],
   [
+    { ...plain, webServer: { address: '192.0.2.1:8080', protocol: 'http1', isTls: false } },
+    { ...plainTags, web: 'http1:192.0.2.1:8080' },
+  ],
+  [
+    { ...plain, webServer: { address: '[2001:db8::1]:443', protocol: 'http2', isTls: true } },
+    { ...plainTags, web: 'http2s:[2001:db8::1]:443' },
+  ],
+  [
     {
       ...plain,
       status: 'draining',

@@ -1,0 +1,76 @@
+import { parseHostPort } from '../config/address.ts';
+import type { AnnouncedMember, WebServer } from '../cluster/view/index.ts';
+import { HeaderBlock, type ResponseReceiver } from '../http/index.ts';
+import { emptyEnvelope } from '../routing/envelope.ts';
+import type { HttpServers } from './world.ts';
+
+export interface AdoptedWebServersParts {
+  readonly http: () => Pick<HttpServers, 'setAdopted' | 'adoptedPoolOf'>;
+  readonly path: () => string;
+  /** Called with the result of a probe, possibly before {@link AdoptedWebServers.follow} has returned. */
+  readonly onProbed: (instance: string, isReached: boolean) => void;
+}
+
+/** Finds out which web servers of other sidecar peers this peer can reach. */
+export class AdoptedWebServers {
+  readonly #parts: AdoptedWebServersParts;
+  #probes = new Map<string, { readonly server: WebServer; isReached: boolean }>();
+
+  constructor(parts: AdoptedWebServersParts) {
+    this.#parts = parts;
+  }
+
+  isReached(instance: string): boolean {
+    if (this.#probes.get(instance)?.isReached !== true) return false;
+    return this.#parts.http().adoptedPoolOf(instance)?.isDown !== true;
+  }
+
+  /** Probes the web servers of the given members, whose peers are gone or may soon be gone. */
+  follow(leaving: readonly AnnouncedMember[], members: readonly AnnouncedMember[]): void {
+    const before = this.#probes;
+    this.#probes = new Map();
+    for (const { name, address, announced } of leaving) {
+      const { webServer: server, isHandingOver } = { ...announced };
+      if (server === undefined || isAmbiguous(server, members)) continue;
+      const known = before.get(name);
+      // Any other address may lead elsewhere from this host, so it takes an operator's request for a handover.
+      const isOnPeersHost = parseHostPort(server.address)?.host === address;
+      if (known?.server.address === server.address) this.#probes.set(name, known);
+      else if (isOnPeersHost || isHandingOver === true)
+        this.#probes.set(name, { server, isReached: false });
+    }
+    const servers = Array.from(this.#probes, ([name, { server }]) => [name, server] as const);
+    this.#parts.http().setAdopted(new Map(servers));
+    for (const [name, probe] of this.#probes)
+      if (probe !== before.get(name)) this.#probe(name, probe);
+  }
+
+  #probe(instance: string, probe: { readonly server: WebServer; isReached: boolean }): void {
+    const ignore = (): void => undefined;
+    const settle = (isReached: boolean): void => {
+      if (this.#probes.get(instance) !== probe || probe.isReached) return;
+      probe.isReached = isReached;
+      this.#parts.onProbed(instance, isReached);
+    };
+    const response: ResponseReceiver = {
+      ...{ data: ignore, end: ignore, pause: ignore, resume: ignore },
+      // A server that admits only its own peer responds with 403.
+      head: ({ status }) => settle(status !== 403 && status < 500),
+      reset: () => settle(false),
+    };
+    const headers = HeaderBlock.of([
+      ['Host', probe.server.address],
+      ['User-Agent', 'sailring-health-check'],
+    ]);
+    const target = this.#parts.path();
+    const request = { method: 'HEAD', target, headers, framing: { kind: 'none' } } as const;
+    const pool = this.#parts.http().adoptedPoolOf(instance);
+    if (pool === undefined) settle(false);
+    else pool.serve(request, { ...emptyEnvelope, instance }, response).end([]);
+  }
+}
+
+/** An address that several peers announce, such as that of a container bridge, leads each of them to its own server. */
+export function isAmbiguous({ address }: WebServer, members: readonly AnnouncedMember[]): boolean {
+  return members.filter(({ announced }) => announced?.webServer?.address === address).length > 1;
+}
