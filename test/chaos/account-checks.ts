@@ -1,3 +1,5 @@
+import { accountLimits } from '../../src/sip-proxy/trunks/account/limits.ts';
+import { transactionLimits } from '../../src/sip/limits.ts';
 import {
   oneRegistration,
   ownNumbers,
@@ -6,21 +8,31 @@ import {
   type Finding,
 } from '../scenarios/invariants/account.ts';
 import type { Evidence, Violation, ViolationKind } from './evidence.ts';
-import { serverEnds } from './faults.ts';
+import { serverEnds, sipBlocks } from './faults.ts';
 
 /* The guarantees for a trunk at which the cluster logs in and registers. `checks.ts` runs them. */
 
 const answerMsMax = 5_000;
 /** This time includes a refresh of a short registration, and the moment at which any other peer would stand in. */
 const refreshMs = 6_000;
+/** After an outage of SIP, a REGISTER may still have to time out, and the next one follows after the longest back-off. */
+const retryMs = transactionLimits.timeoutMs + accountLimits.retryMaxMs + refreshMs;
 
 function violationsOf(kind: ViolationKind, findings: Iterable<Finding>): Violation[] {
   return [...findings].map(([text, callId]) => ({ kind, text, ...(callId !== '' && { callId }) }));
 }
 
 /** Every server can call the carrier on the path of the only registration. The servers then end every second call on the trunk, and the carrier ends the rest later. */
-export async function* registeredCalls({ rig, workload }: Evidence): AsyncIterable<Violation> {
+export async function* registeredCalls({
+  rig,
+  workload,
+  nemesis,
+}: Evidence): AsyncIterable<Violation> {
   if (!rig.plan.hasAccount) return;
+  for (const { toMs } of nemesis.during(sipBlocks, 0, Infinity)) {
+    await rig.pass(Math.max(0, toMs + retryMs - rig.deployment.nowMs));
+    rig.journal.registeredAtMs = rig.deployment.nowMs;
+  }
   const calls = workload.callOut();
   await rig.deployment.until(() => calls.every(({ call }) => call.status), answerMsMax);
   for (const { callId, call } of calls.filter((it) => it.call.status !== 200))
