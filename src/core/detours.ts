@@ -1,6 +1,7 @@
 import type { Counters } from '../base/counters.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { DetourOffer, DetourQuery, Messenger } from '../cluster/messages/index.ts';
+import { hostOf } from '../cluster/tables/index.ts';
 import { workersOf, type ClusterView } from '../cluster/view/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { hash64 } from '../sip/index.ts';
@@ -79,6 +80,12 @@ export class Detours {
   doubt(peer: string): void {
     const detour = this.#byPeer.get(peer);
     if (detour?.via !== undefined) detour.isDoubted = true;
+  }
+
+  /** Forgets the detours through a peer that has returned a request, because it may have restarted since its offer. */
+  returnedBy(instance: string): void {
+    for (const [peer, { via, isQuerying }] of this.#byPeer)
+      if (via !== undefined && hostOf(via) === instance && !isQuerying) this.#byPeer.delete(peer);
   }
 
   /**

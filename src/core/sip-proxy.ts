@@ -342,7 +342,10 @@ export class SipProxy implements ApplicationOutlet {
           affinity.registrations.accepted(response);
       },
       otherRingSeen: () => membership.otherRingSeen(),
-      requestReturnedBy: (instance) => membership.requestReturnedBy(instance),
+      requestReturnedBy: (instance) => {
+        membership.requestReturnedBy(instance);
+        this.detours.returnedBy(instance);
+      },
       rejected: ({ arrival: { address, port, listener } }, rejection) => {
         if (rejection !== unknownSource) return;
         log.warn(

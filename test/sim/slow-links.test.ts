@@ -108,6 +108,21 @@ for (const transport of ['UDP', 'TCP', 'WS'] as const) {
       assert.ok(scene.count('sip_slow_links', 'detour') > 0);
       assertHungUp(scene);
     });
+
+    it('through a fourth peer if the third one has lost its link since its offer', () => {
+      const scene = established({ publicSpread: 'floating', peers: 4 });
+      const { cluster, servers } = scene.site;
+      cluster.cut('p1', 'p2');
+      scene.run(20_000);
+      const first = scene.calls.find(
+        ({ callId }) => callId === servers.get('p2')!.received[0]!.callId,
+      )!;
+      for (const dialog of first.dialogs.values()) dialog.hangUp();
+      scene.run(600);
+      cluster.cut(cluster.trace.hops.find(({ envelope }) => envelope?.hop === 2)!.to, 'p2');
+      scene.hangUp();
+      assertHungUp(scene);
+    });
   });
 }
 
