@@ -50,6 +50,7 @@ export class InstanceKeys {
       entriesMax: leaseLimits.keysMax,
       onEvicted: () => counters.count('claims', 'keys-full'),
       lifeMs: () => leaseLimits.lifeMs,
+      hasOneWriter: true,
       onChange: (change) => this.#roomChanged(change),
     });
     this.#bindings = tables.define<Binding>({

@@ -18,6 +18,8 @@ export interface TableDefinition<Value> {
    * order or the repetition of calls, and must be `known` itself if `other` adds nothing.
    */
   readonly merge?: (known: Value, other: Value) => Value;
+  /** Whether each entry has only one writer, whose later write must win even if its clock was set back meanwhile. */
+  readonly hasOneWriter?: boolean;
   /** Called for each change in a shard that this peer keeps. An undefined value stands for no live entry. */
   readonly onChange?: (change: TableChange<Value>) => void;
 }
@@ -53,6 +55,7 @@ export class SharedTable<Value> {
   readonly #definition: TableDefinition<Value>;
   readonly #host: TableHost;
   readonly #counts: Record<keyof Section, number> = { live: 0, tombstones: 0, retained: 0 };
+  #ownVersion = 0;
   #sweep: Iterator<Entry<Value>, undefined> | undefined;
 
   constructor(definition: TableDefinition<Value>, host: TableHost) {
@@ -91,7 +94,9 @@ export class SharedTable<Value> {
     const { shardOf, unixMs, now } = this.#host;
     const stored = shardOf(shard);
     // The write must win against the known state even if that came from a peer whose clock is ahead.
-    const version = Math.max(Math.round(unixMs()), (this.#find(stored, key)?.version ?? 0) + 1);
+    const known = Math.max(this.#find(stored, key)?.version ?? 0, this.#ownVersion);
+    const version = Math.max(Math.round(unixMs()), known + 1);
+    if (this.#definition.hasOneWriter === true) this.#ownVersion = version;
     this.#write(stored, key, { version, value, changedAtMs: now() }, isUrgent);
   }
 
