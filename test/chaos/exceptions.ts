@@ -24,6 +24,10 @@ const declaredDownMsMin = 2_000;
 const resetMs = 3_000;
 /** The time at which a client sends the last copy of a request over UDP (RFC 3261 section 17.1). */
 const lastCopyMs = 31_500;
+/** The time for which a peer withholds the 481 to a CANCEL whose INVITE it cannot find. */
+const cancelWaitMs = 23_000;
+/** The time within which an outgoing call leaves a gateway that does not respond. */
+const gatewaySilenceMs = 8_000;
 
 const linkFaults: readonly FaultKind[] = [...divisions, 'cut', 'one-way-cut', 'bad-frames'];
 
@@ -117,21 +121,20 @@ export const exceptions: readonly Exception[] = [
       if (isPhantom === true) return false;
       const table = method === 'REGISTER' ? 'bindings' : 'calls';
       const untilMs = kind === 'split-conference' ? toMs : Infinity;
-      return (
-        evidence.insight.wasLost(table, instance, call!.callId, untilMs) ??
-        endedWithEvent(call!, untilMs, evidence)
-      );
+      return wasLost(table, { instance, call: call!, toMs: untilMs }, evidence);
     },
   },
   {
-    // A peer that started during a partition knew nothing of the instance at which the call rang.
-    name: 'started-in-partition',
+    // No peer that knew the INVITE was within reach of its CANCEL, for as long as a peer withholds the 481: the call had
+    // begun on the other side of a partition, or its entry was lost.
+    name: 'invite-unknown',
     kinds: ['left-ringing'],
-    covers: ({ call, fromMs, toMs }, evidence) =>
-      evidence.nemesis
-        .during(divisions, fromMs, toMs)
-        .flatMap((partition) => evidence.nemesis.during(peerEnds, partition.fromMs, toMs))
-        .some(({ peers: [peer = ''] }) => hasHandled(evidence, peer, call!, fromMs, toMs)),
+    covers: ({ instance, call, method, fromMs, toMs }, evidence) =>
+      method === 'CANCEL' &&
+      (wasLost('calls', { instance, call: call!, toMs }, evidence) ||
+        evidence.nemesis
+          .during(divisions, call!.atMs, fromMs)
+          .some((it) => it.toMs >= fromMs + cancelWaitMs)),
   },
   {
     // The network blocked a request or its response for the whole transaction, or blocked its only copy on a connection.
@@ -200,55 +203,13 @@ export const exceptions: readonly Exception[] = [
         ),
   },
   {
-    // A peer that started while a server was paused could not test the shared Via address. The server took its copy of
-    // the INVITE for a loop, or could not match its CANCEL.
-    name: 'started-beside-paused-server',
-    kinds: ['left-ringing'],
-    covers: ({ call, method }, { nemesis }) =>
-      (call!.call.status === 482 || method === 'CANCEL') &&
-      nemesis
-        .during(['server-pause'], call!.atMs, call!.atMs + transactionLimits.timeoutMs)
-        .some(({ fromMs, toMs }) => nemesis.during([...peerEnds, 'join'], fromMs, toMs).length > 0),
-  },
-  {
-    // A peer that had just started lost its test of the shared Via address, with the same effects.
-    name: 'started-during-packet-loss',
-    kinds: ['left-ringing'],
-    covers: ({ call, method, toMs }, { rig, nemesis, insight }) =>
-      rig.plan.instances === 'remote' &&
-      (call!.call.status === 482 || method === 'CANCEL') &&
-      nemesis
-        .during([...peerEnds, 'join'], 0, toMs)
-        .some(
-          ({ peers: [peer = rig.deployment.peers.at(-1)!], toMs: startedMs }) =>
-            nemesis.during(['packet-loss'], startedMs - noticeMs, startedMs).length > 0 &&
-            insight.hasHandled(peer, call!.callId, 0, toMs) !== false,
-        ),
-  },
-  {
-    // A header of the INVITE selected the pool, and the peers that knew the transaction had ended or were out of reach. No
-    // peer can tell the pool of the CANCEL, and it must not reach other tenants.
-    name: 'pool-of-cancel-unknown',
-    kinds: ['left-ringing'],
-    covers: ({ call, method, toMs }, { rig, nemesis, insight }) =>
-      rig.plan.otherPool !== undefined &&
-      method === 'CANCEL' &&
-      call!.from.role !== 'server' &&
-      nemesis
-        .during([...peerEnds, 'pause', 'partition'], call!.atMs, toMs)
-        .some(
-          ({ kind, peers: [peer = ''] }) =>
-            kind === 'partition' || insight.hasHandled(peer, call!.callId, 0, toMs) !== false,
-        ),
-  },
-  {
-    // A gateway's responses to an outgoing call arrived at a peer without a link to the sending one, so the call failed over.
+    // A gateway's responses to an outgoing call arrived on the other side of a partition, so the call failed over.
     name: 'gateway-seemed-silent',
     kinds: ['answered-twice', 'left-ringing'],
     covers: ({ call, toMs }, { nemesis, workload }) =>
       call!.from.role === 'server' &&
       workload.legsOf(call!).length > 1 &&
-      nemesis.during(['partition', 'cut', 'one-way-cut'], call!.atMs, toMs).length > 0,
+      nemesis.during(divisions, call!.atMs, call!.atMs + gatewaySilenceMs).length > 0,
   },
   {
     // A peer rejected an outgoing call because no engine responded. The rejection was lost and a retransmission was
@@ -270,6 +231,17 @@ export const exceptions: readonly Exception[] = [
 function rivalsOf(suspect: Suspect, { suspects = [] }: Violation): TrackedCall[] {
   const rivals = suspect === suspects.at(-1) ? suspects.slice(0, -1) : suspects.slice(-1);
   return rivals.map(({ call }) => call!);
+}
+
+function wasLost(
+  table: 'calls' | 'bindings',
+  { instance, call, toMs }: Required<Pick<Suspect, 'instance' | 'call' | 'toMs'>>,
+  evidence: Evidence,
+): boolean {
+  return (
+    evidence.insight.wasLost(table, instance, call.callId, toMs) ??
+    endedWithEvent(call, toMs, evidence)
+  );
 }
 
 /** Whether a peer handled a message of a call just before it ended, or while it was cut off until it ended. */

@@ -21,10 +21,12 @@ export const mediaExceptions: readonly Exception[] = [
       ),
   },
   {
-    // A 200 arrived after a BYE, a final failure or a CANCEL had released the session, or after another callee's 200.
-    name: 'answer-after-end',
+    // A 200 arrived when the engine no longer had what it needs: a BYE, a final failure, a CANCEL or another callee's 200
+    // had taken the session, or the cached reply to the first copy of the 200 had expired.
+    name: 'late-answer',
     kinds: ['answer-not-relayed', 'answer-differs'],
-    covers: ({ call, toMs }, { rig }) =>
+    covers: ({ call, fromMs, toMs }, { rig }, { kind }) =>
+      (kind === 'answer-differs' && toMs - fromMs >= cookieMs) ||
       rig.journal.exchanges.some(({ callId, method, message, sent, responses }) => {
         if (callId !== call!.callId || sent === undefined) return false;
         if (method === 'BYE') return sent.atMs < toMs;
@@ -35,12 +37,6 @@ export const mediaExceptions: readonly Exception[] = [
           new Set(finals.map((it) => it.message.tag('to'))).size > 1
         );
       }),
-  },
-  {
-    // The engine had forgotten its reply when the last copy of an unacknowledged 200 arrived, so the version may differ.
-    name: 'copy-after-cached-reply',
-    kinds: ['answer-differs'],
-    covers: ({ fromMs, toMs }) => toMs - fromMs >= cookieMs,
   },
   {
     // An engine that got the offer failed or recovered between two copies of it, so they got different sessions. The
