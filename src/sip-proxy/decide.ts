@@ -380,11 +380,16 @@ export class Decider {
     const { numbersAwaited = 0 } = request.lookedUp ?? {};
     const { instance, keyDigest = noDigest } = proposal ?? {};
     const proposed = instance === undefined ? undefined : { instance, keyDigest };
+    const isLinked = (): boolean => this.#options.ports.linkTo(instance ?? '') === 'up';
+    const wasLinked = proposal !== undefined && beginsWithKey(proposal) && isLinked();
     return {
       kind: 'pending',
       wait: (decideAgain) =>
         this.#directory.query(request, { transaction, proposed: proposed }, (known) => {
-          const lookedUp = { transaction, numbersAwaited, queried: { known, proposal } };
+          // If the link has failed meanwhile, the request must not fail over before its routing key has been looked up.
+          const isOutdated = known === undefined && wasLinked && !isLinked();
+          const queried = isOutdated ? undefined : { known, proposal };
+          const lookedUp = { transaction, numbersAwaited, queried };
           decideAgain({ ...request, lookedUp });
         }),
     };
