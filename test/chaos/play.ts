@@ -42,6 +42,8 @@ export interface Outcome {
 
 /** The time after the last fault at which the guarantees must hold. */
 const recoveryMs = 10_000;
+/** The time by which a fault may outlast its plan, because a peer is slow to stop or to start. */
+const overrunMsMax = 70_000;
 const violationsShownMax = 8;
 
 /** The sessions of an embedded module move between instances, which `test/sim/sessions.test.ts` checks. */
@@ -101,10 +103,13 @@ export async function play(
   const workload = new Workload(rig, history, nemesis);
   await rig.untilRegistered();
   await workload.prepare();
+  const plannedMs = afterLull(history.busyMs, history.lull);
+  let isOver = false;
+  const runs = Promise.all([workload.run(), nemesis.run(), rig.pass(plannedMs)]);
+  // Virtual time passes only while somebody waits, and a shutdown may outlast the workload.
   await Promise.all([
-    workload.run(),
-    nemesis.run(),
-    rig.pass(afterLull(history.busyMs, history.lull)),
+    runs.finally(() => (isOver = true)),
+    rig.until('all faults have ended', () => isOver, plannedMs + overrunMsMax),
   ]);
   // An operator whose command was lost with a peer, or conflicted with one from across a partition, repeats it.
   await rig.pass(recoveryMs / 5);
