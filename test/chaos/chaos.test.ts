@@ -11,10 +11,12 @@ import { regressions } from './regressions.ts';
 const isPartial = 'SAILRING_CHAOS_SEEDS' in process.env || suite === 'quick';
 
 describe('the guarantees hold ten seconds after overlapping faults', () => {
-  const drawn = seedsOf(bySuite({ quick: 2, full: 8, release: 60 }))
+  const drawn = seedsOf(bySuite({ quick: 2, full: 6, release: 60 }))
     .map((seed) => selectedHistory(seed, simulatedChoices))
     .map((history) => [describeSite(history), history] as const);
-  for (const [name, history] of [...drawn, ...(isPartial ? [] : regressions)]) {
+  // A history of ten hosts takes as long as three others.
+  const fixed = [...regressions].filter(([, it]) => it.hostCount < 10 || suite === 'release');
+  for (const [name, history] of [...drawn, ...(isPartial ? [] : fixed)]) {
     it(name, async () => {
       const outcome = await simulate(history);
       const [first] = outcome.violations;

@@ -22,6 +22,8 @@ import type { TrackedCall } from './workload.ts';
 const declaredDownMsMin = 2_000;
 /** The time until a client notices that the host at the other end of its connection has lost power. */
 const resetMs = 3_000;
+/** The time that a handover needs. A second signal ends it earlier. */
+const handoverMs = 2_000;
 /** The time at which a client sends the last copy of a request over UDP (RFC 3261 section 17.1). */
 const lastCopyMs = 31_500;
 /** The time for which a peer withholds the 481 to a CANCEL whose INVITE it cannot find. */
@@ -82,16 +84,22 @@ export const exceptions: readonly Exception[] = [
     },
   },
   {
-    // Only its own peer delivers HTTP requests to a sidecar server, and that peer was out of the ingress peer's reach.
+    // The peer of a sidecar's web server was out of the ingress peer's reach, and had not handed the server over.
     name: 'web-peer-unreachable',
     kinds: ['session-moved'],
     covers: (suspect, evidence) =>
       faultsAt(suspect, evidence, [...peerEnds, 'pause', ...divisions]).some(
-        ({ kind, peers }) =>
-          !divisions.includes(kind) ||
-          evidence.insight
+        ({ kind, peers, fault }) => {
+          if (!divisions.includes(kind))
+            return (
+              kind !== 'sigterm' ||
+              evidence.rig.plan.config['shutdown'] !== 'handover' ||
+              fault.forMs < handoverMs
+            );
+          return evidence.insight
             .webIngressAt(suspect.fromMs)
-            ?.some((peer) => peers.includes(peer) !== peers.includes(suspect.instance)),
+            ?.some((peer) => peers.includes(peer) !== peers.includes(suspect.instance));
+        },
       ),
   },
   {

@@ -3,7 +3,7 @@ import type { FaultKind } from './faults.ts';
 import type { History } from './history.ts';
 
 /** A history that a seed once drew. The seed still selects the workload, but the faults are fixed. */
-interface Regression extends Pick<History, 'seed' | 'hostCount' | 'shutdown'> {
+interface Regression extends Pick<History, 'seed' | 'hostCount' | 'shutdown' | 'lull'> {
   readonly name: string;
   readonly row: string;
   readonly faults: readonly [
@@ -12,6 +12,7 @@ interface Regression extends Pick<History, 'seed' | 'hostCount' | 'shutdown'> {
     forMs: number,
     target: number,
     other: number,
+    aheadMs?: number,
   ][];
 }
 
@@ -135,6 +136,33 @@ const table: readonly Regression[] = [
       ['sigterm', 13467, 3437, 0, 3],
     ],
   },
+  {
+    name: 'a clock is set back while a room is open',
+    seed: 159,
+    row: 'workers=2,transport=tcp,pool=only-named,key=rule,attempt=lost,web=rules',
+    hostCount: 4,
+    shutdown: 'drain',
+    faults: [
+      ['power-cut', 8772, 5086, 1, 0],
+      ['clock-step', 9573, 9402, 2, 3, 3_600_000],
+    ],
+  },
+  {
+    name: 'a partition begins during the directory query of a caller',
+    seed: 248,
+    row: 'transport=tcp,pool=only-named,key=rule,caller=account',
+    hostCount: 10,
+    shutdown: 'handover',
+    lull: { atMs: 10_000, forMs: 239_819 },
+    faults: [
+      ['sigterm', 5854, 9078, 6, 2],
+      ['unplug', 7341, 252028, 5, 4],
+      ['one-way-cut', 251180, 8639, 8, 4],
+      ['join', 254930, 1113, 5, 3],
+      ['power-cut', 255703, 3519, 8, 0],
+      ['partition', 256647, 2450, 1, 0],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */
@@ -144,10 +172,10 @@ export const regressions: ReadonlyMap<string, History> = new Map(
     {
       ...site,
       row: rowNamed(row),
-      hasOffice: site.seed % 2 === 0,
+      hasOffice: site.seed % 2 === 0 && site.lull === undefined,
       busyMs: 20_000,
-      faults: faults.map(([kind, atMs, forMs, target, other], index) => {
-        return { index, kind, atMs, forMs, target, other };
+      faults: faults.map(([kind, atMs, forMs, target, other, aheadMs], index) => {
+        return { index, kind, atMs, forMs, target, other, ...(aheadMs && { aheadMs }) };
       }),
     },
   ]),
