@@ -161,7 +161,7 @@ export class Dialogs {
     if (method !== 'OPTIONS') this.#requests++;
     if (method === 'INVITE') this.#invited(message, kind, envelope);
     else if (method === 'BYE') this.ended(callOf(message), dialogOf(message));
-    else if (method === 'ACK') this.#acknowledged(message);
+    else if (method === 'ACK') this.#acknowledged(message, envelope);
     else if (method === 'CANCEL') this.#cancelled(message, kind);
   }
 
@@ -187,12 +187,15 @@ export class Dialogs {
     if (known !== undefined) this.#merge(name, withLegs(advanced(known, 'over')), false);
   }
 
-  /** Restarts the lifetime of an answered call, even if the previous renewal came from a peer whose clock is ahead. */
+  /**
+   * Restarts the lifetime of an answered call, even if its ACK was missed, or if the previous renewal came from a peer whose
+   * clock is ahead.
+   */
   renew(name: string): void {
     const known = this.get(name);
     if (known === undefined || !isAnswered(known)) return;
     const unixMs = Math.max(Math.round(this.#parts.clock.unixMs()), known[at.refreshedUnixMs] + 1);
-    this.#merge(name, ['', noDigest, '', 0, unixMs, 0, 0], false);
+    this.#merge(name, [advanced(known, 'confirmed'), noDigest, '', 0, unixMs, 0, 0], false);
   }
 
   /** Records the trunk of an INVITE (trunk-legs.ts). That begins no call, because the INVITE may never arrive. */
@@ -297,11 +300,14 @@ export class Dialogs {
     this.#merge(name, withLease(answer, lease), !mustWait);
   }
 
-  #acknowledged(message: SipMessage): void {
+  /** The stamp of an ACK supplies the routing key of a call whose INVITE was lost with a peer. */
+  #acknowledged(message: SipMessage, envelope: Envelope | undefined): void {
     const name = callOf(message);
     const known = this.get(name);
-    if (known !== undefined && isAnswered(known))
-      this.#merge(name, withLegs(advanced(known, 'confirmed')));
+    if (known === undefined || !isAnswered(known)) return;
+    const lacksKey = known[at.digest] === '' && envelope !== undefined;
+    const digest = lacksKey ? own(ruleKeyOf(envelope, message)) : noDigest;
+    this.#merge(name, [advanced(known, 'confirmed'), digest, '', 0, 0, 0, 0]);
   }
 
   /** A CANCEL only shortens the wait for the final response, so a peer that cannot read the call skips it. */

@@ -1,11 +1,11 @@
 import type { Counters } from '../base/counters.ts';
 import type { ProbedDialog } from '../sip/index.ts';
-import { at, isAnswered, liveDialogsOf, type Call } from './call-state.ts';
+import { at, isAnswered, lifeMsOf, liveDialogsOf, type Call } from './call-state.ts';
 import type { CallTracker } from './call-tracker.ts';
 import { outcomeOf } from './dialog-probes.ts';
 import type { Dialogs, NamedCall } from './dialogs.ts';
 import { hasPath, probeFor, sessionMsOf } from './lease.ts';
-import { probeLimits } from './limits.ts';
+import { dialogLimits, probeLimits } from './limits.ts';
 import { ServerTest, type ServerTestParts } from './server-test.ts';
 
 export interface InstanceAuditParts extends ServerTestParts {
@@ -26,6 +26,8 @@ export interface Circumstances {
   readonly isStopped: boolean;
 }
 
+type Evidence = 'port-closed' | 'session-expired' | 'ringing-expired' | 'unreachable' | 'operator';
+
 /** A call whose latest probe has neither confirmed nor denied it. */
 interface OpenQuestion {
   readonly askedAtMs: number;
@@ -33,7 +35,7 @@ interface OpenQuestion {
   readonly misses: number;
 }
 
-/** Walks round and round the answered calls of one instance, asks about those in doubt, and ends those that are over. */
+/** Goes through the calls of one instance in rounds, asks about those in doubt, and ends those that are over. */
 export class InstanceAudit {
   readonly test: ServerTest;
   readonly #instance: string;
@@ -75,9 +77,9 @@ export class InstanceAudit {
     this.#open.delete(name);
   }
 
-  /** Stops counting a call. Its parties are not told. */
-  end(name: string, reason: 'port-closed' | 'session-expired' | 'unreachable' | 'operator'): void {
-    this.#parts.counters.count('calls_corrected', reason);
+  /** Stops counting a call. Its parties get no message. */
+  end(name: string, evidence: Evidence): void {
+    this.#parts.counters.count('calls_corrected', evidence);
     this.#dialogs.forget(name);
   }
 
@@ -126,31 +128,49 @@ export class InstanceAudit {
   }
 
   /** Returns the number of requests that it has caused. */
-  #visit(
-    [name, call]: NamedCall,
-    { canProbe, isInformed, isStopped }: Circumstances,
-    isReliable: boolean,
-  ): number {
-    if (!isAnswered(call)) return 0;
-    const { tracker, clock, isNearTrunkLimit } = this.#parts;
-    const [lease, silentMs] = [call[at.lease], this.#dialogs.silentMs(name)];
-    const isAskable = isReliable && hasPath(lease);
-    if ((isStopped || !isAskable) && tracker.isLost(this.#instance, name, call))
-      this.end(name, 'port-closed');
-    else if (lease && isInformed && silentMs > sessionMsOf(lease) + probeLimits.refreshGraceMs)
-      this.end(name, 'session-expired');
-    if (this.#dialogs.get(name) === undefined) return 0;
+  #visit([name, call]: NamedCall, circumstances: Circumstances, isReliable: boolean): number {
+    const { tracker, clock } = this.#parts;
+    const isAskable = isReliable && hasPath(call[at.lease]);
+    const evidence = this.#evidenceOfEnd([name, call], circumstances, isAskable);
+    if (evidence !== undefined) this.end(name, evidence);
+    if (evidence !== undefined || !isAnswered(call)) return 0;
+    const silentMs = this.#dialogs.silentMs(name);
     if (isAskable && silentMs > tracker.history.sinceReturnMs(this.#instance))
       this.#roundReturn = undefined;
-    if (!canProbe) return 0;
-    const nowMs = clock.now();
-    const sinceMs = nowMs - Math.max(this.#doubtedAtMs, this.#matteredAtMs);
-    const isInDoubt = sinceMs < probeLimits.doubtMs || isNearTrunkLimit(call);
-    const silentMsMax = isInDoubt ? probeLimits.doubtedSilenceMs : probeLimits.silenceMs;
+    if (!circumstances.canProbe) return 0;
+    const silentMsMax = this.#isInDoubt(call)
+      ? probeLimits.doubtedSilenceMs
+      : probeLimits.silenceMs;
     const doubtedAtMs = this.#open.get(name)?.askedAtMs ?? this.#doubtedAtMs;
-    if (silentMs > Math.min(silentMsMax, nowMs - doubtedAtMs)) return this.#ask(name, call);
+    if (silentMs > Math.min(silentMsMax, clock.now() - doubtedAtMs)) return this.#ask(name, call);
     this.#open.delete(name);
     return 0;
+  }
+
+  /** Returns what shows without a probe that a call is over. */
+  #evidenceOfEnd(
+    [name, call]: NamedCall,
+    { isInformed, isStopped }: Circumstances,
+    isAskable: boolean,
+  ): Evidence | undefined {
+    const [lease, silentMs] = [call[at.lease], this.#dialogs.silentMs(name)];
+    if (!isAnswered(call)) {
+      const isOld =
+        silentMs > probeLimits.ringingSilenceMs && lifeMsOf(call) === dialogLimits.earlyMs;
+      return isOld && this.#isInDoubt(call) ? 'ringing-expired' : undefined;
+    }
+    if ((isStopped || !isAskable) && this.#parts.tracker.isLost(this.#instance, name, call))
+      return 'port-closed';
+    const isExpired = lease && silentMs > sessionMsOf(lease) + probeLimits.refreshGraceMs;
+    return isExpired === true && isInformed ? 'session-expired' : undefined;
+  }
+
+  #isInDoubt(call: Call): boolean {
+    const { clock, isNearTrunkLimit } = this.#parts;
+    const sinceMs = clock.now() - Math.max(this.#doubtedAtMs, this.#matteredAtMs);
+    // A call whose ACK no keeper has seen is about to expire.
+    const lacksAck = isAnswered(call) && lifeMsOf(call) < dialogLimits.confirmedMs;
+    return sinceMs < probeLimits.doubtMs || lacksAck || isNearTrunkLimit(call);
   }
 
   #ask(name: string, call: Call): number {

@@ -1,5 +1,8 @@
+import type { Affinity } from '../affinity/affinity.ts';
 import { Timer } from '../base/timer.ts';
+import type { CallLimits } from '../calls/call-limits.ts';
 import { applyQuery, callsRequest, type CallQuery, type FoundCalls } from '../calls/call-query.ts';
+import type { CallTracker } from '../calls/call-tracker.ts';
 import { DialogProbes } from '../calls/dialog-probes.ts';
 import {
   InstanceAudit,
@@ -8,10 +11,31 @@ import {
 } from '../calls/instance-audit.ts';
 import { dialogLimits, probeLimits } from '../calls/limits.ts';
 import type { TestResult } from '../calls/server-test.ts';
+import type { TrunkCalls } from '../calls/trunk-calls.ts';
 import { featureLevels } from '../cluster/features.ts';
-import { poolHealth } from '../config/index.ts';
+import type { MessageDispatcher } from '../cluster/messages/index.ts';
+import type { SharedTables } from '../cluster/tables/index.ts';
+import type { ClusterView } from '../cluster/view/index.ts';
+import { poolHealth, type Config } from '../config/index.ts';
 import { hash64 } from '../sip/index.ts';
-import type { ClusterNode } from './cluster-node.ts';
+import type { LifeCycle } from './life-cycle.ts';
+import type { World } from './world.ts';
+
+/** The parts of a peer that {@link CallAudit} uses. Some of them are built after it. */
+interface Node {
+  readonly config: Config;
+  readonly instance: string;
+  readonly world: World;
+  readonly view: () => ClusterView;
+  readonly dispatcher: MessageDispatcher;
+  readonly tables: SharedTables;
+  readonly tracker: CallTracker;
+  readonly trunkCalls: TrunkCalls;
+  readonly calls: CallLimits;
+  readonly affinity: Affinity;
+  readonly life: LifeCycle;
+  readonly isAnyPeerAway: boolean;
+}
 
 /*
  * Compares the tracked calls with their servers, because a peer may miss the BYE of a call, or the restart of a server.
@@ -24,7 +48,7 @@ import type { ClusterNode } from './cluster-node.ts';
  */
 export class CallAudit {
   readonly probes: DialogProbes;
-  readonly #node: ClusterNode;
+  readonly #node: Node;
   readonly #parts: InstanceAuditParts;
   /** The audits of the instances whose shard this peer owns. */
   readonly #audits = new Map<string, InstanceAudit>();
@@ -35,7 +59,7 @@ export class CallAudit {
   /** The latest time at which this peer may have missed the messages that other peers saw. */
   #awayAtMs: number;
 
-  constructor(node: ClusterNode) {
+  constructor(node: Node) {
     const { config, world, tables, tracker } = node;
     const { clock, counters, epoch } = world;
     this.#node = node;

@@ -178,6 +178,9 @@ export class SipProxy implements ApplicationOutlet {
         isUnready: () => node.isUnready,
         acceptsCalls: (instance) =>
           world.sipServers?.healthOf(instance) === 'up' && !calls.isFull(instance),
+        mayLackPeers: () =>
+          node.isAnyPeerAway ||
+          (config.gossip.seeds.length > 0 && this.pipeline?.directory.isAlone === true),
         isEnding: () => life.isEnding,
         isResuming: () => sockets.stalls.isResuming(),
         signsWithOtherKey: (peer) => membership.signsWithUnknownKey(peer),

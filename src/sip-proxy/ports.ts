@@ -194,6 +194,8 @@ export interface PeerState {
    * the instance's HTTP server, whose failure must not make carriers avoid the cluster.
    */
   readonly acceptsCalls: (instance: string) => boolean;
+  /** Whether a peer is out of reach, or this one has seeds and knows no other, as after a start during a partition. */
+  readonly mayLackPeers: () => boolean;
   /** Whether the peer is shutting down and has closed its links. */
   readonly isEnding: () => boolean;
   /**

@@ -150,6 +150,36 @@ describe('a call whose BYE was lost', () => {
   });
 });
 
+describe('a call whose messages were missed', () => {
+  it('stops ringing within two minutes if a drain waits for it, but counts again once it is answered', () => {
+    for (const isDraining of [false, true]) {
+      const site = new CallSite();
+      site.server.behaviour = () => ({ ringMs: 130_000 });
+      site.phone.call('sip:room@example.com');
+      site.run(1_000);
+      if (isDraining) site.drain('s1');
+      site.run(probeLimits.ringingSilenceMs - 5_000);
+      assert.equal(site.counted, 1);
+      site.run(10_000);
+      assert.equal(site.counted, isDraining ? 0 : 1);
+      site.run(20_000);
+      assert.equal(site.counted, 1);
+    }
+  });
+
+  it('outlasts the wait for its ACK if its server confirms it', () => {
+    const site = new CallSite({ remoteServers: 0, peers: 1 });
+    const { own } = site.site.cluster.peer('p1').core.tracker;
+    const observe = own.observe.bind(own);
+    own.observe = (message, ...rest) => {
+      if (message.method !== 'ACK') observe(message, ...rest);
+    };
+    site.place(1);
+    site.run(60_000);
+    assert.equal(site.counted, 1);
+  });
+});
+
 describe('the requests in a dialog', () => {
   const timer = 'Session-Expires: 90;refresher=uac';
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { forwardingLimits } from '../../src/sip-proxy/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { MediaSite } from './site/media-site.ts';
@@ -52,6 +53,14 @@ function ring(site: Site, headers: string[] = []): Call[] {
 }
 
 /** Restarts a peer, and waits until it serves. */
+/** A peer with seeds joins through promises. */
+async function runWithPromises(site: Site, ms: number): Promise<void> {
+  for (let leftMs = ms; leftMs > 0; leftMs -= 100) {
+    run(site, 100);
+    await setImmediate();
+  }
+}
+
 function restart(site: Site, peer: string): void {
   site.killPeer(peer, 'process');
   site.start(peer);
@@ -134,16 +143,30 @@ describe('a peer that has just started', () => {
     assert.deepEqual(endsOf([server]), new Set(['cancel']));
   });
 
-  it('lets a CANCEL wait for the end of a partition that hides the instance from it', () => {
-    const site = siteWith({ remoteServers: 0 });
+  it('lets a CANCEL wait for the end of a partition that hides the instance from it', async () => {
+    const config = { gossip: { seeds: ['127.0.0.1:7000'] } };
+    const site = siteWith({ remoteServers: 0, config });
+    await runWithPromises(site, 10_000);
     const calls = ring(site);
     site.cluster.divide(['p2'], 15_000, 3_000);
     run(site, 4_000);
     restart(site, 'p2');
+    await runWithPromises(site, 5_000);
+    site.checkHealth();
     site.moveAddresses();
     for (const call of calls) call.cancel();
     run(site, 20_000);
     assert.deepEqual(endsOf(site.servers.values()), new Set(['cancel']));
+  });
+
+  it('rejects a CANCEL without an INVITE at once if no peer is out of reach', () => {
+    for (const peers of [1, 3]) {
+      const site = siteWith({ peers });
+      let status = 0;
+      site.client('eve', 'UDP').send('CANCEL', 'sip:bob@example.com', {}, (it) => (status = it));
+      run(site, 1_000);
+      assert.equal(status, 481);
+    }
   });
 });
 

@@ -49,7 +49,8 @@ export class CallServer {
     const id = headers(request, 'Call-ID').join('');
     const call = this.#calls.get(id);
     if (method === 'INVITE') return this.#invited(request, id, source);
-    if (method !== 'OPTIONS' && call === undefined) this.strays.push(request);
+    const isProbe = method === 'OPTIONS' || request.includes('sip:dialog-probe@');
+    if (!isProbe && call === undefined) this.strays.push(request);
     if (method === 'ACK' && call !== undefined) call.isAcknowledged = true;
     if (method === 'ACK' || method === 'BYE') clearTimeout(call?.copy);
     if (method !== 'ACK') this.#send(this.#answer(request), source);

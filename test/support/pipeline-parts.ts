@@ -345,6 +345,7 @@ export function pipelineOptions(
       isOfApplication: () => true,
       isUnready: () => view().instances.get(view().instance)?.status !== 'ready',
       acceptsCalls: () => false,
+      mayLackPeers: () => false,
       isEnding: () => false,
       isResuming: () => false,
       signsWithOtherKey: () => false,

@@ -96,6 +96,7 @@ export async function createOfflinePeer(
       listeners: [{ type: 'internal', transport: 'UDP', advertised: own, own, isV6 }],
       setServers: ignore,
       check: ignore,
+      closedPortOf: ignore,
       acceptsSentBy: () => true,
       healthOf: () => 'up',
     },

@@ -20,8 +20,8 @@ import { isReliableTo } from './to-instance.ts';
  * - If the directory names an instance that is away, the CANCEL fails over, because the INVITE may have done so too. The
  *   481 is withheld for a while, so that a retransmission can reach the instance when it returns.
  * - If neither the directory nor the call table has the INVITE, its entry may have been lost with a peer, or be on the
- *   other side of a partition. All instances of the pool then get the CANCEL, and the 481 is withheld in the same way.
- *   It is also withheld while the peers converge, because another peer may have chosen another instance.
+ *   other side of a partition. All instances of the pool then get the CANCEL. While a peer is out of reach, the 481
+ *   is withheld in the same way, also if the peers have only just converged on the instance that the directory names.
  * - If the call table shows the INVITE at several instances, as after a failover from a paused server, each of them gets
  *   the CANCEL.
  */
@@ -78,6 +78,7 @@ export class StrayCancels {
   postpones(request: SipRequest, verdict: Verdict): boolean {
     if (verdict.kind !== 'answer' || verdict.answer !== unknownCall) return false;
     if (request.message.method !== 'CANCEL' || this.#calmMs >= stableMs) return false;
+    if (!this.#options.peer.mayLackPeers()) return false;
     return this.#options.now() < this.#remember(request, true, 0).untilMs;
   }
 
@@ -85,7 +86,8 @@ export class StrayCancels {
   #mayWait(request: SipRequest, { known, located }: SipRoute, isInDoubt: boolean): boolean {
     const { instance = '' } = located;
     const isReliable = isReliableTo(instance, request, this.#options);
-    if (isInDoubt && (request.arrival.transport === 'UDP' || !isReliable)) return true;
+    const isIncomplete = isInDoubt && this.#options.peer.mayLackPeers();
+    if (isIncomplete && (request.arrival.transport === 'UDP' || !isReliable)) return true;
     if (known === undefined) return false;
     return known.instance !== instance || this.#options.ports.linkTo(instance) === 'down';
   }

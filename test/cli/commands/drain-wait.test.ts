@@ -39,7 +39,7 @@ describe('sailring instance drain --wait', () => {
     assert.equal(exitCode, 1);
     assert.match(
       text,
-      /65 s +answered +anna +42 +a@b\nsailring: error: the drain timed out after 10 s/u,
+      /65 s +answered +- +anna +42 +a@b\nsailring: error: the drain timed out after 10 s/u,
     );
   });
 
