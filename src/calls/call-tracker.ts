@@ -29,6 +29,7 @@ export interface CallTrackerParts {
   readonly counters: Counters;
   readonly keysOf: (instance: string) => KeysInUse;
   readonly hasLeases: DialogsParts['hasLeases'];
+  readonly hasRules: DialogsParts['hasRules'];
   readonly onAnswered: (instance: string, name: string) => void;
   readonly onRestart: (instance: string) => void;
   /** Called when {@link ServerHistory.returnedUnixMs} has changed for an instance. */
@@ -72,7 +73,7 @@ export class CallTracker {
       },
     });
     const rung = new RecentNames(dialogLimits.ringingMax, dialogLimits.ringingRefreshMs);
-    this.#dialogsParts = { calls: this.#calls, clock, rung, hasLeases };
+    this.#dialogsParts = { calls: this.#calls, clock, rung, hasLeases, hasRules: parts.hasRules };
     this.#dialogs.set(instance, (this.own = new Dialogs(instance, coverage, this.#dialogsParts)));
   }
 

@@ -39,6 +39,7 @@ export interface DialogsParts {
   readonly rung: RecentNames;
   /** Whether the cluster has reached `featureLevels.callLeases`. */
   readonly hasLeases: () => boolean;
+  readonly hasRules: () => boolean;
 }
 
 /** A 481 or 408 to these requests ends a call, whereas one to a NOTIFY ends only a subscription (RFC 5057 section 5). */
@@ -305,7 +306,7 @@ export class Dialogs {
     const name = callOf(message);
     const known = this.get(name);
     if (known === undefined || !isAnswered(known)) return;
-    const lacksKey = known[at.digest] === '' && envelope !== undefined;
+    const lacksKey = known[at.digest] === '' && envelope !== undefined && this.#parts.hasRules();
     const digest = lacksKey ? own(ruleKeyOf(envelope, message)) : noDigest;
     this.#merge(name, [advanced(known, 'confirmed'), digest, '', 0, 0, 0, 0]);
   }

@@ -246,6 +246,7 @@ export class ClusterNode {
       ...{ ...common, tables },
       coverage: hasWorkers ? 'some' : 'all',
       keysOf: (name) => affinity.keysOf(name),
+      hasRules,
       hasLeases: () => view().level >= featureLevels.callLeases,
       onAnswered: (name, call) => this.audit.answered(name, call),
       onRestart: (name) => this.audit.serverChanged(name),

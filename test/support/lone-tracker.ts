@@ -22,6 +22,7 @@ export function loneTracker(clock: Clock = new Clock(), keys = new KeysInUse('a'
     ...{ instance: 'a', coverage: 'all', tables, clock: time, counters },
     keysOf: () => keys,
     hasLeases: () => true,
+    hasRules: () => true,
     onAnswered: ignore,
     onRestart: ignore,
     onReturn: ignore,
