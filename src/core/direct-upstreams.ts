@@ -171,11 +171,12 @@ export class DirectUpstreams {
       const processes = [name, ...(workers.get(name) ?? []).map((worker) => worker.name)];
       if (!this.#reachable.has(name) || processes.some(isLinked)) this.#awaited.delete(name);
     }
-    // A server is left to its further worker processes until these have ended too, or requests have waited for them in vain.
+    // A server is left to its further worker processes while these serve, unless requests have waited for them in vain.
+    const isAway = (worker: AnnouncedMember): boolean =>
+      hasGone(worker) || hasEnded(worker.name) || worker.announced?.status === 'joining';
     const others = servers.filter(
       ({ name }) =>
-        this.#awaited.get(name)?.isCutOff === true ||
-        (workers.get(name) ?? []).every((worker) => hasGone(worker) || hasEnded(worker.name)),
+        this.#awaited.get(name)?.isCutOff === true || (workers.get(name) ?? []).every(isAway),
     );
     this.#adopted = others.filter((member) => this.#isAdopted(member));
     const probed = others.filter((member) => this.#adopted.includes(member) || mayGo(member));

@@ -69,6 +69,20 @@ describe('the web server of a sidecar peer', () => {
       assert.ok(!hasDeliveredDirectly(site));
     });
 
+  it('keeps its sessions while the worker processes of its peer join again', () => {
+    // With seeds, a process stays in the state `joining` until promises can settle.
+    const gossip = { seeds: ['p1:7946'], insecure: true };
+    const config = (peer: string) => ({ ...configOf(ownHost)(peer), gossip });
+    const site = new WebSite({ config, workers: 2 });
+    const cookie = site.sessionAt('p2');
+    for (const name of ['p2', 'p2.2']) site.cluster.kill(name, 'process', 500);
+    site.run(2_000);
+    site.cluster.join('p2');
+    // Gossip reports a process before its links are up.
+    for (const name of ['p2', 'p2.2']) site.cluster.cut('p1', name);
+    for (let at = 0; at < 20; at++) assert.equal(site.fetch('p1', '/page', cookie).instance, 'p2');
+  });
+
   it('gets its WebSockets back at once, so that its peer need not wait for them', async () => {
     const servers = new RoomServers();
     const options = { seed: 1, peers: 3, sprayer: 'per-packet' } as const;
