@@ -1,4 +1,6 @@
+import { isIPv6 } from 'node:net';
 import { parseHostPort } from '../config/address.ts';
+import { defaultProbePath, type HealthConfig } from '../config/sections/health.ts';
 import type { AnnouncedMember, WebServer } from '../cluster/view/index.ts';
 import { HeaderBlock, type ResponseReceiver } from '../http/index.ts';
 import { emptyEnvelope } from '../routing/envelope.ts';
@@ -6,15 +8,21 @@ import type { HttpServers } from './world.ts';
 
 export interface AdoptedWebServersParts {
   readonly http: () => Pick<HttpServers, 'setAdopted' | 'adoptedPoolOf'>;
-  readonly path: () => string;
+  readonly healthOf: (pool: string | undefined) => HealthConfig;
   /** Called with the result of a probe, possibly before {@link AdoptedWebServers.follow} has returned. */
   readonly onProbed: (instance: string, isReached: boolean) => void;
+}
+
+interface Probe {
+  readonly server: WebServer;
+  readonly pool: string | undefined;
+  isReached: boolean;
 }
 
 /** Finds out which web servers of other sidecar peers this peer can reach. */
 export class AdoptedWebServers {
   readonly #parts: AdoptedWebServersParts;
-  #probes = new Map<string, { readonly server: WebServer; isReached: boolean }>();
+  #probes = new Map<string, Probe>();
 
   constructor(parts: AdoptedWebServersParts) {
     this.#parts = parts;
@@ -30,14 +38,14 @@ export class AdoptedWebServers {
     const before = this.#probes;
     this.#probes = new Map();
     for (const { name, address, announced } of leaving) {
-      const { webServer: server, isHandingOver } = { ...announced };
+      const { webServer: server, pool, isHandingOver } = { ...announced };
       if (server === undefined || isAmbiguous(server, members)) continue;
       const known = before.get(name);
       // Any other address may lead elsewhere from this host, so it takes an operator's request for a handover.
       const isOnPeersHost = parseHostPort(server.address)?.host === address;
       if (known?.server.address === server.address) this.#probes.set(name, known);
       else if (isOnPeersHost || isHandingOver === true)
-        this.#probes.set(name, { server, isReached: false });
+        this.#probes.set(name, { server, pool, isReached: false });
     }
     const servers = Array.from(this.#probes, ([name, { server }]) => [name, server] as const);
     this.#parts.http().setAdopted(new Map(servers));
@@ -45,7 +53,7 @@ export class AdoptedWebServers {
       if (probe !== before.get(name)) this.#probe(name, probe);
   }
 
-  #probe(instance: string, probe: { readonly server: WebServer; isReached: boolean }): void {
+  #probe(instance: string, probe: Probe): void {
     const ignore = (): void => undefined;
     const settle = (isReached: boolean): void => {
       if (this.#probes.get(instance) !== probe || probe.isReached) return;
@@ -58,11 +66,13 @@ export class AdoptedWebServers {
       head: ({ status }) => settle(status !== 403 && status < 500),
       reset: () => settle(false),
     };
+    const { path: target = defaultProbePath, host = probe.server.address } = this.#parts.healthOf(
+      probe.pool,
+    );
     const headers = HeaderBlock.of([
-      ['Host', probe.server.address],
+      ['Host', isIPv6(host) ? `[${host}]` : host],
       ['User-Agent', 'sailring-health-check'],
     ]);
-    const target = this.#parts.path();
     const request = { method: 'HEAD', target, headers, framing: { kind: 'none' } } as const;
     const pool = this.#parts.http().adoptedPoolOf(instance);
     if (pool === undefined) settle(false);

@@ -38,7 +38,7 @@ import { OverloadWatch } from './overload-watch.ts';
 import { RemoteServers } from './remote-servers.ts';
 import { SharedState } from './shared-state.ts';
 import type { World } from './world.ts';
-import { poolSettings } from '../config/index.ts';
+import { poolHealth, poolSettings } from '../config/index.ts';
 
 /**
  * The subsystems that SIP and HTTP share, and the notifications between them. No subsystem calls back while it is being
@@ -136,7 +136,7 @@ export class ClusterNode {
     this.upstreams = new DirectUpstreams({
       web: new AdoptedWebServers({
         http: () => world.httpServers,
-        path: () => config.health.path ?? '/',
+        healthOf: (pool) => poolHealth(config, pool),
         onProbed: (name, isReached) => (isReached ? refreshSoon() : this.#reportUnreachable(name)),
       }),
       self: config.name,

@@ -83,6 +83,18 @@ describe('the web server of a sidecar peer', () => {
     for (let at = 0; at < 20; at++) assert.equal(site.fetch('p1', '/page', cookie).instance, 'p2');
   });
 
+  it('is probed with the path and the Host header of its pool', () => {
+    const pools = { shop: { health: { path: '/up', host: 'shop.example' } } };
+    const config = (peer: string) => ({ ...configOf(otherHost)(peer), pool: 'shop', pools });
+    const site = new WebSite({ config });
+    site.cluster.peer('p2').core.life.handOver();
+    site.run(1_000);
+    assert.deepEqual(
+      site.deliveries.map(({ request }) => `${request.headers.get('host')}${request.target}`),
+      ['shop.example/up', 'shop.example/up'],
+    );
+  });
+
   it('gets its WebSockets back at once, so that its peer need not wait for them', async () => {
     const servers = new RoomServers();
     const options = { seed: 1, peers: 3, sprayer: 'per-packet' } as const;

@@ -14,6 +14,7 @@ export const pollMs = 25_000;
 /** One request as a server received it. */
 interface Delivery {
   readonly peer: string;
+  readonly request: RequestHead;
   readonly envelope: Envelope;
   readonly response: ResponseReceiver;
   /** The body chunks and the flow-control calls, in order. */
@@ -144,7 +145,7 @@ export class WebSite {
     const application = new WebEntry(peer.core);
     const http: Hosted<WebEntry>['http'] = (request, envelope, response) => {
       const events: string[] = [];
-      this.deliveries.push({ peer: peer.name, envelope, response, events });
+      this.deliveries.push({ peer: peer.name, request, envelope, response, events });
       let isOver = false;
       const after = (delayMs: number, action: () => void): void => {
         const once = (): void => {
