@@ -34,6 +34,8 @@ export interface PipelineConfig {
       }
     >
   >;
+  /** `silentMs` is the time after which a server that sends nothing fails its health check. */
+  readonly health?: { readonly silentMs: number };
   readonly stamps: {
     /** The treatment of a stamp that this cluster did not sign. */
     readonly onInvalid: 'ignore' | 'reject';

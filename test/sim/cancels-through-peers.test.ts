@@ -52,7 +52,6 @@ function ring(site: Site, headers: string[] = []): Call[] {
   return calls;
 }
 
-/** Restarts a peer, and waits until it serves. */
 /** A peer with seeds joins through promises. */
 async function runWithPromises(site: Site, ms: number): Promise<void> {
   for (let leftMs = ms; leftMs > 0; leftMs -= 100) {
@@ -61,6 +60,7 @@ async function runWithPromises(site: Site, ms: number): Promise<void> {
   }
 }
 
+/** Restarts a peer, and waits until it serves. */
 function restart(site: Site, peer: string): void {
   site.killPeer(peer, 'process');
   site.start(peer);
@@ -265,6 +265,16 @@ describe('a peer whose copy of an INVITE was lost', () => {
     }
     run(site, 6_000);
     assert.deepEqual(new Set(calls.map(({ dialogs }) => dialogs.size)), new Set([1]));
+  });
+});
+
+describe('a call to a paused server', () => {
+  it('fails over as soon as a tolerant health check has noticed the pause', () => {
+    const site = siteWith({ config: { health: { silentMs: 10_000 } } });
+    site.servers.get('s1')!.standStill();
+    const calls = ring(site);
+    run(site, 12_000);
+    assert.ok(calls.every(({ hasRung }) => hasRung));
   });
 });
 

@@ -684,7 +684,8 @@ export class TransactionTable {
     const isConfirmed = running.destination.isUnresponsive?.() ?? true;
     // A much later hang does not explain the silence. This copy was probably lost, and another peer has forwarded the next.
     const overdueMs = nowMs - (endAt - timeoutMs) - running.destination.silenceMs;
-    const isOver = isConfirmed || (!isSenderReliable && overdueMs >= forwardingLimits.hangCheckMs);
+    const patienceMs = forwardingLimits.hangCheckMs + (this.#options.config.health?.silentMs ?? 0);
+    const isOver = isConfirmed || (!isSenderReliable && overdueMs >= patienceMs);
     transaction.failOverAt = isOver ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
     this.#schedule(transaction);
     if (isConfirmed) this.#leaveSilent(transaction);
