@@ -47,7 +47,7 @@ function readQuery(
   action: CallQuery['action'],
   { query }: AdminRequest,
 ): CallQuery | Answer {
-  const { level, pools } = source.view();
+  const { level } = source.view();
   const [instance, trunk, key, callId] = filters.map((name) => query.get(name));
   const wrong = [...query].find(([name, value]) => !filters.includes(name) || value === '');
   const usage = `give a value for ${filters.join(', ')}, or for several of them`;
@@ -63,10 +63,13 @@ function readQuery(
     const known = source.trunkNames().join(', ') || 'none';
     return json(404, { error: `unknown trunk "${trunk}"; the configured trunks are: ${known}` });
   }
-  if (key === undefined) return { action, instance, trunk, callId };
-  const poolNames = [defaultPool, ...Array.from(pools?.values() ?? [], ({ name }) => name)];
-  const digests = poolNames.map((pool) => digestInPool(digestOf(source.spellingOf(key)), pool));
-  return { action, instance, trunk, callId, digests };
+  return { action, instance, trunk, callId, digests: digestsOf(source, key) };
+}
+
+function digestsOf({ view, spellingOf }: CallsSource, key?: string): CallQuery['digests'] {
+  if (key === undefined) return undefined;
+  const pools = [defaultPool, ...Array.from(view().pools?.values() ?? [], ({ name }) => name)];
+  return pools.map((pool) => digestInPool(digestOf(spellingOf(key)), pool));
 }
 
 /** While a link is down two peers may own a shard, and the reply of one of them counts. */

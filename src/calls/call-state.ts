@@ -147,10 +147,13 @@ export function mergeCalls(known: Call, other: Call, keepsLease = true): Call {
   ];
   if (known[at.trunkLegs] !== undefined || other[at.trunkLegs] !== undefined)
     merged[at.trunkLegs] = trunkLegsOf(known, other);
-  const isOver = isAnswered(merged) && lifeMsOf(merged) === 0;
-  const lease = keepsLease && !isOver ? mergeLeases(known[at.lease], other[at.lease]) : undefined;
-  if (lease !== undefined) merged[at.lease] = lease;
+  if (keepsLease) addLease(merged, mergeLeases(known[at.lease], other[at.lease]));
   return merged.every((member, index) => member === known[index]) ? known : merged;
+}
+
+/** The tombstone of an answered call needs no lease. */
+function addLease(call: [...Call], lease: Lease | undefined): void {
+  if (lease !== undefined && !(isAnswered(call) && lifeMsOf(call) === 0)) call[at.lease] = lease;
 }
 
 function trunkLegsOf(known: Call, other: Call): readonly string[] {

@@ -96,8 +96,16 @@ export class CallTracker {
       if (dialogs !== this.own && !isPresent(instance)) this.#dialogs.delete(instance);
   }
 
+  #changed(change: TableChange<Call>): void {
+    const { shard: instance, key, value, before } = change;
+    this.#followKey(change);
+    if (value === undefined) return;
+    if (isAnswered(value) && !(before && isAnswered(before))) this.#parts.onAnswered(instance, key);
+    if (before === undefined) this.#endIfLost(instance, key, value);
+  }
+
   /** A call learns its routing key late if its response is recorded before its INVITE. */
-  #changed({ shard: instance, key, value, before }: TableChange<Call>): void {
+  #followKey({ shard: instance, value, before }: TableChange<Call>): void {
     if (value?.[at.digest] !== before?.[at.digest]) {
       if (before !== undefined) this.#releaseKey(instance, before);
       if (value !== undefined) this.#useKey(instance, value);
@@ -108,9 +116,6 @@ export class CallTracker {
       !isAnswered(before!)
     )
       this.#parts.keysOf(instance).countAnswered(value[at.digest], 1);
-    if (value === undefined) return;
-    if (isAnswered(value) && !(before && isAnswered(before))) this.#parts.onAnswered(instance, key);
-    if (before === undefined) this.#endIfLost(instance, key, value);
   }
 
   #useKey(instance: string, call: Call): void {

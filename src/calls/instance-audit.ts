@@ -174,7 +174,7 @@ export class InstanceAudit {
   }
 
   #ask(name: string, call: Call): number {
-    const { clock, probes, counters } = this.#parts;
+    const { clock, probes } = this.#parts;
     const open = this.#open.get(name);
     if (open !== undefined && clock.now() - open.askedAtMs < probeLimits.retryMs) return 0;
     const dialogs = probesOf(call);
@@ -184,25 +184,31 @@ export class InstanceAudit {
       if (this.test.result === undefined && this.test.isDue) this.test.run(first);
       return 0;
     }
-    // A user agent that ignores a probe proves nothing, whereas a proxy that works has lost touch with the party.
-    const mayCount = open !== undefined && first.routes !== '' && this.test.hasPassed;
-    const misses = mayCount && this.test.isResponding(first) ? open.misses + 1 : 0;
+    const misses = this.#missesOf(open, first);
     if (misses >= probeLimits.missesMax) {
       this.end(name, 'unreachable');
       return 0;
     }
     this.#open.set(name, { askedAtMs: clock.now(), misses });
-    for (const [dialog, probe] of dialogs) {
-      probes.ask(this.#instance, probe, (status) => {
-        const outcome = outcomeOf(status);
-        counters.count('call_probes', outcome);
-        if (outcome === 'confirmed') this.#dialogs.renew(name);
-        if (outcome !== 'denied' || !this.#dialogs.get(name)) return;
-        counters.count('calls_corrected', 'denied');
-        this.#dialogs.ended(name, dialog);
-      });
-    }
+    for (const [dialog, probe] of dialogs)
+      probes.ask(this.#instance, probe, (status) => this.#responded(name, dialog, status));
     return [...dialogs.values()].reduce((sum, { isCaller }) => sum + (isCaller ? 2 : 1), 0);
+  }
+
+  /** A user agent that ignores a probe proves nothing, whereas a proxy that works has lost touch with the party. */
+  #missesOf(open: OpenQuestion | undefined, probe: ProbedDialog): number {
+    const mayCount = open !== undefined && probe.routes !== '' && this.test.hasPassed;
+    return mayCount && this.test.isResponding(probe) ? open.misses + 1 : 0;
+  }
+
+  #responded(name: string, dialog: string, status: number): void {
+    const { counters } = this.#parts;
+    const outcome = outcomeOf(status);
+    counters.count('call_probes', outcome);
+    if (outcome === 'confirmed') this.#dialogs.renew(name);
+    if (outcome !== 'denied' || this.#dialogs.get(name) === undefined) return;
+    counters.count('calls_corrected', 'denied');
+    this.#dialogs.ended(name, dialog);
   }
 }
 

@@ -88,7 +88,7 @@ export function hasPath(lease: Lease | undefined): boolean {
  */
 export function probeFor([paths]: Lease, dialog: string, callId: string): ProbedDialog | undefined {
   const probes = paths.flatMap(([toTag, fromTag, , , longCallId]) => {
-    const [, callerTag, contact = '', routes = ''] = paths.find(([tag]) => tag === toTag)!;
+    const [, callerTag, contact, routes] = paths.find(([tag]) => tag === toTag)!;
     const uri = parseNameAddress(contact)?.uri ?? '';
     if (!/^sips?:\S+$/iu.test(uri) || dialogOf({ fromTag, toTag }) !== dialog) return [];
     return {

@@ -1,5 +1,4 @@
 import { isIPv6 } from 'node:net';
-import { parseHostPort } from '../config/address.ts';
 import { defaultProbePath, type HealthConfig } from '../config/sections/health.ts';
 import type { AnnouncedMember, WebServer } from '../cluster/view/index.ts';
 import { HeaderBlock, type ResponseReceiver } from '../http/index.ts';
@@ -37,15 +36,13 @@ export class AdoptedWebServers {
   follow(leaving: readonly AnnouncedMember[], members: readonly AnnouncedMember[]): void {
     const before = this.#probes;
     this.#probes = new Map();
-    for (const { name, address, announced } of leaving) {
+    for (const { name, announced } of leaving) {
       const { webServer: server, pool, isHandingOver } = { ...announced };
       if (server === undefined || isAmbiguous(server, members)) continue;
       const known = before.get(name);
-      // Any other address may lead elsewhere from this host, so it takes an operator's request for a handover.
-      const isOnPeersHost = parseHostPort(server.address)?.host === address;
+      // After a crash, no peer could turn the adoption into a drain, and the address may soon belong to another server.
       if (known?.server.address === server.address) this.#probes.set(name, known);
-      else if (isOnPeersHost || isHandingOver === true)
-        this.#probes.set(name, { server, pool, isReached: false });
+      else if (isHandingOver === true) this.#probes.set(name, { server, pool, isReached: false });
     }
     const servers = Array.from(this.#probes, ([name, { server }]) => [name, server] as const);
     this.#parts.http().setAdopted(new Map(servers));

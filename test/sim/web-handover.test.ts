@@ -119,23 +119,22 @@ describe('the web server of a sidecar peer', () => {
     );
   });
 
-  for (const [hostOf, isAdopted] of [
-    [ownHost, true],
-    [otherHost, false],
-  ] as const)
-    it(`${isAdopted ? 'is' : 'is not'} adopted after a crash if it is at ${hostOf('p2')}`, () => {
-      const site = new WebSite({ config: configOf(hostOf) });
-      const cookie = site.sessionAt('p2');
-      site.cluster.kill('p2', 'process', 500);
-      site.run(1_000);
-      assert.equal(site.fetch('p1', '/page', cookie).instance === 'p2', isAdopted);
-      assert.equal(hasDeliveredDirectly(site), isAdopted);
-    });
+  it('is not adopted after a crash', () => {
+    const site = new WebSite({ config: configOf(ownHost) });
+    const cookie = site.sessionAt('p2');
+    site.cluster.kill('p2', 'process', 500);
+    site.run(1_000);
+    assert.notEqual(site.fetch('p1', '/page', cookie).instance, 'p2');
+    assert.ok(!hasDeliveredDirectly(site));
+  });
 
   it('leaves the ring if it fails while it is adopted', () => {
     const site = new WebSite({ config: configOf(ownHost) });
+    site.cluster.peer('p2').core.life.handOver();
+    site.run(1_000);
     site.cluster.kill('p2', 'process', 500);
     site.run(1_000);
+    assert.ok(site.cluster.peer('p1').view.instances.has('p2'));
     site.eject('p2', true);
     site.run(1_000);
     assert.ok(!site.cluster.peer('p1').view.instances.has('p2'));
