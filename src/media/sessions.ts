@@ -154,7 +154,8 @@ export class Sessions {
       for (const engine of this.#parts.engines.all)
         if (engine !== except) this.releaseAt(engine, search, release);
     };
-    if (first === undefined) return everywhere();
+    // The call may have left an engine that is down, and that engine may still resume with the former session.
+    if (first === undefined || first.state === 'down') return everywhere();
     this.findAt(first, search, mediaLimits.nextEngineMs, (found) => {
       if (typeof found !== 'string') this.#delete(found, search, release);
       else everywhere(found === 'absent' ? first : undefined);

@@ -63,6 +63,17 @@ it('a session is released although its release has overtaken the offer at a slow
 });
 
 describe('running calls', () => {
+  it('are released at their new engine if the former one resumes during the BYE', () => {
+    const media = new MediaSite();
+    const calls = media.calls();
+    media.engines[0].standStill();
+    media.run(3_000);
+    media.reInvite(calls, 1_500);
+    assert.equal(media.pathsOf(calls), 'rtp-2');
+    media.site.cluster.clock.after(50, () => media.engines[0].goOn());
+    media.finish(calls, 5_000);
+  });
+
   it('wait for a slow engine only if it is their own', () => {
     const media = new MediaSite();
     const calls = media.calls();
