@@ -166,7 +166,7 @@ export const exceptions: readonly Exception[] = [
   },
   {
     // Only one peer has a client's TCP, TLS or WebSocket connection. The requests in flight are lost if that peer ends,
-    // and a server's CANCEL cannot reach the client while that peer is out of reach.
+    // and a server's CANCEL cannot reach the client while that peer is out of reach, or after an outage has broken it.
     name: 'connection-lost',
     kinds: ['bye-missed', 'left-ringing'],
     covers: ({ call, method, fromMs, toMs }, evidence) => {
@@ -182,6 +182,7 @@ export const exceptions: readonly Exception[] = [
               hasHandled(evidence, peer, call!, fromMs, stoppedMs + resetMs),
             )
         );
+      if (nemesis.during(sipBlocks, call!.atMs - resetMs, fromMs).length > 0) return true;
       const cuts = [...divisions, 'cut', 'one-way-cut', 'pause'] as const;
       return [
         ...nemesis.during(peerEnds, call!.atMs, toMs),

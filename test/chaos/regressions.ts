@@ -163,6 +163,20 @@ const table: readonly Regression[] = [
       ['partition', 256647, 2450, 1, 0],
     ],
   },
+  {
+    name: 'a server crashes while its peer is paused',
+    seed: 50081,
+    row: 'workers=2,transport=tcp,sprayer=per-packet,key=rule,caller=trunk,attempt=lost,logs=on,media=anchored',
+    hostCount: 3,
+    shutdown: 'handover',
+    faults: [
+      ['power-cut', 3755, 236, 0, 1],
+      ['reload', 7947, 7319, 1, 2],
+      ['bad-frames', 9266, 4669, 0, 1],
+      ['pause', 12181, 2652, 1, 0],
+      ['server-crash', 14664, 1197, 1, 2],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */
