@@ -33,7 +33,13 @@ export function serverCalls({ rig, workload }: Evidence): ServerCall[] {
     });
     if (call.from.role !== 'server')
       return legs.map(({ party, dialog }) => at(party, isShared(dialog), hasEnded(dialog)));
-    if (workload.isOrphan(call)) return at(call.from, false, true);
+    // The call of a server that has crashed goes on until its callee stops ringing.
+    if (workload.isOrphan(call))
+      return at(
+        call.from,
+        false,
+        legs.every(({ dialog }) => dialog.state !== 'ringing'),
+      );
     const isRunning = legs.some(({ dialog }) => isShared(dialog));
     return at(call.from, isRunning, call.call.response !== undefined && own.every(hasEnded));
   });

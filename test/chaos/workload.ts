@@ -72,7 +72,7 @@ const lasting: Plot = { ringMs: 50, forMs: Infinity, actor: 'caller', hasReInvit
 const callee: User = {
   behaviour: (request) => {
     const ringMs = Number(request.first('x-ring-ms'));
-    return ringMs < Infinity ? { ringMs } : {};
+    return ringMs < Infinity ? { ringMs } : { repeatsRinging: true };
   },
 };
 

@@ -24,6 +24,8 @@ export interface Behaviour {
   readonly rejectionHeaders?: readonly string[];
   /** The time from the 180 to the 200. */
   readonly ringMs?: number;
+  /** Whether the 180 is repeated every minute, as RFC 3261 section 13.3.1.1 demands. */
+  readonly repeatsRinging?: boolean;
 }
 
 /** The response of a user agent to a request other than INVITE, ACK and CANCEL. By default it is an immediate 200. */
@@ -421,6 +423,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     }
     const routes = invite.request.all('record-route').map((route) => `Record-Route: ${route}`);
     transactions.respond(invite, 180, tag, [...routes, this.#contact]);
+    if (behaviour.repeatsRinging === true)
+      transactions.after(60_000, () => this.#ring(invite, behaviour));
     if (ringMs === undefined) return;
     transactions.after(ringMs, () => {
       if (dialog.state !== 'ringing') return;
