@@ -243,7 +243,7 @@ async function* rightCounts(evidence: Evidence, drained: readonly string[]): Vio
   const { rig } = evidence;
   const endMs = rig.deployment.nowMs + correctionMs;
   const isTooHigh = ({ kind }: Violation): boolean => kind === 'count-too-high';
-  let found = await Array.fromAsync(wrongCounts(evidence, drained));
+  let found = await wrongCounts(evidence, drained);
   yield* found.filter((it) => !isTooHigh(it));
   for (
     let pauseMs = spreadMs;
@@ -251,7 +251,7 @@ async function* rightCounts(evidence: Evidence, drained: readonly string[]): Vio
     pauseMs *= 2
   ) {
     await rig.pass(Math.min(pauseMs, endMs - rig.deployment.nowMs));
-    found = await Array.fromAsync(wrongCounts(evidence, drained));
+    found = await wrongCounts(evidence, drained);
   }
   yield* found.filter(isTooHigh);
 }
@@ -278,7 +278,8 @@ function* harmlessProbes(evidence: Evidence, counted: readonly ServerCall[]): It
 }
 
 /** The overviews of the first and the last peer show each instance's real calls, and no state that a fault has left. */
-async function* wrongCounts(evidence: Evidence, drained: readonly string[]): Violations {
+async function wrongCounts(evidence: Evidence, drained: readonly string[]): Promise<Violation[]> {
+  const found: Violation[] = [];
   const { deployment, journal } = evidence.rig;
   for (const peer of [deployment.peers[0]!, deployment.peers.at(-1)!]) {
     const before = serverCalls(evidence);
@@ -290,7 +291,7 @@ async function* wrongCounts(evidence: Evidence, drained: readonly string[]): Vio
       // Errors and delays of the last 20 s still show in the state.
       const expected = drained.includes(name) ? ['draining'] : ['up', 'slow', 'failing'];
       if (!expected.includes(state) && !journal.unhealthy.has(server))
-        yield { kind: 'wrong-state', text: `${peer} calls ${name} ${state}` };
+        found.push({ kind: 'wrong-state', text: `${peer} calls ${name} ${state}` });
       const [earlier = [], later = []] = [before, after].map((all) =>
         all.filter(({ instance }) => instance === name),
       );
@@ -310,9 +311,10 @@ async function* wrongCounts(evidence: Evidence, drained: readonly string[]): Vio
       const candidates = isHigh ? over : running;
       const suspects = evidence.insight.selectCounted(candidates, isHigh) ?? candidates;
       const amount = isHigh ? count - most : least - count;
-      yield { kind: isHigh ? 'count-too-high' : 'count-too-low', text, suspects, amount };
+      found.push({ kind: isHigh ? 'count-too-high' : 'count-too-low', text, suspects, amount });
     }
   }
+  return found;
 }
 
 /**

@@ -215,7 +215,7 @@ export const exceptions: readonly Exception[] = [
     // A gateway's responses to an outgoing call arrived on the other side of a partition, so the call failed over.
     name: 'gateway-seemed-silent',
     kinds: ['answered-twice', 'left-ringing'],
-    covers: ({ call, toMs }, { nemesis, workload }) =>
+    covers: ({ call }, { nemesis, workload }) =>
       call!.from.role === 'server' &&
       workload.legsOf(call!).length > 1 &&
       nemesis.during(divisions, call!.atMs, call!.atMs + gatewaySilenceMs).length > 0,
