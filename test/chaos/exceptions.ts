@@ -28,6 +28,8 @@ const handoverMs = 2_000;
 const lastCopyMs = 31_500;
 /** The time for which a peer withholds the 481 to a CANCEL whose INVITE it cannot find. */
 const cancelWaitMs = 23_000;
+/** The time after which gossip forgets a dead peer. */
+const forgottenMs = 3_600_000;
 /** The time within which an outgoing call leaves a gateway that does not respond. */
 const gatewaySilenceMs = 8_000;
 
@@ -134,7 +136,8 @@ export const exceptions: readonly Exception[] = [
   },
   {
     // No peer that knew the INVITE was within reach of its CANCEL, for as long as a peer withholds the 481: the call had
-    // begun on the other side of a partition, or its entry was lost.
+    // begun on the other side of a partition, or its entry was lost. After an hour, no peer can tell the other side
+    // from peers that were removed, so it waits for none.
     name: 'invite-unknown',
     kinds: ['left-ringing'],
     covers: ({ instance, call, method, fromMs, toMs }, evidence) =>
@@ -142,7 +145,7 @@ export const exceptions: readonly Exception[] = [
       (wasLost('calls', { instance, call: call!, toMs }, evidence) ||
         evidence.nemesis
           .during(divisions, call!.atMs, fromMs)
-          .some((it) => it.toMs >= fromMs + cancelWaitMs)),
+          .some((it) => it.toMs >= fromMs + cancelWaitMs || fromMs - it.fromMs >= forgottenMs)),
   },
   {
     // The network blocked a request or its response for the whole transaction, or blocked its only copy on a connection.

@@ -64,9 +64,8 @@ export const mediaExceptions: readonly Exception[] = [
         );
       if (dialogs.some(({ state }) => state === 'ringing')) return true;
       if (dialogs.some(({ wasAnswered }) => wasAnswered)) return !hasPassed('BYE');
-      return (
-        call!.call.hasRung === true && call!.call.response === undefined && !hasPassed('CANCEL')
-      );
+      const { hasRung = false, hasSentCancel, response } = call!.call;
+      return (hasRung || hasSentCancel) && response === undefined && !hasPassed('CANCEL');
     },
   },
   {
