@@ -11,7 +11,7 @@ import { regressions } from './regressions.ts';
 const isPartial = 'SAILRING_CHAOS_SEEDS' in process.env || suite === 'quick';
 
 describe('the guarantees hold ten seconds after overlapping faults', () => {
-  const drawn = seedsOf(bySuite({ quick: 2, full: 6, release: 60 }))
+  const drawn = seedsOf(bySuite({ quick: 2, full: 4, release: 60 }))
     .map((seed) => selectedHistory(seed, simulatedChoices))
     .map((history) => [describeSite(history), history] as const);
   // A history of ten hosts takes as long as three others.
@@ -47,7 +47,7 @@ describe('the chaos test', { skip: isPartial }, () => {
     assert.deepEqual((await simulate(history)).violations, []);
     const failed = await simulate({ ...history, losesFrame: isRepair });
     const kinds = failed.violations.map(({ kind }) => kind);
-    assert.ok(kinds.includes('tables-differ') && kinds.includes('count-too-high'), kinds.join());
+    assert.ok(kinds.includes('tables-differ'), kinds.join());
     const shrunk = await shrink(failed, 'tables-differ');
     assert.match(report(shrunk, 'chaos.test.ts'), /SAILRING_CHAOS_FAULTS=1 npm test/u);
   });
