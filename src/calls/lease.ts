@@ -2,6 +2,7 @@ import { own } from '../base/own-text.ts';
 import {
   HeaderId,
   parseNameAddress,
+  probeUri,
   routeValues,
   type ProbedDialog,
   type SipMessage,
@@ -79,25 +80,28 @@ export function sessionMsOf([, ...refreshes]: Lease): number {
 }
 
 export function hasPath(lease: Lease | undefined): boolean {
-  return lease?.[0].some(([, , contact]) => contact !== '') === true;
+  return lease !== undefined && lease[0].length > 0;
 }
 
 /**
- * Returns the parts of a probe for one dialog, or undefined if no peer has seen the server's Contact. A proxy has paths
+ * Returns the parts of a probe for one dialog, or undefined if the dialog has no path. A proxy has paths
  * to both parties. That to the callee is preferred, because a caller that has received no request accepts any CSeq.
  */
 export function probeFor([paths]: Lease, dialog: string, callId: string): ProbedDialog | undefined {
   const probes = paths.flatMap(([toTag, fromTag, , , longCallId]) => {
     const [, callerTag, contact, routes] = paths.find(([tag]) => tag === toTag)!;
-    const uri = parseNameAddress(contact)?.uri ?? '';
-    if (!/^sips?:\S+$/iu.test(uri) || dialogOf({ fromTag, toTag }) !== dialog) return [];
+    if (dialogOf({ fromTag, toTag }) !== dialog) return [];
+    const written = parseNameAddress(contact)?.uri ?? '';
+    // A user agent finds the dialog by its tags, so it can be asked even if no peer has seen a usable Contact.
+    const uri = /^sips?:\S+$/iu.test(written) ? written : probeUri;
+    const isCaller = callerTag === '' || contact === '';
     return {
       callId: longCallId || callId,
       toTag,
       fromTag,
       uri,
       routes,
-      isCaller: callerTag === '',
+      isCaller,
     };
   });
   return probes.find(({ isCaller }) => !isCaller) ?? probes[0];

@@ -1,4 +1,3 @@
-import { isIPv6 } from 'node:net';
 import { defaultProbePath, type HealthConfig } from '../config/sections/health.ts';
 import type { AnnouncedMember, WebServer } from '../cluster/view/index.ts';
 import { HeaderBlock, type ResponseReceiver } from '../http/index.ts';
@@ -66,8 +65,9 @@ export class AdoptedWebServers {
     const { path: target = defaultProbePath, host = probe.server.address } = this.#parts.healthOf(
       probe.pool,
     );
+    // An IPv6 address needs brackets (RFC 9110 section 7.2).
     const headers = HeaderBlock.of([
-      ['Host', isIPv6(host) ? `[${host}]` : host],
+      ['Host', /^[^[]*:.*:/u.test(host) ? `[${host}]` : host],
       ['User-Agent', 'sailring-health-check'],
     ]);
     const request = { method: 'HEAD', target, headers, framing: { kind: 'none' } } as const;

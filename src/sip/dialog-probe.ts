@@ -21,7 +21,8 @@ export interface ProbedDialog {
 }
 
 /** Dialogs are matched by their tags alone (RFC 3261 section 12.2.2), so From and To can show what the request is. */
-const party = '<sip:dialog-probe@sailring.invalid>';
+export const probeUri = 'sip:dialog-probe@sailring.invalid';
+const party = `<${probeUri}>`;
 
 export function buildDialogProbe(
   method: 'INFO' | 'ACK',

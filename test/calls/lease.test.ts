@@ -46,8 +46,10 @@ describe('The probe for a call', () => {
       return sent.requestUri;
     });
     assert.deepEqual(uris, ['sip:s@h;x', 'sip:s@h;x', 'sip:s@h']);
-    for (const lines of [[], ['Contact: *'], ['Contact: <sip:s@h\r\n X: y>']])
-      assert.equal(probesOf(callAfter([ok('1 INVITE', ['c', 's'], ...lines), 'from'])).size, 0);
+    for (const lines of [[], ['Contact: *'], ['Contact: <sip:s@h\r\n X: y>']]) {
+      const [probe] = probesOf(callAfter([ok('1 INVITE', ['c', 's'], ...lines), 'from'])).values();
+      assert.equal(probe!.uri, 'sip:dialog-probe@sailring.invalid');
+    }
   });
 
   it("has the routes on the server's side of the cluster, the nearest first", () => {

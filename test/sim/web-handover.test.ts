@@ -75,6 +75,8 @@ describe('the web server of a sidecar peer', () => {
     const config = (peer: string) => ({ ...configOf(ownHost)(peer), gossip });
     const site = new WebSite({ config, workers: 2 });
     const cookie = site.sessionAt('p2');
+    for (const name of ['p2', 'p2.2']) site.cluster.peer(name).core.life.handOver();
+    site.run(1_000);
     for (const name of ['p2', 'p2.2']) site.cluster.kill(name, 'process', 500);
     site.run(2_000);
     site.cluster.join('p2');
