@@ -7,7 +7,9 @@ import { probeLimits } from './limits.ts';
 export type ProbeOutcome = 'confirmed' | 'denied' | 'unreachable';
 
 /** A proxy sends these itself if it has not reached the party that knows the dialog (RFC 3261 section 16, RFC 5626). */
-const unreachableStatuses: readonly number[] = [403, 404, 408, 430, 477, 480, 483, 502, 503, 504];
+const unreachableStatuses: readonly number[] = [
+  403, 404, 408, 430, 477, 478, 480, 483, 502, 503, 504,
+];
 
 export function outcomeOf(status: number): ProbeOutcome {
   if (status === 481) return 'denied';

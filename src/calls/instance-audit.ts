@@ -20,13 +20,15 @@ export interface Circumstances {
   readonly canProbe: boolean;
   /** Whether a drain waits for the calls, or the instance has reached `callsMax`. */
   readonly matters: boolean;
-  /** Whether this peer has the whole shard, and has not lately been out of touch with another peer. */
+  /** Whether this peer has received what all other peers have seen. */
   readonly isInformed: boolean;
+  /** The time for which the cluster has been recording the refreshes of session timers. */
+  readonly recordedMs: number;
   /** Whether the server's port has stayed closed for so long that no probe is going to decide. */
   readonly isStopped: boolean;
 }
 
-type Evidence = 'port-closed' | 'session-expired' | 'ringing-expired' | 'unreachable' | 'operator';
+type Evidence = 'port-closed' | 'session-expired' | 'unreachable' | 'operator';
 
 /** A call whose latest probe has neither confirmed nor denied it. */
 interface OpenQuestion {
@@ -110,7 +112,8 @@ export class InstanceAudit {
       if (sent >= probesPerStep) break;
       this.#requested.delete(name);
       const call = this.#dialogs.get(name);
-      if (call !== undefined && circumstances.canProbe) sent += this.#ask(name, call);
+      if (call !== undefined && circumstances.canProbe)
+        sent += this.#ask(name, call, circumstances);
     }
     for (let visited = 0; visited < callsPerStep && sent < probesPerStep; visited++) {
       const next = this.#round.next();
@@ -129,11 +132,14 @@ export class InstanceAudit {
 
   /** Returns the number of requests that it has caused. */
   #visit([name, call]: NamedCall, circumstances: Circumstances, isReliable: boolean): number {
+    if (!isAnswered(call)) return 0;
     const { tracker, clock } = this.#parts;
     const isAskable = isReliable && hasPath(call[at.lease]);
     const evidence = this.#evidenceOfEnd([name, call], circumstances, isAskable);
-    if (evidence !== undefined) this.end(name, evidence);
-    if (evidence !== undefined || !isAnswered(call)) return 0;
+    if (evidence !== undefined) {
+      this.end(name, evidence);
+      return 0;
+    }
     const silentMs = this.#dialogs.silentMs(name);
     if (isAskable && silentMs > tracker.history.sinceReturnMs(this.#instance))
       this.#roundReturn = undefined;
@@ -142,7 +148,8 @@ export class InstanceAudit {
       ? probeLimits.doubtedSilenceMs
       : probeLimits.silenceMs;
     const doubtedAtMs = this.#open.get(name)?.askedAtMs ?? this.#doubtedAtMs;
-    if (silentMs > Math.min(silentMsMax, clock.now() - doubtedAtMs)) return this.#ask(name, call);
+    if (silentMs > Math.min(silentMsMax, clock.now() - doubtedAtMs))
+      return this.#ask(name, call, circumstances);
     this.#open.delete(name);
     return 0;
   }
@@ -150,15 +157,10 @@ export class InstanceAudit {
   /** Returns what shows without a probe that a call is over. */
   #evidenceOfEnd(
     [name, call]: NamedCall,
-    { isInformed, isStopped }: Circumstances,
+    { isInformed, isStopped, recordedMs }: Circumstances,
     isAskable: boolean,
   ): Evidence | undefined {
-    const [lease, silentMs] = [call[at.lease], this.#dialogs.silentMs(name)];
-    if (!isAnswered(call)) {
-      const isOld =
-        silentMs > probeLimits.ringingSilenceMs && lifeMsOf(call) === dialogLimits.earlyMs;
-      return isOld && this.#isInDoubt(call) ? 'ringing-expired' : undefined;
-    }
+    const [lease, silentMs] = [call[at.lease], Math.min(this.#dialogs.silentMs(name), recordedMs)];
     if ((isStopped || !isAskable) && this.#parts.tracker.isLost(this.#instance, name, call))
       return 'port-closed';
     const isExpired = lease && silentMs > sessionMsOf(lease) + probeLimits.refreshGraceMs;
@@ -169,11 +171,11 @@ export class InstanceAudit {
     const { clock, isNearTrunkLimit } = this.#parts;
     const sinceMs = clock.now() - Math.max(this.#doubtedAtMs, this.#matteredAtMs);
     // A call whose ACK no keeper has seen is about to expire.
-    const lacksAck = isAnswered(call) && lifeMsOf(call) < dialogLimits.confirmedMs;
+    const lacksAck = lifeMsOf(call) < dialogLimits.confirmedMs;
     return sinceMs < probeLimits.doubtMs || lacksAck || isNearTrunkLimit(call);
   }
 
-  #ask(name: string, call: Call): number {
+  #ask(name: string, call: Call, { isInformed }: Circumstances): number {
     const { clock, probes } = this.#parts;
     const open = this.#open.get(name);
     if (open !== undefined && clock.now() - open.askedAtMs < probeLimits.retryMs) return 0;
@@ -184,7 +186,7 @@ export class InstanceAudit {
       if (this.test.result === undefined && this.test.isDue) this.test.run(first);
       return 0;
     }
-    const misses = this.#missesOf(open, first);
+    const misses = isInformed ? this.#missesOf(open, first) : 0;
     if (misses >= probeLimits.missesMax) {
       this.end(name, 'unreachable');
       return 0;
@@ -205,7 +207,10 @@ export class InstanceAudit {
     const { counters } = this.#parts;
     const outcome = outcomeOf(status);
     counters.count('call_probes', outcome);
-    if (outcome === 'confirmed') this.#dialogs.renew(name);
+    if (outcome === 'confirmed') {
+      this.#open.delete(name);
+      this.#dialogs.renew(name);
+    }
     if (outcome !== 'denied' || this.#dialogs.get(name) === undefined) return;
     counters.count('calls_corrected', 'denied');
     this.#dialogs.ended(name, dialog);

@@ -89,12 +89,13 @@ export function hasPath(lease: Lease | undefined): boolean {
  */
 export function probeFor([paths]: Lease, dialog: string, callId: string): ProbedDialog | undefined {
   const probes = paths.flatMap(([toTag, fromTag, , , longCallId]) => {
-    const [, callerTag, contact, routes] = paths.find(([tag]) => tag === toTag)!;
+    const [, , contact, routes] = paths.find(([tag]) => tag === toTag)!;
     if (dialogOf({ fromTag, toTag }) !== dialog) return [];
     const written = parseNameAddress(contact)?.uri ?? '';
     // A user agent finds the dialog by its tags, so it can be asked even if no peer has seen a usable Contact.
     const uri = /^sips?:\S+$/iu.test(written) ? written : probeUri;
-    const isCaller = callerTag === '' || contact === '';
+    // Only the 2xx of a party that has received an INVITE shows its Contact together with both tags.
+    const isCaller = !paths.some((path) => path[0] === toTag && path[1] !== '' && path[2] !== '');
     return {
       callId: longCallId || callId,
       toTag,

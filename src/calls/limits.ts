@@ -62,11 +62,8 @@ export const probeLimits = {
   responseMs: 40_000,
   /** The number of probes in a row that a proxy cannot deliver, after which the call is considered ended. */
   missesMax: 9,
-  /**
-   * The silence after which a ringing call that is in doubt is considered ended. A callee must send a provisional response
-   * every minute (RFC 3261 section 13.3.1.1), and an answer makes the call count again.
-   */
-  ringingSilenceMs: 110_000,
+  /** The time after the return of a peer in which the keepers compare their shards with it. */
+  informedMs: 5_000,
   /** The time by which a refresh may be late. If one was missed, the next is due just when the session timer expires. */
   refreshGraceMs: 5_000,
   /** The time for which the port of a remote server, or of a peer's own, must stay closed before its calls end. */

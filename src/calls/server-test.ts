@@ -91,13 +91,16 @@ export class ServerTest {
     const isInTime = (): boolean => clock.now() - startMs <= freshMs;
     this.#dueAtMs = startMs + Math.min(testIntervalMs, testPauseMsMin * 2 ** this.#failures++);
     this.#askAboutInvented(model, (invented) => {
-      if (invented < 300) return this.#record('confirms-all');
+      // An overloaded server says nothing about the dialog, and a proxy never reports an unknown one itself.
+      if (invented === 503) return;
+      const isRejected = model.routes === '' ? invented === 481 : invented >= 300;
+      if (!isRejected) return this.#record('confirms-all');
       if (isLive === undefined || !isInTime()) return;
       this.#testingUntilMs = clock.now() + freshMs + probeLimits.crossingByeMs;
       probes.ask(this.#instance, model, (status) => {
         const outcome = outcomeOf(status);
-        if (outcome === 'confirmed')
-          this.#record(status === invented ? 'confirms-all' : 'reliable');
+        if (outcome !== 'denied' && status === invented) this.#record('confirms-all');
+        else if (outcome === 'confirmed') this.#record('reliable');
         else if (outcome === 'denied' && isInTime())
           clock.schedule(clock.now() + probeLimits.crossingByeMs, () => {
             if (isLive()) this.#record('denies-all');

@@ -58,6 +58,8 @@ export class CallAudit {
   #steppedAtMs: number;
   /** The latest time at which this peer may have missed the messages that other peers saw. */
   #awayAtMs: number;
+  /** The latest time at which the cluster had an older peer, so that no refresh was recorded. */
+  #withoutLeasesAtMs = -Infinity;
 
   constructor(node: Node) {
     const { config, world, tables, tracker } = node;
@@ -138,17 +140,22 @@ export class CallAudit {
   /** Must be called when a peer has come or gone, because the end of any call may have been lost with it. */
   peersChanged(): void {
     this.#awayAtMs = this.#node.world.clock.now();
-    for (const audit of this.#audits.values()) audit.doubt();
+    this.#doubtAll();
   }
 
   stop(): void {
     this.#timer.stop();
   }
 
+  #doubtAll(): void {
+    for (const audit of this.#audits.values()) audit.doubt();
+  }
+
   #step(): void {
-    const { world, tables, affinity } = this.#node;
+    const { world, tables, affinity, view } = this.#node;
     const nowMs = world.clock.now();
-    if (nowMs - this.#steppedAtMs > probeLimits.stalledMs) this.peersChanged();
+    if (nowMs - this.#steppedAtMs > probeLimits.stalledMs) this.#doubtAll();
+    if (view().level < featureLevels.callLeases) this.#withoutLeasesAtMs = nowMs;
     if (this.#node.isAnyPeerAway) this.#awayAtMs = nowMs;
     this.#steppedAtMs = nowMs;
     this.#timer.set(nowMs + probeLimits.roundPauseMs);
@@ -169,15 +176,17 @@ export class CallAudit {
   }
 
   #circumstancesOf(instance: string): Circumstances {
-    const { instance: own, world, tracker, calls, life, view } = this.#node;
+    const { instance: own, world, tables, tracker, calls, life, view } = this.#node;
     const status = instance === own ? life.status : view().instances.get(instance)?.status;
-    const isInformed = world.clock.now() - this.#awayAtMs > probeLimits.doubtMs;
+    const nowMs = world.clock.now();
+    const isInformed = nowMs - this.#awayAtMs > probeLimits.informedMs && !tables.isCopying;
     const isClosed = world.sipServers?.closedPortOf(instance) !== undefined;
     const closedMs = isClosed ? tracker.history.sinceRestartMs(instance) : 0;
     return {
       canProbe: this.#canProbe(instance),
       matters: status === 'draining' || status === 'disabled' || calls.isFull(instance),
       isInformed,
+      recordedMs: nowMs - this.#withoutLeasesAtMs,
       isStopped:
         instance === own
           ? closedMs >= probeLimits.ownPortClosedMs

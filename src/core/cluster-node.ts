@@ -13,7 +13,7 @@ import {
   MessageDispatcher,
   type Messenger,
 } from '../cluster/messages/index.ts';
-import { SharedTables, type TablePeer } from '../cluster/tables/index.ts';
+import { hostOf, SharedTables, type TablePeer } from '../cluster/tables/index.ts';
 import {
   instanceNameOf,
   livingPeers,
@@ -82,6 +82,7 @@ export class ClusterNode {
   readonly floating: Floating | undefined;
   /** The other living peers by name. */
   #peers: ReadonlyMap<string, LivingPeer> = new Map();
+  #hasLostAllPeers = false;
 
   readonly view = (): ClusterView => this.membership.view;
 
@@ -338,9 +339,9 @@ export class ClusterNode {
     return life.hasJoined && life.status !== 'ready' && !membership.isCovered && this.isReplaceable;
   }
 
-  /** Whether a peer is out of reach that may still be serving. */
+  /** Whether a peer is out of reach that may still be serving. That stays true for a lone host after gossip has forgotten the others. */
   get isAnyPeerAway(): boolean {
-    return this.membership.awayPeers().length > 0;
+    return this.#hasLostAllPeers || this.membership.awayPeers().length > 0;
   }
 
   /** Must be called when a link to a peer has come up. */
@@ -408,6 +409,10 @@ export class ClusterNode {
     this.tables.setLevel(level);
     const before = this.#peers;
     this.#peers = new Map(others.map((peer) => [peer.name, peer]));
+    const isOtherHost = (name: string): boolean => hostOf(name) !== hostOf(this.config.name);
+    this.#hasLostAllPeers =
+      !others.some(({ name }) => isOtherHost(name)) &&
+      (this.#hasLostAllPeers || this.membership.awayPeers().some(isOtherHost));
     this.legacy.setPeers([...this.#peers.keys()]);
     const hasRestarted = ({ name, announced }: LivingPeer): boolean =>
       before.get(name)?.announced.epoch !== announced.epoch;

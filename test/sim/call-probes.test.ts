@@ -151,22 +151,6 @@ describe('a call whose BYE was lost', () => {
 });
 
 describe('a call whose messages were missed', () => {
-  it('stops ringing within two minutes if a drain waits for it, but counts again once it is answered', () => {
-    for (const isDraining of [false, true]) {
-      const site = new CallSite();
-      site.server.behaviour = () => ({ ringMs: 130_000 });
-      site.phone.call('sip:room@example.com');
-      site.run(1_000);
-      if (isDraining) site.drain('s1');
-      site.run(probeLimits.ringingSilenceMs - 5_000);
-      assert.equal(site.counted, 1);
-      site.run(10_000);
-      assert.equal(site.counted, isDraining ? 0 : 1);
-      site.run(20_000);
-      assert.equal(site.counted, 1);
-    }
-  });
-
   it('outlasts the wait for its ACK if its server confirms it', () => {
     const site = new CallSite({ remoteServers: 0, peers: 1 });
     const { own } = site.site.cluster.peer('p1').core.tracker;
@@ -235,13 +219,30 @@ describe('the requests in a dialog', () => {
     assert.equal(site.counter('calls_corrected', 'session-expired'), 1);
   });
 
+  it('are not recorded among older peers, so a timer starts again when those have left', () => {
+    const site = withTimers();
+    const { caller } = site.place(1)[0]!;
+    for (const level of [ownLevel, ownLevel - 1, ownLevel - 1, ownLevel - 1, ownLevel]) {
+      announceLevel(site.site.cluster, 'p3', level);
+      site.run(40_000);
+      caller.send('UPDATE', [timer], () => undefined);
+      site.run(1_000);
+    }
+    assert.equal(site.counted, 1);
+  });
+
   it('may have passed the other side of a partition, so no timer expires there', () => {
     const site = withTimers();
     const { caller } = site.place(1)[0]!;
     caller.send('UPDATE', [timer], () => undefined);
     site.run(1_000);
     site.site.cluster.divide(['p3'], 200_000, 3_000);
-    site.run(199_000);
+    site.run(10_000);
+    // Gossip forgets a failed peer after an hour.
+    const gossip = site.site.cluster.peer('p3').core.world.gossip!;
+    const members = gossip.members.bind(gossip);
+    gossip.members = () => members().filter(({ state }) => state !== 'dead');
+    site.run(189_000);
     caller.send('UPDATE', [timer], () => undefined);
     site.run(60_000);
     assert.equal(site.counted, 1);
@@ -335,8 +336,8 @@ describe('a server that has placed a call', () => {
 
 describe('a server that cannot be asked', () => {
   const cases = [
-    [200, 'responds alike to an INFO in a live and in an unknown dialog'],
-    [405, 'responds alike to an INFO in a live and in an unknown dialog'],
+    [200, 'does not respond with 481 to an INFO in an unknown dialog'],
+    [404, 'does not respond with 481 to an INFO in an unknown dialog'],
     [481, 'responds with 481 to an INFO in a live dialog'],
     [undefined, 'does not respond to an INFO'],
   ] as const;
@@ -357,7 +358,7 @@ describe('a server that cannot be asked', () => {
         [`the calls of s1 cannot be checked, because the SIP server ${cause}`],
       );
       const real = site.probes.filter(({ isInvented }) => !isInvented);
-      assert.equal(real.length, status === 405 || status === 481 ? 1 : 0);
+      assert.equal(real.length, status === 481 ? 1 : 0);
     });
   }
 
@@ -399,6 +400,17 @@ describe('a server that is a proxy', () => {
       [[], 0],
     );
     assertAlive(site, calls.slice(0, 2));
+  });
+
+  it('keeps its confirmed calls if a round takes longer than the pause between two probes', (t) => {
+    const { callsPerStep } = probeLimits;
+    Object.assign(probeLimits, { callsPerStep: 1 });
+    t.after(() => Object.assign(probeLimits, { callsPerStep }));
+    const site = start();
+    site.place(220);
+    site.drain('s1');
+    site.run((probeLimits.missesMax + 3) * 25_000);
+    assert.equal(site.counted, 220);
   });
 
   it('loses a call within two minutes if the callee has vanished, but not while the proxy itself is silent', () => {

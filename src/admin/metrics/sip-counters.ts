@@ -118,7 +118,7 @@ export const sipCounters: CounterTexts = {
   call_probes: `Probes that asked a server about a call or tested the server (sent), and their results.
     sent confirmed denied unreachable unanswered`,
   calls_corrected: `Calls that stopped counting without a BYE, by the evidence that they were over.
-    denied session-expired ringing-expired unreachable port-closed operator`,
+    denied session-expired unreachable port-closed operator`,
   dialogs_forgotten: `Calls that were not tracked because the call table was full.
     calls-full`,
   enum_lookups: `ENUM lookups of telephone numbers, by result.

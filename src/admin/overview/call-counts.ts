@@ -66,7 +66,7 @@ function passingCause(
 }
 
 const obstacleTexts: Readonly<Record<ProbeObstacle, string>> = {
-  'confirms-all': 'responds alike to an INFO in a live and in an unknown dialog',
+  'confirms-all': 'does not respond with 481 to an INFO in an unknown dialog',
   'denies-all': 'responds with 481 to an INFO in a live dialog',
   silent: 'does not respond to an INFO',
 };

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { Argument, type Command } from 'commander';
 import type { ApiBody } from '../../admin/index.ts';
 import { durationText } from '../../base/time-text.ts';
 import { probeLimits } from '../../calls/limits.ts';
@@ -17,51 +17,31 @@ interface CallsOptions extends AdminOptions {
 
 type Calls = ApiBody<'Calls'>;
 
+const actions = { list, check, forget };
+
 /** Adds `sailring calls`, which lists the calls that the cluster counts, and corrects them. */
 export function addCalls(program: Command, out: CliOutput, done: Done): void {
-  const calls = program
+  const action = new Argument('[action]', 'what to do with the calls').choices(
+    Object.keys(actions),
+  );
+  const command = program
     .command('calls')
     .summary('list, check and forget the calls that the cluster counts')
     .description(
-      'Shows the calls that drains wait for and that limits count. No subcommand ends a call.',
+      'Lists the oldest of the calls that drains wait for and that limits count. "check" first asks the servers whether they still have the calls. "forget" stops counting them without asking, and needs a filter. No action ends a call, but no drain waits for a forgotten one, and its routing key may move.',
+    )
+    .addArgument(action.default('list'))
+    .option('--instance <name>', 'only the calls of this instance')
+    .option('--trunk <name>', 'only the calls on this trunk')
+    .option('--key <key>', 'only the calls with this routing key')
+    .option('--call-id <id>', 'only the call with this Call-ID')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  sailring calls --trunk acme\n  sailring calls check --instance peer-2\n  sailring calls forget --call-id 4f2a9c@203.0.113.7',
     );
-  const add = (name: string, summary: string, description: string, example: string): Command =>
-    withAdminOptions(
-      calls
-        .command(name, { isDefault: name === 'list' })
-        .summary(summary)
-        .description(description)
-        .option('--instance <name>', 'only the calls of this instance')
-        .option('--trunk <name>', 'only the calls on this trunk')
-        .option('--key <key>', 'only the calls with this routing key')
-        .option('--call-id <id>', 'only the call with this Call-ID')
-        .addHelpText('after', `\nExample:\n  sailring calls ${name} ${example}`),
-    );
-  add(
-    'list',
-    'list the oldest calls',
-    'Lists the oldest calls, with the time since a message or a probe last confirmed each.',
-    '--trunk acme',
-  ).action(async (options: CallsOptions) =>
-    done(await new AdminClient(options, out).show(`/calls${queryOf(options)}`, listText)),
+  withAdminOptions(command).action(async (name: keyof typeof actions, options: CallsOptions) =>
+    done(await actions[name](new AdminClient(options, out), queryOf(options), out)),
   );
-  add(
-    'check',
-    'ask the servers whether they still have the calls',
-    'Sends a probe for each answered call, waits for the responses, and lists the calls that remain.',
-    '--instance peer-2',
-  ).action(async (options: CallsOptions) => done(await check(options, out)));
-  add(
-    'forget',
-    'stop counting calls',
-    'Removes calls from the counts without asking their server. It needs a filter. A live call goes on, but no drain waits for it and it no longer keeps its routing key.',
-    '--call-id 4f2a9c@203.0.113.7',
-  ).action(async (options: CallsOptions) => {
-    const call = { method: 'DELETE', path: `/calls${queryOf(options)}` } as const;
-    const text = (body: unknown): string =>
-      withSilentPeers(body as Calls, [`forgot ${counted((body as Calls).count, 'call')}`]);
-    done(await new AdminClient(options, out).send(call, text));
-  });
 }
 
 function queryOf({ instance, trunk, key, callId }: CallsOptions): string {
@@ -72,32 +52,51 @@ function queryOf({ instance, trunk, key, callId }: CallsOptions): string {
   return parts.length === 0 ? '' : `?${parts.join('&')}`;
 }
 
+function list(client: AdminClient, query: string): Promise<number> {
+  return client.show(`/calls${query}`, listText);
+}
+
 /** The probes are paced, and only the oldest calls are listed, so a long list is waited for by its length. */
-async function check(options: CallsOptions, out: CliOutput): Promise<number> {
-  const client = new AdminClient(options, out);
+async function check(client: AdminClient, query: string, out: CliOutput): Promise<number> {
   const startMs = ownClock.now();
-  const before = (await client.request('POST', `/calls/check${queryOf(options)}`))?.body;
+  const before = (await client.request('POST', `/calls/check${query}`))?.body as Calls | undefined;
   if (before === undefined) return 1;
-  const { count } = before as Calls;
-  const sendingMs = (count / probeLimits.probesPerStep) * probeLimits.stepMs;
+  const sendingMs = (before.count / probeLimits.probesPerStep) * probeLimits.stepMs;
+  if (sendingMs > probeLimits.retryMs)
+    out.err(`asking about ${before.count} calls takes at least ${durationText(sendingMs)}\n`);
   for (;;) {
     await ownClock.wait(cliLimits.pollMs);
-    const answer = await client.request('GET', `/calls${queryOf(options)}`);
+    const answer = await client.request('GET', `/calls${query}`);
     if (answer === undefined) return 1;
-    const { calls, count: left } = answer.body as Calls;
+    const { calls, count } = answer.body as Calls;
     const elapsedMs = ownClock.now() - startMs;
     const open = calls.filter((call) => !call.isRinging && call.silentMs > elapsedMs);
     const isWaiting = open.some(({ canBeAsked }) => canBeAsked);
-    if (elapsedMs < sendingMs + (isWaiting ? probeLimits.retryMs : 0)) continue;
-    const summary = `checked ${counted(count, 'call')}; the cluster now counts ${left}`;
+    if (elapsedMs < (isWaiting ? 2 * sendingMs + probeLimits.retryMs : sendingMs)) continue;
+    const summary = `the cluster counted ${counted(before.count, 'call')}, and now counts ${count}`;
     client.print(answer, (body) => `${summary}\n${listText(body)}`);
     if (open.length === 0) return 0;
+    const cause = isWaiting ? 'does not respond' : 'cannot be asked';
     printError(
       out,
-      `${counted(open.length, 'call')} could not be checked, because the server does not respond or cannot be asked; see "sailring status", and use "sailring calls forget" for calls that you know to be over`,
+      `${counted(open.length, 'answered call')} could not be checked, because the server ${cause}; look at the server, and use "sailring calls forget" for the calls that are over`,
     );
     return 1;
   }
+}
+
+async function forget(client: AdminClient, query: string, out: CliOutput): Promise<number> {
+  if (query === '') {
+    printError(out, 'select the calls to forget with --instance, --trunk, --key or --call-id');
+    return 1;
+  }
+  const answer = await client.request('DELETE', `/calls${query}`);
+  if (answer === undefined) return 1;
+  const found = answer.body as Calls;
+  client.print(answer, () => withSilentPeers(found, [`forgot ${counted(found.count, 'call')}`]));
+  if (found.count > 0) return 0;
+  printError(out, 'no counted call matches; "sailring calls" lists them');
+  return 1;
 }
 
 function listText(body: unknown): string {
