@@ -123,7 +123,7 @@ function recordRoutesOf(message: SipMessage): string[] {
   return routeValues(message, HeaderId.recordRoute).map(({ text }) => text);
 }
 
-/** Returns no path if it would be too large to share. */
+/** Returns no path if it would be too large to share, or if the server is SIPp, which counts any probe as a failed call. */
 function pathsOf(
   { callId }: SipMessage,
   serverTag = '',
@@ -134,6 +134,7 @@ function pathsOf(
   const longCallId = callId.length > dialogLimits.callIdCharactersMax ? callId : '';
   const size = serverTag.length + otherTag.length + contact.length + routes.length;
   if (size + longCallId.length > dialogLimits.pathCharactersMax) return [];
+  if (serverTag.includes('SIPpTag')) return [];
   return [[own(serverTag), own(otherTag), own(contact), own(routes), own(longCallId)]];
 }
 

@@ -236,13 +236,13 @@ describe('the requests in a dialog', () => {
     const { caller } = site.place(1)[0]!;
     caller.send('UPDATE', [timer], () => undefined);
     site.run(1_000);
-    site.site.cluster.divide(['p3'], 200_000, 3_000);
+    site.site.cluster.divide(['p3'], 110_000, 3_000);
     site.run(10_000);
     // Gossip forgets a failed peer after an hour.
     const gossip = site.site.cluster.peer('p3').core.world.gossip!;
     const members = gossip.members.bind(gossip);
     gossip.members = () => members().filter(({ state }) => state !== 'dead');
-    site.run(189_000);
+    site.run(99_000);
     caller.send('UPDATE', [timer], () => undefined);
     site.run(60_000);
     assert.equal(site.counted, 1);
@@ -361,6 +361,19 @@ describe('a server that cannot be asked', () => {
       assert.equal(real.length, status === 481 ? 1 : 0);
     });
   }
+
+  it('gets no probe at all if its tags show that it is a script of SIPp', () => {
+    const site = new CallSite();
+    const sipp = site.site.client('SIPpTag01', 'UDP');
+    sipp.behaviour = () => ({ ringMs: 50 });
+    sipp.admits = ({ cseq }) => cseq !== 0 || assert.fail('a probe');
+    site.site.wire.listen('UDP', site.server.address, () => sipp);
+    site.phone.call('sip:room@example.com');
+    site.run(1_000);
+    site.drain('s1');
+    site.run(30_000);
+    assert.deepEqual([site.counted, site.counter('call_probes', 'sent')], [1, 0]);
+  });
 
   it('is asked again once it passes a test', async () => {
     const site = new CallSite();
