@@ -265,7 +265,8 @@ function* harmlessProbes(evidence: Evidence, counted: readonly ServerCall[]): It
   const { rig, insight } = evidence;
   const running = runningCalls(evidence);
   const forgotten = insight.selectCounted(running, false) ?? [];
-  for (const { call, instance } of counted) {
+  for (const suspect of counted) {
+    const { call, instance } = suspect;
     const { callId } = call;
     const isThis = (it: ServerCall): boolean => it.call === call && it.instance === instance;
     const isHungUp = rig.journal.exchanges.some(
@@ -273,7 +274,7 @@ function* harmlessProbes(evidence: Evidence, counted: readonly ServerCall[]): It
     );
     if (isHungUp || (running.some(isThis) && !forgotten.some(isThis))) continue;
     const text = `no party has ended ${callId} at ${instance}, but the call or its record is gone`;
-    yield { kind: 'live-call-ended', text, callId };
+    yield { kind: 'live-call-ended', text, suspects: [suspect], callId };
   }
 }
 

@@ -38,6 +38,7 @@ const linkFaults: readonly FaultKind[] = [...divisions, 'cut', 'one-way-cut', 'b
 /** The violations that follow if the peers do not know of a running call or a registration. */
 const ofMissingRecord: readonly ViolationKind[] = [
   'count-too-low',
+  'live-call-ended',
   'split-conference',
   'caller-misses-conference',
   'connection-misses-room',
@@ -218,10 +219,14 @@ export const exceptions: readonly Exception[] = [
     // A gateway's responses to an outgoing call arrived on the other side of a partition, so the call failed over.
     name: 'gateway-seemed-silent',
     kinds: ['answered-twice', 'left-ringing'],
-    covers: ({ call }, { nemesis, workload }) =>
-      call!.from.role === 'server' &&
-      workload.legsOf(call!).length > 1 &&
-      nemesis.during(divisions, call!.atMs, call!.atMs + gatewaySilenceMs).length > 0,
+    covers: ({ call }, { nemesis, workload }) => {
+      const period = [call!.atMs, call!.atMs + gatewaySilenceMs] as const;
+      // Two broken links can leave no third peer between two others.
+      const isDivided =
+        nemesis.during(divisions, ...period).length > 0 ||
+        nemesis.during(['cut', 'one-way-cut'], ...period).length > 1;
+      return call!.from.role === 'server' && workload.legsOf(call!).length > 1 && isDivided;
+    },
   },
   {
     // A peer rejected an outgoing call because no engine responded. The rejection was lost and a retransmission was
