@@ -1,5 +1,6 @@
 import type { Counters } from '../base/counters.ts';
 import type { ProbedDialog } from '../sip/index.ts';
+import { transactionLimits } from '../sip/limits.ts';
 import { at, isAnswered, lifeMsOf, liveDialogsOf, type Call } from './call-state.ts';
 import type { CallTracker } from './call-tracker.ts';
 import { outcomeOf } from './dialog-probes.ts';
@@ -193,7 +194,7 @@ export class InstanceAudit {
     }
     this.#open.set(name, { askedAtMs: clock.now(), misses });
     for (const [dialog, probe] of dialogs)
-      probes.ask(this.#instance, probe, (status) => this.#responded(name, dialog, status));
+      probes.ask(this.#instance, probe, (status) => this.#responded(name, dialog, probe, status));
     return [...dialogs.values()].reduce((sum, { isCaller }) => sum + (isCaller ? 2 : 1), 0);
   }
 
@@ -203,7 +204,7 @@ export class InstanceAudit {
     return mayCount && this.test.isResponding(probe) ? open.misses + 1 : 0;
   }
 
-  #responded(name: string, dialog: string, status: number): void {
+  #responded(name: string, dialog: string, { isCaller }: ProbedDialog, status: number): void {
     const { counters } = this.#parts;
     const outcome = outcomeOf(status);
     counters.count('call_probes', outcome);
@@ -212,6 +213,8 @@ export class InstanceAudit {
       this.#dialogs.renew(name);
     }
     if (outcome !== 'denied' || this.#dialogs.get(name) === undefined) return;
+    // A caller has no dialog until the 2xx reaches it, which may take all retransmissions (RFC 3261 section 13.3.1.4).
+    if (isCaller && this.#dialogs.silentMs(name) < transactionLimits.timeoutMs) return;
     counters.count('calls_corrected', 'denied');
     this.#dialogs.ended(name, dialog);
   }

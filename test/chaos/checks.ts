@@ -1,4 +1,5 @@
 import type { Overview } from '../../src/admin/overview/shape.ts';
+import { dialogLimits } from '../../src/calls/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { accountTraffic, registeredCalls } from './account-checks.ts';
 import type { Evidence, Suspect, Violation } from './evidence.ts';
@@ -238,18 +239,21 @@ async function* sameTables({ rig, insight }: Evidence, delayMs = 0): Violations 
     if (before.has(text)) yield { kind: 'tables-differ', text };
 }
 
-/** No count is too low. The count of a draining instance matters, so within two minutes it is not too high either. */
+/**
+ * No count is too low. The count of a draining instance matters, so within two minutes it is not too high either. A call
+ * that was never answered cannot be asked about, and counts until Timer C has passed.
+ */
 async function* rightCounts(evidence: Evidence, drained: readonly string[]): Violations {
   const { rig } = evidence;
-  const endMs = rig.deployment.nowMs + correctionMs;
+  const startMs = rig.deployment.nowMs;
   const isTooHigh = ({ kind }: Violation): boolean => kind === 'count-too-high';
   let found = await wrongCounts(evidence, drained);
   yield* found.filter((it) => !isTooHigh(it));
-  for (
-    let pauseMs = spreadMs;
-    found.some(isTooHigh) && rig.deployment.nowMs < endMs;
-    pauseMs *= 2
-  ) {
+  for (let pauseMs = spreadMs; found.some(isTooHigh); pauseMs *= 2) {
+    const suspects = found.filter(isTooHigh).flatMap((it) => it.suspects ?? []);
+    const wasAnswered = suspects.some(({ call }) => call!.call.dialogs.size > 0);
+    const endMs = startMs + (wasAnswered ? correctionMs : dialogLimits.earlyMs + spreadMs);
+    if (rig.deployment.nowMs >= endMs) break;
     await rig.pass(Math.min(pauseMs, endMs - rig.deployment.nowMs));
     found = await wrongCounts(evidence, drained);
   }

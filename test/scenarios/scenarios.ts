@@ -1,5 +1,6 @@
 import { callCountLimits, probeLimits } from '../../src/calls/limits.ts';
 import { banDefaults, banLimits } from '../../src/sip-proxy/bans/limits.ts';
+import { transactionLimits } from '../../src/sip/limits.ts';
 import type { TextMessage } from '../sim/site/text-message.ts';
 import type { Row } from './options.ts';
 import type { Member, Party } from './rig/deployment.ts';
@@ -95,8 +96,8 @@ scenario('lost-bye', async (rig) => {
   const live = all.filter((it) => !lost.includes(it));
   for (const { caller, callee } of lost) caller.state = callee.state = 'ended';
   await rig.drain(draining);
-  // In some rows the first probe is lost.
-  await rig.pass(rig.losses.length > 0 ? 3 * probeLimits.retryMs : spreadMs);
+  // The denial of an outgoing call counts only when its 200 can no longer be on its way, and a probe may be lost.
+  await rig.pass(transactionLimits.timeoutMs + 2 * probeLimits.retryMs);
   await rig.untilRegistered();
   await rig.expectCallCounts(live);
   await rig.hangUp(live);

@@ -321,6 +321,20 @@ describe('a server whose port is closed', () => {
 });
 
 describe('a server that has placed a call', () => {
+  it('keeps it although it denies the call while the 200 is still on its way', () => {
+    const site = new CallSite();
+    site.place(1);
+    site.server.intercepts = ({ status }) => status === 200;
+    const call = site.server.call(`sip:bob@${site.callee.address}`);
+    site.run(4_000);
+    site.drain('s1');
+    site.run(2_000);
+    site.server.intercepts = undefined;
+    site.run(60_000);
+    assert.deepEqual([call.status, site.counted], [200, 2]);
+    assert.ok(site.counter('call_probes', 'denied') > 0);
+  });
+
   it('gets a stray ACK before each INFO, and the call goes on', () => {
     const site = new CallSite({ serverTransport: 'TCP' });
     const calls = site.place(3, () => site.server.call(`sip:bob@${site.callee.address}`));
