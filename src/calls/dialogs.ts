@@ -305,10 +305,12 @@ export class Dialogs {
   #acknowledged(message: SipMessage, envelope: Envelope | undefined): void {
     const name = callOf(message);
     const known = this.get(name);
-    if (known === undefined || !isAnswered(known)) return;
-    const lacksKey = known[at.digest] === '' && envelope !== undefined && this.#parts.hasRules();
+    const lacksKey = !known?.[at.digest] && envelope !== undefined && this.#parts.hasRules();
     const digest = lacksKey ? own(ruleKeyOf(envelope, message)) : noDigest;
-    this.#merge(name, [advanced(known, 'confirmed'), digest, '', 0, 0, 0, 0]);
+    if (known !== undefined && isAnswered(known))
+      this.#merge(name, [advanced(known, 'confirmed'), digest, '', 0, 0, 0, 0]);
+    // This peer may not keep the shard, or may not have received the answer yet. An entry without legs begins no call.
+    else if (digest !== '') this.#merge(name, ['', digest, '', 0, 0, 0, 0], false);
   }
 
   /** A CANCEL only shortens the wait for the final response, so a peer that cannot read the call skips it. */

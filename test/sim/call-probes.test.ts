@@ -162,6 +162,25 @@ describe('a call whose messages were missed', () => {
     site.run(60_000);
     assert.equal(site.counted, 1);
   });
+
+  it('gets its routing key from an ACK at any peer, if the entry of its INVITE was lost', () => {
+    const rule = '<header name="To" return="request.to.uri.user"><exist/></header>';
+    const site = new CallSite({ peers: 5, rules: rulesOf(section('sip', rule)) });
+    const cores = site.site.cluster.running.map(({ core }) => core);
+    for (const dialogs of cores.map(({ tracker }) => tracker.of('s1'))) {
+      const observe = dialogs.observe.bind(dialogs);
+      dialogs.observe = (message, ...rest) => {
+        if (!message.isRequest || message.method !== 'INVITE') observe(message, ...rest);
+      };
+    }
+    site.place(12);
+    const owner = cores.find(({ tables }) => tables.owns('s1'))!;
+    const uses = Array.from(owner.affinity.keysOf('s1').all(owner.world.clock.now), ([, it]) => it);
+    assert.deepEqual(
+      uses.map(({ calls }) => calls),
+      [12],
+    );
+  });
 });
 
 describe('the requests in a dialog', () => {
