@@ -81,6 +81,8 @@ export const probeLimits = {
   testPauseMsMin: 2_000,
   /** The number of tests without any response above which a server is reported as one that cannot be asked. */
   silentTestsMax: 3,
+  /** The number of tests in a row in which a server that has passed before may deny an outgoing call. */
+  callerDenialsMax: 2,
   /** The time for which the result of a test is kept without another test. */
   testResultMs: 30 * 86_400_000,
 } as const;

@@ -101,12 +101,17 @@ export class ServerTest {
         const outcome = outcomeOf(status);
         if (outcome !== 'denied' && status === invented) this.#record('confirms-all');
         else if (outcome === 'confirmed') this.#record('reliable');
-        else if (outcome === 'denied' && isInTime())
+        else if (outcome === 'denied' && isInTime() && this.#isDenialConclusive(model))
           clock.schedule(clock.now() + probeLimits.crossingByeMs, () => {
             if (isLive()) this.#record('denies-all');
           });
       });
     });
+  }
+
+  /** A caller rightly denies a call whose 2xx it has not received, or that it has lost in a restart while it rang. */
+  #isDenialConclusive({ isCaller }: ProbedDialog): boolean {
+    return !isCaller || !this.hasPassed || this.#failures > probeLimits.callerDenialsMax;
   }
 
   #askAboutInvented(model: ProbedDialog, responded?: (status: number) => void): void {

@@ -354,6 +354,23 @@ describe('a server that has placed a call', () => {
     assert.ok(site.counter('call_probes', 'denied') > 0);
   });
 
+  it('can still be asked after it has denied a call that it had lost before the 200', () => {
+    const site = new CallSite();
+    site.place(1);
+    site.run(probeLimits.testIntervalMs);
+    site.callee.behaviour = () => ({ ringMs: 2_000 });
+    site.server.call(`sip:bob@${site.callee.address}`);
+    site.run(500);
+    site.server.crash();
+    site.server.start();
+    site.run(5_000);
+    const audits = site.site.cluster.running.flatMap(({ core }) => core.audit.of('s1') ?? []);
+    assert.deepEqual(
+      audits.map(({ test }) => test.result),
+      ['reliable'],
+    );
+  });
+
   it('gets a stray ACK before each INFO, and the call goes on', () => {
     const site = new CallSite({ serverTransport: 'TCP' });
     const calls = site.place(3, () => site.server.call(`sip:bob@${site.callee.address}`));
