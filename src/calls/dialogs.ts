@@ -138,10 +138,10 @@ export class Dialogs {
     return call !== undefined && !isAnswered(call);
   }
 
-  /** Whether the instance has been sent the INVITE of a CANCEL, and has no final response to it yet. */
-  hasInviteOf(cancel: SipMessage): boolean {
-    const call = this.get(callOf(cancel));
-    const stage = call && stageOf(call, legOf('i', inviteOf(cancel), stages.trying));
+  /** Whether the instance has been sent an INVITE, and has no final response to it yet. */
+  hasInvite(name: string, invite: string): boolean {
+    const call = this.get(name);
+    const stage = call && stageOf(call, legOf('i', invite, stages.trying));
     return stage !== undefined && stage < stages.rejected;
   }
 

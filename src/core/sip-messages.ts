@@ -36,6 +36,9 @@ export function subscribePipeline(
     pipeline()?.directory.answer(transaction, proposed),
   );
   dispatcher.answer('find-call', ({ call }) => answerOf(pipeline()?.searcher.instanceOfCall(call)));
+  dispatcher.answer('find-invite', ({ call, invite }) =>
+    answerOf(pipeline()?.searcher.instanceOfInvite(call, invite)),
+  );
   dispatcher.answer('find-key', ({ digest }) =>
     answerOf(pipeline()?.searcher.instanceOfKey(digest), digest),
   );

@@ -161,8 +161,10 @@ export class SipProxy implements ApplicationOutlet {
         this.trunks.accounts.registrant.takeResponse(response, arrival),
       callCounts: calls.counts,
       hasCall: (call) => dialogs.has(call),
-      instancesWithInvite: (cancel) =>
-        [...node.view().instances.keys()].filter((it) => node.tracker.of(it).hasInviteOf(cancel)),
+      instancesWithInvite: (call, invite) =>
+        [...node.view().instances.keys()].filter((it) =>
+          node.tracker.of(it).hasInvite(call, invite),
+        ),
       callsAtServers: new BoundedCache(dialogLimits.callsMax),
       keyOverrides: affinity.keyOverrides,
       holderOf: (digest) => affinity.holderOf(digest),

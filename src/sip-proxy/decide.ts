@@ -12,6 +12,7 @@ import { mayServe, type ClusterView } from '../cluster/view/index.ts';
 import { addressedInstance, namedCall } from './addressed.ts';
 import { answerOptions } from './local-response.ts';
 import { exchangesCallCounts } from '../calls/call-counts.ts';
+import { callName, inviteOf } from '../calls/call-names.ts';
 import { followsLeases, locateLeased, ownerOf, sharesTables } from '../affinity/key-overrides.ts';
 import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
@@ -412,9 +413,10 @@ export class Decider {
 
   /** Restores the directory entry of a CANCEL's INVITE from the call table, which outlives restarts of the peers. */
   #recoverEntry(request: SipRequest, transaction: string): Assignment | undefined {
+    const { message } = request;
+    if (message.method !== 'CANCEL') return undefined;
     const { instancesWithInvite, view } = this.#options;
-    const [instance] =
-      request.message.method === 'CANCEL' ? instancesWithInvite(request.message) : [];
+    const [instance] = instancesWithInvite(callName(message.callId), inviteOf(message));
     if (instance === undefined) return undefined;
     const entry = { instance, keyDigest: digestAt(view(), instance, this.#digestOf(request)) };
     this.#directory.store(transaction, entry);

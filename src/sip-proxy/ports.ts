@@ -136,8 +136,8 @@ export interface PipelineOptions {
   readonly callCounts: CallCounts;
   /** Whether the local instance has a given call. `name` is the hash of the Call-ID, from `callName`. */
   readonly hasCall: (name: string) => boolean;
-  /** Returns the instances at which the INVITE of a CANCEL is open, among those whose calls this peer keeps. */
-  readonly instancesWithInvite: (cancel: SipMessage) => readonly string[];
+  /** Returns the instances at which an INVITE is open, among those whose calls this peer keeps. */
+  readonly instancesWithInvite: (call: string, invite: string) => readonly string[];
   /** For each call that this peer has routed to a remote server, the name of that server, by `callName`. */
   readonly callsAtServers: BoundedCache<string>;
   /** The routing keys that are held at an instance other than their owner on the ring. */

@@ -115,7 +115,7 @@ const table: readonly Regression[] = [
   {
     name: 'all keepers end in turn while their frames are lost',
     seed: 50,
-    row: 'instances=remote,workers=2,sprayer=per-packet,key=rule,caller=trunk,media=anchored',
+    row: 'instances=remote,workers=2,sprayer=per-packet,pool=named,key=rule,caller=trunk,media=anchored',
     hostCount: 3,
     shutdown: 'handover',
     faults: [

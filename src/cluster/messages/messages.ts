@@ -283,6 +283,14 @@ export interface CallQuery {
   readonly call: string;
 }
 
+/** Queries a keeper of the call table for the instance at which an INVITE has no final response yet. */
+export interface InviteQuery {
+  readonly kind: 'find-invite';
+  readonly call: string;
+  /** The result of `inviteOf`, which is empty if the INVITE has no branch. */
+  readonly invite: string;
+}
+
 /** Queries which instance has a routing key in use. */
 export interface RoutingKeyQuery {
   readonly kind: 'find-key';
@@ -374,6 +382,7 @@ export type Query =
   | TrunkCallQuery
   | TransactionQuery
   | CallQuery
+  | InviteQuery
   | RoutingKeyQuery
   | KeyUseQuery
   | PrimaryQuery

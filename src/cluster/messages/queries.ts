@@ -27,6 +27,15 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
     encode: ({ call }) => bare(call),
     decode: (call) => (/^[0-9a-v]{13}$/.test(call) ? { kind: 'find-call', call } : undefined),
   },
+  'find-invite': {
+    prefix: 'j',
+    level: featureLevels.sharedTransactions,
+    encode: ({ call, invite }) => bare(call + invite),
+    decode(text) {
+      if (!/^(?:[0-9a-v]{13}){1,2}$/.test(text)) return undefined;
+      return { kind: 'find-invite', call: text.slice(0, 13), invite: text.slice(13) };
+    },
+  },
   'find-key': {
     prefix: 'k',
     level: featureLevels.leases,

@@ -186,10 +186,11 @@ export class Directory {
    *   undefined if there is none and the proposal, if any, applies.
    */
   query(
-    { message, arrival }: SipRequest,
+    request: SipRequest,
     lookup: TransactionLookup,
     decided: (known: Assignment | undefined) => void,
   ): void {
+    const { message, arrival } = request;
     const { transaction, proposed } = lookup;
     if (this.#waiting.isFull()) return decided(undefined);
     const digests = this.#digestsOf(message);
@@ -222,7 +223,8 @@ export class Directory {
             transaction,
             known === undefined ? [...slow, ...slowOthers] : [],
           );
-          settle(known);
+          if (known !== undefined || message.method !== 'CANCEL') settle(known);
+          else this.#searcher.findInvite(request, digests[0]!, settle);
         },
         arrival.address,
       );

@@ -10,7 +10,9 @@ import type { SipRequest } from '../request.ts';
 import { UnansweredQueries } from './unanswered-queries.ts';
 import type { WaitingRequests } from './waiting-requests.ts';
 import { keyStateOf, type Query } from '../../cluster/messages/index.ts';
-import { callName } from '../../calls/call-names.ts';
+import { featureLevels } from '../../cluster/features.ts';
+import { digestAt } from '../../routing/instance-pool.ts';
+import { callName, callOf, inviteOf } from '../../calls/call-names.ts';
 import { SharedRateLimiter } from '../../base/rate-limiter.ts';
 
 /** A call that a request belongs to or refers to, and whose instance this peer does not know. */
@@ -129,6 +131,31 @@ export class Searcher {
     );
     const keepers = keepersOf(instance).filter((peer) => peer !== view().self);
     ports.query(keepers, { kind: 'find-use', digest, instance }, settle);
+  }
+
+  /**
+   * Looks for the INVITE of a CANCEL in those shards of the call table that this process does not keep.
+   *
+   * @param digest orders the failover targets of the instance that is found
+   */
+  findInvite({ message, arrival }: SipRequest, digest: KeyDigest, found: SearchDone): void {
+    const view = this.#options.view();
+    if (view.level < featureLevels.sharedTransactions) return found(undefined);
+    const keepers = [...view.instances.keys()]
+      .map((instance) => this.#options.keepersOf(instance))
+      .flatMap((peers) => (peers.includes(view.self) ? [] : peers));
+    const query = {
+      kind: 'find-invite',
+      call: callOf(message),
+      invite: inviteOf(message),
+    } as const;
+    const done: SearchDone = (known) =>
+      found(known && { ...known, keyDigest: digestAt(view, known.instance, digest) });
+    this.search([...new Set(keepers)], query, done, arrival.address);
+  }
+
+  instanceOfInvite(call: string, invite: string): string | undefined {
+    return this.#options.instancesWithInvite(call, invite)[0];
   }
 
   /** Returns the instance that has a routing key in use, as far as this peer knows. */

@@ -1,4 +1,5 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
+import { callOf, inviteOf } from '../../calls/call-names.ts';
 import { mayServe } from '../../cluster/view/index.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
@@ -53,7 +54,10 @@ export class StrayCancels {
     const namesInstance = ['stamp', 'stamp-key', 'addressed'].includes(located.reason);
     const doubtMs = known === undefined ? stableMs : transactionLimits.timeoutMs;
     const isInDoubt = !namesInstance && this.#calmMs < doubtMs;
-    const open = this.#options.instancesWithInvite(request.message);
+    const open = this.#options.instancesWithInvite(
+      callOf(request.message),
+      inviteOf(request.message),
+    );
     const copies = open.filter((name) => name !== located.instance);
     const others = isInDoubt && known === undefined ? this.#otherInstances(request, route) : copies;
     const mayWait = this.#mayWait(request, route, isInDoubt);
