@@ -3,7 +3,7 @@ import { dialogLimits } from '../../src/calls/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { accountTraffic, registeredCalls } from './account-checks.ts';
 import type { Evidence, Suspect, Violation } from './evidence.ts';
-import { serverEnds } from './faults.ts';
+import { peerEnds, serverEnds } from './faults.ts';
 import { anchoredMedia, refreshMedia } from './media-checks.ts';
 import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
 import type { TrackedCall } from './workload.ts';
@@ -241,7 +241,8 @@ async function* sameTables({ rig, insight }: Evidence, delayMs = 0): Violations 
 
 /**
  * No count is too low. The count of a draining instance matters, so within two minutes it is not too high either. A call
- * that was never answered cannot be asked about, and counts until Timer C has passed.
+ * that was never answered cannot be asked about, and counts until Timer C has passed. So does one whose answer was lost
+ * with a peer: only the 2xx names its dialog, whose tag may differ from that of the 180, so no probe can show its end.
  */
 async function* rightCounts(evidence: Evidence, drained: readonly string[]): Violations {
   const { rig } = evidence;
@@ -251,13 +252,28 @@ async function* rightCounts(evidence: Evidence, drained: readonly string[]): Vio
   yield* found.filter((it) => !isTooHigh(it));
   for (let pauseMs = spreadMs; found.some(isTooHigh); pauseMs *= 2) {
     const suspects = found.filter(isTooHigh).flatMap((it) => it.suspects ?? []);
-    const wasAnswered = suspects.some(({ call }) => call!.call.dialogs.size > 0);
+    const wasAnswered = suspects.some(
+      (it) => it.call!.call.dialogs.size > 0 && !wasAnswerLost(it, evidence),
+    );
     const endMs = startMs + (wasAnswered ? correctionMs : dialogLimits.earlyMs + spreadMs);
     if (rig.deployment.nowMs >= endMs) break;
     await rig.pass(Math.min(pauseMs, endMs - rig.deployment.nowMs));
     found = await wrongCounts(evidence, drained);
   }
   yield* found.filter(isTooHigh);
+}
+
+/** Whether the peers have an answered call as ringing, and a peer that handled it has ended. */
+function wasAnswerLost({ instance, call }: Suspect, { insight, nemesis }: Evidence): boolean {
+  const { callId, atMs } = call!;
+  return (
+    insight.isRinging(instance, callId) === true &&
+    nemesis
+      .during(peerEnds, atMs, Infinity)
+      .some(({ peers: [peer = ''], stoppedMs }) =>
+        insight.hasHandled(peer, callId, atMs, stoppedMs),
+      )
+  );
 }
 
 function runningCalls(evidence: Evidence): ServerCall[] {

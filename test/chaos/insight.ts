@@ -51,6 +51,8 @@ export interface Insight {
     callId: string,
     toMs: number,
   ): boolean | undefined;
+  /** Whether the peers have a call as ringing. */
+  isRinging(instance: string, callId: string): boolean | undefined;
   /** Returns the peers at which browsers sent requests at a certain time. */
   webIngressAt(atMs: number): readonly string[] | undefined;
   /** Returns those of an instance's calls that the peers count, or those that they do not count. */
@@ -70,6 +72,7 @@ export function noInsight(): Insight {
     wasBlocked: unknown,
     hasHandled: unknown,
     wasLost: unknown,
+    isRinging: unknown,
     webIngressAt: unknown,
     selectCounted: unknown,
     tableDifferences: () => [],
@@ -123,6 +126,10 @@ export class SimulatorInsight implements Insight {
     const key = table === 'calls' ? callName(callId) : digest;
     const lostAtMs = this.#lostAtMs.get(`${instance} ${table} ${key}`);
     return lostAtMs !== undefined && lostAtMs <= toMs;
+  }
+
+  isRinging(instance: string, callId: string): boolean {
+    return this.#running.some(({ core }) => core.tracker.of(instance).isRinging(callName(callId)));
   }
 
   webIngressAt(atMs: number): readonly string[] {
