@@ -27,6 +27,8 @@ export interface Label {
   readonly isFinal: boolean;
   /** The RSeq and CSeq of the reliable provisional response that has carried the party's latest offer, if one has. */
   readonly offeredIn: string;
+  /** The party to which a request has carried the latest offer. A session that has just moved has no other record of it. */
+  readonly offeredTo: string;
 }
 
 /** A session as an engine reports it. */
@@ -61,8 +63,8 @@ export function engineTag(session: Session, side: Side): string {
   return `${sessionName(session)}-${side}`;
 }
 
-export function labelText({ party, isFinal, offeredIn }: Label): string {
-  return `${party}/${isFinal ? 'final' : 'early'}/${offeredIn}`;
+export function labelText({ party, isFinal, offeredIn, offeredTo }: Label): string {
+  return `${party}/${isFinal ? 'final' : 'early'}/${offeredIn}/${offeredTo}`;
 }
 
 /** Returns our sessions in the reply to a `query`. */
@@ -87,8 +89,8 @@ export function sessionsIn(reply: Dictionary): SessionState[] {
 }
 
 function readLabel(text: string): Label {
-  const [party = '', stage, offeredIn = ''] = text.split('/');
-  return { party, isFinal: stage === 'final', offeredIn };
+  const [party = '', stage, offeredIn = '', offeredTo = ''] = text.split('/');
+  return { party, isFinal: stage === 'final', offeredIn, offeredTo };
 }
 
 export function isConfirmed({ labels }: SessionState): boolean {

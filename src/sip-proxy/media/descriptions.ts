@@ -44,6 +44,7 @@ export function describe(
     party: partyOf(isRequest ? fromTag : toTag),
     isFinal: isFinal || state?.labels[from].isFinal === true,
     offeredIn: rseq === undefined ? '' : `${Number(rseq)}-${cseqNumber}`,
+    offeredTo: type === 'offer' && isRequest && toTag !== undefined ? partyOf(toTag) : '',
   };
   return { type, callId, session, sdp, from, label, cookie, isLater };
 }
@@ -57,5 +58,6 @@ export function answersInPrack(prack: SipMessage, { labels }: SessionState): boo
 
 /** Whether a session carries the media of another fork than the one that a message belongs to. */
 export function isOfOtherFork({ fromTag, toTag }: SipMessage, state: SessionState): boolean {
-  return !['', partyOf(fromTag), partyOf(toTag)].includes(calleeOf(state));
+  const callee = calleeOf(state) || state.labels[state.session.callerSide].offeredTo;
+  return !['', partyOf(fromTag), partyOf(toTag)].includes(callee);
 }
