@@ -26,6 +26,8 @@ const resetMs = 3_000;
 const handoverMs = 2_000;
 /** The time at which a client sends the last copy of a request over UDP (RFC 3261 section 17.1). */
 const lastCopyMs = 31_500;
+/** The time between the last two copies of a BYE. */
+const copyIntervalMs = 4_000;
 /** The time for which a peer withholds the 481 to a CANCEL whose INVITE it cannot find. */
 const cancelWaitMs = 23_000;
 /** The time after which gossip forgets a dead peer. */
@@ -150,10 +152,15 @@ export const exceptions: readonly Exception[] = [
   },
   {
     // The network blocked a request or its response for the whole transaction, or blocked its only copy on a connection.
+    // If the block ends just before the last copy of a server's BYE, and the server's own peer is down by then, no copy had a path either.
     name: 'no-path',
     kinds: ['bye-missed', 'bye-misses-carrier', 'left-ringing'],
-    covers: ({ instance, call, fromMs, toMs }, { rig, nemesis, insight }) => {
-      const endMs = Math.min(toMs, fromMs + lastCopyMs);
+    covers: ({ instance, call, fromMs, toMs }, { rig, nemesis, insight }, { kind }) => {
+      const lastMs = Math.min(toMs, fromMs + lastCopyMs);
+      const isLastLost =
+        kind === 'bye-misses-carrier' &&
+        nemesis.during(peerEnds, lastMs).some(({ peers }) => peers.includes(instance));
+      const endMs = isLastLost ? lastMs - copyIntervalMs : lastMs;
       return nemesis
         .during(sipBlocks, fromMs, endMs)
         .filter((block) => rig.plan.transport !== 'UDP' || block.toMs >= endMs)
