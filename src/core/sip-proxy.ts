@@ -183,6 +183,7 @@ export class SipProxy implements ApplicationOutlet {
         mayLackPeers: () =>
           node.isAnyPeerAway ||
           (config.gossip.seeds.length > 0 && this.pipeline?.directory.isAlone === true),
+        hasAwayPeers: () => membership.awayPeers().length > 0,
         isEnding: () => life.isEnding,
         isResuming: () => sockets.stalls.isResuming(),
         signsWithOtherKey: (peer) => membership.signsWithUnknownKey(peer),

@@ -196,6 +196,8 @@ export interface PeerState {
   readonly acceptsCalls: (instance: string) => boolean;
   /** Whether a peer is out of reach, or this one has seeds and knows no other, as after a start during a partition. */
   readonly mayLackPeers: () => boolean;
+  /** Whether a peer that gossip has not forgotten yet has failed or has no link. */
+  readonly hasAwayPeers: () => boolean;
   /** Whether the peer is shutting down and has closed its links. */
   readonly isEnding: () => boolean;
   /**

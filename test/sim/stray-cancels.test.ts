@@ -125,6 +125,13 @@ describe('a CANCEL of an unknown transaction', () => {
     assert.deepEqual(results, ['3,', '3,481']);
   });
 
+  it('gets no early 481 during a partition that has lasted for minutes', () => {
+    const site = siteWith({});
+    site.cluster.divide(['p3'], 400_000, 3_000);
+    site.cluster.clock.run(300_000);
+    assert.deepEqual(cancelUnknown(site), [3, []]);
+  });
+
   it('gets its 481 at once if nobody would retransmit it', () => {
     assert.deepEqual(cancelUnknown(siteWith({ serverTransport: 'TCP' }), 'TCP'), [3, [481]]);
   });

@@ -346,6 +346,7 @@ export function pipelineOptions(
       isUnready: () => view().instances.get(view().instance)?.status !== 'ready',
       acceptsCalls: () => false,
       mayLackPeers: () => false,
+      hasAwayPeers: () => false,
       isEnding: () => false,
       isResuming: () => false,
       signsWithOtherKey: () => false,

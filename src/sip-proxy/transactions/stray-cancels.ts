@@ -52,8 +52,9 @@ export class StrayCancels {
   delivering(request: SipRequest, route: SipRoute): void {
     const { known, located } = route;
     const namesInstance = ['stamp', 'stamp-key', 'addressed'].includes(located.reason);
-    const doubtMs = known === undefined ? stableMs : transactionLimits.timeoutMs;
-    const isInDoubt = !namesInstance && this.#calmMs < doubtMs;
+    const isSettled =
+      known === undefined ? this.#isStable : this.#calmMs >= transactionLimits.timeoutMs;
+    const isInDoubt = !namesInstance && !isSettled;
     const open = this.#options.instancesWithInvite(
       callOf(request.message),
       inviteOf(request.message),
@@ -81,7 +82,7 @@ export class StrayCancels {
   /** Whether a CANCEL whose pool is unknown waits for a peer that knows its INVITE, instead of getting 481. */
   postpones(request: SipRequest, verdict: Verdict): boolean {
     if (verdict.kind !== 'answer' || verdict.answer !== unknownCall) return false;
-    if (request.message.method !== 'CANCEL' || this.#calmMs >= stableMs) return false;
+    if (request.message.method !== 'CANCEL' || this.#isStable) return false;
     if (!this.#options.peer.mayLackPeers()) return false;
     return this.#options.now() < this.#remember(request, true, 0).untilMs;
   }
@@ -94,6 +95,11 @@ export class StrayCancels {
     if (isIncomplete && (request.arrival.transport === 'UDP' || !isReliable)) return true;
     if (known === undefined) return false;
     return known.instance !== instance || this.#options.ports.linkTo(instance) === 'down';
+  }
+
+  /** The other side of a partition keeps taking calls, however long the partition lasts. */
+  get #isStable(): boolean {
+    return this.#calmMs >= stableMs && !this.#options.peer.hasAwayPeers();
   }
 
   /** The time since the latest change of the ring, the rules or the peers. */
