@@ -91,8 +91,7 @@ export class ServerTest {
     const isInTime = (): boolean => clock.now() - startMs <= freshMs;
     this.#dueAtMs = startMs + Math.min(testIntervalMs, testPauseMsMin * 2 ** this.#failures++);
     this.#askAboutInvented(model, (invented) => {
-      // An overloaded server says nothing about the dialog, and a proxy never reports an unknown one itself.
-      if (invented === 503) return;
+      // A proxy never reports an unknown dialog itself.
       const isRejected = model.routes === '' ? invented === 481 : invented >= 300;
       if (!isRejected) return this.#record('confirms-all');
       if (isLive === undefined || !isInTime()) return;
@@ -103,7 +102,7 @@ export class ServerTest {
         else if (outcome === 'confirmed') this.#record('reliable');
         else if (outcome === 'denied' && isInTime() && this.#isDenialConclusive(model))
           clock.schedule(clock.now() + probeLimits.crossingByeMs, () => {
-            if (isLive()) this.#record('denies-all');
+            if (isLive()) this.#concludeFromDenial(model);
           });
       });
     });
@@ -114,10 +113,20 @@ export class ServerTest {
     return !isCaller || !this.hasPassed || this.#failures > probeLimits.callerDenialsMax;
   }
 
+  /** A caller is asked once more, because by now it has received a repetition of the 2xx (RFC 3261 section 13.3.1.4). */
+  #concludeFromDenial(model: ProbedDialog): void {
+    if (!model.isCaller) return this.#record('denies-all');
+    this.#parts.probes.ask(this.#instance, model, (status) =>
+      this.#record(outcomeOf(status) === 'confirmed' ? 'reliable' : 'denies-all'),
+    );
+  }
+
   #askAboutInvented(model: ProbedDialog, responded?: (status: number) => void): void {
     const { clock, probes } = this.#parts;
     this.#inventedAtMs = clock.now();
     probes.askAboutInvented(this.#instance, model, (status) => {
+      // An overloaded server says nothing about the dialog.
+      if (status === 503) return;
       this.#respondedAtMs = clock.now();
       responded?.(status);
     });

@@ -58,8 +58,8 @@ export class CallAudit {
   #steppedAtMs: number;
   /** The latest time at which this peer may have missed the messages that other peers saw. */
   #awayAtMs: number;
-  /** The latest time at which the cluster had an older peer, so that no refresh was recorded. */
-  #withoutLeasesAtMs = -Infinity;
+  /** The latest time at which the cluster may have had an older peer, so that no refresh was recorded. */
+  #withoutLeasesAtMs: number;
 
   constructor(node: Node) {
     const { config, world, tables, tracker } = node;
@@ -82,7 +82,7 @@ export class CallAudit {
       isNearTrunkLimit: (call) => node.trunkCalls.isNearLimit(call),
     };
     node.dispatcher.serve(callsRequest, this.apply);
-    this.#steppedAtMs = this.#awayAtMs = clock.now();
+    this.#steppedAtMs = this.#awayAtMs = this.#withoutLeasesAtMs = clock.now();
     this.#timer = new Timer(clock, () => this.#step());
     this.#timer.set(clock.now() + probeLimits.roundPauseMs);
   }

@@ -250,6 +250,23 @@ describe('the requests in a dialog', () => {
     assert.equal(site.counted, 1);
   });
 
+  it('may have passed an older peer before it was upgraded, so its timers start again', () => {
+    const site = withTimers();
+    const { caller } = site.place(1)[0]!;
+    const owner = site.site.cluster.running.find(({ core }) => core.tables.owns('s1'))!.name;
+    for (const level of [ownLevel, ownLevel - 1, ownLevel - 1, ownLevel - 1]) {
+      announceLevel(site.site.cluster, owner, level);
+      site.run(40_000);
+      caller.send('UPDATE', [timer], () => undefined);
+      site.run(1_000);
+    }
+    site.site.killPeer(owner, 'process');
+    site.run(3_000);
+    site.site.start(owner);
+    site.run(25_000);
+    assert.equal(site.counted, 1);
+  });
+
   it('may have passed the other side of a partition, so no timer expires there', () => {
     const site = withTimers();
     const { caller } = site.place(1)[0]!;
@@ -354,6 +371,17 @@ describe('a server that has placed a call', () => {
     assert.ok(site.counter('call_probes', 'denied') > 0);
   });
 
+  it('passes its first test although the first 200 of that call is lost', async () => {
+    const site = new CallSite();
+    let responses = 0;
+    site.server.intercepts = ({ status }) => status === 200 && responses++ === 0;
+    site.server.call(`sip:bob@${site.callee.address}`);
+    site.run(5_000);
+    assert.deepEqual((await site.overview()).notes ?? [], []);
+    const real = site.probes.filter(({ isInvented }) => !isInvented);
+    assert.equal(real.filter(({ message }) => message.method === 'INFO').length, 2);
+  });
+
   it('can still be asked after it has denied a call that it had lost before the 200', () => {
     const site = new CallSite();
     site.place(1);
@@ -389,6 +417,7 @@ describe('a server that cannot be asked', () => {
     [200, 'does not respond with 481 to an INFO in an unknown dialog'],
     [404, 'does not respond with 481 to an INFO in an unknown dialog'],
     [481, 'responds with 481 to an INFO in a live dialog'],
+    [503, 'does not respond to an INFO'],
     [undefined, 'does not respond to an INFO'],
   ] as const;
   for (const [status, cause] of cases) {
