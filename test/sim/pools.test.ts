@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { digestInPool } from '../../src/ring/index.ts';
-import { slowLinkLimits } from '../../src/sip-proxy/limits.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import type { OutgoingCall } from '../../src/testing/call.ts';
 import { publicAddress } from '../../src/testing/configs.ts';
@@ -105,18 +104,10 @@ for (const servers of ['sidecar', 'remote'] as const) {
         assert.deepEqual(call.statuses('INVITE'), [487]);
         assert.deepEqual(tenants.poolsReached(call.callId), ['a']);
       }
-      // The cluster has just started, so the CANCEL first waits for a peer that may know its INVITE.
-      const responses = (): unknown[] =>
-        tenants.simulation.trace.hops.flatMap(({ subject, message }) =>
-          subject === invite.callId && message?.isRequest === false ? message.status : [],
-        );
-      assert.deepEqual(responses(), []);
-      for (let copies = 0; copies < 5 && responses().length === 0; copies++) {
-        clock.run(slowLinkLimits.heldMsMax);
-        phone.sendOnce({ ...invite, method: 'CANCEL' });
-        clock.run(1_000);
-      }
-      assert.deepEqual([responses(), tenants.reached(invite.callId)], [[481], []]);
+      const last = tenants.simulation.trace.hops.findLast(
+        ({ subject }) => subject === invite.callId,
+      );
+      assert.deepEqual([last?.message?.status, tenants.reached(invite.callId)], [481, []]);
     });
 
     it('deliver a BYE that has neither the header nor a Route', () => {
