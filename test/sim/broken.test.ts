@@ -36,11 +36,12 @@ describe('the matrix, broken on purpose', () => {
     assert.deepEqual([...redRows({ ...privateHeader, keys: 'round robin' }, {})], []);
   });
 
-  it('is red when the memories forget', () => {
+  it('is red when the memories forget, except for a CANCEL, which the call table still routes', () => {
     const red = redRows(privateHeader, { createMemory: () => new ForgetfulMemory() });
-    for (const kind of ['CANCEL', 'ACK to non-2xx', 'every hop'] as const) {
+    for (const kind of ['ACK to non-2xx', 'every hop'] as const) {
       assert.ok(red.has(kind), `${kind} was green`);
     }
+    assert.ok(!red.has('CANCEL'));
   });
 
   it('is red when directories know and answer nothing', () => {
@@ -61,7 +62,6 @@ describe('the matrix, broken on purpose', () => {
     const cell = { ...privateHeader, keys: 'rules replaced' } as const;
     const red = redRows(cell, { createMemory: () => new ForgetfulMemory() });
     assert.ok(red.has('retransmitted INVITE'));
-    assert.ok(red.has('CANCEL'));
   });
 
   it('keeps what bears a stamp even so', () => {
