@@ -1,5 +1,9 @@
+import { BoundedCache } from './bounded-cache.ts';
 import { InstanceStats, type ResponseStats, type CountedProtocol } from './response-stats.ts';
 import { OpenRequests, transactionName, type ClientVia } from './open-requests.ts';
+
+/** The number of recent rejections whose retransmissions are recognised. An older one only counts again. */
+const recentRejections = 2_048;
 
 /**
  * Counts requests by the path that they take to their instance. A relayed request is counted twice: by the peer that
@@ -26,6 +30,8 @@ export class RequestCounts {
   uncounted = 0;
   readonly #instances = new Map<string, InstanceStats>();
   #open: OpenRequests | undefined;
+  /** The peer rejects statelessly, so it rejects each retransmission again (RFC 3261 section 8.2.7). */
+  readonly #rejected = new BoundedCache<true>(recentRejections);
 
   /**
    * Returns the response statistics of an instance, creating them on first use.
@@ -91,7 +97,12 @@ export class RequestCounts {
   ): void {
     const { topVia, callId, method } = request;
     const response = { callId, cseqMethod: method, status };
-    if (topVia !== undefined && this.answered(topVia, response, nowMs)) return;
+    if (topVia !== undefined) {
+      const rejection = `${transactionName(topVia, callId, method)} ${status}`;
+      const isRepeated = this.#rejected.peek(rejection) === true;
+      this.#rejected.set(rejection, true);
+      if (this.answered(topVia, response, nowMs) || isRepeated) return;
+    }
     this.answers('sip', 'none', method).count(status);
   }
 

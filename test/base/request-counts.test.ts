@@ -89,6 +89,13 @@ describe('requests by their answer', () => {
     assert.deepEqual(counts.seen('none'), { 'REGISTER 5xx': 1 });
   });
 
+  it('count once if the peer also rejects their retransmissions', () => {
+    const counts = new Counts();
+    for (const branch of ['z9hG4bK1', 'z9hG4bK2', 'z9hG4bK1'])
+      counts.rejected(transaction(branch), 503, 0);
+    assert.deepEqual(counts.seen('none'), { 'INVITE 5xx': 2 });
+  });
+
   it('are left out above the limit, and that is counted', () => {
     const counts = new Counts();
     const { openMax } = openRequestLimits;

@@ -18,13 +18,6 @@ const knownFaults: readonly KnownFault[] = [
     applies: (row, scenario) => isSprayed(row) && isRetransmitted(row, scenario),
     message: /^sailring_requests_total|shows errors at|calls the healthy server \S+ failing/u,
   },
-  {
-    name: "the peer's own 503 counts again for each retransmission, and stays in the log if a retransmission is admitted",
-    applies: ({ attempt, transport }, scenario) =>
-      attempt === 'lost' && transport === 'udp' && scenario === 'hot-key',
-    message:
-      /for INVITE 5xx at none|line of INVITE .* has (status 503|attempts 0|instance undefined)/u,
-  },
 ];
 
 /** The rows with a rare race, which the covering rows of a scenario may miss. */
