@@ -34,8 +34,12 @@ const slowInRealTime = [
   'releases/surface',
 ];
 
-/** These files take minutes, and smaller tests of the full suite cover the same code. */
-const beforeRelease = ['e2e/faults-crowd', 'sim/overload/fifty-peers'];
+/** These files would take the full suite beyond its time limit, and smaller tests in it cover the same code. */
+const beforeRelease = [
+  'e2e/{faults-crowd,http-identity,many-tunnels,runbook}',
+  'e2e/comparison/comparison',
+  'sim/overload/{fifty-peers,healthy-servers}',
+];
 
 /** These files judge losses under load, so no other test may compete with their peers. */
 const underLoad = [

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { bySuite } from '../support/suite.ts';
 import { keyModes } from './keys.ts';
 import {
   ownerStates,
@@ -34,9 +35,12 @@ function nameOf({ sprayer, keys, change }: Cell): string {
   return `${sprayer}, ${keys}, ${change}`;
 }
 
-for (const state of ownerStates) {
+/** The full suite plays every third cell, and begins with another one for each state. */
+const stride = bySuite({ full: 3, release: 1 });
+
+for (const [offset, state] of ownerStates.entries()) {
   describe(`the owner is ${state}`, () => {
-    const cells = cellsOf(state);
+    const cells = cellsOf(state).filter((_, index) => (index + offset) % stride === 0);
     const results = cells.map((cell, index) => lazy(() => runCell(cell, { seed: index + 1 })));
 
     for (const kind of [...kinds, 'every hop'] as const) {
