@@ -38,7 +38,9 @@ const slowInRealTime = [
 const beforeRelease = [
   'e2e/{faults-crowd,http-identity,many-tunnels,runbook}',
   'e2e/comparison/comparison',
-  'sim/overload/{fifty-peers,healthy-servers}',
+  'sim/overload/{fifty-peers,healthy-servers,three-peers}',
+  'sim/gossip/faults',
+  'sim/long-ringing',
 ];
 
 /** These files judge losses under load, so no other test may compete with their peers. */
