@@ -3,7 +3,7 @@ import type { Counters } from '../base/counters.ts';
 import { buildDialogProbe, parseSipMessage, type ProbedDialog } from '../sip/index.ts';
 import { probeLimits } from './limits.ts';
 
-/** What a response says about a dialog. */
+/** The state of a dialog according to the response to a probe. */
 export type ProbeOutcome = 'confirmed' | 'denied' | 'unreachable';
 
 /** A proxy sends these itself if it has not reached the party that knows the dialog (RFC 3261 section 16, RFC 5626). */

@@ -155,7 +155,7 @@ export class InstanceAudit {
     return 0;
   }
 
-  /** Returns what shows without a probe that a call is over. */
+  /** Returns the evidence, other than a probe, that a call has ended. */
   #evidenceOfEnd(
     [name, call]: NamedCall,
     { isInformed, isStopped, recordedMs }: Circumstances,
