@@ -192,11 +192,16 @@ export class Membership {
     return (this.#options.world.gossip?.members() ?? []).map(announcedMember);
   }
 
-  /** Returns the peers that have failed or have no link. Unlike a peer that has left, they may still be running. */
-  awayPeers(): string[] {
+  /** Returns the peers that gossip has declared dead. Unlike a peer that has left, they may still be running. */
+  failedPeers(): string[] {
     const failed = this.members().filter(({ state, announced }) => announced && state === 'dead');
+    return failed.map(({ name }) => name);
+  }
+
+  /** Returns the peers that have failed or have no link. */
+  awayPeers(): string[] {
     const unlinked = this.#peers.filter((name) => !this.#options.world.links.isUp(name));
-    return [...failed.map(({ name }) => name), ...unlinked];
+    return [...this.failedPeers(), ...unlinked];
   }
 
   /** Returns the health of an instance in the view, or undefined if the view has no such instance. */

@@ -36,6 +36,7 @@ export class Accounts implements TrunkAccounts {
     this.registrant = new Registrant({
       ...{ tables, trunks, counters, log, bindings: this.bindings },
       candidates: () => this.#candidates(),
+      failedPeers: () => node.membership.failedPeers(),
       isHolder: () => node.floating?.heldSince !== undefined,
       isClosed: (connection) => world.sip.isClosed?.(connection) === true,
     });

@@ -58,7 +58,7 @@ export class RelayedRequests {
     if (!parsed.ok) return this.#drop(parsed.fault);
     const { message } = parsed;
     const tooOld = this.#tooOld(message);
-    if (tooOld !== undefined && isRetransmitted(message)) return this.#drop(tooOld);
+    if (tooOld !== undefined) return this.#drop(tooOld);
     if (divertedInvites.isLateCopy(message, envelope)) return this.#drop('duplicate-invite');
     movedFlows.learn(message, envelope.flow);
     const isOurs = isForOwnInstance(message, envelope, view());
@@ -102,11 +102,19 @@ export class RelayedRequests {
     this.#options.ports.send(target, bytes, failed);
   }
 
-  /** Returns the reason to drop a relayed request if its client retransmits it. */
+  /** Returns the reason to drop a relayed request that has waited too long and will be retransmitted. */
   #tooOld(message: SipMessage): string | undefined {
-    if (this.#parts.router.isResuming()) return 'stood-still';
+    if (this.#parts.router.isResuming())
+      return isRetransmitted(message) || this.#isRepeatedInvite(message) ? 'stood-still' : undefined;
     const isStale = this.#options.shedding?.dropsStale(message, 'streams') === true;
-    return isStale ? 'stale-relayed' : undefined;
+    return isStale && isRetransmitted(message) ? 'stale-relayed' : undefined;
+  }
+
+  /** The ingress peer retransmits for a client on a connection if the server uses UDP. Its call may be over by now. */
+  #isRepeatedInvite({ method }: SipMessage): boolean {
+    const { instance, instances } = this.#options.view();
+    const { applications = [], sipTransport } = instances.get(instance) ?? {};
+    return method === 'INVITE' && applications.length > 0 && sipTransport === 'UDP';
   }
 
   /** Routes a returned request again, from its original bytes and without the instance that returned it. */

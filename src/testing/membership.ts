@@ -36,12 +36,21 @@ export class SimulatedMembership {
     this.#options = options;
   }
 
-  /** Adds a node, which learns the current members at once, as after a full sync with a seed. */
+  /**
+   * Adds a node, which learns the current members at once, as after a full sync with a seed. In a partition, a seed on
+   * the node's own side reports the other side as dead.
+   */
   join(listener: GossipNode): void {
+    const isApart = ({ name }: { name: string }): boolean => this.#areApart(name, listener.name);
+    const hasSeed = this.#listeners.some(
+      (it) => it.isRunning && it.name !== listener.name && !isApart(it),
+    );
     this.#listeners.push(listener);
-    const reached = [...this.#truth].filter(([name]) => !this.#areApart(name, listener.name));
-    this.#known.set(listener, new Map(reached));
-    listener.membersChanged(reached.map(([, member]) => member));
+    const members = [...this.#truth.values()]
+      .filter((member) => hasSeed || !isApart(member))
+      .map((member): Member => (isApart(member) ? { ...member, state: 'dead' } : member));
+    this.#known.set(listener, new Map(members.map((member) => [member.name, member])));
+    listener.membersChanged(members);
   }
 
   setState(node: GossipNode, bytes: Uint8Array): void {

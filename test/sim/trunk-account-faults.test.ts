@@ -28,6 +28,21 @@ describe('a trunk with an account', () => {
     assert.ok(rig.atServers.every(({ status }) => status !== 407));
   });
 
+  it('registers again if a peer has registered during a partition and lost its record of that', () => {
+    const rig = new TrunkSite();
+    const { registrant } = rig;
+    rig.site.cluster.divide([registrant], 10_000, 3_000);
+    rig.run(9_900);
+    const usurper = rig.registrant;
+    assert.notEqual(usurper, registrant);
+    const others = ['p1', 'p2', 'p3'].filter((peer) => peer !== registrant);
+    for (const peer of others) rig.site.killPeer(peer, 'process');
+    rig.run(1_000);
+    for (const peer of others) rig.site.start(peer);
+    rig.run(10_000);
+    rig.establish(rig.callOut());
+  });
+
   it('keeps calling the gateway that has the registration after one call to it was lost', () => {
     const rig = new TrunkSite({ serverSpread: 'fixed' });
     rig.gateways[0]!.admits = () => false;

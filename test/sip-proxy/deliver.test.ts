@@ -152,7 +152,7 @@ describe('What waits while its peer closes', () => {
 });
 
 describe('What has waited while this peer stood still', () => {
-  it('is dropped where it has come again to others since then, and taken where it came by a stream', () => {
+  it('is dropped if its client or its ingress peer retransmits it, and is delivered otherwise', () => {
     let isResuming = false;
     const peer = new PipelinePeer('a', clusterView('a', statuses), {
       isResuming: () => isResuming,
@@ -160,18 +160,19 @@ describe('What has waited while this peer stood still', () => {
     const byStream = arrivalOf({ transport: 'TCP', flow: 't1-7' });
     peer.hear({ callId: 'c1' });
     peer.hear({ callId: 'c2' }, byStream);
-    const [datagram, streamed] = peer.delivered;
+    peer.hear({ callId: 'c3', method: 'MESSAGE' }, byStream);
+    const relayed = peer.delivered.splice(0);
     isResuming = true;
-    peer.hear({ callId: 'c3' });
-    assert.equal(peer.delivered.length, 2);
-    peer.hear({ callId: 'c4' }, byStream);
-    assert.equal(peer.delivered.length, 3);
-    // The same from other peers.
-    for (const { message, envelope } of [datagram!, streamed!]) {
-      peer.pipeline.receiveRelayed(message.bytes, { ...envelope, hop: 1 });
+    peer.hear({ callId: 'c4' });
+    peer.hear({ callId: 'c5' }, byStream);
+    for (const { message, envelope } of relayed) {
+      peer.pipeline.receiveRelayed(message.bytes, { ...envelope, instance: 'a', hop: 1 });
     }
-    assert.deepEqual(peer.delivered[3]?.message.callId, 'c2');
-    assert.equal(peer.counters.get('sip_drops', 'stood-still'), 2);
+    assert.deepEqual(
+      peer.delivered.map(({ message }) => message.callId),
+      ['c5', 'c3'],
+    );
+    assert.equal(peer.counters.get('sip_drops', 'stood-still'), 3);
   });
 
   it('is taken where no other peer could have taken it', () => {

@@ -24,7 +24,8 @@ import {
  * The latest attempt for each trunk is an entry of a shared table, which says who made it and when the next one is due.
  * Every peer ranks the live peers alike from that entry. The first one acts when the attempt is due, or when the peer in
  * the entry has gone. Each further one acts a little later, so a peer that lacks the trunk or has hung blocks nothing. If
- * two peers register during a partition, the later entry wins afterwards, as the later REGISTER has at the carrier.
+ * two peers register during a partition, the later entry wins afterwards. The other side may have lost its entry in a
+ * restart, so the winner then registers again.
  */
 
 /** A live process that could register. */
@@ -57,6 +58,8 @@ export interface RegistrantParts {
   readonly log: Log<'info' | 'warn'>;
   /** Returns the live processes, including this one; none while this process must not register. */
   readonly candidates: () => readonly Candidate[];
+  /** Returns the peers that gossip has declared dead. */
+  readonly failedPeers: () => readonly string[];
   /** Whether this host has the floating addresses. */
   readonly isHolder: () => boolean;
   readonly isClosed: (connection: FlowId) => boolean;
@@ -85,6 +88,9 @@ export class Registrant {
   readonly #attempts: SharedTable<Attempt>;
   readonly #work = new Map<string, OwnWork>();
   #running: { tools: Tools; client: RegisterClient; timer: Timer } | undefined;
+  #failedPeers: readonly string[] = [];
+  /** The time by which the tables have merged after the latest return of a failed peer. */
+  #reunitedAtMs = -Infinity;
 
   constructor(parts: RegistrantParts) {
     this.#parts = parts;
@@ -126,6 +132,10 @@ export class Registrant {
     if (registering.length + this.#work.size === 0) return;
     timer.set(tools.clock.now() + accountLimits.checkMs);
     for (const [name, work] of this.#work) if (!work.isBusy) this.#withdrawOutdated(name, work);
+    const failedPeers = this.#parts.failedPeers();
+    if (this.#failedPeers.some((peer) => !failedPeers.includes(peer)))
+      this.#reunitedAtMs = tools.clock.now() + accountLimits.standInMs;
+    this.#failedPeers = failedPeers;
     const candidates = this.#parts.candidates();
     const isDraining = candidates.some((it) => it.name === tools.names.self && it.isDraining);
     for (const trunk of registering) {
@@ -150,7 +160,7 @@ export class Registrant {
     const attempt = this.attemptAt(trunk.name);
     const order = ranked(trunk.name, candidates, attempt);
     const rank = order.indexOf(tools.names.self);
-    const isDue = rank >= 0 && !work.isBusy && this.#isDue(trunk, work, order, tools.names.self);
+    const isDue = rank >= 0 && !work.isBusy && this.#isDue(trunk, work, order, tools);
     const nowMs = tools.clock.now();
     // A grant of one second would expire between two checks.
     const leftMs = (attempt?.waitMs ?? 0) - this.#attempts.ageMs(globalShard, trunk.name);
@@ -159,14 +169,18 @@ export class Registrant {
     if (nowMs - work.dueSinceMs >= rank * accountLimits.standInMs) this.#begin(trunk, work, tools);
   }
 
-  #isDue(trunk: Registering, work: OwnWork, order: readonly string[], self: string): boolean {
+  #isDue(trunk: Registering, work: OwnWork, order: readonly string[], tools: Tools): boolean {
+    const { self } = tools.names;
     const attempt = this.attemptAt(trunk.name);
     if (attempt === undefined) return true;
-    if (this.#attempts.ageMs(globalShard, trunk.name) >= attempt.waitMs) return true;
+    const ageMs = this.#attempts.ageMs(globalShard, trunk.name);
+    if (ageMs >= attempt.waitMs) return true;
     const isChanged = work.used !== undefined && settingsOf(work.used) !== settingsOf(trunk);
     if (attempt.state === 'unreachable') return attempt.peer === self && isChanged;
     const position = order.indexOf(attempt.peer);
     if (attempt.peer !== self) return position < 0 || order.indexOf(self) < position;
+    const reunitedForMs = tools.clock.now() - this.#reunitedAtMs;
+    if (attempt.state === 'registered' && 0 <= reunitedForMs && reunitedForMs < ageMs) return true;
     // After a restart, the connection that the carrier knows is gone, and the password may have been corrected.
     return work.used === undefined || isChanged || this.#hasLostPath(trunk, work);
   }
