@@ -62,13 +62,17 @@ export class KeyPublisher {
 
   /** Returns how a routing key is active at an instance whose shard this peer keeps. */
   activityOf(instance: string, digest: KeyDigest, kind: ActivityKind): Activity | undefined {
-    const { keys, instanceKeys, clock, returnedUnixMs, isUnverified } = this.#parts;
+    const { keys, keyOverrides, instanceKeys, clock, returnedUnixMs, isUnverified } = this.#parts;
     if (kind === 'connections') return instanceKeys.connectionsOf(instance, digest);
     const use = keys.get(instance)?.get(digest, clock.now());
     if (use === undefined || use.calls === 0) return undefined;
-    // Calls from before an outage may be gone. They rank like ringing ones until their server has confirmed them. If it
-    // cannot be asked, they only rank behind those that began elsewhere during the outage.
-    const sinceMs = Math.max(this.#unixMsOf(use.sinceMs), returnedUnixMs(instance));
+    const [beganUnixMs, returnUnixMs] = [this.#unixMsOf(use.sinceMs), returnedUnixMs(instance)];
+    // No probe can show whether a ringing call has survived an outage, so it must not keep callers from a registrar.
+    const registrar = keyOverrides.registrations.reportOf(digest)?.instance ?? instance;
+    if (registrar !== instance && !use.answered && beganUnixMs < returnUnixMs) return undefined;
+    // Answered calls from before an outage may be gone too. They rank like ringing ones until their server has confirmed
+    // them. If it cannot be asked, they only rank behind those that began elsewhere during the outage.
+    const sinceMs = Math.max(beganUnixMs, returnUnixMs);
     return { basis: 'calls', sinceMs, isRinging: !use.answered || isUnverified(instance) };
   }
 

@@ -105,7 +105,9 @@ export class RelayedRequests {
   /** Returns the reason to drop a relayed request that has waited too long and will be retransmitted. */
   #tooOld(message: SipMessage): string | undefined {
     if (this.#parts.router.isResuming())
-      return isRetransmitted(message) || this.#isRepeatedInvite(message) ? 'stood-still' : undefined;
+      return isRetransmitted(message) || this.#isRepeatedInvite(message)
+        ? 'stood-still'
+        : undefined;
     const isStale = this.#options.shedding?.dropsStale(message, 'streams') === true;
     return isStale && isRetransmitted(message) ? 'stale-relayed' : undefined;
   }

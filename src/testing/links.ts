@@ -14,7 +14,7 @@ import type { Hop, Trace } from './trace.ts';
 /** A peer, as the simulated links see it. */
 export interface LinkEnd {
   readonly name: string;
-  readonly core: Pick<Core, 'linkHandler' | 'peerUp'>;
+  readonly core: Pick<Core, 'linkHandler' | 'peerUp' | 'membership'>;
   readonly counters: Counters;
   readonly defects: unknown[];
   /** Runs an action in the peer's process: now, after a stall, or never if the process has ended. */
@@ -78,8 +78,11 @@ export class SimulatedLinks {
     const end = this.#ends.get(name);
     if (end === undefined) return;
     this.#ended.set(end, ending);
-    if (ending === 'reset') this.#breakExchanges(name);
-    else {
+    if (ending === 'reset') {
+      this.#breakExchanges(name);
+      for (const other of this.#ends.values())
+        this.#options.clock.after(0, () => other.run(() => other.core.membership.refresh()));
+    } else {
       this.#options.clock.after(linkSilenceMs, () => {
         this.#silent.add(end);
         this.#breakExchanges(name);

@@ -386,14 +386,21 @@ async function endCalls(evidence: Evidence): Promise<void> {
   await rig.pass(spreadMs);
 }
 
-/** A routing key without calls leaves a draining instance. */
+/** A routing key without calls leaves a draining instance, once the calls that were never answered have expired. */
 async function* freeKeys(evidence: Evidence, drained: readonly string[]): Violations {
+  const { rig, insight } = evidence;
   const byKey = callsByKey(evidence);
   const registered = evidence.workload.subscribers.map(({ address }) => address.user);
   const keys = [...byKey].flatMap(([key, calls]) => {
     const isFree = !registered.includes(key) && calls.every(({ state }) => state === 'over');
     return isFree && calls.some(({ instance }) => drained.includes(instance)) ? key : [];
   });
+  const isRinging = (it: ServerCall): boolean =>
+    insight.isRinging(it.instance, it.call.callId) === true;
+  const ended = keys.flatMap((key) => byKey.get(key)!);
+  for (let leftMs = dialogLimits.earlyMs; leftMs > 0 && ended.some(isRinging); leftMs -= spreadMs)
+    await rig.pass(spreadMs);
+  await rig.pass(spreadMs);
   for (const [{ key }, instance] of yield* probe(evidence, keys)) {
     if (!drained.includes(instance)) continue;
     const text = `${key} has no call, but stays at the draining ${instance}`;

@@ -59,11 +59,16 @@ export const exceptions: readonly Exception[] = [
       const calls = violation.kind === 'split-conference' ? rivalsOf(suspect, violation) : [call!];
       const hadItDown = ({ atMs, down }: Routing): boolean =>
         fromMs <= atMs && atMs <= toMs && down.includes(instance);
-      return faultsAt(suspect, evidence, ['server-pause', 'pause', 'partition', ...sipBlocks]).some(
+      // No peer has heard from a sidecar server before its own peer ends, so the server seems silent from then on.
+      const ends = faultsAt(suspect, evidence, peerEnds).map((it) => it.fromMs);
+      const silences = ['server-pause', 'pause', 'partition', ...sipBlocks] as const;
+      // An INVITE whose first copies were lost with a host may reach it after its reboot.
+      const reboots = violation.kind === 'split-conference' ? (['power-cut'] as const) : [];
+      return faultsAt(suspect, evidence, [...silences, ...reboots]).some(
         (fault) =>
           (violation.kind !== 'left-ringing' || fault.toMs >= fromMs + lastCopyMs) &&
           (fault.kind === 'firewall' ||
-            Math.min(fault.toMs, toMs) - fault.fromMs >= declaredDownMsMin) &&
+            Math.min(fault.toMs, toMs) - Math.min(fault.fromMs, ...ends) >= declaredDownMsMin) &&
           calls.some(
             ({ callId }) =>
               evidence.insight.routingsOf(callId)?.some(hadItDown) ?? fault.kind.endsWith('pause'),
@@ -108,9 +113,9 @@ export const exceptions: readonly Exception[] = [
       ),
   },
   {
-    // The routing key of a conference led away from its instance, and the entry that says where its calls are could not
-    // reach the peer that routed the next caller.
-    name: 'moved-key-unknown',
+    // The entry that says where the calls of a conference are could not reach the peer that routed the next caller. That
+    // peer's own choice was another instance, or a partition had put its choice out of reach until it was declared down.
+    name: 'conference-unknown',
     kinds: ['split-conference'],
     covers: (suspect, { nemesis, insight }, violation) => {
       const { instance, toMs } = suspect;
@@ -119,8 +124,11 @@ export const exceptions: readonly Exception[] = [
       );
       return routings.some(({ atMs, key }) => {
         if (key === undefined || atMs > toMs || atMs < suspect.call!.atMs) return false;
-        if (key.home === instance || key.published.includes(instance)) return false;
+        // With entries for two instances, the peer may have missed the one that ranks them anew.
+        if (key.published.join() === instance) return false;
         const kinds = key.withinReach.includes(instance) ? [] : divisions;
+        if (key.home === instance)
+          return nemesis.during(kinds, atMs).some((it) => it.toMs - it.fromMs >= declaredDownMsMin);
         return nemesis.during(['bad-frames', ...kinds], atMs - noticeMs, atMs).length > 0;
       });
     },

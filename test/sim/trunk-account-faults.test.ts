@@ -43,6 +43,23 @@ describe('a trunk with an account', () => {
     rig.establish(rig.callOut());
   });
 
+  it("sends a server's BYE on a new connection if the host with the carrier's connection has lost power", () => {
+    const rig = new TrunkSite({ transport: 'TCP', serverSpread: 'fixed', remoteServers: 0 });
+    const calls = Array.from({ length: 6 }, () =>
+      rig.establish(rig.gateways[0]!.call(`sip:100@${publicAddressOf('TCP')}`)),
+    );
+    const { hops } = rig.site.cluster.trace;
+    const ingress = hops.find((it) => it.message?.method === 'INVITE')!.to.split(' ')[0]!;
+    const kept = calls.filter(([, callee]) => {
+      const server = rig.servers.findIndex(({ received }) => received.includes(callee));
+      return `p${server + 1}` !== ingress;
+    });
+    rig.site.killPeer(ingress, 'host');
+    for (const [, callee] of kept) callee.hangUp();
+    rig.run(20_000);
+    assert.deepEqual(new Set(kept.map(([caller]) => caller.endedBy)), new Set(['remote-bye']));
+  });
+
   it('keeps calling the gateway that has the registration after one call to it was lost', () => {
     const rig = new TrunkSite({ serverSpread: 'fixed' });
     rig.gateways[0]!.admits = () => false;

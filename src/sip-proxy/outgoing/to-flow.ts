@@ -1,5 +1,6 @@
 import { readRouteUri, readUri, type Rejection, type SipMessage } from '../../sip/index.ts';
 import type { ListenerNames, SipNames } from '../arrival.ts';
+import { followsAnother } from '../classify.ts';
 import { flowOf, withoutLocalAddress } from '../flows/client-address.ts';
 import { farEndParameter, readFarEnd, scopeOfTo } from '../flows/far-end.ts';
 import { isApplicationFlow, listenerOfConnection } from '../flows/flow-id.ts';
@@ -14,7 +15,7 @@ import { staysInside } from '../sender.ts';
 import type { SipTarget } from '../sip-target.ts';
 import { dialogTargets, farEndOf } from './dialog-targets.ts';
 import { destinationOf, hostPortOf, listenerFor, looseRoute, nextHopOf } from './next-hop.ts';
-import { soleDestination } from '../transactions/table.ts';
+import { nameOf, soleDestination } from '../transactions/table.ts';
 import type { Destination } from '../transactions/transaction.ts';
 import {
   answersChallenges,
@@ -83,8 +84,14 @@ function flowDestination(
   challenges?: Challenges,
 ): Destination {
   const id = challenges === undefined ? '' : attemptId('', challenges);
-  const send = (own: SipRequest): void =>
-    void sendFinal(token, writeForFlow(token, own, options, challenges), options);
+  const send = (own: SipRequest): void => {
+    const { message } = own;
+    if (sendFinal(token, writeForFlow(token, own, options, challenges), options)) return;
+    if (followsAnother(message) || !mayReconnect(message, token.transport)) return;
+    // The connection was lost after the first copy. Without its transaction, the request can take a new one.
+    outgoing.table.forget(nameOf(message));
+    sendToFlow({ ...own, attempt: '' }, token, options, outgoing);
+  };
   const sole = soleDestination(token.transport !== 'UDP', send);
   const trunk = trunkOf(request, options);
   if (!answersChallenges(request, trunk)) return sole;
