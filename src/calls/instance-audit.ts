@@ -63,9 +63,11 @@ export class InstanceAudit {
     this.test = new ServerTest(instance, parts);
   }
 
-  /** Whether no call from before the server's latest outage still awaits its probe. */
+  /** Whether no call from before a recent outage of the server still awaits its probe. */
   get isVerified(): boolean {
-    return this.#verifiedReturn === this.#parts.tracker.history.returnedUnixMs(this.#instance);
+    const { history } = this.#parts.tracker;
+    if (history.sinceReturnMs(this.#instance) > probeLimits.doubtMs) return true;
+    return this.#verifiedReturn === history.returnedUnixMs(this.#instance);
   }
 
   /** Makes all calls due, and keeps them in doubt for as long as a server may still confirm a call that has ended. */
@@ -107,7 +109,8 @@ export class InstanceAudit {
       this.#roundReturn = tracker.history.returnedUnixMs(this.#instance);
     }
     const { callsPerStep, probesPerStep } = probeLimits;
-    const isReliable = this.test.hasPassed;
+    // A server that has not been tested yet keeps its calls until it can be asked.
+    const isReliable = this.test.isEnabled && this.test.obstacle === undefined;
     let sent = 0;
     for (const name of this.#requested) {
       if (sent >= probesPerStep) break;

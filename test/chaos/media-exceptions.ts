@@ -22,13 +22,13 @@ export const mediaExceptions: readonly Exception[] = [
   },
   {
     // A 200 arrived when the engine no longer had what it needs: a BYE, a final failure, a CANCEL or another callee's 200
-    // had taken the session, or the cached reply to the first copy of the 200 had expired.
-    name: 'late-answer',
-    kinds: ['answer-not-relayed', 'answer-differs'],
+    // had taken the session, or the cached reply to the first copy of an offer or answer had expired.
+    name: 'late-sdp',
+    kinds: ['answer-not-relayed', 'answer-differs', 'offer-differs'],
     covers: ({ call, fromMs, toMs }, { rig }, { kind }) =>
-      (kind === 'answer-differs' && toMs - fromMs >= cookieMs) ||
+      (kind !== 'answer-not-relayed' && toMs - fromMs >= cookieMs) ||
       rig.journal.exchanges.some(({ callId, method, message, sent, responses }) => {
-        if (callId !== call!.callId || sent === undefined) return false;
+        if (kind === 'offer-differs' || callId !== call!.callId || sent === undefined) return false;
         if (method === 'BYE') return sent.atMs < toMs;
         if (method === 'CANCEL') return sent.atMs + 1_000 * mediaLimits.lingerSeconds < toMs;
         const finals = responses.filter((it) => it.message.status >= 200 && it.atMs <= toMs);

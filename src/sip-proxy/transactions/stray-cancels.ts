@@ -22,7 +22,7 @@ import { isReliableTo } from './to-instance.ts';
  *   481 is withheld for a while, so that a retransmission can reach the instance when it returns.
  * - If neither the directory nor the call table has the INVITE, its entry may have been lost with a peer, or be on the
  *   other side of a partition. All instances of the pool then get the CANCEL. While a peer is out of reach, the 481
- *   is withheld in the same way, also if the peers have only just converged on the instance that the directory names.
+ *   is withheld in the same way, also if the directory names an instance.
  * - If the call table shows the INVITE at several instances, as after a failover from a paused server, each of them gets
  *   the CANCEL.
  */
@@ -52,8 +52,7 @@ export class StrayCancels {
   delivering(request: SipRequest, route: SipRoute): void {
     const { known, located } = route;
     const namesInstance = ['stamp', 'stamp-key', 'addressed'].includes(located.reason);
-    const isSettled =
-      known === undefined ? this.#isStable : this.#calmMs >= transactionLimits.timeoutMs;
+    const isSettled = this.#isCalmFor(known === undefined ? stableMs : transactionLimits.timeoutMs);
     const isInDoubt = !namesInstance && !isSettled;
     const open = this.#options.instancesWithInvite(
       callOf(request.message),
@@ -82,7 +81,7 @@ export class StrayCancels {
   /** Whether a CANCEL whose pool is unknown waits for a peer that knows its INVITE, instead of getting 481. */
   postpones(request: SipRequest, verdict: Verdict): boolean {
     if (verdict.kind !== 'answer' || verdict.answer !== unknownCall) return false;
-    if (request.message.method !== 'CANCEL' || this.#isStable) return false;
+    if (request.message.method !== 'CANCEL' || this.#isCalmFor(stableMs)) return false;
     if (!this.#options.peer.mayLackPeers()) return false;
     return this.#options.now() < this.#remember(request, true, 0).untilMs;
   }
@@ -97,16 +96,15 @@ export class StrayCancels {
     return known.instance !== instance || this.#options.ports.linkTo(instance) === 'down';
   }
 
-  /** The other side of a partition keeps taking calls, however long the partition lasts. */
-  get #isStable(): boolean {
-    return this.#calmMs >= stableMs && !this.#options.peer.hasAwayPeers();
-  }
-
-  /** The time since the latest change of the ring, the rules or the peers. */
-  get #calmMs(): number {
-    const { convergingUntilMs, peersSinceMs = -Infinity } = this.#options.view();
+  /**
+   * Whether the ring, the rules and the peers have not changed for some time. The other side of a partition keeps taking
+   * calls and copies of INVITEs, however long the partition lasts.
+   */
+  #isCalmFor(durationMs: number): boolean {
+    const { view, now, peer } = this.#options;
+    const { convergingUntilMs, peersSinceMs = -Infinity } = view();
     const ringSinceMs = (convergingUntilMs || -Infinity) - transactionLimits.timeoutMs;
-    return this.#options.now() - Math.max(ringSinceMs, peersSinceMs);
+    return now() - Math.max(ringSinceMs, peersSinceMs) >= durationMs && !peer.hasAwayPeers();
   }
 
   #remember({ message }: SipRequest, mayWait: boolean, copies: number): Stray {
