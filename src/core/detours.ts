@@ -82,10 +82,18 @@ export class Detours {
     if (detour?.via !== undefined) detour.isDoubted = true;
   }
 
-  /** Forgets the detours through a peer that has returned a request, because it may have restarted since its offer. */
-  returnedBy(instance: string): void {
-    for (const [peer, { via, isQuerying }] of this.#byPeer)
-      if (via !== undefined && hostOf(via) === instance && !isQuerying) this.#byPeer.delete(peer);
+  /**
+   * Forgets the detours through a peer that has returned a request, because it may have restarted or lost its link since
+   * its offer. Returns whether there were any.
+   */
+  forgetThrough(instance: string): boolean {
+    const isInUse = ({ learnedAtMs, isQuerying }: Detour): boolean =>
+      isQuerying || this.#options.now() - learnedAtMs < detourLimits.requestsMs;
+    const broken = [...this.#byPeer.values()].filter(
+      (detour) => hostOf(detour.via ?? '') === instance && isInUse(detour),
+    );
+    for (const detour of broken) detour.learnedAtMs = -Infinity;
+    return broken.length > 0;
   }
 
   /**

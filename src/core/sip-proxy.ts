@@ -349,8 +349,8 @@ export class SipProxy implements ApplicationOutlet {
       },
       otherRingSeen: () => membership.otherRingSeen(),
       requestReturnedBy: (instance) => {
-        membership.requestReturnedBy(instance);
-        this.detours.returnedBy(instance);
+        // A request that a third peer could not pass on says nothing about that peer's own instance.
+        if (!this.detours.forgetThrough(instance)) membership.requestReturnedBy(instance);
       },
       rejected: ({ arrival: { address, port, listener } }, rejection) => {
         if (rejection !== unknownSource) return;

@@ -111,6 +111,9 @@ function returnForOtherPeer(
   options: PipelineOptions,
   table: ResponseTable | undefined,
 ): string | undefined {
+  // A paused peer has lost its links, but the ingress peer may be alive and have moved the call. The failure is retransmitted.
+  const isRepeatedFailure = message.status >= 300 && message.topVia?.transport === 'UDP';
+  if (lost !== undefined && isRepeatedFailure && options.peer.isResuming()) return 'stood-still';
   // This peer may have sent the request to a trunk for its ingress peer.
   if (message.topVia !== undefined) table?.ringing.responded(message.topVia, message);
   const isHandled = table?.responseOfOtherPeer(message, lost === undefined) === true;

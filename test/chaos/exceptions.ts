@@ -114,7 +114,7 @@ export const exceptions: readonly Exception[] = [
   },
   {
     // The entry that says where the calls of a conference are could not reach the peer that routed the next caller. That
-    // peer's own choice was another instance, or a partition had put its choice out of reach until it was declared down.
+    // peer's own choice was another instance, or it had no link to its choice for longer than a caller may wait.
     name: 'conference-unknown',
     kinds: ['split-conference'],
     covers: (suspect, { nemesis, insight }, violation) => {
@@ -127,9 +127,11 @@ export const exceptions: readonly Exception[] = [
         // With entries for two instances, the peer may have missed the one that ranks them anew.
         if (key.published.join() === instance) return false;
         const kinds = key.withinReach.includes(instance) ? [] : divisions;
-        if (key.home === instance)
-          return nemesis.during(kinds, atMs).some((it) => it.toMs - it.fromMs >= declaredDownMsMin);
-        return nemesis.during(['bad-frames', ...kinds], atMs - noticeMs, atMs).length > 0;
+        const isHidden = nemesis.during(['bad-frames', ...kinds], atMs - noticeMs, atMs).length > 0;
+        const isOutOfReach = nemesis
+          .during([...divisions, 'cut', 'one-way-cut'], atMs)
+          .some((it) => it.toMs - it.fromMs >= declaredDownMsMin);
+        return isHidden && (key.home !== instance || isOutOfReach);
       });
     },
   },
@@ -164,7 +166,8 @@ export const exceptions: readonly Exception[] = [
     name: 'no-path',
     kinds: ['bye-missed', 'bye-misses-carrier', 'left-ringing'],
     covers: ({ instance, call, fromMs, toMs }, { rig, nemesis, insight }, { kind }) => {
-      const lastMs = Math.min(toMs, fromMs + lastCopyMs);
+      const refusedAtMs = insight.refusedAtMs(call!.callId, fromMs) ?? Infinity;
+      const lastMs = Math.min(toMs, fromMs + lastCopyMs, refusedAtMs);
       const isLastLost =
         kind === 'bye-misses-carrier' &&
         nemesis.during(peerEnds, lastMs).some(({ peers }) => peers.includes(instance));

@@ -21,7 +21,7 @@ export const mediaExceptions: readonly Exception[] = [
       ),
   },
   {
-    // A 200 arrived when the engine no longer had what it needs: a BYE, a final failure, a CANCEL or another callee's 200
+    // A 200 arrived when the engine no longer had what it needs: a BYE, a 481, a final failure, a CANCEL or another callee's 200
     // had taken the session, or the cached reply to the first copy of an offer or answer had expired.
     name: 'late-sdp',
     kinds: ['answer-not-relayed', 'answer-differs', 'offer-differs'],
@@ -31,6 +31,7 @@ export const mediaExceptions: readonly Exception[] = [
         if (kind === 'offer-differs' || callId !== call!.callId || sent === undefined) return false;
         if (method === 'BYE') return sent.atMs < toMs;
         if (method === 'CANCEL') return sent.atMs + 1_000 * mediaLimits.lingerSeconds < toMs;
+        if (responses.some((it) => it.message.status === 481 && it.atMs < toMs)) return true;
         const finals = responses.filter((it) => it.message.status >= 200 && it.atMs <= toMs);
         return (
           message.tag('to') === undefined &&

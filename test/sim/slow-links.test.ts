@@ -109,6 +109,26 @@ for (const transport of ['UDP', 'TCP', 'WS'] as const) {
       assertHungUp(scene);
     });
 
+    it('at a third peer that has just failed to pass on another BYE', () => {
+      const scene = established({ publicSpread: 'floating' });
+      const { cluster, servers } = scene.site;
+      const hangUp = (server: string, at: number): void => {
+        const { callId } = servers.get(server)!.received[at]!;
+        const { dialogs } = scene.calls.find((call) => call.callId === callId)!;
+        for (const dialog of dialogs.values()) dialog.hangUp();
+      };
+      cluster.cut('p1', 'p2');
+      scene.run(20_000);
+      hangUp('p2', 0);
+      scene.run(600);
+      cluster.cut('p3', 'p2');
+      hangUp('p2', 1);
+      scene.run(50);
+      hangUp('p3', 0);
+      scene.run(50);
+      assert.equal(servers.get('p3')!.received[0]!.endedBy, 'remote-bye');
+    });
+
     it('through a fourth peer if the third one has lost its link since its offer', () => {
       const scene = established({ publicSpread: 'floating', peers: 4 });
       const { cluster, servers } = scene.site;
