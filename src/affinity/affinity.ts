@@ -111,8 +111,6 @@ export class Affinity {
     });
     this.registrations = new RegistrationObserver({
       registrations: keyOverrides.registrations,
-      atOwner: (digest) =>
-        this.shared.instanceKeys.registrationOf(keyOverrides.ownerOf(digest, view()) ?? '', digest),
       view,
       unixMs: clock.unixMs,
       isEnabled: options.followsRegistrations,

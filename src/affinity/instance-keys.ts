@@ -101,6 +101,11 @@ export class InstanceKeys {
     return expiresSeconds > 0 ? { digest, instance, atMs, expiresSeconds, soleClient } : undefined;
   }
 
+  /** Returns the time since the latest REGISTER of a routing key at an instance. */
+  registrationAgeMs(instance: string, digest: KeyDigest): number {
+    return Math.round(this.#bindings.ageMs(instance, digest));
+  }
+
   /** Returns the number of routing keys that have a registration at an instance. */
   registrationsAt(instance: string): number {
     return this.#bindings.sizeOf(instance);

@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
+import { featureLevels } from '../cluster/features.ts';
 import type { SharedTables } from '../cluster/tables/index.ts';
 import { acceptsNewSessions, mayServe, type ClusterView } from '../cluster/view/index.ts';
 import { isServing } from './holds.ts';
@@ -8,7 +9,7 @@ import { leasesApplyTo, precedes, type KeyOverrides, type Lease } from './key-ov
 import type { KeysInUse } from './keys-in-use.ts';
 import { leaseLimits } from './limits.ts';
 import type { ActivityKind, PublishedKeys } from './published-keys.ts';
-import { isLater } from './registrations.ts';
+import { isLater, type Registration } from './registrations.ts';
 
 export interface KeyPublisherParts {
   readonly tables: Pick<SharedTables, 'owns' | 'isCaughtUp'>;
@@ -112,11 +113,24 @@ export class KeyPublisher {
     const known = published.registrationOf(digest);
     if (own === undefined) {
       if (isSure && known?.instance === instance) published.setRegistration(digest, undefined);
-    } else if (known !== undefined && !isLater(own, known)) {
+    } else if (known !== undefined && !this.#supersedes(own, known)) {
       if (known.instance !== instance) instanceKeys.deleteRegistration(instance, digest);
-    } else if (isException) published.setRegistration(digest, own);
-    else if (known?.instance === instance && known.soleClient !== own.soleClient)
-      published.setRegistration(digest, own);
+    } else if (isException || (known?.instance === instance && known.soleClient !== own.soleClient))
+      published.setRegistration(digest, own, this.#ageMsOf(own));
+  }
+
+  /** Between two instances the age decides, because the Unix times may come from peers whose clocks differ. */
+  #supersedes(own: Registration, known: Registration): boolean {
+    const ownAgeMs = own.instance === known.instance ? undefined : this.#ageMsOf(own);
+    const knownAgeMs = this.#parts.published.registrationAgeMs(known.digest);
+    if (ownAgeMs === undefined || knownAgeMs === undefined) return isLater(own, known);
+    return ownAgeMs < knownAgeMs;
+  }
+
+  #ageMsOf({ instance, digest }: Registration): number | undefined {
+    const { instanceKeys, view } = this.#parts;
+    if (view().level < featureLevels.registrationAges) return undefined;
+    return instanceKeys.registrationAgeMs(instance, digest);
   }
 
   /** Any peer publishes a lease for the recent uses that it has seen itself. */

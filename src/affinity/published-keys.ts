@@ -19,6 +19,8 @@ type RegistrationEntry = readonly [
   atUnixMs: number,
   expiresSeconds: number,
   soleClient: string,
+  /** The age of the registration when it was published. Present from `featureLevels.registrationAges` on. */
+  ageMs?: number,
 ];
 
 export interface PublishedKeysParts {
@@ -109,10 +111,17 @@ export class PublishedKeys {
     return { digest, instance, atMs, expiresSeconds, soleClient };
   }
 
-  setRegistration(digest: KeyDigest, registration: Registration | undefined): void {
+  /** Returns the time since the REGISTER of a published registration, if its entry says so. */
+  registrationAgeMs(digest: KeyDigest): number | undefined {
+    const [, , , , ageMs] = this.#registrations.get(globalShard, digest) ?? [];
+    return ageMs === undefined ? undefined : ageMs + this.#registrations.ageMs(globalShard, digest);
+  }
+
+  setRegistration(digest: KeyDigest, registration: Registration | undefined, ageMs?: number): void {
     if (registration === undefined) return this.#registrations.delete(globalShard, digest);
     const { instance, atMs, expiresSeconds, soleClient } = registration;
-    this.#registrations.set(globalShard, digest, [instance, atMs, expiresSeconds, soleClient]);
+    const entry = [instance, atMs, expiresSeconds, soleClient] as const;
+    this.#registrations.set(globalShard, digest, ageMs === undefined ? entry : [...entry, ageMs]);
   }
 
   /** Copies all entries into `KeyOverrides` again, after those have been cleared. */

@@ -1,5 +1,4 @@
 import { BoundedCache, own } from '../base/bounded-cache.ts';
-import type { KeyDigest } from '../base/key-digest.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { hash64, parseNameAddress, type Assignment, type SipMessage } from '../sip/index.ts';
@@ -9,8 +8,6 @@ import { clientOf, type Registration, type Registrations } from './registrations
 
 export interface RegistrationObserverParts {
   readonly registrations: Registrations;
-  /** Returns the registration at the ring's choice, which is not published, if this peer keeps that shard. */
-  readonly atOwner: (digest: KeyDigest) => Registration | undefined;
   readonly view: () => ClusterView;
   readonly unixMs: () => number;
   /** Whether requests can have routing keys from rules, and the configuration lets registrations keep them. */
@@ -43,18 +40,17 @@ export class RegistrationObserver {
   accepted(response: SipMessage): void {
     const sent = this.#sent?.peek(nameOf(response));
     if (sent === undefined) return;
-    const { registrations, atOwner, unixMs, onRegistration } = this.#parts;
+    const { registrations, unixMs, onRegistration } = this.#parts;
     const digest = sent.keyDigest;
     const lifetimes = bindingSeconds(response);
     const known = registrations.reportOf(digest);
     // A server without bindings says nothing about another one, unless that one's only device has just unregistered.
     const hasLeft = lifetimes.length === 0 && known?.soleClient === clientOf(response);
-    const latestMs = Math.max(known?.atMs ?? 0, atOwner(digest)?.atMs ?? 0);
     onRegistration({
       digest,
       instance: hasLeft ? known.instance : sent.instance,
-      // The registration must supersede the known ones even if they came from a peer whose clock is ahead.
-      atMs: Math.max(Math.round(unixMs()), latestMs + 1),
+      // The registration must supersede the known one even if that came from a peer whose clock is ahead.
+      atMs: Math.max(Math.round(unixMs()), (known?.atMs ?? 0) + 1),
       expiresSeconds: Math.min(Math.max(0, ...lifetimes), registrationLimits.expiresSecondsMax),
       soleClient: lifetimes.length === 1 ? clientOf(response) : '',
     });

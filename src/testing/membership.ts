@@ -41,10 +41,8 @@ export class SimulatedMembership {
    * the node's own side reports the other side as dead.
    */
   join(listener: GossipNode): void {
-    const isApart = ({ name }: { name: string }): boolean => this.#areApart(name, listener.name);
-    const hasSeed = this.#listeners.some(
-      (it) => it.isRunning && it.name !== listener.name && !isApart(it),
-    );
+    const isApart = ({ name }: Member): boolean => this.#areApart(name, listener.name);
+    const hasSeed = this.#hasSeed(listener);
     this.#listeners.push(listener);
     const members = [...this.#truth.values()]
       .filter((member) => hasSeed || !isApart(member))
@@ -123,6 +121,12 @@ export class SimulatedMembership {
     if (state === 'suspect') this.#tell(memberOf(name, 'alive', tags, this.#next(name)), 0);
   }
 
+  #hasSeed({ name }: GossipNode): boolean {
+    return this.#listeners.some(
+      (it) => it.isRunning && it.name !== name && !this.#areApart(it.name, name),
+    );
+  }
+
   #areApart(one: string, other: string): boolean {
     return [...this.#sides].some((side) => side.includes(one) !== side.includes(other));
   }
@@ -136,7 +140,12 @@ export class SimulatedMembership {
     this.#truth.set(member.name, member);
     for (const listener of this.#listeners) {
       if (!listener.isRunning) continue;
-      if (member.state !== 'dead' && this.#areApart(member.name, listener.name)) continue;
+      if (member.state !== 'dead' && this.#areApart(member.name, listener.name)) {
+        // A node that has started without a seed learns of the other side from the first one that it finds.
+        const isNew = !this.#known.get(listener)!.has(member.name) && this.#hasSeed(listener);
+        if (isNew) this.#learn(listener, { ...member, state: 'dead' });
+        continue;
+      }
       const isSelf = listener.name === member.name;
       if (isSelf && member.state === 'alive') this.#learn(listener, member);
       else if (isSelf || hearers?.includes(listener.name) === false) continue;

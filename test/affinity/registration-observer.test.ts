@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { RegistrationObserver } from '../../src/affinity/registration-observer.ts';
-import { Registrations, type Registration } from '../../src/affinity/registrations.ts';
+import { Registrations } from '../../src/affinity/registrations.ts';
 import type { Envelope } from '../../src/routing/envelope.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import { clusterView, parsed } from '../support/pipeline-parts.ts';
@@ -10,11 +10,10 @@ import { sip } from '../support/sip-text.ts';
 const unixMs = 1e12;
 
 /** Returns an observer whose REGISTER requests all have the same Call-ID and CSeq, and the user as routing key. */
-function observing(atOwner?: Registration) {
+function observing() {
   const registrations = new Registrations(() => 0);
   const observer = new RegistrationObserver({
     registrations,
-    atOwner: () => atOwner,
     view: () => clusterView('a', { a: 'ready', b: 'ready' }),
     unixMs: () => unixMs,
     isEnabled: () => true,
@@ -62,15 +61,5 @@ describe('an accepted REGISTER', () => {
     send('anna', 'a');
     accept('anna');
     assert.equal(instanceOf('anna'), 'a');
-  });
-
-  it("supersedes such a registration at the ring's choice, although that one is not published", () => {
-    const digest = digestOf('anna');
-    const atMs = unixMs + 60_000;
-    const known = { digest, instance: 'b', expiresSeconds: 600, soleClient: '', atMs };
-    const { registrations, send, accept } = observing(known);
-    send('anna', 'a');
-    accept('anna');
-    assert.ok(registrations.reportOf(digest)!.atMs > atMs);
   });
 });

@@ -172,7 +172,7 @@ async function* newCallers(evidence: Evidence): Violations {
     // A user's registration may take precedence over calls that only ring.
     const user = workload.subscribers.find(({ address }) => address.user === key);
     const isAnswered = calls.some((it) => it.state !== 'over' && it.call.call.dialogs.size > 0);
-    if (user !== undefined && !isAnswered) homes.push(user.binding.registrar.name);
+    if (user && !subscriber && !isAnswered) homes.push(user.binding.registrar.name);
     const reached = [...new Set(callers.map(([, instance]) => instance))];
     if (reached.length === 1 && homes.includes(reached[0]!)) continue;
     const [call] = callers.find(([, instance]) => !homes.includes(instance)) ?? callers[0]!;

@@ -16,27 +16,25 @@ export const mediaExceptions: readonly Exception[] = [
         ({ kind, fromMs, toMs }) =>
           kind === 'engine-pause'
             ? toMs - fromMs >= mediaLimits.answerMs - mediaLimits.tickMs &&
-              suspect.toMs <= toMs + noticeMs
+              sentAtMs(suspect, evidence) <= toMs + noticeMs
             : fromMs >= suspect.fromMs,
       ),
   },
   {
-    // A 200 arrived when the engine no longer had what it needs: a BYE, a 481, a final failure, a CANCEL or another callee's 200
+    // An SDP arrived when the engine no longer had what it needs: a BYE, a 481, a final failure, a CANCEL or another callee's 200
     // had taken the session, or the cached reply to the first copy of an offer or answer had expired.
     name: 'late-sdp',
     kinds: ['answer-not-relayed', 'answer-differs', 'offer-differs'],
     covers: ({ call, fromMs, toMs }, { rig }, { kind }) =>
       (kind !== 'answer-not-relayed' && toMs - fromMs >= cookieMs) ||
       rig.journal.exchanges.some(({ callId, method, message, sent, responses }) => {
-        if (kind === 'offer-differs' || callId !== call!.callId || sent === undefined) return false;
+        if (callId !== call!.callId || sent === undefined) return false;
         if (method === 'BYE') return sent.atMs < toMs;
         if (method === 'CANCEL') return sent.atMs + 1_000 * mediaLimits.lingerSeconds < toMs;
-        if (responses.some((it) => it.message.status === 481 && it.atMs < toMs)) return true;
         const finals = responses.filter((it) => it.message.status >= 200 && it.atMs <= toMs);
-        return (
-          message.tag('to') === undefined &&
-          new Set(finals.map((it) => it.message.tag('to'))).size > 1
-        );
+        const statuses = finals.map((it) => it.message.status);
+        if (message.tag('to') !== undefined) return statuses.includes(481);
+        return statuses.includes(487) || new Set(finals.map((it) => it.message.tag('to'))).size > 1;
       }),
   },
   {
@@ -93,6 +91,12 @@ export const mediaExceptions: readonly Exception[] = [
         }),
   },
 ];
+
+/** Returns the earliest time at which the last message of a suspect was sent, because a paused server reads it late. */
+function sentAtMs({ toMs }: Suspect, { nemesis }: Evidence): number {
+  const pauses = nemesis.during(['server-pause'], toMs - passOnMs, toMs);
+  return Math.min(toMs, ...pauses.map(({ fromMs }) => fromMs));
+}
 
 /** Returns the faults that struck the engine of a suspect in its period. */
 function engineFaultsAt(

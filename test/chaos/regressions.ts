@@ -177,6 +177,79 @@ const table: readonly Regression[] = [
       ['server-crash', 14664, 1197, 1, 2],
     ],
   },
+  {
+    name: 'a host loses power while a call to a registered user rings',
+    seed: 71174,
+    row: 'transport=tcp,sprayer=per-packet,pool=only-named,key=rule,attempt=lost,logs=on,web=rules',
+    hostCount: 3,
+    shutdown: 'handover',
+    faults: [
+      ['server-crash', 5391, 10468, 1, 0],
+      ['power-cut', 9148, 10394, 0, 2],
+    ],
+  },
+  {
+    name: 'a phone registers again through a peer whose clock is behind',
+    seed: 76105,
+    row: 'pool=named,key=rule,caller=trunk,media=anchored',
+    hostCount: 3,
+    shutdown: 'drain',
+    faults: [
+      ['clock-step', 2505, 8768, 2, 1, -300000],
+      ['server-crash', 4622, 10168, 1, 0],
+    ],
+  },
+  {
+    name: 'a firewall hides a server that has not been tested',
+    seed: 73181,
+    row: 'sprayer=per-packet,pool=only-named,key=rule,caller=account,attempt=lost,logs=on',
+    hostCount: 3,
+    shutdown: 'handover',
+    lull: { atMs: 10000, forMs: 54372 },
+    faults: [
+      ['partition', 5736, 10334, 0, 1],
+      ['firewall', 9600, 62023, 0, 1],
+    ],
+  },
+  {
+    name: 'the copies of an INVITE take both sides of a long partition',
+    seed: 74310,
+    row: 'sprayer=per-packet,pool=named,key=rule,attempt=lost',
+    hostCount: 3,
+    shutdown: 'drain',
+    lull: { atMs: 10000, forMs: 57323 },
+    faults: [
+      ['packet-loss', 3740, 2708, 1, 0],
+      ['partition', 3855, 2661, 2, 0],
+      ['server-crash', 5073, 6705, 2, 1],
+      ['firewall', 7244, 64236, 1, 2],
+      ['join', 8466, 544, 1, 0],
+      ['pause', 67495, 2550, 0, 1],
+    ],
+  },
+  {
+    name: 'a shard changes its owner while a crashed server returns',
+    seed: 74347,
+    row: 'instances=remote,transport=ws,sprayer=per-packet,pool=only-named,key=rule,web=rules',
+    hostCount: 4,
+    shutdown: 'drain',
+    faults: [
+      ['power-cut', 5185, 1833, 3, 1],
+      ['server-crash', 6295, 7169, 3, 1],
+      ['sigterm', 11122, 8878, 1, 2],
+    ],
+  },
+  {
+    name: 'a paused peer has a response and an outgoing INVITE waiting',
+    seed: 73582,
+    row: 'workers=2,sprayer=per-packet,pool=named,caller=account,attempt=stalled,logs=on,web=rules',
+    hostCount: 3,
+    shutdown: 'drain',
+    faults: [
+      ['pause', 6271, 5604, 2, 0],
+      ['restart', 10391, 491, 0, 2],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */
