@@ -43,7 +43,15 @@ import { SharedKeys, type SharedKeysParts } from './shared-keys.ts';
 
 export interface AffinityOptions extends Pick<
   SharedKeysParts,
-  'self' | 'tables' | 'clock' | 'counters' | 'view' | 'isAlive' | 'returnedUnixMs' | 'isUnverified'
+  | 'self'
+  | 'tables'
+  | 'clock'
+  | 'counters'
+  | 'view'
+  | 'isAlive'
+  | 'returnedUnixMs'
+  | 'isUnverified'
+  | 'haveClocksDiffered'
 > {
   readonly config: OpenConnectionsParts['config'];
   /** Returns the other living peers. */

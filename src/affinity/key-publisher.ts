@@ -24,6 +24,7 @@ export interface KeyPublisherParts {
   readonly returnedUnixMs: (instance: string) => number;
   /** Whether the calls of an instance may have been lost, and its server has not confirmed them yet. */
   readonly isUnverified: (instance: string) => boolean;
+  readonly haveClocksDiffered: () => boolean;
 }
 
 /**
@@ -115,14 +116,21 @@ export class KeyPublisher {
       if (isSure && known?.instance === instance) published.setRegistration(digest, undefined);
     } else if (known !== undefined && !this.#supersedes(own, known)) {
       if (known.instance !== instance) instanceKeys.deleteRegistration(instance, digest);
-    } else if (isException || (known?.instance === instance && known.soleClient !== own.soleClient))
-      published.setRegistration(digest, own, this.#ageMsOf(own));
+    } else if (
+      isException ||
+      (known?.instance === instance && known.soleClient !== own.soleClient)
+    ) {
+      // The other instance's owner must yield, whether it goes by the age or by the Unix time.
+      const atMs = Math.max(own.atMs, (known?.atMs ?? 0) + 1);
+      published.setRegistration(digest, { ...own, atMs }, this.#ageMsOf(own));
+    }
   }
 
-  /** Between two instances the age decides, because the Unix times may come from peers whose clocks differ. */
+  /** An age omits the time for which an entry has waited at a paused peer, so it decides only after a clock was wrong. */
   #supersedes(own: Registration, known: Registration): boolean {
-    const ownAgeMs = own.instance === known.instance ? undefined : this.#ageMsOf(own);
-    const knownAgeMs = this.#parts.published.registrationAgeMs(known.digest);
+    const { published, haveClocksDiffered } = this.#parts;
+    if (own.instance === known.instance || !haveClocksDiffered()) return isLater(own, known);
+    const [ownAgeMs, knownAgeMs] = [this.#ageMsOf(own), published.registrationAgeMs(known.digest)];
     if (ownAgeMs === undefined || knownAgeMs === undefined) return isLater(own, known);
     return ownAgeMs < knownAgeMs;
   }

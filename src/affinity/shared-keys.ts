@@ -13,7 +13,10 @@ import { PublishedKeys } from './published-keys.ts';
 
 export interface SharedKeysParts
   extends
-    Pick<KeyPublisherParts, 'keyOverrides' | 'keys' | 'view' | 'returnedUnixMs' | 'isUnverified'>,
+    Pick<
+      KeyPublisherParts,
+      'keyOverrides' | 'keys' | 'view' | 'returnedUnixMs' | 'isUnverified' | 'haveClocksDiffered'
+    >,
     Pick<InstanceKeysParts, 'self' | 'counters' | 'isAlive'> {
   readonly tables: SharedTables;
   readonly clock: Clock & { readonly unixMs: () => number };

@@ -30,6 +30,8 @@ export class ServerTest {
   readonly #parts: ServerTestParts;
   /** The number of tests since the last one that has passed. Each doubles the pause before the next one. */
   #failures = 0;
+  /** The number of tests in total, which an outage does not reset. */
+  #tests = 0;
   #dueAtMs = 0;
   #inventedAtMs = -Infinity;
   #respondedAtMs = -Infinity;
@@ -68,7 +70,7 @@ export class ServerTest {
     const { result } = this;
     if (result !== undefined) return result === 'reliable' ? undefined : result;
     const isSilent = this.#respondedAtMs === -Infinity;
-    return isSilent && this.#failures > probeLimits.silentTestsMax ? 'silent' : undefined;
+    return isSilent && this.#tests > probeLimits.silentTestsMax ? 'silent' : undefined;
   }
 
   /** Whether the server has just responded about an invented dialog. It asks again if that is due. */
@@ -88,6 +90,7 @@ export class ServerTest {
     const { clock, probes } = this.#parts;
     const { testPauseMsMin, testIntervalMs, freshMs } = probeLimits;
     const startMs = clock.now();
+    this.#tests++;
     const isInTime = (): boolean => clock.now() - startMs <= freshMs;
     this.#dueAtMs = startMs + Math.min(testIntervalMs, testPauseMsMin * 2 ** this.#failures++);
     this.#askAboutInvented(model, (invented) => {

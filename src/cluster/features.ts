@@ -153,6 +153,6 @@ export const featureLevels = {
   clockQueries: 6,
   /** Peers deliver to the web server of a sidecar peer that restarts. An older peer would fail its sessions over. */
   webHandover: 6,
-  /** The age of two registrations decides which is the later one. An older peer would go by their Unix times. */
+  /** A published registration has its age, which decides its rank after a clock was wrong. */
   registrationAges: 6,
 } as const;

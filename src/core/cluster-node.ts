@@ -224,6 +224,7 @@ export class ClusterNode {
         started === (peer === config.name ? epoch : this.#peers.get(peer)?.announced.epoch),
       returnedUnixMs: (name) => this.tracker.history.returnedUnixMs(name),
       isUnverified: (name) => this.audit.isUnverified(name),
+      haveClocksDiffered: () => this.membership.clocks.haveDiffered,
       followsRegistrations: () => hasRules() && config.sip.registrationAffinity,
       mayServeHttp: (name) =>
         view().instances.get(name)?.isServer !== true ||

@@ -28,6 +28,8 @@ export const peerLimits = {
   /** The clock offset between two peers above which a warning is logged, and the interval at which it is measured. */
   clockDifferenceMs: 1_000,
   clockCompareMs: 5_000,
+  /** The time after such an offset for which Unix times do not order registrations. Most registrations last an hour. */
+  wrongClockMemoryMs: 3_600_000,
 } as const;
 
 /** The timing of the ways around a link that is down while its peer is alive. */

@@ -87,6 +87,7 @@ export interface MembershipOptions {
 
 export class Membership {
   readonly differences: Differences;
+  readonly clocks: ClockOffsets;
   readonly #options: MembershipOptions;
   readonly #now: () => number;
   readonly #keeper: ViewKeeper;
@@ -120,7 +121,7 @@ export class Membership {
       optionalPoolsOf(config),
     );
     this.#rampUp = new RampUp(config.rampUp);
-    const clocks = new ClockOffsets(clock, options.messenger);
+    const clocks = (this.clocks = new ClockOffsets(clock, options.messenger));
     this.differences = new Differences({
       clocksAheadMs: clocks.aheadMs,
       name: config.name,

@@ -98,8 +98,6 @@ export class RelayedRequests {
     const failed = (): void => this.#host.guard(() => this.#reject(bytes, gatewayUnreachable));
     const parsed = parseSipMessage(bytes);
     if (!parsed.ok) return this.#drop(parsed.fault);
-    const isRepeated = parsed.message.method === 'INVITE' && target.transport === 'UDP';
-    if (isRepeated && this.#parts.router.isResuming()) return this.#drop('stood-still');
     this.#parts.transactions.ringing.relayed(parsed.message);
     this.#options.ports.send(target, bytes, failed);
   }

@@ -59,16 +59,16 @@ export const exceptions: readonly Exception[] = [
       const calls = violation.kind === 'split-conference' ? rivalsOf(suspect, violation) : [call!];
       const hadItDown = ({ atMs, down }: Routing): boolean =>
         fromMs <= atMs && atMs <= toMs && down.includes(instance);
-      // No peer has heard from a sidecar server before its own peer ends, so the server seems silent from then on.
-      const ends = faultsAt(suspect, evidence, peerEnds).map((it) => it.fromMs);
       const silences = ['server-pause', 'pause', 'partition', ...sipBlocks] as const;
       // An INVITE whose first copies were lost with a host may reach it after its reboot.
-      const reboots = violation.kind === 'split-conference' ? (['power-cut'] as const) : [];
+      const isStray =
+        violation.kind === 'split-conference' && suspect === violation.suspects!.at(-1);
+      const reboots = isStray ? (['power-cut'] as const) : [];
       return faultsAt(suspect, evidence, [...silences, ...reboots]).some(
         (fault) =>
           (violation.kind !== 'left-ringing' || fault.toMs >= fromMs + lastCopyMs) &&
           (fault.kind === 'firewall' ||
-            Math.min(fault.toMs, toMs) - Math.min(fault.fromMs, ...ends) >= declaredDownMsMin) &&
+            Math.min(fault.toMs, toMs) - fault.fromMs >= declaredDownMsMin) &&
           calls.some(
             ({ callId }) =>
               evidence.insight.routingsOf(callId)?.some(hadItDown) ?? fault.kind.endsWith('pause'),
@@ -130,6 +130,7 @@ export const exceptions: readonly Exception[] = [
         const isHidden = nemesis.during(['bad-frames', ...kinds], atMs - noticeMs, atMs).length > 0;
         const isOutOfReach = nemesis
           .during([...divisions, 'cut', 'one-way-cut'], atMs)
+          .filter((it) => divisions.includes(it.kind) || it.peers.includes(instance))
           .some((it) => it.toMs - it.fromMs >= declaredDownMsMin);
         return isHidden && (key.home !== instance || isOutOfReach);
       });
@@ -166,10 +167,13 @@ export const exceptions: readonly Exception[] = [
     name: 'no-path',
     kinds: ['bye-missed', 'bye-misses-carrier', 'left-ringing'],
     covers: ({ instance, call, fromMs, toMs }, { rig, nemesis, insight }, { kind }) => {
-      const refusedAtMs = insight.refusedAtMs(call!.callId, fromMs) ?? Infinity;
+      const refusedAtMs =
+        (kind === 'bye-misses-carrier' && insight.refusedByeAtMs(instance, call!.callId)) ||
+        Infinity;
       const lastMs = Math.min(toMs, fromMs + lastCopyMs, refusedAtMs);
       const isLastLost =
         kind === 'bye-misses-carrier' &&
+        lastMs === fromMs + lastCopyMs &&
         nemesis.during(peerEnds, lastMs).some(({ peers }) => peers.includes(instance));
       const endMs = isLastLost ? lastMs - copyIntervalMs : lastMs;
       return nemesis

@@ -39,8 +39,8 @@ export interface Insight {
   routingsOf(callId: string): readonly Routing[] | undefined;
   /** Whether a SIP message of a call that was sent in a period did not arrive. */
   wasBlocked(callId: string, fromMs: number, toMs: number): boolean | undefined;
-  /** Returns the time at which a closed port made a server give up a request of a call (RFC 3261 section 18.4). */
-  refusedAtMs(callId: string, fromMs: number): number | undefined;
+  /** Returns the time at which a closed port made a server give up its BYE (RFC 3261 section 18.4). */
+  refusedByeAtMs(instance: string, callId: string): number | undefined;
   /** Whether a message of a call was sent to or by a peer at some time of a period. */
   hasHandled(peer: string, callId: string, fromMs: number, toMs: number): boolean | undefined;
   /**
@@ -72,7 +72,7 @@ export function noInsight(): Insight {
     bannedRequests: [],
     routingsOf: unknown,
     wasBlocked: unknown,
-    refusedAtMs: unknown,
+    refusedByeAtMs: unknown,
     hasHandled: unknown,
     wasLost: unknown,
     isRinging: unknown,
@@ -114,11 +114,10 @@ export class SimulatorInsight implements Insight {
     );
   }
 
-  refusedAtMs(callId: string, fromMs: number): number | undefined {
-    return this.#hops.find(
-      ({ subject, from, atMs, fate }) =>
-        subject === callId && from.endsWith('-app') && atMs >= fromMs && fate === 'refused',
-    )?.atMs;
+  refusedByeAtMs(instance: string, callId: string): number | undefined {
+    return this.#hops
+      .filter(({ subject, message }) => subject === callId && message?.method === 'BYE')
+      .find(({ from, fate }) => from === `${instance}-app` && fate === 'refused')?.atMs;
   }
 
   hasHandled(peer: string, callId: string, fromMs: number, toMs: number): boolean {

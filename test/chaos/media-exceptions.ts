@@ -33,8 +33,9 @@ export const mediaExceptions: readonly Exception[] = [
         if (method === 'CANCEL') return sent.atMs + 1_000 * mediaLimits.lingerSeconds < toMs;
         const finals = responses.filter((it) => it.message.status >= 200 && it.atMs <= toMs);
         const statuses = finals.map((it) => it.message.status);
-        if (message.tag('to') !== undefined) return statuses.includes(481);
-        return statuses.includes(487) || new Set(finals.map((it) => it.message.tag('to'))).size > 1;
+        if (message.tag('to') !== undefined) return method === 'INVITE' && statuses.includes(481);
+        if (kind === 'offer-differs') return statuses.includes(487);
+        return new Set(finals.map((it) => it.message.tag('to'))).size > 1;
       }),
   },
   {
@@ -93,8 +94,10 @@ export const mediaExceptions: readonly Exception[] = [
 ];
 
 /** Returns the earliest time at which the last message of a suspect was sent, because a paused server reads it late. */
-function sentAtMs({ toMs }: Suspect, { nemesis }: Evidence): number {
-  const pauses = nemesis.during(['server-pause'], toMs - passOnMs, toMs);
+function sentAtMs({ call, toMs }: Suspect, { nemesis }: Evidence): number {
+  const pauses = nemesis
+    .during(['server-pause'], toMs - passOnMs, toMs)
+    .filter(({ server }) => server === call!.from);
   return Math.min(toMs, ...pauses.map(({ fromMs }) => fromMs));
 }
 

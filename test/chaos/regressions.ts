@@ -240,15 +240,12 @@ const table: readonly Regression[] = [
     ],
   },
   {
-    name: 'a paused peer has a response and an outgoing INVITE waiting',
+    name: 'a paused peer has the 487 of a call that has failed over',
     seed: 73582,
     row: 'workers=2,sprayer=per-packet,pool=named,caller=account,attempt=stalled,logs=on,web=rules',
     hostCount: 3,
     shutdown: 'drain',
-    faults: [
-      ['pause', 6271, 5604, 2, 0],
-      ['restart', 10391, 491, 0, 2],
-    ],
+    faults: [['pause', 6271, 5604, 2, 0]],
   },
 ];
 

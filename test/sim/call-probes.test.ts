@@ -331,6 +331,17 @@ describe('a server whose port is closed', () => {
     assert.equal(site.counted, 0);
   });
 
+  it('loses its calls at once if it has never responded to a probe', () => {
+    const site = new CallSite();
+    respondToProbes(site.server, undefined);
+    site.place(4);
+    site.run(400_000);
+    site.crash();
+    site.phone.call('sip:room@example.com');
+    site.run(3_000);
+    assert.equal(site.counted, 0);
+  });
+
   it('does not take a routing key back for lost calls, whatever the clocks say', () => {
     const rule = '<header name="To" return="request.to.uri.user"><exist/></header>';
     const site = new CallSite({ remoteServers: 2, rules: rulesOf(section('sip', rule)) });

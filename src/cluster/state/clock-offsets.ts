@@ -8,10 +8,16 @@ export class ClockOffsets {
   readonly #clock: { readonly now: () => number; readonly unixMs: () => number };
   readonly #messenger: Messenger;
   #queriedAtMs = new Map<string, number>();
+  #differedAtMs = -Infinity;
 
   constructor(clock: { now: () => number; unixMs: () => number }, messenger: Messenger) {
     this.#clock = clock;
     this.#messenger = messenger;
+  }
+
+  /** Whether the shared tables may still have Unix times from a wrong clock. */
+  get haveDiffered(): boolean {
+    return this.#clock.now() - this.#differedAtMs < peerLimits.wrongClockMemoryMs;
   }
 
   /** Must be called periodically with the peers that can respond. */
@@ -35,5 +41,6 @@ export class ClockOffsets {
     const excessMs = Math.abs(aheadMs) - peerLimits.clockDifferenceMs;
     if (excessMs > errorMs) this.aheadMs.set(peer, aheadMs);
     else if (excessMs < -errorMs) this.aheadMs.delete(peer);
+    if (this.aheadMs.has(peer)) this.#differedAtMs = this.#clock.now();
   }
 }

@@ -86,6 +86,7 @@ export function* ownSequences(traffic: Traffic): Iterable<Finding> {
     const isUndelivered = (it: Exchange): boolean =>
       it.method === 'INVITE' &&
       it.callId === callId &&
+      [message.cseq, Math.floor(message.cseq / 3)].includes(it.message.cseq) &&
       it.sent?.party.role === 'server' &&
       it.copies.every(({ party }) => party.name !== gateway);
     if (journal.exchanges.some(isUndelivered)) continue;

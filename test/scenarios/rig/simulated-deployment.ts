@@ -402,6 +402,7 @@ function startMonitors({ core }: SimulatedPeer<unknown>, { gatewayHosts }: Plan)
     (_, found) => found({ addresses: gatewayHosts }),
     () => undefined,
   );
+  core.membership.start();
   core.monitor.start({ version: 'simulated', notices: () => [] });
   core.sip.trunks.startProbes(core.sip.options!);
 }
