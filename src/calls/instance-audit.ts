@@ -63,11 +63,9 @@ export class InstanceAudit {
     this.test = new ServerTest(instance, parts);
   }
 
-  /** Whether no call from before a recent outage of the server still awaits its probe. */
+  /** Whether no call from before the server's latest outage still awaits its probe. */
   get isVerified(): boolean {
-    const { history } = this.#parts.tracker;
-    if (history.sinceReturnMs(this.#instance) > probeLimits.doubtMs) return true;
-    return this.#verifiedReturn === history.returnedUnixMs(this.#instance);
+    return this.#verifiedReturn === this.#parts.tracker.history.returnedUnixMs(this.#instance);
   }
 
   /** Makes all calls due, and keeps them in doubt for as long as a server may still confirm a call that has ended. */

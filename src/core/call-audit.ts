@@ -19,6 +19,7 @@ import type { ClusterView } from '../cluster/view/index.ts';
 import { poolHealth, type Config } from '../config/index.ts';
 import { hash64 } from '../sip/index.ts';
 import type { LifeCycle } from './life-cycle.ts';
+import type { RemoteServers } from './remote-servers.ts';
 import type { World } from './world.ts';
 
 /** The parts of a peer that {@link CallAudit} uses. Some of them are built after it. */
@@ -33,6 +34,7 @@ interface Node {
   readonly trunkCalls: TrunkCalls;
   readonly calls: CallLimits;
   readonly affinity: Affinity;
+  readonly servers: RemoteServers;
   readonly life: LifeCycle;
   readonly isAnyPeerAway: boolean;
 }
@@ -116,8 +118,12 @@ export class CallAudit {
   isUnverified(instance: string): boolean {
     const audit = this.of(instance);
     if (audit?.test.hasPassed !== true) return false;
-    const { health = 'up' } = this.#node.view().instances.get(instance) ?? { health: 'gone' };
-    return health === 'gone' || !audit.isVerified;
+    const { view, servers, tracker } = this.#node;
+    const { health = 'up' } = view().instances.get(instance) ?? { health: 'gone' };
+    if (health === 'gone' || audit.isVerified) return health === 'gone';
+    // Every peer records the return of a remote server, so a new owner need not doubt one that has had no outage lately.
+    const isRemote = servers.servers.some(({ name }) => name === instance);
+    return !isRemote || tracker.history.sinceReturnMs(instance) <= probeLimits.doubtMs;
   }
 
   /** Must be called when a call of an instance has been answered. */
