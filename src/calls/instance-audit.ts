@@ -44,6 +44,7 @@ export class InstanceAudit {
   readonly #instance: string;
   readonly #parts: InstanceAuditParts;
   readonly #dialogs: Dialogs;
+  readonly #beganAtMs: number;
   readonly #open = new Map<string, OpenQuestion>();
   /** The calls that an operator wants to be checked. They do not wait for the round. */
   readonly #requested = new Set<string>();
@@ -59,13 +60,18 @@ export class InstanceAudit {
   constructor(instance: string, parts: InstanceAuditParts) {
     this.#instance = instance;
     this.#parts = parts;
+    this.#beganAtMs = parts.clock.now();
     this.#dialogs = parts.tracker.of(instance);
     this.test = new ServerTest(instance, parts);
   }
 
-  /** Whether no call from before the server's latest outage still awaits its probe. */
+  /** Whether no call from before the server's latest outage still awaits its probe, or the time for that is over. */
   get isVerified(): boolean {
-    return this.#verifiedReturn === this.#parts.tracker.history.returnedUnixMs(this.#instance);
+    const { tracker, clock } = this.#parts;
+    const ownedMs = clock.now() - this.#beganAtMs;
+    const waitedMs = Math.min(ownedMs, tracker.history.sinceReturnMs(this.#instance));
+    const returnedUnixMs = tracker.history.returnedUnixMs(this.#instance);
+    return waitedMs > probeLimits.doubtMs || this.#verifiedReturn === returnedUnixMs;
   }
 
   /** Makes all calls due, and keeps them in doubt for as long as a server may still confirm a call that has ended. */
@@ -107,8 +113,7 @@ export class InstanceAudit {
       this.#roundReturn = tracker.history.returnedUnixMs(this.#instance);
     }
     const { callsPerStep, probesPerStep } = probeLimits;
-    // A server that has not been tested yet keeps its calls until it can be asked.
-    const isReliable = this.test.isEnabled && this.test.obstacle === undefined;
+    const isReliable = this.test.mayPass;
     let sent = 0;
     for (const name of this.#requested) {
       if (sent >= probesPerStep) break;

@@ -55,6 +55,11 @@ export class ServerTest {
     return this.result === 'reliable';
   }
 
+  /** Whether probes are going to decide about the calls. That is assumed of a server that has not been tested yet. */
+  get mayPass(): boolean {
+    return this.isEnabled && this.obstacle === undefined;
+  }
+
   get isDue(): boolean {
     return this.#parts.clock.now() >= this.#dueAtMs;
   }

@@ -117,7 +117,7 @@ export class CallAudit {
   /** Whether the calls of an instance may have been lost in an outage of its server, and have not been confirmed since. */
   isUnverified(instance: string): boolean {
     const audit = this.of(instance);
-    if (audit?.test.hasPassed !== true) return false;
+    if (audit?.test.mayPass !== true) return false;
     const { view, servers, tracker } = this.#node;
     const { health = 'up' } = view().instances.get(instance) ?? { health: 'gone' };
     if (health === 'gone' || audit.isVerified) return health === 'gone';

@@ -111,11 +111,13 @@ function returnForOtherPeer(
   options: PipelineOptions,
   table: ResponseTable | undefined,
 ): string | undefined {
-  // A paused peer has lost its links, but the ingress peer may be alive and have moved the call. The failure is retransmitted.
-  const isRepeatedFailure = message.status >= 300 && message.topVia?.transport === 'UDP';
+  // A paused peer has lost its links, but the ingress peer may be alive and have moved the call. Over UDP, the failure of
+  // an INVITE is retransmitted (RFC 3261 section 17.2.1).
+  const { status, cseqMethod, topVia } = message;
+  const isRepeatedFailure = status >= 300 && cseqMethod === 'INVITE' && topVia?.transport === 'UDP';
   if (lost !== undefined && isRepeatedFailure && options.peer.isResuming()) return 'stood-still';
   // This peer may have sent the request to a trunk for its ingress peer.
-  if (message.topVia !== undefined) table?.ringing.responded(message.topVia, message);
+  if (topVia !== undefined) table?.ringing.responded(topVia, message);
   const isHandled = table?.responseOfOtherPeer(message, lost === undefined) === true;
   if (isHandled || lost === undefined) return undefined;
   if (isChallengeForPeer(message)) return 'unanswered-challenge';

@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { hostModule, moduleConfig } from '../../src/testing/module-host.ts';
+import { VirtualTime } from '../../src/testing/virtual-time.ts';
+import { Site } from './site/site.ts';
+
+describe('a module whose peer was paused', () => {
+  it('can still reject the request of a TCP client, which nobody retransmits', async () => {
+    const site: Site = new Site({
+      ...{ seed: 1, peers: 3, remoteServers: 0, serverTransport: 'UDP', isEmbedded: true },
+      ...{ publicSpread: 'floating', serverSpread: 'fixed', config: moduleConfig() },
+      host: (peer) => {
+        const later = (act: () => void) => site.cluster.clock.after(500, () => peer.run(act));
+        const sip = (request) => void later(() => request.respond({ status: 404 }));
+        return hostModule(
+          () => ({ sip }),
+          () => undefined,
+        )(peer);
+      },
+    });
+    const time = new VirtualTime(site.cluster.clock, 20);
+    await time.run(3_000);
+    const phone = site.client('anna', 'TCP');
+    const statuses: number[] = [];
+    for (let user = 0; user < 12; user++)
+      phone.send('MESSAGE', `sip:u${user}@example.com`, {}, (status) => statuses.push(status));
+    await time.run(100);
+    site.pause('p2', 6_000);
+    await time.run(40_000);
+    assert.deepEqual(statuses, Array(12).fill(404));
+  });
+});
