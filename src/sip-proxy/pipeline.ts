@@ -170,6 +170,11 @@ export class Pipeline {
     this.#guard(() => this.#relayed.undelivered(bytes, instance));
   }
 
+  /** See {@link RelayedRequests.isOldInvite}. */
+  isOldInvite(bytes: Buffer): boolean {
+    return this.#relayed.isOldInvite(bytes);
+  }
+
   /** See {@link RelayedRequests.flowGone}. */
   flowGone(bytes: Buffer): void {
     this.#guard(() => this.#relayed.flowGone(bytes));

@@ -85,6 +85,16 @@ export class RelayedRequests {
     else this.#reject(bytes, unreachable);
   }
 
+  /**
+   * Whether an INVITE for a client has waited while this peer was paused, and is retransmitted. Its sender may have got
+   * 430 meanwhile, and would then never cancel it.
+   */
+  isOldInvite(bytes: Buffer): boolean {
+    const parsed = this.#parts.router.isResuming() ? parseSipMessage(bytes) : undefined;
+    if (parsed?.ok !== true) return false;
+    return parsed.message.method === 'INVITE' && parsed.message.secondVia?.transport === 'UDP';
+  }
+
   /** Handles a request for a flow that no longer exists: tries a new connection, or responds 430. */
   flowGone(bytes: Buffer): void {
     const failed = (): void => this.#host.guard(() => this.#reject(bytes, flowGone));

@@ -198,6 +198,10 @@ export const exceptions: readonly Exception[] = [
     covers: ({ call, method, fromMs, toMs }, evidence) => {
       const { rig, nemesis } = evidence;
       if (rig.plan.transport === 'UDP') return false;
+      // A client whose INVITE has lost its connection before the first response may not send a CANCEL (RFC 3261 section 9.1).
+      const isUnheard = call!.from.role !== 'server' && method === 'INVITE' && !call!.call.hasRung;
+      const waitMs = transactionLimits.timeoutMs;
+      if (isUnheard && nemesis.during(sipBlocks, fromMs, fromMs + waitMs).length > 0) return true;
       // A client can send a later request on a new connection, but no peer can reach a client without one.
       if (call!.from.role !== 'server' || method === 'BYE')
         return (
@@ -228,7 +232,8 @@ export const exceptions: readonly Exception[] = [
         .filter(({ server }) => server?.name === instance)
         .some(
           ({ toMs }) =>
-            toMs - call!.atMs >= declaredDownMsMin ||
+            (insight.routingsOf(call!.callId)?.some(({ down }) => down.includes(instance)) ??
+              toMs - call!.atMs >= declaredDownMsMin) ||
             nemesis
               .during(peerEnds, call!.atMs, toMs)
               .some(

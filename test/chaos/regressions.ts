@@ -247,6 +247,17 @@ const table: readonly Regression[] = [
     shutdown: 'drain',
     faults: [['pause', 6271, 5604, 2, 0]],
   },
+  {
+    name: 'a paused peer has an INVITE for a phone that its server has given up',
+    seed: 80826,
+    row: 'instances=remote,workers=2,transport=ws,key=rule,web=rules',
+    hostCount: 3,
+    shutdown: 'handover',
+    faults: [
+      ['pause', 3292, 6311, 2, 1],
+      ['server-crash', 12658, 830, 1, 0],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */
