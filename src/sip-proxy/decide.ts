@@ -137,8 +137,7 @@ export class Decider {
     const known = this.#directory.recall(transaction);
     const shed = known === undefined ? this.#shed(request, transaction) : undefined;
     if (shed !== undefined) return shed;
-    const located =
-      this.#addressed(request, known) ?? (known && locateKnown(known, this.#options.view()));
+    const located = this.#addressed(request, known) ?? (known && this.#locateKnown(known, request));
     if (located !== undefined) return routeTo(located, request, transaction, known);
     return this.#begin(request, transaction);
   }
@@ -407,7 +406,7 @@ export class Decider {
     const { known = this.#recoverEntry(request, transaction), proposal } = queried;
     const answer = this.#directory.rejectionOf(request.message, transaction);
     if (known === undefined && answer !== undefined) return { kind: 'answer', answer };
-    const located = known === undefined ? proposal : locateKnown(known, this.#options.view());
+    const located = known === undefined ? proposal : this.#locateKnown(known, request);
     return located && routeTo(located, request, transaction, known);
   }
 
@@ -555,6 +554,14 @@ export class Decider {
   #homeOf(digest: KeyDigest, request?: SipMessage): string | undefined {
     const { keyOverrides, view } = this.#options;
     return keyOverrides.size === 0 ? undefined : keyOverrides.homeOf(digest, view(), request);
+  }
+
+  /** Routes a request of a known transaction. If its instance is gone, a new call joins the other calls of its routing key. */
+  #locateKnown(known: Assignment, { message }: SipRequest): Located {
+    const located = locateKnown(known, this.#options.view());
+    const isNewCall = message.method === 'INVITE' && message.toTag === undefined;
+    const home = isNewCall && located.instance !== known.instance && this.#homeOf(known.keyDigest);
+    return home ? { ...located, instance: home } : located;
   }
 
   /** Redirects a failed-over request to the instance that holds its routing key by lease or pin, if there is one. */

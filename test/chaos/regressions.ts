@@ -258,6 +258,17 @@ const table: readonly Regression[] = [
       ['server-crash', 12658, 830, 1, 0],
     ],
   },
+  {
+    name: 'the instance of an INVITE dies while its conference begins elsewhere',
+    seed: 81147,
+    row: 'pool=named,key=rule,caller=account,attempt=lost,web=rules',
+    hostCount: 3,
+    shutdown: 'handover',
+    faults: [
+      ['server-crash', 4638, 8530, 2, 0],
+      ['power-cut', 9239, 10761, 1, 2],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */
