@@ -116,14 +116,14 @@ export class KeyPublisher {
       if (isSure && known?.instance === instance) published.setRegistration(digest, undefined);
     } else if (known !== undefined && !this.#supersedes(own, known)) {
       if (known.instance !== instance) instanceKeys.deleteRegistration(instance, digest);
-    } else if (
-      isException ||
-      (known?.instance === instance && known.soleClient !== own.soleClient)
-    ) {
-      // The other instance's owner must yield, whether it goes by the age or by the Unix time.
-      const atMs = Math.max(own.atMs, (known?.atMs ?? 0) + 1);
-      published.setRegistration(digest, { ...own, atMs }, this.#ageMsOf(own));
-    }
+    } else if (isException || (known?.instance === instance && known.soleClient !== own.soleClient))
+      this.#publishRegistration(own, known);
+  }
+
+  /** The owner of the known registration must yield, whether it goes by the age or by the Unix time. */
+  #publishRegistration(own: Registration, known: Registration | undefined): void {
+    const atMs = Math.max(own.atMs, (known?.atMs ?? 0) + 1);
+    this.#parts.published.setRegistration(own.digest, { ...own, atMs }, this.#ageMsOf(own));
   }
 
   /** An age omits the time for which an entry has waited at a paused peer, so it decides only after a clock was wrong. */

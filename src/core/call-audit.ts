@@ -54,6 +54,8 @@ export class CallAudit {
   readonly #parts: InstanceAuditParts;
   /** The audits of the instances whose shard this peer owns. */
   readonly #audits = new Map<string, InstanceAudit>();
+  /** The audits whose routing keys must be ranked again once they are verified. */
+  readonly #unverified = new WeakSet<InstanceAudit>();
   /** The instances whose test is about to begin. */
   readonly #awaitingTest = new Set<string>();
   readonly #timer: Timer;
@@ -170,9 +172,9 @@ export class CallAudit {
       const audit = this.of(instance);
       if (audit === undefined) this.#audits.delete(instance);
       if (audit === undefined || !tables.isCaughtUp(instance)) continue;
-      const wasVerified = audit.isVerified;
+      if (!audit.isVerified) this.#unverified.add(audit);
       if (!audit.step(this.#circumstancesOf(instance))) this.#timer.set(nowMs + probeLimits.stepMs);
-      if (audit.isVerified && !wasVerified) affinity.shared.rescan();
+      if (audit.isVerified && this.#unverified.delete(audit)) affinity.shared.rescan();
     }
   }
 

@@ -13,7 +13,14 @@ import { addressedInstance, namedCall } from './addressed.ts';
 import { answerOptions } from './local-response.ts';
 import { exchangesCallCounts } from '../calls/call-counts.ts';
 import { callName, inviteOf } from '../calls/call-names.ts';
-import { followsLeases, locateLeased, ownerOf, sharesTables } from '../affinity/key-overrides.ts';
+import { isServing } from '../affinity/holds.ts';
+import {
+  followsLeases,
+  locateLeased,
+  ownerOf,
+  sharesTables,
+  type Home,
+} from '../affinity/key-overrides.ts';
 import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
 import type { Directory } from './directory/directory.ts';
@@ -558,10 +565,14 @@ export class Decider {
 
   /** Routes a request of a known transaction. If its instance is gone, a new call joins the other calls of its routing key. */
   #locateKnown(known: Assignment, { message }: SipRequest): Located {
-    const located = locateKnown(known, this.#options.view());
+    const view = this.#options.view();
+    const located = locateKnown(known, view);
     const isNewCall = message.method === 'INVITE' && message.toTag === undefined;
-    const home = isNewCall && located.instance !== known.instance && this.#homeOf(known.keyDigest);
-    return home ? { ...located, instance: home } : located;
+    if (!isNewCall || located.instance === known.instance) return located;
+    const isAlive = ({ instance }: Home): boolean => isServing(instance, view);
+    const home = this.#options.keyOverrides.find(known.keyDigest, view, isAlive, message);
+    // Other peers would choose the failover target, so all of them must get the new directory entry.
+    return home ? { ...located, instance: home.instance, disputedUntilMs: Infinity } : located;
   }
 
   /** Redirects a failed-over request to the instance that holds its routing key by lease or pin, if there is one. */

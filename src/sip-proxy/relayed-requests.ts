@@ -86,13 +86,15 @@ export class RelayedRequests {
   }
 
   /**
-   * Whether an INVITE for a client has waited while this peer was paused, and is retransmitted. Its sender may have got
-   * 430 meanwhile, and would then never cancel it.
+   * Whether a new call for a client has waited while this peer was paused, and its sender or ingress peer retransmits it.
+   * The call may have ended meanwhile, so that nobody would cancel this copy.
    */
   isOldInvite(bytes: Buffer): boolean {
     const parsed = this.#parts.router.isResuming() ? parseSipMessage(bytes) : undefined;
     if (parsed?.ok !== true) return false;
-    return parsed.message.method === 'INVITE' && parsed.message.secondVia?.transport === 'UDP';
+    const { method, toTag, topVia, secondVia } = parsed.message;
+    const isRepeated = topVia?.transport === 'UDP' || secondVia?.transport === 'UDP';
+    return method === 'INVITE' && toTag === undefined && isRepeated;
   }
 
   /** Handles a request for a flow that no longer exists: tries a new connection, or responds 430. */

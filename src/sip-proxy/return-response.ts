@@ -111,17 +111,19 @@ function returnForOtherPeer(
   options: PipelineOptions,
   table: ResponseTable | undefined,
 ): string | undefined {
-  // A paused peer has lost its links, but the ingress peer may be alive and have moved the call. Over UDP, the failure of
-  // an INVITE is retransmitted (RFC 3261 section 17.2.1).
-  const { status, cseqMethod, topVia } = message;
-  const isRepeatedFailure = status >= 300 && cseqMethod === 'INVITE' && topVia?.transport === 'UDP';
-  if (lost !== undefined && isRepeatedFailure && options.peer.isResuming()) return 'stood-still';
+  // A paused peer has lost its links, but the ingress peer may be alive and have moved the call.
+  if (lost && isRepeatedFailure(message) && options.peer.isResuming()) return 'stood-still';
   // This peer may have sent the request to a trunk for its ingress peer.
-  if (topVia !== undefined) table?.ringing.responded(topVia, message);
+  if (message.topVia !== undefined) table?.ringing.responded(message.topVia, message);
   const isHandled = table?.responseOfOtherPeer(message, lost === undefined) === true;
   if (isHandled || lost === undefined) return undefined;
   if (isChallengeForPeer(message)) return 'unanswered-challenge';
   return leave(message, lost, options, table);
+}
+
+/** Over UDP, the failure of an INVITE is retransmitted until its ACK arrives (RFC 3261 section 17.2.1). */
+function isRepeatedFailure({ status, cseqMethod, topVia }: SipMessage): boolean {
+  return status >= 300 && cseqMethod === 'INVITE' && topVia?.transport === 'UDP';
 }
 
 /** Forwards the response to a request that entered the cluster at this peer. */

@@ -402,8 +402,8 @@ async function* freeKeys(evidence: Evidence, drained: readonly string[]): Violat
   const isRinging = (it: ServerCall): boolean =>
     insight.isRinging(it.instance, it.call.callId) === true;
   const ended = keys.flatMap((key) => byKey.get(key)!);
-  for (let leftMs = dialogLimits.earlyMs; leftMs > 0 && ended.some(isRinging); leftMs -= spreadMs)
-    await rig.pass(spreadMs);
+  const endMs = rig.deployment.nowMs + dialogLimits.earlyMs;
+  while (rig.deployment.nowMs < endMs && ended.some(isRinging)) await rig.pass(spreadMs);
   await rig.pass(spreadMs);
   for (const [{ key }, instance] of yield* probe(evidence, keys)) {
     if (!drained.includes(instance)) continue;

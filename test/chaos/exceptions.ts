@@ -168,9 +168,8 @@ export const exceptions: readonly Exception[] = [
     kinds: ['bye-missed', 'bye-misses-carrier', 'left-ringing'],
     covers: ({ instance, call, fromMs, toMs }, { rig, nemesis, insight }, { kind }) => {
       const refusedAtMs =
-        (kind === 'bye-misses-carrier' && insight.refusedByeAtMs(instance, call!.callId)) ||
-        Infinity;
-      const lastMs = Math.min(toMs, fromMs + lastCopyMs, refusedAtMs);
+        kind === 'bye-misses-carrier' ? insight.refusedByeAtMs(instance, call!.callId) : undefined;
+      const lastMs = Math.min(toMs, fromMs + lastCopyMs, refusedAtMs ?? Infinity);
       const isLastLost =
         kind === 'bye-misses-carrier' &&
         lastMs === fromMs + lastCopyMs &&

@@ -11,9 +11,8 @@ describe('a module whose peer was paused', () => {
       ...{ publicSpread: 'floating', serverSpread: 'fixed', config: moduleConfig() },
       host: (peer) => {
         const later = (act: () => void) => site.cluster.clock.after(500, () => peer.run(act));
-        const sip = (request) => void later(() => request.respond({ status: 404 }));
         return hostModule(
-          () => ({ sip }),
+          () => ({ sip: (request) => void later(() => request.respond({ status: 404 })) }),
           () => undefined,
         )(peer);
       },

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
+import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
+import { digestOf } from '../../src/routing/routing-key.ts';
 import type { Arrival } from '../../src/sip-proxy/arrival.ts';
 import { slowLinkLimits } from '../../src/sip-proxy/limits.ts';
 import { arrivalOf, clusterView } from '../support/pipeline-parts.ts';
@@ -148,6 +150,43 @@ describe('What waits while its peer closes', () => {
     assert.equal(peer.counters.get('sip_drops', 'not-serving'), 1);
     peer.hear({ callId: 'c2' }, arrivalOf({ transport: 'TCP', flow: 't1-7' }));
     assert.equal(peer.answered[0]?.message.status, 500);
+  });
+});
+
+describe('A retransmitted INVITE whose instance has died', () => {
+  const four = { ...statuses, d: 'ready' } as const;
+  const invite = { callId: callOf('b', four) };
+  const digest = digestOf(invite.callId);
+  const [, successor, other, last] = clusterView('a', four).ring.successors(digest, 4);
+
+  function retransmit(meanwhile: (keyOverrides: KeyOverrides) => void): PipelinePeer {
+    const keyOverrides = new KeyOverrides();
+    const peer = new PipelinePeer('a', clusterView('a', four), { keyOverrides });
+    assert.equal(peer.route(invite), 'b');
+    const instances = new Map(peer.view.instances);
+    instances.set('b', { ...instances.get('b')!, health: 'gone' });
+    peer.view = {
+      ...peer.view,
+      instances,
+      ring: clusterView('a', { ...four, b: 'draining' }).ring,
+    };
+    meanwhile(keyOverrides);
+    peer.route(invite);
+    return peer;
+  }
+
+  it('fails over although its routing key is pinned to that instance', () => {
+    const peer = retransmit((keyOverrides) => keyOverrides.pin(new Map([[digest, 'b']])));
+    assert.equal(peer.last.envelope.instance, successor);
+  });
+
+  it('joins the calls of its routing key, and every peer learns that for its CANCEL', () => {
+    const instance = other === 'a' ? last! : other!;
+    const hold = { reporter: '', instance, basis: 'calls', sinceMs: 0 } as const;
+    const peer = retransmit(({ holds }) => holds.put(digest, hold, 0));
+    assert.equal(peer.last.envelope.instance, instance);
+    const informed = peer.notes.filter((it) => it.assignment.instance === instance);
+    assert.deepEqual([instance, ...informed.map((it) => it.peer)].sort(), ['b', 'c', 'd']);
   });
 });
 

@@ -179,10 +179,15 @@ export class Registrant {
     if (attempt.state === 'unreachable') return attempt.peer === self && isChanged;
     const position = order.indexOf(attempt.peer);
     if (attempt.peer !== self) return position < 0 || order.indexOf(self) < position;
-    const reunitedForMs = tools.clock.now() - this.#reunitedAtMs;
-    if (attempt.state === 'registered' && 0 <= reunitedForMs && reunitedForMs < ageMs) return true;
+    if (this.#mayBeReplaced(attempt, ageMs, tools.clock.now())) return true;
     // After a restart, the connection that the carrier knows is gone, and the password may have been corrected.
     return work.used === undefined || isChanged || this.#hasLostPath(trunk, work);
+  }
+
+  /** Whether a peer that had failed has returned since a successful attempt, and may have registered meanwhile. */
+  #mayBeReplaced({ state }: Attempt, ageMs: number, nowMs: number): boolean {
+    const reunitedForMs = nowMs - this.#reunitedAtMs;
+    return state === 'registered' && 0 <= reunitedForMs && reunitedForMs < ageMs;
   }
 
   /** Whether calls can no longer take the path of the REGISTER, which a carrier may insist on (RFC 5626 section 4.4). */
