@@ -49,6 +49,8 @@ export interface SipRequest extends RequestContext {
   readonly recognised: Recognised;
   /** Set if the peer sends the request to cancel, acknowledge or end an attempt, so that no client awaits its response. */
   readonly isOwn?: true;
+  /** Set on a further copy of a CANCEL, for an instance that may have got its INVITE earlier. */
+  readonly isFurtherCopy?: true;
   /** The token of the client's new flow, if the client has reconnected during the call. */
   readonly movedTo?: string | undefined;
   /**

@@ -54,10 +54,11 @@ export class SipObserver implements Partial<SipEvents> {
     this.#report(message, { request });
   }
 
-  delivering({ message, media }: SipRequest, { reason }: Located, instance: string): void {
-    this.#report(message, {
-      routes: [{ atMs: this.#parts.unixMs(), instance, reason, engine: media?.engine }],
-    });
+  delivering(request: SipRequest, { reason }: Located, instance: string): void {
+    // A line names the latest route, which must be that of the CANCEL itself.
+    const atMs = request.isFurtherCopy ? 0 : this.#parts.unixMs();
+    const route = { atMs, instance, reason, engine: request.media?.engine };
+    this.#report(request.message, { routes: [route] });
   }
 
   sent({ message, media }: SipRequest, destination: string, trunk: string | undefined): void {

@@ -63,9 +63,9 @@ export class StrayCancels {
     const mayWait = this.#mayWait(request, route, isInDoubt);
     if (!mayWait && others.length === 0) return;
     const stray = this.#remember(request, mayWait, others.length);
-    for (const instance of others) {
-      if (!deliverTo(instance, { ...request, isOwn: true }, route, this.#options)) stray.copies--;
-    }
+    const copy = { ...request, isOwn: true, isFurtherCopy: true } as const;
+    for (const instance of others)
+      if (!deliverTo(instance, copy, route, this.#options)) stray.copies--;
   }
 
   /** Returns whether a response must not reach the caller. */
