@@ -59,12 +59,7 @@ export const exceptions: readonly Exception[] = [
       const calls = violation.kind === 'split-conference' ? rivalsOf(suspect, violation) : [call!];
       const hadItDown = ({ atMs, down }: Routing): boolean =>
         fromMs <= atMs && atMs <= toMs && down.includes(instance);
-      const silences = ['server-pause', 'pause', 'partition', ...sipBlocks] as const;
-      // An INVITE whose first copies were lost with a host may reach it after its reboot.
-      const isStray =
-        violation.kind === 'split-conference' && suspect === violation.suspects!.at(-1);
-      const reboots = isStray ? (['power-cut'] as const) : [];
-      return faultsAt(suspect, evidence, [...silences, ...reboots]).some(
+      return faultsAt(suspect, evidence, ['server-pause', 'pause', 'partition', ...sipBlocks]).some(
         (fault) =>
           (violation.kind !== 'left-ringing' || fault.toMs >= fromMs + lastCopyMs) &&
           (fault.kind === 'firewall' ||
@@ -197,10 +192,6 @@ export const exceptions: readonly Exception[] = [
     covers: ({ call, method, fromMs, toMs }, evidence) => {
       const { rig, nemesis } = evidence;
       if (rig.plan.transport === 'UDP') return false;
-      // A client whose INVITE has lost its connection before the first response may not send a CANCEL (RFC 3261 section 9.1).
-      const isUnheard = call!.from.role !== 'server' && method === 'INVITE' && !call!.call.hasRung;
-      const waitMs = transactionLimits.timeoutMs;
-      if (isUnheard && nemesis.during(sipBlocks, fromMs, fromMs + waitMs).length > 0) return true;
       // A client can send a later request on a new connection, but no peer can reach a client without one.
       if (call!.from.role !== 'server' || method === 'BYE')
         return (

@@ -1,6 +1,6 @@
 import { account } from '../../sim/site/account-carrier.ts';
 import { uriOf } from '../../sim/site/text-message.ts';
-import type { Exchange, Packet } from '../rig/journal.ts';
+import type { Packet } from '../rig/journal.ts';
 import { dialPrefix, e164, national, userIn, userOf } from '../rig/numbers.ts';
 import { advertisedName } from '../rig/plan.ts';
 import type { Evidence } from './invariant.ts';
@@ -82,14 +82,6 @@ export function* ownSequences(traffic: Traffic): Iterable<Finding> {
     if (copies.some(isMatched)) continue;
     const { gateway, message } = copies[0]!;
     const callId = message.first('call-id');
-    // The peers have rejected an INVITE that never reached the gateway, which ignores the ACK for that rejection.
-    const isUndelivered = (it: Exchange): boolean =>
-      it.method === 'INVITE' &&
-      it.callId === callId &&
-      [message.cseq, Math.floor(message.cseq / 3)].includes(it.message.cseq) &&
-      it.sent?.party.role === 'server' &&
-      it.copies.every(({ party }) => party.name !== gateway);
-    if (journal.exchanges.some(isUndelivered)) continue;
     yield [
       `${gateway} got ${message.first('cseq')} of ${callId}, but has accepted no such INVITE`,
       callId,
