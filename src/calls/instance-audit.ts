@@ -179,7 +179,8 @@ export class InstanceAudit {
     const sinceMs = clock.now() - Math.max(this.#doubtedAtMs, this.#matteredAtMs);
     // A call whose ACK no keeper has seen is about to expire.
     const lacksAck = lifeMsOf(call) < dialogLimits.confirmedMs;
-    return sinceMs < probeLimits.doubtMs || lacksAck || isNearTrunkLimit(call);
+    // The trunk comes first, because it remembers that it was near its limit only if it is asked at that time.
+    return isNearTrunkLimit(call) || sinceMs < probeLimits.doubtMs || lacksAck;
   }
 
   #ask(name: string, call: Call, { isInformed }: Circumstances): number {
@@ -190,7 +191,7 @@ export class InstanceAudit {
     const [first] = dialogs.values();
     if (first === undefined) return 0;
     if (!this.test.mayAsk) {
-      if (this.test.result === undefined && this.test.isDue) this.test.run(first);
+      if (this.test.isWorthRepeating) this.test.run(first);
       return 0;
     }
     const misses = isInformed ? this.#missesOf(open, first) : 0;

@@ -64,6 +64,12 @@ export class ServerTest {
     return this.#parts.clock.now() >= this.#dueAtMs;
   }
 
+  /** Whether to test again for a call that waits for its probe. The growing pause must not prolong an outage. */
+  get isWorthRepeating(): boolean {
+    const unansweredMs = this.#parts.clock.now() - this.#inventedAtMs;
+    return this.result === undefined && (this.isDue || unansweredMs >= probeLimits.retryMs);
+  }
+
   /** If no new call was there to test a server with, it is trusted to follow RFC 3261 once it has rejected the invented dialog. */
   get mayAsk(): boolean {
     if (this.result !== undefined) return this.hasPassed;

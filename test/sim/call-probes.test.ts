@@ -106,6 +106,19 @@ describe('a call whose BYE was lost', () => {
     assert.equal(site.counted, 10);
   });
 
+  it('frees the channels of a server whose tests were all lost for a minute', () => {
+    const trunks = [{ name: 'acme', sources: ['203.0.113.1'], limits: { callsMax: 30 } }];
+    const site = new CallSite({ remoteServers: 2, config: { trunks } });
+    const carrier = site.site.client('gw', 'UDP', '203.0.113.1:5060');
+    respondToProbes(site.server, undefined);
+    vanish(site.place(30, () => carrier.call('sip:1@a.example')));
+    site.run(60_000);
+    assert.equal(site.counted, site.server.received.length);
+    site.server.intercepts = undefined;
+    site.run(probeLimits.retryMs + 3_000);
+    assert.equal(site.counted, 0);
+  });
+
   it('is asked about after a peer has been away, and again in case the server confirms an ended call for 32 s', () => {
     const site = new CallSite();
     const [first, second] = site.place(3);
