@@ -45,7 +45,7 @@ const beforeRelease = [
 
 /** These files judge losses under load, so no other test may compete with their peers. */
 const underLoad = [
-  'e2e/{conference,dialogs,faults,mixed-versions,outliving,rolling-restart}',
+  'e2e/{conference,dialogs,faults,mixed-versions,outliving,rolling-restart,upstream}',
   'e2e/comparison/comparison',
 ];
 

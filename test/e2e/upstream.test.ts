@@ -82,8 +82,10 @@ describe('An upstream application beside each of three peers', { timeout: 120_00
           ...`${way} ${load}`.split(' '),
         ]);
       await call('-r 20 -m 60 -recv_timeout 2000');
-      const result = await call('-r 25 -m 200');
-      assert.deepEqual([result.successful, result.failed], [200, 0]);
+      const result = await call('-r 25 -m 200 -recv_timeout 20000');
+      const unfinished = result.calls.filter(({ received }) => !received.includes('BYE 200'));
+      const details = `${JSON.stringify(unfinished.slice(0, 3))}\n${result.complaints}`;
+      assert.deepEqual([result.successful, result.failed], [200, 0], details);
       assert.ok(result.retransmissions < 200, 'no answer came at once');
       for (const { admin } of cluster.peers) {
         const page = await (await fetch(`http://${admin}/metrics`)).text();
