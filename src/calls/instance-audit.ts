@@ -179,7 +179,7 @@ export class InstanceAudit {
     const sinceMs = clock.now() - Math.max(this.#doubtedAtMs, this.#matteredAtMs);
     // A call whose ACK no keeper has seen is about to expire.
     const lacksAck = lifeMsOf(call) < dialogLimits.confirmedMs;
-    // The trunk comes first, because it remembers that it was near its limit only if it is asked at that time.
+    // `isNearTrunkLimit` must run first, because it records the time at which the trunk was near its limit.
     return isNearTrunkLimit(call) || sinceMs < probeLimits.doubtMs || lacksAck;
   }
 

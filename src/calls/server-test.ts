@@ -66,8 +66,8 @@ export class ServerTest {
 
   /** Whether to test again for a call that waits for its probe. The growing pause must not prolong an outage. */
   get isWorthRepeating(): boolean {
-    const unansweredMs = this.#parts.clock.now() - this.#inventedAtMs;
-    return this.result === undefined && (this.isDue || unansweredMs >= probeLimits.retryMs);
+    const sinceTestMs = this.#parts.clock.now() - this.#inventedAtMs;
+    return this.result === undefined && (this.isDue || sinceTestMs >= probeLimits.retryMs);
   }
 
   /** If no new call was there to test a server with, it is trusted to follow RFC 3261 once it has rejected the invented dialog. */
@@ -103,7 +103,8 @@ export class ServerTest {
     const startMs = clock.now();
     this.#tests++;
     const isInTime = (): boolean => clock.now() - startMs <= freshMs;
-    this.#dueAtMs = startMs + Math.min(testIntervalMs, testPauseMsMin * 2 ** this.#failures++);
+    if (this.isDue)
+      this.#dueAtMs = startMs + Math.min(testIntervalMs, testPauseMsMin * 2 ** this.#failures++);
     this.#askAboutInvented(model, (invented) => {
       // A proxy never reports an unknown dialog itself.
       const isRejected = model.routes === '' ? invented === 481 : invented >= 300;

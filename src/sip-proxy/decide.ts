@@ -8,7 +8,7 @@ import {
   type Rejection,
   type SipMessage,
 } from '../sip/index.ts';
-import { mayServe, type ClusterView } from '../cluster/view/index.ts';
+import { acceptsNewSessions, mayServe, type ClusterView } from '../cluster/view/index.ts';
 import { addressedInstance, namedCall } from './addressed.ts';
 import { answerOptions } from './local-response.ts';
 import { exchangesCallCounts } from '../calls/call-counts.ts';
@@ -569,8 +569,9 @@ export class Decider {
     const located = locateKnown(known, view);
     const isNewCall = message.method === 'INVITE' && message.toTag === undefined;
     if (!isNewCall || located.instance === known.instance) return located;
-    const isAlive = ({ instance }: Home): boolean => isServing(instance, view);
-    const home = this.#options.keyOverrides.find(known.keyDigest, view, isAlive, message);
+    const isUsable = ({ instance, rank }: Home): boolean =>
+      isServing(instance, view) && (rank !== 'pin' || acceptsNewSessions(view, instance));
+    const home = this.#options.keyOverrides.find(known.keyDigest, view, isUsable, message);
     // Other peers would choose the failover target, so all of them must get the new directory entry.
     return home ? { ...located, instance: home.instance, disputedUntilMs: Infinity } : located;
   }

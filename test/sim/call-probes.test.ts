@@ -106,13 +106,13 @@ describe('a call whose BYE was lost', () => {
     assert.equal(site.counted, 10);
   });
 
-  it('frees the channels of a server whose tests were all lost for a minute', () => {
+  it('frees the channels of a server whose tests were all lost for 55 s', () => {
     const trunks = [{ name: 'acme', sources: ['203.0.113.1'], limits: { callsMax: 30 } }];
     const site = new CallSite({ remoteServers: 2, config: { trunks } });
     const carrier = site.site.client('gw', 'UDP', '203.0.113.1:5060');
     respondToProbes(site.server, undefined);
     vanish(site.place(30, () => carrier.call('sip:1@a.example')));
-    site.run(60_000);
+    site.run(55_000);
     assert.equal(site.counted, site.server.received.length);
     site.server.intercepts = undefined;
     site.run(probeLimits.retryMs + 3_000);
@@ -476,6 +476,18 @@ describe('a server that cannot be asked', () => {
     site.drain('s1');
     site.run(30_000);
     assert.deepEqual([site.counted, site.counter('call_probes', 'sent')], [1, 0]);
+  });
+
+  it('is tested with a new call soon after the repetitions that a waiting call has caused', () => {
+    const site = new CallSite();
+    respondToProbes(site.server, 503);
+    site.place(1);
+    site.drain('s1');
+    site.run(90_000);
+    respondToProbes(site.server, 481);
+    site.run(60_000);
+    const [audit] = site.site.cluster.running.flatMap(({ core }) => core.audit.of('s1') ?? []);
+    assert.ok(audit!.test.isDue);
   });
 
   it('is asked again once it passes a test', async () => {

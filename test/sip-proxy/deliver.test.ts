@@ -159,7 +159,7 @@ describe('A retransmitted INVITE whose instance has died', () => {
   const digest = digestOf(invite.callId);
   const [, successor, other, last] = clusterView('a', four).ring.successors(digest, 4);
 
-  function retransmit(meanwhile: (keyOverrides: KeyOverrides) => void): PipelinePeer {
+  function retransmit(meanwhile: (keyOverrides: KeyOverrides, peer) => void): PipelinePeer {
     const keyOverrides = new KeyOverrides();
     const peer = new PipelinePeer('a', clusterView('a', four), { keyOverrides });
     assert.equal(peer.route(invite), 'b');
@@ -170,13 +170,22 @@ describe('A retransmitted INVITE whose instance has died', () => {
       instances,
       ring: clusterView('a', { ...four, b: 'draining' }).ring,
     };
-    meanwhile(keyOverrides);
+    meanwhile(keyOverrides, peer);
     peer.route(invite);
     return peer;
   }
 
   it('fails over although its routing key is pinned to that instance', () => {
     const peer = retransmit((keyOverrides) => keyOverrides.pin(new Map([[digest, 'b']])));
+    assert.equal(peer.last.envelope.instance, successor);
+  });
+
+  it('ignores a pin to a suspect instance, as a new call does', () => {
+    const pinned = other === 'a' ? last! : other!;
+    const peer = retransmit((keyOverrides, it) => {
+      keyOverrides.pin(new Map([[digest, pinned]]));
+      it.view = { ...it.view, unavailable: new Map([[pinned, { untilMs: Infinity }]]) };
+    });
     assert.equal(peer.last.envelope.instance, successor);
   });
 

@@ -55,9 +55,9 @@ export class SipObserver implements Partial<SipEvents> {
   }
 
   delivering(request: SipRequest, { reason }: Located, instance: string): void {
-    // A line names the latest route, which must be that of the CANCEL itself.
-    const atMs = request.isFurtherCopy ? 0 : this.#parts.unixMs();
-    const route = { atMs, instance, reason, engine: request.media?.engine };
+    // The further copies of a CANCEL are no attempts, and their instances do not have the call.
+    if (request.isFurtherCopy) return;
+    const route = { atMs: this.#parts.unixMs(), instance, reason, engine: request.media?.engine };
     this.#report(request.message, { routes: [route] });
   }
 
