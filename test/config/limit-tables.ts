@@ -26,7 +26,7 @@ import {
   pollLimits,
   poolCookieLimits,
 } from '../../src/http-proxy/limits.ts';
-import { concurrencyLimits, wastedWorkLimits } from '../../src/overload/http-limits.ts';
+import { concurrencyLimits, queueGrowthLimits } from '../../src/overload/http-limits.ts';
 import { acceptLimits } from '../../src/io/accept/limits.ts';
 import { hepLimits } from '../../src/io/hep/limits.ts';
 import { http2Limits } from '../../src/io/http/limits.ts';
@@ -185,7 +185,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
   ],
   'http-backends': [
     ['Pools with stamp cookies in one browser, besides the default pool', count(poolCookieLimits.poolsMax), 'The oldest stamps are deleted.', 'http_overlooked{pool-stamps}'],
-    ['Requests in a row whose clients leave a late server', count(wastedWorkLimits.lossesMin), 'The concurrency is limited, and further requests wait.', 'http.overload.enabled http_upstream{overload-limited} http_spills{full}'],
+    ['Requests whose clients leave while the queue of a server grows', `${queueGrowthLimits.lossesMin} to ${queueGrowthLimits.evidenceMin - queueGrowthLimits.stepsMin}`, 'The concurrency is limited, and further requests wait.', 'http.overload.enabled http_upstream{overload-limited} http_spills{full}'],
     ['Wait for that limit', time(backend.timeouts.responseMs * concurrencyLimits.waitShare), 'The request gets 504. The wait is half of `timeouts.responseMs`, or a longer `timeouts.queueMs`. Beyond `connectionsMax` plus `queueMax`, the oldest request gets 503.', 'http_overload_rejections{all-full} http_overload_rejections{owner-full}'],
     ['Connections to an upstream server', count(httpLimits.upstreamConnectionsMax), 'Further requests wait in a queue.', 'application.http.connectionsMax'],
     ['Requests in that queue', count(backend.queueMax), 'The request gets 503.', 'application.http.queueMax http_upstream{queue-full}'],

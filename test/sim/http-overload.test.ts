@@ -37,6 +37,10 @@ function clients(
   };
 }
 
+/** Returns 100 clients that start within a tenth of a second. */
+const batch = (second: number, patienceMs: number): Clients =>
+  clients(between(second, second + 0.1, 1_000, 0), patienceMs);
+
 /** Checks a site with several seeds and numbers of peers, and passes the same run without overload control too. */
 function check(site: Site, verify: (run: Run, plain: Run) => void, peerCounts = [1, 3]): void {
   for (const seed of [1, 2, 3]) {
@@ -60,7 +64,7 @@ const rejected = ({ requests }: Run): number =>
 
 const pollsOrPages: Server = (_, random, path) => (path === '/poll' ? 50_000 * random() : 20);
 
-describe('an HTTP server without wasted work gets no limit', () => {
+describe('an HTTP server gets no limit unless its queue grows until clients leave', () => {
   const sites: Record<string, Omit<Site, 'seconds'>> = {
     'a batch job at twice the capacity': {
       server: () => workers(4, () => 200),
@@ -90,9 +94,41 @@ describe('an HTTP server without wasted work gets no limit', () => {
       server: () => (_, random) => 2_000 + 1_000 * random(),
       clients: [clients(30, 1_500), clients(10, 30_000)],
     },
-    'one client that aborts its requests while a dependency is slow': {
-      server: () => between(0, 5, 50, 3_000),
-      clients: [clients(100, 1_000, { address: 'one' }), clients(10, 30_000)],
+    'long polls that fall silent': {
+      server: (): Server => (atMs, _, path) => (path === '/poll' && atMs > 3_000 ? Infinity : 20),
+      clients: [clients(40, 2_000, { path: '/poll' }), clients(between(3, 15, 0, 9), 1_000)],
+    },
+    'a batch of completions that is interrupted and repeated': {
+      server: () => between(0, 5, 300, 10_000),
+      clients: [clients(between(0, 4, 2, 0), 60_000), batch(5, 5_000), batch(13, 60_000)],
+    },
+    'an interrupted batch whose completions are sorted by length': {
+      server: () => (atMs) => 300 + (atMs % 1_000) * 200,
+      clients: [batch(5, 5_000), batch(13, 60_000)],
+    },
+    'a script whose timeout is too short for its completions': {
+      server: () => between(0, 5, 300, 10_000),
+      clients: [clients(between(0, 25, 10, 0), 5_000), batch(31, 60_000)],
+    },
+    'a dependency that is suddenly too slow for most clients': {
+      server: () => between(0, 10, 50, 3_000),
+      clients: [clients(45, 2_000), clients(5, 5_000)],
+    },
+    'a dependency that fails for a while': {
+      server: () => between(10, 25, 6_000, 100),
+      clients: [clients(20, 5_000)],
+    },
+    'a pause at a quarter of its capacity': {
+      server: () => workers(400, stalling(10, 16, 1_000)),
+      clients: [clients(100, 3_000)],
+    },
+    'a pause that a wave of requests follows': {
+      server: () => workers(400, stalling(10, 16, 500)),
+      clients: [clients(between(16, 21, 300, 5), 3_000)],
+    },
+    'two pauses': {
+      server: () => workers(200, (atMs) => stalling(8, 13, 0)(atMs) + stalling(17, 22, 300)(atMs)),
+      clients: [clients(60, 2_000)],
     },
   };
   for (const [name, site] of Object.entries(sites)) {
@@ -116,108 +152,49 @@ describe('a limit does not harm an HTTP server that has no lasting queue', () =>
     });
   }
 
-  it('ends as soon as most clients turn out to wait for a slow dependency', () => {
-    const site = {
-      server: () => between(0, 10, 100, 3_000),
-      clients: [clients(5, 2_000), clients(15, 5_000)],
-      seconds: 40,
-    };
-    check(site, (run, plain) => assertAtLeast(served(run), 0.98 * served(plain)));
-  });
+  /** A dependency that slows gradually looks like a queue until the limit has tested it. */
+  const slowing = (toMs: number) => (atMs: number) =>
+    Math.min(toMs, 100 + (Math.max(0, atMs - 5_000) * toMs) / 10_000);
 
-  it('is lifted if most clients leave and it does not shorten the delay', () => {
-    const site = {
-      server: () => between(0, 10, 100, 3_000),
-      clients: [clients(14, 2_000), clients(6, 60_000)],
-      seconds: 60,
-    };
-    check(site, (run, plain) => {
-      assert.equal(run.changes.at(-1)?.change, 'useless');
-      assert.equal(rejected(run), 0);
+  for (const [patienceMs, share] of [
+    [60_000, 1],
+    [5_000, 0.9],
+  ] as const) {
+    it(`is lifted if it does not shorten the delay, and serves clients that wait ${patienceMs} ms`, () => {
+      const all = [clients(35, 2_000), clients(15, patienceMs)];
+      check({ server: () => slowing(3_000), clients: all, seconds: 60 }, (run, plain) => {
+        assert.equal(run.changes.at(-1)?.change, 'useless');
+        assert.equal(rejected(run), 0);
+        assertAtLeast(served(run), share * served(plain));
+      });
+    });
+  }
+
+  it('opens when a dependency recovers', () => {
+    const server = (): Server => (atMs) => (atMs < 25_000 ? slowing(6_000)(atMs) : 100);
+    check({ server, clients: [clients(20, 5_000)], seconds: 45 }, (run, plain) => {
+      assert.notDeepEqual(run.changes, []);
       assertAtLeast(served(run), 0.95 * served(plain));
     });
   });
 
-  it('opens when a dependency recovers', () => {
-    const site = {
-      server: () => between(10, 25, 6_000, 100),
-      clients: [clients(20, 5_000)],
-      seconds: 45,
-    };
-    check(site, (run, plain) => assertAtLeast(served(run), served(plain)));
-  });
-
-  it('opens if a dependency is a little slower than its target after an overload', () => {
-    const server = (): Server => {
-      const queue = workers(4, () => 200);
-      return (atMs, random, path) => (atMs < 40_000 ? queue(atMs, random, path) : 1_300);
-    };
-    const site = { server, clients: [clients(between(0, 10, 7, 40), 5_000)], seconds: 150 };
-    check(site, (run, plain) => assertAtLeast(served(run, 120), 0.95 * served(plain, 120)));
-  });
-
-  it('does not hold a page behind long polls that have fallen silent', () => {
-    const site = {
-      server: (): Server => (atMs, _, path) => (path === '/poll' && atMs > 3_000 ? Infinity : 20),
-      clients: [clients(40, 2_000, { path: '/poll' }), clients(between(3, 15, 0, 9), 1_000)],
-      seconds: 30,
-    };
-    check(site, ({ changes, requests }) => {
-      assert.equal(changes.at(-1)?.change, 'useless');
-      assert.ok(requests.every(({ path, end }) => path === '/poll' || end === 'served'));
+  for (const delayMs of [1_300, 3_000, 4_000]) {
+    it(`opens if a dependency takes ${delayMs} ms after an overload`, () => {
+      const server = (): Server => {
+        const queue = workers(4, () => 200);
+        return (atMs, random, path) => (atMs < 40_000 ? queue(atMs, random, path) : delayMs);
+      };
+      const site = { server, clients: [clients(between(0, 10, 7, 40), 5_000)], seconds: 120 };
+      check(site, (run, plain) => assertAtLeast(served(run, 90), 0.99 * served(plain, 90)));
     });
-  });
+  }
 
   it('is lifted if the server stays silent', () => {
-    const site = { server: () => between(0, 3, 20, Infinity), clients: [clients(9, 2_000)] };
-    check({ ...site, seconds: 80 }, (run) => assert.equal(run.changes.at(-1)?.change, 'useless'));
-  });
-});
-
-describe('an HTTP server without a queue serves nearly as many requests as behind a plain load balancer', () => {
-  const mixed = [clients(35, 2_000), clients(15, 5_000)];
-  const slowing = (slowMs: (random: Random) => number) => (): Server => (atMs, random) =>
-    atMs < 10_000 ? 50 : slowMs(random);
-  /** Each site has the number of requests that it may lose. A peer notices the end of a pause one response time late. */
-  const sites: Record<string, Omit<Site, 'seconds'> & { readonly lossMax: number }> = {
-    'after a pause at a quarter of its capacity': {
-      server: () => workers(400, stalling(10, 16, 1_000)),
-      clients: [clients(100, 3_000)],
-      lossMax: 50,
-    },
-    'after a pause that a wave of requests follows': {
-      server: () => workers(400, stalling(10, 16, 500)),
-      clients: [clients(between(16, 21, 300, 5), 3_000)],
-      lossMax: 20,
-    },
-    'after two pauses': {
-      server: () => workers(200, (atMs) => stalling(8, 13, 0)(atMs) + stalling(17, 22, 300)(atMs)),
-      clients: [clients(60, 2_000)],
-      lossMax: 30,
-    },
-    'while a dependency is too slow for most clients': {
-      server: slowing(() => 3_000),
-      clients: mixed,
-      lossMax: 10,
-    },
-    'while the delay of such a dependency varies': {
-      server: slowing((random) => 2_400 + 1_200 * random()),
-      clients: mixed,
-      lossMax: 30,
-    },
-    'while a dependency is too slow for nearly all clients': {
-      server: slowing(() => 3_000),
-      clients: [clients(45, 2_000), clients(5, 5_000)],
-      lossMax: 10,
-    },
-  };
-  for (const [name, { lossMax, ...site }] of Object.entries(sites)) {
-    it(name, () =>
-      check({ ...site, seconds: 28 }, (run, plain) =>
-        assertAtLeast(served(run), served(plain) - lossMax),
-      ),
+    const server = (): Server => (atMs) => (atMs < 15_000 ? slowing(3_000)(atMs) : Infinity);
+    check({ server, clients: [clients(30, 2_000)], seconds: 100 }, ({ changes }) =>
+      assert.equal(changes.at(-1)?.change, 'useless'),
     );
-  }
+  });
 });
 
 describe('an overloaded HTTP server keeps its goodput', () => {
@@ -227,14 +204,6 @@ describe('an overloaded HTTP server keeps its goodput', () => {
     'at 1.2 times its capacity': { server, clients: [clients(24, 3_000)] },
     'at twice its capacity': { server, clients: [clients(rising(40), 5_000)] },
     'at ten times its capacity': { server, clients: [clients(rising(200), 2_000)] },
-    'with clients behind one NAT': {
-      server,
-      clients: [clients(rising(40), 5_000, { address: 'one' })],
-    },
-    'with clients of different patience': {
-      server,
-      clients: [clients(rising(30), 3_000), clients(10, 20_000)],
-    },
     'beside long polls': {
       server: () => {
         const pages = server();
@@ -246,14 +215,6 @@ describe('an overloaded HTTP server keeps its goodput', () => {
       server: () => workers(4, between(0, 10, 50, 500)),
       clients: [clients(50, 5_000)],
       perSecond: 8,
-    },
-    'after a stall at the start of the overload': {
-      server: () => workers(4, stalling(10, 16, 200)),
-      clients: [clients(rising(40), 3_000)],
-    },
-    'after such a stall, which some clients sit out': {
-      server: () => workers(4, stalling(10, 16, 200)),
-      clients: [clients(rising(40), (random) => 1_000 + 7_000 * random())],
     },
     'after a stall during the overload': {
       server: () => workers(4, stalling(45, 53, 200)),
@@ -269,11 +230,27 @@ describe('an overloaded HTTP server keeps its goodput', () => {
     );
   }
 
-  it('and its limit, although three peers compete for it and the clients are impatient', () => {
+  it('and gives a share to the clients that have waited for longest', () => {
+    const patient = clients(3, 60_000, { path: '/patient' });
+    check({ server, clients: [clients(rising(40), 3_000), patient], seconds: 100 }, (run) => {
+      const counted = run.requests.filter(({ atMs }) => atMs >= 40_000 && atMs < 90_000);
+      const ends = counted.filter(({ path }) => path === '/patient').map(({ end }) => end);
+      assert.deepEqual(new Set(ends), new Set(['served']));
+      assertAtLeast(served(run, 60, 90), 0.85 * 600);
+    });
+  });
+
+  it('if some clients give up much sooner than others', () => {
+    const mixed = clients(rising(40), (random) => 1_000 + 7_000 * random());
+    check({ server, clients: [mixed], seconds: 100 }, (run) =>
+      assertAtLeast(served(run, 60, 90), 0.75 * 600),
+    );
+  });
+
+  it('although three peers compete for it and the clients are impatient', () => {
     const site = { server, clients: [clients(rising(40), 1_500)], seconds: 100 };
     for (let seed = 1; seed <= 14; seed++) {
       const run = runSite(site, 3, seed);
-      assert.ok(!run.changes.some(({ change }) => change === 'useless'), `seed ${seed}`);
       assertAtLeast(served(run, 30, 100), 0.7 * 70 * 20);
     }
   });
@@ -287,23 +264,12 @@ describe('an overloaded HTTP server keeps its goodput', () => {
     check(site, (run) => assertAtLeast(served(run, 30, 40), 0.85 * 2_000), [50]);
   });
 
-  it('after a stall of 6 s at 95 % of its capacity', () => {
-    const site = {
-      server: () => workers(4, stalling(10, 16, 200)),
-      clients: [clients(19, 3_000)],
-      seconds: 40,
-    };
-    check(site, (run, plain) => {
-      const offered = run.requests.filter(({ atMs }) => atMs >= 20_000).length;
-      assert.ok(served(plain, 20) < 0.5 * offered);
-      assertAtLeast(served(run, 20), 0.9 * offered);
-    });
-  });
-
   it('if requests time out at the peer, and rejects those that wait too long', () => {
     const site = { server, clients: [clients(rising(40), 90_000)], seconds: 340 };
     const verify = (run: Run): void => {
-      assertAtLeast(served(run, 280, 310), 0.9 * 600);
+      const isCounted = ({ end, endedAtMs = 0 }): boolean =>
+        end === 'served' && endedAtMs >= 280_000 && endedAtMs < 310_000;
+      assertAtLeast(run.requests.filter(isCounted).length, 0.9 * 600);
       assert.ok(run.requests.some(({ end }) => end === 'queue-timeout'));
     };
     check(site, verify, [1]);

@@ -1,6 +1,5 @@
 import { OverloadQueue } from '../../src/io/upstream-http/overload-queue.ts';
 import type { QueueEntry } from '../../src/io/upstream-http/queue.ts';
-import { kindOf } from '../../src/overload/wasted-work.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 
@@ -27,8 +26,6 @@ export interface Clients {
   readonly perSecond: (atMs: number) => number;
   readonly patienceMs: (random: Random) => number;
   readonly path?: string;
-  /** The address that all of these clients share. By default each has its own. */
-  readonly address?: string;
 }
 
 export interface Site {
@@ -40,8 +37,6 @@ export interface Site {
 export interface Request {
   readonly atMs: number;
   readonly path: string;
-  readonly kind: number;
-  readonly client: string;
   sentAtMs: number;
   waiting: QueueEntry | undefined;
   end?: 'served' | 'left' | 'queue-full' | 'queue-timeout' | 'timeout';
@@ -82,12 +77,10 @@ export function runSite({ server, clients, seconds }: Site, peers: number, seed:
   const endMs = (seconds + 100) * 1_000;
   for (let atMs = 0; atMs < endMs; atMs += 250)
     clock.at(atMs, () => queues.forEach((queue) => queue.sweep(atMs)));
-  for (const { perSecond, patienceMs, path = '/page', address } of clients) {
+  for (const { perSecond, patienceMs, path = '/page' } of clients) {
     for (let atMs = 0; atMs < seconds * 1_000; atMs += 1) {
       if (random() * 1_000 >= perSecond(atMs)) continue;
-      const client = address ?? String(requests.length);
-      const kind = kindOf('GET', path);
-      const request: Request = { atMs, path, kind, client, sentAtMs: -1, waiting: undefined };
+      const request: Request = { atMs, path, sentAtMs: -1, waiting: undefined };
       const queue = queues[Math.floor(random() * peers)];
       requests.push(request);
       queueOf.set(request, queue);

@@ -193,7 +193,7 @@ const overload = z.strictObject({
     .boolean()
     .default(true)
     .describe(
-      'Limits the concurrency at a server whose clients leave before the response, and steers new sessions away from a slow instance. Set the same value on all peers.',
+      'Limits the concurrency at a server whose queue grows until its clients leave, and steers new sessions away from a slow instance. Set the same value on all peers.',
     ),
 });
 

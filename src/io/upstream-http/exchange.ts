@@ -16,7 +16,6 @@ import type { Envelope } from '../../routing/envelope.ts';
 import type { Admission } from '../../availability/ejection.ts';
 import type { Verdict } from '../../availability/http-health.ts';
 import type { UpstreamHttpTimeoutsConfig } from '../../config/config.ts';
-import { kindOf, type SentRequest } from '../../overload/wasted-work.ts';
 import type { Waiting, QueueEntry } from './queue.ts';
 
 /** The HTTP/1.1 connection or HTTP/2 stream that carries a request to the server and the response back. */
@@ -53,7 +52,7 @@ const idempotentMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'PUT', 'D
  * One request to the upstream server and its response. The request body is buffered until a connection is available and
  * streamed afterwards.
  */
-export class UpstreamExchange implements RequestReceiver, SentRequest, Waiting {
+export class UpstreamExchange implements RequestReceiver, Waiting {
   request: RequestHead;
   readonly envelope: Envelope;
   readonly response: ResponseReceiver;
@@ -62,7 +61,6 @@ export class UpstreamExchange implements RequestReceiver, SentRequest, Waiting {
   timeouts: UpstreamHttpTimeoutsConfig | undefined;
   /** The TLS server name that the connection must have. It is set only with `tls.serverNameFromHost`, and never for a probe. */
   declare serverName?: string;
-  readonly kind: number;
   /** The time at which the request passed the overload queue or, if that was later, at which its body ended. */
   sentAtMs = 0;
   isOver = false;
@@ -96,7 +94,6 @@ export class UpstreamExchange implements RequestReceiver, SentRequest, Waiting {
     this.request = request;
     this.envelope = envelope;
     this.response = response;
-    this.kind = kindOf(request.method, request.target);
     this.#admission = admission;
     this.#judge = judge;
   }

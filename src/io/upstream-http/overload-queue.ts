@@ -1,16 +1,22 @@
 import { ConcurrencyLimit } from '../../overload/concurrency-limit.ts';
 import { concurrencyLimits as limits } from '../../overload/http-limits.ts';
-import { type SentRequest, WastedWork } from '../../overload/wasted-work.ts';
+import { QueueGrowth } from '../../overload/queue-growth.ts';
 import { UpstreamQueue, type Waiting } from './queue.ts';
 
 /*
  * Holds requests at the peer while their server is overloaded, where a request costs nothing if its client leaves.
  *
- * Every request passes until `WastedWork` finds overload. From then on, a `ConcurrencyLimit` applies. The newest waiting
+ * Every request passes until `QueueGrowth` finds overload. From then on, a `ConcurrencyLimit` applies. The newest waiting
  * request goes first, because its client is the most likely to stay for the response (adaptive LIFO; Maurer, "Fail at
  * Scale", 2015). When no new request waits, the server has capacity to spare, and the oldest one that can still be served
- * in time goes first. The requests that have outlasted the patience of most clients come last.
+ * in time goes first. A client that has outlasted the others is patient, so such requests get a share of their own.
  */
+
+/** A request that can wait for an overloaded server. */
+export interface LimitedRequest extends Waiting {
+  /** The time from which the server has had all of the request. */
+  readonly sentAtMs: number;
+}
 
 /**
  * A request is `abandoned` if the server had all of it when its client left or it timed out, and `failed` if it reveals
@@ -29,20 +35,19 @@ export interface OverloadQueuePool<Request> {
 }
 
 /** The concurrency limit of one HTTP server and the requests that wait for it. */
-export class OverloadQueue<Request extends SentRequest & Waiting> {
+export class OverloadQueue<Request extends LimitedRequest> {
   readonly #pool: OverloadQueuePool<Request>;
-  readonly #waste = new WastedWork();
+  #growth = new QueueGrowth();
   readonly #recent = new UpstreamQueue<Request>(Infinity);
   readonly #overdue = new UpstreamQueue<Request>(Infinity);
   /**
    * The requests that count towards the limit, with the times at which they were sent, oldest first. A response also
    * removes all earlier requests, because the server has taken them from its queue. Long polls therefore do not count.
+   * An abandoned request stays, because it is still in that queue.
    */
   readonly #places = new Map<Request, number>();
-  /** The kinds of request that were lost or passed as a trial since the limit began. */
-  #triedKinds = new Set<number>();
-  readonly #trials = new Set<Request>();
   #limit: ConcurrencyLimit | undefined;
+  #turn = 0;
   #isFilling = false;
 
   constructor(pool: OverloadQueuePool<Request>) {
@@ -60,10 +65,7 @@ export class OverloadQueue<Request extends SentRequest & Waiting> {
 
   /** Sends a request, or lets it wait. A request that is cancelled must leave the queue through its `waiting`. */
   admit(request: Request, nowMs: number): void {
-    const limit = this.#limit;
-    if (limit === undefined || !this.#waste.isPrompt(request.kind, limit.patienceMs))
-      return this.#pool.send(request);
-    if (this.#isTrial(request, limit)) return this.#pool.send(request);
+    if (this.#limit === undefined) return this.#send(request);
     this.#recent.push(request, nowMs);
     this.#fill(nowMs);
     if (this.waiting > this.#pool.queueMax)
@@ -72,25 +74,23 @@ export class OverloadQueue<Request extends SentRequest & Waiting> {
 
   /** Records the outcome of a request. */
   ended(request: Request, outcome: Outcome, nowMs: number): void {
-    const isTimely = outcome === 'served' && this.#waste.served(request, nowMs);
-    const limit = this.#limit;
-    const isLost =
-      outcome === 'abandoned' && this.#waste.abandoned(request, limit !== undefined, nowMs);
-    if (limit === undefined) {
-      if (isLost) this.#begin(nowMs);
-      return;
+    if (outcome === 'abandoned') return this.#abandoned(request, nowMs);
+    if (outcome === 'served') {
+      const isFront = this.#growth.served(request.sentAtMs, nowMs);
+      if (isFront) this.#limit?.served(request.sentAtMs, nowMs);
+      this.#free(this.#places.get(request) ?? request.sentAtMs);
     }
-    if (this.#trials.delete(request) && isTimely && limit.isDraining) return this.#lift('useless');
-    this.#leave(request, outcome === 'served');
-    const isJudged = outcome === 'served' && this.#waste.isPrompt(request.kind, limit.patienceMs);
-    if (isJudged || isLost) limit.ended(request.sentAtMs, isJudged, nowMs);
+    this.#places.delete(request);
     this.#fill(nowMs);
   }
 
   /** Enforces the timeouts. Call it periodically. */
   sweep(nowMs: number): void {
-    if (this.#limit === undefined) return this.#waste.drift(nowMs);
-    this.#free(nowMs - this.#limit.patienceMs);
+    const limit = this.#limit;
+    if (limit === undefined) return;
+    const [oldestMs = Infinity] = this.#places.values();
+    if (oldestMs < nowMs - limit.patienceMs) limit.lost(nowMs);
+    this.#free(nowMs - limit.patienceMs);
     this.#fill(nowMs);
     const thanMs = nowMs - this.#pool.waitMsMax;
     for (const queue of [this.#overdue, this.#recent]) {
@@ -104,40 +104,25 @@ export class OverloadQueue<Request extends SentRequest & Waiting> {
     return [...this.#overdue.items(), ...this.#recent.items()];
   }
 
-  #begin(nowMs: number): void {
-    const overload = this.#waste.overload(nowMs);
+  #send(request: Request): void {
+    this.#growth.sent();
+    this.#pool.send(request);
+  }
+
+  #abandoned({ sentAtMs }: Request, nowMs: number): void {
+    const overload = this.#limit ? undefined : this.#growth.abandoned(sentAtMs, nowMs);
     if (overload === undefined) return;
     this.#limit = new ConcurrencyLimit(overload, nowMs);
-    this.#triedKinds = new Set(overload.lostKinds);
     this.#pool.changed('began');
   }
 
   #lift(cause: 'calm' | 'useless'): void {
-    if (cause === 'useless') this.#waste.discredit();
     this.#limit = undefined;
+    this.#growth = new QueueGrowth();
     this.#places.clear();
-    this.#trials.clear();
     this.#pool.changed(cause);
     for (let next; (next = this.#recent.pop() ?? this.#overdue.pop()) !== undefined;)
-      this.#pool.send(next);
-  }
-
-  /**
-   * Lets the first request of another kind pass while the server is silent. A server that only holds long polls looks
-   * like one that has stalled, but it responds to that request at once.
-   */
-  #isTrial(request: Request, limit: ConcurrencyLimit): boolean {
-    const tried = this.#triedKinds;
-    if (!limit.isDraining || tried.has(request.kind) || tried.size >= limits.trialKindsMax)
-      return false;
-    tried.add(request.kind);
-    this.#trials.add(request);
-    return true;
-  }
-
-  #leave(request: Request, isServed: boolean): void {
-    if (isServed) this.#free(this.#places.get(request) ?? request.sentAtMs);
-    this.#places.delete(request);
+      this.#send(next);
   }
 
   /** Frees the places of the requests that were sent before a time. */
@@ -154,18 +139,28 @@ export class OverloadQueue<Request extends SentRequest & Waiting> {
     if (limit === undefined || this.#isFilling) return;
     const end = limit.end(nowMs);
     if (end !== undefined) return this.#lift(end);
-    this.#recent.moveOlder(nowMs - limit.usefulWaitMs, this.#overdue);
+    const oldMs = Math.min(limit.patienceMs * (1 + limits.freshShare), this.#pool.waitMsMax / 2);
+    this.#recent.moveOlder(nowMs - Math.min(limit.usefulWaitMs, oldMs), this.#overdue);
     this.#isFilling = true;
     try {
       while (this.waiting > 0 && this.#places.size < limit.size) {
-        const isFresh = nowMs - this.#recent.newestSinceMs < limit.patienceMs * limits.freshShare;
-        const next = (isFresh ? this.#recent.pop() : this.#recent.shift()) ?? this.#overdue.pop()!;
+        const isOldestDue = ++this.#turn % limits.oldestEvery === 0;
+        const oldest = isOldestDue ? this.#overdue.shiftOlder(nowMs - oldMs) : undefined;
+        const next = oldest ?? this.#takeLikeliest(nowMs - limit.patienceMs * limits.freshShare);
         this.#places.set(next, nowMs);
-        this.#pool.send(next);
+        this.#send(next);
       }
     } finally {
       this.#isFilling = false;
     }
     if (this.waiting > 0) limit.reached(nowMs);
+  }
+
+  /** Removes the request whose client is the most likely to stay for its response. */
+  #takeLikeliest(freshSinceMs: number): Request {
+    const recent = this.#recent;
+    return (
+      (recent.newestSinceMs > freshSinceMs ? recent.pop() : recent.shift()) ?? this.#overdue.pop()!
+    );
   }
 }

@@ -279,7 +279,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     if (this.followsHost) exchange.serverName = this.#serverNameOf(request);
     const overload = this.#overload;
     const nowMs = (exchange.sentAtMs = performance.now());
-    if (overload === undefined || overload.size === Infinity || isLongLived(request))
+    if (overload === undefined || (overload.size < Infinity && isLongLived(request)))
       this.dispatch(exchange);
     else overload.admit(exchange, nowMs);
     return exchange;

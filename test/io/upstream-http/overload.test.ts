@@ -9,7 +9,7 @@ import { HeaderBlock, noBody, type RequestReceiver } from '../../../src/http/ind
 import { UpstreamHttp } from '../../../src/io/upstream-http/http1.ts';
 import { UpstreamHttp2 } from '../../../src/io/upstream-http/http2.ts';
 import type { UpstreamHttpPool } from '../../../src/io/upstream-http/pool.ts';
-import { wastedWorkLimits } from '../../../src/overload/http-limits.ts';
+import { queueGrowthLimits } from '../../../src/overload/http-limits.ts';
 import { emptyEnvelope } from '../../../src/routing/envelope.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { upstreamConfig } from '../http/http-rig.ts';
@@ -21,7 +21,7 @@ type Response = Pick<ServerResponse, 'socket'> & { end(): void };
 
 const ignore = (): void => undefined;
 
-/** A pool whose server has responded once and then stalls, while all clients leave. Its clock can jump ahead. */
+/** A pool whose server has responded ever later, until all clients have left. Its clock can jump ahead. */
 class Site {
   readonly counters = new Counters();
   /** The query of each request that the server has received, and its response. */
@@ -55,9 +55,17 @@ class Site {
     });
     this.get('usual');
     await this.respond('usual');
-    const lost = Array.from({ length: wastedWorkLimits.lossesMin }, (_, at) => this.get(`${at}`));
-    await until(() => this.received.size === lost.length + 1);
-    this.aheadMs += 50_000;
+    const lost: RequestReceiver[] = [];
+    const late = ['late-1', 'late-2', 'late-3'];
+    for (const name of late) this.get(name);
+    for (const [step, name] of late.entries()) {
+      while (lost.length < (step + 1) * queueGrowthLimits.evidenceMin)
+        lost.push(this.get(`${lost.length}`));
+      await until(() => this.received.size === 1 + late.length + lost.length);
+      this.aheadMs += 10_000;
+      await this.respond(name);
+    }
+    this.aheadMs += 20_000;
     for (const request of lost) request.reset('cancelled');
     return this;
   }
@@ -84,7 +92,7 @@ class Site {
   }
 }
 
-describe('An HTTP server whose clients leave before the response', { timeout: 60_000 }, () => {
+describe('An HTTP server whose queue has outgrown its clients', { timeout: 60_000 }, () => {
   for (const isHttp2 of [false, true]) {
     it(`gets the newest waiting request first, over HTTP/${isHttp2 ? 2 : 1.1}`, async (t) => {
       const site = await new Site().start(t, isHttp2);
