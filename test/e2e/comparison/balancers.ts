@@ -79,12 +79,12 @@ request_route {
   if (is_method("CANCEL")) { if (t_check_trans()) t_relay(); exit; }
   t_check_trans();
   if (has_totag()) { if (loose_route()) t_relay(); exit; }
-  record_route();
+  if (is_method("INVITE")) record_route();
   ${routes.join('\n  ')}
   t_relay();
 }
 failure_route[NEXT_SERVER] {
-  if (t_branch_timeout() && ds_next_dst()) t_relay();
+  if ((t_branch_timeout() || t_check_status("503")) && ds_next_dst()) t_relay();
 }
 `;
   await runKamailio(t, port, configuration);
@@ -99,7 +99,7 @@ async function startHaproxy(t: TestContext, pools: Pool[], file: string): Promis
   ]);
   const configuration = `global
   nbthread 1
-  maxconn 1000
+  maxconn 3000
 defaults
   mode http
   timeout connect 5s

@@ -13,6 +13,10 @@ export interface Arrival {
   readonly target: string;
   /** HTTP requests of the same user share their cookies. */
   readonly user?: number;
+  /** Default: POST or INVITE. */
+  readonly method?: 'GET' | 'REGISTER';
+  /** Takes precedence over the patience of the workload. */
+  readonly patienceMs?: number;
 }
 
 export interface Load {
@@ -51,28 +55,30 @@ export async function play(
       await pause(arrival.atMs);
       const waiting = open++;
       const address = addresses[id % addresses.length]!;
-      const response = await send({ ...arrival, id, address }, AbortSignal.timeout(patienceMs));
+      const giveUp = AbortSignal.timeout(arrival.patienceMs ?? patienceMs);
+      const response = await send({ ...arrival, id, address }, giveUp);
       open--;
       return { ...arrival, ...response, waiting, endedMs: performance.now() - startMs };
     }),
   );
 }
 
-/** Sends each request as a POST on a connection of its own, which it closes when it gives up. */
+/** Sends each request on a connection of its own, which it closes when it gives up. */
 function httpClient(host: string): Client {
   const cookies = new Map<number, string>();
-  return ({ address, target, user = -1 }, signal) =>
+  return ({ address, target, user = -1, method = 'POST' }, signal) =>
     new Promise((resolve) => {
       const cookie = cookies.get(user);
       const headers = cookie === undefined ? { host } : { host, cookie };
-      httpRequest(`http://${address}${target}`, { method: 'POST', agent: false, headers, signal })
+      httpRequest(`http://${address}${target}`, { method, agent: false, headers, signal })
         .on('error', () => resolve({ status: 0 }))
         .on('response', (response) => {
           const pairs = response.headers['set-cookie']?.map((line) => line.split(';')[0]);
           if (target === '/login' && pairs) cookies.set(user, pairs.join('; '));
-          resolve({ status: response.resume().statusCode! });
+          response.on('error', () => undefined).resume();
+          resolve({ status: response.statusCode! });
         })
-        .end('{}');
+        .end(method === 'POST' ? '{}' : undefined);
     });
 }
 
@@ -84,11 +90,12 @@ async function sipClient(t: TestContext, domain: string): Promise<Client> {
   const calls = new Map<string, (response: string) => void>();
   socket.on('message', (message) => {
     const text = message.toString();
-    if (/^CSeq: 1 INVITE/m.test(text)) calls.get(/^Call-ID: (\S+)/m.exec(text)![1]!)?.(text);
+    if (/^CSeq: 1 (INVITE|REGISTER)/m.test(text))
+      calls.get(/^Call-ID: (\S+)/m.exec(text)![1]!)?.(text);
   });
   const local = `127.0.0.1:${socket.address().port}`;
 
-  return ({ id, address, target }, giveUp) =>
+  return ({ id, address, target, method: first = 'INVITE' }, giveUp) =>
     new Promise((resolve) => {
       const callId = `${domain}-${id}`;
       const send = (method: string, branch: string, options: RequestOptions = {}): void => {
@@ -105,7 +112,7 @@ async function sipClient(t: TestContext, domain: string): Promise<Client> {
       // Timer A doubles from 500 ms until any response arrives (RFC 3261 section 17.1.1.2).
       let timerA: NodeJS.Timeout;
       const invite = (intervalMs: number): void => {
-        send('INVITE', 'invite', { extra: [`Contact: <sip:${local}>`] });
+        send(first, 'invite', { extra: [`Contact: <sip:${local}>`] });
         timerA = setTimeout(invite, intervalMs, 2 * intervalMs);
       };
       let lastStatus = 0;
@@ -123,6 +130,7 @@ async function sipClient(t: TestContext, domain: string): Promise<Client> {
         const toTag = /^To:.*;tag=(\S+)/m.exec(text)?.[1] ?? '';
         const server = /^Contact: <sip:(.*)>/m.exec(text)?.[1];
         resolve({ status, server });
+        if (first !== 'INVITE') return;
         if (status >= 300) return send('ACK', 'invite', { toTag });
         const extra = [...text.matchAll(/^Record-(Route: .*)/gm)].map((match) => match[1]!);
         const dialog = { uri: `sip:${server}`, toTag, extra: extra.toReversed() };

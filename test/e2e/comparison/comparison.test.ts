@@ -32,7 +32,7 @@ function statuses({ outcomes }: Run): string {
 }
 
 it('completes as much as Kamailio and HAProxy', { timeout: 180_000 }, async (t) => {
-  if (!requireTool('kamailio', t) || !requireTool('haproxy', t)) return;
+  if (!requireTool('kamailio', t) || !requireTool('haproxy', t) || !requireTool('nginx', t)) return;
   if (!existsSync(gunicorn)) {
     missing('gunicorn is not installed (Debian package gunicorn)', t);
     return;

@@ -2,9 +2,16 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { seededRandom } from '../../../src/testing/seeded-random.ts';
+import { freeUdpPort } from '../../support/free-port.ts';
 import type { Pool } from './balancers.ts';
 import type { Arrival, Load, Outcome } from './clients.ts';
-import { startCarrier, startSipServer, startWebServer } from './servers.ts';
+import {
+  startCarrier,
+  startFileServer,
+  startRejectingServer,
+  startSipServer,
+  startWebServer,
+} from './servers.ts';
 
 export interface Site {
   readonly servers: readonly string[];
@@ -33,9 +40,6 @@ const overload = { fromMs: 6_000, settledMs: 30_000, toMs: 46_000 };
  * while Sailring must find it, and a short queue runs empty when arrivals pause by chance or the machine stalls.
  */
 const goodputTolerance = 0.15;
-
-/** A budget that retries a fifth of all calls, like Envoy's, dials the carrier 1.4 times for each outside call. */
-const dialsPerCallMax = 1.5;
 
 /** Returns Poisson arrivals, which are the same in each run. */
 function arrivals(
@@ -142,6 +146,35 @@ export const workloads: readonly Workload[] = [
     check: (t, sailring, reference) => assertGoodput(t, sailring, reference, 20),
   },
   {
+    name: 'downloads',
+    title: '550 slow downloads begin at a server with room for 768 connections',
+    protocol: 'http',
+    start: (t) => pool(1, () => startFileServer(t)),
+    arrivals: arrivals(110, 0, 5_000, () => ({ target: '/film', method: 'GET' })),
+    patienceMs: 10_000,
+    check: (_, sailring, reference) => {
+      assert.ok(reference.outcomes.length > 520, 'no peer needed more than 256 connections');
+      assertAllCompleted(sailring, reference);
+    },
+  },
+  {
+    name: 'interrupted',
+    title: 'a batch of slow completions is interrupted and repeated',
+    protocol: 'http',
+    start: (t) => pool(1, () => startWebServer(t, '--threads 200')),
+    arrivals: [
+      ...arrivals(4, 18_000, 22_000, () => ({ target: '/complete?ms=300' })),
+      ...arrivals(200, 23_000, 23_200, () => ({ target: '/complete?ms=10000', patienceMs: 5_000 })),
+      ...arrivals(200, 31_000, 31_200, () => ({ target: '/complete?ms=10000' })),
+    ],
+    patienceMs: 14_000,
+    check: (_, sailring, reference) => {
+      const patient = reference.outcomes.filter(({ patienceMs }) => patienceMs === undefined);
+      assert.ok(reference.outcomes.length - patient.length > 25, 'no batch was interrupted');
+      assertAllCompleted(sailring, reference, patient);
+    },
+  },
+  {
     name: 'dialler',
     title: 'a dialler sends a burst that the servers clear in about 4 s',
     protocol: 'sip',
@@ -174,7 +207,68 @@ export const workloads: readonly Workload[] = [
       assert.equal(expected, outside!.length, 'the reference did not dial once for each call');
       assert.ok(outside!.every(({ status }) => status === 503));
       assertAllCompleted(sailring, reference, inside);
-      assert.ok(actual <= dialsPerCallMax * expected, figures);
+      // A 503 does not show whether the server or its carrier is full, so each server gets the call once.
+      assert.ok(actual <= sailring.servers.length * expected, figures);
+    },
+  },
+  {
+    name: 'small',
+    title: 'two of three servers are full most of the time, and the third has room',
+    protocol: 'sip',
+    start: (t) => {
+      const full = `if (!pl_check("calls", "TAILDROP", "1")) {
+        t_newtran();
+        t_reply("503", "Service Unavailable");
+        exit;
+      }`;
+      return pool(3, (index) => startSipServer(t, index < 2 ? full : ''));
+    },
+    tuning: 't_on_failure("NEXT_SERVER");',
+    arrivals: arrivals(8, 25_000, 45_000, (atMs) => ({ target: String(Math.round(atMs)) })),
+    patienceMs: 5_000,
+    check: (_, sailring, reference) => {
+      const atThird = reference.outcomes.filter(({ server }) => server === reference.servers[2]);
+      assert.ok(atThird.length > reference.outcomes.length / 2, 'no server was full');
+      assertAllCompleted(sailring, reference);
+    },
+  },
+  {
+    name: 'storm',
+    title: 'registrations arrive at three times the capacity, beside a few calls',
+    protocol: 'sip',
+    start: (t) => pool(1, () => startSipServer(t, work(100))),
+    tuning: `if (is_method("REGISTER") && !pl_check("storm", "TAILDROP", "10")) {
+      sl_send_reply("503", "Service Unavailable");
+      exit;
+    }`,
+    arrivals: [
+      ...arrivals(3, 0, 22_000),
+      ...arrivals(60, 10_000, 22_000, (atMs) => ({ target: `${atMs}`, method: 'REGISTER' })),
+    ],
+    patienceMs: 4_000,
+    check: (_, sailring, reference) => {
+      const calls = (run: Run): Run => ({
+        ...run,
+        outcomes: run.outcomes.filter(({ method }) => method === undefined),
+      });
+      assert.ok(completed(reference).length < reference.outcomes.length / 2, 'there was no storm');
+      assertAllCompleted(calls(sailring), calls(reference));
+    },
+  },
+  {
+    name: 'closed',
+    title: 'the only server has a closed port, and callers wait 3 s for their failure',
+    protocol: 'sip',
+    start: () => pool(1, async () => `127.0.0.1:${await freeUdpPort()}`),
+    tuning: 't_set_fr(0, 2000);',
+    arrivals: arrivals(2, 0, 30_000),
+    patienceMs: 3_000,
+    check: (_, sailring, reference) => {
+      for (const { outcomes } of [reference, sailring])
+        assert.deepEqual(
+          outcomes.filter(({ status }) => status < 400),
+          [],
+        );
     },
   },
   {
@@ -202,6 +296,20 @@ export const workloads: readonly Workload[] = [
     protocol: 'sip',
     start: (t) => pool(2, () => startSipServer(t, work(200))),
     tuning: `if (!pl_check("flood", "TAILDROP", "10")) {
+      sl_send_reply("503", "Service Unavailable");
+      exit;
+    }`,
+    arrivals: [...arrivals(4, 0, overload.fromMs), ...arrivals(30, overload.fromMs, overload.toMs)],
+    patienceMs: 5_000,
+    check: (t, sailring, reference) => assertGoodput(t, sailring, reference, 10),
+  },
+  {
+    name: 'rejecting',
+    title:
+      'calls arrive at three times the capacity of servers that respond with 503 when they are late',
+    protocol: 'sip',
+    start: (t) => pool(2, () => startRejectingServer(t)),
+    tuning: `if (!pl_check("rejecting", "TAILDROP", "10")) {
       sl_send_reply("503", "Service Unavailable");
       exit;
     }`,
