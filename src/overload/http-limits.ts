@@ -19,11 +19,10 @@ export const queueGrowthLimits = {
   evidenceMin: 17,
   /** A client that leaves sooner than this has changed its mind, as a type-ahead search does. */
   patienceMsMin: 500,
-  /** Response times must have risen in `stepsMin` steps of `stepFactor`, from above `firstStepShare` to above `lastStepShare`. */
+  /** Response times must have risen in `stepsMin` steps of `stepFactor`, all above `firstStepShare`. */
   stepsMin: 3,
   stepFactor: 1.15,
   firstStepShare: 0.15,
-  lastStepShare: 0.4,
   /** The weight of one response in the usual response time, which the last step must exceed twice over. */
   usualWeight: 1 / 16,
   /** The rise counts only while the request of its last response is younger than this multiple of the patience. */

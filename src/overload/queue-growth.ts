@@ -86,7 +86,7 @@ export class QueueGrowth {
     if (steps.length < stepsMin) return undefined;
     const [first, last] = [steps[0]!, steps.at(-1)!];
     const { usualMs } = first;
-    const hasRisen = last.delayMs >= Math.max(patienceMs * limits.lastStepShare, 2 * usualMs);
+    const hasRisen = last.delayMs >= 2 * usualMs;
     const growth = this.#sent - first.sent - (this.#served - first.served);
     if (!hasRisen || growth < limits.lossesMin || last.atMs === first.atMs) return undefined;
     const servedPerMs = (last.served - first.served) / (last.atMs - first.atMs);
