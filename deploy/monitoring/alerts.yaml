@@ -71,7 +71,7 @@ groups:
       - alert: SailringProblem
         expr: >-
           max by (job, kind, subject) (
-          sailring_problems{kind=~"peer|file|guessing"} or sailring_problems{severity="warning", kind=~"instance|requests"}
+          sailring_problems{kind=~"peer|file"} or sailring_problems{severity="warning", kind=~"instance|requests"}
           ) > 0
         for: 15m
         labels: { severity: ticket }
@@ -79,7 +79,7 @@ groups:
           summary: 'The status has shown a problem for 15 minutes: {{ $labels.kind }} {{ $labels.subject }}'
           description: >-
             Run "sailring status" to see the cause and the remedy. Typical causes are a host that is off, an invalid file
-            on disk, password guessing, or a slow server.
+            on disk, or a slow server.
 
       - alert: SailringPeerNotReady
         expr: (sailring_ready + sailring_draining or 0 * up{job="sailring"}) < 1

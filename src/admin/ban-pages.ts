@@ -1,6 +1,7 @@
 import { networkText, parseNetwork } from '../base/network.ts';
 import { isNetwork } from '../config/address.ts';
-import { sourceText, type BanList, type BanScreen } from '../sip-proxy/bans/ban-list.ts';
+import type { BanList, BanScreen } from '../sip-proxy/bans/ban-list.ts';
+import { sourceText } from '../sip-proxy/bans/identity.ts';
 import { banLimits } from '../sip-proxy/bans/limits.ts';
 import { json, type AdminRequest, type Answer, type AuditLog, type Route } from './route.ts';
 import { objectOf } from './state-change.ts';

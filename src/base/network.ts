@@ -67,6 +67,12 @@ export class NetworkMap<Value> {
     return size.values.get(key)!;
   }
 
+  delete(network: string): void {
+    const { groups, bits } = parseNetwork(network);
+    for (const size of this.#sizes)
+      if (size.bits === bits) size.values.delete(networkKey(groups, bits));
+  }
+
   has(address: AddressGroups): boolean {
     return this.#sizes.some(
       ({ groupCount, bits, values }) =>

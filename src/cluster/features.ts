@@ -155,4 +155,6 @@ export const featureLevels = {
   webHandover: 6,
   /** A published registration has its age, which decides its rank after a clock was wrong. */
   registrationAges: 6,
+  /** Peers share the nonces that prove a failed login's source, and recognise a phone on any transport and port. */
+  provenFailures: 6,
 } as const;

@@ -7,12 +7,15 @@ import { applicationSources, type Config } from '../config/index.ts';
 import { Attempts } from '../sip-proxy/bans/attempts.ts';
 import { BanList, type Ban, type BanScreen } from '../sip-proxy/bans/ban-list.ts';
 import { Evidence } from '../sip-proxy/bans/evidence.ts';
+import { Logins } from '../sip-proxy/bans/logins.ts';
+import type { BanParts } from '../sip-proxy/bans/parts.ts';
 import { gatewayNames, sourceNetworks, type Trunks } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
 
 /** Connects the bans against password guessing to the rest of the peer; `ban-stage.ts` has the overview. */
 export class Bans implements BanScreen {
   readonly list: BanList;
+  readonly logins: Logins;
   readonly attempts: Attempts;
   readonly #node: ClusterNode;
   readonly #trunks: Trunks;
@@ -27,20 +30,16 @@ export class Bans implements BanScreen {
     this.#node = node;
     this.#trunks = trunks;
     this.#log = new LimitedLog(world.log, clock.now);
-    this.list = new BanList({
-      ...{ tables, clock, counters },
-      onFound: (ban) => this.#report(ban),
-      onBanned: (source) => this.#evidence.reviewSoon(source),
-    });
-    this.#evidence = new Evidence({
-      ...{ tables, clock, counters, list: this.list },
+    const parts: BanParts = {
+      ...{ tables, clock, counters, level: () => node.view().level },
       settings: () => config.sip.protection.ban,
-      isShared: () => this.isShared(),
-    });
-    this.attempts = new Attempts({
-      ...{ now: clock.now, counters, evidence: this.#evidence },
       isExempt: (address) => this.isExempt(address),
-    });
+    };
+    const logins = new Logins(parts, (source, account) => this.list.review(source, account));
+    this.logins = logins;
+    this.list = new BanList({ ...parts, logins, onFound: (ban) => this.#report(ban) });
+    this.#evidence = new Evidence({ ...parts, logins, list: this.list });
+    this.attempts = new Attempts({ ...parts, logins, evidence: this.#evidence });
   }
 
   isAutomatic(): boolean {

@@ -20,7 +20,7 @@ import { randomTraceIds } from '../io/http/index.ts';
 import { GrpcLinks } from '../io/link/index.ts';
 import { BufferCollector } from '../io/node-internals/buffer-collector.ts';
 import { isTestedNode, testedMajors } from '../io/node-internals/tested-versions.ts';
-import { StateFolder } from '../io/state/index.ts';
+import { LoginFile, StateFolder } from '../io/state/index.ts';
 import { sipSocketLimits } from '../sip/limits.ts';
 import { createAdmin } from './admin.ts';
 import { CertificateWatch } from './certificate-watch.ts';
@@ -234,7 +234,7 @@ class Peer implements RunningPeer, World {
     };
     this.#descriptors.report(connectionLimits(config));
     await this.rules.start();
-    await run(state, this.application);
+    await run(state, ...this.#loginFile(), this.application);
     await abortable(this.#sipIo.resolveSources(), signal);
     // The kernel sends traffic to a process as soon as it binds a shared port, so such ports are bound after the join.
     const bindsLate = sharesPorts(config);
@@ -314,6 +314,15 @@ class Peer implements RunningPeer, World {
     const startMs = performance.now();
     const isAwaited = (): boolean => this.counters.requests.isAwaited(startMs - linkStopMs);
     while (isAwaited() && performance.now() < startMs + linkStopMs) await sleep(answersPollMs);
+  }
+
+  #loginFile(): Service[] {
+    const { counters, log, core } = this;
+    const { bans } = core.sip;
+    const folder = core.config.dataDir;
+    if (folder === undefined) return [];
+    const isNeeded = (): boolean => bans.isAutomatic();
+    return [new LoginFile({ folder, counters, log, isNeeded, logins: bans.logins })];
   }
 
   #createApplication(): Application {

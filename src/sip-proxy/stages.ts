@@ -46,7 +46,7 @@ export function listStages(options: PipelineOptions, parts: StageParts): SipStag
     validationStage(options),
     routeStage(options),
     internalListenerStage(options),
-    banStage(options.bans),
+    banStage(options),
     farEndStage(options),
 
     // These stages are features that inspect, change or reject a message.

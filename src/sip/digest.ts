@@ -254,9 +254,20 @@ export function claimedUsers(request: SipMessage): string[] | undefined {
   return isTried ? [...users] : undefined;
 }
 
+/** The lookahead also finds a nonce behind a decoy in a quoted string, and its bounds keep the search linear. */
+const noncePattern = /\bnonce\s*=\s*(?="([^"]{0,256})|([^\s,]{0,256}))/gi;
+
+/** Returns the nonces in the challenges of a response, or in the credentials of a request. */
+export function noncesOf(message: SipMessage): string[] {
+  const at = isChallenge(message.status) ? 0 : 1;
+  const text = authHeaderNames.map((names) => message.headers(names[at]).join()).join();
+  return Array.from(text.matchAll(noncePattern), (found) => unescaped(found[1] ?? found[2]));
+}
+
 /** Whether a 401 or 407 rejects only the nonce, and not the password (RFC 7616 section 3.3). */
 export function isStaleChallenge(response: SipMessage): boolean {
   return authHeaderNames
-    .flatMap(([name]) => response.headers(name).flatMap(digestParameters))
+    .flatMap(([name]) => response.headers(name))
+    .flatMap((value) => (/stale/i.test(value) ? digestParameters(value) : []))
     .some((parameters) => parameters.get('stale')?.toLowerCase() === 'true');
 }

@@ -25,6 +25,7 @@ export {
   hasCredentials,
   isChallenge,
   isStaleChallenge,
+  noncesOf,
   readCredentials,
   type PresentedCredentials,
   type Credentials,

@@ -225,16 +225,15 @@ export class Workload {
     const rig = this.#rig;
     const { busyMs } = this.#history;
     const office = (this.office = new Office(rig));
-    const { phones, bystander, mistyped } = office;
+    const { phones, mistyped } = office;
     const anyTime = (): number => this.#dice.between(0, busyMs);
     await rig.finish(
       'a REGISTER',
       phones.map((phone) => office.register(phone)),
       200,
     );
-    // These calls begin before the bans and end after them.
-    for (const phone of [bystander, mistyped])
-      this.#actions.push([0, () => this.#dial(phone, rig.inside(callee), lasting, true)]);
+    // This call begins before the bans and ends after them.
+    this.#actions.push([0, () => this.#dial(mistyped, rig.inside(callee), lasting, true)]);
     for (let count = 1; count <= wrongPasswordCount; count++) {
       const atMs = (count * busyMs) / wrongPasswordCount;
       this.#actions.push([atMs, () => [office.guess(), office.mistype()]]);

@@ -3,6 +3,7 @@ import { describe, test } from 'node:test';
 import { hashedShardOf } from '../../src/cluster/tables/index.ts';
 import { banLimits } from '../../src/sip-proxy/bans/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
+import { announceLevel } from './announce-level.ts';
 import { logIn, PasswordCheck, type Login } from './site/passwords.ts';
 import { clientTransports, publicAddressOf, type ClientTransport } from './site/peer-sockets.ts';
 import { Site, type SiteOptions } from './site/site.ts';
@@ -14,6 +15,7 @@ const [office, stranger] = ['203.0.113.10', '203.0.113.66'];
 interface Phone {
   readonly agent: StrictAgent;
   readonly transport: ClientTransport;
+  readonly userAgent: string;
 }
 
 /** A site whose servers ask for passwords. By default, each packet goes to a random peer. */
@@ -36,31 +38,35 @@ class GuardedSite {
     this.site.cluster.clock.run(ms);
   }
 
-  phone(host: string, transport: ClientTransport = 'UDP'): Phone {
+  phone(host: string, transport: ClientTransport = 'UDP', userAgent = `phone${this.#port}`): Phone {
     const { wire, cluster } = this.site;
     const port = this.#port++;
     const names = { name: `phone${port}`, address: `${host}:${port}` };
     const proxy = publicAddressOf(transport);
     const agent = new StrictAgent({ ...names, transport, proxy, wire, clock: cluster.clock });
-    return { agent, transport };
+    return { agent, transport, userAgent };
+  }
+
+  send(
+    { agent, transport, userAgent }: Phone,
+    login: Login,
+    done?: (status: number) => void,
+  ): void {
+    const headers = [`User-Agent: ${userAgent}`, ...(login.headers ?? [])];
+    logIn(agent, transport, { ...login, headers }, done);
   }
 
   /** Returns the final status, or 0 if there is none within 3 s. */
-  status({ agent, transport }: Phone, login: Login): number {
+  status(phone: Phone, login: Login): number {
     let status = 0;
-    logIn(agent, transport, login, (final) => (status = final));
+    this.send(phone, login, (final) => (status = final));
     this.site.cluster.clock.runUntil(() => status !== 0, 3_000);
     return status;
   }
 
-  repeat(
-    { agent, transport }: Phone,
-    count: number,
-    everyMs: number,
-    of: (at: number) => Login,
-  ): void {
+  repeat(phone: Phone, count: number, everyMs: number, of: (at: number) => Login): void {
     for (let at = 0; at < count; at++) {
-      logIn(agent, transport, of(at));
+      this.send(phone, of(at));
       this.run(everyMs);
     }
   }
@@ -118,7 +124,7 @@ describe('a guesser', () => {
           Object.assign(rig.check, { wrongCount: 0, challengeStatus, wrongStatus });
           rig.repeat(rig.phone(address, transport), 40, 200, (at) => ({ ...guess(at), method }));
           const { wrongCount } = rig.check;
-          assert.ok(wrongCount >= 10 && wrongCount <= 21, `${transport} ${method}: ${wrongCount}`);
+          assert.ok(wrongCount >= 10 && wrongCount <= 12, `${transport} ${method}: ${wrongCount}`);
           expected.push(`automatic ${address} bruno`);
         }
       }
@@ -142,37 +148,48 @@ describe('a guesser', () => {
     const rig = new GuardedSite({ publicSpread: 'floating' });
     const next = (at: number): Login => ({ ...guess(at), user: `x${Math.floor(at / 12)}` });
     rig.repeat(rig.phone(stranger), 120, 200, next);
-    assert.equal(rig.check.wrongCount, 31);
+    assert.equal(rig.check.wrongCount, 19);
   });
 
-  test('that reuses one nonce gets only the grace period more', () => {
+  test('that asks for one nonce and reuses it at all peers is banned', () => {
     const rig = new GuardedSite();
-    rig.repeat(rig.phone(stranger), 60, 200, (at) => ({
-      ...guess(at),
-      nonce: 'n1',
-      retries: false,
-    }));
-    assert.ok(rig.check.wrongCount <= 21, String(rig.check.wrongCount));
+    const phone = rig.phone(stranger);
+    rig.status(phone, { user: 'bruno', retries: false });
+    rig.run(banLimits.nonceMs - 20_000);
+    rig.repeat(phone, 60, 200, (at) => ({ ...guess(at), nonce: 'n1', retries: false }));
+    assert.equal(rig.check.wrongCount, 10);
   });
 
-  test('that floods gets no grace period', () => {
+  test('on a connection is banned without a nonce of its own', () => {
     const rig = new GuardedSite();
-    rig.repeat(rig.phone(stranger), 500, 2, (at) => ({
-      ...guess(at),
-      nonce: 'n1',
-      retries: false,
-    }));
-    assert.ok(rig.check.wrongCount < banLimits.gracedMax + 100, String(rig.check.wrongCount));
+    const direct = (at: number): Login => ({ ...spray(at), nonce: 'n1', retries: false });
+    rig.repeat(rig.phone(stranger, 'TCP'), 60, 200, direct);
+    rig.assertBans([`automatic ${stranger} *`]);
+    assert.ok(rig.check.wrongCount <= 11 + banLimits.waitMs / 200, String(rig.check.wrongCount));
   });
 
-  test('cannot clear its score with a valid account', () => {
-    for (const wrong of [guess, spray]) {
+  test('gains no tries at another account with a valid one, or with OPTIONS', () => {
+    for (const [accepted, wrong, banned] of [
+      [{ user: 'own' }, guess, 'bruno'],
+      [{ user: 'bruno', method: 'OPTIONS', nonce: 'n1' }, spray, '*'],
+      // A server may accept a call without checking its credentials.
+      [{ user: 'bruno', method: 'INVITE' }, guess, 'bruno'],
+    ] as const) {
       const rig = new GuardedSite({ publicSpread: 'floating' });
-      rig.repeat(rig.phone(stranger), 80, 200, (at) =>
-        at % 2 === 0 ? { user: 'own' } : wrong(at),
-      );
+      const phone = rig.phone(stranger);
+      assert.equal(rig.status(phone, accepted), 200);
+      rig.repeat(phone, 80, 200, (at) => (at % 2 === 0 ? accepted : wrong(at)));
       assert.equal(rig.check.wrongCount, 10);
+      rig.assertBans([`automatic ${stranger} ${banned}`]);
     }
+  });
+
+  test('is banned beside a peer of 0.4.0', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating' });
+    announceLevel(rig.site.cluster, 'p1', 5);
+    rig.run(5_000);
+    rig.repeat(rig.phone(stranger), 30, 200, spray);
+    rig.assertBans([`automatic ${stranger} *`]);
   });
 
   test('is only reported without sip.protection.ban, and banned once a reload adds it', () => {
@@ -187,7 +204,7 @@ describe('a guesser', () => {
       for (const { name } of rig.site.cluster.running) rig.site.cluster.reload(name);
     };
     reload({ sip: { protection: { ban: {} } } });
-    rig.repeat(phone, 10, 200, guess);
+    rig.repeat(phone, 12, 200, guess);
     rig.assertBans([`automatic ${stranger} bruno`]);
     assert.equal(rig.status(phone, { user: 'bruno' }), 0);
     reload({});
@@ -213,22 +230,6 @@ describe('an office', () => {
     assert.ok(rig.check.wrongCount <= 12, String(rig.check.wrongCount));
   });
 
-  test('keeps working while a third party forges its address and its accounts', () => {
-    const rig = new GuardedSite();
-    const phones = rig.office(3);
-    const forged = { password: 'wrong', nonce: 'forged', retries: false };
-    rig.repeat(rig.phone(office), 90, 100, (at) => ({ ...forged, user: `u${at % 3}` }));
-    rig.repeat(rig.phone(office), 60, 100, (at) => ({ ...forged, user: `x${at}` }));
-    rig.assertBans(['*', 'u0', 'u1', 'u2'].map((account) => `automatic ${office} ${account}`));
-    const { isLonePhone } = rig
-      .list()
-      .all()
-      .find(({ account }) => account === 'u0')!;
-    assert.equal(isLonePhone, true);
-    rig.assertWorking(phones);
-    rig.assertWorking(phones, { method: 'INVITE' });
-  });
-
   test('gives an insider no further tries when the real phone registers', () => {
     const rig = new GuardedSite({ publicSpread: 'floating' });
     const phones = rig.office(1);
@@ -240,24 +241,38 @@ describe('an office', () => {
     assert.equal(rig.check.wrongCount, 10);
   });
 
-  test('limits the tries of a registered phone too', () => {
-    const rig = new GuardedSite({ publicSpread: 'floating', remoteServers: 1 });
-    rig.repeat(rig.office(1)[0]!, 30, 200, (at) => ({ ...guess(at), user: 'u0' }));
-    assert.equal(rig.check.wrongCount, 10);
+  test('is not banned as a whole for an insider that tries many accounts', () => {
+    const rig = new GuardedSite();
+    rig.office(1);
+    rig.repeat(rig.phone(office), 60, 100, spray);
+    rig.assertBans([]);
   });
 
-  test('keeps the updated phone of a user whose other phone still has the old password', () => {
-    const rig = new GuardedSite({ publicSpread: 'floating', remoteServers: 1 });
-    const [updated, forgotten] = [rig.office(1)[0]!, rig.office(1)[0]!];
-    const old = (): Login => ({ user: 'u0', password: 'old' });
-    rig.repeat(updated, 2, 200, old);
-    rig.repeat(forgotten, 30, 200, old);
-    assert.equal(rig.check.wrongCount, 10);
-    rig.assertWorking([updated]);
-    rig.assertWorking([updated], { method: 'INVITE' });
-    // Two registered phones gain no further tries by alternating.
-    for (const phone of [updated, forgotten, updated]) rig.repeat(phone, 15, 200, old);
-    assert.equal(rig.check.wrongCount, 18);
+  test('keeps a registered phone of a banned account on any transport and port, also for emergency calls', () => {
+    const rig = new GuardedSite();
+    const { userAgent } = rig.office(1)[0]!;
+    const forgotten = rig.phone(office);
+    rig.repeat(forgotten, 30, 200, () => ({ user: 'u0', password: 'old' }));
+    assert.equal(rig.status(forgotten, { user: 'u0' }), 0);
+    for (const transport of clientTransports.filter((it) => !it.startsWith('WS'))) {
+      const phone = rig.phone(office, transport, userAgent);
+      rig.assertWorking([phone], { method: 'INVITE', callee: '112' });
+      rig.assertWorking([phone]);
+    }
+  });
+
+  test('is not banned after a registrar has restarted, or for a PBX that never registers', () => {
+    const rig = new GuardedSite();
+    const phones = rig.office(15);
+    const pbx = rig.phone('203.0.113.20');
+    const call = { user: 'pbx', method: 'INVITE' };
+    assert.equal(rig.status(pbx, call), 200);
+    rig.check.nonce = 'n2';
+    for (const [at, phone] of phones.entries()) rig.send(phone, { user: `u${at}`, nonce: 'n1' });
+    rig.repeat(pbx, 30, 1, () => ({ ...call, nonce: 'n1' }));
+    rig.repeat(pbx, 30, 200, () => ({ ...call, callee: '900' }));
+    assert.equal(rig.count('sip_auth_failures', 'challenged'), 45);
+    rig.assertBans([]);
   });
 
   test('is not banned for its subscriptions while the user database is briefly down', () => {
@@ -280,10 +295,12 @@ describe('an office', () => {
         weather: { loss: 0.02, duplicates: 0, latencyMsMin: 1, latencyMsMax: 40 },
       });
       rig.check.marksStale = marksStale;
-      const phones = Array.from({ length: 40 }, () => rig.phone(office));
+      const phones = Array.from({ length: 40 }, (_, at) =>
+        rig.phone(office, at % 2 ? 'TCP' : 'UDP'),
+      );
       for (const method of ['REGISTER', 'SUBSCRIBE', 'INVITE', 'REGISTER']) {
-        for (const [at, { agent }] of phones.entries())
-          logIn(agent, 'UDP', { user: `u${at}`, method, nonce: 'old' });
+        for (const [at, phone] of phones.entries())
+          rig.send(phone, { user: `u${at}`, method, nonce: 'old' });
         rig.run(5_000);
       }
       rig.repeat(phones[0]!, 150, 1, () => ({ user: 'u0', method: 'SUBSCRIBE', nonce: 'old' }));
@@ -303,18 +320,14 @@ describe('an office', () => {
     for (let moves = 0; moves < index; moves++) rig.site.moveAddresses();
     cluster.divide([name], 20_000, 3_000);
     rig.run(8_000);
-    // Behind a per-packet sprayer, a peer may see the outdated nonces while the retries pass through the other side.
-    for (const [at, phone] of phones.entries())
-      rig.repeat(phone, at === 0 ? 10 : 3, 1, () => ({
-        user: `u${at}`,
-        nonce: 'old',
-        retries: false,
-      }));
+    rig.repeat(phones[0]!, 10, 100, () => ({ user: 'u0', password: 'wrong' }));
+    rig.repeat(rig.phone(office), 10, 100, spray);
+    rig.run(3_000);
+    assert.equal(rig.list(name).all().length, 2);
     rig.run(20_000);
-    rig.assertBans([`automatic ${office} *`, `automatic ${office} u0`]);
+    rig.assertBans([`automatic ${office} u0`]);
     rig.assertWorking(phones);
     rig.assertWorking(phones, { method: 'INVITE' });
-    assert.equal(rig.status(phones[0]!, { user: 'unknown' }), 0);
   });
 
   test('is not banned for retransmissions through several peers', () => {
@@ -354,8 +367,8 @@ describe('an office', () => {
       const phones = rig.office(12);
       rig.check.outage = outage;
       for (let round = 0; round < 30; round++) {
-        for (const [at, { agent }] of phones.entries())
-          logIn(agent, 'UDP', { user: `u${at}`, ...(round % 2 === 0 && { nonce: 'n1' }) });
+        for (const [at, phone] of phones.entries())
+          rig.send(phone, { user: `u${at}`, ...(round % 2 === 0 && { nonce: 'n1' }) });
         rig.run(15_000);
       }
       rig.assertBans([]);
@@ -367,6 +380,46 @@ describe('an office', () => {
     rig.check.outage = { status: 403, isAfterChallenge: false };
     rig.repeat(rig.phone(office), 200, 200, (at) => ({ user: `u${at % 10}`, nonce: 'n1' }));
     rig.assertBans([]);
+  });
+});
+
+describe('datagrams whose sender reads no response', () => {
+  const blind = (nonce: string, of: (at: number) => Login) => (at: number) => ({
+    ...of(at),
+    nonce,
+    retries: false,
+  });
+
+  for (const level of [5, 6]) {
+    test(`ban nobody at level ${level}, even with the nonce that the server gives to everybody`, () => {
+      const rig = new GuardedSite();
+      announceLevel(rig.site.cluster, 'p1', level);
+      rig.run(5_000);
+      rig.status(rig.phone(stranger), { user: 'bruno', retries: false });
+      for (const [nonce, victim] of Object.entries({ n1: office, invented: '203.0.113.11' }))
+        for (const login of [guess, spray])
+          rig.repeat(rig.phone(victim), 30, 100, blind(nonce, login));
+      rig.run(5_000);
+      assert.equal(rig.count('sip_auth_failures', 'challenged'), 120);
+      rig.assertBans([]);
+    });
+  }
+});
+
+describe('a carrier without a trunk', () => {
+  test('is not banned as a whole after a call, even when the peers have restarted in turn', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating' });
+    for (const server of rig.site.servers.values()) server.behaviour = () => ({ ringMs: 10 });
+    rig.phone(office).agent.call('sip:100@a.example');
+    rig.run(1_000);
+    for (const peer of ['p1', 'p2', 'p3', 'p4']) {
+      rig.site.killPeer(peer, 'process');
+      rig.run(5_000);
+      rig.site.start(peer);
+      rig.run(10_000);
+    }
+    for (const address of [office, stranger]) rig.repeat(rig.phone(address), 30, 200, spray);
+    rig.assertBans([`automatic ${stranger} *`]);
   });
 });
 
@@ -436,17 +489,9 @@ describe('a ban', () => {
     const rig = new GuardedSite({ peers: 1 });
     const list = rig.list();
     const addressOf = (at: number): string => `198.18.${at >> 8}.${at & 255}`;
-    const finding = {
-      account: undefined,
-      failures: 10,
-      spared: [],
-      isOwn: false,
-      hasLogins: false,
-    };
     for (let at = 0; at < banLimits.manualMax; at++) list.add(addressOf(at), undefined);
     assert.equal(list.add(stranger, undefined), undefined);
-    for (let at = 0; at <= banLimits.automaticMax; at++)
-      list.record(addressOf(at), { ...finding, isEnforced: true, forMs: 60_000 });
+    for (let at = 0; at <= banLimits.automaticMax; at++) list.record(addressOf(at), undefined, 10);
     assert.equal(list.all().length, banLimits.manualMax + banLimits.automaticMax);
     assert.equal(rig.count('sip_bans', 'bans-full'), 1);
   });

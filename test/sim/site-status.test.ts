@@ -221,12 +221,6 @@ for (const [title, variant] of Object.entries(variants))
       assert.match(rig.warningsAt('p3'), /INVALID FILE.*restart will fail/u);
     });
 
-    it('warns of a guesser that is not banned', async () => {
-      const rig = new WatchedSite(variant);
-      rig.register(100, guess);
-      await expectLasting(rig, /^WARNING: password guessing from 203\.0\.113\.66: .*no ban$/u);
-    });
-
     it('names a host that is off, until it is forgotten at any peer', async () => {
       const rig = new WatchedSite(variant, ['p1:7946', 'p2:7946', 'p3:7946']);
       const forget = (name: string) =>
@@ -333,9 +327,17 @@ describe('the status of a site', () => {
     assert.equal(await rig.problems(), '');
   });
 
-  it('only notes a lone phone that retries a wrong password every 30 s', async () => {
+  it('only notes a guesser that is not banned', async () => {
     const rig = new WatchedSite({});
-    rig.register(25, () => ({ user: 'bruno', password: 'outdated' }), 30_000);
+    rig.register(100, guess);
+    assert.match(await rig.problems(), /^NOTE: password guessing from 203\.0\.113\.66: .*no ban$/u);
+    assert.doesNotMatch(overviewMetrics(await rig.look()) + rig.warningsAt('p2'), /guessing/u);
+  });
+
+  it('notes a wrong password beside working phones', async () => {
+    const rig = new WatchedSite({ config: { sip: { protection: { ban: {} } } } });
+    rig.register(1);
+    rig.register(15, guess);
     assert.match(await rig.problems(), /^NOTE: wrong password at 203\.0\.113\.66: .*$/u);
   });
 

@@ -3,12 +3,14 @@ import { describe, it } from 'node:test';
 import { banPages } from '../../src/admin/ban-pages.ts';
 import type { AdminRequest } from '../../src/admin/route.ts';
 import { Counters } from '../../src/base/counters.ts';
+import { ownLevel } from '../../src/cluster/features.ts';
 import { SharedTables } from '../../src/cluster/tables/index.ts';
 import { Attempts } from '../../src/sip-proxy/bans/attempts.ts';
-import { BanList, type Ban, type BanSettings } from '../../src/sip-proxy/bans/ban-list.ts';
-import { Evidence } from '../../src/sip-proxy/bans/evidence.ts';
+import { BanList, type Ban } from '../../src/sip-proxy/bans/ban-list.ts';
+import { Evidence, type Attempt } from '../../src/sip-proxy/bans/evidence.ts';
 import { banDefaults, banLimits } from '../../src/sip-proxy/bans/limits.ts';
-import type { Failure } from '../../src/sip-proxy/bans/score.ts';
+import { Logins } from '../../src/sip-proxy/bans/logins.ts';
+import type { BanParts } from '../../src/sip-proxy/bans/parts.ts';
 import type { SipRequest } from '../../src/sip-proxy/request.ts';
 import { parseSipMessage, type SipMessage } from '../../src/sip/index.ts';
 import { Clock } from '../../src/testing/clock.ts';
@@ -28,8 +30,10 @@ class LonePeer {
   readonly counters = new Counters();
   readonly list: BanList;
   readonly evidence: Evidence;
+  readonly logins: Logins;
+  readonly attempts: Attempts;
   readonly logged: Ban[] = [];
-  settings: BanSettings | undefined = banDefaults;
+  settings: ReturnType<BanParts['settings']> = banDefaults;
   readonly #clock = new Clock();
   #skippedMs = 0;
   #failureCount = 0;
@@ -46,16 +50,16 @@ class LonePeer {
       isActive: () => true,
       awayPeers: () => [],
     });
-    this.list = new BanList({
-      ...{ tables, clock, counters },
-      onFound: (ban) => this.logged.push(ban),
-      onBanned: (source) => this.evidence.reviewSoon(source),
-    });
-    this.evidence = new Evidence({
-      ...{ tables, clock, counters, list: this.list },
+    const parts: BanParts = {
+      ...{ tables, clock, counters, level: () => ownLevel, isExempt: () => false },
       settings: () => this.settings,
-      isShared: () => true,
-    });
+    };
+    const logins = new Logins(parts, (source, account) => this.list.review(source, account));
+    this.logins = logins;
+    this.list = new BanList({ ...parts, logins, onFound: (ban) => this.logged.push(ban) });
+    this.evidence = new Evidence({ ...parts, logins, list: this.list });
+    this.attempts = new Attempts({ ...parts, logins, evidence: this.evidence });
+    this.evidence.challenged(office, 'sent');
     this.pass(10_000);
   }
 
@@ -66,23 +70,26 @@ class LonePeer {
     this.#clock.run(runMs);
   }
 
-  fail(account: string, parts: Partial<Failure> = {}, address = office): void {
-    const id = String(this.#failureCount++);
-    this.evidence.failed(address, id, {
-      ...{ account, phone: 'guesser', exchange: id, kind: 'challenge', isAnswer: true },
-      ...{ isRegister: true, isServerChallenging: true, isServerAccepting: true, ...parts },
-    });
+  /** Reports as many failures of an account as a ban needs. */
+  fail(account: string, parts: Partial<Attempt> = {}, count: number = banDefaults.failures): void {
+    times(count, () =>
+      this.evidence.failed({
+        ...{ source: office, id: String(this.#failureCount++), account, phone: 'guesser' },
+        ...{ nonces: ['sent'], isRegister: true, isConnected: false, ...parts },
+      }),
+    );
   }
 
-  /** Guesses the passwords of enough accounts for a ban of the whole source. */
-  spray(): void {
-    times(banDefaults.failures, (at) => this.fail(`x${at}`));
-  }
-
-  /** Waits for the score, and returns the banned accounts. `*` stands for the whole source. */
+  /** Returns the banned accounts. `*` stands for the whole source. */
   banned(): string[] {
-    this.pass(banLimits.scoreMs);
-    return this.list.findingsAt(office).map(({ account = '*' }) => account);
+    return this.list
+      .all()
+      .map(({ account = '*' }) => account)
+      .sort();
+  }
+
+  spares(account: string, phone: string): boolean {
+    return this.list.covering(office, { account, phone }) === undefined;
   }
 
   count(reason: string): number {
@@ -91,50 +98,37 @@ class LonePeer {
 }
 
 describe('the limits of the evidence', () => {
-  it('eventsMax evicts the oldest failure, and the oldest retry', () => {
+  it('eventsMax evicts the oldest failure, and the oldest nonce', () => {
     const peer = new LonePeer();
-    times(banLimits.eventsMax + 1, (at) => peer.fail('anna', {}, addressOf(at)));
+    times(banLimits.eventsMax + 1, (at) => peer.fail('anna', { source: addressOf(at) }, 1));
     assert.equal(peer.count('evidence-full'), 1);
-    times(banLimits.eventsMax + 1, (at) => peer.evidence.passed(office, String(at)));
+    times(banLimits.eventsMax, (at) => peer.evidence.challenged(office, String(at)));
     assert.equal(peer.count('evidence-full'), 2);
   });
 
-  it('sourceFailuresMax and sourceFailuresPerSecond bound the failures of one source', () => {
+  it('waitMs delays a failure with an unknown nonce, so that a login can excuse it', () => {
     const peer = new LonePeer();
-    peer.settings = undefined;
-    times(banLimits.sourceFailuresMax + 1, () => peer.fail('anna'));
-    assert.equal(peer.count('source-rate'), 1);
-    peer.pass(1_000);
-    times(banLimits.sourceFailuresPerSecond + 1, () => peer.fail('anna'));
-    assert.equal(peer.count('source-rate'), 2);
-    peer.settings = banDefaults;
-    peer.banned();
-    assert.equal(peer.list.all()[0]!.failures, banLimits.sourceFailuresMax);
-  });
-
-  it('graceMs delays the failures that a retry may excuse', () => {
-    const peer = new LonePeer();
-    times(banLimits.gracedMax, () => peer.fail('anna', { isAnswer: false }));
-    peer.pass(banLimits.graceMs - 2 * banLimits.scoreMs);
-    assert.deepEqual([peer.banned(), peer.banned(), peer.count('grace-full')], [[], ['anna'], 0]);
-  });
-
-  it('gracedMax ends that delay', () => {
-    const peer = new LonePeer();
-    times(banLimits.gracedMax + 1, () => peer.fail('anna', { isAnswer: false }));
-    assert.deepEqual([peer.banned(), peer.count('grace-full')], [['anna'], 1]);
-  });
-
-  it('doubtfulPerFailure doubtful failures count as one', () => {
-    const peer = new LonePeer();
-    const fail = (): void => peer.fail('anna', { phone: 'desk', isServerAccepting: false });
-    peer.evidence.registered(office, 'anna', 'desk');
-    times(banDefaults.failures * banLimits.doubtfulPerFailure - 1, fail);
+    for (const account of ['anna', 'bruno'])
+      peer.fail(account, { nonces: ['old'], isConnected: true });
+    peer.pass(banLimits.waitMs - 1);
+    peer.logins.add(office, 'anna', 'guesser');
     assert.deepEqual(peer.banned(), []);
-    fail();
-    assert.deepEqual(peer.banned(), ['anna']);
-    peer.pass(1_000);
-    assert.deepEqual(peer.list.findingsAt(office)[0]!.spared, []);
+    peer.pass(1);
+    assert.deepEqual(peer.banned(), ['bruno']);
+  });
+
+  it('nonceMs ends a nonce that only the shared table still has', () => {
+    const bannedAfter = (ms: number): string[] => {
+      const peer = new LonePeer();
+      times(2 * banLimits.attemptsMax + 1, (at) => peer.evidence.challenged(office, String(at)));
+      peer.pass(ms);
+      peer.fail('anna');
+      return peer.banned();
+    };
+    assert.deepEqual([banLimits.nonceMs - 20_000, banLimits.nonceMs + 2_000].map(bannedAfter), [
+      ['anna'],
+      [],
+    ]);
   });
 
   it('reportMs separates the log lines about a guesser that is not banned', () => {
@@ -142,8 +136,7 @@ describe('the limits of the evidence', () => {
     peer.settings = undefined;
     const lineCounts = [0, banLimits.reportMs - 1_000, 1_000].map((pauseMs) => {
       peer.pass(pauseMs);
-      times(banDefaults.failures, () => peer.fail('anna'));
-      peer.banned();
+      peer.fail('anna');
       return peer.logged.length;
     });
     assert.deepEqual(lineCounts, [1, 1, 2]);
@@ -153,23 +146,32 @@ describe('the limits of the evidence', () => {
 describe('the limits of the logins', () => {
   it('loginsMax evicts the oldest login', () => {
     const peer = new LonePeer();
-    times(banLimits.loginsMax + 1, (at) => peer.evidence.registered(addressOf(at), 'anna', 'desk'));
+    times(banLimits.loginsMax + 1, (at) => peer.logins.add(addressOf(at), 'anna', 'desk'));
     assert.equal(peer.count('logins-full'), 1);
   });
 
   it('loginMs ends a login, and only a REGISTER after loginRenewalMs renews it', () => {
     const peer = new LonePeer();
-    for (const account of ['early', 'late']) peer.evidence.registered(office, account, 'desk');
+    for (const account of ['early', 'late']) peer.logins.add(office, account, 'desk');
     peer.pass(banLimits.loginRenewalMs - 1);
-    peer.evidence.registered(office, 'early', 'desk');
+    peer.logins.add(office, 'early', 'desk');
     peer.pass(1);
-    peer.evidence.registered(office, 'late', 'desk');
+    peer.logins.add(office, 'late', 'desk');
     peer.pass(banLimits.loginMs - banLimits.loginRenewalMs / 2);
-    for (const account of ['early', 'late']) times(banDefaults.failures, () => peer.fail(account));
-    assert.deepEqual(peer.banned(), ['early', 'late']);
+    for (const account of ['early', 'late']) peer.fail(account, { phone: 'desk' });
+    assert.deepEqual(peer.banned(), ['early']);
+  });
+
+  it('loginMs also ends a saved login', () => {
+    const [before, after] = [new LonePeer(), new LonePeer()];
+    before.logins.add(addressOf(1));
+    before.pass(60_000);
+    before.logins.add(addressOf(2));
+    after.pass(banLimits.loginMs + 30_000);
+    after.logins.restore(before.logins.all());
     assert.deepEqual(
-      peer.list.findingsAt(office).map(({ spared }) => spared),
-      [[], ['desk']],
+      [1, 2].map((at) => after.logins.has(addressOf(at))),
+      [false, true],
     );
   });
 
@@ -177,34 +179,23 @@ describe('the limits of the logins', () => {
     const peer = new LonePeer();
     const phones = Array.from({ length: banLimits.phonesMax + 1 }, (_, at) => `phone${at}`);
     for (const phone of phones) {
-      peer.evidence.registered(office, 'anna', phone);
+      peer.logins.add(office, 'anna', phone);
       peer.pass(1);
     }
-    times(banDefaults.failures, () => peer.fail('anna'));
-    assert.deepEqual([peer.banned(), peer.count('phones-full')], [['anna'], 1]);
-    assert.deepEqual(peer.list.findingsAt(office)[0]!.spared, phones.slice(1).reverse());
-  });
-
-  it('sparedMax ends and prevents the ban of a whole source, but not that of an account', () => {
-    const peer = new LonePeer();
-    times(banLimits.sparedMax, (at) => peer.evidence.registered(office, `u${at}`, 'desk'));
-    peer.spray();
-    assert.deepEqual([peer.banned(), peer.count('spared-full')], [['*'], 0]);
-    peer.evidence.registered(office, 'further', 'desk');
-    assert.deepEqual([peer.banned(), peer.count('spared-full')], [[], 1]);
-    peer.spray();
-    times(banDefaults.failures, () => peer.fail('anna'));
-    assert.deepEqual([peer.banned(), peer.count('spared-full')], [['anna'], 2]);
+    peer.fail('anna');
+    assert.equal(peer.count('phones-full'), 1);
+    assert.deepEqual(
+      phones.filter((phone) => peer.spares('anna', phone)),
+      phones.slice(1),
+    );
   });
 
   it('a login that arrives after a ban neither prolongs it nor logs it again', () => {
     const peer = new LonePeer();
-    peer.spray();
-    peer.banned();
+    peer.fail('anna');
     peer.pass(banDefaults.forMs / 2);
-    peer.evidence.registered(office, 'anna', 'desk');
-    peer.banned();
-    assert.equal(peer.list.findingsAt(office)[0]!.spared.length, 1);
+    peer.logins.add(office, 'anna', 'desk');
+    assert.deepEqual([peer.spares('anna', 'desk'), peer.spares('anna', 'other')], [true, false]);
     peer.pass(banDefaults.forMs / 2 + 1_000);
     assert.deepEqual([peer.banned(), peer.logged.length], [[], 1]);
   });
@@ -225,6 +216,15 @@ describe('the limits of manual bans', () => {
     assert.equal(await put(peer, { address: office, forMs: manualMsMax + 1 }), 400);
     assert.equal(await put(peer, { address: `10.0.0.0/${prefixBitsMin}` }), 200);
     assert.equal(await put(peer, { address: `10.0.0.0/${prefixBitsMin - 1}` }), 400);
+  });
+
+  it('removing a ban leaves the networks around it and beside it', () => {
+    const { list } = new LonePeer();
+    for (const network of ['10.0.0.0/8', '10.1.0.0/16', '10.2.0.0/16'])
+      list.add(network, undefined);
+    list.remove('10.1.0.0/16');
+    assert.deepEqual(list.manualAround('10.1.0.1'), ['10.0.0.0/8']);
+    assert.deepEqual(list.manualAround('10.2.0.1'), ['10.0.0.0/8', '10.2.0.0/16']);
   });
 
   it('manualMax rejects a further ban, but lets one be replaced', async () => {
@@ -268,44 +268,10 @@ describe('the exception for the dialogs of a banned source', () => {
   });
 });
 
-/** Passes the REGISTERs of one phone and their responses to {@link Attempts}, and collects the failures. */
-class Registrar {
-  readonly counters = new Counters();
-  readonly failures: Failure[] = [];
-  nowMs = 0;
-  readonly #attempts = new Attempts({
-    ...{ now: () => this.nowMs, counters: this.counters, isExempt: () => false },
-    evidence: {
-      failed: (_address, _id, failure) => void this.failures.push(failure),
-      passed: () => undefined,
-      registered: () => undefined,
-    },
-  });
-
-  send(cseq: number, account = 'anna'): void {
-    const credentials = `Authorization: Digest username="${account}", response="1"`;
-    const message = messageOf('REGISTER sip:example.com SIP/2.0', cseq, credentials);
-    const arrival = { transport: 'UDP', address: office, port: 5060 };
-    this.#attempts.delivering({ message, arrival } as SipRequest, undefined, 'a');
-  }
-
-  respond(cseq: number, status: number): void {
-    this.#attempts.responded(messageOf(`SIP/2.0 ${status} Status`, cseq), undefined, 'u');
-  }
-
-  /** Plays a REGISTER that gets 403 at a given time. */
-  failureAt(nowMs: number, cseq: number, account?: string): Failure {
-    this.nowMs = nowMs;
-    this.send(cseq, account);
-    this.respond(cseq, 403);
-    return this.failures.at(-1)!;
-  }
-}
-
 function messageOf(startLine: string, cseq: number, ...headers: string[]): SipMessage {
   const lines = [
     startLine,
-    `Via: SIP/2.0/UDP ${office};branch=z9hG4bK${cseq}`,
+    `Via: SIP/2.0/TCP ${office};branch=z9hG4bK${cseq}`,
     ...['From: <sip:anna@example.com>;tag=1', 'To: <sip:anna@example.com>', 'Call-ID: 1'],
     ...[`CSeq: ${cseq} REGISTER`, ...headers, '', ''],
   ];
@@ -314,46 +280,59 @@ function messageOf(startLine: string, cseq: number, ...headers: string[]): SipMe
   return parsed.message;
 }
 
-describe('the limits of the attempts', () => {
+/** Delivers a REGISTER that came over a connection. Its Via names the office, whatever its source is. */
+function send({ attempts }: LonePeer, cseq: number, account = 'anna', address = office): void {
+  const credentials = `Authorization: Digest username="${account}", response="1"`;
+  const message = messageOf('REGISTER sip:example.com SIP/2.0', cseq, credentials);
+  attempts.delivering({
+    message,
+    arrival: { transport: 'TCP', address, flow: 't0-1' },
+  } as SipRequest);
+}
+
+function respond({ attempts }: LonePeer, cseq: number, status: number): void {
+  const response = messageOf(`SIP/2.0 ${status} Status`, cseq);
+  attempts.responded(response, response.topVia!, 't0-1');
+}
+
+describe('the attempts', () => {
+  it('belong to the address of their connection, and not to that in their Via', () => {
+    const peer = new LonePeer();
+    send(peer, 1, 'anna', addressOf(1));
+    respond(peer, 1, 200);
+    assert.deepEqual([peer.logins.has(addressOf(1)), peer.logins.has(office)], [true, false]);
+  });
+
+  it('prove no account if two share a CSeq', () => {
+    const peer = new LonePeer();
+    for (const account of ['anna', 'own']) send(peer, 1, account);
+    respond(peer, 1, 200);
+    assert.deepEqual(peer.logins.phonesOf(office, 'anna'), []);
+    assert.equal(peer.counters.get('sip_auth_failures', 'challenged'), 2);
+  });
+
   it('attemptsMax forgets the oldest request', () => {
-    const registrar = new Registrar();
-    times(banLimits.attemptsMax + 1, (at) => registrar.send(at + 1));
-    registrar.respond(1, 403);
-    assert.equal(registrar.failures.length, 0);
-    registrar.respond(2, 403);
-    assert.equal(registrar.failures.length, 1);
-    assert.equal(registrar.counters.get('sip_bans', 'attempts-full'), 1);
+    const peer = new LonePeer();
+    times(banLimits.attemptsMax + 1, (at) => send(peer, at + 1));
+    const counts = [1, 2].map((cseq) => {
+      respond(peer, cseq, 403);
+      return peer.counters.get('sip_auth_failures', 'forbidden');
+    });
+    assert.deepEqual([counts, peer.count('attempts-full')], [[0, 1], 1]);
   });
 
   it('accountCharactersMax shortens names, and keeps them distinct', () => {
-    const registrar = new Registrar();
+    const peer = new LonePeer();
     const longest = 'a'.repeat(banLimits.accountCharactersMax);
-    const [whole, one, other] = ['', 'b'.repeat(200), 'c'.repeat(200)].map(
-      (rest, at) => registrar.failureAt(0, at + 1, longest + rest).account,
-    );
-    assert.equal(whole, longest);
-    assert.match(one!, new RegExp(`^${longest}….{16}$`, 'u'));
-    assert.notEqual(one, other);
-    assert.equal(registrar.counters.get('sip_bans', 'long-account'), 2);
+    peer.settings = { ...banDefaults, failures: 1 };
+    peer.logins.add(office);
+    for (const [at, rest] of ['', 'b'.repeat(200), 'c'.repeat(200)].entries()) {
+      send(peer, at + 1, longest + rest);
+      respond(peer, at + 1, 403);
+    }
+    peer.pass(banLimits.waitMs);
+    const [whole, ...shortened] = peer.banned();
+    assert.deepEqual([whole, shortened.length, peer.count('long-account')], [longest, 2, 2]);
+    assert.match(shortened[0]!, new RegExp(`^${longest}….{16}$`, 'u'));
   });
-
-  it('answerMs is the time in which a request answers a challenge', () => {
-    const registrar = new Registrar();
-    for (const cseq of [10, 20]) registrar.respond(cseq, 401);
-    assert.equal(registrar.failureAt(banLimits.answerMs - 1, 11).isAnswer, true);
-    assert.equal(registrar.failureAt(banLimits.answerMs, 21).isAnswer, false);
-  });
-
-  for (const [limit, status, fact] of [
-    ['acceptingMs', 200, 'isServerAccepting'],
-    ['challengingMs', 401, 'isServerChallenging'],
-  ] as const) {
-    it(`${limit} is the time for which a ${status} describes its server`, () => {
-      const registrar = new Registrar();
-      registrar.send(1);
-      registrar.respond(1, status);
-      assert.equal(registrar.failureAt(banLimits[limit] - 1, 10)[fact], true);
-      assert.equal(registrar.failureAt(banLimits[limit], 20)[fact], false);
-    });
-  }
 });

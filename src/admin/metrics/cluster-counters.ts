@@ -115,7 +115,7 @@ export const clusterCounters: CounterTexts = {
   sessions: `Session replication events and errors of the embedded application.
     resumed handed-over lost merged ended passed-on looked-for passed-over late unsure full copies-full forgotten too-large
     set-late keyless unreadable field-full unwaited`,
-  state_files: `Writes and errors of the cluster state file in dataDir.
+  state_files: `Writes and errors of the cluster state file and the login file in dataDir.
     ${storedFiles}`,
   overview_reports: `Queries for the cluster overview that another peer did not answer in time.
     unanswered`,

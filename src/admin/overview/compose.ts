@@ -6,7 +6,7 @@ import type { Split } from '../../diagnostics/overview/split-keys.ts';
 import { probeNotes } from './call-counts.ts';
 import { judgeEngines } from './engines.ts';
 import { judgeFloating } from './floating.ts';
-import { judgeGuessers } from './guessers.ts';
+import { guesserNotes } from './guessers.ts';
 import { absentHostProblems, fileProblems } from './hosts.ts';
 import { judgeInstances } from './instances.ts';
 import { failureOf, lesserFailureOf } from '../../diagnostics/overview/judge-traffic.ts';
@@ -28,8 +28,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
   const trunks = judgeTrunks(peers);
   const engines = judgeEngines(peers);
   const { floating, problems: ofFloating } = judgeFloating(peers);
-  const guessers = judgeGuessers(known.bans());
-  const notes = [...guessers.notes, ...probeNotes(instances, reports)];
+  const notes = [...guesserNotes(known.bans()), ...probeNotes(instances, reports)];
   const found = [
     ...ofFloating,
     ...peers.flatMap(({ problems }) => problems),
@@ -44,7 +43,6 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...fileProblems(peers),
     ...absentHostProblems(peers),
     ...notices(peers),
-    ...guessers.problems,
   ];
   if (!found.some(({ kind }) => kind === 'requests' || kind === 'instance' || kind === 'peer'))
     found.push(...lesserRequestProblems(total));

@@ -41,6 +41,7 @@ const problem = z.object({
     'media',
     'requests',
     'file',
+    // Only a peer of 0.4.0 reports this kind.
     'guessing',
     'other',
   ]),
@@ -245,7 +246,7 @@ export const overview = z.object({
   notes: z
     .array(z.object({ text, advice: text }))
     .exactOptional()
-    .describe('findings that do not affect the severity, such as a banned password guesser'),
+    .describe('findings that do not affect the severity, such as a password guesser'),
   windowMs: count.describe('the period that rates, error ratios and response times cover'),
   totals: traffic,
   pools: z.array(pool).describe('includes the pool "default" if it has instances'),

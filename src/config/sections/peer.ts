@@ -100,7 +100,7 @@ export const peerKeys = {
   dataDir: filePath
     .exactOptional()
     .describe(
-      'Directory in which this peer stores runtime overrides and rotated gossip keys. Each peer needs its own. Without it, they are kept only in memory.',
+      'Directory in which this peer stores runtime overrides, rotated gossip keys, and the logins that bans spare. Each peer needs its own. Without it, they are kept only in memory.',
     ),
 };
 

@@ -1,10 +1,8 @@
 import { createHash } from 'node:crypto';
-import { join } from 'node:path';
 import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
 import { gossipKeyBytes, gossipLimits } from '../../gossip/limits.ts';
-import { describeHolder, lockHolder, lockName } from './folder-lock.ts';
-import { folderInUse, PersistedFile } from './persisted-file.ts';
+import { PersistedFile } from './persisted-file.ts';
 
 export interface KeyringFileOptions {
   /** The absolute path of an existing folder that only this process uses. */
@@ -50,13 +48,6 @@ export class KeyringFile {
       counters,
       counter: 'keyring_files',
       log,
-      // A peer that started on a full or read-only disk could not lock `dataDir`. Check that no other process has
-      // locked it since.
-      beforeWrite: async () => {
-        const holder = await lockHolder(join(folder, lockName));
-        if (holder !== undefined && holder.pid !== process.pid)
-          throw folderInUse(folder, describeHolder(holder));
-      },
       texts: {
         setAside:
           'a gossip key file in dataDir is damaged and was renamed; unless a valid one remains, the peer uses gossip.keys',

@@ -2,6 +2,7 @@ import { open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
+import { describeHolder, lockHolder, lockName } from './folder-lock.ts';
 import { stateFolderLimits } from './limits.ts';
 
 export interface PersistedFileOptions {
@@ -15,8 +16,8 @@ export interface PersistedFileOptions {
   /** The name of the counter that records writes and failures. */
   readonly counter: string;
   readonly log: Log<'error'>;
-  /** Runs before each write, and rejects if this process may not write to the folder. */
-  readonly beforeWrite: () => Promise<void>;
+  /** Runs before each write, and rejects if this process may not write to the folder. The default checks the lock. */
+  readonly beforeWrite?: () => Promise<void>;
   /** The log messages for a damaged file that was renamed and for a failed write. */
   readonly texts: { readonly setAside: string; readonly unwritten: string };
 }
@@ -193,7 +194,7 @@ export class PersistedFile {
   }
 
   async #replace(bytes: Uint8Array): Promise<void> {
-    await this.#options.beforeWrite();
+    await (this.#options.beforeWrite?.() ?? this.#checkLock());
     const file = await open(this.#newPath, 'w', 0o600);
     try {
       await file.writeFile(bytes);
@@ -208,6 +209,14 @@ export class PersistedFile {
     }
     await rename(this.#newPath, this.path);
     await this.#syncFolder();
+  }
+
+  /** A peer that started on a full or read-only disk could not lock `dataDir`, and another process may have done so since. */
+  async #checkLock(): Promise<void> {
+    const { folder } = this.#options;
+    const holder = await lockHolder(join(folder, lockName));
+    if (holder !== undefined && holder.pid !== process.pid)
+      throw folderInUse(folder, describeHolder(holder));
   }
 
   /** Syncs the folder, without which a rename or removal is not durable. */

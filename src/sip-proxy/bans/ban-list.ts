@@ -1,17 +1,10 @@
-import type { Counters } from '../../base/counters.ts';
-import { NetworkMap, networksOverlap, networkText, parseAddress } from '../../base/network.ts';
-import { v6SourceBits } from '../../base/source-quota.ts';
+import { NetworkMap, networksOverlap } from '../../base/network.ts';
 import { featureLevels } from '../../cluster/features.ts';
-import { globalShard, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
-import { banLimits } from './limits.ts';
-import type { Finding } from './score.ts';
-
-/** The value of `sip.protection.ban`. */
-export interface BanSettings {
-  readonly failures: number;
-  readonly withinMs: number;
-  readonly forMs: number;
-}
+import { globalShard, type SharedTable } from '../../cluster/tables/index.ts';
+import { keyOf, sourceIn, type Identity } from './identity.ts';
+import { banDefaults, banLimits } from './limits.ts';
+import type { Logins } from './logins.ts';
+import type { BanParts } from './parts.ts';
 
 /** A ban, or a source that guesses passwords but is not banned. */
 export interface Ban {
@@ -30,8 +23,15 @@ export interface Ban {
   readonly isLonePhone: boolean;
 }
 
-/** A finding as all peers store it. */
-export interface Listed extends Finding {
+/** A source, or one account at a source, whose failures have reached the threshold. */
+interface Listed {
+  /** Undefined if the entry concerns the whole source. */
+  readonly account: string | undefined;
+  readonly failures: number;
+  /** The hashes of the account's phones that keep working. */
+  readonly spared: readonly string[];
+  /** Only a peer of 0.4.0 reads this member. */
+  readonly isOwn: boolean;
   readonly isEnforced: boolean;
   readonly hasLogins: boolean;
   readonly forMs: number;
@@ -44,36 +44,28 @@ interface Manual {
   readonly forMs: number | null;
 }
 
-export interface BanListParts {
-  readonly tables: SharedTables;
-  readonly clock: { readonly unixMs: () => number };
-  readonly counters: Counters;
+interface BanListParts extends BanParts {
   /** Called at every process when a guesser has been found, and when it is found again. */
   readonly onFound: (ban: Ban) => void;
-  /** Called at every process when an automatic ban of a source has arrived or changed. */
-  readonly onBanned: (source: string) => void;
+  readonly logins: Pick<Logins, 'has' | 'phonesOf'>;
 }
 
 /** What the pipeline reads to enforce bans. */
 export interface BanScreen {
-  readonly list: Pick<BanList, 'isEmpty' | 'findingsAt' | 'manualAround'>;
+  readonly list: Pick<BanList, 'isEmpty' | 'covering' | 'manualAround'>;
   /** Whether `sip.protection.ban` is set. */
   isAutomatic(): boolean;
   isExempt(address: string): boolean;
 }
-
-const none: readonly Listed[] = [];
 
 /** The bans of the cluster, which every peer keeps. Manual ones have their own table, so that no flood evicts them. */
 export class BanList {
   readonly #parts: BanListParts;
   readonly #automatic: SharedTable<Listed>;
   readonly #manual: SharedTable<Manual>;
-  readonly #bySource = new Map<string, readonly Listed[]>();
-  /** Both are derived on first use after a change. */
-  #networks: NetworkMap<string> | undefined;
+  readonly #networks = new NetworkMap<string>();
+  /** Derived on first use after a change. */
   #all: readonly Ban[] | undefined;
-  #manualCount = 0;
 
   constructor(parts: BanListParts) {
     const { tables, counters } = parts;
@@ -93,77 +85,97 @@ export class BanList {
       entriesMax: banLimits.manualMax,
       onEvicted,
       lifeMs: ({ forMs }) => forMs ?? Infinity,
-      onChange: ({ value, before }) => {
-        this.#manualCount += Number(value !== undefined) - Number(before !== undefined);
-        this.#networks = this.#all = undefined;
+      onChange: ({ key, value }) => {
+        if (value === undefined) this.#networks.delete(key);
+        else this.#networks.getOrInsert(key, key);
+        this.#all = undefined;
       },
     });
   }
 
   get isEmpty(): boolean {
-    return this.#manualCount === 0 && this.#bySource.size === 0;
+    return this.#manual.sizeOf(globalShard) === 0 && this.#automatic.sizeOf(globalShard) === 0;
+  }
+
+  /** Whether a guesser is banned, and not only reported. */
+  get isEnforcing(): boolean {
+    const { settings, level } = this.#parts;
+    return settings() !== undefined && level() >= featureLevels.sharedTables;
   }
 
   /** Lists all entries, the newest first. The result is cached until the list changes. */
   all(): readonly Ban[] {
     return (this.#all ??= [
       ...Array.from(this.#manual.entriesOf(globalShard), (entry) => manualBan(...entry)),
-      ...[...this.#bySource].flatMap(([source, all]) => all.map((it) => automaticBan(source, it))),
+      ...this.#automaticBans(),
     ].sort((one, other) => other.sinceUnixMs - one.sinceUnixMs));
   }
 
-  findingsAt(source: string): readonly Listed[] {
-    return this.#bySource.get(source) ?? none;
+  /** Returns the ban, or else the report, under which a request falls. */
+  covering(source: string, identity: Identity | undefined, isEnforced = true): Listed | undefined {
+    const whole = this.#get(source, undefined);
+    // A peer of 0.4.0 also bans a source that has logins.
+    if (whole?.isEnforced === isEnforced && !whole.hasLogins) return whole;
+    if (identity === undefined) return undefined;
+    const own = this.#get(source, identity.account);
+    return own?.isEnforced === isEnforced && !own.spared.includes(identity.phone) ? own : undefined;
+  }
+
+  /** Whether a further failure would add nothing, because it falls under a ban or under a recent report. */
+  hasFound(source: string, identity: Identity): boolean {
+    const found = this.covering(source, identity, this.isEnforcing);
+    if (found === undefined) return false;
+    const ageMs = this.#automatic.ageMs(globalShard, keyOf(source, found.account));
+    return found.isEnforced || ageMs < banLimits.reportMs;
   }
 
   /** Returns the networks with a manual ban that contain an address or a whole network. */
   manualAround(network: string): readonly string[] {
-    if (this.#manualCount === 0) return [];
-    if (this.#networks === undefined) {
-      this.#networks = new NetworkMap();
-      for (const [key] of this.#manual.entriesOf(globalShard)) this.#networks.getOrInsert(key, key);
-    }
-    return this.#networks.around(network);
+    return this.#manual.sizeOf(globalShard) === 0 ? [] : this.#networks.around(network);
   }
 
-  /** Publishes a finding. One that is only reported is renewed while the guessing goes on, but not too often. */
-  record(source: string, found: Omit<Listed, 'sinceUnixMs' | 'untilUnixMs'>): void {
-    const key = keyOf(source, found);
-    const known = this.#automatic.get(globalShard, key);
-    const isRenewal = known?.isEnforced === false && !found.isEnforced;
-    const isRecent = isRenewal && this.#automatic.ageMs(globalShard, key) < banLimits.reportMs;
-    // `status` must learn at once that the failures have become too many for a phone.
-    if (isRecent && (isManyForPhone(known) || !isManyForPhone(found))) return;
-    const nowUnixMs = Math.round(this.#parts.clock.unixMs());
-    const sinceUnixMs = isRenewal ? known.sinceUnixMs : nowUnixMs;
-    const untilUnixMs = nowUnixMs + found.forMs;
-    this.#automatic.set(globalShard, key, { ...found, sinceUnixMs, untilUnixMs });
-    const scope = found.account === undefined ? 'source' : 'account';
-    if (!isRenewal) this.#parts.counters.count('sip_bans', found.isEnforced ? scope : 'reported');
-  }
-
-  /** Makes a ban spare further accounts or phones. It keeps its end, unless it would spare too many accounts. */
-  spare(source: string, ban: Listed, further: readonly string[]): void {
-    const key = keyOf(source, ban);
-    const spared = [...new Set([...ban.spared, ...further])];
-    const forMs = Math.round(ban.forMs - this.#automatic.ageMs(globalShard, key));
-    if (spared.length === ban.spared.length || forMs <= 0) return;
-    const isTooMany = spared.length > banLimits.sparedMax;
-    if (isTooMany) this.#parts.counters.count('sip_bans', 'spared-full');
-    this.#automatic.set(
-      globalShard,
-      key,
-      isTooMany ? null : { ...ban, spared, hasLogins: true, forMs },
-    );
+  /** Publishes a ban or a report. A report is renewed while the guessing goes on. */
+  record(source: string, account: string | undefined, failures: number): void {
+    const { settings, logins, clock, counters } = this.#parts;
+    const isEnforced = this.isEnforcing;
+    const forMs = (settings() ?? banDefaults)[isEnforced ? 'forMs' : 'withinMs'];
+    const nowUnixMs = Math.round(clock.unixMs());
+    const renewed = isEnforced ? undefined : this.#get(source, account);
+    const spared = account === undefined ? [] : logins.phonesOf(source, account);
+    this.#automatic.set(globalShard, keyOf(source, account), {
+      ...{ account, failures, isOwn: false, spared, isEnforced, forMs },
+      hasLogins: logins.has(source),
+      sinceUnixMs: renewed?.sinceUnixMs ?? nowUnixMs,
+      untilUnixMs: nowUnixMs + forMs,
+    });
+    const scope = account === undefined ? 'source' : 'account';
+    if (renewed === undefined) counters.count('sip_bans', isEnforced ? scope : 'reported');
   }
 
   /**
-   * Bans a network that {@link networkText} has formatted, or replaces its ban.
+   * Lifts the ban of a source that has logins, and makes the ban of an account spare its phones. The peer that issued
+   * the ban may have lacked these logins, for example in a partition.
+   */
+  review(source: string, account: string | undefined): void {
+    const { logins } = this.#parts;
+    if (!logins.has(source)) return;
+    if (this.#get(source, undefined) !== undefined) this.#automatic.delete(globalShard, source);
+    const ban = this.#get(source, account);
+    if (ban === undefined || account === undefined) return;
+    const key = keyOf(source, account);
+    const spared = [...new Set([...ban.spared, ...logins.phonesOf(source, account)])];
+    const forMs = Math.round(ban.forMs - this.#automatic.ageMs(globalShard, key));
+    if (spared.length > ban.spared.length && forMs > 0)
+      this.#automatic.set(globalShard, key, { ...ban, spared, hasLogins: true, forMs });
+  }
+
+  /**
+   * Bans a network that `networkText` has formatted, or replaces its ban.
    * @returns undefined if the table is full
    */
   add(network: string, forMs: number | undefined): Ban | undefined {
     const isNew = this.#manual.get(globalShard, network) === undefined;
-    if (isNew && this.#manualCount >= banLimits.manualMax) {
+    if (isNew && this.#manual.sizeOf(globalShard) >= banLimits.manualMax) {
       this.#parts.counters.count('sip_bans', 'manual-full');
       return undefined;
     }
@@ -175,47 +187,34 @@ export class BanList {
 
   /** Removes the manual ban of exactly this network and the automatic bans in it, and returns them. */
   remove(network: string): readonly Ban[] {
-    const removed = this.all().filter(({ kind, address }) =>
-      kind === 'manual' ? address === network : networksOverlap(address, network),
-    );
-    for (const ban of removed) {
-      if (ban.kind === 'manual') this.#manual.delete(globalShard, network);
-      else this.#automatic.delete(globalShard, keyOf(ban.address, ban));
-    }
-    return removed;
+    const automatic = this.#automaticBans().filter((it) => networksOverlap(it.address, network));
+    for (const { address, account } of automatic)
+      this.#automatic.delete(globalShard, keyOf(address, account));
+    const manual = this.#manual.get(globalShard, network);
+    if (manual === undefined) return automatic;
+    this.#manual.delete(globalShard, network);
+    return [manualBan(network, manual), ...automatic];
+  }
+
+  #get(source: string, account: string | undefined): Listed | undefined {
+    return this.#automatic.get(globalShard, keyOf(source, account));
+  }
+
+  #automaticBans(): Ban[] {
+    const entries = this.#automatic.entriesOf(globalShard);
+    return Array.from(entries, ([key, listed]) => automaticBan(sourceIn(key), listed));
   }
 
   #changed(key: string, value: Listed | undefined, before: Listed | undefined): void {
-    const [source = ''] = key.split(' ', 1);
-    const { account } = value ?? before!;
-    const entries = this.findingsAt(source).filter((it) => it.account !== account);
-    if (value !== undefined) entries.push(value);
-    if (entries.length > 0) this.#bySource.set(source, entries);
-    else this.#bySource.delete(source);
+    const source = sourceIn(key);
     this.#all = undefined;
     if (value === undefined) return;
-    if (value.isEnforced) this.#parts.onBanned(source);
     // A peer that has just started receives the old entries too.
-    const isNew = this.#automatic.ageMs(globalShard, key) < banLimits.graceMs;
+    const isNew = this.#automatic.ageMs(globalShard, key) < banLimits.waitMs;
     if (isNew && value.untilUnixMs !== before?.untilUnixMs)
       this.#parts.onFound(automaticBan(source, value));
+    this.review(source, value.account);
   }
-}
-
-/** Returns the source that an IP address belongs to: an IPv4 address, or an IPv6 /64 in CIDR notation. */
-export function sourceText(address: string): string {
-  const groups = address.includes(':') ? parseAddress(address) : undefined;
-  return groups === undefined
-    ? address
-    : networkText(groups, Math.min(groups.length * 16, v6SourceBits));
-}
-
-function keyOf(source: string, { account }: { readonly account?: string | undefined }): string {
-  return account === undefined ? source : `${source} ${account}`;
-}
-
-export function isManyForPhone({ failures }: Pick<Ban, 'failures'>): boolean {
-  return failures > banLimits.phoneFailuresMax;
 }
 
 function manualBan(address: string, { sinceUnixMs, forMs }: Manual): Ban {

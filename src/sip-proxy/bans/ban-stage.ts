@@ -1,50 +1,43 @@
 import { followsAnother } from '../classify.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
+import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import type { SipStage } from '../stage.ts';
-import { sourceText, type BanScreen } from './ban-list.ts';
-import { identityOf } from './identity.ts';
-import { covers } from './score.ts';
+import type { BanScreen } from './ban-list.ts';
+import { identityOf, sourceText } from './identity.ts';
 
 /*
  * Bans against password guessing. The servers check the passwords but see only the peers' addresses, so the peers read
  * the verdicts from the responses.
  *
  * 1. The ingress peer matches each request that has credentials with its response (attempts.ts).
- * 2. It writes failures and logins into the shared tables, where all evidence about one source meets (evidence.ts).
- * 3. The owner of that shard scores the source (score.ts), and publishes a ban to all peers (ban-list.ts).
+ * 2. It writes failures (evidence.ts) and successes (logins.ts) into the shared tables, where those of one source meet.
+ * 3. The owner of that shard counts the failures, and publishes a ban to all peers (ban-list.ts).
  * 4. This stage drops the requests that a ban covers.
  *
- * An office shares one address, and anybody can forge that address over UDP. An automatic ban therefore spares the
- * accounts and phones that have registered from the source.
+ * Anybody can forge an address over UDP, so a failure needs proof that its sender receives at that address. An office
+ * shares one address, so a source with successes gets only bans of single accounts, which spare the registered phones.
  */
 
-export function banStage(bans: BanScreen | undefined): SipStage | undefined {
+export function banStage({ bans, view }: PipelineOptions): SipStage | undefined {
   if (bans === undefined) return undefined;
   return {
     name: 'bans',
     request: (request) => {
-      const reason = bans.list.isEmpty ? undefined : banOf(request, bans);
+      const reason = bans.list.isEmpty ? undefined : banOf(request, bans, view().level);
       return reason === undefined || isSpared(request, bans) ? request : { kind: 'drop', reason };
     },
   };
 }
 
-function banOf(request: SipRequest, bans: BanScreen): string | undefined {
+function banOf(request: SipRequest, bans: BanScreen, level: number): string | undefined {
   const { message, arrival, sender } = request;
   if (sender !== undefined) return undefined;
   if (bans.list.manualAround(arrival.address).length > 0) return 'banned-manually';
-  const findings = bans.list.findingsAt(sourceText(arrival.address));
-  if (findings.length === 0 || !bans.isAutomatic()) return undefined;
-  const identity = identityOf(request);
-  // The account of a request without credentials is unknown, and a spared phone needs its challenge.
-  const ban = findings.find(
-    (it) =>
-      it.isEnforced &&
-      (identity === undefined
-        ? it.account === undefined && !it.hasLogins && !isEmergencyCall(message)
-        : covers(it, identity)),
-  );
+  if (!bans.isAutomatic()) return undefined;
+  const identity = identityOf(request, level);
+  if (identity === undefined && isEmergencyCall(message)) return undefined;
+  const ban = bans.list.covering(sourceText(arrival.address), identity);
   return ban && (ban.account === undefined ? 'banned-source' : 'banned-account');
 }
 

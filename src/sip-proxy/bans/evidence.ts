@@ -1,247 +1,175 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Counters } from '../../base/counters.ts';
-import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { Timer } from '../../base/timer.ts';
 import { featureLevels } from '../../cluster/features.ts';
-import { hashedShardOf, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
+import { hashedShardOf, type SharedTable } from '../../cluster/tables/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
-import { SourceBuckets } from '../../base/source-buckets.ts';
-import { sourceText, type BanList, type BanSettings } from './ban-list.ts';
+import type { BanList } from './ban-list.ts';
+import { keyOf, sourceIn, type Identity } from './identity.ts';
 import { banDefaults, banLimits } from './limits.ts';
-import { covers, score, sparedOf, type Failure, type Finding } from './score.ts';
+import type { Logins } from './logins.ts';
+import type { BanParts } from './parts.ts';
 
-export interface EvidenceParts {
-  readonly tables: SharedTables;
-  readonly clock: Clock & { readonly unixMs: () => number };
-  readonly counters: Counters;
-  readonly list: BanList;
-  /** Returns undefined if guessers are only reported. */
-  readonly settings: () => BanSettings | undefined;
-  /** Whether all peers share their tables. Otherwise this process misses the retries and logins that others see. */
-  readonly isShared: () => boolean;
+type Parts = BanParts & { readonly list: BanList; readonly logins: Logins };
+
+/** A request with credentials, as its ingress peer saw it. */
+export interface Attempt extends Identity {
+  readonly source: string;
+  /** A hash that the request shares only with its retransmissions, at any peer. */
+  readonly id: string;
+  /** A hash of each nonce of the request. */
+  readonly nonces: readonly string[];
+  readonly isRegister: boolean;
+  readonly isConnected: boolean;
 }
 
-/** The hash of a phone, and the Unix time in ms of its REGISTER. */
-type Registered = readonly [phone: string, atUnixMs: number];
+/** A 401, 403 or 407 to an attempt. */
+interface Failure extends Pick<Attempt, 'account' | 'phone' | 'isRegister'> {
+  /** Whether the ingress peer has sent the request's nonce to its source. */
+  readonly isAnswer: boolean;
+  /** Set for another datagram, which counts only if another peer has sent one of these nonces. */
+  readonly nonces?: readonly string[];
+  /** Only a peer of 0.4.0 reads this member. It ignores a `forbidden` failure of a registered phone. */
+  readonly kind: string;
+  /** Only a peer of 0.4.0 writes this member. Such a peer also reports failures without any proof. */
+  readonly exchange?: string;
+}
 
-/**
- * Collects the failures and logins of each source in the shard that the source's hash selects. The owner of that shard
- * scores them, and adds its findings to the ban list. Each table key is the source, a space and a name.
- */
+/** Collects the failures of each source in one shard. Its keepers count each failure once, and its owner issues the ban. */
 export class Evidence {
-  readonly #parts: EvidenceParts;
+  readonly #parts: Parts;
   readonly #failures: SharedTable<Failure>;
-  /** The exchanges in which a server has accepted the credentials. Their failures were mere re-challenges. */
-  readonly #passes: SharedTable<number>;
-  readonly #logins: SharedTable<readonly Registered[]>;
-  /** The entries of the kept shards by source: the failures by table key, and the phones by account. */
-  readonly #failuresOf = new Map<string, Map<string, Failure>>();
-  readonly #loginsOf = new Map<string, Map<string, readonly string[]>>();
-  readonly #reportedAtMs = new BoundedCache<number>(banLimits.attemptsMax);
-  readonly #rates = new SourceBuckets(
-    {
-      requestsPerSecond: banLimits.sourceFailuresPerSecond,
-      burst: banLimits.sourceFailuresMax,
-      allow: [],
-    },
-    banLimits.attemptsMax,
-  );
-  /** The sources whose failures are to be scored, and those whose bans are to be compared with their logins. */
-  readonly #due = new Set<string>();
-  readonly #toReview = new Set<string>();
+  /** The nonces that any peer has sent to each source, and those that this process has sent. */
+  readonly #nonces: SharedTable<number>;
+  readonly #ownNonces = new BoundedCache<true>(banLimits.attemptsMax);
+  /** The table keys of the failures that count, under their source and under their account at that source. */
+  readonly #counted = new Map<string, Set<string>>();
+  /** The time at which each failure that waits is judged, the earliest first. */
+  readonly #waiting = new Map<string, number>();
   readonly #timer: Timer;
 
-  constructor(parts: EvidenceParts) {
-    const { tables, clock, counters } = parts;
+  constructor(parts: Parts) {
+    const { tables, clock, counters, settings } = parts;
     const onEvicted = (): void => counters.count('sip_bans', 'evidence-full');
+    const common = {
+      level: featureLevels.sharedTables,
+      entriesMax: banLimits.eventsMax,
+      onEvicted,
+    };
     this.#parts = parts;
-    this.#timer = new Timer(clock, () => this.#scoreDue());
+    this.#timer = new Timer(clock, () => this.#judgeDue());
     this.#failures = tables.define<Failure>({
-      name: 'auth-failures',
-      level: featureLevels.sharedTables,
-      entriesMax: banLimits.eventsMax,
-      onEvicted,
-      lifeMs: () => (parts.settings() ?? banDefaults).withinMs,
-      onChange: ({ key, value }) => {
-        const source = sourceIn(key);
-        const create = (): Map<string, Failure> => new OldestFirstMap(banLimits.sourceFailuresMax);
-        index(this.#failuresOf, source, key, value, create);
-        if (value !== undefined) this.#scoreSoon(source);
-      },
-    });
-    this.#passes = tables.define<number>({
-      name: 'auth-passes',
-      level: featureLevels.sharedTables,
-      entriesMax: banLimits.eventsMax,
-      onEvicted,
-      lifeMs: () => transactionLimits.timeoutMs,
-      merge: Math.max,
-      onChange: ({ key, value }) => {
-        if (value !== undefined) this.#scoreSoon(sourceIn(key));
-      },
-    });
-    this.#logins = tables.define<readonly Registered[]>({
-      name: 'auth-logins',
-      level: featureLevels.sharedTables,
-      entriesMax: banLimits.loginsMax,
-      onEvicted: () => counters.count('sip_bans', 'logins-full'),
-      lifeMs: () => banLimits.loginMs,
-      merge: mergePhones,
+      ...{ ...common, name: 'auth-failures', lifeMs: () => (settings() ?? banDefaults).withinMs },
       onChange: ({ key, value, before }) => {
-        const source = sourceIn(key);
-        const phones = value?.map(([phone]) => phone);
-        if (before?.some(([phone]) => phones?.includes(phone) === false) === true)
-          counters.count('sip_bans', 'phones-full');
-        index(this.#loginsOf, source, key.slice(source.length + 1), phones, () => new Map());
-        if (value !== undefined) this.reviewSoon(source);
+        if (before !== undefined) this.#forget(key, before);
+        if (value === undefined) return;
+        if (value.isAnswer || this.#hasSentNonce(sourceIn(key), value)) this.#judge(key);
+        else this.#judgeLater(key);
       },
     });
+    const define = (name: string, level: number, lifeMs: number): SharedTable<number> =>
+      tables.define<number>({ ...common, name, level, lifeMs: () => lifeMs, merge: Math.max });
+    // Only peers of 0.4.0 use this table.
+    define('auth-passes', common.level, transactionLimits.timeoutMs);
+    this.#nonces = define('auth-nonces', featureLevels.provenFailures, banLimits.nonceMs);
   }
 
-  /** @param id identifies the request, so that a retransmission through another peer counts once */
-  failed(address: string, id: string, failure: Failure): void {
-    const { counters, clock, isShared } = this.#parts;
-    counters.count('sip_auth_failures', failure.kind === 'challenge' ? 'challenged' : 'forbidden');
-    if (!failure.isAnswer && !isShared()) return;
-    if (!this.#rates.take(address, clock.now())) return counters.count('sip_bans', 'source-rate');
-    const source = sourceText(address);
-    this.#failures.merge(hashedShardOf(source), `${source} ${id}`, failure);
+  challenged(source: string, nonce: string): void {
+    this.#ownNonces.set(keyOf(source, nonce), true);
+    if (!this.#sharesNonces) return;
+    const nowUnixMs = Math.round(this.#parts.clock.unixMs());
+    this.#nonces.merge(hashedShardOf(source), keyOf(source, nonce), nowUnixMs, false);
   }
 
-  passed(address: string, exchange: string): void {
-    const source = sourceText(address);
-    this.#passes.merge(hashedShardOf(source), `${source} ${exchange}`, this.#unixMs(), false);
-  }
-
-  registered(address: string, account: string, phone: string): void {
-    const nowMs = this.#parts.clock.now();
-    const name = `${address} ${phone} ${account}`;
-    if (nowMs - (this.#reportedAtMs.get(name) ?? -Infinity) < banLimits.loginRenewalMs) return;
-    this.#reportedAtMs.set(name, nowMs);
-    const source = sourceText(address);
-    this.#logins.merge(hashedShardOf(source), `${source} ${account}`, [[phone, this.#unixMs()]]);
-  }
-
-  /**
-   * Makes the bans of a source spare its logins. A peer on the other side of a partition may have issued them without
-   * knowing these logins. Every keeper does this, because a review only adds to what a ban spares.
-   */
-  reviewSoon(source: string): void {
-    if (!this.#loginsOf.has(source) || this.#parts.list.findingsAt(source).length === 0) return;
-    this.#toReview.add(source);
-    this.#timer.noLaterThan(this.#parts.clock.now() + banLimits.scoreMs);
+  failed({ source, id, account, phone, nonces, isRegister, isConnected }: Attempt): void {
+    const { list, level } = this.#parts;
+    const isAnswer = nonces.some((nonce) => this.#ownNonces.get(keyOf(source, nonce)));
+    const isProvable = isConnected ? level() >= featureLevels.provenFailures : this.#sharesNonces;
+    if (!(isAnswer || isProvable) || list.hasFound(source, { account, phone })) return;
+    this.#failures.merge(hashedShardOf(source), keyOf(source, id), {
+      ...{ account, phone, isRegister, isAnswer, kind: isRegister ? 'challenge' : 'forbidden' },
+      // An honest request has at most one nonce for a proxy and one for the server behind it.
+      ...(isAnswer || isConnected ? {} : { nonces: nonces.slice(0, 2) }),
+    });
   }
 
   stop(): void {
     this.#timer.stop();
   }
 
-  #scoreSoon(source: string): void {
-    if (!this.#failuresOf.has(source)) return;
-    this.#due.add(source);
-    this.#timer.noLaterThan(this.#parts.clock.now() + banLimits.scoreMs);
+  /** A site without automatic bans does not pay for a table entry for each challenge. */
+  get #sharesNonces(): boolean {
+    return this.#parts.list.isEnforcing && this.#parts.level() >= featureLevels.provenFailures;
   }
 
-  #scoreDue(): void {
-    const [toReview, due] = [[...this.#toReview], [...this.#due]];
-    this.#toReview.clear();
-    this.#due.clear();
-    for (const source of toReview) this.#review(source);
-    for (const source of due) this.#score(source);
+  #hasSentNonce(source: string, { nonces = [] }: Failure): boolean {
+    return nonces.some((nonce) => this.#nonces.get(hashedShardOf(source), keyOf(source, nonce)));
   }
 
-  #review(source: string): void {
-    const { list } = this.#parts;
-    const logins = this.#loginsOf.get(source);
-    if (logins === undefined) return;
-    for (const ban of list.findingsAt(source))
-      if (ban.isEnforced && !ban.isOwn) list.spare(source, ban, sparedOf(ban.account, logins));
+  /** The nonce may still be on its way from another peer, or it is outdated and the client is about to log in. */
+  #judgeLater(key: string): void {
+    const dueMs = this.#parts.clock.now() + banLimits.waitMs;
+    this.#waiting.set(key, dueMs);
+    this.#timer.noLaterThan(dueMs);
   }
 
-  #score(source: string): void {
-    const { tables, list, counters } = this.#parts;
-    const { threshold, isEnforced, forMs } = this.#policy();
-    const shard = hashedShardOf(source);
-    const listed = list.findingsAt(source).filter((it) => it.isEnforced === isEnforced);
-    const stored = this.#withoutSettled(source, isEnforced ? listed : []);
-    const hasAccountBan = listed.some(({ account }) => account !== undefined);
-    if ((stored.size < threshold && !hasAccountBan) || !tables.owns(shard)) return;
-    // A new keeper may not have received the logins yet.
-    if (!tables.isCaughtUp(shard)) return this.#scoreSoon(source);
-    const ripe = [...stored].flatMap(([key, failure]) =>
-      failure.isAnswer || this.#failures.ageMs(shard, key) >= banLimits.graceMs ? failure : [],
-    );
-    const graced = stored.size - ripe.length;
-    const isFlood = graced > banLimits.gracedMax;
-    if (isFlood) counters.count('sip_bans', 'grace-full');
-    const counted = isFlood ? [...stored.values()] : ripe;
-    const logins = this.#loginsOf.get(source) ?? new Map<string, readonly string[]>();
-    const findings = score(counted, logins, listed, threshold, () =>
-      counters.count('sip_bans', 'spared-full'),
-    );
-    for (const finding of findings)
-      list.record(source, { ...finding, isEnforced, forMs, hasLogins: logins.size > 0 });
-    if (isEnforced) this.#withoutSettled(source, findings);
-    if (graced > 0) this.#scoreSoon(source);
-  }
-
-  /**
-   * Deletes the failures of a source that a retry has excused, and returns the others. A failure under a ban is deleted
-   * too, so that it cannot bring the ban back after `ban remove`.
-   */
-  #withoutSettled(source: string, bans: readonly Finding[]): ReadonlyMap<string, Failure> {
-    const shard = hashedShardOf(source);
-    const stored = this.#failuresOf.get(source) ?? new Map<string, Failure>();
-    for (const [key, failure] of stored) {
-      const isExcused = this.#passes.get(shard, `${source} ${failure.exchange}`) !== undefined;
-      if (isExcused || bans.some((ban) => covers(ban, failure))) this.#failures.delete(shard, key);
+  #judgeDue(): void {
+    for (const [key, dueMs] of this.#waiting) {
+      if (dueMs > this.#parts.clock.now()) return this.#timer.set(dueMs);
+      this.#waiting.delete(key);
+      this.#judge(key);
     }
-    return stored;
   }
 
-  #policy(): { threshold: number; isEnforced: boolean; forMs: number } {
-    const settings = this.#parts.settings();
-    const { failures: threshold, withinMs, forMs } = settings ?? banDefaults;
-    const isEnforced = settings !== undefined && this.#parts.isShared();
-    return { threshold, isEnforced, forMs: isEnforced ? forMs : withinMs };
+  #judge(key: string): void {
+    const { tables } = this.#parts;
+    const source = sourceIn(key);
+    const shard = hashedShardOf(source);
+    const failure = this.#failures.get(shard, key)!;
+    // A new keeper may not have received the logins yet.
+    if (!tables.isCaughtUp(shard)) return this.#judgeLater(key);
+    if (this.#counts(source, failure)) return this.#tally(key, failure);
+    // A later keeper might count a failure that has outlived its excuse.
+    if (tables.owns(shard)) this.#failures.delete(shard, key);
   }
 
-  #unixMs(): number {
-    return Math.round(this.#parts.clock.unixMs());
+  #tally(key: string, { account }: Failure): void {
+    const { tables, settings, list, logins } = this.#parts;
+    const source = sourceIn(key);
+    const shard = hashedShardOf(source);
+    const ofSource = this.#count(source, key);
+    const ofAccount = this.#count(keyOf(source, account), key);
+    const isWhole = ofSource.size > ofAccount.size && !logins.has(source);
+    const keys = isWhole ? ofSource : ofAccount;
+    if (keys.size < (settings() ?? banDefaults).failures) return;
+    // The owner may fail before it has issued the ban.
+    if (!tables.owns(shard)) return this.#judgeLater(key);
+    list.record(source, isWhole ? undefined : account, keys.size);
+    // The failures must not bring the ban back after `ban remove`. One stays, to expose a move to another account.
+    for (const each of [...keys]) if (isWhole || each !== key) this.#failures.delete(shard, each);
   }
-}
 
-function sourceIn(key: string): string {
-  return key.slice(0, key.indexOf(' '));
-}
+  #counts(source: string, failure: Failure): boolean {
+    const { list, logins } = this.#parts;
+    const { account, phone, isRegister, isAnswer, exchange, nonces } = failure;
+    if (nonces !== undefined && !this.#hasSentNonce(source, failure)) return false;
+    if (exchange !== undefined && !isAnswer) return false;
+    // A client that has logged in fails if it dials a forbidden number, or if the server loses its nonces or its database.
+    const phones = logins.phonesOf(source, account);
+    if (phones.includes(phone) || (!isRegister && phones.includes(''))) return false;
+    return !list.hasFound(source, failure);
+  }
 
-/** Applies the change of a table entry to an index by source. */
-function index<Value>(
-  bySource: Map<string, Map<string, Value>>,
-  source: string,
-  name: string,
-  value: Value | undefined,
-  create: () => Map<string, Value>,
-): void {
-  const entries = bySource.get(source) ?? create();
-  if (value === undefined) entries.delete(name);
-  else entries.set(name, value);
-  if (entries.size === 0) bySource.delete(source);
-  else bySource.set(source, entries);
-}
+  #count(name: string, key: string): ReadonlySet<string> {
+    const keys = this.#counted.get(name) ?? new Set<string>();
+    this.#counted.set(name, keys);
+    return keys.add(key);
+  }
 
-function newestFirst([phone, atMs]: Registered, [otherPhone, otherAtMs]: Registered): number {
-  return otherAtMs - atMs || Number(phone > otherPhone) - Number(phone < otherPhone);
-}
-
-function mergePhones(
-  known: readonly Registered[],
-  other: readonly Registered[],
-): readonly Registered[] {
-  const merged = [...known, ...other]
-    .sort(newestFirst)
-    .filter(([phone], at, all) => all.findIndex(([name]) => name === phone) === at)
-    .slice(0, banLimits.phonesMax);
-  return merged.every((each, at) => each === known[at]) ? known : merged;
+  #forget(key: string, { account }: Failure): void {
+    this.#waiting.delete(key);
+    for (const name of [sourceIn(key), keyOf(sourceIn(key), account)]) {
+      const keys = this.#counted.get(name);
+      if (keys?.delete(key) === true && keys.size === 0) this.#counted.delete(name);
+    }
+  }
 }

@@ -1,15 +1,24 @@
 import { hash } from 'node:crypto';
+import { networkText, parseAddress } from '../../base/network.ts';
 import { own } from '../../base/own-text.ts';
+import { v6SourceBits } from '../../base/source-quota.ts';
+import { featureLevels } from '../../cluster/features.ts';
 import { claimedUsers, hash64, HeaderId } from '../../sip/index.ts';
 import type { SipRequest } from '../request.ts';
 import { banLimits } from './limits.ts';
-import type { Failure } from './score.ts';
 
-/** Returns the account and phone that a request tries to authenticate, or undefined if it has no credentials. */
-export function identityOf({
-  message,
-  arrival: { transport, address, port },
-}: SipRequest): Pick<Failure, 'account' | 'phone'> | undefined {
+export interface Identity {
+  readonly account: string;
+  /** A hash of the Via address and the User-Agent, which tells the phones behind one address apart. */
+  readonly phone: string;
+}
+
+/**
+ * Returns the account and phone that a request tries to authenticate, or undefined if it has no credentials.
+ * @param level the cluster protocol level
+ */
+export function identityOf(request: SipRequest, level: number): Identity | undefined {
+  const { message } = request;
   const users = claimedUsers(message);
   if (users === undefined) return undefined;
   // It is unknown which of several names the server checks, so together they count as an account of their own.
@@ -19,14 +28,36 @@ export function identityOf({
     name.length > accountCharactersMax
       ? `${name.slice(0, accountCharactersMax)}…${digestOf(name)}`
       : name;
-  // A NAT gives a restarted phone another port, so the port counts only if the Via has no private address.
   const host = message.topVia?.host ?? '';
-  const place = transport !== 'UDP' ? 'connection' : host === address ? String(port) : 'nat';
+  // 0.4.0 hashes "nat" for a phone behind NAT, so the logins of those phones stay valid when the level rises.
+  const place = level >= featureLevels.provenFailures ? 'nat' : formerPlace(request, host);
   const phone = hash64(place, ' ', host, ' ', message.first(HeaderId.userAgent));
   return { account: own(account), phone };
+}
+
+/** A peer of 0.4.0 also hashes the transport and the port, and must recognise the phones that a ban spares. */
+function formerPlace({ arrival: { transport, address, port } }: SipRequest, host: string): string {
+  return transport !== 'UDP' ? 'connection' : host === address ? String(port) : 'nat';
 }
 
 /** Hashes texts for which a guesser would gain tries by finding a collision. */
 export function digestOf(...texts: readonly string[]): string {
   return own(hash('sha256', texts.join('\n'), 'base64url').slice(0, 16));
+}
+
+/** Returns the source that an IP address belongs to: an IPv4 address, or an IPv6 /64 in CIDR notation. */
+export function sourceText(address: string): string {
+  const groups = address.includes(':') ? parseAddress(address) : undefined;
+  return groups === undefined
+    ? address
+    : networkText(groups, Math.min(groups.length * 16, v6SourceBits));
+}
+
+/** Returns the table key of a source, or of an account or another name at that source. */
+export function keyOf(source: string, name: string | undefined): string {
+  return name === undefined ? source : `${source} ${name}`;
+}
+
+export function sourceIn(key: string): string {
+  return key.split(' ', 1)[0]!;
 }

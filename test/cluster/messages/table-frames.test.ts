@@ -93,7 +93,7 @@ describe('The shared tables', () => {
       assert.equal(entries.some(hasLease), level >= featureLevels.callLeases);
       const recorded = Object.entries(tables).flatMap(([name, table]) =>
         table.entries
-          .filter((entry) => (entry.level ?? table.level) === level)
+          .filter((entry) => (entry.level ?? table.level) === level && entry.isRetired !== true)
           .map(({ shard, key, version, value }) => formOf([name, shard, key, version, 0, value])),
       );
       assert.deepEqual(

@@ -11,7 +11,7 @@ export class Office {
   /** The phone of the office that has a wrong password. */
   readonly mistyped: Party;
   readonly guesser: Party;
-  /** A phone at the guesser's address that never registers, so that the ban spares only its established dialogs. */
+  /** A phone at the guesser's address whose call is still ringing when the ban begins. An answered call would prevent the ban. */
   readonly bystander: Party;
   readonly #rig: Rig;
   readonly #check = new PasswordCheck();
