@@ -222,12 +222,12 @@ scenario('ban', async (rig) => {
     200,
   );
   const answered = await rig.establish(
-    [bystander, bystander, mistyped].map((phone) => rig.dial(phone, rig.inside())),
+    [mistyped, mistyped].map((phone) => rig.dial(phone, rig.inside())),
   );
   const ringing = rig.dial(bystander, rig.inside(neverAnswers));
   for (let count = 0; count < banDefaults.failures; count++)
     await rig.finish('a wrong password', [office.guess(), office.mistype()], 401);
-  await rig.pass(banLimits.graceMs + 1_000);
+  await rig.pass(banLimits.waitMs + 1_000);
   rig.violations.push(...(await office.wrongBans()));
 
   rig.journal.banned.add(guesser).add(mistyped);

@@ -47,6 +47,7 @@ export const sipCounters: CounterTexts = {
     waited full`,
   sip_auth_failures: `Requests with credentials that a server challenged again without stale=true, or rejected with 403.
     challenged forbidden`,
+  // Only 0.4.0 counts source-rate, spared-full and grace-full. The series stay, so that queries keep working.
   sip_bans: `Bans that this peer has issued, guessers that it has only reported, and limits of the ban tables that were reached.
     account source manual reported attempts-full evidence-full bans-full source-rate
     manual-full logins-full phones-full spared-full grace-full long-account`,
