@@ -95,7 +95,7 @@ export const upstreamHttp = z.strictObject({
     .max(65_536)
     .exactOptional()
     .describe(
-      'Maximum number of connections to the server. Over HTTP/1.1, each event stream or long poll occupies one. Unless the file sets this key, a soft limit applies too, which starts at 256 and rises while the server accepts more.',
+      'Maximum number of connections to the server. Over HTTP/1.1, each event stream or long poll occupies one. Unless the file sets this key, requests also wait while the server rejects new connections.',
     )
     .meta({ default: httpLimits.upstreamConnectionsMax, reloadable: true }),
   queueMax: z

@@ -61,6 +61,10 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
   timeouts: UpstreamHttpTimeoutsConfig | undefined;
   /** The TLS server name that the connection must have. It is set only with `tls.serverNameFromHost`, and never for a probe. */
   declare serverName?: string;
+  /** The time at which the request first had to wait for a connection. */
+  declare queuedAtMs?: number;
+  /** Whether a full server has rejected a connection that was opened for this request. */
+  declare hasMetFullServer?: boolean;
   /** The time at which the request passed the overload queue or, if that was later, at which its body ended. */
   sentAtMs = 0;
   isOver = false;
@@ -106,6 +110,11 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
   /** Whether the request headers have been written to a connection. */
   get wasSent(): boolean {
     return this.#tries > 0;
+  }
+
+  /** Whether the request headers have been written more than once. */
+  get wasResent(): boolean {
+    return this.#tries > 1;
   }
 
   /** The address of the client, as far as the proxies have recorded it. */

@@ -39,9 +39,24 @@ import type { PooledConnection, UpstreamHttpPool } from './pool.ts';
 /** The receive buffer that all connections share. Each read is copied out before the next read overwrites it. */
 const readBuffer = new ReadBuffer();
 
+/**
+ * How a server has failed to keep a new connection.
+ *
+ * - `refused`: it refused the connection, or did not accept it in time.
+ * - `closed`: it accepted the connection and closed it before a request was written.
+ * - `dropped`: it closed the connection after the first request was written, without a byte of a response.
+ */
+export type Rejection = 'refused' | 'closed' | 'dropped';
+
 /** The pool as its HTTP/1.1 connections use it. */
 interface Http1Pool extends UpstreamHttpPool<UpstreamHttpConnection> {
   free(connection: UpstreamHttpConnection): void;
+  connected(
+    connection: UpstreamHttpConnection,
+    exchange: UpstreamExchange | undefined,
+    proceed: () => void,
+  ): void;
+  rejected(connection: UpstreamHttpConnection, exchange: UpstreamExchange, how: Rejection): boolean;
 }
 
 /**
@@ -49,8 +64,6 @@ interface Http1Pool extends UpstreamHttpPool<UpstreamHttpConnection> {
  * parsing the response. After an upgrade, the tunnel occupies the connection until it closes.
  */
 export class UpstreamHttpConnection implements PooledConnection, RequestCarrier, BodySink {
-  /** Whether the pool has opened this connection only to find out if the server accepts it. See `soft-limit.ts`. */
-  isUnderTest = false;
   /** See {@link UpstreamExchange.serverName}. */
   readonly serverName: string | undefined;
   readonly #socket: Socket;
@@ -62,11 +75,13 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   #exchange: UpstreamExchange | undefined;
   #body: BodyReader | undefined;
   #head: ReceivedResponse | undefined;
-  #isConnected = false;
+  /** While `pausing`, the socket has connected but the request is held back. See `soft-limit.ts`. */
+  #state: 'connecting' | 'pausing' | 'ready' = 'connecting';
   #wasUsed = false;
   #hasReceived = false;
   #isRequesterPaused = false;
   #failure: ResetCode = 'broken';
+  #error: NodeJS.ErrnoException | null = null;
   #client: string | undefined;
 
   /**
@@ -97,8 +112,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
     this.#socket.on('end', () => this.#guard(() => this.#ended()));
     this.#socket.on('close', () => this.#guard(() => this.#closed()));
     this.#socket.on('error', (error) => {
-      if (!this.#isConnected && !this.isUnderTest && !pool.mayFailByName(this.#socket))
-        this.#pool.unreachable(error, true);
+      this.#error = error;
       if (!isCertificateRejected(error)) return;
       // The server has not read the request, so it can fail over.
       this.#failure = 'refused';
@@ -119,7 +133,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   /** The number of active exchanges, 0 or 1. An ended tunnel counts until its last bytes are written. */
   get exchanges(): number {
     const { activity } = this.#clock;
-    return activity === 'idle' || activity === 'login' || this.isUnderTest ? 0 : 1;
+    return activity === 'idle' || activity === 'login' ? 0 : 1;
   }
 
   /**
@@ -144,8 +158,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   begin(exchange: UpstreamExchange): void {
     this.#exchange = exchange;
     this.#hasReceived = false;
-    if (!this.#isConnected) return;
-    this.#send(exchange);
+    if (this.#state === 'ready') this.#send(exchange);
   }
 
   async close(): Promise<void> {
@@ -157,9 +170,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   }
 
   sweep(): void {
-    if (!this.#clock.isOver || this.#isWaitingForRequester()) return;
-    // A test may last longer than the idle timeout, and would take this close for a rejection by the server.
-    if (this.isUnderTest && this.#isConnected) return;
+    if (!this.#clock.isOver || this.#state === 'pausing' || this.#isWaitingForRequester()) return;
     this.#pool.count(`timeout-${this.#clock.activity}`);
     this.#failure = this.#clock.activity === 'connect' ? 'refused' : 'timeout';
     this.#socket.destroy();
@@ -219,8 +230,14 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
 
   #connected(): void {
     if (rejectSelfConnection(this.#socket)) return;
-    this.#isConnected = true;
+    this.#state = 'pausing';
     this.#pool.reached(this.serverName);
+    this.#pool.connected(this, this.#exchange, () => this.#guard(() => this.#ready()));
+  }
+
+  #ready(): void {
+    if (this.#socket.destroyed) return;
+    this.#state = 'ready';
     // If the request was cancelled while connecting, no byte has been sent and the connection can be reused.
     if (this.#exchange?.isOver === true) this.#exchange = undefined;
     if (this.#exchange === undefined) this.#rest();
@@ -235,6 +252,8 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   }
 
   #receive(bytes: Buffer): void {
+    // A full server may send 503 to a new connection without waiting for a request.
+    if (this.#state !== 'ready') return void this.#socket.destroy();
     this.#hasReceived = true;
     let at = 0;
     while (at < bytes.length && this.#exchange !== undefined) {
@@ -383,13 +402,36 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
       exchange.dropped();
       this.#pool.resend(exchange);
       this.#pool.gone(this);
-    } else {
-      this.#pool.gone(this);
-      const code = this.#isConnected ? this.#failure : 'refused';
-      if (code === 'refused' && this.#pool.mayFailByName(this.#socket))
-        exchange?.failHandshake(this.#clock.isOver, this.#socket.errored);
-      else exchange?.fail(code);
+      return;
     }
+    const isWaiting = exchange !== undefined && this.#isRequeued(exchange);
+    this.#pool.gone(this);
+    if (!isWaiting) this.#failClosed(exchange);
+  }
+
+  /** Reports to the pool if the server has not kept this new connection. Returns whether the request waits again. */
+  #isRequeued(exchange: UpstreamExchange): boolean {
+    const how = this.#wasUsed || this.#hasReceived ? undefined : this.#rejection();
+    return how !== undefined && this.#pool.rejected(this, exchange, how);
+  }
+
+  #rejection(): Rejection | undefined {
+    if (this.#state === 'pausing') return 'closed';
+    if (this.#state === 'ready') return this.#failure === 'broken' ? 'dropped' : undefined;
+    if (this.#pool.mayFailByName(this.#socket) && this.serverName !== this.#pool.verifiedName)
+      return undefined;
+    const code = this.#error?.code;
+    if (code === 'ECONNRESET' || code === 'EPIPE') return 'closed';
+    return code === 'ECONNREFUSED' || this.#clock.isOver ? 'refused' : undefined;
+  }
+
+  #failClosed(exchange: UpstreamExchange | undefined): void {
+    const error = this.#error;
+    const code = this.#state === 'ready' ? this.#failure : 'refused';
+    if (code === 'refused' && this.#pool.mayFailByName(this.#socket))
+      return exchange?.failHandshake(this.#clock.isOver, error);
+    if (this.#state === 'connecting' && error !== null) this.#pool.unreachable(error, true);
+    exchange?.fail(code);
   }
 
   /** Returns whether the requester is causing the delay, by not reading the response or by still uploading. */

@@ -1,9 +1,9 @@
 import type { UpstreamHttpConfig } from '../../config/config.ts';
 import type { ContextRoot } from '../../http-proxy/context-root.ts';
-import { httpLimits } from '../../http/limits.ts';
+import { httpLimits, httpTimeouts } from '../../http/limits.ts';
 import type { UpstreamExchange } from './exchange.ts';
-import { UpstreamHttpConnection } from './http1-connection.ts';
-import { softLimits, tlsSoftLimits } from './limits.ts';
+import { type Rejection, UpstreamHttpConnection } from './http1-connection.ts';
+import { softLimits } from './limits.ts';
 import { type UpstreamHttpOptions, UpstreamHttpPool } from './pool.ts';
 import { SoftLimit, type SoftLimits } from './soft-limit.ts';
 
@@ -29,28 +29,40 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   /** The authenticated connection that is closing to free its slot. No other is closed until it has gone. */
   #evicted: UpstreamHttpConnection | undefined;
   /** Undefined if the configuration sets `connectionsMax`. */
-  #softLimit: SoftLimit<UpstreamHttpConnection> | undefined;
-  readonly #newSoftLimit: () => SoftLimit<UpstreamHttpConnection>;
+  #softLimit: SoftLimit | undefined;
+  readonly #newSoftLimit: () => SoftLimit;
+  #fullSinceMs = 0;
 
   constructor(options: UpstreamHttp1Options) {
     super(options);
     this.#tunnelsMax = options.tunnelsMax ?? (() => httpLimits.upstreamTunnelsMax);
+    // A TLS handshake shows that the server has accepted the connection, so no pause is needed.
+    const limits = {
+      ...softLimits,
+      ...(options.connectTls && { pauseMs: 0 }),
+      ...options.softLimits,
+    };
     this.#newSoftLimit = () =>
-      this.#createSoftLimit(
-        { ...softLimits, ...(options.connectTls && tlsSoftLimits), ...options.softLimits },
-        options.sharers ?? (() => 0),
-      );
+      new SoftLimit(limits, {
+        nowMs: () => this.nowMs(),
+        size: () => this.connections,
+        sharers: options.sharers ?? (() => 0),
+        raised: () => this.count('soft-limit-raised'),
+      });
     if (options.config.connectionsMax === undefined) this.#softLimit = this.#newSoftLimit();
   }
 
   override setLimits(config: UpstreamHttpConfig, contextRoots?: readonly ContextRoot[]): void {
-    if (config.connectionsMax === undefined) {
-      this.#softLimit ??= this.#newSoftLimit();
-    } else {
-      this.#softLimit?.cancel();
-      this.#softLimit = undefined;
-    }
+    if (config.connectionsMax === undefined) this.#softLimit ??= this.#newSoftLimit();
+    else this.#softLimit = undefined;
     super.setLimits(config, contextRoots);
+  }
+
+  override get warning(): string | undefined {
+    const soft = this.#softLimit;
+    if (soft?.isFull !== true || this.waiting === 0) return super.warning;
+    const { instance, config } = this.options;
+    return `the HTTP server of ${instance ?? config.host} accepts no further connections, so requests wait; raise its connection limit, or set connectionsMax below it`;
   }
 
   /** The number of connections that carry a tunnel. */
@@ -58,9 +70,53 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     return this.leaving.size;
   }
 
+  /** Calls `proceed` when a request may be written to a connection that has just connected. */
+  connected(
+    connection: UpstreamHttpConnection,
+    exchange: UpstreamExchange | undefined,
+    proceed: () => void,
+  ): void {
+    if (this.#softLimit === undefined) return proceed();
+    const isRepeatable = exchange === undefined || (exchange.isRepeatable && !exchange.wasSent);
+    this.#softLimit.connected(connection, isRepeatable, () => {
+      proceed();
+      this.fill();
+    });
+    this.fill();
+  }
+
+  /** Handles a new connection that the server has not kept. Returns whether its request now waits for another one. */
+  rejected(
+    connection: UpstreamHttpConnection,
+    exchange: UpstreamExchange,
+    how: Rejection,
+  ): boolean {
+    const soft = this.#softLimit;
+    if (soft === undefined || this.isStopped) return false;
+    this.open.delete(connection);
+    soft.closed(connection);
+    if (soft.working === 0 || (how === 'refused' && !this.#mayRefuseAsFull(soft))) {
+      soft.value = Infinity;
+      // The waiting requests would otherwise find out only `connectingMax` at a time that the server is down.
+      if (how === 'refused') this.expire(0, (late) => late.fail('refused'));
+      return false;
+    }
+    if (how === 'dropped') {
+      soft.dropped();
+      if (!exchange.isRepeatable || (soft.isFull ? !exchange.canMove : exchange.wasResent))
+        return false;
+    } else {
+      if (!soft.isFull) this.#fullSinceMs = this.nowMs();
+      soft.rejected();
+      exchange.hasMetFullServer = true;
+      this.limitReached('soft-limit-held', soft.working);
+    }
+    this.requeue(exchange);
+    return true;
+  }
+
   /** Takes back a connection that is ready for another request. */
   free(connection: UpstreamHttpConnection): void {
-    if (connection.isUnderTest) return this.#softLimit?.connected(connection);
     const { client } = connection;
     if (client === '' || (client !== undefined && this.#loggedIn.has(client))) {
       void connection.close();
@@ -84,7 +140,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   }
 
   override gone(connection: UpstreamHttpConnection): void {
-    if (connection.isUnderTest) this.#softLimit?.closed(connection);
+    this.#softLimit?.closed(connection);
     const at = this.#idle.indexOf(connection);
     if (at >= 0) this.#idle.splice(at, 1);
     const { client = '' } = connection;
@@ -103,7 +159,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     } else if (this.leaving.size >= this.#tunnelsMax()) {
       this.limitReached('tunnels-full', this.#tunnelsMax());
       exchange.giveUp('limit');
-    } else if (this.#mayConnectUntested()) {
+    } else if (this.#hasRoom()) {
       // Send an upgrade request on a new connection. An idle connection would be lost to the pool as a tunnel, and if
       // the server had already closed it, the upgrade could not be retried.
       this.#connect(exchange.serverName).begin(exchange);
@@ -118,7 +174,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     let idle = this.#takeIdle(serverName);
     while (idle?.isUsable === false) idle = this.#takeIdle(serverName);
     if (idle !== undefined) return idle;
-    if (this.#mayConnectUntested()) return this.#connect(serverName);
+    if (this.#hasRoom()) return this.#connect(serverName);
     // Any remaining idle connection has another server name, and gives up its slot.
     if (this.#idle.length > 0 && this.retireOne()) return this.#connect(serverName);
     if (this.#evicted !== undefined || !this.#lacksOneSlot()) return undefined;
@@ -137,20 +193,19 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     return idle !== undefined;
   }
 
-  protected override enqueue(exchange: UpstreamExchange): void {
-    super.enqueue(exchange);
-    this.#softLimit?.queued();
-  }
-
   protected override sweepQueue(): void {
     const soft = this.#softLimit;
     if (soft === undefined || !this.mayConnect()) return super.sweepQueue();
+    // Long polls or downloads may occupy a full server for hours, while another instance has room.
+    const stuckMs = this.nowMs() - Math.max(this.respondedAtMs, this.#fullSinceMs);
+    if (
+      soft.isHeld &&
+      stuckMs >= httpTimeouts.upstreamQueueMs &&
+      this.options.hasAlternative?.() === true
+    )
+      this.failOverWaiting();
     // The configured timeout is meant for a pool that has reached `connectionsMax`, so here it only lengthens the wait.
     const { queueMs } = this.options.config.timeouts;
-    const silentMs = Math.max(queueMs, soft.limits.silentMsMin);
-    // A dead host fails the tests just as a full server does, but it sends no responses either.
-    if (soft.isHeld && this.nowMs() - this.aliveAtMs >= silentMs)
-      this.expire(silentMs, (late) => late.fail('refused'));
     this.expire(Math.max(queueMs, soft.limits.queueMsMin), (late) => late.giveUp('timeout'));
   }
 
@@ -159,37 +214,27 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     this.#softLimit?.sweep();
   }
 
-  #mayConnectUntested(): boolean {
+  #hasRoom(): boolean {
     return (this.#softLimit?.hasRoom !== false || this.isProbing) && this.mayConnect();
   }
 
   /** Returns whether closing a connection is the only way to make room for another, and is enough. */
   #lacksOneSlot(): boolean {
     const soft = this.#softLimit;
-    return !this.mayConnect() || (soft?.isHeld === true && this.open.size === soft.value);
+    return !this.mayConnect() || (soft?.isHeld === true && soft.working === soft.value);
   }
 
-  #createSoftLimit(limits: SoftLimits, sharers: () => number): SoftLimit<UpstreamHttpConnection> {
-    const soft = new SoftLimit<UpstreamHttpConnection>(limits, {
-      nowMs: () => this.nowMs(),
-      waiting: () => this.waiting,
-      size: () => this.open.size,
-      sharers,
-      // The name of a waiting request may be unknown to the server, which would then seem to be full.
-      connect: () => (this.mayConnect() ? this.#connect(this.verifiedName) : undefined),
-      passed: (connections) => {
-        this.count('soft-limit-raised');
-        this.#idle.push(...connections);
-        // A short request would otherwise wait until thousands of earlier long polls have got their connections.
-        this.fillWithNewest(Math.floor(connections.length / 2));
-        this.fill();
-      },
-      failed: () => {
-        if (!this.isStopped) this.limitReached('soft-limit-held', soft.value);
-        this.fill();
-      },
-    });
-    return soft;
+  /**
+   * Returns whether a refused or timed-out connection shows that the server is full. A server that shuts down also
+   * refuses connections while it finishes its requests, so a request fails over at once if the pool is small.
+   */
+  #mayRefuseAsFull(soft: SoftLimit): boolean {
+    if (this.nowMs() - this.aliveAtMs >= httpTimeouts.upstreamQueueMs) return false;
+    return (
+      soft.isFull ||
+      this.open.size >= soft.limits.initial ||
+      this.options.hasAlternative?.() !== true
+    );
   }
 
   #takeIdle(serverName: string | undefined): UpstreamHttpConnection | undefined {
@@ -222,6 +267,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
       serverName,
     );
     this.open.add(connection);
+    this.#softLimit?.opened(connection);
     return connection;
   }
 }

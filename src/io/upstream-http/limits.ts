@@ -36,46 +36,19 @@ export const upstreamHttp2Limits = {
 
 /** The soft limit on HTTP/1.1 connections to a server without a configured `connectionsMax`. See `soft-limit.ts`. */
 export const softLimits = {
-  /** The number of connections that every server is assumed to accept. */
+  /** The number of connections that every server is assumed to accept from all peers together. */
   initial: 256,
-  /** The time in which the queue must shrink to `shrunkShareMax` of its peak, or the limit rises. */
-  patienceMs: 1_500,
-  shrunkShareMax: 0.75,
-  /** The number of waiting requests above which the limit rises at once. */
-  waitingMax: 1_024,
-  /** The least number of connections that one test adds, so that the next requests need not wait for another test. */
-  stepMin: 32,
-  /** The most connections that one test adds. They fit in the listen backlog of 511 that nginx and Node use. */
-  stepMax: 480,
-  /** The further connections that a test opens and closes again, to prove that room remains for health probes. */
-  headroom: 8,
-  /** The most connections that a test adds to its headroom, to leave room for the initial connections of other peers. */
-  sharedHeadroomMax: 768,
-  /** The number of connections from which a server is assumed to have room for those of other peers too. */
-  largeServer: 2_048,
-  /** The time for which the server must keep all connections of a test open. */
-  testMs: 200,
-  /** The time that the server gets to notice that the connections of a failed test have closed. */
-  closingMs: 200,
-  /** A test that takes longer halves the next step, so that TLS handshakes do not run into the connect timeout. */
-  slowTestMs: 1_000,
-  /** The time between a failed test and the next one. */
-  pauseMs: 2_000,
-  /** The time without a need for more than `initial` connections, after which the step has its full size again. */
-  resetMs: 60_000,
-  /** The time that a request may wait for the soft limit, unless `timeouts.queueMs` is longer. */
+  /**
+   * The most connections that may be connecting at once beyond `initial`. Hundreds of TLS handshakes would stall the
+   * peer, and a server whose listen backlog is full drops further attempts anyway.
+   */
+  connectingMax: 32,
+  /** The time that a server gets to close a new connection before a request is written to it. */
+  pauseMs: 25,
+  /** The time that is added to that pause during a burst, and above the limit of a full server. */
+  longPauseMs: 500,
+  /** The time between a rejected connection and the next one above the limit. */
+  retryMs: 500,
+  /** The time that a request may wait for the soft limit, unless `timeouts.queueMs` is longer. The limit lasts as long. */
   queueMsMin: 30_000,
-  /** The same time if a test has failed and the server neither connects nor responds. The request then fails over. */
-  silentMsMin: 5_000,
-} as const;
-
-/**
- * The values that differ over TLS. Hundreds of handshakes at once would stall the peer until it rejects requests as
- * overloaded. A shorter test is enough, because a handshake shows that the server has accepted the connection.
- */
-export const tlsSoftLimits = {
-  stepMax: 32,
-  headroom: 2,
-  sharedHeadroomMax: 0,
-  testMs: 25,
 } as const;

@@ -119,12 +119,14 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** Whether the Host header of a request selects the TLS server name. */
   protected readonly followsHost: boolean;
   /** The server name of the latest successful handshake. */
-  protected verifiedName: string | undefined;
+  verifiedName: string | undefined;
   protected isStopped = false;
   /** Whether a probe is being dispatched, which may open one connection beyond the limits. */
   protected isProbing = false;
   /** The latest time at which the server accepted a connection or responded to a request. */
   protected aliveAtMs = -Infinity;
+  /** The latest time at which the server responded to a request. */
+  protected respondedAtMs = -Infinity;
   /** Whether more connections are open than a reloaded `connectionsMax` allows. */
   protected isShrinking = false;
   #connectionsMax: number;
@@ -142,7 +144,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   readonly #judge: Judge = (admission, outcome, status, exchange) => {
     const check = this.#check;
     const nowMs = this.#nowMs;
-    if (status > 0) this.aliveAtMs = nowMs;
+    if (status > 0) this.aliveAtMs = this.respondedAtMs = nowMs;
     const verdict = status >= 500 && check !== undefined ? check.verdictOf(status, false) : outcome;
     if (verdict === 'answered') {
       if (check === undefined) this.#ejection.answered(admission, nowMs);
@@ -351,12 +353,6 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** Dispatches the queued requests that can use a connection although the oldest one cannot. */
   protected overtake?(queue: UpstreamQueue<UpstreamExchange>): void;
 
-  /** Dispatches up to `count` queued requests ahead of their turn, the newest first. */
-  protected fillWithNewest(count: number): void {
-    for (let left = count; left > 0 && !this.isStopped && this.#queue.length > 0; left--)
-      this.connectionWithRoom(this.#queue.newest!.serverName)?.begin(this.#queue.pop()!);
-  }
-
   /** Stops giving requests to a connection. Its current requests continue. */
   leaves(connection: Connection): void {
     this.open.delete(connection);
@@ -461,10 +457,23 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     if (extraPlaces > 0) this.count('soft-limit-reached');
     else if (this.#hasDescriptor()) this.limitReached('connections-full', this.#connectionsMax);
     else descriptors?.reached('outgoing');
+    exchange.queuedAtMs ??= this.#nowMs;
     if (!this.#queue.push(exchange, this.#nowMs, extraPlaces)) {
       this.limitReached('queue-full', config.queueMax);
       exchange.giveUp('limit');
     }
+  }
+
+  /** Returns a request to its place in the queue after the server has not kept its connection. */
+  protected requeue(exchange: UpstreamExchange): void {
+    exchange.dropped();
+    if (!exchange.isOver) this.#queue.putBack(exchange, (exchange.queuedAtMs ??= this.#nowMs));
+  }
+
+  /** Lets the waiting requests try another instance, without counting that against this server's health. */
+  protected failOverWaiting(): void {
+    for (const waiting of [...this.#queue.items()])
+      if (waiting.envelope.isLastAttempt !== true) waiting.giveUp('refused');
   }
 
   protected sweepQueue(): void {

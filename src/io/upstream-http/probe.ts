@@ -81,8 +81,9 @@ export class UpstreamHttpProbe {
     const { timeoutMs } = this.#options.health.rules;
     if (nowMs - running.sinceMs < timeoutMs) return;
     const stallMs = Math.max(timeoutMs / 2, 2 * httpTimeouts.sweepIntervalMs);
-    // The server is not to blame if the probe is still queued, or if this process was stalled and could not read.
-    const isExcused = running.exchange.waiting !== undefined || pausedMs >= stallMs;
+    // The server is not to blame if the probe had to wait for a connection, or if this process was stalled.
+    const { waiting, hasMetFullServer = false } = running.exchange;
+    const isExcused = waiting !== undefined || hasMetFullServer || pausedMs >= stallMs;
     this.#ends(running, isExcused ? 'unjudged' : 'silent');
     running.exchange.reset('timeout');
   }
@@ -126,7 +127,8 @@ export class UpstreamHttpProbe {
       data: () => undefined,
       end: () => undefined,
       reset: (code) => {
-        const isUnsent = code === 'limit' || (code === 'timeout' && !exchange.wasSent);
+        const wasQueued = code === 'refused' && exchange.hasMetFullServer === true;
+        const isUnsent = code === 'limit' || wasQueued || (code === 'timeout' && !exchange.wasSent);
         this.#ends(running, isUnsent ? 'unjudged' : verdictOfReset(code));
       },
       pause: () => undefined,

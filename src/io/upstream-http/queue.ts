@@ -70,14 +70,26 @@ export class UpstreamQueue<T extends Waiting> {
    */
   push(item: T, nowMs: number, extraPlaces = 0): boolean {
     if (this.#length >= this.lengthMax + extraPlaces) return false;
-    const entry = new Entry(item, nowMs, this);
-    entry.before = this.#last;
-    if (this.#last === undefined) this.#first = entry;
-    else this.#last.behind = entry;
-    this.#last = entry;
-    this.#length++;
-    item.waiting = entry;
+    this.#insert(new Entry(item, nowMs, this), undefined);
     return true;
+  }
+
+  /** Inserts an item at the position of the time since which it has waited, even if the queue is full. */
+  putBack(item: T, sinceMs: number): void {
+    let next = this.#first;
+    while (next !== undefined && next.sinceMs < sinceMs) next = next.behind;
+    this.#insert(new Entry(item, sinceMs, this), next);
+  }
+
+  #insert(entry: Entry<T>, next: Entry<T> | undefined): void {
+    entry.before = next === undefined ? this.#last : next.before;
+    entry.behind = next;
+    if (entry.before === undefined) this.#first = entry;
+    else entry.before.behind = entry;
+    if (next === undefined) this.#last = entry;
+    else next.before = entry;
+    this.#length++;
+    entry.item.waiting = entry;
   }
 
   /** Removes and returns the oldest item. */

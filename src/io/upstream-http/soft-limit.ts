@@ -1,180 +1,133 @@
 import type { softLimits } from './limits.ts';
 
 /*
- * Finds out how many HTTP/1.1 connections a server accepts, without putting a request at risk.
+ * Decides when a pool without a configured `connectionsMax` may open another HTTP/1.1 connection, and when it may write
+ * to that connection.
  *
- * Some servers accept only a few hundred connections, and others hold thousands of long polls. A full server may accept
- * a connection and close it at once. A POST that was written to that connection is lost, because a proxy must not
- * repeat it (RFC 9110 section 9.2.2).
+ * There is no limit until the server rejects a new connection while others work. The limit is then the number of the
+ * other connections, and further requests wait in the pool's queue. After `retryMs` the oldest request tries a new
+ * connection, and each one that the server keeps allows two more.
  *
- * Requests above the soft limit therefore wait in the pool's queue. If the queue does not shrink, the pool runs a test:
- * it opens further connections and sends nothing on them. If the server keeps them all open for a moment, they join the
- * pool and the limit rises. If one fails or closes, the pool closes the rest, and the requests keep their places.
+ * A full server may accept a connection and close it at once. A POST that was written to that connection is lost,
+ * because a proxy must not repeat it (RFC 9110 section 9.2.2). Where the server may be full, a request therefore pauses
+ * before it is written, so that the close arrives first.
  */
 
 export type SoftLimits = Readonly<Record<keyof typeof softLimits, number>>;
 
-/** A connection as a test uses it. */
-export interface TestedConnection {
-  isUnderTest: boolean;
-  close(): Promise<void>;
-}
-
 /** The pool as its soft limit uses it. */
-export interface SoftLimitPool<Connection> {
+export interface SoftLimitPool {
   nowMs(): number;
-  /** Returns the number of queued requests. */
-  waiting(): number;
-  /** Returns the number of connections that count towards the limit, including those under test. */
+  /** Returns the number of connections, including tunnels and those that are still opening. */
   size(): number;
-  /** Returns the number of other processes that may open their initial connections to this server without a test. */
+  /** Returns the number of other processes that deliver to the same server. */
   sharers(): number;
-  /** Opens a connection, unless a hard limit forbids it. */
-  connect(): Connection | undefined;
-  /** Receives the connections of a test that has passed. */
-  passed(connections: readonly Connection[]): void;
-  /** Called after a failed test, once the pool may connect again. */
-  failed(): void;
+  /** Called when the server has kept a connection above the limit. */
+  raised(): void;
 }
 
-interface Test<Connection> {
-  readonly connections: Connection[];
-  /** The number of connections that join the pool. The others are the headroom. */
-  readonly step: number;
-  readonly startedAtMs: number;
-  connecting: number;
-}
-
-/** The number of connections that a pool may open to its server without a test. */
-export class SoftLimit<Connection extends TestedConnection> {
+/** The number of connections that a full server has accepted, and the connections that it has yet to accept. */
+export class SoftLimit {
   readonly limits: SoftLimits;
-  readonly #pool: SoftLimitPool<Connection>;
-  #value: number;
-  #stepMax: number;
-  #test: Test<Connection> | undefined;
-  /** Whether the server may still count the connections of a failed test, and so reject any new connection. */
-  #isServerFull = false;
-  #pausedUntilMs = -Infinity;
-  /** The latest time at which the pool needed all of its initial connections. */
-  #neededAtMs = -Infinity;
-  /** The start of the period in which the queue has to shrink, and its greatest length in that period. */
-  #watchedSinceMs = 0;
-  #waitingPeak = 0;
+  /** Infinity unless the server has lately been full. */
+  value = Infinity;
+  readonly #pool: SoftLimitPool;
+  /** The connections that are connecting, each with the size that it gave the pool. */
+  readonly #connecting = new Map<object, number>();
+  readonly #pausing = new Set<object>();
+  #rejectedAtMs = -Infinity;
+  #droppedAtMs = -Infinity;
+  #sweptSize = 0;
+  /** A size that the pool had before the previous sweep. A burst is a growth beyond it. */
+  #settledSize = 0;
 
-  constructor(limits: SoftLimits, pool: SoftLimitPool<Connection>) {
+  constructor(limits: SoftLimits, pool: SoftLimitPool) {
     this.limits = limits;
     this.#pool = pool;
-    this.#value = limits.initial;
-    this.#stepMax = limits.stepMax;
   }
 
-  get value(): number {
-    return this.#value;
+  get isFull(): boolean {
+    return this.value !== Infinity;
+  }
+
+  /** Whether the server has just rejected a connection, so that the limit cannot rise for now. */
+  get isHeld(): boolean {
+    return this.#pool.nowMs() - this.#rejectedAtMs < this.limits.retryMs;
+  }
+
+  /** The number of connections that are past their handshake and their pause. */
+  get working(): number {
+    return this.#pool.size() - this.#connecting.size - this.#pausing.size;
   }
 
   /** Whether the pool may open a connection for a request. */
   get hasRoom(): boolean {
-    return this.#pool.size() < this.#value && !this.#isServerFull;
+    const { initial, connectingMax } = this.limits;
+    const size = this.#pool.size();
+    if (size >= initial && this.#connecting.size >= connectingMax) return false;
+    return size < this.value || (!this.isHeld && size - this.working <= this.working - this.value);
   }
 
-  /** Whether the server has just failed a test, so that the limit cannot rise for now. */
-  get isHeld(): boolean {
-    return this.#pool.nowMs() < this.#pausedUntilMs;
+  opened(connection: object): void {
+    this.#connecting.set(connection, this.#pool.size());
   }
 
-  /** Call this after a request has been queued because of the soft limit. */
-  queued(): void {
-    const waiting = this.#pool.waiting();
-    if (waiting === 1) this.#watchQueue();
-    this.#waitingPeak = Math.max(this.#waitingPeak, waiting);
-    this.#testIfDue();
+  /**
+   * Calls `proceed` when a request may be written to a connection that has just connected.
+   * @param isRepeatable whether the request can be sent again if the server closes the connection
+   */
+  connected(connection: object, isRepeatable: boolean, proceed: () => void): void {
+    const { initial, pauseMs, longPauseMs, connectingMax } = this.limits;
+    const rank = this.#connecting.get(connection) ?? 0;
+    this.#connecting.delete(connection);
+    const end = (): void => {
+      this.#pausing.delete(connection);
+      if (rank > this.value) this.#pool.raised();
+      proceed();
+    };
+    const mayBeFull = this.isFull || this.#pool.nowMs() - this.#droppedAtMs < longPauseMs;
+    const isAtRisk = !isRepeatable && rank * (this.#pool.sharers() + 1) > initial;
+    if (pauseMs === 0 || !(mayBeFull || isAtRisk)) return end();
+    this.#pause(connection, pauseMs, () => {
+      // A server that is full, or is working through a burst, may take much longer to look at a new connection.
+      const isBusy = rank > this.value || this.#pool.size() > this.#settledSize + connectingMax;
+      if (isBusy && !isRepeatable) this.#pause(connection, longPauseMs, end);
+      else end();
+    });
   }
 
-  /** Call this each time the pool updates its clock. */
+  closed(connection: object): void {
+    this.#connecting.delete(connection);
+    this.#pausing.delete(connection);
+  }
+
+  /** Call this when the server has rejected a connection that the pool no longer counts. */
+  rejected(): void {
+    this.value = this.#pool.size();
+    this.#rejectedAtMs = this.#pool.nowMs();
+  }
+
+  /**
+   * Call this when the server has closed a new connection after a request was written. The request itself may be the
+   * cause, so only a pause on the next connections can show that the server is full.
+   */
+  dropped(): void {
+    this.#droppedAtMs = this.#pool.nowMs();
+  }
+
   sweep(): void {
-    const { initial, resetMs, stepMax } = this.limits;
-    const nowMs = this.#pool.nowMs();
-    if (this.#pool.size() >= initial) this.#neededAtMs = nowMs;
-    else if (nowMs - this.#neededAtMs >= resetMs) this.#stepMax = stepMax;
-    // Tunnels and other peers may take the place of a connection that has closed, so its place must be tested again.
-    this.#value = Math.max(initial, Math.min(this.#value, this.#pool.size()));
-    this.#testIfDue();
+    const { queueMsMin, connectingMax } = this.limits;
+    const size = this.#pool.size();
+    // The factor keeps the ups and downs of a server without keep-alive from counting as bursts.
+    this.#settledSize = Math.min(Math.max(this.#settledSize, this.#sweptSize), 2 * size);
+    this.#sweptSize = size;
+    const isOld = this.#pool.nowMs() - this.#rejectedAtMs >= queueMsMin;
+    if (isOld || this.working > this.value + connectingMax) this.value = Infinity;
   }
 
-  /** Call this when a connection under test has connected. */
-  connected(connection: Connection): void {
-    const test = this.#test;
-    if (test?.connections.includes(connection) !== true || --test.connecting > 0) return;
+  #pause(connection: object, durationMs: number, then: () => void): void {
+    this.#pausing.add(connection);
     // After a stall of this process, timers run before sockets are read. The immediate lets a close be noticed first.
-    setTimeout(() => setImmediate(() => this.#pass(test)), this.limits.testMs).unref();
-  }
-
-  /** Call this when a connection under test has failed or closed. */
-  closed(connection: Connection): void {
-    const test = this.#test;
-    if (test?.connections.includes(connection) !== true) return;
-    this.cancel();
-    this.#stepMax = this.limits.stepMin;
-    this.#pausedUntilMs = this.#pool.nowMs() + this.limits.pauseMs;
-    this.#isServerFull = true;
-    setTimeout(() => {
-      this.#isServerFull = false;
-      this.#pool.failed();
-    }, this.limits.closingMs).unref();
-  }
-
-  /** Abandons the running test and closes its connections. */
-  cancel(): void {
-    const connections = this.#test?.connections ?? [];
-    this.#test = undefined;
-    for (const connection of connections) void connection.close();
-  }
-
-  #watchQueue(): void {
-    this.#watchedSinceMs = this.#pool.nowMs();
-    this.#waitingPeak = this.#pool.waiting();
-  }
-
-  #testIfDue(): void {
-    const { initial, waitingMax, patienceMs, shrunkShareMax } = this.limits;
-    const waiting = this.#pool.waiting();
-    if (waiting === 0 || this.#test !== undefined || this.isHeld) return;
-    if (this.#value > initial || waiting > waitingMax) return this.#startTest(waiting);
-    // A burst of short requests ends by itself. That also protects a server that no test reveals as full, because it
-    // leaves connections in its listen backlog or responds with 503.
-    if (this.#pool.nowMs() - this.#watchedSinceMs < patienceMs) return;
-    if (waiting > this.#waitingPeak * shrunkShareMax) this.#startTest(waiting);
-    else this.#watchQueue();
-  }
-
-  #startTest(waiting: number): void {
-    const step = Math.min(Math.max(waiting, this.limits.stepMin), this.#stepMax);
-    const connections: Connection[] = [];
-    const { initial, headroom, sharedHeadroomMax, largeServer } = this.limits;
-    const forOthers = this.#value < largeServer ? initial * this.#pool.sharers() : 0;
-    while (connections.length < step + headroom + Math.min(forOthers, sharedHeadroomMax)) {
-      const connection = this.#pool.connect();
-      if (connection === undefined) break;
-      connection.isUnderTest = true;
-      connections.push(connection);
-    }
-    if (connections.length === 0) return;
-    const startedAtMs = this.#pool.nowMs();
-    this.#test = { connections, step, startedAtMs, connecting: connections.length };
-  }
-
-  #pass(test: Test<Connection>): void {
-    if (this.#test !== test) return;
-    this.#test = undefined;
-    const { connections, step, startedAtMs } = test;
-    const headroom = connections.splice(step);
-    for (const connection of headroom) void connection.close();
-    for (const connection of connections) connection.isUnderTest = false;
-    this.#value = Math.max(this.#value, this.#pool.size() - headroom.length);
-    const { stepMin, stepMax, slowTestMs } = this.limits;
-    const factor = this.#pool.nowMs() - startedAtMs > slowTestMs ? 0.5 : 2;
-    this.#stepMax = Math.min(Math.max(Math.ceil(factor * this.#stepMax), stepMin), stepMax);
-    this.#pool.passed(connections);
-    this.#testIfDue();
+    setTimeout(() => setImmediate(() => this.#pausing.has(connection) && then()), durationMs);
   }
 }

@@ -5,17 +5,19 @@ import type { AddressInfo } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
 import { HeaderBlock, noBody } from '../../../src/http/index.ts';
+import { httpTimeouts } from '../../../src/http/limits.ts';
 import { UpstreamHttp } from '../../../src/io/upstream-http/http1.ts';
 import { softLimits } from '../../../src/io/upstream-http/limits.ts';
 import { emptyEnvelope } from '../../../src/routing/envelope.ts';
 import { healthDefaults } from '../../config/defaults.ts';
-import { useIdleClock } from '../../support/idle-clock.ts';
+import { skipTime, useIdleClock } from '../../support/idle-clock.ts';
 import { upstreamConfig, type UpstreamOverrides } from '../http/http-rig.ts';
 import { until } from '../http/listener-parts.ts';
+import { get } from './pool-rig.ts';
 
 useIdleClock();
 
-const limits = { ...softLimits, initial: 4, stepMin: 4, headroom: 1, patienceMs: 0 };
+const limits = { ...softLimits, initial: 4, longPauseMs: 50, retryMs: 20 };
 
 /** A pool and its server, which holds every POST until `respond` is called. */
 class Site {
@@ -24,12 +26,16 @@ class Site {
   readonly held: ServerResponse[] = [];
   readonly server = createServer((request, response) => {
     if (request.method === 'POST') this.posts++;
-    if (request.headers.authorization !== undefined) response.end();
+    if (request.url === '/drop') {
+      this.drops++;
+      request.socket.destroy();
+    } else if (request.headers.authorization !== undefined) response.end();
     else if (request.method === 'POST' && this.#isHolding) this.held.push(response);
     else response.end();
   });
   pool!: UpstreamHttp;
   posts = 0;
+  drops = 0;
   #isHolding = true;
 
   async start(
@@ -74,6 +80,13 @@ class Site {
     return new Set(await Promise.all(Array.from({ length: requests }, () => this.post())));
   }
 
+  /** Occupies connections with requests that the server holds. */
+  async hold(requests: number): Promise<void> {
+    const total = this.held.length + requests;
+    void this.burst(requests);
+    await until(() => this.held.length === total);
+  }
+
   respond(): void {
     this.#isHolding = false;
     for (const response of this.held) response.end();
@@ -85,16 +98,28 @@ class Site {
 }
 
 describe('An HTTP server without a configured connectionsMax', { timeout: 60_000 }, () => {
-  it('gets 256 connections for a burst that it serves quickly', async (t) => {
-    const site = await new Site().start(t, {}, { softLimits: { patienceMs: Infinity } });
-    site.server.maxConnections = 300;
-    site.respond();
-    assert.deepEqual(await site.burst(600), new Set([200]));
-    assert.equal(site.counted('connect'), 256);
-    assert.equal(site.counted('soft-limit-reached'), 344);
+  it('gets no connection that carries no request, however many peers share it', async (t) => {
+    const site = await new Site().start(t, {}, { sharers: () => 2 });
+    site.server.maxConnections = 20;
+    await site.hold(20);
+    assert.equal(site.counted('connect'), 20);
+    assert.deepEqual(site.log, []);
   });
 
-  for (const way of ['closes', 'resets', 'refuses'] as const)
+  it('gets a limited number of connection attempts at once', async (t) => {
+    const site = await new Site().start(t, {}, { softLimits: { ...limits, connectingMax: 6 } });
+    const all = site.hold(20);
+    assert.equal(site.counted('connect'), 6);
+    await all;
+  });
+
+  it('gets a GET, and a POST on one of its first connections, without a pause', async (t) => {
+    const site = await new Site().start(t, {}, { softLimits: { ...limits, pauseMs: 600_000 } });
+    await site.hold(limits.initial);
+    assert.equal(await get(site.pool, 'a'), '');
+  });
+
+  for (const way of ['closes', 'resets', 'refuses', 'sends 503 to'] as const)
     it(`loses no request if it ${way} further connections`, async (t) => {
       const site = await new Site().start(t, { ejection: { failures: 1 } });
       let accepted = 0;
@@ -102,7 +127,8 @@ describe('An HTTP server without a configured connectionsMax', { timeout: 60_000
         if (++accepted === limits.initial && way === 'refuses') site.server.close();
         if (accepted <= limits.initial) return;
         if (way === 'closes') socket.destroy();
-        else socket.resetAndDestroy();
+        else if (way === 'resets') socket.resetAndDestroy();
+        else socket.end('HTTP/1.1 503 Full\r\nContent-Length: 0\r\n\r\n');
       });
       // Closing a server also closes its connections that have not yet carried a request.
       site.server.closeIdleConnections = () => undefined;
@@ -117,48 +143,124 @@ describe('An HTTP server without a configured connectionsMax', { timeout: 60_000
     });
 
   it('gets a connection for each long poll, whatever the limits of the queue', async (t) => {
-    // A test lasts longer than a request may be queued, or a connection may be idle.
-    const site = await new Site().start(t, { queueMax: 0, timeouts: { queueMs: 1, idleMs: 1 } });
+    const config = { queueMax: 0, timeouts: { queueMs: 1, idleMs: 1 } };
+    const site = await new Site().start(t, config, { softLimits: { ...limits, connectingMax: 2 } });
     const outcomes = site.burst(20);
     await Promise.race([outcomes, until(() => site.held.length === 20)]);
     site.respond();
     assert.deepEqual(await outcomes, new Set([200]));
+  });
+
+  it('loses no POST when other peers have taken a part of its connections', async (t) => {
+    const site = await new Site().start(t, {}, { sharers: () => 1 });
+    site.server.maxConnections = limits.initial / 2;
+    site.respond();
+    assert.deepEqual(await site.burst(limits.initial), new Set([200]));
+  });
+
+  it('loses no POST of a burst although it closes connections late', async (t) => {
+    const tuning = { ...limits, connectingMax: 4, pauseMs: 1, longPauseMs: 200 };
+    const site = await new Site().start(t, {}, { softLimits: tuning, sweepIntervalMs: 250 });
+    let accepted = 0;
+    site.server.on('connection', (socket) => {
+      if (++accepted > limits.initial) setTimeout(() => socket.destroy(), 50);
+    });
+    const outcomes = site.burst(12);
+    await Promise.race([outcomes, until(() => site.pool.waiting === 8 && site.log.length > 0)]);
+    site.respond();
+    assert.deepEqual(await outcomes, new Set([200]));
+    assert.equal(site.posts, 12);
+  });
+
+  it('gets a GET again that it has closed unread, even with few connections', async (t) => {
+    const site = await new Site().start(t);
+    site.server.maxConnections = 1;
+    await site.hold(1);
+    const page = get(site.pool, 'a');
+    await Promise.race([page, until(() => site.counted('soft-limit-held') > 0)]);
+    site.respond();
+    assert.equal(await page, '');
+  });
+
+  it('is not full because it drops the connection for one URL', async (t) => {
+    const site = await new Site().start(t);
+    await site.hold(limits.initial);
+    assert.equal(await get(site.pool, 'a', '/drop'), 'broken');
+    assert.deepEqual([site.drops, site.counted('soft-limit-held')], [2, 0]);
+  });
+
+  it('never gets a POST twice', async (t) => {
+    const site = await new Site().start(t);
+    await site.hold(limits.initial);
+    site.server.on('request', ({ socket }) => socket.destroy());
+    assert.equal(await site.post(), 'broken');
+    assert.equal(site.posts, limits.initial + 1);
+  });
+
+  it('gets the waiting requests on new connections once it has room again', async (t) => {
+    const site = await new Site().start(t);
+    site.server.maxConnections = limits.initial;
+    const all = site.hold(20);
+    await until(() => site.pool.waiting === 16);
+    assert.match(site.pool.warning!, /accepts no further connections.* connectionsMax/u);
+    site.server.maxConnections = 20;
+    await all;
     assert.ok(site.counted('soft-limit-raised') > 0);
+    assert.equal(site.pool.warning, undefined);
   });
 
-  it('gets a short request before all the long polls that were queued earlier', async (t) => {
-    const site = await new Site().start(t, {}, { softLimits: { ...limits, stepMax: 4 } });
-    void site.burst(20);
-    // The server responds to a login at once.
-    assert.equal(await site.post('client'), 200);
-    assert.ok(site.pool.waiting > 0);
-  });
-
-  it('lets a request time out that has waited too long for the soft limit', async (t) => {
-    const waiting = { ...limits, patienceMs: Infinity, queueMsMin: 1 };
+  it('lets a request time out that has tried new connections for too long', async (t) => {
+    const waiting = { ...limits, queueMsMin: 100 };
     const site = await new Site().start(t, { timeouts: { queueMs: 1 } }, { softLimits: waiting });
-    void site.burst(limits.initial);
+    site.server.maxConnections = limits.initial;
+    await site.hold(limits.initial);
     assert.equal(await site.post(), 'timeout');
-    assert.equal(site.counted('queue-timeout'), 1);
+    assert.ok(site.counted('soft-limit-held') > 1);
   });
 
-  it('is ejected if it neither connects nor responds, and the queue fails over', async (t) => {
-    const config = { timeouts: { queueMs: 1 }, ejection: { failures: 1 } };
-    const site = await new Site().start(t, config, { softLimits: { ...limits, silentMsMin: 1 } });
-    void site.burst(limits.initial);
-    await until(() => site.held.length === limits.initial);
+  it('lets a request fail over at once when it shuts down with few connections', async (t) => {
+    const site = await new Site().start(t, {}, { hasAlternative: () => true });
+    await site.hold(1);
     site.server.close();
     assert.equal(await site.post(), 'refused');
-    assert.equal(site.pool.health, 'avoided');
+    assert.equal(site.counted('soft-limit-held'), 0);
   });
 
-  it('is probed while requests wait for the soft limit', async (t) => {
-    const health = { ...healthDefaults, probeUp: true, path: '/' };
-    const waiting = { ...limits, patienceMs: Infinity };
-    const site = await new Site().start(t, {}, { health, softLimits: waiting });
-    void site.burst(limits.initial + 1);
-    await until(() => site.counted('probe') > 0);
-    assert.equal(site.pool.waiting, 1);
+  for (const [way, health] of [
+    ['refuses', 'avoided'],
+    ['closes', 'up'],
+  ] as const)
+    it(`is ${health} if it ${way} connections and responds to nothing, and the queue fails over`, async (t) => {
+      const site = await new Site().start(
+        t,
+        { ejection: { failures: 1 } },
+        { hasAlternative: () => way === 'closes' },
+      );
+      await site.hold(limits.initial);
+      if (way === 'refuses') site.server.close();
+      else site.server.maxConnections = limits.initial;
+      const outcomes = site.burst(3);
+      await until(() => site.pool.waiting === 3);
+      skipTime(httpTimeouts.upstreamQueueMs);
+      assert.deepEqual(await outcomes, new Set(['refused']));
+      assert.equal(site.pool.health, health);
+    });
+
+  it('is not ejected by the probes that it has no room for', async (t) => {
+    const health = {
+      ...healthDefaults,
+      probeUp: true,
+      path: '/',
+      probeMs: 50,
+      timeoutMs: 100,
+      fall: 1,
+    };
+    const site = await new Site().start(t, {}, { health });
+    await site.hold(limits.initial);
+    site.server.maxConnections = 1;
+    const before = site.counted('probe');
+    await until(() => site.counted('probe') > before + 3);
+    assert.deepEqual([site.counted('probe-failed'), site.pool.health], [0, 'up']);
   });
 
   for (const [accepts, outcome, loginsLeft] of [

@@ -72,7 +72,7 @@ async function start(t: TestContext, keys: Keys): Promise<Rig> {
     log: { warn: (_: object, message: string) => void log.push(message) },
   };
   const tls = new UpstreamTls({ ...common, now: () => 0 });
-  const tuning = { sweepIntervalMs: 5, softLimits: { initial: 3, patienceMs: 0, stepMin: 2 } };
+  const tuning = { sweepIntervalMs: 5, softLimits: { initial: 3 } };
   const pool = createUpstreamHttp({
     ...common,
     ...tuning,
@@ -198,7 +198,7 @@ describe('serverNameFromHost', () => {
   });
 
   withPool(
-    'raises the soft limit although an unknown name waits',
+    'does not take the rejection of an unknown name for a full server',
     { tls: { serverName: 'wrong.test' } },
     async ({ pool, held }) => {
       for (let n = 0; n < 3; n++) {

@@ -47,7 +47,7 @@ async function start(t: TestContext, protocol: string, keys: object = {}): Promi
     protocol,
     timeouts: { responseMs: never, queueMs: never },
   };
-  const tuning = { sweepIntervalMs: 5, softLimits: { initial: 1, patienceMs: never } };
+  const tuning = { sweepIntervalMs: 5, softLimits: { initial: 1, connectingMax: 1 } };
   const pool = createUpstreamHttp({
     config: upstreamHttp.parse({ ...base, ...keys }),
     counters: new Counters(),
