@@ -2,19 +2,16 @@ import { formatHostPort } from './address.ts';
 import type { ApplicationConfig, Config, SipListenerConfig } from './config.ts';
 import { defaultProbePath } from './sections/health.ts';
 import { healthLimits } from '../availability/limits.ts';
+import { credentialNames, mask, withoutUrlSecrets } from '../base/secret-text.ts';
 import type { Server } from '../base/server.ts';
 import { httpLimits } from '../http/limits.ts';
 
-const mask = '(secret)';
 /** Matches the names of keys whose values are masked. */
 const secretKeys = /(?:secret|password|token)$/iu;
 /** The properties that `processConfig` adds for a worker process, which are not keys of the configuration file. */
 const processMembers: ReadonlySet<string> = new Set(['instance', 'others', 'isShared']);
-/**
- * Matches the names of headers whose configured values are masked, because a proxy often adds credentials for the
- * application.
- */
-const secretHeaders = /auth|cookie|secret|password|token|key|credential|signature/iu;
+/** Matches a value that begins with an authentication scheme (RFC 9110 section 11.4), whatever its header is called. */
+const credentials = /^\s*(?:basic|bearer|digest|negotiate|token) /iu;
 
 /**
  * Converts a configuration back to the form of the file, with every default written out and every secret masked,
@@ -51,7 +48,7 @@ export function shownConfig({
       fall: rest.health.fall ?? healthLimits.httpProbeFailures,
     },
   };
-  return withoutSecrets(shown, secretKeys) as object;
+  return withoutSecrets(shown) as object;
 }
 
 function shownApplication(application: ApplicationConfig): object {
@@ -76,20 +73,22 @@ function shownServer({ sip, http, ...server }: Server): object {
   };
 }
 
-/**
- * Returns a copy of a configuration value with its secrets masked.
- * @param names matches the keys whose string values are masked, at this level and below
- */
-function withoutSecrets(value: unknown, names: RegExp): unknown {
+/** Returns a copy of a configuration value with its secrets masked. */
+function withoutSecrets(value: unknown, isInHeaders = false): unknown {
   if (value instanceof Uint8Array) return mask;
-  if (Array.isArray(value)) return value.map((one) => withoutSecrets(one, names));
+  if (typeof value === 'string')
+    return isInHeaders && credentials.test(value) ? mask : withoutUrlSecrets(value);
+  if (Array.isArray(value)) return value.map((one) => withoutSecrets(one));
   if (typeof value !== 'object' || value === null) return value;
   const entries = Object.entries(value).filter(([name]) => !processMembers.has(name));
   return Object.fromEntries(
     entries.map(([name, inner]: [string, unknown]) => {
-      if (typeof inner === 'string' && names.test(name)) return [name, mask];
-      const isHeaders = name === 'requestHeaders' || name === 'responseHeaders';
-      return [name, withoutSecrets(inner, isHeaders ? secretHeaders : names)];
+      // The value of a header is a string or a template.
+      const isSecret = isInHeaders
+        ? credentialNames.test(name)
+        : typeof inner === 'string' && secretKeys.test(name);
+      const isHeaders = isInHeaders || name === 'requestHeaders' || name === 'responseHeaders';
+      return [withoutUrlSecrets(name), isSecret ? mask : withoutSecrets(inner, isHeaders)];
     }),
   );
 }

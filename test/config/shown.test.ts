@@ -19,6 +19,8 @@ http:
 application: { kind: embedded, module: demo }
 `;
 
+const embedded = 'application: { kind: embedded, module: demo }';
+
 const gossipKey = Buffer.alloc(16, 7).toString('base64');
 
 function read(text: string): Config {
@@ -37,6 +39,47 @@ describe('a configuration that is shown', () => {
     assert.doesNotMatch(text, /plain-|hidden-/u);
     assert.ok(!text.includes(gossipKey));
     for (const name of ['X-From: cluster', 'id: a', 'username: u']) assert.ok(text.includes(name));
+  });
+
+  for (const section of ['requestHeaders', 'responseHeaders'])
+    for (const change of ['set', 'add'])
+      for (const header of [
+        "authorization: { template: 'hidden $host' }",
+        'X-API-KEY: { template: hidden }',
+        'X-Origin-Verify: hidden',
+        'X-Jwt: hidden',
+        'X-Db-Passwd: hidden',
+        'X-Session-Id: hidden',
+        'X-Upstream: Bearer hidden',
+        'X-Upstream: { template: basic hidden }',
+        "X-Upstream: 'https://user:hidden@app.example/'",
+      ])
+        it(`hides ${section}.${change} with ${header}`, () => {
+          const listener = `{ ${section}: { ${change}: { ${header}, X-Client: { template: $remote_addr } } } }`;
+          const text = stringify(
+            shownConfig(read(`http: { listeners: [${listener}] }\n${embedded}`)),
+          );
+          assert.doesNotMatch(text, /hidden/u);
+          assert.match(text, /template: \$remote_addr/u);
+        });
+
+  it('hides the credentials in URLs and in the query of a health check', () => {
+    const text = stringify(
+      shownConfig(
+        read(`${embedded}
+http: { listeners: [{ locations: { 'http://u:hidden@a/': 'https://hidden@b/@me/' } }] }
+health: { path: '/healthz?full=1&Access_Token=hidden&x=2' }
+pools: { web: { health: { path: '/?apikey=hidden' } } }`),
+      ),
+    );
+    assert.doesNotMatch(text, /hidden/u);
+    for (const rest of ['@b/@me/', 'full=1&Access_Token=(secret)&x=2'])
+      assert.ok(text.includes(rest));
+  });
+
+  it('is not quoted with the credentials of a URL in an error', () => {
+    const text = `${embedded}\nhttp: { listeners: [{ locations: { 'ftp://u:hidden@a/': / } }] }`;
+    assert.throws(() => read(text), /"message":"[^,]*ftp:\/\/\(secret\)@a/u);
   });
 
   for (const [what, text] of [

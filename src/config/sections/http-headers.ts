@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { headerVariables, variablesIn, type HeaderValue } from '../../base/header-template.ts';
+import { withoutUrlSecrets } from '../../base/secret-text.ts';
 import { upToColon, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { literal, type Parsed } from '../values.ts';
 
@@ -137,7 +138,8 @@ function hostErrors({ add = {}, remove = [] }: HeaderChangesConfig, path: KeyPat
 
 function locationErrors([from, to]: readonly [string, string], path: KeyPath): ConfigError[] {
   const remedy = 'write for example http://app.internal:8080/ or /shop/';
-  const message = (text: string): string => `"${text}" is not a URL prefix or a path prefix`;
+  const message = (text: string): string =>
+    `"${withoutUrlSecrets(text)}" is not a URL prefix or a path prefix`;
   const errors: ConfigError[] = [];
   if (!isUrlPrefix(from))
     errors.push({ path: [...path, from], at: 'key', message: message(from), remedy });

@@ -2,6 +2,7 @@ import { isIPv6 } from 'node:net';
 import type { ProbeResult } from '../../base/health.ts';
 import { LimitWarning } from '../../base/limit-warning.ts';
 import type { Log } from '../../base/log.ts';
+import { withoutUrlSecrets } from '../../base/secret-text.ts';
 import { formatHostPort } from '../../config/address.ts';
 import type { UpstreamHttpConfig } from '../../config/config.ts';
 import { defaultProbePath } from '../../config/sections/health.ts';
@@ -121,7 +122,7 @@ export class UpstreamHttpProbe {
         const verdict = health.verdictOf(status, true);
         this.#warning = undefined;
         if (status >= 400 && verdict === 'answered' && health.lacksExpectedStatuses)
-          this.#warnOfError(status, request.target, port);
+          this.#warnOfError(status, withoutUrlSecrets(request.target), port);
         this.#ends(running, verdict, status);
       },
       data: () => undefined,
