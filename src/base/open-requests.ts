@@ -51,12 +51,12 @@ export class OpenRequests {
   }
 
   /** Counts the first final response to a request. Returns false if no pending request matches. */
-  end(name: number, status: number, nowMs: number): boolean {
+  end(name: number, status: number, nowMs: number, ownCause?: string): boolean {
     const slot = this.#find(name);
     const answers = slot < 0 ? undefined : this.#answers[slot];
     if (answers === undefined) return false;
     this.#answers[slot] = undefined;
-    answers.count(status, nowMs - this.#sinceMs[slot]!);
+    answers.count(status, nowMs - this.#sinceMs[slot]!, ownCause);
     return true;
   }
 

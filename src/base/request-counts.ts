@@ -30,8 +30,14 @@ export class RequestCounts {
   uncounted = 0;
   readonly #instances = new Map<string, InstanceStats>();
   #open: OpenRequests | undefined;
+  #ofTrunks: RequestCounts | undefined;
   /** The peer rejects statelessly, so it rejects each retransmission again (RFC 3261 section 8.2.7). */
   readonly #rejected = new BoundedCache<true>(recentRejections);
+
+  /** The counts of the calls that servers send to trunks, with each trunk in the place of an instance. */
+  get ofTrunks(): RequestCounts {
+    return (this.#ofTrunks ??= new RequestCounts());
+  }
 
   /**
    * Returns the response statistics of an instance, creating them on first use.
@@ -68,15 +74,17 @@ export class RequestCounts {
    * Records a final SIP response that is sent to a client.
    *
    * @param client the top Via of the response as it is sent
+   * @param ownCause see {@link ResponseStats.count}
    * @returns false if no pending request matches
    */
   answered(
     client: ClientVia,
     response: { callId: string; cseqMethod: string; status: number },
     nowMs: number,
+    ownCause?: string,
   ): boolean {
     const name = transactionName(client, response.callId, response.cseqMethod);
-    return this.#open?.end(name, response.status, nowMs) === true;
+    return this.#open?.end(name, response.status, nowMs, ownCause) === true;
   }
 
   /**
@@ -93,6 +101,7 @@ export class RequestCounts {
   rejected(
     request: { topVia: ClientVia | undefined; callId: string; method: string },
     status: number,
+    cause: string,
     nowMs: number,
   ): void {
     const { topVia, callId, method } = request;
@@ -101,9 +110,9 @@ export class RequestCounts {
       const rejection = `${transactionName(topVia, callId, method)} ${status}`;
       const isRepeated = this.#rejected.peek(rejection) === true;
       this.#rejected.set(rejection, true);
-      if (this.answered(topVia, response, nowMs) || isRepeated) return;
+      if (this.answered(topVia, response, nowMs, cause) || isRepeated) return;
     }
-    this.answers('sip', 'none', method).count(status);
+    this.answers('sip', 'none', method).count(status, undefined, cause);
   }
 
   /** Returns the statistics of all instances, after counting the requests that have timed out. */

@@ -18,6 +18,8 @@ export class ResponseStats {
   readonly counts: Float64Array = new Float64Array(7);
   /** The number of responses by status code, from 400 on; undefined until the first one. */
   rejections: Map<number, number> | undefined;
+  /** How many of those a peer has generated itself, by `STATUS CAUSE`; undefined until the first one. */
+  own: Map<string, number> | undefined;
   readonly times: Histogram;
   /** The time in ms after which a request without a final response is counted as unanswered. */
   readonly timeoutAfterMs: number;
@@ -35,12 +37,17 @@ export class ResponseStats {
    * Counts the outcome of one request.
    * @param status the status of the final response, or 0 if there was none
    * @param tookMs the response time, if it is known
+   * @param ownCause why a peer has generated the response, or empty if that is unknown; undefined if a server sent it
    */
-  count(status: number, tookMs?: number): void {
+  count(status: number, tookMs?: number, ownCause?: string): void {
     this.counts[Math.min(Math.trunc(status / 100), this.#highest)]!++;
     if (status >= 400) {
       this.rejections ??= new Map();
       this.rejections.set(status, (this.rejections.get(status) ?? 0) + 1);
+      if (ownCause !== undefined) {
+        const key = `${status} ${ownCause}`;
+        (this.own ??= new Map<string, number>()).set(key, (this.own.get(key) ?? 0) + 1);
+      }
     }
     if (tookMs !== undefined) this.times.add(tookMs / 1_000);
   }

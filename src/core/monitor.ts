@@ -58,6 +58,7 @@ export class Monitor {
   readonly #bans: () => readonly Ban[];
   readonly #site: SiteMonitor;
   readonly #traffic: TrafficLog;
+  readonly #trunkTraffic: TrafficLog;
   readonly #rejections: RejectionLog;
   readonly #states = new StateLog();
   readonly #trafficStates = new TrafficStates();
@@ -84,6 +85,7 @@ export class Monitor {
     this.#site = new SiteMonitor(node);
     this.#startedMs = clock.now();
     this.#traffic = new TrafficLog(clock.now());
+    this.#trunkTraffic = new TrafficLog(clock.now());
     this.#rejections = new RejectionLog(node.world.counters);
     this.#rejections.sample(clock.now());
     this.#sample = Math.floor(clock.unixMs() / sampleMs);
@@ -127,11 +129,13 @@ export class Monitor {
     // The time in a state must not be that of an engine's previous state.
     if (this.#media.status !== undefined) this.#watchStates();
     this.#traffic.read(world.counters.requests.all(nowMs));
+    this.#trunkTraffic.read(world.counters.requests.ofTrunks.all(nowMs));
     return {
       version: this.#facts.version,
       uptimeMs: Math.round(nowMs - this.#startedMs),
       ...this.#application(),
       ...this.#traffic.report(nowMs),
+      trunkTraffic: this.#trunkTraffic.report(nowMs).traffic,
       calls: this.calls(),
       connections: this.#connections(),
       ...this.#callDetails(),
@@ -190,6 +194,8 @@ export class Monitor {
     this.#sample = sample;
     this.#traffic.read(counters.requests.all(nowMs));
     this.#traffic.endSample(step, calls, nowMs);
+    this.#trunkTraffic.read(counters.requests.ofTrunks.all(nowMs));
+    this.#trunkTraffic.endSample(step, 0, nowMs);
     this.#rejections.sample(nowMs);
     this.#site.readRegisters(nowMs);
     this.#judgeTraffic(nowMs, unixMs);

@@ -10,10 +10,11 @@ import { readdress } from './rewrite/readdress.ts';
 import type { SipRoute, SipRequest } from './request.ts';
 import { rewriteRequest } from './rewrite/rewrite.ts';
 import type { Verdict } from './stage.ts';
+import { noInstanceReason } from './own-response.ts';
 
 export const noInstance: Rejection = {
   status: 500,
-  reason: 'No instance available',
+  reason: noInstanceReason,
   cause: 'no-instance',
 };
 

@@ -11,6 +11,7 @@ import {
 } from '../sip/index.ts';
 import type { FlowId } from './flows/flow-id.ts';
 import type { SipRequest } from './request.ts';
+import { ownCauseOf } from './own-response.ts';
 
 /**
  * Everything that the SIP pipeline reports: to the trace, the logs, the metrics, and the peer's tables of calls and
@@ -81,15 +82,22 @@ export function requestMetrics(counts: RequestCounts, now: () => number): Partia
       if (message.method === 'REGISTER')
         counts.of(instance).registering(hash64(message.first(HeaderId.to)), now());
     },
+    sent: ({ message }, _, trunk) => {
+      if (trunk !== undefined && message.method === 'INVITE')
+        counts.ofTrunks.delivering(message, trunk, now());
+    },
     responded: (response, sender) => {
-      if (response.status >= 200) counts.answered(sender, response, now());
+      if (response.status < 200) return;
+      const cause = ownCauseOf(response);
+      if (!counts.answered(sender, response, now(), cause))
+        counts.ofTrunks.answered(sender, response, now(), cause);
     },
     rejected: ({ message }, { status, cause }) => {
       // Servers keep notifying and probing phones that are switched off, which is no failure of the cluster.
       if (cause === 'outgoing-unreachable' && message.method !== 'INVITE') return;
       // A rejection by a limit that the operator has set is no failure either.
       if (cause === 'trunk-limit' || isDialogProbe(message)) return;
-      counts.rejected(message, status, now());
+      counts.rejected(message, status, cause, now());
     },
   };
 }

@@ -17,9 +17,8 @@ import { asReceived, type SipRequest } from './request.ts';
 import { recordSource } from './rewrite/received-parameter.ts';
 import { sha256Of16 } from '../routing/sha256.ts';
 import type { ResponseTarget } from './sip-target.ts';
+import { ownTagPrefix } from './own-response.ts';
 
-/** The prefix of the To tag in the peer's own responses, by which the peer recognises their ACKs. */
-const tagPrefix = 'sr-';
 /** The number of digest characters in the To tag. It is small, so that a short request gets a short response. */
 const tagCharacters = 11;
 
@@ -153,11 +152,11 @@ function isForPeer({ message, recognised }: SipRequest, names: SipNames): boolea
 /** Whether an ACK acknowledges a response built by {@link answerRequest}. Such an ACK is not forwarded. */
 export function acknowledgesOwnAnswer(ack: SipMessage): boolean {
   const { toTag } = ack;
-  return toTag?.startsWith(tagPrefix) === true && toTag === ownTag(ack);
+  return toTag?.startsWith(ownTagPrefix) === true && toTag === ownTag(ack);
 }
 
 function ownTag(request: SipMessage): string {
-  return tagPrefix + sha256Of16(request.callId).slice(0, tagCharacters);
+  return ownTagPrefix + sha256Of16(request.callId).slice(0, tagCharacters);
 }
 
 function withSource(request: SipMessage, arrival: Arrival): SipMessage {

@@ -300,6 +300,37 @@ describe('the status of a site', () => {
     assert.equal(await rig.problems(), '');
   });
 
+  for (const [sender, expected] of [
+    ['the servers', /with 500 .*; sent by the server$/mu],
+    [
+      'a carrier',
+      /sent by the server, while the carrier of trunk telco rejected \d+ outgoing calls$/mu,
+    ],
+    ['a timer', /408 .*; sent by a peer itself \(the call made no progress after 100 Trying\)$/mu],
+  ] as const)
+    it(`says that ${sender} rejected the calls`, async () => {
+      const trunks = [
+        { name: 'telco', sources: ['198.51.100.7'], gateways: ['198.51.100.7:5060'] },
+      ];
+      const sip = { failover: { progressMs: 2_000, attemptsMax: 1 } };
+      const rig = new WatchedSite({ config: { trunks, sip } });
+      const [carrier] = rig.site.carrier('telco.example', 'UDP', ['telco'], ['198.51.100.7']);
+      carrier!.behaviour = () => ({ rejection: 502 });
+      for (const server of rig.site.servers.values()) {
+        server.behaviour = () => {
+          if (sender === 'a carrier') server.call('sip:callee@198.51.100.7');
+          return { rejection: 500, delayMs: sender === 'a timer' ? 30_000 : 100 };
+        };
+      }
+      const phone = rig.site.client('phone', 'UDP');
+      for (let call = 0; call < 20; call++) {
+        phone.call('sip:callee@example.com');
+        rig.run(200);
+      }
+      rig.run(5_000);
+      assert.match(await rig.problems(), expected);
+    });
+
   it('warns from 5 % of failed requests on', async () => {
     for (const [period, expected] of [
       [20, /^WARNING: 5 of 100 SIP requests in the last 20 s were rejected, with 500 .*$/u],

@@ -14,6 +14,7 @@ import { judgePeers, type JudgedPeer } from './peers.ts';
 import { callsOf, isServing, judgePools } from './pools.ts';
 import { rejectionProblems } from './rejections.ts';
 import { Load, type Reports } from './reports.ts';
+import { withSenders } from './senders.ts';
 import type { InstanceOverview, Overview, Problem } from './shape.ts';
 import { judgeTrunks } from './trunks.ts';
 import { namesText } from './words.ts';
@@ -33,7 +34,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...ofFloating,
     ...peers.flatMap(({ problems }) => problems),
     ...engines.problems,
-    ...requestProblems(total, reports.of('none'), instances),
+    ...requestProblems(total, reports, instances),
     ...judged.flatMap(({ problems }) => problems),
     ...rejectionProblems(peers),
     ...splitProblems(known.splits()),
@@ -45,7 +46,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...notices(peers),
   ];
   if (!found.some(({ kind }) => kind === 'requests' || kind === 'instance' || kind === 'peer'))
-    found.push(...lesserRequestProblems(total));
+    found.push(...lesserRequestProblems(total, reports));
   const problems = (['critical', 'warning'] as const).flatMap((severity) =>
     found.filter((problem) => problem.severity === severity),
   );
@@ -74,7 +75,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
  */
 function requestProblems(
   total: Load,
-  ofPeers: Load,
+  reports: Reports,
   instances: readonly InstanceOverview[],
 ): Problem[] {
   const failure = failureOf(total);
@@ -82,24 +83,23 @@ function requestProblems(
     instances.some(({ state, severity }) => state === 'failing' && severity !== 'ok') &&
     instances.some(isServing);
   if (failure === undefined || isExplained) return [];
-  const errors = (load: Load): number =>
-    load.tallies['earlier-calls'].errors('calls') +
-    load.tallies.sip.errors('sip') +
-    load.tallies.http.errors('http');
-  const isOwn = errors(ofPeers) * 2 > errors(total);
-  const advice = isOwn
-    ? 'The peers send these responses themselves. "sailring trace" shows the cause of each.'
-    : 'The servers send these responses. Check their logs, and see "sailring trace".';
-  return [{ severity: 'critical', kind: 'requests', subject: '', text: failure, advice }];
+  return [
+    {
+      severity: 'critical',
+      kind: 'requests',
+      subject: '',
+      ...withSenders(failure, total, reports),
+    },
+  ];
 }
 
 /** Reports the share of failures at which the shipped alerts fire, although it marks no instance as failing. */
-function lesserRequestProblems(total: Load): Problem[] {
-  const text = lesserFailureOf(total);
-  const advice = 'See the errors of each instance, and "sailring trace" for their cause.';
-  return text === undefined
-    ? []
-    : [{ severity: 'warning', kind: 'requests', subject: '', text, advice }];
+function lesserRequestProblems(total: Load, reports: Reports): Problem[] {
+  const failure = lesserFailureOf(total);
+  if (failure === undefined) return [];
+  return [
+    { severity: 'warning', kind: 'requests', subject: '', ...withSenders(failure, total, reports) },
+  ];
 }
 
 /** Reports one problem for each set of instances that share routing keys, with the oldest of those as an example. */

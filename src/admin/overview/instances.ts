@@ -10,6 +10,7 @@ import { ownerOf, silentPeersOf, uncertaintyOf } from './call-counts.ts';
 import type { JudgedPeer } from './peers.ts';
 import { rejectionFinding, type Registrar } from './registrars.ts';
 import { Load, type Reports } from './reports.ts';
+import { withSenders } from './senders.ts';
 import type { InstanceOverview, Problem } from './shape.ts';
 import { byName, conditionOf, findingText, namesText, type Finding } from './words.ts';
 
@@ -110,7 +111,10 @@ function judge(
   const finding =
     tolerated(peerFinding(instance, known)) ??
     statusFinding(name, known) ??
-    worse(tolerated(checkFinding(instance, known, reports)), trafficFinding(load, pool.load)) ??
+    worse(
+      tolerated(checkFinding(instance, known, reports)),
+      trafficFinding(load, pool.load, reports),
+    ) ??
     rejectionFinding(registrarOf(name, reports), pool.registrars) ??
     upFinding(instance, known);
   const { oldestCalls = [], ...calls } = sharesTables(known.view)
@@ -258,12 +262,12 @@ function causeFinding({ sip, http }: Instance, { health, cause }: Unavailability
   return { state, severity, cause: text.split('%').join(server.trimEnd()), advice };
 }
 
-function trafficFinding(load: Load, pool: Load): InstanceFinding | undefined {
+function trafficFinding(load: Load, pool: Load, reports: Reports): InstanceFinding | undefined {
   const failure = failureOf(load);
   if (failure !== undefined) {
-    const advice = 'Check the log of the server. "sailring trace" lists the recent requests.';
+    const { text, advice } = withSenders(failure, load, reports);
     const forMs = load.failingForMs;
-    return { state: 'failing', severity: 'critical', cause: failure, forMs, advice };
+    return { state: 'failing', severity: 'critical', cause: text, forMs, advice };
   }
   const cause = slownessOf(load, pool);
   if (cause === undefined) return undefined;

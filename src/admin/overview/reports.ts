@@ -41,7 +41,7 @@ export class Load {
     const sum = new Load();
     for (const load of loads) {
       for (const kind of [...requestKinds, 'earlier-calls'] as const)
-        sum.tallies[kind].add(load.tallies[kind].row);
+        sum.tallies[kind].add(load.tallies[kind]);
       sum.requestsPerSecond += load.requestsPerSecond;
       sum.calls += load.calls;
       sum.connections += load.connections;
@@ -75,6 +75,8 @@ export class Reports {
   readonly byProcess: Map<string, PeerReport> = new Map<string, PeerReport>();
   /** The load of each instance. `none` stands for the requests to which peers responded themselves. */
   readonly loads: Map<string, Load> = new Map<string, Load>();
+  /** The calls that servers have sent to each trunk. */
+  readonly trunkLoads: Map<string, Load> = new Map<string, Load>();
   /** The number of traffic rows that were added. */
   rows = 0;
 
@@ -111,11 +113,16 @@ export class Reports {
     }
   }
 
-  #addTraffic({ traffic, spanMs }: PeerReport): void {
+  #addTraffic({ traffic, trunkTraffic = [], spanMs }: PeerReport): void {
+    for (const [trunk, kind, row, own] of trunkTraffic) {
+      const load = this.trunkLoads.get(trunk) ?? new Load();
+      this.trunkLoads.set(trunk, load);
+      load.tallies[kind].add(Tally.ofRow(row, own));
+    }
     this.rows += traffic.length;
-    for (const [instance, kind, row] of traffic) {
+    for (const [instance, kind, row, own] of traffic) {
       const load = this.of(instance);
-      load.tallies[kind].add(row);
+      load.tallies[kind].add(Tally.ofRow(row, own));
       if (kind !== 'earlier-calls') load.requestsPerSecond += (row[0]! * 1_000) / spanMs;
     }
   }

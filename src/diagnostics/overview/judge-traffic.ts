@@ -15,6 +15,14 @@ export interface JudgedLoad {
   readonly isThrottled: boolean;
 }
 
+/** A share of failed requests that needs attention. */
+export interface Failure {
+  readonly text: string;
+  /** The tally that shows it, and the outcomes that count as failed there. */
+  readonly tally: TrafficRow[1];
+  readonly outcomes: readonly Outcome[];
+}
+
 const { judgedRequestsMin, judgedResponsesMin, failedRatio, rejectedRatio } = overviewLimits;
 
 const nouns = { calls: 'calls', sip: 'SIP requests', http: 'HTTP requests' } as const;
@@ -43,25 +51,22 @@ export function statusText(status: number): string {
 }
 
 /** Describes how requests are failing, or returns undefined if the share of failures is ordinary. */
-export function failureOf({ tallies }: JudgedLoad): string | undefined {
-  const { windowMs, longWindowMs } = overviewLimits;
-  const isBusy = attemptsOf('calls', tallies.calls) >= judgedRequestsMin;
-  const calls = isBusy ? tallies.calls : tallies['earlier-calls'];
-  const periodMs = isBusy ? windowMs : longWindowMs;
+export function failureOf(load: JudgedLoad): Failure | undefined {
+  const isBusy = attemptsOf('calls', load.tallies.calls) >= judgedRequestsMin;
+  const calls = isBusy ? 'calls' : 'earlier-calls';
   return (
-    excess('calls', calls, ['failed', 'rejected', 'unanswered'], rejectedRatio, periodMs) ??
-    excess('calls', calls, ['failed'], failedRatio, periodMs) ??
-    excess('sip', tallies.sip, ['failed'], failedRatio, windowMs) ??
-    excess('http', tallies.http, ['failed'], failedRatio, windowMs)
+    excess(load, calls, ['failed', 'rejected', 'unanswered'], rejectedRatio) ??
+    excess(load, calls, ['failed'], failedRatio) ??
+    excess(load, 'sip', ['failed'], failedRatio) ??
+    excess(load, 'http', ['failed'], failedRatio)
   );
 }
 
 /** Describes a share of failures that is too small for {@link failureOf}, but large enough to need attention. */
-export function lesserFailureOf({ tallies }: JudgedLoad): string | undefined {
-  const { windowMs, manyErrorsRatio } = overviewLimits;
+export function lesserFailureOf(load: JudgedLoad): Failure | undefined {
   return requestKinds
-    .map((kind) => excess(kind, tallies[kind], ['failed'], manyErrorsRatio, windowMs))
-    .find((text) => text !== undefined);
+    .map((kind) => excess(load, kind, ['failed'], overviewLimits.manyErrorsRatio))
+    .find((failure) => failure !== undefined);
 }
 
 function attemptsOf(kind: RequestKind, tally: Tally): number {
@@ -69,12 +74,14 @@ function attemptsOf(kind: RequestKind, tally: Tally): number {
 }
 
 function excess(
-  kind: RequestKind,
-  tally: Tally,
+  load: JudgedLoad,
+  name: TrafficRow[1],
   outcomes: readonly Outcome[],
   ratio: number,
-  periodMs: number,
-): string | undefined {
+): Failure | undefined {
+  const tally = load.tallies[name];
+  const kind = name === 'earlier-calls' ? 'calls' : name;
+  const periodMs = kind === name ? overviewLimits.windowMs : overviewLimits.longWindowMs;
   const attempts = attemptsOf(kind, tally);
   const bad = tally.countOf(kind, ...outcomes);
   if (bad < Math.max(judgedRequestsMin / 2, attempts * ratio) || attempts < judgedRequestsMin)
@@ -88,7 +95,8 @@ function excess(
     status === 0
       ? `${mostly}got no response`
       : `were rejected, ${mostly}with ${statusText(status)}`;
-  return `${amount} in the last ${durationText(periodMs)} ${result}`;
+  const text = `${amount} in the last ${durationText(periodMs)} ${result}`;
+  return { text, tally: name, outcomes };
 }
 
 /**

@@ -15,7 +15,7 @@ import type { RegisterReport } from './register-log.ts';
 import type { Rejections } from './rejection-log.ts';
 import type { AbsentSeed } from './seed-watch.ts';
 import type { Split } from './split-keys.ts';
-import type { RequestKind, TallyRow } from './tally.ts';
+import type { OwnErrors, RequestKind, TallyRow } from './tally.ts';
 
 /*
  * No peer sees the whole cluster's traffic: each one counts the requests that enter there, and checks the servers that
@@ -25,7 +25,12 @@ import type { RequestKind, TallyRow } from './tally.ts';
  */
 
 /** The requests to one instance within the window. `earlier-calls` covers `overviewLimits.longWindowMs` instead. */
-export type TrafficRow = readonly [instance: string, kind: RequestKind | 'earlier-calls', TallyRow];
+export type TrafficRow = readonly [
+  instance: string,
+  kind: RequestKind | 'earlier-calls',
+  row: TallyRow,
+  own?: OwnErrors,
+];
 
 /** One interval of a process's history. `step` is the Unix time of its start, in units of `historyStepMs`. */
 export type HistoryRow = readonly [
@@ -114,6 +119,8 @@ export interface PeerReport {
   /** The time that `traffic` covers. It is shorter than the window just after a start. */
   readonly spanMs: number;
   readonly traffic: readonly TrafficRow[];
+  /** The same for the calls that servers have sent to each trunk. Peers of 0.4.0 omit it. */
+  readonly trunkTraffic?: readonly TrafficRow[];
   /** The time for which the requests to an instance have been failing or slow. */
   readonly failingForMs: readonly (readonly [instance: string, ms: number])[];
   readonly slowForMs: readonly (readonly [instance: string, ms: number])[];

@@ -9,10 +9,16 @@ export type RequestKind = (typeof requestKinds)[number];
 /** A tally as peers send it: requests, timed, totalMs and slow, then pairs of a status and its count. */
 export type TallyRow = readonly number[];
 
+/** The errors that peers have generated themselves, by `STATUS CAUSE`. */
+export type OwnErrors = readonly (readonly [key: string, count: number])[];
+
+/** The cause under which all errors of a peer of 0.4.0 or older are counted, because it does not report who sent them. */
+export const unreported = '?';
+
 /**
  * The meaning of a final status.
  *
- * - `failed`: the server is at fault, because it sent a 5xx or no response.
+ * - `failed`: the request got a 5xx or no response.
  * - `rejected`: a call was rejected, for example with 403 or 404. Some of these occur at every site.
  * - `unanswered`: the callee was unavailable or declined. That indicates a problem only if it happens to all calls.
  * - `repeated`: the client will repeat the request, for example with credentials (RFC 3261 section 22.2).
@@ -48,6 +54,19 @@ export class Tally {
   slow = 0;
   /** The number of requests by final status, for statuses from 400 on. Status 0 means no response. */
   readonly statuses: Map<number, number> = new Map<number, number>();
+  /** The part of `statuses` that is not known to come from a server. See {@link OwnErrors}. */
+  readonly own: Map<string, number> = new Map<string, number>();
+
+  static ofRow(row: TallyRow, own: OwnErrors | undefined): Tally {
+    const tally = new Tally();
+    [tally.requests = 0, tally.timed = 0, tally.totalMs = 0, tally.slow = 0] = row;
+    for (let at = 4; at < row.length; at += 2) tally.statuses.set(row[at]!, row[at + 1]!);
+    addAll(
+      tally.own,
+      own ?? [...tally.statuses].map(([status, count]) => [`${status} ${unreported}`, count]),
+    );
+    return tally;
+  }
 
   /** Reads the counts since the start. OPTIONS requests are left out, because probes get any status and are no traffic. */
   static of(stats: InstanceStats, kind: RequestKind): Tally {
@@ -65,7 +84,7 @@ export class Tally {
   }
 
   get row(): TallyRow {
-    const statuses = [...this.statuses].filter(([, count]) => count > 0).flat();
+    const statuses = [...this.statuses].flat();
     return [this.requests, this.timed, Math.round(this.totalMs * 10) / 10, this.slow, ...statuses];
   }
 
@@ -73,12 +92,13 @@ export class Tally {
     return this.timed === 0 ? undefined : this.totalMs / this.timed;
   }
 
-  add(row: TallyRow, sign: 1 | -1 = 1): this {
-    this.requests += sign * row[0]!;
-    this.timed += sign * row[1]!;
-    this.totalMs = Math.max(0, this.totalMs + sign * row[2]!);
-    this.slow += sign * row[3]!;
-    for (let at = 4; at < row.length; at += 2) this.#addStatus(row[at]!, sign * row[at + 1]!);
+  add(other: Tally, sign: 1 | -1 = 1): this {
+    this.requests += sign * other.requests;
+    this.timed += sign * other.timed;
+    this.totalMs = Math.max(0, this.totalMs + sign * other.totalMs);
+    this.slow += sign * other.slow;
+    addAll(this.statuses, other.statuses, sign);
+    addAll(this.own, other.own, sign);
     return this;
   }
 
@@ -95,14 +115,10 @@ export class Tally {
     return this.countOf(kind, 'failed', 'rejected');
   }
 
-  #addStatus(status: number, count: number): void {
-    this.statuses.set(status, (this.statuses.get(status) ?? 0) + count);
-  }
-
-  #count({ counts, rejections }: ResponseStats): void {
+  #count({ counts, rejections, own }: ResponseStats): void {
     for (const count of counts) this.requests += count;
-    if (counts[0]! > 0) this.#addStatus(0, counts[0]!);
-    for (const [status, count] of rejections ?? []) this.#addStatus(status, count);
+    addAll(this.statuses, [[0, counts[0]!], ...(rejections ?? [])]);
+    addAll(this.own, own ?? []);
   }
 
   #time({ counts, seconds }: Histogram): void {
@@ -111,5 +127,17 @@ export class Tally {
       this.timed += count;
       if (bucket >= firstSlowBucket) this.slow += count;
     });
+  }
+}
+
+function addAll<Key>(
+  sums: Map<Key, number>,
+  counts: Iterable<readonly [Key, number]>,
+  sign = 1,
+): void {
+  for (const [key, count] of counts) {
+    const sum = (sums.get(key) ?? 0) + sign * count;
+    if (sum > 0) sums.set(key, sum);
+    else sums.delete(key);
   }
 }

@@ -1,7 +1,7 @@
 import type { InstanceStats } from '../../base/response-stats.ts';
 import { overviewLimits } from './limits.ts';
 import type { HistoryRow, PeerReport, TrafficRow } from './report.ts';
-import { requestKinds, Tally, type RequestKind, type TallyRow } from './tally.ts';
+import { requestKinds, Tally, type RequestKind } from './tally.ts';
 
 const { windowMs, longWindowMs, historyStepMs, historyMs, failedRatio } = overviewLimits;
 
@@ -16,7 +16,7 @@ type TrafficReport = Pick<PeerReport, 'spanMs' | 'traffic' | 'failingForMs' | 's
 /** Turns the ever-growing request counters of one process into recent traffic and a history of totals. */
 export class TrafficLog {
   /** The counts at the last reading. An instance that leaves and returns gets new statistics, and so starts at zero. */
-  readonly #read = new WeakMap<InstanceStats, Partial<Record<RequestKind, TallyRow>>>();
+  readonly #read = new WeakMap<InstanceStats, Partial<Record<RequestKind, Tally>>>();
   #samples: Sample[];
   #history: HistoryRow[] = [];
   readonly #failingSinceMs = new Map<string, number>();
@@ -38,10 +38,10 @@ export class TrafficLog {
       this.#read.set(stats, before);
       for (const kind of requestKinds) {
         const tally = Tally.of(stats, kind);
-        const last = before[kind] ?? [0, 0, 0, 0];
-        if (tally.requests === last[0] && tally.timed === last[1]) continue;
-        before[kind] = tally.row;
-        addTo(tallies[kind], instance, tally.add(last, -1).row);
+        const last = before[kind] ?? new Tally();
+        if (tally.requests === last.requests && tally.timed === last.timed) continue;
+        before[kind] = tally;
+        addTo(tallies[kind], instance, new Tally().add(tally).add(last, -1));
       }
     }
   }
@@ -119,13 +119,13 @@ function newSample(startMs: number): Sample {
   return { startMs, tallies: { calls: new Map(), sip: new Map(), http: new Map() } };
 }
 
-function addTo(tallies: Map<string, Tally>, instance: string, row: TallyRow): void {
-  tallies.set(instance, (tallies.get(instance) ?? new Tally()).add(row));
+function addTo(tallies: Map<string, Tally>, instance: string, tally: Tally): void {
+  tallies.set(instance, (tallies.get(instance) ?? new Tally()).add(tally));
 }
 
 function rowsOf(samples: readonly Sample[], kind: RequestKind, name: TrafficRow[1]): TrafficRow[] {
   const sums = new Map<string, Tally>();
   for (const { tallies } of samples)
-    for (const [instance, tally] of tallies[kind]) addTo(sums, instance, tally.row);
-  return Array.from(sums, ([instance, tally]) => [instance, name, tally.row]);
+    for (const [instance, tally] of tallies[kind]) addTo(sums, instance, tally);
+  return Array.from(sums, ([instance, tally]) => [instance, name, tally.row, [...tally.own]]);
 }

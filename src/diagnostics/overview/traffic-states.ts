@@ -53,6 +53,6 @@ function loadOf(rows: readonly TrafficRow[], isThrottled: boolean): JudgedLoad {
     http: new Tally(),
     'earlier-calls': new Tally(),
   };
-  for (const [, kind, row] of rows) tallies[kind].add(row);
+  for (const [, kind, row, own] of rows) tallies[kind].add(Tally.ofRow(row, own));
   return { tallies, isThrottled };
 }

@@ -23,6 +23,9 @@ export interface ObserverParts {
   readonly accessLog?: HttpAccessLog | undefined;
 }
 
+/** The cause of an error that the peer generates although no attempt has failed. */
+const causeOfStatus: Readonly<Record<number, string>> = { 503: 'unavailable', 504: 'timeout' };
+
 /**
  * Records the events of one HTTP request in its instance's window, the trace buffer, the response metrics and the
  * access log. The observer returns nothing, so it cannot change how the request is proxied.
@@ -48,6 +51,8 @@ export class ExchangeObserver {
   #enteredMs = 0;
   #respondedMs = 0;
   #attempts = 0;
+  /** How the latest attempt has failed. */
+  #failure: HopFailure | undefined;
   /** The status of the final response, once the client has got it. */
   #status: number | undefined;
   #requestBytes = 0;
@@ -70,6 +75,7 @@ export class ExchangeObserver {
 
   attemptBegan(route: HttpRoute, instance: string): void {
     this.#attempts++;
+    this.#failure = undefined;
     this.#route = route;
     this.#instance = instance;
     this.#traceId = this.#parts.traceBuffer?.offered(this.#request, route, instance);
@@ -95,6 +101,7 @@ export class ExchangeObserver {
 
   /** Records that the latest attempt ended without a complete response. */
   attemptFailed(failure: HopFailure): void {
+    this.#failure = failure;
     if (this.#window !== undefined && failure !== 'client-gone' && this.#status === undefined)
       this.#window.isFailing = true;
     this.attemptEnded();
@@ -124,10 +131,13 @@ export class ExchangeObserver {
     if (this.#traceId !== undefined) this.#parts.traceBuffer?.responded(this.#traceId, status);
   }
 
-  /** Records that the client has got the headers of the final response. */
-  responseSent(status: number): void {
+  /**
+   * Records that the client has got the headers of the final response.
+   * @param ownCause why this peer has generated the response, if it has
+   */
+  responseSent(status: number, ownCause?: string): void {
     this.#status = status;
-    this.#count(status, this.#respondedMs - this.#beganMs);
+    this.#count(status, this.#respondedMs - this.#beganMs, ownCause);
   }
 
   /**
@@ -136,7 +146,7 @@ export class ExchangeObserver {
    */
   respondedLocally(status: number, bodyBytes: number, cause: string): void {
     this.#respondedMs = this.#parts.windows.now();
-    this.responseSent(status);
+    this.responseSent(status, cause || (this.#failure ?? causeOfStatus[status] ?? ''));
     if (this.#request.method !== 'HEAD') this.#responseBytes = bodyBytes;
     const { traceBuffer } = this.#parts;
     if (this.#traceId !== undefined) traceBuffer?.responded(this.#traceId, status);
@@ -176,10 +186,10 @@ export class ExchangeObserver {
   }
 
   /** @param status 0 if the client disconnected before the response */
-  #count(status: number, latencyMs: number | undefined): void {
+  #count(status: number, latencyMs: number | undefined, ownCause?: string): void {
     if (!this.isCounted) return;
     const { requests } = this.#parts.counters;
     const answers = requests.answers('http', this.#instance ?? 'none', this.#request.method);
-    answers.count(status, latencyMs);
+    answers.count(status, latencyMs, ownCause);
   }
 }

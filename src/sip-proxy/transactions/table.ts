@@ -29,6 +29,7 @@ import {
   type Attempt,
   type Destination,
 } from './transaction.ts';
+import { noProgressTag } from '../own-response.ts';
 
 /*
  * Soft transaction state: the part of a stateful proxy (RFC 3261 section 16) that a stateless one cannot do.
@@ -66,7 +67,7 @@ export const cancelAccepted: Rejection = { status: 200, reason: 'OK', cause: 'ca
 /** The Via parameter that numbers the attempts of an incoming call, which all have the same branch. */
 export const attemptParameter = 'sra';
 
-const noProgress = { status: 408, reason: 'No Progress After Trying', toTag: 'no-progress' };
+const noProgress = { status: 408, reason: 'No Progress After Trying', toTag: noProgressTag };
 
 const { t1Ms, t2Ms } = sipTimers;
 const { timeoutMs, inviteTimeoutMs } = transactionLimits;

@@ -1,0 +1,20 @@
+import type { SipMessage } from '../sip/index.ts';
+
+/** The prefix of the To tag in a peer's own responses, by which the peer recognises their ACKs. */
+export const ownTagPrefix = 'sr-';
+export const noProgressTag = 'no-progress';
+export const noInstanceReason = 'No instance available';
+
+/**
+ * Recognises an error that a peer has generated, although it returns like the response of a server. A response in a
+ * dialog has the To tag of that dialog, so only its reason phrase shows its origin.
+ *
+ * @returns the cause, which is empty if it is unknown, or undefined for any other response
+ */
+export function ownCauseOf(response: SipMessage): string | undefined {
+  if (response.status < 400) return undefined;
+  if (response.text.startsWith(noInstanceReason, 'SIP/2.0 500 '.length)) return 'no-instance';
+  const { toTag = '' } = response;
+  if (toTag === noProgressTag) return 'no-progress';
+  return toTag.startsWith(ownTagPrefix) ? '' : undefined;
+}
