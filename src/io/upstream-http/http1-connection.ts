@@ -51,6 +51,7 @@ export type Rejection = 'refused' | 'closed' | 'dropped';
 /** The pool as its HTTP/1.1 connections use it. */
 interface Http1Pool extends UpstreamHttpPool<UpstreamHttpConnection> {
   free(connection: UpstreamHttpConnection): void;
+  answered(connection: UpstreamHttpConnection): void;
   connected(
     connection: UpstreamHttpConnection,
     exchange: UpstreamExchange | undefined,
@@ -159,6 +160,13 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
     this.#exchange = exchange;
     this.#hasReceived = false;
     if (this.#state === 'ready') this.#send(exchange);
+  }
+
+  /** Takes back the exchange, which must not have been sent. */
+  detach(): UpstreamExchange | undefined {
+    const exchange = this.#exchange;
+    this.#exchange = undefined;
+    return exchange;
   }
 
   async close(): Promise<void> {
@@ -291,6 +299,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
 
   #respond(received: ReceivedResponse): void {
     const exchange = this.#exchange!;
+    if (!this.#wasUsed) this.#pool.answered(this);
     exchange.answered(received.status);
     if (asksForConnectionLogin(received.status, received.headers)) this.#keepFor(exchange);
     const { status, reason, framingHeaders, connectionOptions, hopByHopLines } = received;

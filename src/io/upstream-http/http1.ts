@@ -29,21 +29,17 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   /** The authenticated connection that is closing to free its slot. No other is closed until it has gone. */
   #evicted: UpstreamHttpConnection | undefined;
   /** Undefined if the configuration sets `connectionsMax`. */
-  #softLimit: SoftLimit | undefined;
-  readonly #newSoftLimit: () => SoftLimit;
+  #softLimit: SoftLimit<UpstreamHttpConnection> | undefined;
+  readonly #newSoftLimit: () => SoftLimit<UpstreamHttpConnection>;
   #fullSinceMs = 0;
 
   constructor(options: UpstreamHttp1Options) {
     super(options);
     this.#tunnelsMax = options.tunnelsMax ?? (() => httpLimits.upstreamTunnelsMax);
-    // A TLS handshake shows that the server has accepted the connection, so no pause is needed.
-    const limits = {
-      ...softLimits,
-      ...(options.connectTls && { pauseMs: 0 }),
-      ...options.softLimits,
-    };
+    const limits = { ...softLimits, ...options.softLimits };
     this.#newSoftLimit = () =>
       new SoftLimit(limits, {
+        isTls: options.connectTls !== undefined,
         nowMs: () => this.nowMs(),
         size: () => this.connections,
         sharers: options.sharers ?? (() => 0),
@@ -94,7 +90,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     const soft = this.#softLimit;
     if (soft === undefined || this.isStopped) return false;
     this.open.delete(connection);
-    soft.closed(connection);
+    soft.remove(connection);
     if (soft.working === 0 || (how === 'refused' && !this.#mayRefuseAsFull(soft))) {
       soft.value = Infinity;
       // The waiting requests would otherwise find out only `connectingMax` at a time that the server is down.
@@ -115,6 +111,10 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     return true;
   }
 
+  answered(connection: UpstreamHttpConnection): void {
+    this.#softLimit?.answered(connection);
+  }
+
   /** Takes back a connection that is ready for another request. */
   free(connection: UpstreamHttpConnection): void {
     const { client } = connection;
@@ -125,6 +125,9 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     if (client === undefined) this.#idle.push(connection);
     else this.#loggedIn.set(client, connection);
     if (this.isShrinking) this.shrink();
+    const pausing = this.#softLimit?.freed();
+    if (pausing !== undefined && client === undefined && this.waiting === 0)
+      this.#endPause(pausing);
     this.fill();
   }
 
@@ -140,7 +143,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   }
 
   override gone(connection: UpstreamHttpConnection): void {
-    this.#softLimit?.closed(connection);
+    this.#softLimit?.remove(connection);
     const at = this.#idle.indexOf(connection);
     if (at >= 0) this.#idle.splice(at, 1);
     const { client = '' } = connection;
@@ -214,6 +217,14 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     this.#softLimit?.sweep();
   }
 
+  /** Closes a connection in its pause, so that its request takes the connection that has become free. */
+  #endPause(connection: UpstreamHttpConnection): void {
+    const exchange = connection.detach();
+    this.#softLimit?.remove(connection);
+    this.discard(connection);
+    if (exchange !== undefined) this.requeue(exchange);
+  }
+
   #hasRoom(): boolean {
     return (this.#softLimit?.hasRoom !== false || this.isProbing) && this.mayConnect();
   }
@@ -228,7 +239,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
    * Returns whether a refused or timed-out connection shows that the server is full. A server that shuts down also
    * refuses connections while it finishes its requests, so a request fails over at once if the pool is small.
    */
-  #mayRefuseAsFull(soft: SoftLimit): boolean {
+  #mayRefuseAsFull(soft: SoftLimit<UpstreamHttpConnection>): boolean {
     if (this.nowMs() - this.aliveAtMs >= httpTimeouts.upstreamQueueMs) return false;
     return (
       soft.isFull ||

@@ -39,14 +39,14 @@ export const softLimits = {
   /** The number of connections that every server is assumed to accept from all peers together. */
   initial: 256,
   /**
-   * The most connections that may be connecting at once beyond `initial`. Hundreds of TLS handshakes would stall the
+   * The most connections that may be connecting at once over TLS, or beyond `initial`. Hundreds of TLS handshakes would stall the
    * peer, and a server whose listen backlog is full drops further attempts anyway.
    */
   connectingMax: 32,
   /** The time that a server gets to close a new connection before a request is written to it. */
   pauseMs: 25,
   /** The time that is added to that pause during a burst, and above the limit of a full server. */
-  longPauseMs: 500,
+  longPauseMs: 1_000,
   /** The time between a rejected connection and the next one above the limit. */
   retryMs: 500,
   /** The time that a request may wait for the soft limit, unless `timeouts.queueMs` is longer. The limit lasts as long. */

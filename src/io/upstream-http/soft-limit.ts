@@ -1,3 +1,5 @@
+import { performance } from 'node:perf_hooks';
+import { httpTimeouts } from '../../http/limits.ts';
 import type { softLimits } from './limits.ts';
 
 /*
@@ -10,13 +12,14 @@ import type { softLimits } from './limits.ts';
  *
  * A full server may accept a connection and close it at once. A POST that was written to that connection is lost,
  * because a proxy must not repeat it (RFC 9110 section 9.2.2). Where the server may be full, a request therefore pauses
- * before it is written, so that the close arrives first.
+ * before it is written, so that the close arrives first. A busy server closes late, so the pause is longer in a burst.
  */
 
 export type SoftLimits = Readonly<Record<keyof typeof softLimits, number>>;
 
 /** The pool as its soft limit uses it. */
 export interface SoftLimitPool {
+  readonly isTls: boolean;
   nowMs(): number;
   /** Returns the number of connections, including tunnels and those that are still opening. */
   size(): number;
@@ -27,15 +30,23 @@ export interface SoftLimitPool {
 }
 
 /** The number of connections that a full server has accepted, and the connections that it has yet to accept. */
-export class SoftLimit {
+export class SoftLimit<Connection extends object> {
   readonly limits: SoftLimits;
   /** Infinity unless the server has lately been full. */
   value = Infinity;
   readonly #pool: SoftLimitPool;
   /** The connections that are connecting, each with the size that it gave the pool. */
-  readonly #connecting = new Map<object, number>();
-  readonly #pausing = new Set<object>();
+  readonly #connecting = new Map<Connection, number>();
+  readonly #pausing = new Set<Connection>();
+  readonly #pausingLong = new Set<Connection>();
+  /** The position of each connection in the order of opening, which is the order in which a server accepts them. */
+  readonly #serials = new WeakMap<Connection, number>();
+  #openedSerial = 0;
+  /** The last connection in that order on which the server has responded, and the time of that response. */
+  #answeredSerial = 0;
+  #answeredAtMs = -Infinity;
   #rejectedAtMs = -Infinity;
+  #freedAtMs = -Infinity;
   #droppedAtMs = -Infinity;
   #sweptSize = 0;
   /** A size that the pool had before the previous sweep. A burst is a growth beyond it. */
@@ -50,9 +61,16 @@ export class SoftLimit {
     return this.value !== Infinity;
   }
 
-  /** Whether the server has just rejected a connection, so that the limit cannot rise for now. */
+  /**
+   * Whether the limit cannot rise for now. A large pool that is getting connections back does not try a new one: a full
+   * nginx makes room for it by closing keep-alive connections, and a POST may be on its way to one of them.
+   */
   get isHeld(): boolean {
-    return this.#pool.nowMs() - this.#rejectedAtMs < this.limits.retryMs;
+    const freedAtMs = this.value >= this.limits.initial ? this.#freedAtMs : -Infinity;
+    return (
+      this.isFull &&
+      this.#pool.nowMs() - Math.max(this.#rejectedAtMs, freedAtMs) < this.limits.retryMs
+    );
   }
 
   /** The number of connections that are past their handshake and their pause. */
@@ -64,41 +82,60 @@ export class SoftLimit {
   get hasRoom(): boolean {
     const { initial, connectingMax } = this.limits;
     const size = this.#pool.size();
-    if (size >= initial && this.#connecting.size >= connectingMax) return false;
+    if ((size >= initial || this.#pool.isTls) && this.#connecting.size >= connectingMax)
+      return false;
     return size < this.value || (!this.isHeld && size - this.working <= this.working - this.value);
   }
 
-  opened(connection: object): void {
+  opened(connection: Connection): void {
     this.#connecting.set(connection, this.#pool.size());
+    this.#serials.set(connection, ++this.#openedSerial);
+  }
+
+  /** Call this when the server has responded to the first request of a connection. */
+  answered(connection: Connection): void {
+    const serial = this.#serials.get(connection) ?? 0;
+    if (serial <= this.#answeredSerial) return;
+    this.#answeredSerial = serial;
+    this.#answeredAtMs = performance.now();
   }
 
   /**
    * Calls `proceed` when a request may be written to a connection that has just connected.
    * @param isRepeatable whether the request can be sent again if the server closes the connection
    */
-  connected(connection: object, isRepeatable: boolean, proceed: () => void): void {
+  connected(connection: Connection, isRepeatable: boolean, proceed: () => void): void {
     const { initial, pauseMs, longPauseMs, connectingMax } = this.limits;
     const rank = this.#connecting.get(connection) ?? 0;
     this.#connecting.delete(connection);
     const end = (): void => {
-      this.#pausing.delete(connection);
+      this.remove(connection);
       if (rank > this.value) this.#pool.raised();
       proceed();
     };
     const mayBeFull = this.isFull || this.#pool.nowMs() - this.#droppedAtMs < longPauseMs;
     const isAtRisk = !isRepeatable && rank * (this.#pool.sharers() + 1) > initial;
-    if (pauseMs === 0 || !(mayBeFull || isAtRisk)) return end();
+    // A TLS handshake has already shown that the server keeps the connection.
+    if (this.#pool.isTls || !(mayBeFull || isAtRisk)) return end();
     this.#pause(connection, pauseMs, () => {
       // A server that is full, or is working through a burst, may take much longer to look at a new connection.
       const isBusy = rank > this.value || this.#pool.size() > this.#settledSize + connectingMax;
-      if (isBusy && !isRepeatable) this.#pause(connection, longPauseMs, end);
+      if (isBusy && !isRepeatable) this.#pauseLong(connection, httpTimeouts.upstreamQueueMs, end);
       else end();
     });
   }
 
-  closed(connection: object): void {
+  /** Call this when a connection has become free. Returns the connection whose request has had to pause longest, if any. */
+  freed(): Connection | undefined {
+    this.#freedAtMs = this.#pool.nowMs();
+    return this.#pausingLong.size === 0 ? undefined : this.#pausingLong.values().next().value;
+  }
+
+  /** Call this when a connection has closed. */
+  remove(connection: Connection): void {
     this.#connecting.delete(connection);
     this.#pausing.delete(connection);
+    this.#pausingLong.delete(connection);
   }
 
   /** Call this when the server has rejected a connection that the pool no longer counts. */
@@ -125,9 +162,26 @@ export class SoftLimit {
     if (isOld || this.working > this.value + connectingMax) this.value = Infinity;
   }
 
-  #pause(connection: object, durationMs: number, then: () => void): void {
+  /** The pause is repeated for up to `leftMs` while the server is still making its way towards the connection. */
+  #pauseLong(connection: Connection, leftMs: number, then: () => void): void {
+    const { longPauseMs } = this.limits;
+    this.#pausingLong.add(connection);
+    this.#pause(connection, longPauseMs, () => {
+      const isApproaching =
+        this.#answeredSerial < this.#serials.get(connection)! &&
+        performance.now() - this.#answeredAtMs < longPauseMs / 2;
+      if (isApproaching && leftMs > longPauseMs)
+        this.#pauseLong(connection, leftMs - longPauseMs, then);
+      else then();
+    });
+  }
+
+  #pause(connection: Connection, durationMs: number, then: () => void): void {
     this.#pausing.add(connection);
     // After a stall of this process, timers run before sockets are read. The immediate lets a close be noticed first.
-    setTimeout(() => setImmediate(() => this.#pausing.has(connection) && then()), durationMs);
+    setTimeout(
+      () => setImmediate(() => this.#pausing.has(connection) && then()),
+      durationMs,
+    ).unref();
   }
 }
