@@ -2,7 +2,7 @@
 export const mask = '(secret)';
 
 /** Matches the names of headers and query parameters that usually carry credentials. */
-export const credentialNames: RegExp =
+export const credentialNames =
   /auth|cookie|secret|pass|pwd|psk|token|key|credential|sig|hmac|jwt|bearer|session|login|verif|assertion/iu;
 
 /** Masks the user information (RFC 3986 section 3.2.1) and the credentials in the query of each URL or path in a text. */
