@@ -150,6 +150,8 @@ export class SoftLimit<Connection extends object> {
    */
   dropped(): void {
     this.#droppedAtMs = this.#pool.nowMs();
+    // The replacement is then above the limit, where a request that is sent again gets the long pause.
+    if (this.isFull) this.value = Math.min(this.value, this.#pool.size());
   }
 
   sweep(): void {
