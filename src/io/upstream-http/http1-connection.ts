@@ -51,7 +51,6 @@ export type Rejection = 'refused' | 'closed' | 'dropped';
 /** The pool as its HTTP/1.1 connections use it. */
 interface Http1Pool extends UpstreamHttpPool<UpstreamHttpConnection> {
   free(connection: UpstreamHttpConnection): void;
-  answered(connection: UpstreamHttpConnection): void;
   connected(
     connection: UpstreamHttpConnection,
     exchange: UpstreamExchange | undefined,
@@ -299,7 +298,6 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
 
   #respond(received: ReceivedResponse): void {
     const exchange = this.#exchange!;
-    if (!this.#wasUsed) this.#pool.answered(this);
     exchange.answered(received.status);
     if (asksForConnectionLogin(received.status, received.headers)) this.#keepFor(exchange);
     const { status, reason, framingHeaders, connectionOptions, hopByHopLines } = received;

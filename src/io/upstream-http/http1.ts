@@ -111,10 +111,6 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     return true;
   }
 
-  answered(connection: UpstreamHttpConnection): void {
-    this.#softLimit?.answered(connection);
-  }
-
   /** Takes back a connection that is ready for another request. */
   free(connection: UpstreamHttpConnection): void {
     const { client } = connection;

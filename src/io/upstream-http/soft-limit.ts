@@ -1,5 +1,3 @@
-import { performance } from 'node:perf_hooks';
-import { httpTimeouts } from '../../http/limits.ts';
 import type { softLimits } from './limits.ts';
 
 /*
@@ -39,12 +37,6 @@ export class SoftLimit<Connection extends object> {
   readonly #connecting = new Map<Connection, number>();
   readonly #pausing = new Set<Connection>();
   readonly #pausingLong = new Set<Connection>();
-  /** The position of each connection in the order of opening, which is the order in which a server accepts them. */
-  readonly #serials = new WeakMap<Connection, number>();
-  #openedSerial = 0;
-  /** The last connection in that order on which the server has responded, and the time of that response. */
-  #answeredSerial = 0;
-  #answeredAtMs = -Infinity;
   #rejectedAtMs = -Infinity;
   #freedAtMs = -Infinity;
   #droppedAtMs = -Infinity;
@@ -89,15 +81,6 @@ export class SoftLimit<Connection extends object> {
 
   opened(connection: Connection): void {
     this.#connecting.set(connection, this.#pool.size());
-    this.#serials.set(connection, ++this.#openedSerial);
-  }
-
-  /** Call this when the server has responded to the first request of a connection. */
-  answered(connection: Connection): void {
-    const serial = this.#serials.get(connection) ?? 0;
-    if (serial <= this.#answeredSerial) return;
-    this.#answeredSerial = serial;
-    this.#answeredAtMs = performance.now();
   }
 
   /**
@@ -119,9 +102,10 @@ export class SoftLimit<Connection extends object> {
     if (this.#pool.isTls || !(mayBeFull || isAtRisk)) return end();
     this.#pause(connection, pauseMs, () => {
       // A server that is full, or is working through a burst, may take much longer to look at a new connection.
-      const isBusy = rank > this.value || this.#pool.size() > this.#settledSize + connectingMax;
-      if (isBusy && !isRepeatable) this.#pauseLong(connection, httpTimeouts.upstreamQueueMs, end);
-      else end();
+      const isInBurst = rank > initial && this.#pool.size() > this.#settledSize + connectingMax;
+      if (isRepeatable || !(isInBurst || rank > this.value)) return end();
+      this.#pausingLong.add(connection);
+      this.#pause(connection, longPauseMs, end);
     });
   }
 
@@ -162,20 +146,6 @@ export class SoftLimit<Connection extends object> {
     this.#sweptSize = size;
     const isOld = this.#pool.nowMs() - this.#rejectedAtMs >= queueMsMin;
     if (isOld || this.working > this.value + connectingMax) this.value = Infinity;
-  }
-
-  /** The pause is repeated for up to `leftMs` while the server is still making its way towards the connection. */
-  #pauseLong(connection: Connection, leftMs: number, then: () => void): void {
-    const { longPauseMs } = this.limits;
-    this.#pausingLong.add(connection);
-    this.#pause(connection, longPauseMs, () => {
-      const isApproaching =
-        this.#answeredSerial < this.#serials.get(connection)! &&
-        performance.now() - this.#answeredAtMs < longPauseMs / 2;
-      if (isApproaching && leftMs > longPauseMs)
-        this.#pauseLong(connection, leftMs - longPauseMs, then);
-      else then();
-    });
   }
 
   #pause(connection: Connection, durationMs: number, then: () => void): void {

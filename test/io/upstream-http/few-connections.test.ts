@@ -172,20 +172,14 @@ describe('An HTTP server without a configured connectionsMax', { timeout: 60_000
     assert.equal(site.posts, 12);
   });
 
-  it('loses no POST of a burst while it is still responding on earlier connections', async (t) => {
-    const tuning = { ...limits, connectingMax: 4, pauseMs: 1, longPauseMs: 200 };
-    const site = await new Site().start(t, {}, { softLimits: tuning, sweepIntervalMs: 250 });
-    let accepted = 0;
-    site.server.on('connection', (socket) => {
-      if (++accepted > limits.initial) setTimeout(() => socket.destroy(), 300);
-    });
-    const outcomes = site.burst(12);
-    await until(() => site.held.length === limits.initial);
-    setTimeout(() => site.held[0]!.flushHeaders(), 150);
-    await until(() => site.log.length > 0 || site.posts > limits.initial);
+  it('gets a burst of POSTs on its first connections after the short pause, although peers share it', async (t) => {
+    const tuning = { ...limits, connectingMax: 1, longPauseMs: 600_000 };
+    const options = { softLimits: tuning, sweepIntervalMs: 250, sharers: () => 9 };
+    const site = await new Site().start(t, {}, options);
+    const outcomes = site.burst(limits.initial);
+    await Promise.race([outcomes, until(() => site.held.length === limits.initial)]);
     site.respond();
     assert.deepEqual(await outcomes, new Set([200]));
-    assert.equal(site.posts, 12);
   });
 
   it('gets a POST of a burst on a connection that becomes free during its pause', async (t) => {
