@@ -73,7 +73,7 @@ export class Bans implements BanScreen {
     this.#log.warn(
       { source: address, failures, isBanned, ...(account === undefined ? {} : { account }) },
       isLonePhone
-        ? 'wrong password: one account fails repeatedly at an address with registered phones'
+        ? 'wrong password: one account fails repeatedly at an address with registered phones or answered calls'
         : 'password guessing: repeated authentication failures from one source',
     );
   }

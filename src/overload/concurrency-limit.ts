@@ -24,12 +24,14 @@ export class ConcurrencyLimit {
   #round = { sinceMs: 0, served: 0, delayMs: 0 };
   #missedRounds = 0;
   #fullAtMs: number;
+  /** The time of the latest response, or at first the time at which one is expected. */
   #servedAtMs: number;
 
-  constructor({ patienceMs, usualMs, servedPerMs }: Overload, nowMs: number) {
+  constructor({ patienceMs, usualMs, servedPerMs, backlogMs }: Overload, nowMs: number) {
     this.patienceMs = patienceMs;
     this.#baseMs = usualMs;
-    this.#fullAtMs = this.#servedAtMs = nowMs;
+    this.#fullAtMs = nowMs;
+    this.#servedAtMs = nowMs + backlogMs;
     // The concurrency is the product of the throughput and the response time (Little's law).
     this.#drain(servedPerMs * this.#targetMs, nowMs);
   }
@@ -102,7 +104,9 @@ export class ConcurrencyLimit {
 
   #review(nowMs: number): void {
     const { delayMs, sinceMs } = this.#round;
-    this.#baseMs = Math.min(this.#baseMs, delayMs);
+    // If even a single request keeps missing the target, no queue of this peer is the cause.
+    const isAlone = this.size === 1 && this.#missedRounds >= limits.missedRoundsMax;
+    if (isAlone || delayMs < this.#baseMs) this.#baseMs = delayMs;
     const ratio = this.#targetMs / delayMs;
     this.#missedRounds = ratio < 1 ? this.#missedRounds + 1 : 0;
     if (ratio < 0.4 || this.#missedRounds > limits.missedRoundsMax) this.#drain(this.#size, nowMs);

@@ -15,14 +15,19 @@ export const httpSteeringLimits = {
 export const queueGrowthLimits = {
   /** The number by which lost requests must outnumber responses, and by which the queue must have grown. */
   lossesMin: 5,
+  /** Requests that are lost within this time count once for that number, because an interrupted batch ends all at once. */
+  momentMs: 50,
+  /** The share of the rise of the response time that the additional requests must explain. */
+  explainedShare: 0.75,
   /** The number of steps and lost requests together, because a short rise may be chance. */
   evidenceMin: 17,
   /** A client that leaves sooner than this has changed its mind, as a type-ahead search does. */
   patienceMsMin: 500,
-  /** Response times must have risen in `stepsMin` steps of `stepFactor`, all above `firstStepShare`. */
+  /** Response times must have risen in `stepsMin` steps of `stepFactor`, from above `firstStepShare` to above `lastStepShare`. */
   stepsMin: 3,
   stepFactor: 1.15,
   firstStepShare: 0.15,
+  lastStepShare: 0.6,
   /** The weight of one response in the usual response time, which the last step must exceed twice over. */
   usualWeight: 1 / 16,
   /** The rise counts only while the request of its last response is younger than this multiple of the patience. */
@@ -43,7 +48,7 @@ export const concurrencyLimits = {
   drainDivisor: 8,
   /** The limit ends when no request has waited for this long, or for twice the patience. */
   calmMs: 10_000,
-  /** The limit is lifted if the server has not responded for this long, or for four times the patience. */
+  /** The limit is lifted if the server has not responded for this long, or for four times the patience, beyond its backlog. */
   silenceMs: 60_000,
   /** The newest waiting request goes first unless it has waited for this long. */
   freshShare: 0.1,

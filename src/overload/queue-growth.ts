@@ -8,6 +8,8 @@ export interface Overload {
   readonly usualMs: number;
   /** The throughput while the queue grew, which is this peer's share of the server's capacity. */
   readonly servedPerMs: number;
+  /** The time that the server needs for the requests that have piled up. */
+  readonly backlogMs: number;
 }
 
 /** A response that took clearly longer than that of the step before, with the measurements at its time. */
@@ -23,8 +25,8 @@ interface Step {
  * Recognises that the queue of an HTTP server has grown until its clients leave. All of these must hold:
  *
  * - Later requests have taken ever longer, in several steps, and each was sent before the previous one got its response.
- * - Since the first step, more requests have arrived than the server has served.
- * - Clients now leave or time out, and the server has responded to no later request.
+ * - Meanwhile so many more requests have arrived than were served that they explain the rise.
+ * - Clients now keep leaving or timing out, and the server has responded to no later request.
  *
  * Clients also leave healthy servers: they abandon long polls, interrupt a batch, or give up during a pause. None of
  * that makes response times rise step by step while requests pile up.
@@ -42,6 +44,9 @@ export class QueueGrowth {
   #frontServedAtMs = -Infinity;
   /** The ages of the latest lost requests. Each response cancels one. */
   #lossesMs: number[] = [];
+  /** The number of separate moments at which those requests were lost, and the latest one. */
+  #moments = 0;
+  #momentMs = -Infinity;
 
   sent(): void {
     this.#sent++;
@@ -62,9 +67,14 @@ export class QueueGrowth {
   /** Records a request that was abandoned or has timed out. Returns the overload if the evidence is now complete. */
   abandoned(sentAtMs: number, nowMs: number): Overload | undefined {
     if (nowMs - sentAtMs < limits.patienceMsMin || sentAtMs < this.#frontSentAtMs) return undefined;
+    if (this.#lossesMs.length === 0) this.#moments = 0;
+    if (nowMs - this.#momentMs >= limits.momentMs) {
+      this.#moments++;
+      this.#momentMs = nowMs;
+    }
     const lossesMs = [...this.#lossesMs.slice(1 - limits.evidenceMin), nowMs - sentAtMs];
     this.#lossesMs = lossesMs;
-    if (lossesMs.length < limits.lossesMin) return undefined;
+    if (Math.min(lossesMs.length, this.#moments) < limits.lossesMin) return undefined;
     const patienceMs = lossesMs.toSorted((a, b) => a - b)[lossesMs.length >> 1]!;
     const isRecent = nowMs - this.#frontSentAtMs <= limits.recentFactor * patienceMs;
     return isRecent ? this.#overloadFor(patienceMs) : undefined;
@@ -86,10 +96,13 @@ export class QueueGrowth {
     if (steps.length < stepsMin) return undefined;
     const [first, last] = [steps[0]!, steps.at(-1)!];
     const { usualMs } = first;
-    const hasRisen = last.delayMs >= 2 * usualMs;
-    const growth = this.#sent - first.sent - (this.#served - first.served);
-    if (!hasRisen || growth < limits.lossesMin || last.atMs === first.atMs) return undefined;
+    const hasRisen = last.delayMs >= Math.max(patienceMs * limits.lastStepShare, 2 * usualMs);
     const servedPerMs = (last.served - first.served) / (last.atMs - first.atMs);
-    return { patienceMs, usualMs, servedPerMs };
+    const growth = last.sent - first.sent - (last.served - first.served);
+    const explainedMs = growth / servedPerMs;
+    const isExplained = explainedMs >= (last.delayMs - first.delayMs) * limits.explainedShare;
+    if (!hasRisen || !isExplained || growth < limits.lossesMin) return undefined;
+    const backlogMs = (this.#sent - first.sent - (this.#served - first.served)) / servedPerMs;
+    return { patienceMs, usualMs, servedPerMs, backlogMs };
   }
 }

@@ -148,7 +148,7 @@ describe('a guesser', () => {
     const rig = new GuardedSite({ publicSpread: 'floating' });
     const next = (at: number): Login => ({ ...guess(at), user: `x${Math.floor(at / 12)}` });
     rig.repeat(rig.phone(stranger), 120, 200, next);
-    assert.equal(rig.check.wrongCount, 19);
+    assert.equal(rig.check.wrongCount, 37);
   });
 
   test('that asks for one nonce and reuses it at all peers is banned', () => {
@@ -240,6 +240,50 @@ describe('an office', () => {
     }
     assert.equal(rig.check.wrongCount, 10);
   });
+
+  test('that has no logins yet is not banned as a whole for three phones with wrong passwords', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating' });
+    rig.repeat(rig.phone(office), 24, 200, (at) => ({ user: `t${at % 3}`, password: 'old' }));
+    rig.assertBans([]);
+    rig.office(1);
+  });
+
+  test('gives an insider no further tries by INVITE after the real phone has called', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating' });
+    const phones = rig.office(1);
+    rig.assertWorking(phones, { method: 'INVITE' });
+    rig.repeat(rig.phone(office), 30, 200, (at) => ({
+      ...guess(at),
+      user: 'u0',
+      method: 'INVITE',
+    }));
+    assert.equal(rig.check.wrongCount, ban.failures);
+    rig.assertWorking(phones, { method: 'INVITE' });
+  });
+
+  test('keeps the calls of a PBX whose account a stale phone has got banned', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating' });
+    const pbx = [rig.phone(office)];
+    rig.assertWorking(pbx, { method: 'INVITE' });
+    rig.repeat(rig.phone(office), 30, 200, () => ({ user: 'u0', password: 'old' }));
+    rig.assertBans([`automatic ${office} u0`]);
+    rig.assertWorking(pbx, { method: 'INVITE' });
+  });
+
+  for (const transport of ['UDP', 'TLS'] as const) {
+    test(`keeps a spared phone on ${transport} when the last peer of 0.4.0 has been upgraded`, () => {
+      const rig = new GuardedSite({ publicSpread: 'floating' });
+      announceLevel(rig.site.cluster, 'p4', 5);
+      rig.run(5_000);
+      const phones = [rig.phone(office, transport)];
+      rig.assertWorking(phones);
+      rig.repeat(rig.phone(office), 30, 200, () => ({ user: 'u0', password: 'old' }));
+      rig.assertBans([`automatic ${office} u0`]);
+      announceLevel(rig.site.cluster, 'p4', 6);
+      rig.run(8_000);
+      rig.assertWorking(phones, { method: 'INVITE' });
+    });
+  }
 
   test('is not banned as a whole for an insider that tries many accounts', () => {
     const rig = new GuardedSite();

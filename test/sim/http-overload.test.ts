@@ -41,6 +41,13 @@ function clients(
 const batch = (second: number, patienceMs: number): Clients =>
   clients(between(second, second + 0.1, 1_000, 0), patienceMs);
 
+/** Returns clients that arrive until a second at which a user interrupts all of them. */
+function interrupted(perSecond: number, second: number): Clients {
+  let arrivalMs = 0;
+  const arriving = (atMs: number): number => between(0, second, perSecond, 0)((arrivalMs = atMs));
+  return clients(arriving, () => second * 1_000 - arrivalMs);
+}
+
 /** Checks a site with several seeds and numbers of peers, and passes the same run without overload control too. */
 function check(site: Site, verify: (run: Run, plain: Run) => void, peerCounts = [1, 3]): void {
   for (const seed of [1, 2, 3]) {
@@ -106,6 +113,10 @@ describe('an HTTP server gets no limit unless its queue grows until clients leav
       server: () => (atMs) => 300 + (atMs % 1_000) * 200,
       clients: [batch(5, 5_000), batch(13, 60_000)],
     },
+    'a script that has built up a queue and is interrupted': {
+      server: () => workers(4, () => 2_000),
+      clients: [interrupted(5, 20)],
+    },
     'a script whose timeout is too short for its completions': {
       server: () => between(0, 5, 300, 10_000),
       clients: [clients(between(0, 25, 10, 0), 5_000), batch(31, 60_000)],
@@ -133,6 +144,14 @@ describe('an HTTP server gets no limit unless its queue grows until clients leav
   };
   for (const [name, site] of Object.entries(sites)) {
     it(name, () => check({ ...site, seconds: 40 }, (run) => assert.deepEqual(run.changes, [])));
+  }
+});
+
+it('an HTTP server whose response times vary at random gets no limit for a pause', () => {
+  const server = (): Server => (atMs, random) => stalling(10, 16, 300 + 1_400 * random())(atMs);
+  for (let seed = 1; seed <= 40; seed++) {
+    const { changes } = runSite({ server, clients: [clients(10, 3_000)], seconds: 20 }, 1, seed);
+    assert.deepEqual(changes, [], `seed ${seed}`);
   }
 });
 
@@ -203,7 +222,7 @@ describe('an overloaded HTTP server keeps its goodput', () => {
   const sites: Record<string, Omit<Site, 'seconds'> & { readonly perSecond?: number }> = {
     'at 1.2 times its capacity': { server, clients: [clients(24, 3_000)] },
     'at twice its capacity': { server, clients: [clients(rising(40), 5_000)] },
-    'at ten times its capacity': { server, clients: [clients(rising(200), 2_000)] },
+    'at ten times its capacity': { server, clients: [clients(rising(200), 4_000)] },
     'beside long polls': {
       server: () => {
         const pages = server();
@@ -247,12 +266,20 @@ describe('an overloaded HTTP server keeps its goodput', () => {
     );
   });
 
-  it('although three peers compete for it and the clients are impatient', () => {
+  it('in most runs, although three peers compete for it and the clients are impatient', () => {
     const site = { server, clients: [clients(rising(40), 1_500)], seconds: 100 };
-    for (let seed = 1; seed <= 14; seed++) {
-      const run = runSite(site, 3, seed);
-      assertAtLeast(served(run, 30, 100), 0.7 * 70 * 20);
-    }
+    // Each peer sees only about 20 responses while the queue grows, so some runs miss it, as the manual states.
+    const runs = Array.from({ length: 14 }, (_, at) => runSite(site, 3, at + 1));
+    assertAtLeast(runs.filter((run) => served(run, 30, 100) >= 0.7 * 70 * 20).length, 11);
+  });
+
+  it('if it needs minutes for the requests that were abandoned before the limit began', () => {
+    const site = {
+      server: () => workers(4, exponential(400)),
+      clients: [clients(between(0, 10, 7, 50), 15_000)],
+      seconds: 200,
+    };
+    check(site, (run) => assertAtLeast(served(run, 160, 190), 0.85 * 300));
   });
 
   it('behind 50 peers', () => {

@@ -14,7 +14,7 @@ const texts: Readonly<
 > = {
   'sip-window': [
     'SIP request',
-    'got 503, because more arrived than the servers could handle',
+    'got 503 from a peer, because more arrived than the servers could handle',
     'Add servers. "sip.overload.windows: false" turns this protection off.',
   ],
   'sip-peer': ['SIP request', 'got 503, because the peer itself was overloaded', morePeers],
@@ -25,12 +25,12 @@ const texts: Readonly<
   ],
   'http-queue': [
     'HTTP request',
-    'got 503 or 504 after waiting for an overloaded server',
+    'got 503 or 504 from a peer after waiting for an overloaded server',
     moreWebServers,
   ],
   'http-session-queue': [
     'HTTP request',
-    "got 503 or 504 after waiting for a session's own overloaded server",
+    "got 503 or 504 from a peer after waiting for a session's own overloaded server",
     moreWebServers,
   ],
   'http-peer': ['HTTP request', 'got 503, because the peer itself was overloaded', morePeers],

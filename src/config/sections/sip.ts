@@ -156,7 +156,7 @@ const ban = z.strictObject({
     .max(100)
     .default(banDefaults.failures)
     .describe(
-      'Number of wrong passwords after which an account is banned at their source. A source that tries several accounts, and has had no successful call or login, is banned as a whole.',
+      'Number of wrong passwords after which an account is banned at their source. A source that tries four or more accounts, and has had no successful call or login, is banned as a whole.',
     )
     .meta({ reloadable: true }),
   withinMs: milliseconds(5_000, dayMs)

@@ -19,7 +19,7 @@ export class LoginFile {
   readonly #options: LoginFileOptions;
   readonly #file: PersistedFile;
   #timer: NodeJS.Timeout | undefined;
-  #count = 0;
+  #delayMs: number = stateFolderLimits.retryMinMs;
 
   constructor(options: LoginFileOptions) {
     this.#options = options;
@@ -35,16 +35,14 @@ export class LoginFile {
 
   async start(): Promise<void> {
     await this.#file.withinTimeout(this.#load());
-    // Each write covers all logins, so the delay grows with their number: by a second for every 500.
     this.#options.logins.onChange = () => {
-      const delayMs = stateFolderLimits.retryMinMs * (1 + this.#count / 500);
-      this.#timer ??= setTimeout(() => this.#save(), delayMs);
+      this.#timer ??= setTimeout(() => void this.#save(), this.#delayMs);
     };
   }
 
   async stop(): Promise<void> {
     this.#options.logins.onChange = undefined;
-    if (this.#timer !== undefined) this.#save();
+    if (this.#timer !== undefined) void this.#save();
     await this.#file.close();
   }
 
@@ -58,12 +56,14 @@ export class LoginFile {
     }
   }
 
-  #save(): void {
+  async #save(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     if (!this.#options.isNeeded()) return;
     const all = this.#options.logins.all();
-    this.#count = all.length;
-    void this.#file.save(Buffer.from(JSON.stringify(all)));
+    const { retryMinMs, retryMaxMs } = stateFolderLimits;
+    const isSaved = await this.#file.save(Buffer.from(JSON.stringify(all)));
+    // Each write covers all logins, so the delay grows with their number: by a second for every 500.
+    this.#delayMs = isSaved ? retryMinMs * (1 + all.length / 500) : retryMaxMs;
   }
 }

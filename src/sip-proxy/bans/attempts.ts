@@ -16,7 +16,7 @@ import { isClientUdpFlow, type FlowId } from '../flows/flow-id.ts';
 import type { SipRequest } from '../request.ts';
 import { readUnverified } from '../rewrite/return-path.ts';
 import type { Attempt, Evidence } from './evidence.ts';
-import { digestOf, identityOf, sourceText } from './identity.ts';
+import { digestOf, identityOf, loginOf, sourceText } from './identity.ts';
 import { banLimits } from './limits.ts';
 import type { Logins } from './logins.ts';
 import type { BanParts } from './parts.ts';
@@ -56,21 +56,23 @@ export class Attempts implements Partial<SipEvents> {
       ...{ ...identity, source, isConnected, atMs: clock.now(), isOpen: true },
       id: digestOf(key, ...credentials),
       nonces: noncesOf(message).map((nonce) => hash64(nonce)),
-      isRegister: message.method === 'REGISTER',
     });
   }
 
   responded(response: SipMessage, sender: Via, flow: FlowId): void {
     const { status } = response;
     const isFailure = isChallenge(status) || status === 403;
-    const source = (isFailure || isSuccess(response)) && this.#sourceOf(response, sender, flow);
+    // Without bans, a success without credentials spares nobody, so a site without passwords records nothing.
+    const hasBans = this.#parts.settings() !== undefined;
+    const isOfUse = isFailure || ((hasBans || this.#attempts.size > 0) && isSuccess(response));
+    const source = isOfUse && this.#sourceOf(response, sender, flow);
     if (source === false) return;
     const attempt = this.#attempts.get(transactionOf(source, response));
     if (isFailure) return this.#rejected(source, response, attempt);
-    const open = attempt?.isOpen === true ? attempt : undefined;
-    // Only a registration proves a phone, because servers accept some other requests without checking credentials.
-    this.#parts.logins.add(source, open?.account, open?.isRegister === true ? open.phone : '');
-    if (open !== undefined) open.isOpen = false;
+    if (attempt?.isOpen === true) {
+      attempt.isOpen = false;
+      this.#parts.logins.add(source, attempt.account, loginOf(attempt));
+    } else if (hasBans) this.#parts.logins.add(source);
   }
 
   /** The pipeline has verified the signature of our Via, which names the address of a UDP client. */

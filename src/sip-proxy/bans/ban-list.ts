@@ -1,7 +1,7 @@
 import { NetworkMap, networksOverlap } from '../../base/network.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { globalShard, type SharedTable } from '../../cluster/tables/index.ts';
-import { keyOf, sourceIn, type Identity } from './identity.ts';
+import { isAmong, keyOf, sourceIn, type Identity } from './identity.ts';
 import { banDefaults, banLimits } from './limits.ts';
 import type { Logins } from './logins.ts';
 import type { BanParts } from './parts.ts';
@@ -118,7 +118,7 @@ export class BanList {
     if (whole?.isEnforced === isEnforced && !whole.hasLogins) return whole;
     if (identity === undefined) return undefined;
     const own = this.#get(source, identity.account);
-    return own?.isEnforced === isEnforced && !own.spared.includes(identity.phone) ? own : undefined;
+    return own?.isEnforced === isEnforced && !isAmong(own.spared, identity) ? own : undefined;
   }
 
   /** Whether a further failure would add nothing, because it falls under a ban or under a recent report. */

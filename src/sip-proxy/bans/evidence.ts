@@ -4,7 +4,7 @@ import { featureLevels } from '../../cluster/features.ts';
 import { hashedShardOf, type SharedTable } from '../../cluster/tables/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import type { BanList } from './ban-list.ts';
-import { keyOf, sourceIn, type Identity } from './identity.ts';
+import { isAmong, keyOf, sourceIn, type Identity } from './identity.ts';
 import { banDefaults, banLimits } from './limits.ts';
 import type { Logins } from './logins.ts';
 import type { BanParts } from './parts.ts';
@@ -18,7 +18,6 @@ export interface Attempt extends Identity {
   readonly id: string;
   /** A hash of each nonce of the request. */
   readonly nonces: readonly string[];
-  readonly isRegister: boolean;
   readonly isConnected: boolean;
 }
 
@@ -26,7 +25,7 @@ export interface Attempt extends Identity {
 interface Failure extends Pick<Attempt, 'account' | 'phone' | 'isRegister'> {
   /** Whether the ingress peer has sent the request's nonce to its source. */
   readonly isAnswer: boolean;
-  /** Set for another datagram, which counts only if another peer has sent one of these nonces. */
+  /** The nonces of a UDP request that its ingress peer did not send. The failure counts only if another peer has sent one. */
   readonly nonces?: readonly string[];
   /** Only a peer of 0.4.0 reads this member. It ignores a `forbidden` failure of a registered phone. */
   readonly kind: string;
@@ -80,11 +79,12 @@ export class Evidence {
     this.#nonces.merge(hashedShardOf(source), keyOf(source, nonce), nowUnixMs, false);
   }
 
-  failed({ source, id, account, phone, nonces, isRegister, isConnected }: Attempt): void {
+  failed(attempt: Attempt): void {
+    const { source, id, account, phone, nonces, isRegister, isConnected } = attempt;
     const { list, level } = this.#parts;
     const isAnswer = nonces.some((nonce) => this.#ownNonces.get(keyOf(source, nonce)));
     const isProvable = isConnected ? level() >= featureLevels.provenFailures : this.#sharesNonces;
-    if (!(isAnswer || isProvable) || list.hasFound(source, { account, phone })) return;
+    if (!(isAnswer || isProvable) || list.hasFound(source, attempt)) return;
     this.#failures.merge(hashedShardOf(source), keyOf(source, id), {
       ...{ account, phone, isRegister, isAnswer, kind: isRegister ? 'challenge' : 'forbidden' },
       // An honest request has at most one nonce for a proxy and one for the server behind it.
@@ -128,7 +128,7 @@ export class Evidence {
     // A new keeper may not have received the logins yet.
     if (!tables.isCaughtUp(shard)) return this.#judgeLater(key);
     if (this.#counts(source, failure)) return this.#tally(key, failure);
-    // A later keeper might count a failure that has outlived its excuse.
+    // A later keeper might lack the login or the ban because of which this failure does not count.
     if (tables.owns(shard)) this.#failures.delete(shard, key);
   }
 
@@ -138,9 +138,10 @@ export class Evidence {
     const shard = hashedShardOf(source);
     const ofSource = this.#count(source, key);
     const ofAccount = this.#count(keyOf(source, account), key);
-    const isWhole = ofSource.size > ofAccount.size && !logins.has(source);
+    const { failures } = settings() ?? banDefaults;
+    const isWhole = ofSource.size >= failures && !logins.has(source) && this.#isSpraying(source);
     const keys = isWhole ? ofSource : ofAccount;
-    if (keys.size < (settings() ?? banDefaults).failures) return;
+    if (keys.size < failures) return;
     // The owner may fail before it has issued the ban.
     if (!tables.owns(shard)) return this.#judgeLater(key);
     list.record(source, isWhole ? undefined : account, keys.size);
@@ -148,15 +149,21 @@ export class Evidence {
     for (const each of [...keys]) if (isWhole || each !== key) this.#failures.delete(shard, each);
   }
 
+  /** A few wrong passwords may be those of an office whose other phones have not logged in yet. */
+  #isSpraying(source: string): boolean {
+    const accountOf = (key: string): string | undefined =>
+      this.#failures.get(hashedShardOf(source), key)?.account;
+    const accounts = new Set(Array.from(this.#counted.get(source) ?? [], accountOf));
+    return accounts.size >= banLimits.sourceAccountsMin;
+  }
+
   #counts(source: string, failure: Failure): boolean {
     const { list, logins } = this.#parts;
-    const { account, phone, isRegister, isAnswer, exchange, nonces } = failure;
+    const { account, isAnswer, exchange, nonces } = failure;
     if (nonces !== undefined && !this.#hasSentNonce(source, failure)) return false;
     if (exchange !== undefined && !isAnswer) return false;
     // A client that has logged in fails if it dials a forbidden number, or if the server loses its nonces or its database.
-    const phones = logins.phonesOf(source, account);
-    if (phones.includes(phone) || (!isRegister && phones.includes(''))) return false;
-    return !list.hasFound(source, failure);
+    return !isAmong(logins.phonesOf(source, account), failure) && !list.hasFound(source, failure);
   }
 
   #count(name: string, key: string): ReadonlySet<string> {

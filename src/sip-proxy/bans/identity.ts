@@ -11,6 +11,20 @@ export interface Identity {
   readonly account: string;
   /** A hash of the Via address and the User-Agent, which tells the phones behind one address apart. */
   readonly phone: string;
+  /** The hash under which a peer of 0.4.0 has recorded the same phone. */
+  readonly formerPhone?: string;
+  readonly isRegister: boolean;
+}
+
+/** Returns the name under which a success is recorded. Servers accept some requests other than REGISTER without checking credentials. */
+export function loginOf({ phone, isRegister }: Identity): string {
+  return isRegister ? phone : `${phone} calls`;
+}
+
+/** Whether the phone of a request has registered, or has had another request accepted and sends no REGISTER now. */
+export function isAmong(logins: readonly string[], identity: Identity): boolean {
+  const names = [identity.phone, identity.formerPhone, loginOf(identity)];
+  return logins.some((login) => names.includes(login));
 }
 
 /**
@@ -29,10 +43,12 @@ export function identityOf(request: SipRequest, level: number): Identity | undef
       ? `${name.slice(0, accountCharactersMax)}…${digestOf(name)}`
       : name;
   const host = message.topVia?.host ?? '';
-  // 0.4.0 hashes "nat" for a phone behind NAT, so the logins of those phones stay valid when the level rises.
-  const place = level >= featureLevels.provenFailures ? 'nat' : formerPlace(request, host);
-  const phone = hash64(place, ' ', host, ' ', message.first(HeaderId.userAgent));
-  return { account: own(account), phone };
+  const phoneAt = (place: string): string =>
+    hash64(place, ' ', host, ' ', message.first(HeaderId.userAgent));
+  const formerPhone = phoneAt(formerPlace(request, host));
+  // 0.4.0 hashes "nat" for a phone behind NAT, so most phones keep their hash when the level rises.
+  const phone = level >= featureLevels.provenFailures ? phoneAt('nat') : formerPhone;
+  return { account: own(account), phone, formerPhone, isRegister: message.method === 'REGISTER' };
 }
 
 /** A peer of 0.4.0 also hashes the transport and the port, and must recognise the phones that a ban spares. */

@@ -20,6 +20,8 @@ export const banLimits = {
   loginMs: 864_000_000,
   /** The interval at which a process reports the same login again. */
   loginRenewalMs: 600_000,
+  /** The number of accounts that must fail at a source before it is banned as a whole. */
+  sourceAccountsMin: 4,
   /** The number of phones that are remembered for one login. */
   phonesMax: 8,
   /** The number of characters of an account name that are stored and shown. */

@@ -53,7 +53,7 @@ export class Logins {
     return phones?.map(([phone]) => phone) ?? [];
   }
 
-  /** The account is empty for a request without credentials, and the phone for any but a REGISTER with credentials. */
+  /** The account and the phone are empty for a request without credentials. */
   add(source: string, account = '', phone = ''): void {
     const { now, unixMs } = this.#clock;
     const name = `${source} ${phone} ${account}`;

@@ -65,8 +65,11 @@ class Site {
       this.aheadMs += 10_000;
       await this.respond(name);
     }
-    this.aheadMs += 20_000;
-    for (const request of lost) request.reset('cancelled');
+    this.aheadMs += 10_000;
+    for (const request of lost) {
+      this.aheadMs += queueGrowthLimits.momentMs;
+      request.reset('cancelled');
+    }
     return this;
   }
 
