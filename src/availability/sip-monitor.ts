@@ -2,7 +2,7 @@ import type { Counters } from '../base/counters.ts';
 import type { Health, ProbeResult, Unavailability } from '../base/health.ts';
 import type { Log } from '../base/log.ts';
 import { viaTransports, type Server } from '../base/server.ts';
-import { calleeIn, hash64, isCalleeFailure } from '../sip/index.ts';
+import { attemptParameter, calleeIn, hash64, isCalleeFailure } from '../sip/index.ts';
 import { healthLimits } from './limits.ts';
 import { ServerHealth, type HealthCause, type HealthRules } from './server-health.ts';
 import { SipProbe, type SipProbeOptions } from './sip-probe.ts';
@@ -211,6 +211,9 @@ export class SipMonitor {
     if (!affectsHealth) return false;
     const text = message.toString('latin1');
     if (continuing.test(text)) return false;
+    // A call that another server has rejected before is likely to fail here too, however healthy this server is.
+    const isRetry = text.includes(`;${attemptParameter}=`);
+    if (isRetry && this.#options.health.statuses.includes(status)) return false;
     // The request to which this responds is at least as old as the latest one.
     const isSlow = this.#options.now() - this.#requestedAtMs > healthLimits.ownRejectionMsMax;
     const isPassedOn = (isSlow || isCalleeFailure(text)) && !registering.test(text);

@@ -20,7 +20,6 @@ import { StageChain, type SipResponse, type Verdict } from './stage.ts';
 import { forwardingStage, listStages, type StageParts } from './stages.ts';
 import { DivertedInvites } from './transactions/diverted-invites.ts';
 import { OtherPeers } from './transactions/other-peers.ts';
-import { RetryBudgets } from './transactions/retry-budget.ts';
 import { TransactionTable } from './transactions/table.ts';
 
 /*
@@ -77,7 +76,7 @@ export class Pipeline {
       transactions: table,
       movedFlows: new MovedFlows(options.stamper),
       registeredFlows: new RegisteredFlows(options),
-      router: new InstanceRouter({ ...tools, divertedInvites, retries: new RetryBudgets() }),
+      router: new InstanceRouter({ ...tools, divertedInvites }),
       outgoing: {
         reject: (request, answer) => guard(() => reject(request, { kind: 'answer', answer })),
         table,

@@ -47,6 +47,4 @@ interface FailoverSettings extends Required<Omit<FailoverPolicy, 'responseMs'>> 
   readonly responseMs?: number;
   /** The default of `responseMs`, unless `statuses` is empty. */
   readonly silenceMs: number;
-  /** Whether the retries of rejected calls stop while they do not help. */
-  readonly budget: boolean;
 }

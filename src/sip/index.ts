@@ -13,7 +13,7 @@
  * status with which to reject a request that two SIP stacks could interpret differently.
  */
 
-export { calleeIn, isCalleeFailure } from './callee-failure.ts';
+export { attemptParameter, calleeIn, isCalleeFailure } from './callee-failure.ts';
 export * from './client-transaction.ts';
 export { isHeaderNamed } from './custom-headers.ts';
 export * from './dialog.ts';

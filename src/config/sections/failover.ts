@@ -43,7 +43,7 @@ export const sipFailover = z
       .boolean()
       .default(true)
       .describe(
-        'Stops the retries of rejected calls while they do not help, for example when all servers pass on the 503 of one carrier. `false` always tries up to `attemptsMax` instances.',
+        'Has no effect, and is accepted so that older files load. Limit retries with `attemptsMax` or `statuses`.',
       )
       .meta(reloadable),
     silenceMs: responseMs

@@ -9,7 +9,7 @@ import type {
   InviteDiverted,
 } from '../../cluster/messages/index.ts';
 import type { Envelope } from '../../routing/envelope.ts';
-import { hash64, viaParameter, type SipMessage } from '../../sip/index.ts';
+import { attemptParameter, hash64, viaParameter, type SipMessage } from '../../sip/index.ts';
 import { deliverTo } from '../deliver.ts';
 import type { Directory } from '../directory/directory.ts';
 import { peerByHash, peersOf } from '../directory/entry-holders.ts';
@@ -23,7 +23,7 @@ import { isRetransmitted, readReturnPath } from '../rewrite/return-path.ts';
 import type { Verdict } from '../stage.ts';
 import { OwnRequests } from './own-requests.ts';
 import { poolFailover } from './pool-failover.ts';
-import { attemptParameter, soleDestination, type TransactionTable } from './table.ts';
+import { soleDestination, type TransactionTable } from './table.ts';
 import { attemptAt, Transaction, type Destination } from './transaction.ts';
 
 /*

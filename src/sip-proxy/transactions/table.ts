@@ -2,6 +2,7 @@ import { BoundedCache } from '../../base/bounded-cache.ts';
 import { SourceQuota } from '../../base/source-quota.ts';
 import { Timer } from '../../base/timer.ts';
 import {
+  attemptParameter,
   buildResponse,
   isChallenge,
   viaParameter,
@@ -63,9 +64,6 @@ export interface TableHost {
 
 /** The response to a CANCEL that the peer takes responsibility for (RFC 3261 section 16.10). */
 export const cancelAccepted: Rejection = { status: 200, reason: 'OK', cause: 'cancel' };
-
-/** The Via parameter that numbers the attempts of an incoming call, which all have the same branch. */
-export const attemptParameter = 'sra';
 
 const noProgress = { status: 408, reason: 'No Progress After Trying', toTag: noProgressTag };
 

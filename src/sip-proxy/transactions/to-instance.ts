@@ -4,20 +4,18 @@ import { acceptsNewSessions } from '../../cluster/view/index.ts';
 import { isFreeChoice } from '../../routing/envelope.ts';
 import { fallbackKey } from '../../routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../../routing/selection.ts';
-import { calleeIn, isChallenge, type SipMessage } from '../../sip/index.ts';
+import { attemptParameter } from '../../sip/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { peersOf } from '../directory/entry-holders.ts';
 import { deliverTo } from '../deliver.ts';
 import type { Directory } from '../directory/directory.ts';
-import { isEmergencyCall } from '../emergency-call.ts';
 import { pipelineLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
 import type { DivertedInvites } from './diverted-invites.ts';
 import type { OtherPeers } from './other-peers.ts';
 import { poolFailover } from './pool-failover.ts';
-import type { RetryBudgets } from './retry-budget.ts';
-import { attemptParameter, type TransactionTable } from './table.ts';
+import type { TransactionTable } from './table.ts';
 import type { Destination, FailoverCause } from './transaction.ts';
 import { digestWithTag, tagOfDigest } from '../../ring/index.ts';
 
@@ -28,7 +26,6 @@ export interface InstanceTools {
   readonly directory: Directory;
   readonly otherPeers: OtherPeers;
   readonly divertedInvites: Pick<DivertedInvites, 'moved'>;
-  readonly retries: RetryBudgets;
 }
 
 const none: readonly never[] = [];
@@ -36,17 +33,9 @@ const noFailover: FailoverPolicy = { statuses: none, responseMs: 0, progressMs: 
 
 /** Returns the instances that have rejected or ignored an INVITE in its earlier attempts. */
 export function rejectersOf(request: SipRequest, table: TransactionTable): readonly string[] {
-  return laterAttemptOf(request, table)?.rejectedBy ?? none;
-}
-
-/** Returns the running attempt of an INVITE, unless that is its first one. */
-function laterAttemptOf(
-  request: SipRequest,
-  table: TransactionTable,
-): InstanceDestination | undefined {
   const isLater = request.attempt !== '' && request.message.method === 'INVITE';
   const running = isLater ? table.destinationOf(request) : undefined;
-  return running instanceof InstanceDestination ? running : undefined;
+  return running instanceof InstanceDestination ? running.rejectedBy : none;
 }
 
 /** Records that a request has been delivered to an instance, if it may need retransmission or failover. */
@@ -56,20 +45,12 @@ export function trackDelivery(
   instance: string,
   tools: InstanceTools,
 ): void {
-  const { table, options, retries } = tools;
+  const { table, options } = tools;
   const failover = policyOf(request, route, options);
   const isReliable = isReliableTo(instance, request, options);
   const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
   if (isSameKind && failover === noFailover) return;
-  const running = laterAttemptOf(request, table);
-  const isRetry = running?.isRetry ?? retries.continuesRetry(request.message);
-  const attempt = {
-    instance,
-    isReliable,
-    failover,
-    isRetry,
-    rejectedBy: running?.rejectedBy ?? none,
-  };
+  const attempt = { instance, isReliable, failover, rejectedBy: rejectersOf(request, table) };
   table.track(request, new InstanceDestination(attempt, route, tools));
 }
 
@@ -131,8 +112,6 @@ interface InstanceAttempt {
   readonly failover: FailoverPolicy;
   /** The instances that have rejected or ignored the call in earlier attempts. */
   readonly rejectedBy: readonly string[];
-  /** Whether the attempt follows a rejection, so that its result counts for the retry budget. */
-  readonly isRetry: boolean;
 }
 
 /**
@@ -147,10 +126,8 @@ class InstanceDestination implements Destination {
   readonly progressMs: number;
   readonly failoverStatuses: readonly number[];
   readonly rejectedBy: readonly string[];
-  readonly isRetry: boolean;
   readonly #instance: string;
   readonly #failover: FailoverPolicy;
-  #isSettled = false;
   readonly #route: SipRoute;
   readonly #tools: InstanceTools;
 
@@ -163,7 +140,6 @@ class InstanceDestination implements Destination {
     this.failoverStatuses = failover.statuses;
     this.#failover = failover;
     this.rejectedBy = rejectedBy;
-    this.isRetry = attempt.isRetry;
     this.#instance = instance;
     this.#route = route;
     this.#tools = tools;
@@ -172,23 +148,6 @@ class InstanceDestination implements Destination {
   send(request: SipRequest): void {
     // Without a transaction name the instance's peer stores no directory entry, which could undo a failover.
     this.#deliver(request, { ...this.#route, transaction: '' });
-  }
-
-  responded(response: SipMessage): void {
-    const { status } = response;
-    if (this.#isSettled || status === 100 || !this.#hasBudget) return;
-    this.#isSettled = true;
-    const { retries, options } = this.#tools;
-    const budget = retries.of(this.#route.located.keyDigest);
-    // A challenged retry has not helped yet. The INVITE with credentials earns more than this costs, if it succeeds.
-    if (this.isRetry && isChallenge(status)) retries.challenged(response);
-    if (!this.failoverStatuses.includes(status) && !isChallenge(status))
-      budget.accepted(this.#instance, response, this.isRetry, options.now());
-    else if (this.isRetry) budget.failed();
-  }
-
-  get #hasBudget(): boolean {
-    return this.failoverStatuses.length > 0 && this.#tools.options.config.sip.failover.budget;
   }
 
   /** Some healthy servers send no 100 Trying, so only the health check can tell that a server hangs. */
@@ -204,22 +163,17 @@ class InstanceDestination implements Destination {
     return known !== undefined && known.instance !== this.#instance;
   }
 
-  failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
+  failOver(request: SipRequest, cause: FailoverCause): boolean {
     const { options, table, directory, otherPeers, divertedInvites } = this.#tools;
     const rejectedBy = [...this.rejectedBy, this.#instance];
-    // The 487 of a call that the peer cancels does not show that the instance accepts calls.
-    if (cause === 'no-progress') this.#isSettled = true;
     if (rejectedBy.length >= (this.#failover.attemptsMax ?? Infinity)) return false;
     const candidates = this.#candidates(rejectedBy, cause).filter(
       (name) => options.windows?.hasRoom(name, request) !== false,
     );
-    if (candidates.length === 0) return false;
-    if (rejection !== undefined && !this.#mayRetry(request, rejection, rejectedBy)) return false;
     for (const instance of candidates) {
       const route = { ...this.#route, located: { ...this.#route.located, instance } };
       const isReliable = isReliableTo(instance, request, options);
-      const isRetry = cause === 'status';
-      const attempt = { instance, isReliable, failover: this.#failover, rejectedBy, isRetry };
+      const attempt = { instance, isReliable, failover: this.#failover, rejectedBy };
       const next = new InstanceDestination(attempt, route, this.#tools);
       // An embedded module may respond during the delivery, so the attempt must be known before.
       table.track(request, next);
@@ -233,21 +187,6 @@ class InstanceDestination implements Destination {
       return true;
     }
     return false;
-  }
-
-  #mayRetry(
-    { message }: SipRequest,
-    rejection: SipMessage,
-    rejectedBy: readonly string[],
-  ): boolean {
-    if (!this.#hasBudget || isEmergencyCall(message)) return true;
-    const { retries, options } = this.#tools;
-    const isServerBusy = rejection.header('retry-after') !== undefined;
-    const reason = retries
-      .of(this.#route.located.keyDigest)
-      .check({ callee: calleeIn(message.text), rejectedBy, isServerBusy }, options.now());
-    if (reason !== undefined) options.counters.count('sip_retries_withheld', reason);
-    return reason === undefined;
   }
 
   /** Another peer with a copy of the INVITE may have moved the call already, so the directory's instance comes first. */

@@ -2,10 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { publicAddressOf } from '../site/peer-sockets.ts';
 import type { Request } from '../site/strict-transactions.ts';
-import { rulesOf } from '../tenants.ts';
 import { LoadedSite, type Attempt, type Layout, type ServerModel } from './loaded-site.ts';
 
-/* The admission queue, the retry budget and the frozen-server failover, where they meet a second fault. */
+/* The admission queue, the retries and the frozen-server failover, where they meet a second fault. */
 
 const remote: Layout = { peers: 3, remoteServers: 2, callsPerSecond: 25 };
 
@@ -156,7 +155,7 @@ describe('a call leaves a frozen server', () => {
   });
 });
 
-describe('the retry budget of servers that challenge each call', () => {
+describe('servers that challenge each call', () => {
   function challenging(
     layout: Partial<Layout>,
     behaviour: NonNullable<ServerModel['behaviour']>,
@@ -171,18 +170,7 @@ describe('the retry budget of servers that challenge each call', () => {
     return site;
   }
 
-  it('runs out if they pass on the 503 of a carrier, although calls that spill over succeed', () => {
-    const site = challenging({ remoteServers: 0 }, (request) =>
-      request.first('to').includes('sip:+') ? { rejection: 503, delayMs: 300 } : { ringMs: 0 },
-    );
-    site.announceOverload(['p2']);
-    site.offerCalls(0.1, 12_000);
-    const calls = site.offerCalls(0.1, 12_000, 'sip:+15550100@example.com');
-    site.run(14_000);
-    assert.ok(site.count('sip_failovers', 'rejected') < calls.length / 2);
-  });
-
-  it('lasts while the calls that one server rejects succeed at the next', () => {
+  it('serve the calls that one of them rejects', () => {
     const isFull = (server: string) => server === 's1-app' && site.nowMs % 2_000 < 1_000;
     const site = challenging({ peers: 1, remoteServers: 3 }, (_, server) =>
       isFull(server) ? { rejection: 503 } : { ringMs: 0 },
@@ -193,30 +181,4 @@ describe('the retry budget of servers that challenge each call', () => {
     assert.ok(site.count('sip_failovers', 'rejected') > 20);
     assertAnswered(calls);
   });
-});
-
-it('the congested carrier of one pool does not stop the retries of another', () => {
-  const list = ['a', 'a', 'b', 'b'].map((pool, at) => ({
-    name: `s${at + 1}`,
-    sip: `10.0.2.${at + 1}:5080`,
-    pool,
-  }));
-  const rules = rulesOf(`<user-centric-rules><sip-pools>
-    <request-uri return="constant.a"><match>@a[.]example</match></request-uri>
-    <request-uri return="constant.b"><match>@b[.]example</match></request-uri>
-  </sip-pools></user-centric-rules>`);
-  const layout = { ...remote, peers: 1, remoteServers: 4, config: { instances: { list } } };
-  const site = new LoadedSite(layout, rules);
-  const isFull = (server: string) => server === 's3-app' && site.nowMs % 2_000 < 500;
-  site.setServers({
-    behaviour: (request, server) => {
-      if (request.first('to').includes('sip:+')) return { rejection: 503, delayMs: 300 };
-      return isFull(server) ? { rejection: 503 } : { ringMs: 0 };
-    },
-  });
-  site.offerCalls(0.03, 15_000, 'sip:inside@a.example');
-  site.offerCalls(0.1, 15_000, 'sip:+15550100@a.example');
-  const calls = site.offerCalls(0.03, 15_000, 'sip:hotline@b.example');
-  site.run(16_000);
-  assertAnswered(calls);
 });

@@ -145,15 +145,15 @@ describe('servers that pass on the 503 of a congested carrier', () => {
     'with no header': congested([]),
     'with Retry-After': congested(['Retry-After: 30']),
     'without 100 Trying': congested([], true),
+    'with Retry-After and without 100 Trying': congested(['Retry-After: 30'], true),
   })) {
     for (const layout of [{ ...remote, remoteServers: 3 }, sidecars]) {
-      it(`keep all other calls, and dial few again: ${name}, ${layout.remoteServers} remote servers`, () => {
+      it(`keep all other calls: ${name}, ${layout.remoteServers} remote servers`, () => {
         const site = new LoadedSite(layout);
         site.setServers(model);
         const inside = site.offerCalls(0.05, 60_000);
-        const outside = Array.from({ length: 100 }, (_, at) =>
-          site.offerCalls(0.0005, 60_000, `sip:+1555${at}@example.com`),
-        );
+        for (let at = 0; at < 100; at++)
+          site.offerCalls(0.0005, 60_000, `sip:+1555${at}@example.com`);
         site.run(60_000);
         assert.deepEqual(site.finish(), unharmed);
         assert.equal(failures(inside), 0);
@@ -161,36 +161,29 @@ describe('servers that pass on the 503 of a congested carrier', () => {
           [site.count('sip_upstream', 'status'), site.count('sip_admission_queue', 'waited')],
           [0, 0],
         );
-        const dialled = outside.flat().map((attempt) => attemptsAtServers(site, attempt));
-        const perCall = dialled.reduce((sum, count) => sum + count) / dialled.length;
-        assert.ok(perCall < 1.4, `${perCall} attempts for each call`);
-        assert.ok(site.count('sip_retries_withheld', 'budget') > 0);
       });
     }
   }
 
-  it('stay in service if nobody calls anything but one such number, which is then dialled once', () => {
-    const site = new LoadedSite({ ...remote, remoteServers: 3, peers: 1 });
-    site.setServers(congested([]));
-    site.offerCalls(0.2, 1_000);
-    site.run(1_000);
-    const calls = site.offerCalls(0.02, 8_000, 'sip:+15550100@example.com');
-    site.run(10_000);
-    const dialled = calls.map((attempt) => attemptsAtServers(site, attempt));
-    assert.deepEqual([dialled[0], ...new Set(dialled.slice(4))], [2, 1]);
-    assert.equal(site.count('sip_upstream', 'status'), 0);
-  });
-
-  it('are all tried with `sip.failover.budget: false`', () => {
-    const site = new LoadedSite({ ...sidecars, config: { sip: { failover: { budget: false } } } });
-    site.setServers(congested(['Reason: Q.850;cause=34']));
-    const calls = site.offerCalls(0.05, 10_000, 'sip:+15550100@example.com');
-    site.run(12_000);
-    assert.deepEqual(
-      new Set(calls.map((attempt) => attemptsAtServers(site, attempt))),
-      new Set([3]),
-    );
-  });
+  for (const [failover, attempts] of [
+    [{}, 3],
+    [{ attemptsMax: 2 }, 2],
+    [{ attemptsMax: 1 }, 1],
+    [{ statuses: [], responseMs: 2_500 }, 1],
+  ] as const) {
+    it(`stay in service, and ${attempts} dial the only callee with ${JSON.stringify(failover)}`, () => {
+      const config = { sip: { failover } };
+      const site = new LoadedSite({ ...remote, remoteServers: 3, peers: 1, config });
+      site.setServers(congested([]));
+      site.offerCalls(0.2, 1_000);
+      site.run(1_000);
+      const calls = site.offerCalls(0.02, 8_000, 'sip:+15550100@example.com');
+      site.run(10_000);
+      const dialled = calls.map((attempt) => attemptsAtServers(site, attempt));
+      assert.deepEqual(new Set(dialled), new Set([attempts]));
+      assert.equal(site.count('sip_upstream', 'status'), 0);
+    });
+  }
 });
 
 describe('a server that is at its limit of calls', () => {
@@ -222,6 +215,17 @@ it('tries the third server for a hotline while two are at their limit', () => {
   site.offerCalls(0.2, 10_000, 'sip:hotline@example.com');
   assertAllServed(site);
 });
+
+for (const layout of [{ ...remote, remoteServers: 3 }, sidecars]) {
+  it(`tries the third server for every callee while two have room for few calls: ${layout.remoteServers} remote servers`, () => {
+    const site = new LoadedSite(layout);
+    const behaviour = (): Behaviour =>
+      site.site.cluster.random() < 0.7 ? { rejection: 503, rejectionHeaders: [] } : { ringMs: 0 };
+    site.setServers({ behaviour }, 2);
+    site.offerCalls(0.05, 15_000);
+    assertAllServed(site);
+  });
+}
 
 it('retries every call of a server that suddenly rejects all, although the other one is slow to ring', () => {
   const site = new LoadedSite({ ...remote, peers: 1 });
