@@ -440,13 +440,13 @@ scenario('hot-key', async (rig) => {
     if (count >= 120) (isOther ? otherCalls : hotCalls).push(placed);
     await rig.pass(25);
   }
+  // One server cannot have answered half of these calls yet, whether the others wait or get 503.
+  const answered = hotCalls.filter(({ call }) => call.status === 200).length;
+  rig.expect(answered <= hotCalls.length / 2, `no overload: ${answered} hot calls were answered`);
   const calls = callsOf([...hotCalls, ...otherCalls]);
   await rig.until('the calls have a final response', () => calls.every((call) => call.status));
-  const rejectedPercent = (placed: readonly PlacedCall[]): number =>
-    Math.round((100 * placed.filter(({ call }) => call.status !== 200).length) / placed.length);
-  const [ofHot, ofOthers] = [rejectedPercent(hotCalls), rejectedPercent(otherCalls)];
-  // Calls wait in the admission queue first, so this share varies widely between seeds. It only shows that there was overload.
-  rig.expect(ofHot >= 33, `only ${ofHot} % of the calls with the hot routing key were rejected`);
+  const rejected = otherCalls.filter(({ call }) => call.status !== 200).length;
+  const ofOthers = Math.round((100 * rejected) / otherCalls.length);
   rig.expect(ofOthers <= 10, `${ofOthers} % of the calls with other routing keys were rejected`);
   rig.figures.set('the percentage of other calls that were rejected', {
     value: ofOthers,
