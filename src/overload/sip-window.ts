@@ -25,6 +25,7 @@ export interface ResponseKind {
   readonly isInitial: boolean;
   /** Whether the instance sends this response without lengthy work, so that a delay proves a queue. */
   readonly isPrompt: boolean;
+  readonly isRejection?: boolean;
 }
 
 const { queueMs, queueMsMin, burstMs, holdMs, requestsMax } = windowLimits;
@@ -47,6 +48,8 @@ export class Window {
   #decayedAtMs = 0;
   #clearedAtMs = -Infinity;
   #lastDelayMs = 0;
+  /** The delay of the latest first response that was no rejection. */
+  #servedDelayMs = 0;
   #lateAtMs = -Infinity;
   #lateInRow = 0;
   #tightUntilMs = -Infinity;
@@ -84,6 +87,16 @@ export class Window {
   /** Whether neither a request nor any later one has had a response. */
   isWaiting(ticket: number): boolean {
     return ticket >= this.#oldest;
+  }
+
+  /**
+   * Returns for how long a request has waited in the instance's queue. Call it before {@link responded}. A late 503 may
+   * have come from a carrier, so its delay counts only as far as the requests that the instance serves are late too.
+   */
+  queuedMs(ticket: number, delayMs: number, { isPrompt }: ResponseKind): number {
+    if (!this.isWaiting(ticket)) return 0;
+    if (isPrompt) return delayMs - this.usual.leastMs;
+    return Math.min(delayMs, this.#servedDelayMs) - (this.usual.targetMs - queueMs);
   }
 
   /** Returns which new sessions may be sent now. */
@@ -152,6 +165,7 @@ export class Window {
     const { usual } = this;
     const isLimited = nowMs < this.#tightUntilMs || this.#isLimitedElsewhere;
     const isLate = usual.isExceededBy(delayMs, kind.isPrompt);
+    if (kind.isRejection !== true) this.#servedDelayMs = delayMs;
     if (kind.isInitial) {
       usual.sample(delayMs, nowMs, isLimited);
       if (isLimited) this.#judgeLimit(ticket, delayMs, nowMs, kind);

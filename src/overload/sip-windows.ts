@@ -89,6 +89,7 @@ export type PipelineWindows = Pick<
   | 'hasRoom'
   | 'turnedAway'
   | 'sent'
+  | 'undelivered'
   | 'onChallenge'
   | 'responded'
 >;
@@ -128,11 +129,14 @@ export class InstanceWindows {
 
   /** Whether a request without room should wait: the excess may be a burst, or other requests are its cause. */
   mayWait(request: SipRequest, located: Located): boolean {
-    if (this.#options.view().level < featureLevels.admissionQueue) return false;
+    const { level, unavailable } = this.#options.view();
+    const { instance = '' } = located;
+    const isDown = unavailable.get(instance)?.health === 'gone';
+    if (level < featureLevels.admissionQueue || isDown) return false;
     const precedence = precedenceOf(request);
     // An overloaded peer rejects new sessions anyway, and would only add to its load by keeping them.
     if (this.#options.isCongested()) return precedence === 'urgent';
-    const gate = this.#gateOf(located.instance ?? '');
+    const gate = this.#gateOf(instance);
     if (gate.isBurst === true || gate.size === Infinity) return true;
     const isBystander = precedenceAt(gate, precedence, keyOf(located)) !== precedence;
     return isBystander || precedence === 'urgent';
@@ -185,6 +189,15 @@ export class InstanceWindows {
     return false;
   }
 
+  /** Clears a request that has not reached its instance, and would otherwise look like one that is queued there. */
+  undelivered(request: SipMessage, instance: string): void {
+    const sent = this.#find(idOf(request));
+    if (sent?.instance !== instance || sent.delayMs >= 0 || request.method === 'ACK') return;
+    // The time until a transport error must not become the instance's usual delay.
+    sent.isInitial = false;
+    this.#record(sent, false, 'pending', this.#options.clock.now());
+  }
+
   /** Calls back if the instance responds to a request that was just sent with 401 or 407. */
   onChallenge(request: SipMessage, callback: () => void): void {
     const sent = this.#find(idOf(request));
@@ -196,13 +209,10 @@ export class InstanceWindows {
     const sent = this.#sent && this.#find(idOf(response));
     if (sent === undefined || sent.isSettled || !this.#isCredible(response, sent)) return;
     const { status, cseqMethod } = response;
-    const { id, shared, onChallenge } = sent;
+    const { onChallenge } = sent;
     const outcome = sent.isInitial ? this.#outcomeOf(sent, response) : 'pending';
     const isPrompt = needsNoWork(response, outcome);
     const nowMs = this.#options.clock.now();
-    if (sent.isAtCoordinator && shared.mustReport(nowMs)) {
-      this.#report(sent.instance, { type: 'responded', id, isPrompt, outcome });
-    }
     if (cseqMethod === 'INVITE') this.#timeInvite(sent, nowMs);
     this.#record(sent, isPrompt, outcome, nowMs);
     if (status === 100) return;
@@ -303,13 +313,15 @@ export class InstanceWindows {
   }
 
   #record(sent: Sent, isPrompt: boolean, outcome: Outcome, nowMs: number): void {
-    const { shared, isInitial } = sent;
+    const { id, shared, isInitial } = sent;
     const { window } = shared;
+    if (sent.isAtCoordinator && shared.mustReport(nowMs))
+      this.#report(sent.instance, { type: 'responded', id, isPrompt, outcome });
     if (sent.delayMs < 0) {
       sent.delayMs = nowMs - sent.atMs;
-      const isQueued = isPrompt && window.isWaiting(sent.ticket);
-      if (isQueued) sent.queuedMs = sent.delayMs - window.usual.leastMs;
-      window.responded(sent.ticket, sent.atMs, nowMs, { isInitial, isPrompt });
+      const kind = { isInitial, isPrompt, isRejection: outcome === 'rejected' };
+      sent.queuedMs = window.queuedMs(sent.ticket, sent.delayMs, kind);
+      window.responded(sent.ticket, sent.atMs, nowMs, kind);
     }
     if (outcome === 'accepted') window.accepted(nowMs);
     if (outcome === 'rejected') window.rejected(sent.queuedMs, nowMs);

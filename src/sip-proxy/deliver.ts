@@ -139,7 +139,10 @@ function deliverBy(
   events.delivering(request, route.located, name);
   const isDelivered = ports.deliver(final, withMovedFlow(envelope, request), request.message, peer);
   if (isDelivered) counters.count('sip_requests', reason);
-  else events.unreached();
+  else {
+    events.unreached();
+    options.windows?.undelivered(request.message, name);
+  }
   return isDelivered;
 }
 

@@ -133,9 +133,10 @@ export class RelayedRequests {
 
   /** Routes a returned request again, from its original bytes and without the instance that returned it. */
   #reroute(bytes: Buffer, instance: string): void {
-    const { events, counters } = this.#options;
+    const { events, counters, windows } = this.#options;
     events.requestReturnedBy(instance);
     const parsed = parseSipMessage(bytes);
+    if (parsed.ok) windows?.undelivered(parsed.message, instance);
     const original = parsed.ok ? this.#parts.router.originalOf(parsed.message) : undefined;
     if (original === undefined) return this.#reject(bytes, unreachable);
     counters.count('sip_failovers', 'untaken');

@@ -66,6 +66,7 @@ export function readOnlyWindows(
     hasRoom: (instance, request) => windows.hasRoom(instance, request),
     turnedAway: ({ spilledFrom, instance }) => full(spilledFrom ?? instance),
     sent: () => false,
+    undelivered: ignored,
     onChallenge: ignored,
     responded: ignored,
   };

@@ -25,6 +25,8 @@ export interface ServerModel {
   readonly slowdown?: number;
   /** The server rejects an INVITE with 503, at little cost, if it has waited for longer than this. */
   readonly rejectsAboveMs?: number;
+  /** Changes that rejection, which by default follows 100 Trying and has a Retry-After. */
+  readonly rejectsWith?: Behaviour;
   /** By default, the server sends 100 Trying and answers at once. */
   readonly behaviour?: (request: TextMessage, server: string) => Behaviour;
 }
@@ -103,7 +105,9 @@ export class LoadedSite {
       const serviceMs = (1_000 * slowdown) / this.#layout.callsPerSecond;
       server.capacity = { serviceMs, queuedMax: queuedCallsMax, weigh };
       server.behaviour = (callId, request) =>
-        rejected.has(callId) ? { rejection: 503 } : behaviour(request, server.name);
+        rejected.has(callId)
+          ? { rejection: 503, ...model.rejectsWith }
+          : behaviour(request, server.name);
     }
   }
 

@@ -218,18 +218,24 @@ export function overloadScenarios(layout: Layout, runCount = 1): void {
     assert.ok(site.registrations.some(({ status }) => status === 200));
   });
 
-  it('keeps using servers that send 503 themselves, and leaves room for emergency calls', (t) => {
-    const site = new LoadedSite(layout);
-    site.setServers({ rejectsAboveMs: 200 });
-    site.offerCalls(3, 4_000);
-    site.run(4_000);
-    const ordinary = site.offerCalls(2.95, stepMs);
-    const emergencies = site.offerCalls(0.05, stepMs, 'urn:service:sos');
-    check(t, site, () => [
-      ['goodput', goodput(site, [...ordinary, ...emergencies]), 'at least', 80],
-      ['emergency calls completed', percent(steady(emergencies), isCompleted), 'at least', 95],
-    ]);
-  });
+  for (const [name, rejectsWith] of Object.entries({
+    '503': {},
+    'a bare 503': { omitsTrying: true, rejectionHeaders: [] },
+  })) {
+    it(`keeps using servers that send ${name} themselves, and leaves room for emergency calls`, (t) => {
+      const site = new LoadedSite(layout);
+      const behaviour = (): Behaviour => ({ ringMs: 0, ...rejectsWith });
+      site.setServers({ rejectsAboveMs: 200, rejectsWith, behaviour });
+      site.offerCalls(3, 4_000);
+      site.run(4_000);
+      const ordinary = site.offerCalls(2.95, stepMs);
+      const emergencies = site.offerCalls(0.05, stepMs, 'urn:service:sos');
+      check(t, site, () => [
+        ['goodput', goodput(site, [...ordinary, ...emergencies]), 'at least', 80],
+        ['emergency calls completed', percent(steady(emergencies), isCompleted), 'at least', 95],
+      ]);
+    });
+  }
 
   it('moves calls away from a server that challenges them and then rejects them', (t) => {
     const site = new LoadedSite(layout);
