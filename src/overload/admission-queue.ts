@@ -2,6 +2,7 @@ import { SourceQuota, type Reservation } from '../base/source-quota.ts';
 import { Timer } from '../base/timer.ts';
 import type { Located } from '../routing/locate.ts';
 import type { Rejection } from '../sip/index.ts';
+import { followsAnother } from '../sip-proxy/classify.ts';
 import type { PipelineOptions } from '../sip-proxy/ports.ts';
 import { chargedAddress, type SipRequest } from '../sip-proxy/request.ts';
 import { usableVia } from '../sip-proxy/flows/client-address.ts';
@@ -26,6 +27,12 @@ interface Waiting {
   readonly room: Reservation;
 }
 
+class Lane {
+  /** The waiting requests by the branch of our Via, in the order in which they are offered next. */
+  readonly requests = new Map<string, Waiting>();
+  readonly quota = new SourceQuota(admissionQueueLimits.requestsMax, admissionQueueLimits.bytesMax);
+}
+
 const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause: 'cancel' };
 const { waitMsMax, retryMs, retriesMax, releasedShare } = admissionQueueLimits;
 
@@ -38,18 +45,15 @@ export class AdmissionQueue {
   readonly #options: PipelineOptions;
   readonly #host: AdmissionHost;
   readonly #timer: Timer;
-  /** The waiting requests by the branch of our Via, in the order in which they are offered next. */
-  readonly #waiting = new Map<string, Waiting>();
-  readonly #quota = new SourceQuota(
-    admissionQueueLimits.requestsMax,
-    admissionQueueLimits.bytesMax,
-  );
+  /** Calls wait apart from other requests, so that a registration storm takes neither their room nor their turn. */
+  readonly #calls = new Lane();
+  readonly #others = new Lane();
 
   constructor(options: PipelineOptions, host: AdmissionHost) {
     this.#options = options;
     this.#host = host;
     this.#timer = new Timer(options, () => {
-      if (options.windows !== undefined) this.#retry(options.windows);
+      for (const lane of [this.#calls, this.#others]) this.#retry(lane, options.windows!);
     });
   }
 
@@ -71,32 +75,34 @@ export class AdmissionQueue {
   add(request: SipRequest, located: Located): boolean {
     const { windows, now, counters } = this.#options;
     const name = nameOf(request);
-    if (this.#waiting.has(name)) return true;
-    const room = this.#quota.reserve(chargedAddress(request), request.message.bytes.length);
+    const { requests, quota } = this.#laneOf(request);
+    if (requests.has(name)) return true;
+    const room = quota.reserve(chargedAddress(request), request.message.bytes.length);
     if (request.queuedSinceMs === undefined || room === undefined)
       counters.count('sip_admission_queue', room === undefined ? 'full' : 'waited');
     if (room === undefined) return false;
     const { queuedSinceMs = now() } = request;
     const size = windows?.sizeOf(located.instance ?? '') ?? Infinity;
     const copy = { ...detached(request), queuedSinceMs, lookedUp: undefined };
-    this.#waiting.set(name, { request: copy, located, size, room });
+    requests.set(name, { request: copy, located, size, room });
     this.#timer.noLaterThan(now() + retryMs);
     return true;
   }
 
   /** Handles a request of a waiting transaction. Returns false if that request is still to be routed. */
   absorbs(request: SipRequest): boolean {
-    if (this.#waiting.size === 0) return false;
+    const { requests, quota } = this.#laneOf(request);
+    if (requests.size === 0) return false;
     const { message, arrival } = request;
     const name = nameOf(request);
-    const waiting = this.#waiting.get(name);
+    const waiting = requests.get(name);
     if (waiting?.request.arrival.address !== arrival.address) return false;
     if (message.method === waiting.request.message.method) {
       this.#options.counters.count('sip_drops', 'still-queued');
       return true;
     }
-    this.#waiting.delete(name);
-    this.#quota.release(waiting.room);
+    requests.delete(name);
+    quota.release(waiting.room);
     if (message.method !== 'CANCEL' || arrival.transport === 'UDP') {
       // A CANCEL or ACK follows a response (RFC 3261 section 9.1), so another peer has probably delivered a retransmission.
       // If none has, the INVITE expires, and the directory then rejects its retransmissions too.
@@ -108,27 +114,31 @@ export class AdmissionQueue {
     return true;
   }
 
+  #laneOf({ message }: SipRequest): Lane {
+    return message.method === 'INVITE' || followsAnother(message) ? this.#calls : this.#others;
+  }
+
   /** Routes those requests again that now have room or must be rejected. The others go to the end of the queue. */
-  #retry(windows: PipelineWindows): void {
+  #retry({ requests, quota }: Lane, windows: PipelineWindows): void {
     const released = new Map<string | undefined, number>();
-    let left = Math.min(retriesMax, this.#waiting.size);
-    for (const [name, waiting] of this.#waiting) {
+    let left = Math.min(retriesMax, requests.size);
+    for (const [name, waiting] of requests) {
       if (left-- === 0) break;
       const { request, located, size, room } = waiting;
-      this.#waiting.delete(name);
+      requests.delete(name);
       const instance = this.hasExpired(request)
         ? undefined
         : windows.place(request, located)?.instance;
       const count = released.get(instance) ?? 0;
       if (instance === undefined ? this.accepts(request, located) : count >= size * releasedShare) {
-        this.#waiting.set(name, waiting);
+        requests.set(name, waiting);
         continue;
       }
       released.set(instance, count + 1);
-      this.#quota.release(room);
+      quota.release(room);
       this.#host.route(request);
     }
-    if (this.#waiting.size > 0) this.#timer.noLaterThan(this.#options.now() + retryMs);
+    if (requests.size > 0) this.#timer.noLaterThan(this.#options.now() + retryMs);
   }
 }
 

@@ -67,7 +67,7 @@ export const windowLimits = {
 export const admissionQueueLimits = {
   /** A session gets 503 after this time. It falls between two retransmissions of an INVITE (RFC 3261 timer A). */
   waitMsMax: 10_000,
-  /** The number of sessions that may wait, and their total size. Further ones get 503. */
+  /** The number of calls that may wait, and their total size. Other requests have as much room. Further ones get 503. */
   requestsMax: 4_096,
   bytesMax: 16_777_216,
   /** The interval at which waiting sessions are offered again, and the most that are offered at a time. */

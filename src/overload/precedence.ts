@@ -1,4 +1,4 @@
-import type { Precedence } from '../cluster/gate.ts';
+import type { Gate, Precedence } from '../cluster/gate.ts';
 import { hashOfDigest } from '../ring/index.ts';
 import { isFreeChoice } from '../routing/envelope.ts';
 import type { Located } from '../routing/locate.ts';
@@ -27,13 +27,26 @@ export function maySpill({ message }: SipRequest, located: Located): boolean {
 }
 
 /** Returns the abbreviated routing key if it binds the request to its instance, and '' otherwise. */
-export function keyOf({ reason, keyDigest }: Located): string {
+function keyOf({ reason, keyDigest }: Located): string {
   return reason === 'fallback' || isFreeChoice(reason)
     ? ''
     : hashOfDigest(keyDigest).slice(0, keyCharacters);
 }
 
-/** Returns the key under which a new session counts in the search for hot keys. */
-export function competingKeyOf(request: SipMessage, located: Located): string {
-  return request.method === 'INVITE' ? keyOf(located) : backgroundKey;
+/** Returns the key that decides whether a new session is a cause of the overload or a bystander. */
+export function competingKeyOf({ method }: SipMessage, located: Located): string {
+  return method === 'INVITE' ? keyOf(located) : backgroundKey;
+}
+
+/**
+ * Returns the key under which an admitted session counts in the search for hot keys. A call that has waited for a
+ * registration storm counts for that storm, or the backlog of such calls would be rejected as an excess of calls.
+ */
+export function countedKeyOf(
+  { message, queuedSinceMs }: Pick<SipRequest, 'message' | 'queuedSinceMs'>,
+  located: Located,
+  { hotKeys }: Gate,
+): string {
+  const isBacklog = queuedSinceMs !== undefined && hotKeys.includes(backgroundKey);
+  return isBacklog ? backgroundKey : competingKeyOf(message, located);
 }

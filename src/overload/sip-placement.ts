@@ -4,7 +4,7 @@ import type { Located } from '../routing/locate.ts';
 import { consistentHash, selectInstances } from '../routing/selection.ts';
 import type { SipRequest } from '../sip-proxy/request.ts';
 import { windowLimits } from './limits.ts';
-import { keyOf, maySpill, precedenceOf } from './precedence.ts';
+import { competingKeyOf, maySpill, precedenceOf } from './precedence.ts';
 
 /*
  * Decides where a new SIP session goes in view of the overload windows. A call that finds its instance's window full
@@ -63,7 +63,7 @@ function withRoom(
   if (gate.size === Infinity) return instance;
   const precedence = precedenceOf(request);
   const isFree = maySpill(request, located);
-  const key = keyOf(located);
+  const key = competingKeyOf(request.message, located);
   const hasRoom = (at: Gate, wanted: Precedence): boolean =>
     admits(at, afterWaiting(request, precedenceAt(at, wanted, key)), key);
   if (hasRoom(gate, isFree ? 'normal' : precedence)) return instance;

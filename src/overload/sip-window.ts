@@ -288,12 +288,13 @@ export class Window {
   /** Whether the waiting requests are more than a random burst: too old, or too many to be cleared in time. */
   #hasQueue(nowMs: number): boolean {
     const { targetMs } = this.usual;
-    if (this.#oldestAgeMs(nowMs) <= targetMs) return false;
+    // In a flood, each further moment of tolerance adds a multiple of itself to the queue.
+    if (this.#oldestAgeMs(nowMs) <= targetMs - queueMs / 2) return false;
     const waiting = this.waiting(nowMs);
     const lateMs = this.#oldestAgeMs(nowMs) - targetMs;
     if (lateMs > burstMs) return waiting >= windowLimits.evidenceMin;
     const burstMin = (windowLimits.burstRequests * targetMs) / queueMs;
-    return lateMs > 0 && waiting >= Math.max(burstMin, this.#clearedIn(targetMs + burstMs));
+    return waiting >= Math.max(burstMin, this.#clearedIn(targetMs + burstMs));
   }
 
   /** Returns the number of requests that the instance clears in a given time, if it is busy throughout. */

@@ -1,6 +1,6 @@
 import { admits, openGate, precedenceAt, type Gate } from '../cluster/gate.ts';
 import { windowLimits } from './limits.ts';
-import { competingKeyOf, keyOf, precedenceOf } from './precedence.ts';
+import { competingKeyOf, countedKeyOf, precedenceOf } from './precedence.ts';
 import { SharedWindow } from './shared-window.ts';
 import { place, type InstanceLoads } from './sip-placement.ts';
 import type { Clock } from '../base/clock.ts';
@@ -138,7 +138,8 @@ export class InstanceWindows {
     if (this.#options.isCongested()) return precedence === 'urgent';
     const gate = this.#gateOf(instance);
     if (gate.isBurst === true || gate.size === Infinity) return true;
-    const isBystander = precedenceAt(gate, precedence, keyOf(located)) !== precedence;
+    const key = competingKeyOf(request.message, located);
+    const isBystander = precedenceAt(gate, precedence, key) !== precedence;
     return isBystander || precedence === 'urgent';
   }
 
@@ -180,7 +181,7 @@ export class InstanceWindows {
     const { shared, atMs } = sent;
     if (isInitial && request.queuedSinceMs !== undefined) shared.released(atMs);
     if (!shared.isShared(atMs) && !shared.window.isLate(atMs)) return false;
-    const key = isInitial ? competingKeyOf(message, located) : undefined;
+    const key = isInitial ? countedKeyOf(request, located, shared.gate(atMs)) : undefined;
     if (shared.mustReport(atMs)) {
       sent.isAtCoordinator = true;
       this.#report(instance, { type: 'sent', id, key });
@@ -211,7 +212,7 @@ export class InstanceWindows {
     const { status, cseqMethod } = response;
     const { onChallenge } = sent;
     const outcome = sent.isInitial ? this.#outcomeOf(sent, response) : 'pending';
-    const isPrompt = needsNoWork(response, outcome);
+    const isPrompt = needsNoWork(response);
     const nowMs = this.#options.clock.now();
     if (cseqMethod === 'INVITE') this.#timeInvite(sent, nowMs);
     this.#record(sent, isPrompt, outcome, nowMs);
@@ -391,12 +392,8 @@ export function windowFull({ method, callId, cseqNumber }: SipMessage): Rejectio
 }
 
 /** Whether a server sends a response without lengthy work. Other responses may wait for a user or a distant device. */
-function needsNoWork(response: SipMessage, outcome: Outcome): boolean {
-  const { status, cseqMethod: method } = response;
-  if (status === 100 || method === 'BYE' || method === 'CANCEL' || method === 'REGISTER')
-    return true;
-  // With Retry-After, a server reports its own overload (RFC 3261 section 21.5.4).
-  return outcome === 'rejected' && response.header('retry-after') !== undefined;
+function needsNoWork({ status, cseqMethod: method }: SipMessage): boolean {
+  return status === 100 || method === 'BYE' || method === 'CANCEL' || method === 'REGISTER';
 }
 
 /** Returns a hash that a request shares with its retransmissions and responses, whichever Via is on top. */
