@@ -207,17 +207,8 @@ export class SipMonitor {
       return true;
     }
     this.#health.heard();
-    const affectsHealth = status >= 200 && this.#health.needsStatus(status);
-    if (!affectsHealth) return false;
-    const text = message.toString('latin1');
-    if (continuing.test(text)) return false;
-    // A call that another server has rejected before is likely to fail here too, however healthy this server is.
-    const isRetry = text.includes(`;${attemptParameter}=`);
-    if (isRetry && this.#options.health.statuses.includes(status)) return false;
-    // The request to which this responds is at least as old as the latest one.
-    const isSlow = this.#options.now() - this.#requestedAtMs > healthLimits.ownRejectionMsMax;
-    const isPassedOn = (isSlow || isCalleeFailure(text)) && !registering.test(text);
-    this.#health.answered(status, calleeIn(text), isPassedOn);
+    if (status >= 200 && this.#health.needsStatus(status))
+      this.#judgeFinal(status, message.toString('latin1'));
     return false;
   }
 
@@ -247,6 +238,17 @@ export class SipMonitor {
   /** Records that the transport has refreshed the server's address, which it does periodically, and can send to it. */
   resolved(): void {
     if (this.health === 'up') this.#repeatSentByProbes();
+  }
+
+  #judgeFinal(status: number, text: string): void {
+    if (continuing.test(text)) return;
+    // A call that another server has rejected before is likely to fail here too, however healthy this server is.
+    const isRetry = text.includes(`;${attemptParameter}=`);
+    if (isRetry && this.#options.health.statuses.includes(status)) return;
+    // The request to which this responds is at least as old as the latest one.
+    const isSlow = this.#options.now() - this.#requestedAtMs > healthLimits.ownRejectionMsMax;
+    const isPassedOn = (isSlow || isCalleeFailure(text)) && !registering.test(text);
+    this.#health.answered(status, calleeIn(text), isPassedOn);
   }
 
   #probeAnswered(status: number): void {
