@@ -67,6 +67,7 @@ export class Window {
   #rejectedShare = 0;
   #rejectionsInRow = 0;
   #acceptedAtMs = -Infinity;
+  #rejectedAtMs = -Infinity;
   #pausedUntilMs = -Infinity;
   readonly #recentKeys: string[] = [];
   #hotKeys: readonly string[] | undefined = none;
@@ -127,6 +128,11 @@ export class Window {
   /** Whether the instance has accepted a new session within the last second. */
   hasAccepted(nowMs: number): boolean {
     return nowMs - this.#acceptedAtMs < 1_000;
+  }
+
+  /** Whether the instance has rejected a new session within `holdMs`. */
+  hasRejected(nowMs: number): boolean {
+    return nowMs - this.#rejectedAtMs < holdMs;
   }
 
   /** Enters a request, and returns its ticket for {@link responded}. Do not enter retransmissions. */
@@ -192,12 +198,15 @@ export class Window {
    * @param queuedMs the time that this session provably spent in the instance's queue
    */
   rejected(queuedMs: number, nowMs: number): void {
-    const isInRow = ++this.#rejectionsInRow >= windowLimits.rejectionsInRowMin;
+    this.#rejectedAtMs = nowMs;
+    const wasQueued = queuedMs > 2 * queueMsMin;
+    // Calls pass the window of an instance that rejects everything, which would keep an overloaded one in that state.
+    const isInRow = !wasQueued && ++this.#rejectionsInRow >= windowLimits.rejectionsInRowMin;
     if (isInRow && nowMs - this.#acceptedAtMs > holdMs) {
       this.#hold(nowMs);
       this.#pausedUntilMs = nowMs + windowLimits.pauseMs;
     }
-    if (queuedMs <= 2 * queueMsMin) return;
+    if (!wasQueued) return;
     this.#decay(nowMs);
     this.#cleared = Math.max(0, this.#cleared - 1);
     this.#served = Math.max(0, this.#served - 1);

@@ -148,10 +148,15 @@ export class InstanceWindows {
     return this.#gateOf(instance).size;
   }
 
-  /** Whether an instance has room for a call that another one has rejected. A burst is no reason to lose that call. */
+  /**
+   * Whether an instance has room for a call that another one has rejected. A burst is no reason to lose that call, unless
+   * this instance rejects calls too, and a longer queue would only make it reject more.
+   */
   hasRoom(instance: string, request: SipRequest): boolean {
     const gate = this.#gateOf(instance);
-    return gate.isRejectingAll || gate.isBurst === true || admits(gate, precedenceOf(request));
+    if (gate.isRejectingAll || admits(gate, precedenceOf(request))) return true;
+    const hasRejected = this.#windows.get(instance)?.window.hasRejected(this.#options.clock.now());
+    return gate.isBurst === true && hasRejected !== true;
   }
 
   /** Records that a request found the window of its first instance full. */
