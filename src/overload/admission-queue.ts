@@ -53,7 +53,9 @@ export class AdmissionQueue {
     this.#options = options;
     this.#host = host;
     this.#timer = new Timer(options, () => {
-      for (const lane of [this.#calls, this.#others]) this.#retry(lane, options.windows!);
+      const { windows } = options;
+      if (windows === undefined) return;
+      for (const lane of [this.#calls, this.#others]) this.#retry(lane, windows);
     });
   }
 

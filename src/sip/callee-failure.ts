@@ -9,9 +9,6 @@ export function isCalleeFailure(responseText: string): boolean {
   return calleeCause.test(responseText);
 }
 
-/** The Via parameter that numbers the attempts of an incoming call, which all have the same branch. */
-export const attemptParameter = 'sra';
-
 /** Returns the URI in the To header, which a request and its responses share. */
 export function calleeIn(messageText: string): string {
   return /^(?:To|t)[ \t]*:[^\r\n]*?((?:sips?|tel|urn):[^;>\s]+)/im.exec(messageText)?.[1] ?? '';

@@ -13,7 +13,7 @@
  * status with which to reject a request that two SIP stacks could interpret differently.
  */
 
-export { attemptParameter, calleeIn, isCalleeFailure } from './callee-failure.ts';
+export { calleeIn, isCalleeFailure } from './callee-failure.ts';
 export * from './client-transaction.ts';
 export { isHeaderNamed } from './custom-headers.ts';
 export * from './dialog.ts';
@@ -50,4 +50,4 @@ export { isToken } from './token.ts';
 export { assignmentKey, TransactionMemory, type Assignment } from './transaction-memory.ts';
 export { parseNameAddress, parseUri, splitHostPort, type NameAddress } from './uri.ts';
 export { isAnswerable, isBadResponse, validateRequest, type Rejection } from './validate.ts';
-export { parameterTexts, readVia, viaParameter, type Via } from './via.ts';
+export { attemptParameter, parameterTexts, readVia, viaParameter, type Via } from './via.ts';

@@ -2,6 +2,9 @@ import { decimal } from './decimal.ts';
 import { isBlank, withoutWhiteSpace } from './token.ts';
 import { splitHostPort } from './uri.ts';
 
+/** The Via parameter that numbers the attempts of an incoming call, which all have the same branch. */
+export const attemptParameter = 'sra';
+
 /** One Via value (RFC 3261 section 20.42). */
 export interface Via {
   /** The offsets of this value in the message. A comma or the end of the line follows it. */

@@ -40,7 +40,6 @@ import {
   admissionLimits,
   forwardingLimits,
   pipelineLimits,
-  retryLimits,
   slowLinkLimits,
   sourceNameLimits,
   trunkLimits,
@@ -115,8 +114,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
   calls: [
     ['Queueing delay at an overloaded instance', time(windowLimits.queueMs), 'New calls go to another instance, or wait at the peer.', 'sip.overload.windows sip_failovers{window-full} sip_admission_queue{waited}'],
     ['Excess of new sessions that counts as a burst', time(windowLimits.excessMsMin), 'New sessions without room get 503 at once.', 'sip_refusals{window-full}'],
-    ['New sessions that wait for an overloaded instance', `${count(admissionQueueLimits.requestsMax)} or ${bytes(admissionQueueLimits.bytesMax)}, shared, for ${time(admissionQueueLimits.waitMsMax)}`, 'The request gets 503.', 'sip_admission_queue{full} sip_refusals{window-full}'],
-    ['Retries of rejected calls that do not help', `${retryLimits.spareTokens}, then one for ${1 / retryLimits.tokensPerCall} accepted calls and one every ${time(retryLimits.tokenMs)}`, 'The caller gets the rejection.', 'sip.failover.budget sip_retries_withheld{budget}'],
+    ['Calls, and separately other new sessions, that wait for an overloaded instance', `${count(admissionQueueLimits.requestsMax)} or ${bytes(admissionQueueLimits.bytesMax)}, shared, for ${time(admissionQueueLimits.waitMsMax)}`, 'The request gets 503.', 'sip_admission_queue{full} sip_refusals{window-full}'],
     ['Emergency calls waiting at an overloaded instance', `twice the window, plus ${windowLimits.urgentPlaces}`, 'Further emergency calls wait at the peer.', 'sip_admission_queue{waited}'],
     ['Forwarded transactions with state, in one process', `${count(forwardingLimits.transactionsMax)} or ${bytes(forwardingLimits.bytesMax)}, shared`, 'Further requests are forwarded without failover or retransmission.', 'sip_transactions{table-full}'],
     ['Time for which a gateway is tried last after Retry-After', time(trunkLimits.pauseMsMax), 'A longer time is shortened.', 'sip_gateway_pauses{shortened}'],

@@ -84,7 +84,10 @@ request_route {
   t_relay();
 }
 failure_route[NEXT_SERVER] {
-  if ((t_branch_timeout() || t_check_status("503")) && ds_next_dst()) t_relay();
+  if ((t_branch_timeout() || t_check_status("503")) && ds_next_dst()) {
+    t_on_failure("NEXT_SERVER");
+    t_relay();
+  }
 }
 `;
   await runKamailio(t, port, configuration);
