@@ -3,13 +3,13 @@ export const mask = '(secret)';
 
 /** Matches the names of headers and query parameters that usually carry credentials. */
 export const credentialNames =
-  /auth|cookie|secret|pass|pwd|psk|token|key|credential|sig|hmac|jwt|bearer|session|login|verif|assertion/iu;
+  /auth|cookie|secret|passw|token|key|credential|signature|hmac|jwt|bearer|session|login|verif|assertion|[cx]srf|(?<![a-z])(?:pass|pw|psk|sig|code)/iu;
 
 /** Masks the user information (RFC 3986 section 3.2.1) and the credentials in the query of each URL or path in a text. */
 export function withoutUrlSecrets(text: string): string {
   return text
-    .replaceAll(/:\/\/[^\s/]*@/gu, `://${mask}@`)
-    .replaceAll(/([?&][^\s?&=]+=)[^\s&]+/gu, (pair, name: string) =>
+    .replaceAll(/:\/\/[^\s/"<>]*@/gu, `://${mask}@`)
+    .replaceAll(/([?&][^\s?&=]+=)[^\s&"<>]+/gu, (pair, name: string) =>
       credentialNames.test(name) ? name + mask : pair,
     );
 }

@@ -11,7 +11,7 @@ const secretKeys = /(?:secret|password|token)$/iu;
 /** The properties that `processConfig` adds for a worker process, which are not keys of the configuration file. */
 const processMembers: ReadonlySet<string> = new Set(['instance', 'others', 'isShared']);
 /** Matches a value that begins with an authentication scheme (RFC 9110 section 11.4), whatever its header is called. */
-const credentials = /^\s*(?:basic|bearer|digest|negotiate|token) /iu;
+const credentials = /^\s*(?:api-?key|basic|bearer|digest|negotiate|token) /iu;
 
 /**
  * Converts a configuration back to the form of the file, with every default written out and every secret masked,

@@ -48,6 +48,8 @@ describe('a configuration that is shown', () => {
         'X-API-KEY: { template: hidden }',
         'X-Origin-Verify: hidden',
         'X-Jwt: hidden',
+        'X-Access-Code: hidden',
+        'X-Api: ApiKey hidden',
         'X-Db-Passwd: hidden',
         'X-Session-Id: hidden',
         'X-Upstream: Bearer hidden',
@@ -75,6 +77,14 @@ pools: { web: { health: { path: '/?apikey=hidden' } } }`),
     assert.doesNotMatch(text, /hidden/u);
     for (const rest of ['@b/@me/', 'full=1&Access_Token=(secret)&x=2'])
       assert.ok(text.includes(rest));
+  });
+
+  it('leaves harmless headers as they are', () => {
+    const value = 'a="https://a.example",b="mailto:x@y"';
+    const headers = `{ X-Design: '${value}', X-Cache-Bypass: shown }`;
+    const listener = `{ responseHeaders: { set: ${headers} } }`;
+    const text = stringify(shownConfig(read(`http: { listeners: [${listener}] }\n${embedded}`)));
+    for (const rest of [value, 'X-Cache-Bypass: shown']) assert.ok(text.includes(rest), rest);
   });
 
   it('is not quoted with the credentials of a URL in an error', () => {

@@ -159,7 +159,9 @@ describe('A retransmitted INVITE whose instance has died', () => {
   const digest = digestOf(invite.callId);
   const [, successor, other, last] = clusterView('a', four).ring.successors(digest, 4);
 
-  function retransmit(meanwhile: (keyOverrides: KeyOverrides, peer) => void): PipelinePeer {
+  function retransmit(
+    meanwhile: (keyOverrides: KeyOverrides, peer: PipelinePeer) => void,
+  ): PipelinePeer {
     const keyOverrides = new KeyOverrides();
     const peer = new PipelinePeer('a', clusterView('a', four), { keyOverrides });
     assert.equal(peer.route(invite), 'b');

@@ -42,6 +42,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
         isTls: options.connectTls !== undefined,
         nowMs: () => this.nowMs(),
         size: () => this.connections,
+        tunnels: () => this.tunnels,
         sharers: options.sharers ?? (() => 0),
         raised: () => this.count('soft-limit-raised'),
       });
@@ -91,7 +92,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     if (soft === undefined || this.isStopped) return false;
     this.open.delete(connection);
     soft.remove(connection);
-    if (soft.working === 0 || (how === 'refused' && !this.#mayRefuseAsFull(soft))) {
+    if (soft.working === 0 || (how === 'refused' && !this.#mayRefuseAsFull())) {
       soft.value = Infinity;
       // The waiting requests would otherwise find out only `connectingMax` at a time that the server is down.
       if (how === 'refused') this.expire(0, (late) => late.fail('refused'));
@@ -103,7 +104,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
         return false;
     } else {
       if (!soft.isFull) this.#fullSinceMs = this.nowMs();
-      soft.rejected();
+      soft.rejected(how === 'refused');
       exchange.hasMetFullServer = true;
       this.limitReached('soft-limit-held', soft.working);
     }
@@ -232,16 +233,12 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
   }
 
   /**
-   * Returns whether a refused or timed-out connection shows that the server is full. A server that shuts down also
-   * refuses connections while it finishes its requests, so a request fails over at once if the pool is small.
+   * Returns whether a request waits after a refused or timed-out connection. A server that shuts down also refuses
+   * connections while it finishes its requests, so the request fails over if it can.
    */
-  #mayRefuseAsFull(soft: SoftLimit<UpstreamHttpConnection>): boolean {
-    if (this.nowMs() - this.aliveAtMs >= httpTimeouts.upstreamQueueMs) return false;
-    return (
-      soft.isFull ||
-      this.open.size >= soft.limits.initial ||
-      this.options.hasAlternative?.() !== true
-    );
+  #mayRefuseAsFull(): boolean {
+    const isAlive = this.nowMs() - this.aliveAtMs < httpTimeouts.upstreamQueueMs;
+    return isAlive && this.options.hasAlternative?.() !== true;
   }
 
   #takeIdle(serverName: string | undefined): UpstreamHttpConnection | undefined {

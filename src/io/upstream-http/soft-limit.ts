@@ -21,6 +21,7 @@ export interface SoftLimitPool {
   nowMs(): number;
   /** Returns the number of connections, including tunnels and those that are still opening. */
   size(): number;
+  tunnels(): number;
   /** Returns the number of other processes that deliver to the same server. */
   sharers(): number;
   /** Called when the server has kept a connection above the limit. */
@@ -38,6 +39,7 @@ export class SoftLimit<Connection extends object> {
   readonly #pausing = new Set<Connection>();
   readonly #pausingLong = new Set<Connection>();
   #rejectedAtMs = -Infinity;
+  #wasRefused = false;
   #freedAtMs = -Infinity;
   #droppedAtMs = -Infinity;
   #sweptSize = 0;
@@ -91,6 +93,8 @@ export class SoftLimit<Connection extends object> {
     const { initial, pauseMs, longPauseMs, connectingMax } = this.limits;
     const rank = this.#connecting.get(connection) ?? 0;
     this.#connecting.delete(connection);
+    // A refusal loses no request, so that limit need not rise slowly. The server may only have restarted.
+    if (this.#wasRefused) this.value = Infinity;
     const end = (): void => {
       this.remove(connection);
       if (rank > this.value) this.#pool.raised();
@@ -102,7 +106,8 @@ export class SoftLimit<Connection extends object> {
     if (this.#pool.isTls || !(mayBeFull || isAtRisk)) return end();
     this.#pause(connection, pauseMs, () => {
       // A server that is full, or is working through a burst, may take much longer to look at a new connection.
-      const isInBurst = rank > initial && this.#pool.size() > this.#settledSize + connectingMax;
+      const isGrowing = this.#pool.size() > this.#settledSize + connectingMax;
+      const isInBurst = isGrowing && rank - this.#pool.tunnels() > initial;
       if (isRepeatable || !(isInBurst || rank > this.value)) return end();
       this.#pausingLong.add(connection);
       this.#pause(connection, longPauseMs, end);
@@ -123,7 +128,8 @@ export class SoftLimit<Connection extends object> {
   }
 
   /** Call this when the server has rejected a connection that the pool no longer counts. */
-  rejected(): void {
+  rejected(wasRefused: boolean): void {
+    this.#wasRefused = wasRefused;
     this.value = this.#pool.size();
     this.#rejectedAtMs = this.#pool.nowMs();
   }

@@ -29,8 +29,10 @@ interface Failure extends Pick<Attempt, 'account' | 'phone' | 'isRegister'> {
   readonly nonces?: readonly string[];
   /** Only a peer of 0.4.0 reads this member. It ignores a `forbidden` failure of a registered phone. */
   readonly kind: string;
-  /** Only a peer of 0.4.0 writes this member. Such a peer also reports failures without any proof. */
+  /** Only a peer of 0.4.0 writes these members. Such a peer also reports failures without any proof. */
   readonly exchange?: string;
+  readonly isServerChallenging?: boolean;
+  readonly isServerAccepting?: boolean;
 }
 
 /** Collects the failures of each source in one shard. Its keepers count each failure once, and its owner issues the ban. */
@@ -57,7 +59,9 @@ export class Evidence {
     this.#parts = parts;
     this.#timer = new Timer(clock, () => this.#judgeDue());
     this.#failures = tables.define<Failure>({
-      ...{ ...common, name: 'auth-failures', lifeMs: () => (settings() ?? banDefaults).withinMs },
+      ...common,
+      name: 'auth-failures',
+      lifeMs: () => (settings() ?? banDefaults).withinMs,
       onChange: ({ key, value, before }) => {
         if (before !== undefined) this.#forget(key, before);
         if (value === undefined) return;
@@ -65,11 +69,19 @@ export class Evidence {
         else this.#judgeLater(key);
       },
     });
-    const define = (name: string, level: number, lifeMs: number): SharedTable<number> =>
-      tables.define<number>({ ...common, name, level, lifeMs: () => lifeMs, merge: Math.max });
+    const latest = { ...common, merge: Math.max };
     // Only peers of 0.4.0 use this table.
-    define('auth-passes', common.level, transactionLimits.timeoutMs);
-    this.#nonces = define('auth-nonces', featureLevels.provenFailures, banLimits.nonceMs);
+    tables.define<number>({
+      ...latest,
+      name: 'auth-passes',
+      lifeMs: () => transactionLimits.timeoutMs,
+    });
+    this.#nonces = tables.define<number>({
+      ...latest,
+      name: 'auth-nonces',
+      level: featureLevels.provenFailures,
+      lifeMs: () => banLimits.nonceMs,
+    });
   }
 
   challenged(source: string, nonce: string): void {

@@ -39,10 +39,13 @@ const laterReport: Partial<PeerReport> = {
 
 const call = { callId: 'call-1@client', ageMs: 9_000, isRinging: false, silentMs: 4_000 };
 const shard = { instance: 'p2', rank: 0, isOwner: true, isCaughtUp: true, isComplete: true };
+const failures = ['p2', 'calls', [9, 0, 0, 0, 503, 4], [['503 overload', 3]]] as const;
 
 /** The members that reports have gained since 0.4.0. */
 const latestReport: Partial<PeerReport> = {
   oldestCalls: [call],
+  traffic: [failures],
+  trunkTraffic: [failures],
   shards: (['confirms-all', 'denies-all', 'silent'] as const).map((probeObstacle) => ({
     ...shard,
     ...{ calls: 1, registrations: 0, oldestCalls: [call], probeObstacle },

@@ -236,12 +236,24 @@ describe('An HTTP server without a configured connectionsMax', { timeout: 60_000
     assert.ok(site.counted('soft-limit-held') > 1);
   });
 
-  it('lets a request fail over at once when it shuts down with few connections', async (t) => {
+  it('lets a request fail over at once when it shuts down with many connections', async (t) => {
     const site = await new Site().start(t, {}, { hasAlternative: () => true });
-    await site.hold(1);
+    await site.hold(2 * limits.initial);
     site.server.close();
     assert.equal(await site.post(), 'refused');
     assert.equal(site.counted('soft-limit-held'), 0);
+  });
+
+  it('gets all waiting requests at once when it has restarted', async (t) => {
+    const site = await new Site().start(t);
+    const { port } = site.server.address() as AddressInfo;
+    await site.hold(1);
+    site.server.close();
+    const all = site.hold(8);
+    await until(() => site.pool.waiting === 8);
+    site.server.listen(port, '127.0.0.1');
+    await all;
+    assert.equal(site.counted('soft-limit-raised'), 0);
   });
 
   for (const [way, health] of [
