@@ -15,7 +15,8 @@ export const httpSteeringLimits = {
 export const queueGrowthLimits = {
   /** The number by which lost requests must outnumber responses, and by which the queue must have grown. */
   lossesMin: 5,
-  /** Requests that are lost within this time count once for that number, because an interrupted batch ends all at once. */
+  /** They must be lost at so many moments that are this far apart, because an interrupted batch ends all at once. */
+  momentsMin: 3,
   momentMs: 50,
   /** The share of the rise of the response time that the additional requests must explain. */
   explainedShare: 0.75,

@@ -74,7 +74,7 @@ export class QueueGrowth {
     }
     const lossesMs = [...this.#lossesMs.slice(1 - limits.evidenceMin), nowMs - sentAtMs];
     this.#lossesMs = lossesMs;
-    if (Math.min(lossesMs.length, this.#moments) < limits.lossesMin) return undefined;
+    if (lossesMs.length < limits.lossesMin || this.#moments < limits.momentsMin) return undefined;
     const patienceMs = lossesMs.toSorted((a, b) => a - b)[lossesMs.length >> 1]!;
     const isRecent = nowMs - this.#frontSentAtMs <= limits.recentFactor * patienceMs;
     return isRecent ? this.#overloadFor(patienceMs) : undefined;

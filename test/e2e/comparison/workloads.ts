@@ -98,6 +98,23 @@ const accountPage = (_: number, random: () => number): Omit<Arrival, 'atMs'> => 
   user: Math.floor(random() * users),
 });
 
+/** Returns a workload that sends three times their capacity to two SIP servers of five calls a second each. */
+function flood(name: string, detail: string, start: (t: TestContext) => Promise<string>): Workload {
+  return {
+    name,
+    title: `calls arrive at three times the capacity ${detail}`,
+    protocol: 'sip',
+    start: (t) => pool(2, () => start(t)),
+    tuning: `if (!pl_check("${name}", "TAILDROP", "10")) {
+      sl_send_reply("503", "Service Unavailable");
+      exit;
+    }`,
+    arrivals: [...arrivals(4, 0, overload.fromMs), ...arrivals(30, overload.fromMs, overload.toMs)],
+    patienceMs: 5_000,
+    check: (t, sailring, reference) => assertGoodput(t, sailring, reference, 10),
+  };
+}
+
 /** The short workloads run at different times, which keeps the peak load on the processor low. */
 export const workloads: readonly Workload[] = [
   {
@@ -290,31 +307,6 @@ export const workloads: readonly Workload[] = [
       assertAllCompleted(sailring, reference);
     },
   },
-  {
-    name: 'flood',
-    title: 'calls arrive at three times the capacity, and callers give up after 5 s',
-    protocol: 'sip',
-    start: (t) => pool(2, () => startSipServer(t, work(200))),
-    tuning: `if (!pl_check("flood", "TAILDROP", "10")) {
-      sl_send_reply("503", "Service Unavailable");
-      exit;
-    }`,
-    arrivals: [...arrivals(4, 0, overload.fromMs), ...arrivals(30, overload.fromMs, overload.toMs)],
-    patienceMs: 5_000,
-    check: (t, sailring, reference) => assertGoodput(t, sailring, reference, 10),
-  },
-  {
-    name: 'rejecting',
-    title:
-      'calls arrive at three times the capacity of servers that respond with 503 when they are late',
-    protocol: 'sip',
-    start: (t) => pool(2, () => startRejectingServer(t)),
-    tuning: `if (!pl_check("rejecting", "TAILDROP", "10")) {
-      sl_send_reply("503", "Service Unavailable");
-      exit;
-    }`,
-    arrivals: [...arrivals(4, 0, overload.fromMs), ...arrivals(30, overload.fromMs, overload.toMs)],
-    patienceMs: 5_000,
-    check: (t, sailring, reference) => assertGoodput(t, sailring, reference, 10),
-  },
+  flood('flood', 'of servers that queue them', (t) => startSipServer(t, work(200))),
+  flood('rejecting', 'of servers that respond with 503 when they are late', startRejectingServer),
 ];
