@@ -3,7 +3,7 @@ export const mask = '(secret)';
 
 /** Matches the names of headers and query parameters that usually carry credentials. */
 export const credentialNames =
-  /auth|cookie|secret|passw|token|key|credential|signature|hmac|jwt|bearer|session|login|verif|assertion|[cx]srf|(?<![a-z])(?:pass|pw|psk|sig|code)/iu;
+  /auth|cookie|secret|(?<!by|com)pass|psk|pwd|token|key|credential|(?<!de|as)sig|hmac|jwt|bearer|session|login|verif|assertion|[cx]srf|(?<![a-z])(?:pw|code)/iu;
 
 /** Masks the user information (RFC 3986 section 3.2.1) and the credentials in the query of each URL or path in a text. */
 export function withoutUrlSecrets(text: string): string {

@@ -49,6 +49,8 @@ describe('a configuration that is shown', () => {
         'X-Origin-Verify: hidden',
         'X-Jwt: hidden',
         'X-Access-Code: hidden',
+        'X-DbPass: hidden',
+        'X-HubSig: hidden',
         'X-Api: ApiKey hidden',
         'X-Db-Passwd: hidden',
         'X-Session-Id: hidden',

@@ -93,8 +93,6 @@ export class SoftLimit<Connection extends object> {
     const { initial, pauseMs, longPauseMs, connectingMax } = this.limits;
     const rank = this.#connecting.get(connection) ?? 0;
     this.#connecting.delete(connection);
-    // A refusal loses no request, so that limit need not rise slowly. The server may only have restarted.
-    if (this.#wasRefused) this.value = Infinity;
     const end = (): void => {
       this.remove(connection);
       if (rank > this.value) this.#pool.raised();
@@ -108,7 +106,9 @@ export class SoftLimit<Connection extends object> {
       // A server that is full, or is working through a burst, may take much longer to look at a new connection.
       const isGrowing = this.#pool.size() > this.#settledSize + connectingMax;
       const isInBurst = isGrowing && rank - this.#pool.tunnels() > initial;
-      if (isRepeatable || !(isInBurst || rank > this.value)) return end();
+      // A server that has refused a connection may only have restarted.
+      const isAboveLimit = rank > this.value && !this.#wasRefused;
+      if (isRepeatable || !(isInBurst || isAboveLimit)) return end();
       this.#pausingLong.add(connection);
       this.#pause(connection, longPauseMs, end);
     });

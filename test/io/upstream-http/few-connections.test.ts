@@ -244,16 +244,31 @@ describe('An HTTP server without a configured connectionsMax', { timeout: 60_000
     assert.equal(site.counted('soft-limit-held'), 0);
   });
 
-  it('gets all waiting requests at once when it has restarted', async (t) => {
-    const site = await new Site().start(t);
+  it('gets all waiting requests without the long pause when it has restarted', async (t) => {
+    const site = await new Site().start(t, {}, { softLimits: { ...limits, longPauseMs: 600_000 } });
     const { port } = site.server.address() as AddressInfo;
     await site.hold(1);
     site.server.close();
-    const all = site.hold(8);
+    const outcomes = site.burst(8);
     await until(() => site.pool.waiting === 8);
     site.server.listen(port, '127.0.0.1');
-    await all;
-    assert.equal(site.counted('soft-limit-raised'), 0);
+    await Promise.race([outcomes, until(() => site.held.length === 9)]);
+    site.respond();
+    assert.deepEqual(await outcomes, new Set([200]));
+  });
+
+  it('loses no waiting POST when it has restarted with room for only some', async (t) => {
+    const site = await new Site().start(t, {}, { softLimits: { ...limits, initial: 100 } });
+    const { port } = site.server.address() as AddressInfo;
+    await site.hold(1);
+    site.server.close();
+    const outcomes = site.burst(8);
+    await until(() => site.pool.waiting === 8);
+    site.server.maxConnections = 3;
+    site.server.listen(port, '127.0.0.1');
+    await Promise.race([outcomes, once(site.server, 'drop')]);
+    site.respond();
+    assert.deepEqual(await outcomes, new Set([200]));
   });
 
   for (const [way, health] of [
