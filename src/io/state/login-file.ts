@@ -14,7 +14,7 @@ export interface LoginFileOptions extends Pick<
 
 const savedLogins = z.array(z.tuple([z.string(), z.array(z.tuple([z.string(), z.number()]))]));
 
-/** Persists the logins that bans spare, because an office would look like a stranger after a restart of all peers. */
+/** Persists the logins that bans spare, because an office would be an unknown source after a restart of all peers. */
 export class LoginFile {
   readonly #options: LoginFileOptions;
   readonly #file: PersistedFile;
