@@ -9,14 +9,17 @@ import { BanList, type Ban, type BanScreen } from '../sip-proxy/bans/ban-list.ts
 import { Evidence } from '../sip-proxy/bans/evidence.ts';
 import { Logins } from '../sip-proxy/bans/logins.ts';
 import type { BanParts } from '../sip-proxy/bans/parts.ts';
+import type { StageServices } from '../sip-proxy/ports.ts';
 import { gatewayNames, sourceNetworks, type Trunks } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import type { SipFeature } from './sip-feature.ts';
 
 /** Connects the bans against password guessing to the rest of the peer; `ban-stage.ts` has the overview. */
-export class Bans implements BanScreen {
+export class Bans implements BanScreen, SipFeature {
+  readonly services: StageServices = { bans: this };
+  readonly observers: readonly Attempts[];
   readonly list: BanList;
   readonly logins: Logins;
-  readonly attempts: Attempts;
   readonly #node: ClusterNode;
   readonly #trunks: Trunks;
   readonly #evidence: Evidence;
@@ -39,7 +42,7 @@ export class Bans implements BanScreen {
     this.logins = logins;
     this.list = new BanList({ ...parts, logins, onFound: (ban) => this.#report(ban) });
     this.#evidence = new Evidence({ ...parts, logins, list: this.list });
-    this.attempts = new Attempts({ ...parts, logins, evidence: this.#evidence });
+    this.observers = [new Attempts({ ...parts, logins, evidence: this.#evidence })];
   }
 
   isAutomatic(): boolean {

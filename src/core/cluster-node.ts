@@ -370,7 +370,6 @@ export class ClusterNode {
     const { affinity, calls, availability, sessions, servers, membership } = this;
     for (const each of [affinity, calls, availability, sessions, servers, membership]) each?.stop();
     for (const each of [this.keySelector, this.tables, this.tracking, this.legacy]) each.stop();
-    this.trunkCalls.stop();
     this.audit.stop();
     this.overload.stop();
     this.sipLogs?.stop();

@@ -31,8 +31,8 @@ import type { World } from './world.ts';
  * - `linkHandler` and `peerUp` receive frames and events from other peers.
  * - `membership` receives gossip events, and `life` the orders to drain and to end (cluster-node.ts).
  *
- * To add a subsystem, construct it in `ClusterNode`, or in one of the proxies if only that protocol uses it. Give it
- * `world.clock` for its timers, and it runs in the simulator without further work.
+ * To add a subsystem, construct it in `ClusterNode`, or in one of the proxies if only that protocol uses it. A SIP
+ * feature implements `SipFeature`. Give it `world.clock` for its timers, and it runs in the simulator without further work.
  */
 export class Core extends ClusterNode {
   readonly sip: SipProxy;
@@ -48,7 +48,7 @@ export class Core extends ClusterNode {
     const sip = (this.sip = new SipProxy(this));
     const http = (this.http = new HttpProxy(this, sip.detours));
     this.trace = traceResultOf(sip.traceBuffer, http.options.traceBuffer, clock.unixMs);
-    this.monitor = new Monitor(this, sip.trunks.monitor, () => this.bans(), sip.media);
+    this.monitor = new Monitor(this, sip.features, () => this.bans());
     const { dispatcher } = this;
     subscribeSip(dispatcher, sip);
     dispatcher.answer('find-sent-by', (query) =>
@@ -103,7 +103,11 @@ export class Core extends ClusterNode {
   async finishRelaying(): Promise<void> {
     if (this.life.leftMs === 0) return;
     const count = this.sip.pipeline?.transactions.close(!this.membership.isCovered);
-    if (count !== undefined) await this.life.relayed(() => count() + this.sip.media.pending);
+    if (count === undefined) return;
+    const { features } = this.sip;
+    await this.life.relayed(() =>
+      features.reduce((sum, { pending = 0 }) => sum + pending, count()),
+    );
   }
 
   override peerUp(peer: string): void {
@@ -113,14 +117,9 @@ export class Core extends ClusterNode {
   }
 
   override stop(): void {
-    this.sip.pipeline?.stop();
-    this.sip.media.stop();
-    this.sip.bans.stop();
-    this.sip.trunks.sources.stop();
-    this.sip.trunks.accounts.registrant.stop();
+    this.sip.stop();
     this.http.issuerReplicas.stop();
     this.http.stop();
-    this.sip.windows?.stop();
     this.monitor.stop();
     super.stop();
   }
@@ -144,6 +143,7 @@ export class Core extends ClusterNode {
       stampKeys: config.stamps.keys,
       sip: {
         ...options,
+        ...this.sip.services,
         shedding: {
           rejectionOf: (request, arrival) => options.shedding?.rejectionOf(request, arrival),
           dropsStale: () => false,

@@ -1,10 +1,15 @@
 import { LimitedLog } from '../base/limited-log.ts';
 import { featureLevels } from '../cluster/features.ts';
+import { answerOf } from '../cluster/messages/index.ts';
+import type { PeerReport } from '../diagnostics/overview/report.ts';
 import { Engines, type EngineStatus } from '../media/engines.ts';
+import { countSilence } from '../media/quality.ts';
 import { Sessions } from '../media/sessions.ts';
+import type { SipEvents } from '../sip-proxy/events.ts';
 import { Anchoring } from '../sip-proxy/media/anchoring.ts';
-import type { PipelineOptions } from '../sip-proxy/ports.ts';
+import type { Pipeline } from '../sip-proxy/pipeline.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import type { FeatureStates, SipFeature, StateAge } from './sip-feature.ts';
 
 export interface MediaStatus {
   /** Whether new calls pass unanchored, because the cluster has a peer older than 0.4.0. */
@@ -13,17 +18,19 @@ export interface MediaStatus {
 }
 
 /** Connects media anchoring to the rest of the peer. */
-export class MediaService {
+export class MediaService implements SipFeature {
   readonly engines: Engines;
-  /** Undefined until engines are configured. It outlasts their removal, because their calls go on. */
-  anchoring: Anchoring | undefined;
+  readonly observers: readonly Partial<SipEvents>[];
   readonly #node: ClusterNode;
   readonly #log: LimitedLog;
+  #pipeline: Pipeline | undefined;
+  /** Undefined until engines are configured. It outlasts their removal, because their calls go on. */
+  #anchoring: Anchoring | undefined;
   #cookieSeed: string | undefined;
   #cookieCount = 0;
 
   constructor(node: ClusterNode) {
-    const { world, tables } = node;
+    const { world, tables, dispatcher } = node;
     const { clock, counters } = world;
     this.#node = node;
     this.#log = new LimitedLog(world.log, clock.now);
@@ -32,6 +39,12 @@ export class MediaService {
       send: (address, datagram) => world.sip.sendToEngine?.(address, datagram),
       newCookie: () => this.#newCookie(),
     });
+    this.observers = [
+      { mediaEnded: (_bye, found) => countSilence(found, clock.unixMs(), counters) },
+    ];
+    dispatcher.answer('find-offer', ({ offer }) =>
+      answerOf(this.#anchoring?.unanswered.engineOf(offer)),
+    );
   }
 
   /** Undefined without `media`. */
@@ -48,23 +61,42 @@ export class MediaService {
     const responding = this.engines.all.filter(({ state }) => state === 'up');
     return responding.reduce(
       (sum, { client }) => sum + client.size,
-      this.anchoring?.queues.size ?? 0,
+      this.#anchoring?.queues.size ?? 0,
     );
   }
 
-  /** Applies the configuration, at the start and after a reload. */
-  configure(options: PipelineOptions): void {
+  get states(): FeatureStates {
+    const known = this.status?.engines.filter(({ state }) => state !== 'unknown') ?? [];
+    const byName = new Map(known.map((it) => [it.name, it.isDraining ? 'draining' : it.state]));
+    return { subject: 'media engine', byName };
+  }
+
+  report(_nowMs: number, forMs: StateAge): Pick<PeerReport, 'media'> {
+    const { status } = this;
+    if (status === undefined) return {};
+    const engines = status.engines.map((it) => ({ ...it, forMs: forMs('media engine', it.name) }));
+    return { media: { ...status, engines } };
+  }
+
+  start(pipeline: Pipeline): void {
+    this.#pipeline = pipeline;
+    this.reload();
+  }
+
+  reload(): void {
+    if (this.#pipeline === undefined) return;
     const { engines } = this;
+    const { options } = this.#pipeline;
     const { config, world } = this.#node;
     engines.configure(config.media);
-    if (!engines.isConfigured || this.anchoring !== undefined) return;
+    if (!engines.isConfigured || this.#anchoring !== undefined) return;
     const sessions = new Sessions({
       engines,
       counters: world.counters,
       log: this.#log,
       unixMs: world.clock.unixMs,
     });
-    options.media = this.anchoring = new Anchoring(
+    options.media = this.#anchoring = new Anchoring(
       { options, engines, sessions },
       this.#log,
       this.#guard,
@@ -73,8 +105,8 @@ export class MediaService {
 
   stop(): void {
     this.engines.stop();
-    this.anchoring?.queues.stop();
-    this.anchoring?.unanswered.stop();
+    this.#anchoring?.queues.stop();
+    this.#anchoring?.unanswered.stop();
   }
 
   /** An engine has one cache for the cookies of all its clients, so they must differ between processes and their runs. */

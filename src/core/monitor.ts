@@ -19,7 +19,6 @@ import type {
   PeerReport,
   ReportQuery,
   ShardReport,
-  TrunkReport,
 } from '../diagnostics/overview/report.ts';
 import { SplitKeys, type Split } from '../diagnostics/overview/split-keys.ts';
 import { StateLog, type Subject } from '../diagnostics/overview/state-log.ts';
@@ -27,14 +26,11 @@ import { RejectionLog } from '../diagnostics/overview/rejection-log.ts';
 import { TrafficLog } from '../diagnostics/overview/traffic-log.ts';
 import { TrafficStates } from '../diagnostics/overview/traffic-states.ts';
 import type { Ban } from '../sip-proxy/bans/ban-list.ts';
-import type { TrunkUsage } from '../sip-proxy/trunks/limits/settings.ts';
-import type { TrunkMonitor, TrunkStatus } from '../sip-proxy/trunks/trunk-monitor.ts';
-import type { GatewayHealth } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
-import type { MediaService } from './media.ts';
+import type { SipFeature, StateAge } from './sip-feature.ts';
 import { SiteMonitor } from './site-monitor.ts';
 
-const { tickMs, sampleMs, windowMs, historyStepMs, linkDownMs, listedCallsMax } = overviewLimits;
+const { tickMs, sampleMs, historyStepMs, linkDownMs, listedCallsMax } = overviewLimits;
 
 /** The facts of a report that the core does not have. */
 export interface ProcessFacts {
@@ -53,8 +49,7 @@ const secondHandCauses: ReadonlySet<string> = new Set([
 /** Records the traffic and the state changes that this process sees, and writes its report for the cluster overview. */
 export class Monitor {
   readonly #node: ClusterNode;
-  readonly #trunks: Pick<TrunkMonitor, 'status'>;
-  readonly #media: Pick<MediaService, 'status'>;
+  readonly #features: readonly SipFeature[];
   readonly #bans: () => readonly Ban[];
   readonly #site: SiteMonitor;
   readonly #traffic: TrafficLog;
@@ -68,19 +63,12 @@ export class Monitor {
   #facts: ProcessFacts = { version: 'unknown', notices: () => [] };
   /** The start of the current sample as Unix time, in units of `sampleMs`. All peers sample at the same moments. */
   #sample: number;
-  #trunkCounts: readonly { readonly atMs: number; readonly trunks: readonly TrunkStatus[] }[];
   #seenView: ClusterView | undefined;
 
-  constructor(
-    node: ClusterNode,
-    trunks: Pick<TrunkMonitor, 'status'>,
-    bans: () => readonly Ban[],
-    media: Pick<MediaService, 'status'>,
-  ) {
+  constructor(node: ClusterNode, features: readonly SipFeature[], bans: () => readonly Ban[]) {
     const { clock } = node.world;
     this.#node = node;
-    this.#trunks = trunks;
-    this.#media = media;
+    this.#features = features;
     this.#bans = bans;
     this.#site = new SiteMonitor(node);
     this.#startedMs = clock.now();
@@ -89,7 +77,6 @@ export class Monitor {
     this.#rejections = new RejectionLog(node.world.counters);
     this.#rejections.sample(clock.now());
     this.#sample = Math.floor(clock.unixMs() / sampleMs);
-    this.#trunkCounts = [{ atMs: clock.now(), trunks: [] }];
     this.#timer = new Timer(clock, () => this.#tick());
   }
 
@@ -126,8 +113,9 @@ export class Monitor {
     const { world } = this.#node;
     const nowMs = world.clock.now();
     const fileError = this.#facts.fileError?.();
-    // The time in a state must not be that of an engine's previous state.
-    if (this.#media.status !== undefined) this.#watchStates();
+    // The time in a state must not be that of the previous state.
+    this.#watchStates();
+    const forMs: StateAge = (subject, name) => this.#states.forMs(subject, name, nowMs);
     this.#traffic.read(world.counters.requests.all(nowMs));
     this.#trunkTraffic.read(world.counters.requests.ofTrunks.all(nowMs));
     return {
@@ -145,8 +133,8 @@ export class Monitor {
       ...this.#site.report(nowMs),
       ...(fileError === undefined ? {} : { fileError }),
       ...this.#links(),
-      trunks: this.#trunkReports(nowMs),
-      ...this.#mediaReport(nowMs),
+      trunks: [],
+      ...this.#features.reduce((all, it) => ({ ...all, ...it.report?.(nowMs, forMs) }), {}),
       notices: this.#facts.notices(),
       ...(hasHistory
         ? { history: this.#traffic.history, trafficChanges: this.#trafficStates.changes }
@@ -200,8 +188,7 @@ export class Monitor {
     this.#site.readRegisters(nowMs);
     this.#judgeTraffic(nowMs, unixMs);
     this.#splitKeys.scan(affinity.keyOverrides.holds, view(), nowMs);
-    const recent = this.#trunkCounts.filter(({ atMs }) => nowMs - atMs < windowMs);
-    this.#trunkCounts = [...recent, { atMs: nowMs, trunks: this.#trunks.status }];
+    for (const feature of this.#features) feature.sample?.(nowMs);
   }
 
   #judgeTraffic(nowMs: number, unixMs: number): void {
@@ -227,19 +214,9 @@ export class Monitor {
     // A joining peer learns of all members at once, although they have not changed.
     if (!life.hasJoined) return;
     this.#site.watch();
-    const update = (subject: Subject, states: readonly (readonly [string, string])[]): void =>
+    const update = (subject: Subject, states: Iterable<readonly [string, string]>): void =>
       this.#states.update(subject, new Map(states), world.clock.now(), world.clock.unixMs());
-    const gateways = this.#trunks.status.flatMap(({ name, gateways: all }) =>
-      all
-        .filter(({ state }) => state !== 'unknown')
-        .map((gateway) => [gatewayName(name, gateway), gateway.state] as const),
-    );
-    update('gateway', gateways);
-    const engines = this.#media.status?.engines.filter(({ state }) => state !== 'unknown') ?? [];
-    update(
-      'media engine',
-      engines.map(({ name, state, isDraining }) => [name, isDraining ? 'draining' : state]),
-    );
+    for (const { states } of this.#features) if (states) update(states.subject, states.byName);
     update('rules', [[world.rules.digest, 'up']]);
     const { linksUp, linksDown } = this.#links();
     update('link', [
@@ -352,54 +329,8 @@ export class Monitor {
     }
     return { linksUp, linksDown, missingInbound };
   }
-
-  #mediaReport(nowMs: number): Pick<PeerReport, 'media'> {
-    const { status } = this.#media;
-    if (status === undefined) return {};
-    const engines = status.engines.map((engine) => ({
-      ...engine,
-      forMs: this.#states.forMs('media engine', engine.name, nowMs),
-    }));
-    return { media: { ...status, engines } };
-  }
-
-  #trunkReports(nowMs: number): TrunkReport[] {
-    const { atMs, trunks } = this.#trunkCounts[0]!;
-    const seconds = Math.max(tickMs, nowMs - atMs) / 1_000;
-    return this.#trunks.status.map(({ name, requestsIn, requestsOut, gateways, ...usage }) => {
-      const { registration, loginFailure, unsupportedKeys, numbers, sourceNames } = usage;
-      const unresolvedSources = sourceNames
-        ?.filter(({ addresses, failure }) => addresses.length === 0 && failure !== undefined)
-        .map((source) => source.name);
-      const before = trunks.find((trunk) => trunk.name === name);
-      return {
-        name,
-        inPerSecond: (requestsIn - (before?.requestsIn ?? 0)) / seconds,
-        outPerSecond: (requestsOut - (before?.requestsOut ?? 0)) / seconds,
-        incoming: usageSince(usage.incoming, before?.incoming),
-        outgoing: usageSince(usage.outgoing, before?.outgoing),
-        ...{ registration, loginFailure, unsupportedKeys, numbers, unresolvedSources },
-        gateways: gateways.map((gateway) => ({
-          ...gateway,
-          forMs: this.#states.forMs('gateway', gatewayName(name, gateway), nowMs),
-        })),
-      };
-    });
-  }
 }
 
 function oldestOf(dialogs: Dialogs): ListedCall[] {
   return dialogs.oldest(listedCallsMax).map(dialogs.listed);
-}
-
-function usageSince(usage?: TrunkUsage, before?: TrunkUsage): TrunkUsage | undefined {
-  if (usage === undefined || before === undefined) return usage;
-  const since = (limit: keyof TrunkUsage['rejected']): number =>
-    usage.rejected[limit] - before.rejected[limit];
-  const rejected = { callsMax: since('callsMax'), callsPerSecond: since('callsPerSecond') };
-  return { ...usage, rejected };
-}
-
-function gatewayName(trunk: string, { gateway, address }: GatewayHealth): string {
-  return `${trunk} (gateway ${address ?? gateway})`;
 }

@@ -1,4 +1,4 @@
-import { answerOf, trunkVerdictAnswer, type MessageDispatcher } from '../cluster/messages/index.ts';
+import { answerOf, type MessageDispatcher } from '../cluster/messages/index.ts';
 import type { Pipeline } from '../sip-proxy/pipeline.ts';
 import type { SipProxy } from './sip-proxy.ts';
 
@@ -7,13 +7,6 @@ export function subscribeSip(dispatcher: MessageDispatcher, sip: SipProxy): void
   subscribePipeline(dispatcher, () => sip.pipeline);
   dispatcher.answer('find-detour', (query) => answerOf(sip.detours.offer(query)));
   dispatcher.on('detour', (offer) => sip.detours.learn(offer));
-  dispatcher.on('gateway-health', (report) => sip.trunks.receiveHealth(report));
-  dispatcher.answer('admit-trunk-call', (query) =>
-    trunkVerdictAnswer(sip.trunks.limiter.decide(query)),
-  );
-  dispatcher.answer('find-offer', ({ offer }) =>
-    answerOf(sip.media.anchoring?.unanswered.engineOf(offer)),
-  );
   dispatcher.on('window-gate', (gate) => sip.windows?.receive(gate));
   dispatcher.on('window-report', (report) => sip.windows?.receive(report));
 }

@@ -8,7 +8,6 @@ import { formatHostPort } from '../config/address.ts';
 import { applicationSources } from '../config/index.ts';
 import { SipTraceBuffer } from '../diagnostics/trace/index.ts';
 import { StoredValueMessages } from '../replication/stored-value-messages.ts';
-import { countSilence } from '../media/quality.ts';
 import { returnedEnvelope, type Envelope } from '../routing/envelope.ts';
 import {
   isAnswerable,
@@ -30,12 +29,16 @@ import { readReturnPath, readUnverified } from '../sip-proxy/rewrite/return-path
 import { moduleArrival, moduleFlow } from '../sip-proxy/module-flow.ts';
 import { Pipeline } from '../sip-proxy/pipeline.ts';
 import { SharedFlows } from '../sip-proxy/flows/shared-flows.ts';
-import type { FlowRegistry, PipelineOptions, PipelinePorts } from '../sip-proxy/ports.ts';
+import type {
+  FlowRegistry,
+  PipelineOptions,
+  PipelinePorts,
+  StageServices,
+} from '../sip-proxy/ports.ts';
 import { isRetransmitted } from '../sip-proxy/rewrite/return-path.ts';
 import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
 import { sourceNetworks } from '../sip-proxy/trunks/trunks.ts';
 import { throughRegistrant } from '../sip-proxy/trunks/account/registered-path.ts';
-import { addOwnNames } from '../sip-proxy/trunks/advertised-names.ts';
 import type { ApplicationOutlet } from './application.ts';
 import { Bans } from './bans.ts';
 import { poolHealth } from '../config/index.ts';
@@ -43,6 +46,7 @@ import type { ClusterNode } from './cluster-node.ts';
 import { Detours } from './detours.ts';
 import { throughHolder } from './floating.ts';
 import { MediaService } from './media.ts';
+import type { SipFeature } from './sip-feature.ts';
 import { TrunkService } from './trunk-service.ts';
 import type { World } from './world.ts';
 
@@ -54,13 +58,14 @@ import type { World } from './world.ts';
 export class SipProxy implements ApplicationOutlet {
   /** The record of recent SIP requests for `sailring trace`; undefined if tracing is off. */
   readonly traceBuffer: SipTraceBuffer | undefined;
-  /** The SIP pipeline. Like {@link options}, it is undefined until {@link start} has been called. */
+  /** The SIP pipeline. It is undefined until {@link start} has been called. */
   pipeline: Pipeline | undefined;
-  options: PipelineOptions | undefined;
   windows: InstanceWindows | undefined;
   readonly trunks: TrunkService;
   readonly media: MediaService;
   readonly bans: Bans;
+  readonly features: readonly SipFeature[];
+  readonly services: StageServices;
   readonly detours: Detours;
   readonly #node: ClusterNode;
   readonly #world: World;
@@ -69,7 +74,6 @@ export class SipProxy implements ApplicationOutlet {
    * in its peer.
    */
   readonly #stored: StoredValueMessages | undefined;
-  readonly #flowRegistry: FlowRegistry;
   #admission: Admission;
 
   constructor(node: ClusterNode) {
@@ -80,6 +84,7 @@ export class SipProxy implements ApplicationOutlet {
     this.trunks = new TrunkService(node);
     this.media = new MediaService(node);
     this.bans = new Bans(node, this.trunks.table);
+    this.features = [this.trunks, this.media, this.bans];
     const { counters, clock } = world;
     const { messenger, view } = node;
     this.detours = new Detours({
@@ -93,10 +98,17 @@ export class SipProxy implements ApplicationOutlet {
       now: clock.now,
     });
     this.#admission = this.#createAdmission();
-    this.#flowRegistry = flowRegistryOf(node);
     const values = sessions?.values;
     const count = (reason: string): void => world.counters.count('sessions', reason);
     this.#stored = values && new StoredValueMessages({ values, stamper, count, pool: config.pool });
+    this.services = this.features.reduce<StageServices>(
+      (all, { services }) => ({ ...all, ...services }),
+      { sessionValues: this.#stored, flowRegistry: flowRegistryOf(node) },
+    );
+  }
+
+  get options(): PipelineOptions | undefined {
+    return this.pipeline?.options;
   }
 
   /**
@@ -135,7 +147,7 @@ export class SipProxy implements ApplicationOutlet {
       now: clock.now,
     });
     const ports = throughRegistrant(this.#ports(), name);
-    this.options = {
+    const options: PipelineOptions = {
       windows,
       names: sipNames(name, sip.publicAddress, [...sip.aliases, ...aliases], allListeners),
       stamper: node.stamper,
@@ -151,27 +163,19 @@ export class SipProxy implements ApplicationOutlet {
         new TransactionMemory(undefined, (kind, entries) =>
           counters.count('transactions_forgotten', kind, entries),
         ),
-      trunks: this.trunks.table,
-      trunkAdmission: this.trunks.limiter,
-      media: undefined,
-      bans: this.bans,
-      accounts: this.trunks.accounts,
-      takesProbeResponse: (response, arrival) =>
-        this.trunks.probes?.takeResponse(response) === true ||
-        this.trunks.accounts.registrant.takeResponse(response, arrival),
       callCounts: calls.counts,
-      hasCall: (call) => dialogs.has(call),
-      instancesWithInvite: (call, invite) =>
-        [...node.view().instances.keys()].filter((it) =>
-          node.tracker.of(it).hasInvite(call, invite),
-        ),
       callsAtServers: new BoundedCache(dialogLimits.callsMax),
       keyOverrides: affinity.keyOverrides,
-      holderOf: (digest) => affinity.holderOf(digest),
-      keyStateAt: (instance, digest) => affinity.shared.stateAt(instance, digest),
-      keepersOf: (instance) => node.tables.keepersOf(instance),
-      sessionValues: this.#stored,
-      flowRegistry: this.#flowRegistry,
+      tracked: {
+        hasCall: (call) => dialogs.has(call),
+        instancesWithInvite: (call, invite) =>
+          [...node.view().instances.keys()].filter((it) =>
+            node.tracker.of(it).hasInvite(call, invite),
+          ),
+        holderOf: (digest) => affinity.holderOf(digest),
+        keyStateAt: (instance, digest) => affinity.shared.stateAt(instance, digest),
+        keepersOf: (instance) => node.tables.keepersOf(instance),
+      },
       shedding,
       events: this.#events(),
       peer: {
@@ -190,10 +194,10 @@ export class SipProxy implements ApplicationOutlet {
       },
       ports: node.floating === undefined ? ports : throughHolder(ports, node.floating, listeners),
     };
-    addOwnNames(this.options.names, config.trunks);
-    this.media.configure(this.options);
-    this.pipeline = new Pipeline(this.options);
-    this.trunks.accounts.start(this.options);
+    for (const feature of this.features) Object.assign(options, feature.options);
+    this.pipeline = new Pipeline(options, this.services);
+    for (const feature of this.features) feature.start?.(this.pipeline);
+    this.pipeline.reload();
   }
 
   /**
@@ -201,14 +205,15 @@ export class SipProxy implements ApplicationOutlet {
    * source.
    */
   configChanged(keys: readonly string[]): void {
-    if (keys.includes('trunks')) this.trunks.reload();
+    for (const feature of this.features) feature.reload?.(keys);
     if (keys.some((key) => key === 'trunks' || key.startsWith('sip.protection.'))) {
       this.#admission = this.#createAdmission();
     }
-    if (this.options === undefined) return;
-    addOwnNames(this.options.names, this.#node.config.trunks);
-    this.media.configure(this.options);
     this.pipeline?.reload();
+  }
+
+  stop(): void {
+    for (const each of [this.pipeline, this.windows, ...this.features]) each?.stop();
   }
 
   /**
@@ -336,13 +341,12 @@ export class SipProxy implements ApplicationOutlet {
 
   /** Combines the observers of the pipeline. */
   #events(): SipEvents {
-    const { config, stamper, membership, affinity, tracking, sipLogs, trunkCalls } = this.#node;
+    const { config, stamper, membership, affinity, tracking, sipLogs } = this.#node;
     const { counters, clock } = this.#world;
     const log = new LimitedLog(this.#world.log, clock.now);
     const peer: Partial<SipEvents> = {
       sentBy: (instance, message) => this.#observe(instance, message, 'from'),
       missedBye: (instance, bye) => tracking.missedBye(instance, bye),
-      mediaEnded: (_bye, found) => countSilence(found, clock.unixMs(), counters),
       registered: (response) => {
         if (readReturnPath(response, stamper)?.ingressPeer === config.name)
           affinity.registrations.accepted(response);
@@ -366,16 +370,9 @@ export class SipProxy implements ApplicationOutlet {
         ),
     };
     const metrics = requestMetrics(counters.requests, clock.now);
+    const ofFeatures = this.features.flatMap(({ observers = [] }) => observers);
     return combineEvents(
-      [
-        sipLogs?.observer,
-        this.traceBuffer,
-        metrics,
-        this.trunks.monitor,
-        trunkCalls,
-        this.bans.attempts,
-        peer,
-      ],
+      [sipLogs?.observer, this.traceBuffer, metrics, ...ofFeatures, peer],
       (err) =>
         log.error(
           { err },

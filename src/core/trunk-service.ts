@@ -1,37 +1,51 @@
 import { LimitedLog } from '../base/limited-log.ts';
 import { featureLevels } from '../cluster/features.ts';
+import { trunkVerdictAnswer } from '../cluster/messages/index.ts';
 import type { GatewayHealthReport } from '../cluster/messages/messages.ts';
+import { overviewLimits } from '../diagnostics/overview/limits.ts';
+import type { PeerReport } from '../diagnostics/overview/report.ts';
 import { hash64 } from '../sip/index.ts';
+import type { SipNames } from '../sip-proxy/arrival.ts';
+import type { SipEvents } from '../sip-proxy/events.ts';
 import { trunkLimits } from '../sip-proxy/limits.ts';
 import { listenerFor } from '../sip-proxy/outgoing/next-hop.ts';
-import type { PipelineOptions } from '../sip-proxy/ports.ts';
+import type { Pipeline } from '../sip-proxy/pipeline.ts';
+import type { PipelineOptions, StageServices } from '../sip-proxy/ports.ts';
+import { addOwnNames } from '../sip-proxy/trunks/advertised-names.ts';
 import { GatewayPauses } from '../sip-proxy/trunks/gateway-pauses.ts';
 import { GatewayProbes } from '../sip-proxy/trunks/gateway-probes.ts';
 import { TrunkLimiter } from '../sip-proxy/trunks/limits/limiter.ts';
+import type { TrunkUsage } from '../sip-proxy/trunks/limits/settings.ts';
 import { SourceNames } from '../sip-proxy/trunks/source-names.ts';
-import { TrunkMonitor } from '../sip-proxy/trunks/trunk-monitor.ts';
-import { Trunks } from '../sip-proxy/trunks/trunks.ts';
+import { TrunkMonitor, type TrunkStatus } from '../sip-proxy/trunks/trunk-monitor.ts';
+import { Trunks, type GatewayHealth } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import type { FeatureStates, SipFeature, StateAge } from './sip-feature.ts';
 import { Accounts } from './trunk-accounts.ts';
 
 /** Connects the named trunks to the rest of the peer: to the configuration, the clock and the other worker processes. */
-export class TrunkService {
+export class TrunkService implements SipFeature {
   readonly table: Trunks;
-  readonly limiter: TrunkLimiter;
   readonly sources: SourceNames;
   readonly accounts: Accounts;
   readonly monitor: TrunkMonitor;
-  /** The gateway probes; undefined unless they are running. */
-  probes: GatewayProbes | undefined;
+  readonly services: StageServices;
+  readonly options: Pick<PipelineOptions, 'trunks' | 'accounts'>;
+  readonly observers: readonly Partial<SipEvents>[];
   readonly #node: ClusterNode;
+  /** The gateway probes; undefined unless they are running. */
+  #probes: GatewayProbes | undefined;
+  #names: SipNames | undefined;
+  /** The counts of the trunks during the overview's window, the oldest first. */
+  #samples: readonly { readonly atMs: number; readonly trunks: readonly TrunkStatus[] }[];
 
   constructor(node: ClusterNode) {
-    const { config, world, tables } = node;
+    const { config, world, tables, dispatcher } = node;
     this.#node = node;
     const isShared = (): boolean => node.view().level >= featureLevels.gatewayPauses;
     const pauses = new GatewayPauses({ tables, counters: world.counters, isShared });
     this.table = new Trunks(config.trunks, pauses);
-    this.limiter = new TrunkLimiter({
+    const admission = new TrunkLimiter({
       self: config.name,
       trunks: this.table,
       calls: node.trunkCalls,
@@ -44,8 +58,19 @@ export class TrunkService {
     this.sources = new SourceNames({ trunks: this.table, tables, clock, counters, log: world.log });
     const log = new LimitedLog(world.log, world.clock.now);
     this.accounts = new Accounts(node, this.table);
-    const { limiter: admission, sources, accounts } = this;
+    const { sources, accounts } = this;
     this.monitor = new TrunkMonitor(this.table, log, { admission, sources, accounts });
+    this.#samples = [{ atMs: clock.now(), trunks: [] }];
+    this.options = { trunks: this.table, accounts };
+    this.observers = [this.monitor, node.trunkCalls];
+    this.services = {
+      trunkAdmission: admission,
+      takesProbeResponse: (response, arrival) =>
+        this.#probes?.takeResponse(response) === true ||
+        accounts.registrant.takeResponse(response, arrival),
+    };
+    dispatcher.on('gateway-health', (report) => this.#receiveHealth(report));
+    dispatcher.answer('admit-trunk-call', (query) => trunkVerdictAnswer(admission.decide(query)));
   }
 
   /** Starts the gateway probes, which send through the pipeline's ports. */
@@ -57,7 +82,7 @@ export class TrunkService {
     // A process that has just started has no links yet, and would wrongly conclude that the earlier ones are gone.
     const mayTakeOverMs =
       world.clock.now() + (earlier.length > 0 ? trunkLimits.takeOverDelayMs : 0);
-    this.probes = new GatewayProbes({
+    this.#probes = new GatewayProbes({
       names,
       ports,
       trunks: this.table,
@@ -72,26 +97,90 @@ export class TrunkService {
         for (const name of others) messenger.notify(name, report);
       },
     });
-    this.probes.start();
+    this.#probes.start();
   }
 
   stopProbes(): void {
-    this.probes?.stop();
-    this.probes = undefined;
+    this.#probes?.stop();
+    this.#probes = undefined;
   }
 
-  /** Records the result of a probe that another worker process has sent. */
-  receiveHealth({ trunk: hash, address, isUp }: GatewayHealthReport): void {
-    const trunk = this.table.all.find(({ name }) => hash64(name) === hash);
-    if (trunk !== undefined) this.table.setState(trunk, address, isUp ? 'up' : 'down');
+  start({ options }: Pipeline): void {
+    this.#names = options.names;
+    addOwnNames(options.names, this.table.all);
+    this.accounts.start(options);
   }
 
-  /** Applies a reloaded `trunks` section. */
-  reload(): void {
+  reload(keys: readonly string[]): void {
+    if (!keys.includes('trunks')) return;
     const before = this.table.all;
     this.table.replace(this.#node.config.trunks);
     this.sources.reload(before);
-    this.probes?.start();
+    this.#probes?.start();
     this.accounts.registrant.check();
+    if (this.#names !== undefined) addOwnNames(this.#names, this.table.all);
   }
+
+  stop(): void {
+    for (const each of [this.sources, this.accounts.registrant, this.#node.trunkCalls]) each.stop();
+  }
+
+  get states(): FeatureStates {
+    const known = this.monitor.status.flatMap(({ name, gateways }) =>
+      gateways
+        .filter(({ state }) => state !== 'unknown')
+        .map((gateway) => [gatewayName(name, gateway), gateway.state] as const),
+    );
+    return { subject: 'gateway', byName: new Map(known) };
+  }
+
+  sample(nowMs: number): void {
+    const recent = this.#samples.filter(({ atMs }) => nowMs - atMs < overviewLimits.windowMs);
+    this.#samples = [...recent, { atMs: nowMs, trunks: this.monitor.status }];
+  }
+
+  report(nowMs: number, forMs: StateAge): Pick<PeerReport, 'trunks'> {
+    const oldest = this.#samples[0]!;
+    const seconds = Math.max(overviewLimits.tickMs, nowMs - oldest.atMs) / 1_000;
+    const trunks = this.monitor.status.map(
+      ({ name, requestsIn, requestsOut, gateways, ...usage }) => {
+        const { registration, loginFailure, unsupportedKeys, numbers, sourceNames } = usage;
+        const unresolvedSources = sourceNames
+          ?.filter(({ addresses, failure }) => addresses.length === 0 && failure !== undefined)
+          .map((source) => source.name);
+        const before = oldest.trunks.find((trunk) => trunk.name === name);
+        return {
+          name,
+          inPerSecond: (requestsIn - (before?.requestsIn ?? 0)) / seconds,
+          outPerSecond: (requestsOut - (before?.requestsOut ?? 0)) / seconds,
+          incoming: usageSince(usage.incoming, before?.incoming),
+          outgoing: usageSince(usage.outgoing, before?.outgoing),
+          ...{ registration, loginFailure, unsupportedKeys, numbers, unresolvedSources },
+          gateways: gateways.map((it) => ({
+            ...it,
+            forMs: forMs('gateway', gatewayName(name, it)),
+          })),
+        };
+      },
+    );
+    return { trunks };
+  }
+
+  /** Records the result of a probe that another worker process has sent. */
+  #receiveHealth({ trunk: hash, address, isUp }: GatewayHealthReport): void {
+    const trunk = this.table.all.find(({ name }) => hash64(name) === hash);
+    if (trunk !== undefined) this.table.setState(trunk, address, isUp ? 'up' : 'down');
+  }
+}
+
+function usageSince(usage?: TrunkUsage, before?: TrunkUsage): TrunkUsage | undefined {
+  if (usage === undefined || before === undefined) return usage;
+  const since = (limit: keyof TrunkUsage['rejected']): number =>
+    usage.rejected[limit] - before.rejected[limit];
+  const rejected = { callsMax: since('callsMax'), callsPerSecond: since('callsPerSecond') };
+  return { ...usage, rejected };
+}
+
+function gatewayName(trunk: string, { gateway, address }: GatewayHealth): string {
+  return `${trunk} (gateway ${address ?? gateway})`;
 }

@@ -421,8 +421,8 @@ export class Decider {
   #recoverEntry(request: SipRequest, transaction: string): Assignment | undefined {
     const { message } = request;
     if (message.method !== 'CANCEL') return undefined;
-    const { instancesWithInvite, view } = this.#options;
-    const [instance] = instancesWithInvite(callName(message.callId), inviteOf(message));
+    const { tracked, view } = this.#options;
+    const [instance] = tracked.instancesWithInvite(callName(message.callId), inviteOf(message));
     if (instance === undefined) return undefined;
     const entry = { instance, keyDigest: digestAt(view(), instance, this.#digestOf(request)) };
     this.#directory.store(transaction, entry);

@@ -9,7 +9,7 @@ import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
 import { sendOwnResponse } from './local-response.ts';
 import { TargetHistory } from './outgoing/target-history.ts';
-import type { PipelineOptions } from './ports.ts';
+import type { PipelineOptions, StageServices } from './ports.ts';
 import { noRoutes } from './recognise.ts';
 import { RelayedRequests } from './relayed-requests.ts';
 import type { RequestEditor, SipRequest } from './request.ts';
@@ -42,18 +42,20 @@ interface Assembled {
 
 /** The entry points for the SIP messages that a peer receives from sockets, links and its application. */
 export class Pipeline {
+  readonly options: PipelineOptions;
   readonly directory: Directory;
   readonly searcher: Searcher;
   readonly transactions: TransactionTable;
   readonly otherPeers: OtherPeers;
   readonly divertedInvites: DivertedInvites;
-  readonly #options: PipelineOptions;
+  readonly #services: StageServices;
   readonly #parts: StageParts;
   readonly #relayed: RelayedRequests;
   #stages: Assembled;
 
-  constructor(options: PipelineOptions) {
-    this.#options = options;
+  constructor(options: PipelineOptions, services: StageServices = {}) {
+    this.options = options;
+    this.#services = services;
     const guard = (step: () => void): void => this.#guard(step);
     const reject = (request: SipRequest, verdict: Verdict): void => this.#reject(request, verdict);
     const waiting = new WaitingRequests(options.counters);
@@ -75,7 +77,7 @@ export class Pipeline {
       divertedInvites,
       transactions: table,
       movedFlows: new MovedFlows(options.stamper),
-      registeredFlows: new RegisteredFlows(options),
+      registeredFlows: new RegisteredFlows(options, services.flowRegistry),
       router: new InstanceRouter({ ...tools, divertedInvites }),
       outgoing: {
         reject: (request, answer) => guard(() => reject(request, { kind: 'answer', answer })),
@@ -116,7 +118,7 @@ export class Pipeline {
    */
   receive(bytes: Buffer, arrival: Arrival, instance?: string): void {
     this.#guard(() => {
-      const { shedding, events } = this.#options;
+      const { shedding, events } = this.options;
       const isFromOutside = instance === undefined && arrival.transport === 'UDP';
       if (isFromOutside && this.#parts.router.isResuming()) return this.#drop('stood-still');
       const parsed = parseSipMessage(bytes);
@@ -137,7 +139,7 @@ export class Pipeline {
    * its own connection, or that sends to a SIP listener, so the request's `sender` then counts.
    */
   #originOf({ sender = '', arrival }: SipRequest, instance?: string): string | undefined {
-    const { instance: own, instances } = this.#options.view();
+    const { instance: own, instances } = this.options.view();
     const isKnown = instance !== undefined && (instance !== own || arrival.transport === 'UDP');
     return !isKnown && instances.get(sender)?.isServer === true ? sender : instance;
   }
@@ -154,7 +156,7 @@ export class Pipeline {
       const { message } = parsed;
       const isOld = instance === undefined && this.#parts.router.isResuming();
       if (isOld && message.topVia?.transport === 'UDP') return this.#drop('stood-still');
-      if (instance !== undefined) this.#options.events.sentBy(instance, message);
+      if (instance !== undefined) this.options.events.sentBy(instance, message);
       this.#stages.responses.run({ message, arrival: undefined, sender: instance });
     });
   }
@@ -165,7 +167,7 @@ export class Pipeline {
   }
 
   /** See {@link RelayedRequests.undelivered}. The instance is by default this peer's own. */
-  undelivered(bytes: Buffer, instance: string = this.#options.view().instance): void {
+  undelivered(bytes: Buffer, instance: string = this.options.view().instance): void {
     this.#guard(() => this.#relayed.undelivered(bytes, instance));
   }
 
@@ -185,7 +187,7 @@ export class Pipeline {
   }
 
   #assemble(): Assembled {
-    const stages = listStages(this.#options, this.#parts);
+    const stages = listStages(this.options, this.#services, this.#parts);
     const guard = (step: () => void): void => this.#guard(step);
     return {
       names: stages.map(({ name }) => name),
@@ -204,7 +206,7 @@ export class Pipeline {
 
   /** Creates the context of a request. Every member is named, because V8 adds members to a copy on a slow path. */
   #createRequest(message: SipMessage, arrival: Arrival): SipRequest {
-    const { view, trunks, peer } = this.#options;
+    const { view, trunks, peer } = this.options;
     const isUnknown = arrival.listener.type === 'internal' && !peer.isOfApplication(arrival);
     const sender = isUnknown ? undefined : applicationOf(message, arrival, view());
     return {
@@ -223,7 +225,7 @@ export class Pipeline {
 
   /** Retransmits a final response that the transaction table has stored. */
   #repeat(response: SipMessage): void {
-    const reason = returnResponse(response, this.#options);
+    const reason = returnResponse(response, this.options);
     if (reason !== undefined) this.#drop(reason);
   }
 
@@ -235,7 +237,7 @@ export class Pipeline {
 
   #end(request: SipRequest, verdict: Verdict): void {
     if (verdict.kind === 'answer') return this.#answer(request, verdict.answer);
-    this.#options.events.dropped(request, verdict.reason);
+    this.options.events.dropped(request, verdict.reason);
     this.#drop(verdict.reason);
   }
 
@@ -245,7 +247,7 @@ export class Pipeline {
     // The sender of a dialog probe would take a 500 for the response of the party that was not reached.
     const isTimeout = rejection.status === 500 && isDialogProbe(request.message);
     const response = isTimeout ? { ...rejection, status: 408 } : rejection;
-    const reason = sendOwnResponse(request, response, this.#options);
+    const reason = sendOwnResponse(request, response, this.options);
     if (reason !== undefined) this.#drop(reason);
   }
 
@@ -254,11 +256,11 @@ export class Pipeline {
       step();
     } catch (error) {
       this.#drop('defect');
-      this.#options.ports.defect(error);
+      this.options.ports.defect(error);
     }
   }
 
   #drop(reason: string): void {
-    this.#options.counters.count('sip_drops', reason);
+    this.options.counters.count('sip_drops', reason);
   }
 }

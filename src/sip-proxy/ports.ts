@@ -134,19 +134,11 @@ export interface PipelineOptions {
   readonly memory: TransactionMemory;
   /** The number of calls of each instance, for `least-calls`. */
   readonly callCounts: CallCounts;
-  /** Whether the local instance has a given call. `name` is the hash of the Call-ID, from `callName`. */
-  readonly hasCall: (name: string) => boolean;
-  /** Returns the instances at which an INVITE is open, among those whose calls this peer keeps. */
-  readonly instancesWithInvite: (call: string, invite: string) => readonly string[];
   /** For each call that this peer has routed to a remote server, the name of that server, by `callName`. */
   readonly callsAtServers: BoundedCache<string>;
   /** The routing keys that are held at an instance other than their owner on the ring. */
   readonly keyOverrides: KeyOverrides;
-  /** Returns the instance that has the routing key with this digest in use, as far as this peer knows. */
-  readonly holderOf: (digest: KeyDigest) => string | undefined;
-  /** Returns how a routing key is used at an instance, or undefined if only `keepersOf` that instance can know. */
-  readonly keyStateAt: (instance: string, digest: KeyDigest) => KeyState | undefined;
-  readonly keepersOf: (instance: string) => readonly string[];
+  readonly tracked: TrackedCalls;
 
   // The following features are absent in some peers, and in a dry run.
   /** Rejects or drops initial requests while this peer is overloaded. */
@@ -155,15 +147,32 @@ export interface PipelineOptions {
   /** The overload window of each instance. Without it, no instance counts as overloaded. */
   readonly windows?: PipelineWindows | undefined;
   readonly trunks?: Trunks | undefined;
-  readonly trunkAdmission?: TrunkAdmission | undefined;
-  readonly bans?: BanScreen | undefined;
   readonly accounts?: TrunkAccounts | undefined;
-  /** Handles the response to a gateway probe or to the cluster's own REGISTER, and returns false for any other response. */
-  readonly takesProbeResponse?: (response: SipMessage, arrival: Arrival | undefined) => boolean;
-  readonly sessionValues?: SessionValues | undefined;
-  readonly flowRegistry?: FlowRegistry | undefined;
   /** A reload sets this when it adds the first media engine. */
   media?: MediaAnchoring | undefined;
+}
+
+/** The dependencies that only one stage has. A peer or a dry run that lacks one does without its feature. */
+export interface StageServices {
+  readonly bans?: BanScreen | undefined;
+  readonly sessionValues?: SessionValues | undefined;
+  /** Handles the response to a gateway probe or to the cluster's own REGISTER, and returns false for any other response. */
+  readonly takesProbeResponse?: (response: SipMessage, arrival: Arrival | undefined) => boolean;
+  readonly trunkAdmission?: TrunkAdmission | undefined;
+  readonly flowRegistry?: FlowRegistry | undefined;
+}
+
+/** The pipeline's queries for the tracked calls, and for the routing keys that they use. */
+export interface TrackedCalls {
+  /** Whether the local instance has a given call. `name` is the hash of the Call-ID, from `callName`. */
+  readonly hasCall: (name: string) => boolean;
+  /** Returns the instances at which an INVITE is open, among those whose calls this peer keeps. */
+  readonly instancesWithInvite: (call: string, invite: string) => readonly string[];
+  /** Returns the instance that has the routing key with this digest in use, as far as this peer knows. */
+  readonly holderOf: (digest: KeyDigest) => string | undefined;
+  /** Returns how a routing key is used at an instance, or undefined if only `keepersOf` that instance can know. */
+  readonly keyStateAt: (instance: string, digest: KeyDigest) => KeyState | undefined;
+  readonly keepersOf: (instance: string) => readonly string[];
 }
 
 /** See `media/anchoring.ts`. */

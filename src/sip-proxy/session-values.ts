@@ -4,8 +4,10 @@ import { withMessage } from './request.ts';
 import type { Outcome, SipStage } from './stage.ts';
 
 /** Stores the session values that an application attached to a message, and passes the message on without them. */
-export function sessionValueStage(options: PipelineOptions): SipStage | undefined {
-  const values = options.sessionValues;
+export function sessionValueStage(
+  options: PipelineOptions,
+  values?: SessionValues,
+): SipStage | undefined {
   return (
     values && {
       name: 'session-values',

@@ -8,7 +8,7 @@ import type { RegisteredFlows } from './flows/registered-flows.ts';
 import type { InstanceRouter } from './instance-router.ts';
 import { sendIfOutgoing } from './outgoing/outgoing.ts';
 import type { Outgoing } from './outgoing/to-target.ts';
-import type { PipelineOptions } from './ports.ts';
+import type { PipelineOptions, StageServices } from './ports.ts';
 import { returnResponse } from './return-response.ts';
 import { sourceHeaderStage, trustedHeaderStage } from './rewrite/trusted-headers.ts';
 import { sessionValueStage } from './session-values.ts';
@@ -37,7 +37,11 @@ export const forwardingStage = 'flows';
  * Lists the stages for the running configuration. Requests and responses both pass them from top to bottom. The factory
  * of a feature that is off returns undefined, so that feature costs nothing.
  */
-export function listStages(options: PipelineOptions, parts: StageParts): SipStage[] {
+export function listStages(
+  options: PipelineOptions,
+  services: StageServices,
+  parts: StageParts,
+): SipStage[] {
   const { directory, transactions, divertedInvites, movedFlows, registeredFlows, router } = parts;
   const { windows, events, media } = options;
   const stages: (SipStage | undefined)[] = [
@@ -46,16 +50,16 @@ export function listStages(options: PipelineOptions, parts: StageParts): SipStag
     validationStage(options),
     routeStage(options),
     internalListenerStage(options),
-    banStage(options),
+    banStage(options, services.bans),
     farEndStage(options),
 
     // These stages are features that inspect, change or reject a message.
-    sessionValueStage(options),
+    sessionValueStage(options, services.sessionValues),
     trustedHeaderStage,
     sourceHeaderStage(options),
-    trunkStage(options),
+    trunkStage(options, services.takesProbeResponse),
     translationStage(options),
-    trunkLimitStage(options),
+    trunkLimitStage(options, services.trunkAdmission),
     // Responses are anchored on their return path, once it is certain that they are forwarded.
     media && { name: 'media', request: (request) => media.request(request) },
 

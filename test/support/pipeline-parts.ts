@@ -11,7 +11,13 @@ import type { Arrival, ListenerNames, SipNames } from '../../src/sip-proxy/arriv
 import type { Envelope } from '../../src/routing/envelope.ts';
 import { KeyDeriver } from '../../src/routing/routing-key.ts';
 import { combineEvents, requestMetrics, type SipEvents } from '../../src/sip-proxy/events.ts';
-import type { PeerState, PipelineOptions, PipelinePorts } from '../../src/sip-proxy/ports.ts';
+import type {
+  PeerState,
+  PipelineOptions,
+  PipelinePorts,
+  StageServices,
+  TrackedCalls,
+} from '../../src/sip-proxy/ports.ts';
 import type { ResponseTarget, SipDestination, SipTarget } from '../../src/sip-proxy/sip-target.ts';
 import { Stamper } from '../../src/routing/stamp.ts';
 import { createRing } from '../../src/ring/index.ts';
@@ -304,8 +310,10 @@ export function configWith(
 
 const ignore = (): undefined => undefined;
 
-/** The options that a test replaces, with the members of `peer` at the top level and only the observed events. */
-export type PipelineOverrides = Partial<Omit<PipelineOptions, 'events' | 'peer'> & PeerState> & {
+/** The options that a test replaces, with the members of `peer` and `tracked` at the top level and only the observed events. */
+export type PipelineOverrides = Partial<
+  Omit<PipelineOptions, 'events' | 'peer' | 'tracked'> & PeerState & TrackedCalls & StageServices
+> & {
   readonly events?: Partial<SipEvents>;
 };
 
@@ -325,14 +333,9 @@ export function pipelineOptions(
     counters,
     config: configWith(),
     algorithm: () => 'consistent-hash',
-    hasCall: () => false,
-    instancesWithInvite: () => [],
     callCounts: new CallCounts(),
     callsAtServers: new BoundedCache(dialogLimits.callsMax),
     keyOverrides: new KeyOverrides(),
-    holderOf: ignore,
-    keyStateAt: () => 'unused',
-    keepersOf: () => [],
     keys: () => keys,
     view,
     memory: new TransactionMemory(),
@@ -341,6 +344,14 @@ export function pipelineOptions(
     ports,
     ...overrides,
     events: combineEvents(observers, (error) => ports.defect(error)),
+    tracked: {
+      hasCall: () => false,
+      instancesWithInvite: () => [],
+      holderOf: ignore,
+      keyStateAt: () => 'unused',
+      keepersOf: () => [],
+      ...overrides,
+    },
     peer: {
       isOfApplication: () => true,
       isUnready: () => view().instances.get(view().instance)?.status !== 'ready',

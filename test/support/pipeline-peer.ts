@@ -55,6 +55,7 @@ export class PipelinePeer extends RecordedPorts {
         hasCall: (name) => this.dialogs.has(name),
         ...overrides,
       }),
+      overrides,
     );
     subscribePipeline(this.messages, () => this.pipeline);
     this.directory = ({ peer, transaction, proposal }) =>

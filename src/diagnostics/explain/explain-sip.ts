@@ -12,7 +12,7 @@ import {
 import type { Arrival } from '../../sip-proxy/arrival.ts';
 import { noEvents } from '../../sip-proxy/events.ts';
 import { Pipeline } from '../../sip-proxy/pipeline.ts';
-import type { PipelineOptions } from '../../sip-proxy/ports.ts';
+import type { PipelineOptions, StageServices } from '../../sip-proxy/ports.ts';
 import { recognise } from '../../sip-proxy/recognise.ts';
 import { applicationOf } from '../../sip-proxy/sender.ts';
 import type { Stamper } from '../../routing/stamp.ts';
@@ -42,8 +42,8 @@ import { summaryOf } from './summary.ts';
 import { TracedKeys, type TracedRun } from './traced-keys.ts';
 import { whatIfOutcomes, widenRoundRobin } from './what-if.ts';
 
-/** The options of a SIP pipeline without the ports through which it sends. */
-export type SilentOptions = Omit<PipelineOptions, 'ports'>;
+/** The options and services of a SIP pipeline without the ports through which it sends. */
+export type SilentOptions = Omit<PipelineOptions, 'ports'> & StageServices;
 
 /** The state of a peer that is needed to explain a SIP request. */
 export interface SipScene {
@@ -132,7 +132,7 @@ async function run(
   const ports = new RecordingPorts(surroundings);
   const counters = new Counters();
   const keys = new TracedKeys(options.keys());
-  const { memory, callCounts, callsAtServers } = options;
+  const { memory, callCounts, callsAtServers, bans, flowRegistry, trunkAdmission } = options;
   let overloaded: string | undefined;
   const { engines } = surroundings;
   const media =
@@ -144,13 +144,11 @@ async function run(
       events: noEvents,
       keys: () => new TracedKeys(options.keys()),
     });
-  const pipeline = new Pipeline({
+  const dryOptions: PipelineOptions = {
     ...options,
     events: noEvents,
     schedule: () => () => undefined,
-    sessionValues: undefined,
     media,
-    trunkAdmission: options.trunkAdmission && dryAdmission(options.trunkAdmission),
     ports,
     counters,
     keys: () => keys,
@@ -158,8 +156,13 @@ async function run(
     memory: new ReadOnlyMemory(memory),
     callsAtServers: new ReadOnlyCalls(callsAtServers),
     callCounts: new ReadOnlyCounts(callCounts),
-  });
-  pipeline.receive(message.bytes, arrival);
+  };
+  const services = {
+    bans,
+    flowRegistry,
+    trunkAdmission: trunkAdmission && dryAdmission(trunkAdmission),
+  };
+  new Pipeline(dryOptions, services).receive(message.bytes, arrival);
   await ports.settle();
   const [cause = 'unfinished'] = counters.entries().get('sip_drops')?.keys() ?? [];
   const isQueued = counters.get('sip_admission_queue', 'waited') > 0;
@@ -179,8 +182,8 @@ function isRemembered({ outcome }: TracedRun): boolean {
 
 function withoutMemory(options: SilentOptions): SilentOptions {
   const callsAtServers = new ReadOnlyCalls(undefined);
-  const noCalls = { callsAtServers, hasCall: () => false, instancesWithInvite: () => [] };
-  return { ...options, memory: new TransactionMemory(), ...noCalls };
+  const tracked = { ...options.tracked, hasCall: () => false, instancesWithInvite: () => [] };
+  return { ...options, memory: new TransactionMemory(), callsAtServers, tracked };
 }
 
 /**

@@ -1,6 +1,6 @@
 import { Edits, type SipMessage } from '../../sip/index.ts';
 import type { Arrival } from '../../sip-proxy/arrival.ts';
-import type { PipelineOptions } from '../../sip-proxy/ports.ts';
+import type { PipelineOptions, StageServices } from '../../sip-proxy/ports.ts';
 import { dialledTrunk, type Dialling } from '../../sip-proxy/trunks/dialled-trunk.ts';
 import { orderGateways } from '../../sip-proxy/trunks/gateway-order.ts';
 import { trunkOfNewCall } from '../../sip-proxy/trunks/limits/limit-stage.ts';
@@ -54,7 +54,7 @@ export function withDialledTrunk(
 export function explainedUsage(
   request: Dialling,
   arrival: Arrival,
-  { trunks, trunkAdmission }: Pick<PipelineOptions, 'trunks' | 'trunkAdmission'>,
+  { trunks, trunkAdmission }: Pick<PipelineOptions, 'trunks'> & StageServices,
 ): Pick<Explanation, 'trunkUsage'> {
   const source = request.sender === undefined ? trunks?.from(arrival, request.message) : undefined;
   const found = trunkOfNewCall({ ...request, trunk: source }, trunks);

@@ -19,7 +19,7 @@ import { identityOf, sourceText } from './identity.ts';
  * shares one address, so a source with successes gets only bans of single accounts, which spare the registered phones.
  */
 
-export function banStage({ bans, view }: PipelineOptions): SipStage | undefined {
+export function banStage({ view }: PipelineOptions, bans?: BanScreen): SipStage | undefined {
   if (bans === undefined) return undefined;
   return {
     name: 'bans',

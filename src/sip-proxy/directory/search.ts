@@ -123,13 +123,13 @@ export class Searcher {
     { instance, keyDigest: digest }: Assignment,
     found: (isInUse: boolean) => void,
   ): void {
-    const { keyStateAt, keepersOf, view, ports } = this.#options;
-    const state = keyStateAt(instance, digest);
+    const { tracked, view, ports } = this.#options;
+    const state = tracked.keyStateAt(instance, digest);
     if (state !== undefined || this.#waiting.isFull()) return found(state !== 'unused');
     const settle = this.#waiting.hold(message, transaction, (answer) =>
       found(keyStateOf(answer) !== 'unused'),
     );
-    const keepers = keepersOf(instance).filter((peer) => peer !== view().self);
+    const keepers = tracked.keepersOf(instance).filter((peer) => peer !== view().self);
     ports.query(keepers, { kind: 'find-use', digest, instance }, settle);
   }
 
@@ -142,7 +142,7 @@ export class Searcher {
     const view = this.#options.view();
     if (view.level < featureLevels.sharedTransactions) return found(undefined);
     const keepers = [...view.instances.keys()]
-      .map((instance) => this.#options.keepersOf(instance))
+      .map((instance) => this.#options.tracked.keepersOf(instance))
       .flatMap((peers) => (peers.includes(view.self) ? [] : peers));
     const query = {
       kind: 'find-invite',
@@ -155,12 +155,12 @@ export class Searcher {
   }
 
   instanceOfInvite(call: string, invite: string): string | undefined {
-    return this.#options.instancesWithInvite(call, invite)[0];
+    return this.#options.tracked.instancesWithInvite(call, invite)[0];
   }
 
   /** Returns the instance that has a routing key in use, as far as this peer knows. */
   instanceOfKey(digest: KeyDigest): string | undefined {
-    return this.#options.holderOf(digest);
+    return this.#options.tracked.holderOf(digest);
   }
 
   /** Records that this peer delivered a call to a remote server, which has no peer of its own to answer queries. */
@@ -179,8 +179,8 @@ export class Searcher {
    * @param name The {@link callName} of the Call-ID.
    */
   instanceOfCall(name: string): string | undefined {
-    const { hasCall, view } = this.#options;
-    return hasCall(name) ? view().instance : this.#atServers.get(name);
+    const { tracked, view } = this.#options;
+    return tracked.hasCall(name) ? view().instance : this.#atServers.get(name);
   }
 
   /**

@@ -2,7 +2,7 @@ import { BoundedCache, own } from '../../base/bounded-cache.ts';
 import { dialogLimits } from '../../calls/limits.ts';
 import type { RegisteredFlow } from '../../cluster/messages/index.ts';
 import { hash64, parseNameAddress, readUri, type SipMessage } from '../../sip/index.ts';
-import type { PipelineOptions } from '../ports.ts';
+import type { FlowRegistry, PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { readReturnPath } from '../rewrite/return-path.ts';
 import { flowTransports, type FlowId } from './flow-id.ts';
@@ -20,11 +20,13 @@ type Flow = Pick<RegisteredFlow, 'peer' | 'flow'>;
  */
 export class RegisteredFlows {
   readonly #options: PipelineOptions;
+  readonly #registry: FlowRegistry | undefined;
   /** The Contact URI of the latest REGISTER on each WebSocket of this peer. */
   readonly #contacts = new BoundedCache<string>(dialogLimits.registeredFlowsMax);
 
-  constructor(options: PipelineOptions) {
+  constructor(options: PipelineOptions, registry: FlowRegistry | undefined) {
     this.#options = options;
+    this.#registry = registry;
   }
 
   /** Notes the Contact of a REGISTER, or redirects an in-dialog request for a client that has registered again. */
@@ -46,19 +48,19 @@ export class RegisteredFlows {
   /** Records a client's flow if this response accepts its REGISTER on a WebSocket of this peer. */
   observe(response: SipMessage): void {
     if (response.status !== 200 || response.cseqMethod !== 'REGISTER') return;
-    const { names, stamper, flowRegistry } = this.#options;
+    const { names, stamper } = this.#options;
     const path = readReturnPath(response, stamper);
     if (path?.ingressPeer !== names.self) return;
     const contact = this.#contacts.get(path.flow);
     if (contact === undefined || !hasBinding(response, contact)) return;
     const client = hash64(uriOf(response.header('to')), ' ', contact);
-    flowRegistry?.registered(client, flowNameOf({ peer: names.self, flow: path.flow }));
+    this.#registry?.registered(client, flowNameOf({ peer: names.self, flow: path.flow }));
   }
 
   #movedTo(routed: Flow): Flow | undefined {
     if (!isWebSocket(routed.flow)) return undefined;
     const name = flowNameOf(routed);
-    const latest = this.#options.flowRegistry?.latestOf(name) ?? name;
+    const latest = this.#registry?.latestOf(name) ?? name;
     return latest === name ? undefined : flowOfName(latest);
   }
 }

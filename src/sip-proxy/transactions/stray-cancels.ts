@@ -54,7 +54,7 @@ export class StrayCancels {
     const namesInstance = ['stamp', 'stamp-key', 'addressed'].includes(located.reason);
     const isSettled = this.#isCalmFor(known === undefined ? stableMs : transactionLimits.timeoutMs);
     const isInDoubt = !namesInstance && !isSettled;
-    const open = this.#options.instancesWithInvite(
+    const open = this.#options.tracked.instancesWithInvite(
       callOf(request.message),
       inviteOf(request.message),
     );

@@ -1,6 +1,6 @@
 import type { Rejection } from '../../sip/index.ts';
 import { answerOptions } from '../local-response.ts';
-import type { PipelineOptions } from '../ports.ts';
+import type { PipelineOptions, StageServices } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { handled, type SipStage, type Verdict } from '../stage.ts';
 import { carrierRequestUri, dialledTrunk } from './dialled-trunk.ts';
@@ -13,8 +13,11 @@ const notATrunk: Rejection = { status: 403, reason: 'Forbidden', cause: 'not-a-t
  * Counts the requests of trunks, keeps strangers off `trunksOnly` listeners, and applies the header changes of trunks.
  * trunks.ts has the overview.
  */
-export function trunkStage(options: PipelineOptions): SipStage | undefined {
-  const { trunks, names, events, takesProbeResponse } = options;
+export function trunkStage(
+  options: PipelineOptions,
+  takesProbeResponse: StageServices['takesProbeResponse'],
+): SipStage | undefined {
+  const { trunks, names, events } = options;
   const isUsed = (trunks?.all.length ?? 0) > 0 || names.listeners.some((it) => it.trunksOnly);
   if (!isUsed) return undefined;
   return {

@@ -10,7 +10,7 @@ import { chargedAddress, type SipRequest } from '../../request.ts';
 import type { Outcome, SipStage, Verdict } from '../../stage.ts';
 import { dialledTrunk, type Dialling } from '../dialled-trunk.ts';
 import type { Trunk, Trunks } from '../trunks.ts';
-import { limitsOf, type LimitName, type NewCall } from './settings.ts';
+import { limitsOf, type LimitName, type NewCall, type TrunkAdmission } from './settings.ts';
 
 /**
  * Neither default is 503. A carrier would take that for an outage of the cluster (RFC 3261 section 21.5.4), and a server
@@ -29,8 +29,11 @@ const emergencyNumber = /^(?:sips?|tel):(?:112|911|000|08|110|118|119|999)(?:[@;
 const retransmitted: Verdict = { kind: 'drop', reason: 'retransmitted-while-asking' };
 
 /** Holds each new call on a trunk with `limits` until the limits allow it, or rejects it. limiter.ts has the overview. */
-export function trunkLimitStage(options: PipelineOptions): SipStage | undefined {
-  const { trunks, trunkAdmission: admission, peer } = options;
+export function trunkLimitStage(
+  options: PipelineOptions,
+  admission?: TrunkAdmission,
+): SipStage | undefined {
+  const { trunks, peer } = options;
   if (admission === undefined || !trunks?.all.some(({ limits }) => limits)) return undefined;
   const quota = new SourceQuota(trunkCallLimits.waitingMax);
   /** The waiting INVITEs by {@link inviteHashOf}, each with the step that resumes its CANCEL if that has arrived. */
