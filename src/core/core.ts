@@ -102,7 +102,7 @@ export class Core extends ClusterNode {
   /** The last stage of a shutdown: rejects new calls, and waits for the calls that ring through this peer. */
   async finishRelaying(): Promise<void> {
     if (this.life.leftMs === 0) return;
-    const count = this.sip.pipeline?.transactions.close(!this.membership.isCovered);
+    const count = this.sip.pipeline?.close(!this.membership.isCovered);
     if (count === undefined) return;
     const { features } = this.sip;
     await this.life.relayed(() =>

@@ -104,6 +104,15 @@ export class Pipeline {
     this.#stages = this.#assemble();
   }
 
+  /**
+   * Begins the last stage of a shutdown.
+   * @param rejectsNew false if another worker process on the same ports will forward the responses to later calls
+   * @returns a function that counts the transactions and messages that would be lost if the peer exited
+   */
+  close(rejectsNew: boolean): () => number {
+    return this.transactions.close(rejectsNew);
+  }
+
   /** Stops all timers. */
   stop(): void {
     this.transactions.stop();
