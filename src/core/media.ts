@@ -56,13 +56,9 @@ export class MediaService implements SipFeature {
     };
   }
 
-  /** The number of messages and commands that a shutdown waits for. */
   get pending(): number {
     const responding = this.engines.all.filter(({ state }) => state === 'up');
-    return responding.reduce(
-      (sum, { client }) => sum + client.size,
-      this.#anchoring?.queues.size ?? 0,
-    );
+    return responding.reduce((sum, { client }) => sum + client.size, 0);
   }
 
   get states(): FeatureStates {
@@ -86,7 +82,7 @@ export class MediaService implements SipFeature {
   reload(): void {
     if (this.#pipeline === undefined) return;
     const { engines } = this;
-    const { options } = this.#pipeline;
+    const { options, waiting } = this.#pipeline;
     const { config, world } = this.#node;
     engines.configure(config.media);
     if (!engines.isConfigured || this.#anchoring !== undefined) return;
@@ -99,13 +95,12 @@ export class MediaService implements SipFeature {
     options.media = this.#anchoring = new Anchoring(
       { options, engines, sessions },
       this.#log,
-      this.#guard,
+      waiting,
     );
   }
 
   stop(): void {
     this.engines.stop();
-    this.#anchoring?.queues.stop();
     this.#anchoring?.unanswered.stop();
   }
 

@@ -34,8 +34,6 @@ export const mediaLimits = {
   waitingMax: 8_192,
   waitingBytesMax: 32 * 2 ** 20,
   waitingPerCallMax: 256,
-  /** A message whose work lasts for two sweeps at this interval is dropped. */
-  sweepMs: 15_000,
   /** The time after which the session of a request without any response is released. It exceeds Timer B. */
   unansweredMs: 34_000,
   /** The number of such requests that a peer watches. Further sessions are left to the engine's timeouts. */

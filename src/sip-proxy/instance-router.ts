@@ -7,9 +7,10 @@ import type { Searcher } from './directory/search.ts';
 import type { WaitingRequests } from './directory/waiting-requests.ts';
 import { HeldRequests } from './held-requests.ts';
 import { pipelineLimits } from './limits.ts';
+import { isResuming } from './pause.ts';
 import { RecentRequests, type RecentRequest } from './recent-requests.ts';
 import { asReceived, type SipRequest, type SipRoute } from './request.ts';
-import type { Outcome, SipResponse, Verdict } from './stage.ts';
+import type { SipResponse, Verdict } from './stage.ts';
 import type { DivertedInvites } from './transactions/diverted-invites.ts';
 import { StrayCancels } from './transactions/stray-cancels.ts';
 import { cancelAccepted } from './transactions/table.ts';
@@ -27,6 +28,8 @@ export interface RouterTools extends InstanceTools {
   readonly divertedInvites: DivertedInvites;
   /** Ends a request and its transaction at this peer. */
   readonly reject: (request: SipRequest, verdict: Verdict) => void;
+  /** Passes on a response that {@link InstanceRouter.delays} has taken. */
+  readonly resumeResponse: (response: SipResponse) => void;
   /** Runs a step, and catches its exceptions. */
   readonly guard: (step: () => void) => void;
 }
@@ -46,8 +49,8 @@ export class InstanceRouter {
   readonly #held: HeldRequests;
   readonly #queue: AdmissionQueue;
   readonly #recent = new RecentRequests();
-  /** Resumes the responses that an embedded module sends while an INVITE is being delivered; undefined at other times. */
-  #earlyResponses: (() => void)[] | undefined;
+  /** The responses that an embedded module has sent during the delivery of an INVITE; undefined at other times. */
+  #earlyResponses: SipResponse[] | undefined;
   /** The time until which a link that is down may be so only because this peer was paused. */
   #relinkingUntilMs = -Infinity;
 
@@ -65,20 +68,6 @@ export class InstanceRouter {
   stop(): void {
     this.#held.stop();
     this.#queue.stop();
-  }
-
-  /**
-   * Whether this peer has just resumed after its process was paused, so that the messages it reads now are old. Their
-   * retransmissions may have reached other peers meanwhile, and a call that started now could ring after the caller has
-   * hung up. That includes peers that this one has lost sight of.
-   */
-  isResuming(): boolean {
-    const { options, directory } = this.#tools;
-    if (!options.peer.isResuming()) return false;
-    const { pastRings } = options.view();
-    return (
-      !directory.isAlone || pastRings.some(({ ring, peers = ring }) => peers.members.length > 1)
-    );
   }
 
   /** Delivers a request to an instance. A request that has to wait for a lookup starts here again afterwards. */
@@ -100,20 +89,19 @@ export class InstanceRouter {
     if (request.message.method !== 'INVITE') return this.#deliver(request, decision);
 
     const outer = this.#earlyResponses;
-    const early: (() => void)[] = (this.#earlyResponses = []);
+    const early: SipResponse[] = (this.#earlyResponses = []);
     try {
       this.#deliver(request, decision);
     } finally {
       this.#earlyResponses = outer;
     }
-    for (const resume of early) resume();
+    for (const response of early) this.#tools.resumeResponse(response);
   }
 
   /** Delays a response that an embedded module sends during a delivery, until the INVITE's transaction is recorded. */
-  afterDelivery(response: SipResponse): Outcome<SipResponse> {
-    const early = this.#earlyResponses;
-    if (early === undefined) return response;
-    return { kind: 'wait', start: (resume) => void early.push(() => resume(response)) };
+  delays(response: SipResponse): boolean {
+    this.#earlyResponses?.push(response);
+    return this.#earlyResponses !== undefined;
   }
 
   /**
@@ -129,7 +117,7 @@ export class InstanceRouter {
 
   readonly #routeAgain = (request: SipRequest): void => {
     const { options, guard } = this.#tools;
-    const isOld = this.isResuming() && request.arrival.transport === 'UDP';
+    const isOld = isResuming(options) && request.arrival.transport === 'UDP';
     if (isOld) options.counters.count('sip_drops', 'stood-still');
     else guard(() => this.route(request));
   };

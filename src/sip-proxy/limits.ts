@@ -26,6 +26,18 @@ export const pipelineLimits = {
   datagramBytesMax: 1_300,
 } as const;
 
+/** The times that apply to all waiting messages; see `waiting.ts`. */
+export const waitLimits = {
+  /** The resolution of the timeouts. */
+  tickMs: 50,
+  /** The default timeout. It only matters after a defect, because all I/O has shorter timeouts of its own. */
+  timeoutMs: 30_000,
+  /** A pause of the process that lasts longer than this restarts the timeouts. */
+  pauseMs: 1_000,
+  /** The interval at which a waiting call renews its reservation. It is well below `trunkCallLimits.reservationMs`. */
+  renewalMs: 400,
+} as const;
+
 /** Limits of the soft transaction state, which gives a forwarded request failover and retransmission. */
 export const forwardingLimits = {
   /** The number of transactions that a peer process keeps. Further requests are forwarded statelessly. */

@@ -7,8 +7,10 @@ import { WaitingRequests } from './directory/waiting-requests.ts';
 import { MovedFlows } from './flows/moved-flows.ts';
 import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
+import { waitLimits } from './limits.ts';
 import { sendOwnResponse } from './local-response.ts';
 import { TargetHistory } from './outgoing/target-history.ts';
+import { isResuming } from './pause.ts';
 import type { PipelineOptions, StageServices } from './ports.ts';
 import { noRoutes } from './recognise.ts';
 import { RelayedRequests } from './relayed-requests.ts';
@@ -16,11 +18,12 @@ import type { RequestEditor, SipRequest } from './request.ts';
 import { returnResponse } from './return-response.ts';
 import { applicationOf } from './sender.ts';
 import type { SipTarget } from './sip-target.ts';
-import { StageChain, type SipResponse, type Verdict } from './stage.ts';
-import { forwardingStage, listStages, type StageParts } from './stages.ts';
+import { orderOnly, StageChain, type SipResponse, type SipStage, type Verdict } from './stage.ts';
+import { forwardingStage, listStages, progressStage, type StageParts } from './stages.ts';
 import { DivertedInvites } from './transactions/diverted-invites.ts';
 import { OtherPeers } from './transactions/other-peers.ts';
 import { TransactionTable } from './transactions/table.ts';
+import { Waiting } from './waiting.ts';
 
 /*
  * The SIP proxy of one peer (RFC 3261 sections 16 and 16.11). A request passes the stages of stages.ts at its ingress
@@ -34,7 +37,8 @@ import { TransactionTable } from './transactions/table.ts';
 
 /** The stages of one configuration, in the form in which they are run. */
 interface Assembled {
-  readonly names: readonly string[];
+  /** The list has the same length in every configuration, with a gap for each feature that is off. */
+  readonly listed: readonly (SipStage | undefined)[];
   readonly requests: StageChain<SipRequest>;
   readonly responses: StageChain<SipResponse>;
   readonly editors: readonly RequestEditor[];
@@ -43,6 +47,7 @@ interface Assembled {
 /** The entry points for the SIP messages that a peer receives from sockets, links and its application. */
 export class Pipeline {
   readonly options: PipelineOptions;
+  readonly waiting: Waiting;
   readonly directory: Directory;
   readonly searcher: Searcher;
   readonly transactions: TransactionTable;
@@ -58,6 +63,7 @@ export class Pipeline {
     this.#services = services;
     const guard = (step: () => void): void => this.#guard(step);
     const reject = (request: SipRequest, verdict: Verdict): void => this.#reject(request, verdict);
+    this.waiting = new Waiting(options, guard);
     const waiting = new WaitingRequests(options.counters);
     const searcher = (this.searcher = new Searcher(options, waiting));
     const directory = (this.directory = new Directory(options, waiting, searcher));
@@ -78,7 +84,12 @@ export class Pipeline {
       transactions: table,
       movedFlows: new MovedFlows(options.stamper),
       registeredFlows: new RegisteredFlows(options, services.flowRegistry),
-      router: new InstanceRouter({ ...tools, divertedInvites }),
+      router: new InstanceRouter({
+        ...tools,
+        divertedInvites,
+        resumeResponse: (response) =>
+          guard(() => this.#stages.responses.runFrom(progressStage, response)),
+      }),
       outgoing: {
         reject: (request, answer) => guard(() => reject(request, { kind: 'answer', answer })),
         table,
@@ -91,17 +102,17 @@ export class Pipeline {
       receiveResponse: (bytes) => this.receiveResponse(bytes),
       guard,
     });
-    this.#stages = this.#assemble();
+    this.#stages = this.#assemble([]);
   }
 
   /** The names of the stages, in their order. */
   get stageNames(): readonly string[] {
-    return this.#stages.names;
+    return this.#stages.listed.flatMap((stage) => stage?.name ?? []);
   }
 
   /** Assembles the stages again after a reload. A request that has entered before keeps its stages. */
   reload(): void {
-    this.#stages = this.#assemble();
+    this.#stages = this.#assemble(this.#stages.listed);
   }
 
   /**
@@ -110,11 +121,16 @@ export class Pipeline {
    * @returns a function that counts the transactions and messages that would be lost if the peer exited
    */
   close(rejectsNew: boolean): () => number {
-    return this.transactions.close(rejectsNew);
+    const { now } = this.options;
+    const transactions = this.transactions.close(rejectsNew);
+    // New messages keep arriving, so the queues of a busy peer may never be empty.
+    const untilMs = now() + waitLimits.timeoutMs;
+    return () => transactions() + (now() < untilMs ? this.waiting.size : 0);
   }
 
   /** Stops all timers. */
   stop(): void {
+    this.waiting.stop();
     this.transactions.stop();
     this.divertedInvites.stop();
     this.#parts.router.stop();
@@ -129,7 +145,7 @@ export class Pipeline {
     this.#guard(() => {
       const { shedding, events } = this.options;
       const isFromOutside = instance === undefined && arrival.transport === 'UDP';
-      if (isFromOutside && this.#parts.router.isResuming()) return this.#drop('stood-still');
+      if (isFromOutside && isResuming(this.options)) return this.#drop('stood-still');
       const parsed = parseSipMessage(bytes);
       if (!parsed.ok) return this.#drop(parsed.fault);
       const { message } = parsed;
@@ -163,7 +179,7 @@ export class Pipeline {
       const parsed = parseSipMessage(bytes);
       if (!parsed.ok || parsed.message.isRequest) return this.#drop('not-a-response');
       const { message } = parsed;
-      const isOld = instance === undefined && this.#parts.router.isResuming();
+      const isOld = instance === undefined && isResuming(this.options);
       if (isOld && message.topVia?.transport === 'UDP') return this.#drop('stood-still');
       if (instance !== undefined) this.options.events.sentBy(instance, message);
       this.#stages.responses.run({ message, arrival: undefined, sender: instance });
@@ -195,19 +211,22 @@ export class Pipeline {
     this.#guard(() => this.#relayed.sendToTrunk(bytes, target));
   }
 
-  #assemble(): Assembled {
-    const stages = listStages(this.options, this.#services, this.#parts);
-    const guard = (step: () => void): void => this.#guard(step);
+  #assemble(former: Assembled['listed']): Assembled {
+    const { waiting } = this;
+    const listed = listStages(this.options, this.#services, this.#parts).map(
+      (stage, at) => stage ?? orderOnly(former[at]),
+    );
+    const stages = listed.filter((stage) => stage !== undefined);
     return {
-      names: stages.map(({ name }) => name),
+      listed,
       requests: new StageChain(stages, ({ request }) => request, {
         end: (request, verdict) => this.#end(request, verdict),
-        guard,
+        waiting,
       }),
       responses: new StageChain(stages, ({ response }) => response, {
         end: (_, verdict) =>
           this.#drop(verdict.kind === 'drop' ? verdict.reason : verdict.answer.cause),
-        guard,
+        waiting,
       }),
       editors: stages.flatMap(({ edit }) => edit ?? []),
     };

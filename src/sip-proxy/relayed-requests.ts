@@ -7,6 +7,7 @@ import type { Arrival } from './arrival.ts';
 import { isForOwnInstance, noInstance } from './deliver.ts';
 import { answerRequest } from './local-response.ts';
 import { flowGone, sendOnNewConnection } from './outgoing/to-flow.ts';
+import { isResuming } from './pause.ts';
 import type { PipelineOptions } from './ports.ts';
 import { isRetransmitted, readReturnPath } from './rewrite/return-path.ts';
 import type { SipTarget } from './sip-target.ts';
@@ -90,7 +91,7 @@ export class RelayedRequests {
    * The call may have ended meanwhile, so that nobody would cancel this copy.
    */
   isOldInvite(bytes: Buffer): boolean {
-    const parsed = this.#parts.router.isResuming() ? parseSipMessage(bytes) : undefined;
+    const parsed = isResuming(this.#options) ? parseSipMessage(bytes) : undefined;
     if (parsed?.ok !== true) return false;
     const { method, toTag, topVia, secondVia } = parsed.message;
     const isRepeated = topVia?.transport === 'UDP' || secondVia?.transport === 'UDP';
@@ -116,7 +117,7 @@ export class RelayedRequests {
 
   /** Returns the reason to drop a relayed request that has waited too long and will be retransmitted. */
   #tooOld(message: SipMessage): string | undefined {
-    if (this.#parts.router.isResuming())
+    if (isResuming(this.#options))
       return isRetransmitted(message) || this.#isRepeatedInvite(message)
         ? 'stood-still'
         : undefined;

@@ -6,6 +6,7 @@ import { farEndStage } from './flows/learn-far-end.ts';
 import type { MovedFlows } from './flows/moved-flows.ts';
 import type { RegisteredFlows } from './flows/registered-flows.ts';
 import type { InstanceRouter } from './instance-router.ts';
+import { mediaWait } from './media/anchoring.ts';
 import { sendIfOutgoing } from './outgoing/outgoing.ts';
 import type { Outgoing } from './outgoing/to-target.ts';
 import type { PipelineOptions, StageServices } from './ports.ts';
@@ -33,6 +34,9 @@ export interface StageParts {
 /** The first stage that a request passes again when the peer retransmits it. */
 export const forwardingStage = 'flows';
 
+/** The stage at which a response goes on after it has waited for the delivery of its INVITE. */
+export const progressStage = 'progress';
+
 /**
  * Lists the stages for the running configuration. Requests and responses both pass them from top to bottom. The factory
  * of a feature that is off returns undefined, so that feature costs nothing.
@@ -41,10 +45,10 @@ export function listStages(
   options: PipelineOptions,
   services: StageServices,
   parts: StageParts,
-): SipStage[] {
+): (SipStage | undefined)[] {
   const { directory, transactions, divertedInvites, movedFlows, registeredFlows, router } = parts;
   const { windows, events, media } = options;
-  const stages: (SipStage | undefined)[] = [
+  return [
     // These stages check a message, and read our values in it.
     scannerStage(options),
     validationStage(options),
@@ -61,19 +65,20 @@ export function listStages(
     translationStage(options),
     trunkLimitStage(options, services.trunkAdmission),
     // Responses are anchored on their return path, once it is certain that they are forwarded.
-    media && { name: 'media', request: (request) => media.request(request) },
+    media && { name: 'media', waitsFor: mediaWait, request: (request) => media.request(request) },
 
     // These stages match a message with the state of its transaction.
     {
-      name: 'progress',
+      name: progressStage,
       response: (response) => {
+        if (router.delays(response)) return handled;
         const { message } = response;
         directory.refreshRinging(message);
         if (message.status >= 200 && message.status < 300 && message.cseqMethod === 'REGISTER') {
           registeredFlows.observe(message);
           events.registered(message);
         }
-        return router.afterDelivery(response);
+        return response;
       },
     },
     windows && {
@@ -124,5 +129,4 @@ export function listStages(
       },
     },
   ];
-  return stages.filter((stage) => stage !== undefined);
 }

@@ -38,7 +38,11 @@ export class DryAnchoring implements MediaAnchoring {
       return request;
     }
     if (this.#options.view().level >= featureLevels.media)
-      return { kind: 'wait', start: (resume) => this.#plan(request, resume) };
+      return {
+        kind: 'wait',
+        start: (resume) => this.#plan(request, resume),
+        otherwise: () => request,
+      };
     this.seen = { state: 'none', why: 'the cluster has a peer older than 0.4.0' };
     return request;
   }

@@ -16,7 +16,7 @@ import { callName } from '../../calls/call-names.ts';
 import { forwardingLimits } from '../limits.ts';
 import { isKeyDigest } from '../../ring/index.ts';
 import { fallbackKey } from '../../routing/routing-key.ts';
-import { holdersOf, entryHolders, isGossipSpreading, peersOf } from './entry-holders.ts';
+import { holdersOf, entryHolders, isAlone, isGossipSpreading, peersOf } from './entry-holders.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRoute, SipRequest } from '../request.ts';
 import { isRejectionEntry, mayHaveCopies, rejectionIn, rejectionName } from './rejections.ts';
@@ -69,10 +69,8 @@ export class Directory {
     this.#searcher = searcher;
   }
 
-  /** Whether this is the only peer, so that there are no other entries to query. */
   get isAlone(): boolean {
-    const { peers, instances } = this.#options.view();
-    return (peers?.members.length ?? instances.size) < 2;
+    return isAlone(this.#options.view());
   }
 
   /** Returns the local entry of a transaction. */

@@ -73,3 +73,8 @@ export function isGossipSpreading({ convergingUntilMs }: ClusterView, nowMs: num
   const { timeoutMs, gossipSpreadMs } = transactionLimits;
   return convergingUntilMs > nowMs && nowMs - (convergingUntilMs - timeoutMs) < gossipSpreadMs;
 }
+
+/** Whether this is the only peer, so that there are no other entries to query. */
+export function isAlone({ peers, instances }: ClusterView): boolean {
+  return (peers?.members.length ?? instances.size) < 2;
+}

@@ -1,17 +1,17 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { Log } from '../../base/log.ts';
 import { featureLevels } from '../../cluster/features.ts';
+import { mediaLimits } from '../../media/limits.ts';
 import { sdpOf, withSdp } from '../../media/sdp-body.ts';
 import { Edits, parseSipMessage, type Rejection, type SipMessage } from '../../sip/index.ts';
-import { peersOf } from '../directory/entry-holders.ts';
 import { forwardingLimits } from '../limits.ts';
 import type { MediaAnchoring } from '../ports.ts';
-import { chargedAddress, type RequestMedia, type SipRequest } from '../request.ts';
+import type { RequestMedia, SipRequest } from '../request.ts';
 import { addToOwnRecordRoutes } from '../rewrite/record-route.ts';
 import type { Outcome } from '../stage.ts';
 import { nameOf } from '../transactions/table.ts';
+import type { Waiting, WaitKind, WaitQueue } from '../waiting.ts';
 import { anchorParameter, anchorsOfRoutes, readAnchors, type Anchor } from './anchor.ts';
-import { CallQueues, type Work } from './call-queues.ts';
 import { ForkMemory } from './fork-memory.ts';
 import type { AnchoringParts } from './parts.ts';
 import {
@@ -42,12 +42,20 @@ const negotiating: ReadonlySet<string> = new Set(['INVITE', 'ACK', 'PRACK', 'UPD
 
 const queueFull: Rejection = { status: 503, reason: 'Service Unavailable', cause: 'media-queue' };
 
+/** The requests and responses of a call keep their order while one of them waits for an engine. */
+export const mediaWait: WaitKind = {
+  dropReason: 'waiting-for-media',
+  messagesMax: mediaLimits.waitingMax,
+  bytesMax: mediaLimits.waitingBytesMax,
+  messagesPerLineMax: mediaLimits.waitingPerCallMax,
+};
+
 type Anchorer = (done: (result: Anchored | Rejection) => void) => void;
 
 export class Anchoring implements MediaAnchoring {
-  readonly queues: CallQueues;
   readonly unanswered: UnansweredOffers;
   readonly #parts: AnchoringParts;
+  readonly #queue: WaitQueue;
   readonly #log: Log<'warn'>;
   /**
    * The rejections of servers' requests, by transaction. A retransmission must get the same response (RFC 3261 section
@@ -55,14 +63,13 @@ export class Anchoring implements MediaAnchoring {
    */
   readonly #rejections = new BoundedCache<Rejection>(forwardingLimits.callsRemembered);
 
-  /** @param guard runs a step, and catches its exceptions */
   constructor(
     parts: Omit<AnchoringParts, 'unanswered' | 'forks'>,
     log: Log<'warn'>,
-    guard: (step: () => void) => void,
+    waiting: Waiting,
   ) {
     const { options, sessions } = parts;
-    this.queues = new CallQueues(options, options.counters, guard);
+    this.#queue = waiting.queueOf(mediaWait);
     this.unanswered = new UnansweredOffers(options, sessions);
     this.#parts = {
       ...parts,
@@ -75,33 +82,37 @@ export class Anchoring implements MediaAnchoring {
   request(request: SipRequest): Outcome<SipRequest> {
     const { message } = request;
     const anchorer = this.#anchorerOf(request);
-    if (anchorer === undefined && !this.queues.has(message)) return this.#pass(request);
+    if (anchorer === undefined) return this.#pass(request);
     const answer =
       request.sender === undefined ? undefined : this.#rejections.peek(nameOf(message));
     if (answer !== undefined && message.method === 'INVITE') return { kind: 'answer', answer };
-    const start = (resume: (outcome: Outcome<SipRequest>) => void): void => {
-      const work: Work = (done) => {
-        if (anchorer === undefined) done(() => resume(this.#pass(request)));
-        else anchorer((result) => done(() => resume(this.#outcomeOf(request, result))));
-      };
-      if (this.queues.add(message, chargedAddress(request), work)) return;
-      resume(anchorer === undefined ? this.#pass(request) : { kind: 'answer', answer: queueFull });
+    return {
+      kind: 'wait',
+      start: (resume) => anchorer((result) => resume(this.#outcomeOf(request, result))),
+      otherwise: () => {
+        this.#parts.options.counters.count('media_limits', 'waiting');
+        return { kind: 'answer', answer: queueFull };
+      },
     };
-    return { kind: 'wait', start };
   }
 
   response(response: SipMessage, forward: (response: SipMessage) => void): void {
     const { stamper, counters } = this.#parts.options;
+    const { callId } = response;
+    const queue = this.#queue;
+    const again = (): void => this.response(response, forward);
+    if (queue.has(callId) && queue.follow(callId, { message: response }, again)) return;
     const via = negotiating.has(response.cseqMethod) ? (response.topVia?.parameters ?? '') : '';
-    const anchors = readAnchors([via], response.callId, stamper);
-    if (anchors.length === 0 && !this.queues.has(response)) return forward(response);
-    const work: Work = (done) =>
-      this.#anchorResponse(response, anchors, (result) => done(() => forward(result)));
-    if (this.queues.add(response, undefined, work)) return;
+    const anchors = readAnchors([via], callId, stamper);
+    if (anchors.length === 0) return forward(response);
+    const drop = (): void => counters.count('sip_drops', mediaWait.dropReason);
+    const leave = queue.hold(callId, { message: response }, drop);
+    if (leave !== undefined)
+      return this.#anchorResponse(response, anchors, (result) => leave(() => forward(result)));
+    counters.count('media_limits', 'waiting');
     // The callee retransmits a 2xx, whereas an unchanged SDP would leave the call without audio.
-    if (anchors.length > 0 && sdpOf(response) !== undefined)
-      counters.count('sip_drops', 'waiting-for-media');
-    else work((passOn) => passOn());
+    if (sdpOf(response) !== undefined) drop();
+    else this.#anchorResponse(response, anchors, forward);
   }
 
   /** Returns the work for a request that has an offer or an answer, or whose response may have an offer. */
@@ -139,13 +150,7 @@ export class Anchoring implements MediaAnchoring {
   }
 
   #outcomeOf(request: SipRequest, result: Anchored | Rejection): Outcome<SipRequest> {
-    const { peer, view } = this.#parts.options;
-    const { message, arrival, sender } = request;
-    // After a pause of this process, a retransmission may have begun and ended the call at another peer.
-    const mayHaveCopies =
-      arrival.transport === 'UDP' && sender === undefined && message.toTag === undefined;
-    if (mayHaveCopies && peer.isResuming() && peersOf(view()).length > 1)
-      return { kind: 'drop', reason: 'stood-still' };
+    const { message, sender } = request;
     if ('status' in result) {
       if (sender !== undefined) this.#rejections.set(nameOf(message), result);
       return { kind: 'answer', answer: result };

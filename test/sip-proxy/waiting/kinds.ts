@@ -183,18 +183,18 @@ function mediaEngine(): WaitingPeer {
     create: (_offer, _offered, done) => rig.wait(() => done(relayed)),
     release: ignore,
   } as Partial<Sessions> as Sessions;
-  options.media = new Anchoring({ options, engines, sessions }, { warn: ignore }, (step) => step());
+  options.media = new Anchoring({ options, engines, sessions }, { warn: ignore }, pipeline.waiting);
   pipeline.reload();
   rig.inviteOptions = { extra: ['Content-Type: application/sdp'], body: sdp };
   return rig;
 }
 
 function replication(): WaitingPeer {
-  const rig: WaitingPeer = new WaitingPeer(({ wait }) => ({
+  const rig = new WaitingPeer(({ wait }) => ({
     sessionValues: new StoredValueMessages({
       values: { keep: (_key, _fields, done) => wait(done), tell: () => '' },
       stamper: stamperOf(),
-      count: (reason) => rig.peer.counters.count('sessions', reason),
+      count: ignore,
     }),
   }));
   rig.arrival = server;
@@ -258,7 +258,6 @@ export const kinds: Readonly<Record<string, Kind>> = {
     messagesMax: mediaLimits.waitingMax,
     dropReason: 'waiting-for-media',
     whenFull: ['media_limits', 'waiting', 503],
-    open: ['shutdown', 'last CANCEL'],
     create: mediaEngine,
   },
   replication: {
@@ -266,7 +265,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     dropReason: 'retransmitted-while-asking',
     whenFull: ['sessions', 'unwaited', 'forwarded'],
     survivesPause: true,
-    open: ['shutdown', 'retransmission'],
+    open: ['shutdown', 'retransmission', 'full', 'last CANCEL'],
     create: replication,
   },
 };
