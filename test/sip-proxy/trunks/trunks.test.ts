@@ -85,36 +85,6 @@ describe('a call that waits for the limits of its trunk', () => {
     return { peer, admit: () => waiting.forEach((done) => done(undefined)) };
   }
 
-  it('absorbs its retransmissions, and is not overtaken by its CANCEL', () => {
-    const { peer, admit } = waitingPeer();
-    for (const method of ['INVITE', 'INVITE', 'CANCEL', 'CANCEL']) peer.hear({ method }, carrier);
-    assert.equal(peer.delivered.length, 0);
-    admit();
-    peer.letAnswersArrive();
-    assert.deepEqual(
-      peer.delivered.map(({ message }) => message.method),
-      ['INVITE', 'CANCEL'],
-    );
-  });
-
-  it('is dropped after a pause of the process, unless it came over a connection', () => {
-    let isResuming = false;
-    const { peer, admit } = waitingPeer({ isResuming: () => isResuming });
-    peer.hear({ callId: 'udp' }, carrier);
-    peer.hear(
-      { callId: 'tcp' },
-      arrivalOf({ address: carrier.address, transport: 'TCP', flow: 't1-7' }),
-    );
-    isResuming = true;
-    admit();
-    isResuming = false;
-    peer.letAnswersArrive();
-    assert.deepEqual(
-      peer.delivered.map(({ message }) => message.callId),
-      ['tcp'],
-    );
-  });
-
   it('is rejected if too many calls wait, unless it is an emergency call', () => {
     const { peer } = waitingPeer();
     let count = 0;

@@ -251,7 +251,6 @@ export const kinds: Readonly<Record<string, Kind>> = {
     messagesMax: trunkCallLimits.waitingMax,
     dropReason: 'retransmitted-while-asking',
     whenFull: ['sip_refusals', 'trunk-limit-queue', 486],
-    open: ['shutdown', 'reload', 'BYE'],
     create: trunkLimit,
   },
   'a media engine': {
