@@ -39,37 +39,17 @@ export class StoredValueMessages implements SessionValues {
    * key is looked up here, because few responses carry a stamp.
    */
   readonly #keys = new BoundedCache<KeyDigest>(sessionLimits.requestsRemembered);
-  /** The messages that wait for replication, by Call-ID, so that the messages of a call stay in order. */
-  readonly #queues = new Map<string, StepQueue>();
-  #waiting = 0;
 
   constructor(options: StoredValueMessagesOptions) {
     this.#options = options;
   }
 
-  mustWait(message: SipMessage): boolean {
-    return hasFields(message) || (this.#queues.size > 0 && this.#queues.has(message.callId));
+  without(message: SipMessage): Buffer | undefined {
+    return hasFields(message) ? withField(message, '') : undefined;
   }
 
-  /**
-   * Stores the session values from the `proxy-keep` headers of a server's message, and holds the message until they are
-   * replicated.
-   */
-  store(message: SipMessage, instance: string, stored: (rest: Buffer) => void): void {
-    const { callId } = message;
-    const isKeeping = hasFields(message);
-    const rest = isKeeping ? withField(message, '') : message.bytes;
-    const keep = (done: () => void): void =>
-      isKeeping
-        ? this.#options.values.keep(this.#keyOf(message, instance), fieldsOf(message), done)
-        : done();
-    if (this.#waiting < sessionLimits.waitingMessagesMax) {
-      this.#enqueue(callId, keep, () => stored(rest));
-    } else {
-      this.#options.count('unwaited');
-      keep(() => undefined);
-      stored(rest);
-    }
+  store(message: SipMessage, instance: string, replicated: () => void): void {
+    this.#options.values.keep(this.#keyOf(message, instance), fieldsOf(message), replicated);
   }
 
   /**
@@ -113,56 +93,6 @@ export class StoredValueMessages implements SessionValues {
     // The Record-Route of a dialog that the server initiates will carry this same routing key.
     const { pool = defaultPool } = this.#options;
     return message.toTag === undefined ? digestInPool(digestOf(message.callId), pool) : undefined;
-  }
-
-  #enqueue(callId: string, keep: (done: () => void) => void, leave: () => void): void {
-    const line = this.#queues.get(callId) ?? new StepQueue();
-    this.#queues.set(callId, line);
-    this.#waiting++;
-    line.add((done) =>
-      keep(() => {
-        leave();
-        this.#waiting--;
-        done();
-        if (line.isEmpty) this.#queues.delete(callId);
-      }),
-    );
-  }
-}
-
-/** Runs asynchronous steps one at a time. Each step calls `done` when it has finished. */
-class StepQueue {
-  readonly #steps: ((done: () => void) => void)[] = [];
-  #isInFlight = false;
-  #isRunning = false;
-
-  get isEmpty(): boolean {
-    return !this.#isInFlight && this.#steps.length === 0;
-  }
-
-  add(step: (done: () => void) => void): void {
-    this.#steps.push(step);
-    this.#run();
-  }
-
-  /** Runs the due steps in a loop, so that many synchronous completions do not deepen the stack. */
-  #run(): void {
-    if (this.#isRunning) return;
-    this.#isRunning = true;
-    while (this.#isNextDue) this.#begin(this.#steps.shift()!);
-    this.#isRunning = false;
-  }
-
-  get #isNextDue(): boolean {
-    return !this.#isInFlight && this.#steps.length > 0;
-  }
-
-  #begin(step: (done: () => void) => void): void {
-    this.#isInFlight = true;
-    step(() => {
-      this.#isInFlight = false;
-      this.#run();
-    });
   }
 }
 

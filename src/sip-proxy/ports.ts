@@ -29,13 +29,13 @@ import type { Trunk, Trunks } from './trunks/trunks.ts';
 
 /** The store for the session values that an application attaches to its messages. */
 export interface SessionValues {
-  /** Whether a message has values, or must stay behind a message of its call that has. */
-  mustWait(message: SipMessage): boolean;
+  /** Returns a message without its values, or undefined if it has none. */
+  without(message: SipMessage): Buffer | undefined;
   /**
    * @param instance the instance whose application sent the message
-   * @param stored receives the message without the values, synchronously or later
+   * @param replicated called when the values are replicated, synchronously or later
    */
-  store(message: SipMessage, instance: string, stored: (rest: Buffer) => void): void;
+  store(message: SipMessage, instance: string, replicated: () => void): void;
 }
 
 /** The WebSockets on which clients have registered, by their `flowNameOf`. */

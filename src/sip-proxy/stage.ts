@@ -54,7 +54,7 @@ export interface Wait<Item> {
   /** Starts the I/O. `resume` takes the final outcome, at once or later, and ignores further calls. */
   readonly start: (resume: (outcome: Outcome<Item>) => void) => void;
   /** Returns the outcome if the queue is full, in which case `start` is not called, or if the wait times out. */
-  readonly otherwise?: (cause: 'full' | 'timeout') => Item | Verdict;
+  readonly otherwise: (cause: 'full' | 'timeout') => Item | Verdict;
 }
 
 /** Returns what remains of a stage that a reload has turned off. Later messages must not overtake its waiting ones. */
@@ -126,11 +126,11 @@ export class StageChain<Item extends Waiter> {
     if (!isStop(outcome)) return this.run(outcome, at + 1);
     if (outcome.kind === 'handled') return;
     if (outcome.kind !== 'wait') return this.#host.end(item, outcome);
-    const { queue } = this.#steps[at]!;
+    const { stage, queue } = this.#steps[at]!;
+    if (queue === undefined) throw new Error(`the stage ${stage.name} waits, but has no waitsFor`);
     const goOn = (next: Outcome<Item>): void => this.#apply(item, next, at);
-    if (queue === undefined) return outcome.start(goOn);
-    const leave = queue.hold(item.message.callId, item, () => goOn(outcome.otherwise!('timeout')));
-    if (leave === undefined) goOn(outcome.otherwise!('full'));
+    const leave = queue.hold(item.message.callId, item, () => goOn(outcome.otherwise('timeout')));
+    if (leave === undefined) goOn(outcome.otherwise('full'));
     else outcome.start((later) => leave(() => goOn(later)));
   }
 }

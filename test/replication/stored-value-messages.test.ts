@@ -171,10 +171,12 @@ describe('a SIP server that keeps values', () => {
     const invite = keeping.ask({ callId: 'one' });
     const most = sessionLimits.waitingMessagesMax;
     keeping.respond(invite, 180, field);
-    for (let message = 1; message < most; message++) keeping.respond(invite, 180);
-    assert.deepEqual([keeping.answers.length, keeping.counted], [0, []]);
+    for (let message = 1; message < most; message++)
+      keeping.respond(invite, 180, ['RSeq', `${message}`]);
+    const unwaited = () => keeping.peer.counters.get('sessions', 'unwaited');
+    assert.deepEqual([keeping.answers.length, unwaited()], [0, 0]);
     keeping.respond(invite, 200, field);
-    assert.deepEqual([keeping.answers, keeping.counted], [[[200, false]], ['unwaited']]);
+    assert.deepEqual([keeping.answers, unwaited()], [[[200, false]], 1]);
     assert.equal(keeping.kept.length, 2);
     keeping.copied();
     assert.equal(keeping.answers.length, most + 1);

@@ -264,7 +264,6 @@ export const kinds: Readonly<Record<string, Kind>> = {
     dropReason: 'retransmitted-while-asking',
     whenFull: ['sessions', 'unwaited', 'forwarded'],
     survivesPause: true,
-    open: ['shutdown', 'retransmission', 'full', 'last CANCEL'],
     create: replication,
   },
 };
