@@ -1,5 +1,4 @@
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
-import { SourceQuota } from '../base/source-quota.ts';
 import { pipelineLimits } from './limits.ts';
 import {
   assignmentKey,
@@ -42,13 +41,7 @@ import { mayHaveCopies } from './directory/rejections.ts';
 import type { AdmissionQueue } from '../overload/admission-queue.ts';
 import { windowFull } from '../overload/sip-windows.ts';
 import type { PipelineOptions } from './ports.ts';
-import {
-  chargedAddress,
-  type LookupResults,
-  type Pending,
-  type SipRequest,
-  type SipRoute,
-} from './request.ts';
+import { type LookupResults, type Pending, type SipRequest, type SipRoute } from './request.ts';
 import type { Searcher } from './directory/search.ts';
 import { RuleSubject } from './rule-subject.ts';
 import type { Verdict } from './stage.ts';
@@ -57,6 +50,7 @@ import { digestInPool, tagOfDigest } from '../ring/index.ts';
 import { digestAt, isPoolKnown } from '../routing/instance-pool.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { keyInPool, mayFollowCall, noPool, poolRejection } from './request-pool.ts';
+import type { Waiting, WaitKind, WaitQueue } from './waiting.ts';
 
 /*
  * Decides which instance gets a SIP request. The first of these steps that applies wins:
@@ -82,34 +76,48 @@ export type SipDecision = SipRoute | Verdict | Pending;
 
 /** The parts of a peer that {@link Decider} needs. */
 export interface DeciderTools {
-  readonly waiting: WaitingRequests;
+  readonly asking: WaitingRequests;
+  readonly waiting: Waiting;
   readonly directory: Directory;
   readonly searcher: Searcher;
   readonly queue: AdmissionQueue;
+  /** Routes a request again after it has waited. */
+  readonly route: (request: SipRequest) => void;
 }
 
 /** The decision for a request that the admission queue will route again. */
 const queued: Pending = { kind: 'pending', wait: () => undefined };
 
-/**
- * Makes the routing decisions of one peer. It holds the round-robin positions and counts the requests that wait for
- * ENUM.
- */
+/** The requests of a transaction keep their order while one of them waits for an ENUM lookup. */
+const enumWait: WaitKind = {
+  dropReason: 'waiting-for-enum',
+  messagesMax: pipelineLimits.pendingRequestsMax,
+};
+
+const enumOverflow: Verdict = { kind: 'drop', reason: enumWait.dropReason };
+
+/** Makes the routing decisions of one peer. */
 export class Decider {
   readonly #options: PipelineOptions;
   readonly #waiting: WaitingRequests;
   readonly #directory: Directory;
   readonly #searcher: Searcher;
   readonly #queue: AdmissionQueue;
+  readonly #route: DeciderTools['route'];
   /** The round-robin position of each pool, by the pool's tag. */
   readonly #roundRobins = new Map<string, RoundRobin>();
   readonly #leastCalls: LeastCalls;
-  readonly #awaitingNumbers = new SourceQuota(pipelineLimits.pendingRequestsMax);
+  readonly #awaitingNumbers: WaitQueue;
 
-  constructor(options: PipelineOptions, { waiting, directory, searcher, queue }: DeciderTools) {
+  constructor(
+    options: PipelineOptions,
+    { asking, waiting, directory, searcher, queue, route }: DeciderTools,
+  ) {
     this.#options = options;
     this.#queue = queue;
-    this.#waiting = waiting;
+    this.#waiting = asking;
+    this.#route = route;
+    this.#awaitingNumbers = waiting.queueOf(enumWait);
     this.#directory = directory;
     this.#searcher = searcher;
     this.#leastCalls = new LeastCalls(
@@ -133,6 +141,10 @@ export class Decider {
     if (answer !== undefined) return { kind: 'answer', answer };
 
     const transaction = lookedUp?.transaction ?? this.#transactionOf(request);
+    if (this.#awaitingNumbers.has(transaction))
+      return this.#awaitingNumbers.follow(transaction, request, () => this.#route(request))
+        ? queued
+        : enumOverflow;
     return this.#waiting.follow(transaction, request) ?? this.#assign(request, transaction);
   }
 
@@ -433,21 +445,18 @@ export class Decider {
    * Holds a request until its ENUM lookup ends. The number of waiting requests and of lookups per request is bounded.
    */
   #awaitNumber({ number }: PendingKey, request: SipRequest, transaction: string): SipDecision {
-    const { lookedUp } = request;
-    const numbersAwaited = lookedUp?.numbersAwaited ?? 0;
-    const mayWait = numbersAwaited < pipelineLimits.numbersPerRequestMax;
-    const room = mayWait ? this.#awaitingNumbers.reserve(chargedAddress(request)) : undefined;
-    if (room === undefined) return { kind: 'drop', reason: 'waiting-for-enum' };
-    return {
-      kind: 'pending',
-      wait: (decideAgain) => {
-        void this.#options.ports.numberKnown(number).finally(() => {
-          this.#awaitingNumbers.release(room);
-          const counted = { transaction, numbersAwaited: numbersAwaited + 1 };
-          decideAgain({ ...request, lookedUp: { queried: undefined, ...lookedUp, ...counted } });
-        });
-      },
-    };
+    const numbersAwaited = (request.lookedUp?.numbersAwaited ?? 0) + 1;
+    if (numbersAwaited > pipelineLimits.numbersPerRequestMax) return enumOverflow;
+    const resume = (): void => this.#resume(request, { transaction, numbersAwaited });
+    const leave = this.#awaitingNumbers.hold(transaction, request, resume);
+    if (leave === undefined) return enumOverflow;
+    void this.#options.ports.numberKnown(number).finally(() => leave(resume));
+    return queued;
+  }
+
+  /** Routes a request again, with the result of its latest lookup added to those of the earlier ones. */
+  #resume(request: SipRequest, result: LookupResults): void {
+    this.#route({ ...request, lookedUp: { ...request.lookedUp, ...result } });
   }
 
   /**

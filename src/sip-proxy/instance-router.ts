@@ -20,10 +20,12 @@ import {
   trackSpillOver,
   type InstanceTools,
 } from './transactions/to-instance.ts';
+import type { Waiting } from './waiting.ts';
 
 /** The parts of a peer that {@link InstanceRouter} needs. */
 export interface RouterTools extends InstanceTools {
-  readonly waiting: WaitingRequests;
+  readonly asking: WaitingRequests;
+  readonly waiting: Waiting;
   readonly searcher: Searcher;
   readonly divertedInvites: DivertedInvites;
   /** Ends a request and its transaction at this peer. */
@@ -55,14 +57,21 @@ export class InstanceRouter {
   #relinkingUntilMs = -Infinity;
 
   constructor(tools: RouterTools) {
-    const { options, waiting, directory, searcher, guard } = tools;
+    const { options, asking, waiting, directory, searcher, guard } = tools;
     this.#tools = tools;
     this.strayCancels = new StrayCancels(options, searcher);
     const reject = (request: SipRequest, answer: Rejection): void =>
       guard(() => tools.reject(request, { kind: 'answer', answer }));
     this.#held = new HeldRequests(options, { route: this.#routeAgain, reject });
     this.#queue = new AdmissionQueue(options, { route: this.#routeAgain, reject });
-    this.#decider = new Decider(options, { waiting, directory, searcher, queue: this.#queue });
+    this.#decider = new Decider(options, {
+      asking,
+      waiting,
+      directory,
+      searcher,
+      queue: this.#queue,
+      route: this.#routeAgain,
+    });
   }
 
   stop(): void {

@@ -63,10 +63,10 @@ export class Pipeline {
     this.#services = services;
     const guard = (step: () => void): void => this.#guard(step);
     const reject = (request: SipRequest, verdict: Verdict): void => this.#reject(request, verdict);
-    this.waiting = new Waiting(options, guard);
-    const waiting = new WaitingRequests(options.counters);
-    const searcher = (this.searcher = new Searcher(options, waiting));
-    const directory = (this.directory = new Directory(options, waiting, searcher));
+    const waiting = (this.waiting = new Waiting(options, guard));
+    const asking = new WaitingRequests(options.counters);
+    const searcher = (this.searcher = new Searcher(options, asking));
+    const directory = (this.directory = new Directory(options, asking, searcher));
     const table = (this.transactions = new TransactionTable(options, {
       route: (request) => this.#stages.requests.runFrom(forwardingStage, request),
       respond: (response) => this.#repeat(response),
@@ -76,7 +76,17 @@ export class Pipeline {
       guard,
     }));
     const otherPeers = (this.otherPeers = new OtherPeers(options, table, directory, searcher));
-    const tools = { options, table, otherPeers, directory, searcher, waiting, guard, reject };
+    const tools = {
+      options,
+      table,
+      otherPeers,
+      directory,
+      searcher,
+      asking,
+      waiting,
+      guard,
+      reject,
+    };
     const divertedInvites = (this.divertedInvites = new DivertedInvites(options, tools));
     this.#parts = {
       directory,

@@ -109,9 +109,9 @@ export interface LookupResults {
   /** The {@link assignmentKey} of the request. */
   readonly transaction: string;
   /** The number of ENUM lookups that the request has waited for. */
-  readonly numbersAwaited: number;
+  readonly numbersAwaited?: number;
   /** The result of querying other peers for the request's transaction or call; undefined if there is no result. */
-  readonly queried: QueryResult | undefined;
+  readonly queried?: QueryResult | undefined;
   /** Set if a search found no instance with the call that the request belongs to or refers to. */
   readonly isCallUnknown?: boolean;
   /** Set once other peers have been queried for the instance that has the routing key in use. */

@@ -217,7 +217,6 @@ export const kinds: Readonly<Record<string, Kind>> = {
     dropReason: 'waiting-for-enum',
     whenFull: ['sip_drops', 'waiting-for-enum', 'dropped'],
     ordersTransactions: true,
-    open: ['shutdown', 'retransmission', 'CANCEL', 'reload', 'last CANCEL'],
     create: enumLookup,
   },
   'a link': {
