@@ -62,7 +62,7 @@ export class InstanceRouter {
     this.strayCancels = new StrayCancels(options, searcher);
     const reject = (request: SipRequest, answer: Rejection): void =>
       guard(() => tools.reject(request, { kind: 'answer', answer }));
-    this.#held = new HeldRequests(options, { route: this.#routeAgain, reject });
+    this.#held = new HeldRequests(options, { waiting, route: this.#routeAgain, reject });
     this.#queue = new AdmissionQueue(options, { route: this.#routeAgain, reject });
     this.#decider = new Decider(options, {
       asking,
@@ -75,7 +75,6 @@ export class InstanceRouter {
   }
 
   stop(): void {
-    this.#held.stop();
     this.#queue.stop();
   }
 

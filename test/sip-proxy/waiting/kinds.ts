@@ -224,7 +224,6 @@ export const kinds: Readonly<Record<string, Kind>> = {
     dropReason: 'instance-silent',
     whenFull: ['sip_refusals', 'instance-silent', 503],
     survivesPause: true,
-    open: ['shutdown', 'retransmission', 'last CANCEL'],
     create: link,
   },
   'a window, over UDP': {
