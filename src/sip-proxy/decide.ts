@@ -41,11 +41,10 @@ import { mayHaveCopies } from './directory/rejections.ts';
 import type { AdmissionQueue } from '../overload/admission-queue.ts';
 import { windowFull } from '../overload/sip-windows.ts';
 import type { PipelineOptions } from './ports.ts';
-import { type LookupResults, type Pending, type SipRequest, type SipRoute } from './request.ts';
-import type { Searcher } from './directory/search.ts';
+import type { LookupResults, SipRequest, SipRoute } from './request.ts';
+import { peerWait, type Searcher } from './directory/search.ts';
 import { RuleSubject } from './rule-subject.ts';
-import type { Verdict } from './stage.ts';
-import type { WaitingRequests } from './directory/waiting-requests.ts';
+import { handled, type Verdict } from './stage.ts';
 import { digestInPool, tagOfDigest } from '../ring/index.ts';
 import { digestAt, isPoolKnown } from '../routing/instance-pool.ts';
 import type { Stamp } from '../routing/stamp.ts';
@@ -66,17 +65,16 @@ import type { Waiting, WaitKind, WaitQueue } from './waiting.ts';
  * No step leaves the request's pool; see `request-pool.ts`.
  *
  * All requests of a transaction must reach the same instance, whichever peer receives them. Where another peer could
- * have chosen differently, the decision is `pending` while other peers are queried, and is then made again with their
+ * have chosen differently, the request waits while other peers are queried, and the decision is then made again with their
  * result. If no peer knows better, the local choice stands. If the query times out, a new request goes ahead, and a
  * request of an existing transaction or call waits.
  */
 
-/** The next step for a request: deliver it, end it at this peer, or wait for a lookup. */
-export type SipDecision = SipRoute | Verdict | Pending;
+/** The next step for a request: deliver it, end it at this peer, or nothing, because it waits and will be routed again. */
+export type SipDecision = SipRoute | Verdict | typeof handled;
 
 /** The parts of a peer that {@link Decider} needs. */
 export interface DeciderTools {
-  readonly asking: WaitingRequests;
   readonly waiting: Waiting;
   readonly directory: Directory;
   readonly searcher: Searcher;
@@ -85,9 +83,6 @@ export interface DeciderTools {
   readonly route: (request: SipRequest) => void;
 }
 
-/** The decision for a request that the admission queue will route again. */
-const queued: Pending = { kind: 'pending', wait: () => undefined };
-
 /** The requests of a transaction keep their order while one of them waits for an ENUM lookup. */
 const enumWait: WaitKind = {
   dropReason: 'waiting-for-enum',
@@ -95,11 +90,11 @@ const enumWait: WaitKind = {
 };
 
 const enumOverflow: Verdict = { kind: 'drop', reason: enumWait.dropReason };
+const peerOverflow: Verdict = { kind: 'drop', reason: 'too-many-asks' };
 
 /** Makes the routing decisions of one peer. */
 export class Decider {
   readonly #options: PipelineOptions;
-  readonly #waiting: WaitingRequests;
   readonly #directory: Directory;
   readonly #searcher: Searcher;
   readonly #queue: AdmissionQueue;
@@ -108,14 +103,15 @@ export class Decider {
   readonly #roundRobins = new Map<string, RoundRobin>();
   readonly #leastCalls: LeastCalls;
   readonly #awaitingNumbers: WaitQueue;
+  readonly #awaitingPeers: WaitQueue;
 
   constructor(
     options: PipelineOptions,
-    { asking, waiting, directory, searcher, queue, route }: DeciderTools,
+    { waiting, directory, searcher, queue, route }: DeciderTools,
   ) {
     this.#options = options;
     this.#queue = queue;
-    this.#waiting = asking;
+    this.#awaitingPeers = waiting.queueOf(peerWait);
     this.#route = route;
     this.#awaitingNumbers = waiting.queueOf(enumWait);
     this.#directory = directory;
@@ -141,11 +137,22 @@ export class Decider {
     if (answer !== undefined) return { kind: 'answer', answer };
 
     const transaction = lookedUp?.transaction ?? this.#transactionOf(request);
-    if (this.#awaitingNumbers.has(transaction))
-      return this.#awaitingNumbers.follow(transaction, request, () => this.#route(request))
-        ? queued
-        : enumOverflow;
-    return this.#waiting.follow(transaction, request) ?? this.#assign(request, transaction);
+    return (
+      this.#follow(this.#awaitingPeers, transaction, request, peerOverflow) ??
+      this.#follow(this.#awaitingNumbers, transaction, request, enumOverflow) ??
+      this.#assign(request, transaction)
+    );
+  }
+
+  /** Queues a request behind an earlier one of its transaction. Returns undefined if none is waiting. */
+  #follow(
+    queue: WaitQueue,
+    transaction: string,
+    request: SipRequest,
+    overflow: Verdict,
+  ): SipDecision | undefined {
+    if (!queue.has(transaction)) return undefined;
+    return queue.follow(transaction, request, () => this.#route(request)) ? handled : overflow;
   }
 
   /**
@@ -236,7 +243,7 @@ export class Decider {
       return this.#ask(request, transaction, undefined);
     }
     if (queuedSinceMs === undefined) this.#options.windows?.turnedAway(located);
-    if (mayWait && this.#queue.add(request, located)) return queued;
+    if (mayWait && this.#queue.add(request, located)) return handled;
     return this.#reject(request, transaction, windowFull(message));
   }
 
@@ -251,20 +258,13 @@ export class Decider {
     untilMs = Infinity,
   ): SipDecision {
     if (!mayHaveCopies(request) || this.#directory.isAlone) return { kind: 'answer', answer };
-    return {
-      kind: 'pending',
-      wait: (decideAgain) =>
-        this.#directory.proposeRejection(request, transaction, answer, (known, isCertain) => {
-          const lookedUp = {
-            transaction,
-            numbersAwaited: 0,
-            queried: { known, proposal: undefined },
-          };
-          if (known !== undefined) return decideAgain({ ...request, lookedUp });
-          const rejection = isCertain && this.#options.now() < untilMs ? answer : 'stale';
-          decideAgain({ ...request, lookedUp: { ...lookedUp, rejection } });
-        }),
-    };
+    this.#directory.proposeRejection(request, transaction, answer, (known, isCertain) => {
+      const queried = { known, proposal: undefined };
+      if (known !== undefined) return this.#resume(request, { transaction, queried });
+      const rejection = isCertain && this.#options.now() < untilMs ? answer : 'stale';
+      this.#resume(request, { transaction, queried, rejection });
+    });
+    return handled;
   }
 
   /**
@@ -286,26 +286,18 @@ export class Decider {
    * Searches the cluster for a call.
    * @param otherwise the destination if no instance has the call
    */
-  #find(request: SipRequest, transaction: string, callId: string, otherwise: Located): Pending {
-    const { numbersAwaited = 0 } = request.lookedUp ?? {};
+  #find(request: SipRequest, transaction: string, callId: string, otherwise: Located): SipDecision {
     const { keyDigest, instance, reason } = otherwise;
     // Undo the round-robin step. If no instance has the call, this request is routed again and gets the same
     // round-robin position. Otherwise the next request gets that position.
     if (reason === 'round-robin') this.#roundRobinOf(keyDigest).turn--;
     const search = { transaction, callId, likely: isFreeChoice(reason) ? undefined : instance };
-    return {
-      kind: 'pending',
-      wait: (decideAgain) =>
-        this.#searcher.findCall(request, search, (found) => {
-          const proposal = this.#atCall(request, keyDigest, found);
-          const isCallUnknown = proposal === undefined;
-          const queried = isCallUnknown ? undefined : { known: undefined, proposal };
-          decideAgain({
-            ...request,
-            lookedUp: { transaction, numbersAwaited, queried, isCallUnknown },
-          });
-        }),
-    };
+    this.#searcher.findCall(request, search, (found) => {
+      const proposal = this.#atCall(request, keyDigest, found);
+      const queried = proposal && { known: undefined, proposal };
+      this.#resume(request, { transaction, queried, isCallUnknown: proposal === undefined });
+    });
+    return handled;
   }
 
   /** Routes a request to the instance at which a search has found its call, unless the request's pool forbids that. */
@@ -332,16 +324,11 @@ export class Decider {
     return keyOverrides.registrations.reportOf(keyDigest) === undefined;
   }
 
-  #findKey(request: SipRequest, transaction: string, { keyDigest }: Located): Pending {
-    const { numbersAwaited = 0 } = request.lookedUp ?? {};
-    return {
-      kind: 'pending',
-      wait: (decideAgain) =>
-        this.#searcher.findKey(request, transaction, keyDigest, (holder) => {
-          const before = { queried: undefined, ...request.lookedUp, transaction, numbersAwaited };
-          decideAgain({ ...request, lookedUp: { ...before, isKeyQueried: true, holder } });
-        }),
-    };
+  #findKey(request: SipRequest, transaction: string, { keyDigest }: Located): SipDecision {
+    this.#searcher.findKey(request, transaction, keyDigest, (holder) =>
+      this.#resume(request, { transaction, isKeyQueried: true, holder }),
+    );
+    return handled;
   }
 
   /**
@@ -358,16 +345,11 @@ export class Decider {
     return view.unavailable.get(home ?? '')?.extent === undefined ? undefined : home;
   }
 
-  #findUse(request: SipRequest, transaction: string, home: Assignment): Pending {
-    const { numbersAwaited = 0 } = request.lookedUp ?? {};
-    return {
-      kind: 'pending',
-      wait: (decideAgain) =>
-        this.#searcher.findUse(request, transaction, home, (isInUse) => {
-          const before = { queried: undefined, ...request.lookedUp, transaction, numbersAwaited };
-          decideAgain({ ...request, lookedUp: { ...before, isInUse } });
-        }),
-    };
+  #findUse(request: SipRequest, transaction: string, home: Assignment): SipDecision {
+    this.#searcher.findUse(request, transaction, home, (isInUse) =>
+      this.#resume(request, { transaction, isInUse }),
+    );
+    return handled;
   }
 
   /**
@@ -395,23 +377,18 @@ export class Decider {
    * Queries the directory for a transaction.
    * @param proposal the proposed assignment, which applies if none exists
    */
-  #ask(request: SipRequest, transaction: string, proposal: Located | undefined): Pending {
-    const { numbersAwaited = 0 } = request.lookedUp ?? {};
+  #ask(request: SipRequest, transaction: string, proposal: Located | undefined): SipDecision {
     const { instance, keyDigest = noDigest } = proposal ?? {};
     const proposed = instance === undefined ? undefined : { instance, keyDigest };
     const isLinked = (): boolean => this.#options.ports.linkTo(instance ?? '') === 'up';
     const wasLinked = proposal !== undefined && beginsWithKey(proposal) && isLinked();
-    return {
-      kind: 'pending',
-      wait: (decideAgain) =>
-        this.#directory.query(request, { transaction, proposed: proposed }, (known) => {
-          // If the link has failed meanwhile, the request must not fail over before its routing key has been looked up.
-          const isOutdated = known === undefined && wasLinked && !isLinked();
-          const queried = isOutdated ? undefined : { known, proposal };
-          const lookedUp = { transaction, numbersAwaited, queried };
-          decideAgain({ ...request, lookedUp });
-        }),
-    };
+    this.#directory.query(request, { transaction, proposed }, (known) => {
+      // If the link has failed meanwhile, the request must not fail over before its routing key has been looked up.
+      const isOutdated = known === undefined && wasLinked && !isLinked();
+      const queried = isOutdated ? undefined : { known, proposal };
+      this.#resume(request, { transaction, queried, isInUse: undefined });
+    });
+    return handled;
   }
 
   /** Routes a request by the result of querying other peers. Returns undefined if that result names no destination. */
@@ -451,7 +428,7 @@ export class Decider {
     const leave = this.#awaitingNumbers.hold(transaction, request, resume);
     if (leave === undefined) return enumOverflow;
     void this.#options.ports.numberKnown(number).finally(() => leave(resume));
-    return queued;
+    return handled;
   }
 
   /** Routes a request again, with the result of its latest lookup added to those of the earlier ones. */

@@ -4,7 +4,6 @@ import type { Rejection, SipMessage } from '../sip/index.ts';
 import { Decider } from './decide.ts';
 import { deliver, transactionOf, waitForInstance } from './deliver.ts';
 import type { Searcher } from './directory/search.ts';
-import type { WaitingRequests } from './directory/waiting-requests.ts';
 import { HeldRequests } from './held-requests.ts';
 import { pipelineLimits } from './limits.ts';
 import { isResuming } from './pause.ts';
@@ -24,7 +23,6 @@ import type { Waiting } from './waiting.ts';
 
 /** The parts of a peer that {@link InstanceRouter} needs. */
 export interface RouterTools extends InstanceTools {
-  readonly asking: WaitingRequests;
   readonly waiting: Waiting;
   readonly searcher: Searcher;
   readonly divertedInvites: DivertedInvites;
@@ -57,7 +55,7 @@ export class InstanceRouter {
   #relinkingUntilMs = -Infinity;
 
   constructor(tools: RouterTools) {
-    const { options, asking, waiting, directory, searcher, guard } = tools;
+    const { options, waiting, directory, searcher, guard } = tools;
     this.#tools = tools;
     this.strayCancels = new StrayCancels(options, searcher);
     const reject = (request: SipRequest, answer: Rejection): void =>
@@ -65,7 +63,6 @@ export class InstanceRouter {
     this.#held = new HeldRequests(options, { waiting, route: this.#routeAgain, reject });
     this.#queue = new AdmissionQueue(options, { route: this.#routeAgain, reject });
     this.#decider = new Decider(options, {
-      asking,
       waiting,
       directory,
       searcher,
@@ -84,7 +81,7 @@ export class InstanceRouter {
     if (this.#held.isBehind(request)) return this.#held.hold(request);
     if (this.#awaitsLinks()) return this.#reject(request, waitForInstance);
     const decision = this.#decider.decide(request);
-    if (decision.kind === 'pending') return decision.wait(this.#routeAgain);
+    if (decision.kind === 'handled') return;
     if (decision.kind !== 'route') {
       const isPostponed = this.strayCancels.postpones(request, decision);
       return this.#reject(request, isPostponed ? waitForInstance : decision);

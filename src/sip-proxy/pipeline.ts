@@ -3,7 +3,6 @@ import { isDialogProbe, parseSipMessage, type Rejection, type SipMessage } from 
 import type { Arrival } from './arrival.ts';
 import { Directory } from './directory/directory.ts';
 import { Searcher } from './directory/search.ts';
-import { WaitingRequests } from './directory/waiting-requests.ts';
 import { MovedFlows } from './flows/moved-flows.ts';
 import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
@@ -64,9 +63,8 @@ export class Pipeline {
     const guard = (step: () => void): void => this.#guard(step);
     const reject = (request: SipRequest, verdict: Verdict): void => this.#reject(request, verdict);
     const waiting = (this.waiting = new Waiting(options, guard));
-    const asking = new WaitingRequests(options.counters);
-    const searcher = (this.searcher = new Searcher(options, asking));
-    const directory = (this.directory = new Directory(options, asking, searcher));
+    const searcher = (this.searcher = new Searcher(options, waiting));
+    const directory = (this.directory = new Directory(options, searcher));
     const table = (this.transactions = new TransactionTable(options, {
       route: (request) => this.#stages.requests.runFrom(forwardingStage, request),
       respond: (response) => this.#repeat(response),
@@ -82,7 +80,6 @@ export class Pipeline {
       otherPeers,
       directory,
       searcher,
-      asking,
       waiting,
       guard,
       reject,

@@ -119,7 +119,7 @@ export interface LookupResults {
   /** The instance that has the routing key in use; undefined if there is none. */
   readonly holder?: string | undefined;
   /** Whether the routing key is in use at its silent instance; undefined until that has been looked up. */
-  readonly isInUse?: boolean;
+  readonly isInUse?: boolean | undefined;
   /** Set once the directory has been asked to confirm a rejection. `stale` means that it has not done so in time. */
   readonly rejection?: Rejection | 'stale';
 }
@@ -156,11 +156,4 @@ export interface SipRoute {
   readonly transaction: string;
   /** The instance assignment that the transaction had before this decision, if any. */
   readonly known: Assignment | undefined;
-}
-
-/** A routing decision that has to wait for an ENUM lookup or a query to other peers. */
-export interface Pending {
-  readonly kind: 'pending';
-  /** @param decideAgain called once, possibly synchronously, with the request and the lookup's result */
-  readonly wait: (decideAgain: (request: SipRequest) => void) => void;
 }

@@ -23,7 +23,6 @@ import { isRejectionEntry, mayHaveCopies, rejectionIn, rejectionName } from './r
 import { featureLevels } from '../../cluster/features.ts';
 import type { Searcher } from './search.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
-import type { WaitingRequests } from './waiting-requests.ts';
 
 /*
  * The transaction directory records which instance has which SIP transaction.
@@ -59,13 +58,11 @@ const instancePattern = /^[\w.-]{1,128}$/;
 /** This peer's part of the transaction directory. */
 export class Directory {
   readonly #options: PipelineOptions;
-  readonly #waiting: WaitingRequests;
   readonly #searcher: Searcher;
   #movedCalls: BoundedCache<Assignment> | undefined;
 
-  constructor(options: PipelineOptions, waiting: WaitingRequests, searcher: Searcher) {
+  constructor(options: PipelineOptions, searcher: Searcher) {
     this.#options = options;
-    this.#waiting = waiting;
     this.#searcher = searcher;
   }
 
@@ -98,11 +95,10 @@ export class Directory {
     const { message } = request;
     const { memory, now } = this.#options;
     const view = this.#options.view();
-    if (this.#waiting.isFull()) return decided(undefined, false);
     if (view.level < featureLevels.admissionQueue) {
       const lookup = { transaction, proposed: undefined };
-      return this.query(request, lookup, (known) =>
-        decided(known, this.#searcher.unanswered.peersOf(transaction).length === 0),
+      return this.query(request, lookup, (known, isAsked) =>
+        decided(known, isAsked && this.#searcher.unanswered.peersOf(transaction).length === 0),
       );
     }
     const keyDigest = this.#digestsOf(message)[0]!;
@@ -111,12 +107,13 @@ export class Directory {
     const first = (view.peers ?? view.ring).successors(keyDigest, 1);
     const holders = isGossipSpreading(view, now()) ? holdersOf([keyDigest], view, now()) : first;
     const others = [...holders].filter((peer) => peer !== view.self);
-    let isCertain = true;
-    const settle = this.#waiting.hold(message, transaction, (found) => {
+    let isCertain = false;
+    const settle = this.#searcher.hold(request, transaction, (found) => {
       const known = this.recall(transaction) ?? (isRejectionEntry(found) ? undefined : found);
       if (known === undefined && isCertain) memory.set(transaction, proposed, now());
       decided(known, isCertain);
     });
+    if (settle === undefined) return;
     this.#queryHolders({ transaction, proposed }, first[0], new Set(others), (found, slow) => {
       isCertain = slow.length === 0;
       settle(found);
@@ -186,11 +183,10 @@ export class Directory {
   query(
     request: SipRequest,
     lookup: TransactionLookup,
-    decided: (known: Assignment | undefined) => void,
+    decided: (known: Assignment | undefined, isAsked: boolean) => void,
   ): void {
     const { message, arrival } = request;
     const { transaction, proposed } = lookup;
-    if (this.#waiting.isFull()) return decided(undefined);
     const digests = this.#digestsOf(message);
     const { memory, now } = this.#options;
     const view = this.#options.view();
@@ -205,12 +201,13 @@ export class Directory {
       proposed === undefined && followsAnother(message)
         ? peersOf(view).filter((peer) => peer !== view.self && !holders.has(peer))
         : [];
-    if (holders.size + others.length === 0) return decided(undefined);
-    const settle = this.#waiting.hold(message, transaction, (found) => {
-      if (!isRejectionEntry(found)) return decided(found);
+    if (holders.size + others.length === 0) return decided(undefined, true);
+    const settle = this.#searcher.hold(request, transaction, (found, isAsked) => {
+      if (!isRejectionEntry(found)) return decided(found, isAsked);
       memory.set(transaction, found, now());
-      decided(undefined);
+      decided(undefined, isAsked);
     });
+    if (settle === undefined) return;
     this.#queryHolders(lookup, first, holders, (found, slow) => {
       if (found !== undefined) return settle(found);
       this.#searcher.search(

@@ -7,8 +7,8 @@ import type { BoundedCache } from '../../base/bounded-cache.ts';
 import { peersOf } from './entry-holders.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
+import type { Waiting, WaitKind, WaitQueue } from '../waiting.ts';
 import { UnansweredQueries } from './unanswered-queries.ts';
-import type { WaitingRequests } from './waiting-requests.ts';
 import { keyStateOf, type Query } from '../../cluster/messages/index.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
@@ -26,24 +26,51 @@ interface Search {
 
 type SearchDone = (known: Assignment | undefined, unanswered?: readonly string[]) => void;
 
+/** The later requests of a transaction neither repeat its query nor overtake the request that waits for it. */
+export const peerWait: WaitKind = {
+  dropReason: 'retransmitted-while-asking',
+  messagesMax: transactionLimits.asksMax,
+  isLimitTotal: true,
+};
+
 /**
  * Finds the instance that has a given call, or that has a given routing key in use. The transaction directory records
  * neither calls nor routing keys, so this class queries the peers that deliver to the instances.
  */
 export class Searcher {
   readonly #options: PipelineOptions;
-  readonly #waiting: WaitingRequests;
+  readonly #queue: WaitQueue;
   /** For each call that this peer delivered to a remote server, the name of that server, by {@link callName}. */
   readonly #atServers: BoundedCache<string>;
   /** Limits the number of peers that searches query per second. */
   readonly #rate = new SharedRateLimiter(transactionLimits.searchQueriesPerSecond);
   readonly unanswered: UnansweredQueries;
 
-  constructor(options: PipelineOptions, waiting: WaitingRequests) {
+  constructor(options: PipelineOptions, waiting: Waiting) {
     this.#options = options;
-    this.#waiting = waiting;
+    this.#queue = waiting.queueOf(peerWait);
     this.unanswered = new UnansweredQueries(options.now);
     this.#atServers = options.callsAtServers;
+  }
+
+  /**
+   * Holds a request while other peers are queried for it.
+   *
+   * @param decided Receives the result. If too many requests are waiting, it is called at once, with `isAsked` false.
+   * @returns the function that ends the wait with its result, or undefined if no query must be sent
+   */
+  hold(
+    request: SipRequest,
+    transaction: string,
+    decided: (known: Assignment | undefined, isAsked: boolean) => void,
+  ): SearchDone | undefined {
+    const end = (reason: string, known?: Assignment): void => {
+      this.#options.counters.count('sip_directory', reason);
+      decided(known, reason !== 'too-many-asks');
+    };
+    const leave = this.#queue.hold(transaction, request, () => end('unknown'));
+    if (leave === undefined) end('too-many-asks');
+    return leave && ((known) => leave(() => end(known === undefined ? 'unknown' : 'known', known)));
   }
 
   /**
@@ -53,10 +80,11 @@ export class Searcher {
    * @param found Called exactly once, and synchronously if no query is sent.
    */
   findCall(
-    { message, sender, arrival }: SipRequest,
+    request: SipRequest,
     { transaction, callId, likely }: Search,
     found: (instance: string | undefined) => void,
   ): void {
+    const { message, sender, arrival } = request;
     const name = callName(callId);
     const view = this.#options.view();
     const { self, instance: own, instances } = view;
@@ -67,8 +95,8 @@ export class Searcher {
       peer !== nearEnd && (instances.get(peer)?.status ?? 'disabled') !== 'disabled';
     const holder = this.instanceOfCall(name);
     if (holder !== undefined && mayHaveCall(holder)) return found(holder);
-    if (this.#waiting.isFull()) return found(undefined);
-    const settle = this.#waiting.hold(message, transaction, (known) => found(known?.instance));
+    const settle = this.hold(request, transaction, (known) => found(known?.instance));
+    if (settle === undefined) return;
     const query = { kind: 'find-call', call: name } as const;
     // The likeliest instance usually has the call, so its peer is queried alone first.
     const { isServer, workers } = instances.get(likely ?? '') ?? {};
@@ -100,16 +128,16 @@ export class Searcher {
    * @param found Called exactly once, and synchronously if no query is sent.
    */
   findKey(
-    { message, arrival }: SipRequest,
+    request: SipRequest,
     transaction: string,
     digest: KeyDigest,
     found: (instance: string | undefined) => void,
   ): void {
     const holder = this.instanceOfKey(digest);
     const peers = holder === undefined ? keyHolders(digest, this.#options.view()) : [];
-    if (peers.length === 0 || this.#waiting.isFull()) return found(holder);
-    const settle = this.#waiting.hold(message, transaction, (known) => found(known?.instance));
-    this.search(peers, { kind: 'find-key', digest }, settle, arrival.address);
+    if (peers.length === 0) return found(holder);
+    const settle = this.hold(request, transaction, (known) => found(known?.instance));
+    if (settle) this.search(peers, { kind: 'find-key', digest }, settle, request.arrival.address);
   }
 
   /**
@@ -118,19 +146,19 @@ export class Searcher {
    * @param found Called exactly once, and synchronously if no query is sent.
    */
   findUse(
-    { message }: SipRequest,
+    request: SipRequest,
     transaction: string,
     { instance, keyDigest: digest }: Assignment,
     found: (isInUse: boolean) => void,
   ): void {
     const { tracked, view, ports } = this.#options;
     const state = tracked.keyStateAt(instance, digest);
-    if (state !== undefined || this.#waiting.isFull()) return found(state !== 'unused');
-    const settle = this.#waiting.hold(message, transaction, (answer) =>
+    if (state !== undefined) return found(state !== 'unused');
+    const settle = this.hold(request, transaction, (answer) =>
       found(keyStateOf(answer) !== 'unused'),
     );
     const keepers = tracked.keepersOf(instance).filter((peer) => peer !== view().self);
-    ports.query(keepers, { kind: 'find-use', digest, instance }, settle);
+    if (settle) ports.query(keepers, { kind: 'find-use', digest, instance }, settle);
   }
 
   /**

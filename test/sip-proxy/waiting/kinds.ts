@@ -209,7 +209,6 @@ export const kinds: Readonly<Record<string, Kind>> = {
     dropReason: 'retransmitted-while-asking',
     whenFull: ['sip_directory', 'too-many-asks', 'forwarded'],
     ordersTransactions: true,
-    open: ['shutdown', 'last CANCEL'],
     create: otherPeers,
   },
   'an ENUM lookup': {
