@@ -1,22 +1,17 @@
-import { SourceQuota, type Reservation } from '../base/source-quota.ts';
 import { Timer } from '../base/timer.ts';
 import type { Located } from '../routing/locate.ts';
 import type { Rejection } from '../sip/index.ts';
 import { followsAnother } from '../sip-proxy/classify.ts';
+import type { RouterHost } from '../sip-proxy/held-requests.ts';
 import type { PipelineOptions } from '../sip-proxy/ports.ts';
-import { chargedAddress, type SipRequest } from '../sip-proxy/request.ts';
+import type { SipRequest } from '../sip-proxy/request.ts';
 import { usableVia } from '../sip-proxy/flows/client-address.ts';
 import { branchOf } from '../sip-proxy/rewrite/branch.ts';
 import { cancelAccepted } from '../sip-proxy/transactions/table.ts';
 import { detached } from '../sip-proxy/transactions/transaction.ts';
+import type { Leave, WaitKind, WaitQueue } from '../sip-proxy/waiting.ts';
 import { admissionQueueLimits } from './limits.ts';
 import type { PipelineWindows } from './sip-windows.ts';
-
-/** The steps of the pipeline that waiting requests continue with. Neither may throw. */
-export interface AdmissionHost {
-  route(request: SipRequest): void;
-  reject(request: SipRequest, rejection: Rejection): void;
-}
 
 interface Waiting {
   readonly request: SipRequest;
@@ -24,14 +19,21 @@ interface Waiting {
   readonly located: Located;
   /** The size of its window when the request found it full. */
   readonly size: number;
-  readonly room: Reservation;
+  readonly leave: Leave;
 }
 
-class Lane {
-  /** The waiting requests by the branch of our Via, in the order in which they are offered next. */
-  readonly requests = new Map<string, Waiting>();
-  readonly quota = new SourceQuota(admissionQueueLimits.requestsMax, admissionQueueLimits.bytesMax);
+interface Lane {
+  /** The waiting requests by {@link nameOf}, in the order in which they are offered next. */
+  readonly requests: Map<string, Waiting>;
+  readonly queue: WaitQueue;
 }
+
+const callWait: WaitKind = {
+  dropReason: 'still-queued',
+  messagesMax: admissionQueueLimits.requestsMax,
+  bytesMax: admissionQueueLimits.bytesMax,
+};
+const otherWait: WaitKind = { ...callWait };
 
 const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause: 'cancel' };
 const { waitMsMax, retryMs, retriesMax, releasedShare } = admissionQueueLimits;
@@ -43,15 +45,17 @@ const { waitMsMax, retryMs, retriesMax, releasedShare } = admissionQueueLimits;
  */
 export class AdmissionQueue {
   readonly #options: PipelineOptions;
-  readonly #host: AdmissionHost;
+  readonly #host: RouterHost;
   readonly #timer: Timer;
   /** Calls wait apart from other requests, so that a registration storm takes neither their room nor their turn. */
-  readonly #calls = new Lane();
-  readonly #others = new Lane();
+  readonly #calls: Lane;
+  readonly #others: Lane;
 
-  constructor(options: PipelineOptions, host: AdmissionHost) {
+  constructor(options: PipelineOptions, host: RouterHost) {
     this.#options = options;
     this.#host = host;
+    this.#calls = { requests: new Map(), queue: host.waiting.queueOf(callWait) };
+    this.#others = { requests: new Map(), queue: host.waiting.queueOf(otherWait) };
     this.#timer = new Timer(options, () => {
       const { windows } = options;
       if (windows === undefined) return;
@@ -77,42 +81,40 @@ export class AdmissionQueue {
   add(request: SipRequest, located: Located): boolean {
     const { windows, now, counters } = this.#options;
     const name = nameOf(request);
-    const { requests, quota } = this.#laneOf(request);
-    if (requests.has(name)) return true;
-    const room = quota.reserve(chargedAddress(request), request.message.bytes.length);
-    if (request.queuedSinceMs === undefined || room === undefined)
-      counters.count('sip_admission_queue', room === undefined ? 'full' : 'waited');
-    if (room === undefined) return false;
+    const { requests, queue } = this.#laneOf(request);
     const { queuedSinceMs = now() } = request;
-    const size = windows?.sizeOf(located.instance ?? '') ?? Infinity;
     const copy = { ...detached(request), queuedSinceMs, lookedUp: undefined };
-    requests.set(name, { request: copy, located, size, room });
+    const leave = queue.hold(name, copy, () => this.#host.route(copy));
+    if (request.queuedSinceMs === undefined || leave === undefined)
+      counters.count('sip_admission_queue', leave === undefined ? 'full' : 'waited');
+    if (leave === undefined) return false;
+    const size = windows?.sizeOf(located.instance ?? '') ?? Infinity;
+    requests.set(name, { request: copy, located, size, leave });
     this.#timer.noLaterThan(now() + retryMs);
     return true;
   }
 
   /** Handles a request of a waiting transaction. Returns false if that request is still to be routed. */
   absorbs(request: SipRequest): boolean {
-    const { requests, quota } = this.#laneOf(request);
-    if (requests.size === 0) return false;
-    const { message, arrival } = request;
+    const { requests, queue } = this.#laneOf(request);
+    if (queue.size === 0) return false;
     const name = nameOf(request);
-    const waiting = requests.get(name);
-    if (waiting?.request.arrival.address !== arrival.address) return false;
-    if (message.method === waiting.request.message.method) {
-      this.#options.counters.count('sip_drops', 'still-queued');
-      return true;
-    }
+    if (!queue.has(name)) return false;
+    const { message, arrival } = request;
+    if (!followsAnother(message))
+      return queue.follow(name, request, () => this.#host.route(request));
+    const { request: invite, leave } = requests.get(name)!;
     requests.delete(name);
-    quota.release(waiting.room);
     if (message.method !== 'CANCEL' || arrival.transport === 'UDP') {
       // A CANCEL or ACK follows a response (RFC 3261 section 9.1), so another peer has probably delivered a retransmission.
       // If none has, the INVITE expires, and the directory then rejects its retransmissions too.
-      this.#host.route({ ...waiting.request, queuedSinceMs: -Infinity });
+      leave(() => this.#host.route({ ...invite, queuedSinceMs: -Infinity }));
       return false;
     }
-    this.#host.reject(request, cancelAccepted);
-    this.#host.reject(waiting.request, terminated);
+    leave(() => {
+      this.#host.reject(request, cancelAccepted);
+      this.#host.reject(invite, terminated);
+    });
     return true;
   }
 
@@ -121,12 +123,12 @@ export class AdmissionQueue {
   }
 
   /** Routes those requests again that now have room or must be rejected. The others go to the end of the queue. */
-  #retry({ requests, quota }: Lane, windows: PipelineWindows): void {
+  #retry({ requests }: Lane, windows: PipelineWindows): void {
     const released = new Map<string | undefined, number>();
     let left = Math.min(retriesMax, requests.size);
     for (const [name, waiting] of requests) {
       if (left-- === 0) break;
-      const { request, located, size, room } = waiting;
+      const { request, located, size, leave } = waiting;
       requests.delete(name);
       const instance = this.hasExpired(request)
         ? undefined
@@ -137,13 +139,13 @@ export class AdmissionQueue {
         continue;
       }
       released.set(instance, count + 1);
-      quota.release(room);
-      this.#host.route(request);
+      leave(() => this.#host.route(request));
     }
     if (requests.size > 0) this.#timer.noLaterThan(this.#options.now() + retryMs);
   }
 }
 
-function nameOf({ message }: SipRequest): string {
-  return branchOf(message, usableVia(message));
+/** Names a transaction together with its source, because only that source may cancel it. */
+function nameOf({ message, arrival }: SipRequest): string {
+  return `${branchOf(message, usableVia(message))} ${arrival.address}`;
 }

@@ -6,7 +6,6 @@ import { deliver, transactionOf, waitForInstance } from './deliver.ts';
 import type { Searcher } from './directory/search.ts';
 import { HeldRequests } from './held-requests.ts';
 import { pipelineLimits } from './limits.ts';
-import { isResuming } from './pause.ts';
 import { RecentRequests, type RecentRequest } from './recent-requests.ts';
 import { asReceived, type SipRequest, type SipRoute } from './request.ts';
 import type { SipResponse, Verdict } from './stage.ts';
@@ -55,20 +54,15 @@ export class InstanceRouter {
   #relinkingUntilMs = -Infinity;
 
   constructor(tools: RouterTools) {
-    const { options, waiting, directory, searcher, guard } = tools;
+    const { options, waiting, directory, searcher } = tools;
     this.#tools = tools;
     this.strayCancels = new StrayCancels(options, searcher);
+    const route = (request: SipRequest): void => this.route(request);
     const reject = (request: SipRequest, answer: Rejection): void =>
-      guard(() => tools.reject(request, { kind: 'answer', answer }));
-    this.#held = new HeldRequests(options, { waiting, route: this.#routeAgain, reject });
-    this.#queue = new AdmissionQueue(options, { route: this.#routeAgain, reject });
-    this.#decider = new Decider(options, {
-      waiting,
-      directory,
-      searcher,
-      queue: this.#queue,
-      route: this.#routeAgain,
-    });
+      tools.reject(request, { kind: 'answer', answer });
+    this.#held = new HeldRequests(options, { waiting, route, reject });
+    const queue = (this.#queue = new AdmissionQueue(options, { waiting, route, reject }));
+    this.#decider = new Decider(options, { waiting, directory, searcher, queue, route });
   }
 
   stop(): void {
@@ -119,13 +113,6 @@ export class InstanceRouter {
     if (original === undefined || returnCount > pipelineLimits.returnsMax) return undefined;
     return { bytes: original.bytes, arrival: { ...original.arrival, returnCount } };
   }
-
-  readonly #routeAgain = (request: SipRequest): void => {
-    const { options, guard } = this.#tools;
-    const isOld = isResuming(options) && request.arrival.transport === 'UDP';
-    if (isOld) options.counters.count('sip_drops', 'stood-still');
-    else guard(() => this.route(request));
-  };
 
   /**
    * The other peers close their links to a paused peer. Until those are back, its requests would fail over, or follow

@@ -76,9 +76,6 @@ export class SipTraceBuffer implements Partial<SipEvents> {
   }
 
   dropped({ message, arrival }: SipRequest, cause: string): void {
-    // The original of this retransmitted request is still waiting for a query to other peers, and will be recorded when
-    // it is routed.
-    if (cause === 'retransmitted-while-asking') return;
     const slot = this.#begin(message, arrival, 'dropped', '', true);
     if (slot >= 0) this.#describe(message, arrival, noDigest, cause);
   }

@@ -27,14 +27,9 @@ function fill(rig: WaitingPeer, { whenFull: [counter, reason], messagesMax }: Ki
   return count - 1;
 }
 
-/** The clauses of the contract, by a short name and the title of their test. */
-const clauses: readonly (readonly [
-  string,
-  string,
-  (rig: WaitingPeer, kind: Kind) => Promise<void>,
-])[] = [
+/** The clauses of the contract, by the title of their test. */
+const clauses: readonly (readonly [string, (rig: WaitingPeer, kind: Kind) => Promise<void>])[] = [
   [
-    'retransmission',
     'is forwarded once, although it is retransmitted',
     async (rig, { dropReason }) => {
       rig.send('INVITE');
@@ -46,7 +41,6 @@ const clauses: readonly (readonly [
     },
   ],
   [
-    'CANCEL',
     'is not overtaken by its CANCEL',
     async (rig, kind) => {
       rig.send('INVITE');
@@ -56,7 +50,6 @@ const clauses: readonly (readonly [
     },
   ],
   [
-    'reload',
     'is not overtaken by its CANCEL after a reload that removes all trunks',
     async (rig, kind) => {
       rig.send('INVITE');
@@ -70,7 +63,6 @@ const clauses: readonly (readonly [
     },
   ],
   [
-    'BYE',
     'holds up a BYE of its call if its kind orders calls, and never that of another call',
     async (rig, { ordersTransactions }) => {
       rig.send('INVITE');
@@ -87,7 +79,6 @@ const clauses: readonly (readonly [
     },
   ],
   [
-    'pause',
     'is dropped after a pause of the process if another peer may have served a copy',
     async (rig, { survivesPause }) => {
       rig.send('INVITE');
@@ -103,7 +94,6 @@ const clauses: readonly (readonly [
     },
   ],
   [
-    'shutdown',
     'is counted by a shutdown',
     async (rig) => {
       const pending = rig.peer.pipeline.close(false);
@@ -114,7 +104,6 @@ const clauses: readonly (readonly [
     },
   ],
   [
-    'full',
     'finds room up to the limit, and as much again when the queue has emptied',
     async (rig, kind) => {
       const [, , fate] = kind.whenFull;
@@ -128,7 +117,6 @@ const clauses: readonly (readonly [
     },
   ],
   [
-    'last CANCEL',
     'can be cancelled while the queue is full',
     async (rig, kind) => {
       fill(rig, kind, 'call');
@@ -141,8 +129,8 @@ const clauses: readonly (readonly [
 
 for (const [name, kind] of Object.entries(kinds)) {
   describe(`An INVITE that waits for ${name}`, () => {
-    for (const [clause, title, check] of clauses) {
-      it(title, { todo: kind.open?.includes(clause) === true }, async () => {
+    for (const [title, check] of clauses) {
+      it(title, async () => {
         const rig = kind.create();
         await check(rig, kind);
         assert.deepEqual(rig.peer.defects, []);

@@ -40,8 +40,6 @@ export interface Kind {
   readonly ordersTransactions?: true;
   /** Set if the waiting requests have no copies at other peers, because they come from a server or over a connection. */
   readonly survivesPause?: true;
-  /** The clauses of the contract that this kind does not meet yet. */
-  readonly open?: readonly string[];
   /** Builds a peer at which each INVITE waits. */
   readonly create: () => WaitingPeer;
 }
@@ -231,7 +229,6 @@ export const kinds: Readonly<Record<string, Kind>> = {
     whenFull: ['sip_admission_queue', 'full', 503],
     endsOnCancel: true,
     ordersTransactions: true,
-    open: ['shutdown'],
     create: window,
   },
   'a window, over TCP': {
@@ -241,7 +238,6 @@ export const kinds: Readonly<Record<string, Kind>> = {
     endsOnCancel: true,
     ordersTransactions: true,
     survivesPause: true,
-    open: ['shutdown'],
     create: () => window(clientOnTcp),
   },
   'the limits of a trunk': {
