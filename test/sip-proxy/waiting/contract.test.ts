@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { isFullSize } from '../../support/sizes.ts';
 import { kinds, type Kind, type WaitingPeer } from './kinds.ts';
 
 /** Checks that the waiting INVITE of a call and the CANCEL behind it have left no call ringing. */
@@ -27,8 +28,10 @@ function fill(rig: WaitingPeer, { whenFull: [counter, reason], messagesMax }: Ki
   return count - 1;
 }
 
-/** The clauses of the contract, by the title of their test. */
-const clauses: readonly (readonly [string, (rig: WaitingPeer, kind: Kind) => Promise<void>])[] = [
+/** A clause of the contract, with the title of its test. */
+type Clause = readonly [string, (rig: WaitingPeer, kind: Kind) => Promise<void>];
+
+const clauses: readonly Clause[] = [
   [
     'is forwarded once, although it is retransmitted',
     async (rig, { dropReason }) => {
@@ -103,6 +106,10 @@ const clauses: readonly (readonly [string, (rig: WaitingPeer, kind: Kind) => Pro
       assert.deepEqual([rig.forwarded, pending()], [['INVITE'], 0]);
     },
   ],
+];
+
+/** The clauses that fill a queue, which takes thousands of messages. */
+const fullClauses: readonly Clause[] = [
   [
     'finds room up to the limit, and as much again when the queue has emptied',
     async (rig, kind) => {
@@ -129,7 +136,7 @@ const clauses: readonly (readonly [string, (rig: WaitingPeer, kind: Kind) => Pro
 
 for (const [name, kind] of Object.entries(kinds)) {
   describe(`An INVITE that waits for ${name}`, () => {
-    for (const [title, check] of clauses) {
+    for (const [title, check] of [...clauses, ...(isFullSize ? fullClauses : [])]) {
       it(title, async () => {
         const rig = kind.create();
         await check(rig, kind);
