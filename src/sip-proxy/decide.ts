@@ -463,17 +463,18 @@ export class Decider {
     const { stamp } = recognised;
     const keyDigest = known?.keyDigest ?? stamp?.bekey ?? this.#digestOf(request);
     const located = locatedBy('addressed', keyDigest, instance);
-    if (known === undefined && this.#isPoolInDoubt(request, located)) return undefined;
+    if (known === undefined && this.#needsTransaction(request, located)) return undefined;
     return mayServe(view, instance, keyDigest) ? located : undefined;
   }
 
   /**
-   * Whether the INVITE of a CANCEL or ACK may have had a header that led it to another pool than that of the addressed
-   * instance. Other peers are then queried for the transaction.
+   * Whether other peers must be queried for the transaction of a CANCEL or ACK that addresses an instance. Its source may
+   * be unknown, or its INVITE may have had a header that led it to another pool.
    */
-  #isPoolInDoubt(request: SipRequest, located: Located): boolean {
+  #needsTransaction(request: SipRequest, located: Located): boolean {
     const { keys, view } = this.#options;
     if (request.sender !== undefined || !followsAnother(request.message)) return false;
+    if (request.rejectionIfUnknown !== undefined) return true;
     return poolRejection(request, located, keys(), view()) !== undefined;
   }
 

@@ -80,6 +80,9 @@ export class InstanceRouter {
       const isPostponed = this.strayCancels.postpones(request, decision);
       return this.#reject(request, isPostponed ? waitForInstance : decision);
     }
+    const { rejectionIfUnknown: answer } = request;
+    if (answer !== undefined && decision.known === undefined)
+      return this.#reject(request, { kind: 'answer', answer });
     if (isOvertaken(request, decision)) {
       this.#tools.table.ringing.rejected(request.message);
       return this.#reject(request, { kind: 'drop', reason: 'stale' });

@@ -102,6 +102,7 @@ export class Pipeline {
         table,
         otherPeers,
         history: new TargetHistory(),
+        waiting,
       },
     };
     this.#relayed = new RelayedRequests(options, this.#parts, {

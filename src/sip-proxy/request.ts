@@ -62,6 +62,10 @@ export interface SipRequest extends RequestContext {
   readonly heldSinceMs?: number | undefined;
   /** The time at which the request first entered the admission queue; undefined if it never did. */
   readonly queuedSinceMs?: number | undefined;
+  /** Keeps the call's place on its trunk. `waiting.ts` calls it at intervals, wherever the request waits. */
+  readonly renewReservation?: () => void;
+  /** Set on a CANCEL or ACK whose source may only end a transaction that is known. It is the response otherwise. */
+  readonly rejectionIfUnknown?: Rejection;
   /** The replacement for a Route header that names an instance which is out of service. */
   readonly readdress?: Readdress;
 }

@@ -10,7 +10,8 @@ interface KnownFault {
 const isSprayed = ({ transport, sprayer }: Row): boolean =>
   transport === 'udp' && sprayer === 'per-packet';
 const isRetransmitted = ({ attempt }: Row, scenario: string): boolean =>
-  attempt === 'lost' || ['slow-message', 'frozen-server', 'burst', 'hot-key'].includes(scenario);
+  attempt === 'lost' ||
+  ['slow-message', 'frozen-server', 'burst', 'trunk-burst', 'hot-key'].includes(scenario);
 
 const knownFaults: readonly KnownFault[] = [
   {

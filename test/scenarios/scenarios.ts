@@ -425,6 +425,26 @@ scenario('burst', async (rig) => {
   { attempt: 'stalled' },
 );
 
+scenario('trunk-burst', async (rig) => {
+  const callsMax = 120;
+  await rig.deployment.setTrunkLimits({ callsMax });
+  limitServers(rig);
+  const callers = Array.from({ length: several }, () => rig.caller());
+  const placed: PlacedCall[] = [];
+  for (let count = 0; count < callsMax + 20; count++) {
+    placed.push(rig.dial(callers[count % several]!, rig.inside()));
+    await rig.pass(count < callsMax ? 12 : 100);
+  }
+  await rig.finish('a call above the limit', callsOf(placed.slice(callsMax)), 486);
+  await rig.hangUp(await rig.establish(placed.slice(0, callsMax)));
+}).without(
+  ...similar,
+  { caller: 'phone' },
+  { transport: 'ws' },
+  { instances: 'embedded' },
+  ...(['lost', 'rejected', 'stalled'] as const).map((attempt) => ({ attempt })),
+);
+
 // A module has no queue that could overload. To save time, TCP stands for all transports with connections.
 scenario('hot-key', async (rig) => {
   // The hot routing key offers 30 calls a second, and all other keys together 10.

@@ -213,6 +213,33 @@ describe('the limits of a trunk', () => {
     assert.deepEqual(rig.counts('outgoing'), [2]);
   });
 
+  it('hold while a burst waits for overloaded servers, and count no call twice', () => {
+    const rig = new Trunked({ callsMax: 60 }, { remoteServers: 1 });
+    const weigh = ({ method }: { method: string }) => (method === 'INVITE' ? 1 : 0.1);
+    for (const server of rig.servers) server.capacity = { serviceMs: 50, queuedMax: 200, weigh };
+    hangUp(rig.place('incoming', 20, 200));
+    rig.run(2_000);
+    assert.deepEqual(tally(rig.place('incoming', 200, 20)), { 200: 60, 486: 140 });
+    const { running } = rig.site.cluster;
+    assert.ok(running.some(({ core }) => core.world.counters.get('sip_admission_queue', 'waited')));
+  });
+
+  it('hold while calls wait for a slow DNS lookup, and free the places if it fails', () => {
+    const rig = new Trunked({ callsMax: 5 });
+    const { clock, running } = rig.site.cluster;
+    let isFailing = true;
+    for (const { core } of running) {
+      const { sip } = core.world;
+      const resolve = sip.resolve.bind(sip);
+      sip.resolve = (destination, seed, found) =>
+        clock.after(3_000, () => (isFailing ? found([]) : resolve(destination, seed, found)));
+    }
+    assert.deepEqual(tally(rig.place('outgoing', 10, 250)), { 500: 5, 480: 5 });
+    isFailing = false;
+    rig.run(1_000);
+    assert.deepEqual(tally(rig.place('outgoing', 10, 250)), { 200: 5, 480: 5 });
+  });
+
   it('give the retransmissions of an INVITE the verdict of its first copy at any peer', () => {
     const rig = new Trunked({ callsPerSecond: 3 });
     let isLosing = true;

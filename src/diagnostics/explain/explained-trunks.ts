@@ -93,6 +93,7 @@ export function explainedAccount(
 export function dryAdmission(real: TrunkAdmission): TrunkAdmission {
   return {
     usageOf: (trunk, direction) => real.usageOf(trunk, direction),
+    renew: () => undefined,
     admit: ({ trunk, direction, isEmergency }, done) => {
       const { calls, callsMax = Infinity } = real.usageOf(trunk, direction);
       done(calls >= callsMax && !isEmergency ? 'callsMax' : undefined);

@@ -1,4 +1,5 @@
 import type { Rejection } from '../../sip/index.ts';
+import { followsAnother } from '../classify.ts';
 import { answerOptions } from '../local-response.ts';
 import type { PipelineOptions, StageServices } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
@@ -43,10 +44,15 @@ export function trunkStage(
 }
 
 /**
- * A carrier may send in-dialog requests from a machine that it has not listed, so a valid stamp admits them. The
- * sprayer's OPTIONS pings are answered too.
+ * A carrier may send in-dialog requests from a machine that it has not listed, so a valid stamp admits them. It may
+ * also cancel a call whose trunk a reload has changed or removed, so a CANCEL and its ACK pass if their INVITE is known.
+ * The sprayer's OPTIONS pings are answered too.
  */
 function screenStranger(request: SipRequest, options: PipelineOptions): SipRequest | Verdict {
-  if (request.message.toTag !== undefined && request.recognised.stamp !== undefined) return request;
+  const { message, recognised } = request;
+  const isStamped = recognised.stamp !== undefined;
+  if (followsAnother(message))
+    return isStamped ? request : { ...request, rejectionIfUnknown: notATrunk };
+  if (message.toTag !== undefined && isStamped) return request;
   return { kind: 'answer', answer: answerOptions(request, options) ?? notATrunk };
 }

@@ -27,7 +27,7 @@ export function publicAddressOf(transport: ClientTransport): string {
 export interface PeerSocketsOptions {
   readonly sendsFromOwnAddress?: boolean | undefined;
   readonly wire: Wire;
-  /** The configured listeners, of which only the key `media` applies. */
+  /** The configured listeners, of which only the keys `media` and `trunksOnly` apply. */
   readonly listeners: Config['sip']['listeners'];
   readonly engines: readonly SimulatedEngine[];
   /** The `ip:port` of the server of each instance. */
@@ -64,10 +64,10 @@ export class PeerSockets {
       options.sendsFromOwnAddress === true ? `${this.host}:${listenerPorts.UDP}` : publicAddress;
     this.#outerPool = new ChannelPool(wire, this.outer, source);
     this.#innerPool = new ChannelPool(wire, this.inner, peer.internal.own);
-    const mediaOf = (transport: string): Pick<ListenerNames, 'media'> => {
-      const { media } =
+    const keysOf = (transport: string): Pick<ListenerNames, 'media' | 'trunksOnly'> => {
+      const { media, trunksOnly } =
         options.listeners.find((it) => it.transport === transport.toLowerCase()) ?? {};
-      return media === undefined ? {} : { media };
+      return { ...(media && { media }), ...(trunksOnly === true && { trunksOnly }) };
     };
     this.#listeners = clientTransports.map((transport, index) => ({
       type: 'default',
@@ -75,7 +75,7 @@ export class PeerSockets {
       advertised: publicAddressOf(transport),
       own: `${splitAddress(peer.address).address}:${listenerPorts[transport]}`,
       isV6: false,
-      ...mediaOf(transport),
+      ...keysOf(transport),
       flow: `${flowLetters[transport]}${index}`,
     }));
     for (const { transport, own } of this.#listeners) wire.listen(transport, own, () => this.outer);

@@ -67,26 +67,9 @@ function setUp(trunk: Trunk = acme, overrides: PipelineOverrides = {}) {
 }
 
 describe('a call that waits for the limits of its trunk', () => {
-  function waitingPeer(overrides: PipelineOverrides = {}): {
-    peer: PipelinePeer;
-    admit: () => void;
-  } {
-    const waiting: ((exceeded: undefined) => void)[] = [];
-    const { peer } = setUp(
-      { ...acme, limits: { callsMax: 1 } },
-      {
-        ...overrides,
-        trunkAdmission: {
-          admit: (_, done) => void waiting.push(done),
-          usageOf: () => assert.fail(),
-        },
-      },
-    );
-    return { peer, admit: () => waiting.forEach((done) => done(undefined)) };
-  }
-
   it('is rejected if too many calls wait, unless it is an emergency call', () => {
-    const { peer } = waitingPeer();
+    const trunkAdmission = { admit: ignore, renew: ignore, usageOf: () => assert.fail() };
+    const { peer } = setUp({ ...acme, limits: { callsMax: 1 } }, { trunkAdmission });
     let count = 0;
     while (peer.answered.length === 0 && count < 2 * trunkCallLimits.waitingMax)
       peer.hear({ callId: `call-${count++}` }, carrier);
@@ -219,6 +202,22 @@ describe('a trunksOnly listener', () => {
       [403, 403, 200],
     );
     assert.equal(peer.delivered.length, 0);
+  });
+
+  it('rejects the CANCEL and ACK of a stranger unless their INVITE is known', () => {
+    const { peer } = setUp();
+    for (const uri of ['sip:alice@example.com', 'sip:alice@10.0.0.1:5080']) {
+      peer.hear({ method: 'CANCEL', uri }, stranger);
+      peer.hear({ method: 'ACK', uri, toTag: 'invented' }, stranger);
+      peer.letAnswersArrive();
+    }
+    assert.deepEqual(
+      peer.answered.map(({ message }) => message.status),
+      [403, 403],
+    );
+    assert.equal(peer.delivered.length, 0);
+    peer.route({}, { ...carrier, listener });
+    peer.route({ method: 'CANCEL' }, stranger);
   });
 
   it('accepts the BYE of a call from another address', () => {

@@ -166,6 +166,7 @@ export function trunkLimit(): WaitingPeer {
     trunks: new Trunks([acme]),
     trunkAdmission: {
       admit: (_call, done) => wait(() => done(undefined)),
+      renew: ignore,
       usageOf: () => ({ calls: 0, rejected: { callsMax: 0, callsPerSecond: 0 } }),
     },
   }));

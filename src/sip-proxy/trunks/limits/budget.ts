@@ -1,4 +1,5 @@
 import type { TrunkVerdict } from '../../../cluster/messages/index.ts';
+import { transactionLimits } from '../../../sip/limits.ts';
 import { trunkCallLimits } from '../../limits.ts';
 import type { ChannelLimits } from './settings.ts';
 
@@ -23,6 +24,8 @@ export class CallBudget {
   readonly #startOf = new Map<string, Start>();
   /** The admitted calls that the call tracker has not reported yet, with the time until which they count. */
   readonly #reserved = new Map<string, number>();
+  /** The recently reported calls. A copy of their INVITE that still waits at some peer must not count again. */
+  readonly #counted = new Map<string, number>();
   /** The calls that have found `callsMax` reached and will query again, with the time until which they have precedence. */
   readonly #waiting = new Map<string, number>();
 
@@ -74,15 +77,25 @@ export class CallBudget {
     this.#expire(nowMs);
   }
 
+  /** Extends the reservation of an admitted call, or restores it after a delay or a change of the coordinator. */
+  renew(call: string, nowMs: number): void {
+    this.#reserved.delete(call);
+    if (!this.#counted.has(call)) this.#reserved.set(call, nowMs + reservationMs);
+  }
+
   /** Ends the reservations of calls that the call tracker has reported. */
-  counted(calls: readonly string[]): void {
-    for (const call of calls) this.#reserved.delete(call);
+  counted(calls: readonly string[], nowMs: number): void {
+    this.#expire(nowMs);
+    for (const call of calls) {
+      this.#reserved.delete(call);
+      if (!this.#counted.has(call)) this.#counted.set(call, nowMs + transactionLimits.timeoutMs);
+    }
   }
 
   #expire(nowMs: number): void {
     while ((this.#starts[0]?.atMs ?? Infinity) + this.#windowMs <= nowMs)
       this.#startOf.delete(this.#starts.shift()!.call);
-    for (const deadlines of [this.#reserved, this.#waiting]) {
+    for (const deadlines of [this.#reserved, this.#counted, this.#waiting]) {
       for (const [call, untilMs] of deadlines) {
         if (untilMs > nowMs) break;
         deadlines.delete(call);

@@ -51,9 +51,11 @@ export function trunkLimitStage(
       } = limitsOf(trunk, direction);
       if ((callsMax ?? callsPerSecond) === undefined) return request;
       const call = newCallOf(request.message, trunk, direction);
+      const renewReservation = (): void => admission.renew(call);
+      const admitted = callsMax === undefined ? request : { ...request, renewReservation };
       if (call.isEmergency) {
         admission.admit(call, () => undefined);
-        return request;
+        return admitted;
       }
       const rejection = (limit: LimitName, cause: string): Verdict => ({
         kind: 'answer',
@@ -63,7 +65,7 @@ export function trunkLimitStage(
         kind: 'wait',
         start: (resume) =>
           admission.admit(call, (exceeded) =>
-            resume(exceeded === undefined ? request : rejection(exceeded, 'trunk-limit')),
+            resume(exceeded === undefined ? admitted : rejection(exceeded, 'trunk-limit')),
           ),
         otherwise: () => rejection('callsPerSecond', 'trunk-limit-queue'),
       };

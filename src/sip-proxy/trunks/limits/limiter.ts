@@ -40,6 +40,9 @@ import {
  * When the ingress peer sends an admitted call, it writes the call into that shard. The entry corrects the call's start
  * time, marks later INVITEs with the same Call-ID as known, and lets the other keepers take over at any moment. If the
  * coordinator does not respond, the ingress peer queries the next keeper, and finally decides itself.
+ *
+ * An admitted call has a short reservation until the tracker counts it. While its INVITE waits for anything else, the
+ * ingress peer repeats its query to renew the reservation. A call that is rejected or lost therefore needs no release.
  */
 
 const { jitterMs, recheckMs, rememberedMax } = trunkCallLimits;
@@ -87,8 +90,8 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
   }
 
   admit(newCall: NewCall, done: (exceeded: LimitName | undefined) => void): void {
-    const { clock, counters, tables } = this.#parts;
-    const { direction, call, invite, isEmergency } = newCall;
+    const { clock, counters } = this.#parts;
+    const { direction, call, isEmergency } = newCall;
     const trunk = newCall.trunk.name;
     const shard = hashedShardOf(trunk);
     const key = keyOf(channelOf(trunk, direction), call);
@@ -104,15 +107,7 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
       clock.schedule(clock.now() + delayMs, step);
     };
     const ask = (hasWaited: boolean): void => {
-      const query = {
-        kind: 'admit-trunk-call',
-        trunk,
-        direction,
-        call,
-        invite,
-        hasWaited,
-      } as const;
-      this.#query(tables.ownersOf(shard), query, (verdict) => {
+      this.#ask(newCall, hasWaited, (verdict) => {
         if (verdict === 'recheck') after(recheckMs, 'rechecked', () => ask(true));
         else if (typeof verdict === 'string') done(verdict);
         else if (verdict.delayMs > 0) after(verdict.delayMs, 'paced', send);
@@ -124,6 +119,13 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     send();
   }
 
+  renew(newCall: NewCall): void {
+    const key = keyOf(channelOf(newCall.trunk.name, newCall.direction), newCall.call);
+    // The coordinator would take a call that it has forgotten for a new one.
+    if (this.#sentHere?.has(this.#parts.clock.now(), key) === true)
+      this.#ask(newCall, true, () => undefined);
+  }
+
   /** Decides on a new call as the trunk's coordinator. */
   decide(query: TrunkCallQuery): TrunkVerdict {
     const { trunks, calls, clock } = this.#parts;
@@ -131,8 +133,11 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     const nowMs = clock.now();
     const channel = channelOf(trunk, direction);
     const key = keyOf(channel, call);
-    if (this.#sent.get(hashedShardOf(trunk), key) !== undefined) return { delayMs: 0 };
     const { budget, rejected } = this.#channelOf(channel);
+    if (this.#sent.get(hashedShardOf(trunk), key) !== undefined) {
+      if (query.hasWaited) budget.renew(call, nowMs);
+      return { delayMs: 0 };
+    }
     const delayMs = budget.delayOf(call, nowMs);
     if (delayMs !== undefined) return { delayMs };
     const [exceeded, untilMs = 0] = this.#rejected.peek(key + invite) ?? [];
@@ -162,7 +167,23 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
   }
 
   counted(channel: string, calls: readonly string[]): void {
-    this.#channels.get(channel)?.budget.counted(calls);
+    this.#channels.get(channel)?.budget.counted(calls, this.#parts.clock.now());
+  }
+
+  #ask(
+    { trunk: { name }, direction, call, invite }: NewCall,
+    hasWaited: boolean,
+    done: (verdict: TrunkVerdict) => void,
+  ): void {
+    const query = {
+      kind: 'admit-trunk-call',
+      trunk: name,
+      direction,
+      call,
+      invite,
+      hasWaited,
+    } as const;
+    this.#query(this.#parts.tables.ownersOf(hashedShardOf(name)), query, done);
   }
 
   #query(

@@ -46,5 +46,7 @@ export interface NewCall {
 export interface TrunkAdmission {
   /** @param done called once, possibly synchronously, with the limit that rejects the call, or when the call may be sent */
   admit(call: NewCall, done: (exceeded: LimitName | undefined) => void): void;
+  /** Keeps the place of an admitted call that has not been sent yet. */
+  renew(call: NewCall): void;
   usageOf(trunk: LimitedTrunk, direction: TrunkDirection): TrunkUsage;
 }
