@@ -347,7 +347,7 @@ export class ClientExchange implements ResponseReceiver {
     try {
       this.#writeHead(head);
     } catch (error) {
-      const instance = this.#attempts?.instance;
+      const instance = this.#isFallback ? undefined : this.#attempts?.instance;
       this.#host.context.log.error(
         { error, instance },
         'HTTP response of the instance could not be forwarded; sending 502',
