@@ -1,0 +1,272 @@
+import {
+  bringsConnectionLogin,
+  type HeaderList,
+  type ReceivedRequest,
+  type RequestReceiver,
+  type ResetCode,
+  type ResponseHead,
+  type ResponseReceiver,
+} from '../../http/index.ts';
+import { httpLimits } from '../../http/limits.ts';
+import { HttpAttempts } from '../attempts.ts';
+import type { Verdict, WaitingRequest } from '../link-waits.ts';
+import { type ConnectionKind, isGrpc, type LongConnection } from '../long-connection.ts';
+import type { HttpElsewhere } from '../pipeline.ts';
+import type { Poll } from '../polled-rooms.ts';
+import { mayRetry } from '../retry.ts';
+import type { HttpRoute } from '../route.ts';
+import { statusOfReset } from './error-response.ts';
+import type { ExchangeObserver } from './observer.ts';
+import type { ExchangeHost } from './ports.ts';
+import { ReplayBody } from './replay-body.ts';
+
+/** The exchange whose request is delivered. It receives the response directly from the server. */
+export interface DeliveryOwner extends ResponseReceiver {
+  readonly request: ReceivedRequest;
+  readonly isOver: boolean;
+  readonly isTunnel: boolean;
+  readonly hasResponse: boolean;
+  fail(status: number): void;
+  guard(step: () => void): void;
+  write(chunk: Uint8Array): void;
+  undelivered(attempts: HttpAttempts): void;
+}
+
+/**
+ * Sends one request to the candidate instances in order until one accepts it, or to the fallback server. It retains the
+ * start of the request body, so that a failed attempt can be replayed.
+ *
+ * A request is never retried once any response, even a 1xx, has been passed to the client. A retry of a request that
+ * may already have been processed is charged to the retry budget.
+ */
+export class Delivery {
+  readonly body = new ReplayBody(httpLimits.replayBytesMax);
+  /** Undefined before the request is routed, at the fallback server, and in an open tunnel. */
+  attempts: HttpAttempts | undefined;
+  /** The server that has accepted the request, until its attempt ends. */
+  serving: RequestReceiver | undefined;
+  /** Set if the request carries both a routing key and a session ID of the current attempt's instance. */
+  poll: Poll | undefined;
+  /** Set while the request is a WebSocket, an event stream or a gRPC call. */
+  connection: LongConnection | undefined;
+  readonly #owner: DeliveryOwner;
+  readonly #host: ExchangeHost;
+  readonly #observer: ExchangeObserver;
+  #isAttempting = false;
+  /** The reset code of the current or latest attempt, if that attempt failed and the request may be retried. */
+  #failure: ResetCode | undefined;
+  /** Whether any response, even 100 Continue, has been sent to the client. */
+  #hasAnswer = false;
+  /** Set once an attempt of a request with affinity has failed. */
+  #waiting: WaitingRequest | undefined;
+
+  constructor(owner: DeliveryOwner, host: ExchangeHost, observer: ExchangeObserver) {
+    this.#owner = owner;
+    this.#host = host;
+    this.#observer = observer;
+  }
+
+  sendToInstances(route: HttpRoute): void {
+    this.attempts = new HttpAttempts(route, this.#host.context.pipeline.attemptsMax);
+    this.#attempt();
+  }
+
+  /** Sends the request to the fallback server. This attempt is the last, so its outcome goes to the client. */
+  sendToFallback({ head }: HttpElsewhere): void {
+    const { serveElsewhere } = this.#host.context;
+    this.forgetRoute();
+    this.poll?.ended(false);
+    this.#observer.fallbackBegan();
+    this.#beginAttempt();
+    if (!this.#hasTaken(serveElsewhere?.(head, this.#owner))) this.#owner.fail(503);
+  }
+
+  requestData(chunk: Uint8Array): void {
+    this.body.data(chunk, this.serving !== undefined);
+    this.serving?.data(chunk);
+  }
+
+  requestEnd(trailers: HeaderList): void {
+    this.body.end(trailers);
+    if (this.serving !== undefined) this.#observer.requestSent();
+    this.serving?.end(trailers);
+  }
+
+  /** Records that the client gets a response, after which no other instance may be tried. */
+  responseBegan(): void {
+    this.#hasAnswer = true;
+    this.body.forget();
+  }
+
+  /** Retries the request after its current attempt was reset, or fails it if it may not be retried. */
+  attemptFailed(code: ResetCode): void {
+    this.serving = undefined;
+    this.connection?.ended();
+    this.connection = undefined;
+    this.#host.context.counters.count('http_resets', code);
+    this.#observer.attemptFailed(code);
+    const verdict = this.#mayTryAgain(code) ? this.#verdictOn(code) : 'reject';
+    if (verdict === 'reject') return this.#owner.fail(statusOfReset[code]);
+    if (verdict === 'stay') this.attempts?.repeat();
+    this.#failure = code;
+    this.attempts?.failed(code);
+    if (!this.#isAttempting) this.#owner.guard(() => this.#attempt());
+  }
+
+  /** Returns whether the request waits in vain, because its server has gone down. */
+  isStranded(): boolean {
+    if (this.attempts === undefined || this.serving === undefined) return false;
+    const isPoll = this.poll !== undefined;
+    // A server may send the headers of a poll long before its body.
+    if (this.connection !== undefined || (this.#hasAnswer && !isPoll)) return false;
+    const { route, instance } = this.attempts;
+    return this.#host.context.pipeline.isStranded(this.#owner.request, route, instance, isPoll);
+  }
+
+  /** Lets the request hold its routing key, and lets the peer close the connection when that key has to move. */
+  openConnection(kind: ConnectionKind, response?: ResponseHead): void {
+    const owner = this.#owner;
+    if (this.attempts === undefined || owner.isOver) return;
+    const { route, instance } = this.attempts;
+    this.poll?.ended(false);
+    this.connection?.ended();
+    this.connection = this.#host.context.pipeline.connection(kind, route, instance, {
+      hasResponse: () => owner.hasResponse,
+      write: (chunk) => owner.write(chunk),
+      end: (trailers) => {
+        this.release('cancelled');
+        owner.end(trailers);
+      },
+      cut: () => owner.fail(503),
+    });
+    this.connection?.open(response);
+  }
+
+  /** Ends the current attempt, and resets the request at the server that has accepted it. */
+  release(code: ResetCode): void {
+    this.#observer.attemptEnded();
+    this.connection?.ended();
+    const { serving } = this;
+    this.serving = undefined;
+    serving?.reset(code);
+  }
+
+  stopWaiting(): void {
+    if (this.#waiting === undefined) return;
+    this.#host.context.pipeline.linkWaits?.cancel(this.#waiting, this.attempts!.instance);
+    this.#waiting = undefined;
+  }
+
+  /** Frees the route, once no further instance will be tried. */
+  forgetRoute(): void {
+    this.stopWaiting();
+    this.attempts = undefined;
+  }
+
+  /** @param hasWaited the attempt at the current candidate has begun, but the request has not been sent */
+  #attempt(hasWaited = false): void {
+    const attempts = this.attempts!;
+    const { counters, pipeline } = this.#host.context;
+    this.#isAttempting = true;
+    let isTaken = hasWaited && this.#sendTo(attempts);
+    while (!isTaken && attempts.next()) {
+      if (attempts.isRepeated) counters.count('http_retries', this.#failure ?? 'refused');
+      const { route, instance } = attempts;
+      this.#observer.attemptBegan(route, instance);
+      this.poll?.ended(false);
+      this.poll = pipeline.poll(this.#owner.request, route, instance);
+      if (this.body.isComplete) this.#observer.requestSent();
+      isTaken = this.#sendTo(attempts);
+    }
+    this.#isAttempting = false;
+    if (!isTaken) this.#owner.undelivered(attempts);
+  }
+
+  /** Sends the request to the current candidate. Returns false if the next candidate should be tried. */
+  #sendTo(attempts: HttpAttempts): boolean {
+    const { pipeline, serve } = this.#host.context;
+    const { route, instance, hasNext } = attempts;
+    this.#beginAttempt();
+    if (bringsConnectionLogin(route.head.headers)) route.remote.login?.begin(instance);
+    const envelope = pipeline.envelope(route, instance, !hasNext);
+    const serving = serve(instance, route.head, envelope, this.#owner, route.isBound);
+    if (serving === undefined) return this.#staysUnsent(attempts);
+    const isTaken = this.#hasTaken(serving);
+    // A gRPC server may send no response headers until it has a message, so the request opens the connection.
+    if (isTaken && isGrpc(route.head)) this.openConnection('grpc');
+    return isTaken;
+  }
+
+  #beginAttempt(): void {
+    this.#failure = undefined;
+    this.#host.holdBody(false);
+  }
+
+  /**
+   * Sends the buffered request body to the instance of the current attempt. Returns false if that attempt has failed,
+   * so that the next instance may be tried.
+   */
+  #hasTaken(serving: RequestReceiver | undefined): boolean {
+    if (serving === undefined || this.#hasFailed()) return false;
+    if (this.#owner.isOver) {
+      if (this.body.isComplete) this.body.replayTo(serving);
+      else serving.reset('cancelled');
+      return true;
+    }
+    this.serving = serving;
+    this.body.replayTo(serving);
+    if (this.#owner.isTunnel) this.#host.tunnelled();
+    if (this.#hasFailed()) return false;
+    // The rest of the body is read from the client, unless sending its buffered part has already ended the exchange.
+    if (this.serving === serving) this.#host.routed();
+    return true;
+  }
+
+  /** Returns whether the attempt has failed. Calls to the upstream may reset it synchronously. */
+  #hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
+
+  /** Lets a request that could not be sent wait, or rejects it. Returns false if it must fail over instead. */
+  #staysUnsent(attempts: HttpAttempts): boolean {
+    const verdict = this.#verdictOn('unsent');
+    if (verdict === 'stay') {
+      this.#host.holdBody(true);
+      return true;
+    }
+    attempts.unreached();
+    this.#observer.attemptFailed('unreached');
+    if (verdict === 'reject') this.#owner.fail(503);
+    return verdict === 'reject';
+  }
+
+  #mayTryAgain(code: ResetCode): boolean {
+    if (this.attempts === undefined) return false;
+    const { method, framing } = this.#owner.request;
+    const request = { method, canReplay: this.body.canReplay };
+    const retry = mayRetry(request, { code, hasAnswer: this.#hasAnswer });
+    if (retry !== 'budgeted') return retry === 'free';
+    // An upgrade request uses GET but is not idempotent, so it is not retried.
+    if (framing.kind === 'tunnel' || !this.attempts.hasNext) return false;
+    const { retries, nowMs, counters } = this.#host.context;
+    if (retries.take(nowMs)) return true;
+    counters.count('http_retry_budget', 'exhausted');
+    return false;
+  }
+
+  /** Returns whether the request stays with the current candidate, whose link may be all that has failed. */
+  #verdictOn(failure: 'unsent' | ResetCode): Verdict {
+    const { linkWaits } = this.#host.context.pipeline;
+    const { route, instance } = this.attempts!;
+    if (linkWaits === undefined || !route.isBound) return 'fail-over';
+    this.#waiting ??= { route, resends: 0, resume: () => this.#owner.guard(() => this.#resume()) };
+    return failure === 'unsent'
+      ? linkWaits.unsent(this.#waiting, instance)
+      : linkWaits.reset(this.#waiting, instance, failure);
+  }
+
+  #resume(): void {
+    if (!this.body.canReplay) this.#owner.fail(502);
+    else if (!this.#owner.isOver) this.#attempt(true);
+  }
+}
