@@ -1,5 +1,4 @@
 import { isOptionalPool } from '../../cluster/view/index.ts';
-import { httpLimits } from '../../http/limits.ts';
 import {
   asksForConnectionLogin,
   endToEndTrailers,
@@ -19,6 +18,7 @@ import { denials, type HttpDenial } from '../access-control.ts';
 import type { HttpRemote } from '../forward.ts';
 import type { BodyKeySearch, KeyedRequest } from './body-key-search.ts';
 import type { HttpEnd } from '../../diagnostics/logs/http-access-log.ts';
+import { DeferredRouting, type RoutingOwner } from './deferred-routing.ts';
 import { Delivery, type DeliveryOwner } from './delivery.ts';
 import {
   continueHead,
@@ -34,7 +34,7 @@ import type { ClientWriter, ExchangeHost, HttpTimeouts } from './ports.ts';
  * Proxies one HTTP request at the ingress peer, for both HTTP/1.1 and HTTP/2 clients.
  *
  * 1. `start` asks the pipeline where the request goes, if necessary after an ENUM lookup, a query to the other peers or
- *    a search of the body.
+ *    a search of the body (deferred-routing.ts).
  * 2. The delivery tries the candidate instances in order, and retries the request if it may (delivery.ts).
  * 3. `requestData` and `requestEnd` stream the request body to the server, and `head`, `data` and `end` stream the
  *    response to the client, both with back-pressure. After a 101 response, the same methods carry the tunnel.
@@ -52,7 +52,7 @@ const statusOfDecision = {
 } as const;
 
 /** One request and its response, from the routing decision to the last byte. */
-export class ClientExchange implements DeliveryOwner {
+export class ClientExchange implements DeliveryOwner, RoutingOwner {
   request: KeyedRequest;
   isOver = false;
   isTunnel = false;
@@ -61,17 +61,13 @@ export class ClientExchange implements DeliveryOwner {
   readonly #writer: ClientWriter;
   readonly #observer: ExchangeObserver;
   readonly #delivery: Delivery;
+  #deferred: DeferredRouting | undefined;
   #deadlineMs: number;
   #hasResponseEnded = false;
-  #pendingRounds = 0;
-  /** Whether the other peers were already queried for the instance that issued the request's session ID. */
-  #hasQueriedIssuer = false;
   /** The readers that search the response body for session IDs. */
   #idReaders: readonly BodyReader[] | undefined;
   /** The number of body bytes that the client may still send; undefined if there is no limit. */
   #bodyBytesLeft: number | undefined;
-  /** Set if the routing key is in the body. The search runs until the request has a `bodyKey`. */
-  #search: BodyKeySearch | undefined;
 
   /** @param timeouts the timeouts of the request's context root, if it has any */
   constructor(
@@ -101,13 +97,13 @@ export class ClientExchange implements DeliveryOwner {
     const admitted = this.#host.context.pipeline.admit(this.request, this.#remote);
     if (typeof admitted === 'object') return this.#deny(admitted);
     this.#bodyBytesLeft = admitted;
-    this.#decide();
+    this.decide();
   }
 
-  #decide(): void {
+  decide(): void {
     if (this.isOver) return;
     const { pipeline } = this.#host.context;
-    this.#follow(pipeline.decide(this.request, this.#remote, this.#hasQueriedIssuer));
+    this.#follow(pipeline.decide(this.request, this.#remote, this.#deferred?.hasQueriedIssuer));
   }
 
   /** Enforces the overall request timeout, and ends the wait for a server that is down. Called periodically. */
@@ -127,20 +123,8 @@ export class ClientExchange implements DeliveryOwner {
         this.#delivery.sendToInstances(decision);
         return;
       case 'pending':
-        this.#startAfter((again) => {
-          void this.#host.context.whenNumberKnown(decision.number).then(again, again);
-        });
-        return;
       case 'asking':
-        this.#hasQueriedIssuer = true;
-        this.#startAfter((again) =>
-          this.#host.context.whenIssuerAsked(
-            decision.question,
-            decision.client,
-            again,
-            decision.activeAt,
-          ),
-        );
+        this.#defer().lookUp(decision);
         return;
       case 'reading':
         this.#beginSearch(decision);
@@ -174,30 +158,23 @@ export class ClientExchange implements DeliveryOwner {
     this.#respond(errorResponse(status, retryAfterSeconds, cause), 'cancelled', `denied-${reason}`);
   }
 
+  #defer(): DeferredRouting {
+    return (this.#deferred ??= new DeferredRouting(this, this.#host, this.#remote.address));
+  }
+
   #beginSearch(search: BodyKeySearch): void {
-    this.#search = search;
-    if (this.#delivery.body.isComplete) return this.#endSearch(search);
+    this.#defer().beginSearch(search);
+    if (this.#delivery.body.isComplete) return this.#defer().endSearch();
     if (this.request.expectation === 'continue') this.#writer.interim(continueHead);
     this.#host.routed();
   }
 
-  #endSearch(search: BodyKeySearch): void {
-    const { request, body, limit } = search.finish();
-    if (limit !== undefined)
-      this.#host.context.log.warn(
-        { limit, client: this.#remote.address },
-        'The search for jsonKey in a request body reached a limit, so the request is routed without it; send the member earlier in the body, or in the URL',
-      );
+  /** Routes the request with its `bodyKey`. The bytes that the search has read wait for the first attempt. */
+  bodySearched(request: KeyedRequest, body: Buffer): void {
     this.request = request;
     if (body.length > 0) this.#delivery.body.data(body, false);
     this.#host.holdBody(true);
-    this.#decide();
-  }
-
-  get #runningSearch(): BodyKeySearch | undefined {
-    return this.#search !== undefined && this.request.bodyKey === undefined
-      ? this.#search
-      : undefined;
+    this.decide();
   }
 
   /** Forwards a chunk of the request body. */
@@ -206,18 +183,16 @@ export class ClientExchange implements DeliveryOwner {
     this.#observer.requestData(chunk.length);
     if (this.#bodyBytesLeft !== undefined && (this.#bodyBytesLeft -= chunk.length) < 0)
       return this.#deny({ kind: 'denied', reason: 'body-size' });
-    const search = this.#runningSearch;
-    if (search === undefined) this.#delivery.requestData(chunk);
-    else if (!search.add(chunk)) this.#endSearch(search);
+    if (this.#deferred?.isSearching === true) this.#deferred.searchChunk(chunk);
+    else this.#delivery.requestData(chunk);
     this.#host.context.passed(chunk.length);
   }
 
   /** Forwards the end of the request body. */
   requestEnd(trailers: HeaderList): void {
     if (this.isOver) return;
-    const search = this.#runningSearch;
     this.#delivery.requestEnd(endToEndTrailers(trailers));
-    if (search !== undefined) return this.#endSearch(search);
+    if (this.#deferred?.isSearching === true) return this.#deferred.endSearch();
     if (this.#hasResponseEnded) this.#tunnelEnded();
   }
 
@@ -324,6 +299,7 @@ export class ClientExchange implements DeliveryOwner {
 
   /** Frees the state for routing and retries, which an open tunnel does not need. */
   #releaseRequest(): void {
+    this.#deferred = undefined;
     this.#delivery.forgetRoute();
     this.#observer.releaseRequest(this.#host.remote);
     this.request = upgradedRequest;
@@ -380,15 +356,6 @@ export class ClientExchange implements DeliveryOwner {
     if (!this.isOver) this.#host.holdBody(false);
   }
 
-  /**
-   * Routes the request again after an ENUM lookup or a query to other peers, even if that fails. The failure is
-   * recorded, so the next routing decision does not wait a second time.
-   */
-  #startAfter(lookUp: (again: () => void) => void): void {
-    if (++this.#pendingRounds > httpLimits.pendingRoundsMax) return this.fail(503);
-    lookUp(() => this.guard(() => this.#decide()));
-  }
-
   /** Catches internal errors in steps that are not called from the client's connection, and responds with 500. */
   guard(step: () => void): void {
     try {
@@ -429,7 +396,7 @@ export class ClientExchange implements DeliveryOwner {
 
   #finish(end: HttpEnd): void {
     this.isOver = true;
-    this.#search?.release();
+    this.#deferred?.release();
     this.#delivery.poll?.ended(false);
     this.#delivery.stopWaiting();
     this.#observer.ended(end);
@@ -443,7 +410,7 @@ export class ClientExchange implements DeliveryOwner {
   #writeHead(head: ResponseHead): void {
     if (head.status < 200 && head.status !== 101) return this.#writer.interim(head);
     const { pipeline, date } = this.#host.context;
-    this.#search?.release();
+    this.#deferred?.release();
     this.#observer.responseReceived(head.status);
     if (head.status >= 400) this.#delivery.poll?.ended(false);
     this.#decidePersistence(asksForConnectionLogin(head.status, head.headers));
