@@ -8,11 +8,13 @@ import type { HttpRoute } from './route.ts';
  */
 export class HttpAttempts {
   readonly route: HttpRoute;
+  /** Whether every attempt so far was rejected or never sent, so that no instance has processed the request. */
+  isUntouched = true;
+  /** The error of the latest failed attempt; undefined if no attempt could be sent. */
+  latestFailure: ResetCode | undefined;
   readonly #attemptsMax: number;
   #asked = 0;
   #made = 0;
-  #isUntouched = true;
-  #latestFailure: ResetCode | undefined;
 
   /** @param attemptsMax the number of instances that may receive the request, including the first; at least 1 */
   constructor(route: HttpRoute, attemptsMax: number) {
@@ -33,16 +35,6 @@ export class HttpAttempts {
   /** Whether the request may be sent to another candidate instance. */
   get hasNext(): boolean {
     return this.#asked < this.route.candidates.length && this.#made < this.#attemptsMax;
-  }
-
-  /** Whether every attempt so far was rejected or never sent, so that no instance has processed the request. */
-  get isUntouched(): boolean {
-    return this.#isUntouched;
-  }
-
-  /** The error of the latest failed attempt; undefined if no attempt could be sent. */
-  get latestFailure(): ResetCode | undefined {
-    return this.#latestFailure;
   }
 
   /** Advances to the next candidate, or returns false if no attempt is left. */
@@ -66,7 +58,7 @@ export class HttpAttempts {
 
   /** Records that the current attempt ended without a response. */
   failed(code: ResetCode): void {
-    this.#latestFailure = code;
-    if (code !== 'refused') this.#isUntouched = false;
+    this.latestFailure = code;
+    if (code !== 'refused') this.isUntouched = false;
   }
 }

@@ -1,25 +1,10 @@
 import { httpLimits } from '../http/limits.ts';
 import type { ResetCode } from '../http/index.ts';
 
-/** The properties of a request that decide whether it may be retried. */
-export interface RetriedRequest {
-  /** The method, which is case-sensitive. */
-  readonly method: string;
-  /** Whether all request body bytes received so far are still buffered, so that they can be sent again. */
-  readonly canReplay: boolean;
-}
-
-/** The outcome of a failed attempt. */
-export interface FailedAttempt {
-  readonly code: ResetCode;
-  /** Whether any part of a response has arrived, including a 1xx. */
-  readonly hasAnswer: boolean;
-}
-
 /** Whether to retry: `free` always, `budgeted` if the {@link RetryBudget} allows it, and `never` not at all. */
 export type Retry = 'free' | 'budgeted' | 'never';
 
-/** The idempotent methods of RFC 9110 section 9.2.2. */
+/** The idempotent methods of RFC 9110 section 9.2.2. Methods are case-sensitive. */
 const idempotentMethods: ReadonlySet<string> = new Set([
   'GET',
   'HEAD',
@@ -30,7 +15,7 @@ const idempotentMethods: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Decides whether a failed request may be retried at the next candidate.
+ * Decides whether a failed request that can still be replayed may be retried at the next candidate.
  *
  * - `refused`: nothing was processed, so a retry is always safe. It needs no budget: an instance that drains or has
  *   just died must not lose requests, a rejection costs the application nothing, and the candidates bound the attempts.
@@ -39,10 +24,9 @@ const idempotentMethods: ReadonlySet<string> = new Set([
  * - `timeout`: no retry, because it would add load to a slow cluster and the client has already waited too long.
  * - `limit` and `cancelled`: no retry.
  */
-export function mayRetry(request: RetriedRequest, attempt: FailedAttempt): Retry {
-  if (attempt.hasAnswer || !request.canReplay) return 'never';
-  if (attempt.code === 'refused') return 'free';
-  return attempt.code === 'broken' && idempotentMethods.has(request.method) ? 'budgeted' : 'never';
+export function mayRetry(method: string, code: ResetCode): Retry {
+  if (code === 'refused') return 'free';
+  return code === 'broken' && idempotentMethods.has(method) ? 'budgeted' : 'never';
 }
 
 const buckets = httpLimits.retryWindowSeconds;

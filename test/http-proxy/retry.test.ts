@@ -18,17 +18,8 @@ describe('whether a request may be offered once more', () => {
   );
   for (const { method, expected } of cases) {
     it(`${method}: by what happened`, () => {
-      const retries = codes.map((code) =>
-        mayRetry({ method, canReplay: true }, { code, hasAnswer: false }),
-      );
+      const retries = codes.map((code) => mayRetry(method, code));
       assert.deepEqual(retries, expected);
-    });
-
-    it(`${method}: never behind the first byte of an answer, nor without its whole body`, () => {
-      for (const code of codes) {
-        assert.equal(mayRetry({ method, canReplay: true }, { code, hasAnswer: true }), 'never');
-        assert.equal(mayRetry({ method, canReplay: false }, { code, hasAnswer: false }), 'never');
-      }
     });
   }
 });

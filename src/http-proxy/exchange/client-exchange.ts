@@ -51,6 +51,14 @@ const statusOfDecision = {
   options: 200,
 } as const;
 
+/** The label under which each end of a tunnel is counted. Each opened tunnel is counted exactly once. */
+const tunnelEnds = {
+  completed: 'closed',
+  'client-gone': 'aborted',
+  broken: 'broken',
+  idle: 'idle',
+};
+
 /** One request and its response, from the routing decision to the last byte. */
 export class ClientExchange implements DeliveryOwner, RoutingOwner {
   request: KeyedRequest;
@@ -201,7 +209,6 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     if (this.isOver) return;
     this.#finish('client-gone');
     this.#host.context.counters.count('http_aborts', 'client');
-    this.#countTunnel('aborted');
     this.#delivery.release('cancelled');
   }
 
@@ -209,7 +216,6 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
   idle(): void {
     if (this.isOver) return;
     this.#finish('idle');
-    this.#countTunnel('idle');
     this.#delivery.release('timeout');
   }
 
@@ -229,7 +235,6 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
       if (status >= 500)
         context.log.warn({ status, client: remote.address }, 'HTTP request failed');
     }
-    this.#countTunnel('broken');
     if (!this.#writer.isStarted) {
       this.#respond(errorResponse(status, context.pipeline.retryAfterSeconds), code);
       return;
@@ -390,7 +395,6 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
   #tunnelEnded(): void {
     if (this.isOver) return;
     this.#finish('completed');
-    this.#countTunnel('closed');
     this.#host.answered(false);
   }
 
@@ -400,11 +404,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     this.#delivery.poll?.ended(false);
     this.#delivery.stopWaiting();
     this.#observer.ended(end);
-  }
-
-  /** Counts how a tunnel ended. Each opened tunnel is counted exactly once. */
-  #countTunnel(end: 'closed' | 'idle' | 'aborted' | 'broken'): void {
-    if (this.isTunnel) this.#host.context.counters.count('http_tunnels', end);
+    if (this.isTunnel) this.#host.context.counters.count('http_tunnels', tunnelEnds[end]);
   }
 
   #writeHead(head: ResponseHead): void {

@@ -7,7 +7,6 @@ import {
   type ResponseHead,
   type ResponseReceiver,
 } from '../../http/index.ts';
-import { httpLimits } from '../../http/limits.ts';
 import { HttpAttempts } from '../attempts.ts';
 import type { Verdict, WaitingRequest } from '../link-waits.ts';
 import { type ConnectionKind, isGrpc, type LongConnection } from '../long-connection.ts';
@@ -40,7 +39,7 @@ export interface DeliveryOwner extends ResponseReceiver {
  * may already have been processed is charged to the retry budget.
  */
 export class Delivery {
-  readonly body = new ReplayBody(httpLimits.replayBytesMax);
+  readonly body = new ReplayBody();
   /** Undefined before the request is routed, at the fallback server, and in an open tunnel. */
   attempts: HttpAttempts | undefined;
   /** The server that has accepted the request, until its attempt ends. */
@@ -92,7 +91,7 @@ export class Delivery {
     this.serving?.end(trailers);
   }
 
-  /** Records that the client gets a response, after which no other instance may be tried. */
+  /** Records that the client gets a response, after which the request cannot be replayed to another instance. */
   responseBegan(): void {
     this.#hasAnswer = true;
     this.body.forget();
@@ -241,10 +240,9 @@ export class Delivery {
   }
 
   #mayTryAgain(code: ResetCode): boolean {
-    if (this.attempts === undefined) return false;
+    if (this.attempts === undefined || !this.body.canReplay) return false;
     const { method, framing } = this.#owner.request;
-    const request = { method, canReplay: this.body.canReplay };
-    const retry = mayRetry(request, { code, hasAnswer: this.#hasAnswer });
+    const retry = mayRetry(method, code);
     if (retry !== 'budgeted') return retry === 'free';
     // An upgrade request uses GET but is not idempotent, so it is not retried.
     if (framing.kind === 'tunnel' || !this.attempts.hasNext) return false;

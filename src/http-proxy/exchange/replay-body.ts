@@ -9,14 +9,9 @@ export class ReplayBody {
   isComplete = false;
   /** Whether any part of the body has arrived. */
   hasBegun = false;
-  readonly #bytesMax: number;
   #chunks: Uint8Array[] | undefined = [];
   #bytes = 0;
   #trailers: HeaderList = [];
-
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
-  }
 
   /** Whether all of the body received so far is still retained. */
   get canReplay(): boolean {
@@ -30,7 +25,7 @@ export class ReplayBody {
     this.#bytes += chunk.length;
     this.#chunks.push(chunk);
     const isTooMuch =
-      this.#bytes > this.#bytesMax || this.#chunks.length > httpLimits.replayPiecesMax;
+      this.#bytes > httpLimits.replayBytesMax || this.#chunks.length > httpLimits.replayPiecesMax;
     if (isTooMuch && isSent) this.#chunks = undefined;
   }
 
