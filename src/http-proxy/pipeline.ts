@@ -43,7 +43,7 @@ import type { HttpWindows } from '../overload/http-windows.ts';
  * 2. `decide` selects the pool and narrows the cluster view to it, so that no later step can leave the pool. It
  *    verifies the stamp cookies, lists the candidate instances (choice.ts) and builds the forwarded headers.
  *    A new session avoids a slow or overloaded instance (overload/http-windows.ts).
- * 3. The exchange tries the candidates in order, each with an `envelope`, as far as retry.ts allows. A request with
+ * 3. The delivery tries the candidates in order, each with an `envelope`, as far as retry.ts allows. A request with
  *    affinity does not pass over an instance whose peer lives but has no link (link-waits.ts).
  * 4. `responseCookies` stamps the response, so that the client's next request returns to the same instance.
  *

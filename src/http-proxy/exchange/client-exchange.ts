@@ -71,6 +71,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
   readonly #delivery: Delivery;
   #deferred: DeferredRouting | undefined;
   #deadlineMs: number;
+  /** Whether the server has closed its direction of the tunnel. */
   #hasResponseEnded = false;
   /** The readers that search the response body for session IDs. */
   #idReaders: readonly BodyReader[] | undefined;
@@ -100,6 +101,8 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     return this.#writer.isStarted;
   }
 
+  // --- Routing
+
   /** Makes the routing decision and starts the first attempt. */
   start(): void {
     const admitted = this.#host.context.pipeline.admit(this.request, this.#remote);
@@ -112,17 +115,6 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     if (this.isOver) return;
     const { pipeline } = this.#host.context;
     this.#follow(pipeline.decide(this.request, this.#remote, this.#deferred?.hasQueriedIssuer));
-  }
-
-  /** Enforces the overall request timeout, and ends the wait for a server that is down. Called periodically. */
-  sweep(): void {
-    if (!this.isOver && this.#delivery.isStranded()) {
-      this.#delivery.serving?.reset('cancelled');
-      this.reset('broken');
-    }
-    if (this.isOver || this.#host.context.nowMs < this.#deadlineMs) return;
-    this.#host.context.counters.count('http_timeouts', 'request');
-    this.fail(504, 'timeout');
   }
 
   #follow(decision: HttpDecision): void {
@@ -157,15 +149,6 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     }
   }
 
-  #deny({ reason, retryAfterSeconds = 0 }: HttpDenial): void {
-    const { status, cause } = denials[reason];
-    const { counters } = this.#host.context;
-    counters.count('http_denied', reason);
-    if (this.hasResponse) return this.fail(status);
-    counters.count('http_errors', String(status));
-    this.#respond(errorResponse(status, retryAfterSeconds, cause), 'cancelled', `denied-${reason}`);
-  }
-
   #defer(): DeferredRouting {
     return (this.#deferred ??= new DeferredRouting(this, this.#host, this.#remote.address));
   }
@@ -184,6 +167,21 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     this.#host.holdBody(true);
     this.decide();
   }
+
+  /** Uses the fallback or responds with an error, because no candidate has accepted the request. */
+  undelivered({ route, isUntouched, latestFailure }: HttpAttempts): void {
+    if (isUntouched && isOptionalPool(route.view, route.pool))
+      return this.#rejectAsUnavailable(true);
+    const resort = isUntouched
+      ? this.#host.context.pipeline.whenAllRejected(this.request, route)
+      : undefined;
+    if (resort !== undefined) return this.#follow(resort);
+    // A pool whose servers all refuse the connection has no usable instance.
+    const isPoolDown = isUntouched && route.view.pools !== undefined;
+    this.fail(latestFailure === undefined || isPoolDown ? 503 : statusOfReset[latestFailure]);
+  }
+
+  // --- The request body
 
   /** Forwards a chunk of the request body. */
   requestData(chunk: Buffer): void {
@@ -204,72 +202,15 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     if (this.#hasResponseEnded) this.#tunnelEnded();
   }
 
-  /** Cancels the exchange without a response, because the client disconnected or violated the framing. */
-  abort(): void {
-    if (this.isOver) return;
-    this.#finish('client-gone');
-    this.#host.context.counters.count('http_aborts', 'client');
-    this.#delivery.release('cancelled');
+  pause(): void {
+    if (!this.isOver) this.#host.holdBody(true);
   }
 
-  /** Ends a tunnel that has reached its idle timeout. */
-  idle(): void {
-    if (this.isOver) return;
-    this.#finish('idle');
-    this.#delivery.release('timeout');
+  resume(): void {
+    if (!this.isOver) this.#host.holdBody(false);
   }
 
-  /** Pauses the response when the send buffer to the client is full, and resumes it when the buffer has room again. */
-  clientFull(isFull: boolean): void {
-    if (this.#hasResponseEnded) return;
-    if (isFull) this.#delivery.serving?.pause();
-    else this.#delivery.serving?.resume();
-  }
-
-  /** Ends the exchange with a locally generated response, or aborts it if the response has already begun. */
-  fail(status: number, code: ResetCode = 'cancelled'): void {
-    if (this.isOver) return;
-    const { context, remote } = this.#host;
-    if (status >= 400 && !this.isTunnel) {
-      context.counters.count('http_errors', String(status));
-      if (status >= 500)
-        context.log.warn({ status, client: remote.address }, 'HTTP request failed');
-    }
-    if (!this.#writer.isStarted) {
-      this.#respond(errorResponse(status, context.pipeline.retryAfterSeconds), code);
-      return;
-    }
-    this.#finish('broken');
-    this.#delivery.release(code);
-    this.#host.broken();
-  }
-
-  /** Responds with 503. For an optional pool that is no failure, so it must raise no alarm. */
-  #rejectAsUnavailable(isOptional?: boolean): void {
-    if (isOptional !== true || this.isOver) return this.fail(503);
-    this.#observer.isCounted = false;
-    this.#rejectQuietly(503, 'optional-pool');
-  }
-
-  /** Responds with an error that is only counted and traced, because a log line for each would flood the log. */
-  #rejectQuietly(status: number, cause: string): void {
-    const { counters, pipeline } = this.#host.context;
-    counters.count('http_errors', String(status));
-    this.#respond(errorResponse(status, pipeline.retryAfterSeconds), 'cancelled', cause);
-  }
-
-  #respond({ head, body }: OwnResponse, code: ResetCode = 'cancelled', cause = ''): void {
-    this.#observer.respondedLocally(head.status, body.length, cause);
-    this.#finish('completed');
-    this.#delivery.release(code);
-    this.#endDeclinedUpgrade();
-    this.#decidePersistence();
-    if (!this.#delivery.body.isComplete) this.#writer.isPersistent = false;
-    this.#writer.head(ownHead(head, this.#remote), HeaderBlock.empty, this.#host.context.date);
-    this.#writer.data(body);
-    this.#writer.end([]);
-    this.#host.answered(this.#writer.isPersistent);
-  }
+  // --- The server's response
 
   head(head: ResponseHead): void {
     if (this.isOver) return;
@@ -292,119 +233,6 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     }
     this.#host.progressed();
     this.#beginBody(head, isTunnel);
-  }
-
-  /** Opens the tunnel or event stream that follows the response headers, if there is one. */
-  #beginBody(head: ResponseHead, isTunnel: boolean): void {
-    if (isTunnel) this.#beginTunnel();
-    const kind = kindOpenedBy(head, this.request.method);
-    if (kind !== undefined) this.#delivery.openConnection(kind, head);
-    if (isTunnel) this.#releaseRequest();
-  }
-
-  /** Frees the state for routing and retries, which an open tunnel does not need. */
-  #releaseRequest(): void {
-    this.#deferred = undefined;
-    this.#delivery.forgetRoute();
-    this.#observer.releaseRequest(this.#host.remote);
-    this.request = upgradedRequest;
-    this.#remote = this.#host.remote;
-  }
-
-  #beginTunnel(): void {
-    this.isTunnel = true;
-    this.#deadlineMs = Infinity;
-    this.#bodyBytesLeft = undefined;
-    this.#host.context.counters.count('http_tunnels', 'opened');
-    if (this.#delivery.serving !== undefined) this.#host.tunnelled();
-  }
-
-  data(chunk: Uint8Array): void {
-    if (this.isOver) return;
-    if (this.#idReaders !== undefined) for (const reader of this.#idReaders) reader.piece(chunk);
-    if (this.#delivery.connection === undefined) this.write(chunk);
-    else this.#delivery.connection.data(chunk);
-  }
-
-  write(chunk: Uint8Array): void {
-    this.#observer.responseData(chunk.length);
-    if (!this.#writer.isStarted || !this.#writer.data(chunk)) this.fail(502, 'broken');
-    this.#host.context.passed(chunk.length);
-  }
-
-  end(trailers: HeaderList): void {
-    if (this.isOver) return;
-    if (this.#idReaders !== undefined) for (const reader of this.#idReaders) reader.end();
-    this.#delivery.connection?.ended();
-    if (!this.#writer.isStarted || !this.#writer.end(trailers)) return this.fail(502, 'broken');
-    if (this.isTunnel) {
-      this.#hasResponseEnded = true;
-      if (this.#delivery.body.isComplete) this.#tunnelEnded();
-      else this.#host.responseEnded();
-      return;
-    }
-    this.#delivery.poll?.ended(true);
-    this.#finish('completed');
-    if (!this.#delivery.body.isComplete) this.#delivery.release('cancelled');
-    this.#host.answered(this.#writer.isPersistent);
-  }
-
-  reset(code: ResetCode): void {
-    if (!this.isOver) this.#delivery.attemptFailed(code);
-  }
-
-  pause(): void {
-    if (!this.isOver) this.#host.holdBody(true);
-  }
-
-  resume(): void {
-    if (!this.isOver) this.#host.holdBody(false);
-  }
-
-  /** Catches internal errors in steps that are not called from the client's connection, and responds with 500. */
-  guard(step: () => void): void {
-    try {
-      step();
-    } catch (error) {
-      this.#host.context.counters.count('http_defects', 'request');
-      this.#host.context.log.error({ error }, 'HTTP request failed');
-      this.fail(500, 'broken');
-    }
-  }
-
-  /** Uses the fallback or responds with an error, because no candidate has accepted the request. */
-  undelivered({ route, isUntouched, latestFailure }: HttpAttempts): void {
-    if (isUntouched && isOptionalPool(route.view, route.pool))
-      return this.#rejectAsUnavailable(true);
-    const resort = isUntouched
-      ? this.#host.context.pipeline.whenAllRejected(this.request, route)
-      : undefined;
-    if (resort !== undefined) return this.#follow(resort);
-    // A pool whose servers all refuse the connection has no usable instance.
-    const isPoolDown = isUntouched && route.view.pools !== undefined;
-    this.fail(latestFailure === undefined || isPoolDown ? 503 : statusOfReset[latestFailure]);
-  }
-
-  /** Ends the request body of an upgrade request that got a response other than 101. */
-  #endDeclinedUpgrade(): void {
-    if (this.request.framing.kind !== 'tunnel' || this.isTunnel) return;
-    this.#delivery.body.end([]);
-    this.#delivery.serving?.end([]);
-  }
-
-  #tunnelEnded(): void {
-    if (this.isOver) return;
-    this.#finish('completed');
-    this.#host.answered(false);
-  }
-
-  #finish(end: HttpEnd): void {
-    this.isOver = true;
-    this.#deferred?.release();
-    this.#delivery.poll?.ended(false);
-    this.#delivery.stopWaiting();
-    this.#observer.ended(end);
-    if (this.isTunnel) this.#host.context.counters.count('http_tunnels', tunnelEnds[end]);
   }
 
   #writeHead(head: ResponseHead): void {
@@ -434,5 +262,188 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     const mayComeLater = this.request.expectation === 'continue' && !this.#delivery.body.hasBegun;
     const isLeaving = this.#host.context.isDraining && !isLoggingIn;
     if (mayComeLater || isLeaving) this.#writer.isPersistent = false;
+  }
+
+  /** Opens the tunnel or event stream that follows the response headers, if there is one. */
+  #beginBody(head: ResponseHead, isTunnel: boolean): void {
+    if (isTunnel) this.#beginTunnel();
+    const kind = kindOpenedBy(head, this.request.method);
+    if (kind !== undefined) this.#delivery.openConnection(kind, head);
+    if (isTunnel) this.#releaseRequest();
+  }
+
+  data(chunk: Uint8Array): void {
+    if (this.isOver) return;
+    if (this.#idReaders !== undefined) for (const reader of this.#idReaders) reader.piece(chunk);
+    if (this.#delivery.connection === undefined) this.write(chunk);
+    else this.#delivery.connection.data(chunk);
+  }
+
+  write(chunk: Uint8Array): void {
+    this.#observer.responseData(chunk.length);
+    if (!this.#writer.isStarted || !this.#writer.data(chunk)) this.fail(502, 'broken');
+    this.#host.context.passed(chunk.length);
+  }
+
+  /** Pauses the response when the send buffer to the client is full, and resumes it when the buffer has room again. */
+  clientFull(isFull: boolean): void {
+    if (this.#hasResponseEnded) return;
+    if (isFull) this.#delivery.serving?.pause();
+    else this.#delivery.serving?.resume();
+  }
+
+  end(trailers: HeaderList): void {
+    if (this.isOver) return;
+    if (this.#idReaders !== undefined) for (const reader of this.#idReaders) reader.end();
+    this.#delivery.connection?.ended();
+    if (!this.#writer.isStarted || !this.#writer.end(trailers)) return this.fail(502, 'broken');
+    if (this.isTunnel) {
+      this.#hasResponseEnded = true;
+      if (this.#delivery.body.isComplete) this.#tunnelEnded();
+      else this.#host.responseEnded();
+      return;
+    }
+    this.#delivery.poll?.ended(true);
+    this.#finish('completed');
+    if (!this.#delivery.body.isComplete) this.#delivery.release('cancelled');
+    this.#host.answered(this.#writer.isPersistent);
+  }
+
+  reset(code: ResetCode): void {
+    if (!this.isOver) this.#delivery.attemptFailed(code);
+  }
+
+  // --- Tunnels
+
+  #beginTunnel(): void {
+    this.isTunnel = true;
+    this.#deadlineMs = Infinity;
+    this.#bodyBytesLeft = undefined;
+    this.#host.context.counters.count('http_tunnels', 'opened');
+    if (this.#delivery.serving !== undefined) this.#host.tunnelled();
+  }
+
+  /** Frees the state for routing and retries, which an open tunnel does not need. */
+  #releaseRequest(): void {
+    this.#deferred = undefined;
+    this.#delivery.forgetRoute();
+    this.#observer.releaseRequest(this.#host.remote);
+    this.request = upgradedRequest;
+    this.#remote = this.#host.remote;
+  }
+
+  /** Ends the request body of an upgrade request that got a response other than 101. */
+  #endDeclinedUpgrade(): void {
+    if (this.request.framing.kind !== 'tunnel' || this.isTunnel) return;
+    this.#delivery.body.end([]);
+    this.#delivery.serving?.end([]);
+  }
+
+  #tunnelEnded(): void {
+    if (this.isOver) return;
+    this.#finish('completed');
+    this.#host.answered(false);
+  }
+
+  /** Ends a tunnel that has reached its idle timeout. */
+  idle(): void {
+    if (this.isOver) return;
+    this.#finish('idle');
+    this.#delivery.release('timeout');
+  }
+
+  // --- Failures and the peer's own responses
+
+  /** Enforces the overall request timeout, and ends the wait for a server that is down. Called periodically. */
+  sweep(): void {
+    if (!this.isOver && this.#delivery.isStranded()) {
+      this.#delivery.serving?.reset('cancelled');
+      this.reset('broken');
+    }
+    if (this.isOver || this.#host.context.nowMs < this.#deadlineMs) return;
+    this.#host.context.counters.count('http_timeouts', 'request');
+    this.fail(504, 'timeout');
+  }
+
+  /** Cancels the exchange without a response, because the client disconnected or violated the framing. */
+  abort(): void {
+    if (this.isOver) return;
+    this.#finish('client-gone');
+    this.#host.context.counters.count('http_aborts', 'client');
+    this.#delivery.release('cancelled');
+  }
+
+  /** Catches internal errors in steps that are not called from the client's connection, and responds with 500. */
+  guard(step: () => void): void {
+    try {
+      step();
+    } catch (error) {
+      this.#host.context.counters.count('http_defects', 'request');
+      this.#host.context.log.error({ error }, 'HTTP request failed');
+      this.fail(500, 'broken');
+    }
+  }
+
+  /** Ends the exchange with a locally generated response, or aborts it if the response has already begun. */
+  fail(status: number, code: ResetCode = 'cancelled'): void {
+    if (this.isOver) return;
+    const { context, remote } = this.#host;
+    if (status >= 400 && !this.isTunnel) {
+      context.counters.count('http_errors', String(status));
+      if (status >= 500)
+        context.log.warn({ status, client: remote.address }, 'HTTP request failed');
+    }
+    if (!this.#writer.isStarted) {
+      this.#respond(errorResponse(status, context.pipeline.retryAfterSeconds), code);
+      return;
+    }
+    this.#finish('broken');
+    this.#delivery.release(code);
+    this.#host.broken();
+  }
+
+  #deny({ reason, retryAfterSeconds = 0 }: HttpDenial): void {
+    const { status, cause } = denials[reason];
+    const { counters } = this.#host.context;
+    counters.count('http_denied', reason);
+    if (this.hasResponse) return this.fail(status);
+    counters.count('http_errors', String(status));
+    this.#respond(errorResponse(status, retryAfterSeconds, cause), 'cancelled', `denied-${reason}`);
+  }
+
+  /** Responds with 503. For an optional pool that is no failure, so it must raise no alarm. */
+  #rejectAsUnavailable(isOptional?: boolean): void {
+    if (isOptional !== true || this.isOver) return this.fail(503);
+    this.#observer.isCounted = false;
+    this.#rejectQuietly(503, 'optional-pool');
+  }
+
+  /** Responds with an error that is only counted and traced, because a log line for each would flood the log. */
+  #rejectQuietly(status: number, cause: string): void {
+    const { counters, pipeline } = this.#host.context;
+    counters.count('http_errors', String(status));
+    this.#respond(errorResponse(status, pipeline.retryAfterSeconds), 'cancelled', cause);
+  }
+
+  #respond({ head, body }: OwnResponse, code: ResetCode = 'cancelled', cause = ''): void {
+    this.#observer.respondedLocally(head.status, body.length, cause);
+    this.#finish('completed');
+    this.#delivery.release(code);
+    this.#endDeclinedUpgrade();
+    this.#decidePersistence();
+    if (!this.#delivery.body.isComplete) this.#writer.isPersistent = false;
+    this.#writer.head(ownHead(head, this.#remote), HeaderBlock.empty, this.#host.context.date);
+    this.#writer.data(body);
+    this.#writer.end([]);
+    this.#host.answered(this.#writer.isPersistent);
+  }
+
+  #finish(end: HttpEnd): void {
+    this.isOver = true;
+    this.#deferred?.release();
+    this.#delivery.poll?.ended(false);
+    this.#delivery.stopWaiting();
+    this.#observer.ended(end);
+    if (this.isTunnel) this.#host.context.counters.count('http_tunnels', tunnelEnds[end]);
   }
 }
