@@ -73,7 +73,7 @@ function exchangeOf(request: ReceivedRequest, routing: Partial<HttpRouting> = {}
     broken: ignore,
   };
   const exchange = new ClientExchange(request, host, writer);
-  return { exchange, pipeline, servers, statuses, errors };
+  return { exchange, host, pipeline, servers, statuses, errors };
 }
 
 describe('a response that cannot be written to the client', () => {
@@ -95,5 +95,22 @@ describe('a response that cannot be written to the client', () => {
     servers[2]!.response.head({ ...httpResponse(), status: unwritable });
     assert.deepEqual(statuses, [502]);
     assert.equal(errors[0]!['instance'], undefined);
+  });
+});
+
+describe('a request whose buffered body exceeds its limit when a retry begins', () => {
+  it('gets one response, even if the next instance is unreachable', (t) => {
+    const request = httpRequest('/', 'Transfer-Encoding: chunked\r\n', 'POST');
+    const unavailableHost = { host: 'sorry.example', mode: 'redirect' } as const;
+    const { exchange, host, pipeline, servers, statuses } = exchangeOf(request, {
+      unavailableHost,
+    });
+    t.mock.method(pipeline, 'admit', () => 4);
+    exchange.start();
+    // A connection passes on the bytes that it has buffered as soon as the body is no longer held.
+    host.holdBody = () => exchange.requestData(Buffer.alloc(5));
+    t.mock.method(host.context, 'serve', () => undefined);
+    servers[0]!.response.reset('refused');
+    assert.deepEqual(statuses, [413]);
   });
 });

@@ -189,7 +189,8 @@ export class Delivery {
     if (bringsConnectionLogin(route.head.headers)) route.remote.login?.begin(instance);
     const envelope = pipeline.envelope(route, instance, !hasNext);
     const serving = serve(instance, route.head, envelope, this.#owner, route.isBound);
-    if (serving === undefined) return this.#staysUnsent(attempts);
+    // Beginning the attempt reads more of the body, which ends the exchange if that body is invalid or too large.
+    if (serving === undefined) return this.#owner.isOver || this.#staysUnsent(attempts);
     const isTaken = this.#hasTaken(serving);
     // A gRPC server may send no response headers until it has a message, so the request opens the connection.
     if (isTaken && isGrpc(route.head)) this.openConnection('grpc');
