@@ -12,7 +12,7 @@ function ringingSite(
   transport: 'UDP' | 'TCP' = 'UDP',
 ) {
   let trunks = [trunk];
-  const listeners = [{ transport: 'udp', trunksOnly: true }];
+  const listeners = ['udp', 'tcp'].map((transport) => ({ transport, trunksOnly: true }));
   const site = new Site({
     ...{ seed: 1, peers: 3, remoteServers: 3, serverTransport: 'UDP' },
     ...{ publicSpread: 'random', serverSpread: 'fixed' },
