@@ -459,7 +459,7 @@ describe('Requests that wait for the directory', () => {
     peer.hear({ callId: 'one-more' });
     assert.equal(peer.delivered.length, 1);
     assert.equal(peer.counters.get('sip_directory', 'too-many-asks'), 1);
-    peer.hear({ callId: 'c0', method: 'CANCEL' });
+    peer.hear({ callId: 'c0', via: ['SIP/2.0/UDP 198.51.100.7:5070;branch=z9hG4bKfork'] });
     assert.equal(peer.counters.get('sip_drops', 'too-many-asks'), 1);
     peer.letAnswersArrive();
     assert.equal(peer.delivered.length, transactionLimits.asksMax + 1);
