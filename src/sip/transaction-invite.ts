@@ -49,10 +49,6 @@ export class InviteMachine {
     this.#endAt = now + serverTransactionLimits.inviteAnswerMsMax;
   }
 
-  get state(): InviteState {
-    return this.#state;
-  }
-
   /** The time of the transaction's next retransmission or timeout, at which `onDue` must be called. */
   get dueAt(): number {
     return Math.min(this.#retransmitAt, this.#endAt);

@@ -29,10 +29,6 @@ export class NonInviteMachine {
     this.#endAt = now + transactionTimeoutMs;
   }
 
-  get state(): NonInviteState {
-    return this.#state;
-  }
-
   /** The time of the transaction's next timeout, at which `onDue` must be called. */
   get dueAt(): number {
     return this.#endAt;

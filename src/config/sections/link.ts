@@ -31,7 +31,6 @@ export const link = z.strictObject({
 });
 
 export type LinkConfig = Parsed<typeof link>;
-export type LinkTls = NonNullable<LinkConfig['tls']>;
 
 export function linkErrors(link: LinkConfig): ConfigError[] {
   const errors: ConfigError[] = [];

@@ -49,7 +49,6 @@ export const rules = z.strictObject({
 });
 
 export type RulesConfig = Parsed<typeof rules>;
-export type EnumConfig = NonNullable<RulesConfig['enum']>;
 
 export function resolveRules(
   { file, prefixes, ...rest }: RulesConfig,

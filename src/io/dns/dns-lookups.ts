@@ -42,11 +42,6 @@ export class DnsLookups {
     this.#cached = new OldestFirstMap(options.limits.answersRemembered);
   }
 
-  /** The number of cached answers. */
-  get size(): number {
-    return this.#cached.size;
-  }
-
   /** Returns the cached records of a name, which may be an empty list, or undefined on a cache miss. */
   known<Type extends DnsType>(name: string, type: Type): readonly DnsRecords[Type][] | undefined {
     const cached = this.#cached.get(keyOf(name, type));

@@ -37,6 +37,10 @@ export class ExchangeEnd implements RequestReceiver {
   // The following fields track the HTTP body that this end sends to the remote peer.
   #credit: number;
   #queue: Uint8Array[] = [];
+  /**
+   * The number of body bytes that wait to be sent, because the remote peer's flow-control window or the lane's send
+   * queue is full.
+   */
   #queuedBytes = 0;
   #isLocalPaused = false;
   #hasLocalEnded = false;
@@ -62,14 +66,6 @@ export class ExchangeEnd implements RequestReceiver {
 
   get isClosed(): boolean {
     return this.#isClosed;
-  }
-
-  /**
-   * The number of body bytes that wait to be sent, because the remote peer's flow-control window or the lane's send
-   * queue is full.
-   */
-  get queuedBytes(): number {
-    return this.#queuedBytes;
   }
 
   /** Sets the client connection or application at this end, if it was not known when the exchange was created. */

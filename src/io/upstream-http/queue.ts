@@ -50,10 +50,6 @@ export class UpstreamQueue<T extends Waiting> {
     return this.#first?.item;
   }
 
-  get newest(): T | undefined {
-    return this.#last?.item;
-  }
-
   /** The time at which the newest item was queued. */
   get newestSinceMs(): number {
     return this.#last?.sinceMs ?? -Infinity;

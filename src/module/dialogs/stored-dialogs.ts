@@ -91,10 +91,6 @@ export class StoredDialogs implements SessionOwner {
     options.store.attach(this);
   }
 
-  get size(): number {
-    return this.#dialogs.size;
-  }
-
   stop(): void {
     this.#sweepTimer.stop();
   }
