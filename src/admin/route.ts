@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { percentDecoded } from '../base/unicode.ts';
 import { adminLimits } from './limits.ts';
 
 /** Writes a line to the peer's log. */
@@ -72,19 +73,11 @@ export function adminRequest(
   let body: Promise<string> | undefined;
   return {
     query: new Map(url.searchParams),
-    rest: path.endsWith('/') ? decoded(url.pathname.slice(path.length)) : '',
+    rest: path.endsWith('/') ? percentDecoded(url.pathname.slice(path.length)) : '',
     ...rights,
     by: String(request.socket.remoteAddress),
     body: () => (body ??= readBody(request)),
   };
-}
-
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }
 
 async function readBody(request: IncomingMessage): Promise<string> {

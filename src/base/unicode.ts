@@ -23,12 +23,17 @@ export function decodedText(bytes: Uint8Array): string {
   }
 }
 
-/** Percent-decodes as UTF-8. Text with an invalid escape is returned unchanged. */
-export function percentDecoded(text: string): string {
+/** Percent-decodes as UTF-8, or returns undefined if the text has an invalid escape. */
+export function strictlyPercentDecoded(text: string): string | undefined {
   if (!text.includes('%')) return text;
   try {
     return decodeURIComponent(text);
   } catch {
-    return text;
+    return undefined;
   }
+}
+
+/** Percent-decodes as UTF-8. Text with an invalid escape is returned unchanged. */
+export function percentDecoded(text: string): string {
+  return strictlyPercentDecoded(text) ?? text;
 }

@@ -1,4 +1,5 @@
 import type { Counters } from '../base/counters.ts';
+import { strictlyPercentDecoded } from '../base/unicode.ts';
 import { httpLimits } from '../http/limits.ts';
 
 /** A servlet container's session ID as a client sent it. It is unsigned, so any client can invent one. */
@@ -63,7 +64,7 @@ export class SessionIds {
 
 /** Parses a session ID. Returns undefined for an empty text, a single dot or invalid percent-encoding. */
 export function parseSessionId(text: string): SessionId | undefined {
-  const decoded = text.includes('%') ? percentDecoded(text) : text;
+  const decoded = strictlyPercentDecoded(text);
   if (decoded === undefined || decoded === '' || decoded === '.') return undefined;
   const dot = decoded.lastIndexOf('.');
   // A leading dot is part of the ID, because a jvmRoute never appears alone.
@@ -128,12 +129,4 @@ function isBlank(code: number): boolean {
 function unquoted(value: string): string {
   const isQuoted = value.length >= 2 && value.startsWith('"') && value.endsWith('"');
   return isQuoted ? value.slice(1, -1) : value;
-}
-
-function percentDecoded(text: string): string | undefined {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -1,6 +1,7 @@
 import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
 import { defaultPool } from '../base/pool.ts';
+import { strictlyPercentDecoded } from '../base/unicode.ts';
 import { httpLimits } from '../http/limits.ts';
 import { cookieValues, HeaderBlock, type SameSite } from '../http/index.ts';
 import { tagOfDigest, tagOfPool } from '../ring/index.ts';
@@ -233,7 +234,7 @@ export class StampCookies {
     const macDot = text.lastIndexOf('.');
     const keyDot = text.lastIndexOf('.', macDot - 1);
     if (macDot < 0 || keyDot < 1) return undefined;
-    const value = decoded(text.slice(0, keyDot));
+    const value = strictlyPercentDecoded(text.slice(0, keyDot));
     if (value === undefined) return undefined;
     return this.#stamper.verify(kind, value, text.slice(keyDot + 1)) ? value : undefined;
   }
@@ -250,14 +251,4 @@ function deletion(names: StampCookieNames, reach: CookieReach): (readonly [strin
     'Set-Cookie',
     `${name}=; ${ended}`,
   ]);
-}
-
-/** Decodes a percent-encoded cookie value, or returns undefined if the encoding is invalid. */
-function decoded(text: string): string | undefined {
-  if (!text.includes('%')) return text;
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return undefined;
-  }
 }
