@@ -1,3 +1,4 @@
+import { hexEscape } from '../base/unicode.ts';
 import type { RoutingReason } from '../routing/envelope.ts';
 import type { Hop, HopFailure, TracedPeer } from '../diagnostics/trace/index.ts';
 
@@ -157,10 +158,7 @@ function timeOf(atMs: number): string {
 
 /** Escapes control and format characters, which could move a terminal's cursor or reverse the text direction. */
 function visible(text: string): string {
-  return text.replace(/\p{C}/gu, (character) => {
-    const code = character.codePointAt(0) ?? 0;
-    return `\\x${code.toString(16).padStart(2, '0')}`;
-  });
+  return text.replace(/\p{C}/gu, hexEscape);
 }
 
 function linesOf(peer: string, hop: Hop): readonly LadderLine[] {

@@ -1,3 +1,4 @@
+import { isRecord } from '../base/is-record.ts';
 import { suggest } from '../base/suggest.ts';
 import type { ChangeFault } from '../cluster/state/index.ts';
 import { clusterLimits } from '../cluster/state/limits.ts';
@@ -56,8 +57,7 @@ export function unknownInstance(name: string, known: readonly string[]): Answer 
 export function objectOf(body: string): Readonly<Record<string, unknown>> | undefined {
   try {
     const value: unknown = JSON.parse(body);
-    const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
-    return isObject ? { ...value } : undefined;
+    return isRecord(value) ? { ...value } : undefined;
   } catch {
     return undefined;
   }

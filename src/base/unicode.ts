@@ -37,3 +37,9 @@ export function strictlyPercentDecoded(text: string): string | undefined {
 export function percentDecoded(text: string): string {
   return strictlyPercentDecoded(text) ?? text;
 }
+
+/** Formats a character as a `\x` escape, so that a terminal prints it instead of executing it. */
+export function hexEscape(character: string): string {
+  const code = character.codePointAt(0) ?? 0;
+  return `\\x${code.toString(16).padStart(2, '0')}`;
+}

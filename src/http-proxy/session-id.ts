@@ -1,5 +1,6 @@
 import type { Counters } from '../base/counters.ts';
 import { strictlyPercentDecoded } from '../base/unicode.ts';
+import { isBlank } from '../http/index.ts';
 import { httpLimits } from '../http/limits.ts';
 
 /** A servlet container's session ID as a client sent it. It is unsigned, so any client can invent one. */
@@ -120,10 +121,6 @@ function isName(line: string, at: number): boolean {
     if ((line.charCodeAt(at + offset) | 0x20) !== name.charCodeAt(offset)) return false;
   }
   return true;
-}
-
-function isBlank(code: number): boolean {
-  return code === 0x20 || code === 0x09;
 }
 
 function unquoted(value: string): string {

@@ -14,7 +14,7 @@
  */
 
 export * from './body.ts';
-export { isAuthority, isHeaderValue, isToken } from './characters.ts';
+export { isAuthority, isBlank, isHeaderValue, isToken } from './characters.ts';
 export type { BodySink } from './chunked.ts';
 export * from './connection-login.ts';
 export * from './cookies.ts';

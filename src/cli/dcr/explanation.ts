@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { hexEscape } from '../../base/unicode.ts';
 import type { TraceStep } from '../../dcr/index.ts';
 
 /** The result of `dcr explain`. `--json` prints this object. */
@@ -71,8 +72,5 @@ function sourceOf(explanation: Explanation): string {
 
 /** Escapes the control characters in untrusted text. */
 export function visible(text: string): string {
-  return text.replace(/\p{Cc}/gu, (character) => {
-    const code = character.codePointAt(0) ?? 0;
-    return `\\x${code.toString(16).padStart(2, '0')}`;
-  });
+  return text.replace(/\p{Cc}/gu, hexEscape);
 }

@@ -1,3 +1,4 @@
+import { hexEscape } from '../../base/unicode.ts';
 import type { Explanation, Outcome, SeenMedia, SeenPool } from './explanation.ts';
 
 type Explained = Omit<Explanation, 'summary'>;
@@ -145,8 +146,5 @@ function keyText(key: Explanation['key']): string {
 
 /** Quotes text from a request and escapes its control characters, so that it is safe to print on a terminal. */
 export function quoted(text: string): string {
-  return JSON.stringify(text).replace(/\p{Cc}/gu, (character) => {
-    const code = character.codePointAt(0) ?? 0;
-    return `\\x${code.toString(16).padStart(2, '0')}`;
-  });
+  return JSON.stringify(text).replace(/\p{Cc}/gu, hexEscape);
 }

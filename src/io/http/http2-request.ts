@@ -15,6 +15,7 @@ import {
   isToken,
   noBody,
   type ReceivedRequest,
+  isBlank,
 } from '../../http/index.ts';
 
 const colon = 0x3a;
@@ -182,12 +183,11 @@ function isFieldName(name: string): boolean {
 
 /** A field value must have no control characters and no leading or trailing whitespace (RFC 9113 section 8.2.1). */
 function isFieldValue(value: string): boolean {
-  return isHeaderValue(value) && !isBlank(value, 0) && !isBlank(value, value.length - 1);
-}
-
-function isBlank(text: string, at: number): boolean {
-  const code = text.charCodeAt(at);
-  return code === 0x20 || code === 0x09;
+  return (
+    isHeaderValue(value) &&
+    !isBlank(value.charCodeAt(0)) &&
+    !isBlank(value.charCodeAt(value.length - 1))
+  );
 }
 
 function methodFault(method: string): HttpFault | undefined {
