@@ -230,7 +230,7 @@ export class UpstreamSip {
     const { port } = source;
     const address = plainAddress(source.address);
     this.#options.mirror.copy?.(message, 'udp', source, this.#open.near);
-    const server = this.#serverAt(address, port);
+    const server = this.#index.at(address, port);
     const node = server ?? this.#index.sender(address, port);
     const instance = node?.server.instance ?? this.#applicationAt('UDP', address, port);
     if (instance === undefined) return this.#takeFromUnknownSource(message, address, port);
@@ -248,10 +248,6 @@ export class UpstreamSip {
     };
     this.#receive(message, arrival, instance, server?.monitor);
   };
-
-  #serverAt(address: string, port: number): UpstreamSipServer | undefined {
-    return this.#index.at(address, port);
-  }
 
   #applicationAt(transport: SipTransport, address: string, port: number): string | undefined {
     const listener = transport === 'UDP' ? this.#names.UDP : this.#names.TCP;
@@ -292,7 +288,7 @@ export class UpstreamSip {
   #answerByUdp({ message, address, port }: ResponseTarget): void {
     const { counters } = this.#options;
     const isOfAnother =
-      this.#serverAt(address, port) === undefined &&
+      this.#index.at(address, port) === undefined &&
       this.#applicationAt('UDP', address, port) !== undefined;
     if (isOfAnother) return this.#open.send(message, address, port);
     const near = this.#all.filter(({ addresses }) => addresses.isNode(address));
@@ -300,7 +296,7 @@ export class UpstreamSip {
     if (first === undefined) return counters.count('sip_drops', 'not-the-application');
     // If only one server has this IP address, the response is for that server, whichever port the response's Via names.
     const isAlone = near.length === 1 && !first.addresses.hasExtra;
-    const server = isAlone ? first : this.#serverAt(address, port);
+    const server = isAlone ? first : this.#index.at(address, port);
     if (server?.monitor.transport !== 'UDP') {
       // RFC 3261 section 18.2.2: send to the port in the Via, even if the request came from another port.
       this.#open.send(message, address, server?.server.port ?? port);
