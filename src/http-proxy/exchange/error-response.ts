@@ -1,5 +1,7 @@
 import { fieldLines, HeaderBlock, type ResetCode, type ResponseHead } from '../../http/index.ts';
 import type { HttpRedirect } from '../redirect.ts';
+import { ownHead } from '../return-head.ts';
+import type { ClientWriter, ExchangeHost } from './ports.ts';
 
 /** The reason phrases of responses that the ingress peer generates. These responses reveal no internal details. */
 const texts: Readonly<Record<number, string>> = {
@@ -76,4 +78,22 @@ function ownResponse(status: number, lines: string, cause = ''): OwnResponse {
     head: { status, reason, headers, framing: { kind: 'length', bytes: body.length } },
     body,
   };
+}
+
+/**
+ * Responds to a request that the peer cannot read, and counts and logs the error. Such a request has no exchange. The
+ * caller ends the response.
+ */
+export function rejectUnreadable(
+  { context, remote }: ExchangeHost,
+  writer: ClientWriter,
+  status: number,
+  cause?: string,
+): void {
+  const { counters, pipeline, date } = context;
+  counters.count('http_errors', String(status));
+  pipeline.accessLog?.unreadable(remote, status);
+  const { head, body } = errorResponse(status, pipeline.retryAfterSeconds, cause);
+  writer.head(ownHead(head, context.rules?.(remote) ?? remote), HeaderBlock.empty, date);
+  writer.data(body);
 }

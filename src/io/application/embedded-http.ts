@@ -1,4 +1,5 @@
 import { STATUS_CODES, validateHeaderName, validateHeaderValue } from 'node:http';
+import { continueHead } from '../../http-proxy/exchange/error-response.ts';
 import {
   type BodyFraming,
   HeaderBlock,
@@ -153,12 +154,7 @@ export class EmbeddedExchange implements RequestReceiver {
       .all('expect')
       .some((value) => value.toLowerCase() === '100-continue');
     if (!isAsked || this.#state !== 'waiting') return;
-    this.#response.head({
-      status: 100,
-      reason: 'Continue',
-      headers: HeaderBlock.empty,
-      framing: { kind: 'none' },
-    });
+    this.#response.head(continueHead);
   }
 
   async #serve(handler: HttpHandler | undefined): Promise<void> {

@@ -8,7 +8,6 @@ import {
   createBodyReader,
   createRequestHeadParser,
   GatheredOutput,
-  HeaderBlock,
   type HeaderList,
   type HttpFault,
   noBody,
@@ -19,14 +18,13 @@ import {
 import type { HttpRemote } from '../../http-proxy/forward.ts';
 import { DirectWriter } from '../node-internals/direct-write.ts';
 import { atTurnEnd } from '../turn.ts';
-import { ownHead } from '../../http-proxy/return-head.ts';
 import { ClientExchange } from '../../http-proxy/exchange/client-exchange.ts';
 import type { ExchangeHost } from '../../http-proxy/exchange/ports.ts';
 import { ClientLogin } from './client-login.ts';
 import { type HttpClient, closeOnDefect, type OpenClient } from './client.ts';
 import { type Activity, ConnectionClock } from './connection-clock.ts';
 import { localAuthority } from './local-authority.ts';
-import { errorResponse } from '../../http-proxy/exchange/error-response.ts';
+import { rejectUnreadable } from '../../http-proxy/exchange/error-response.ts';
 import { lendBytes, owned } from '../node-internals/lent-bytes.ts';
 import type { ListenerContext } from './listener-context.ts';
 import { ResponseWriter } from './response-writer.ts';
@@ -410,13 +408,7 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
 
   /** Responds to an unreadable request and closes the connection, because the start of the next request is unknown. */
   #reject(status: number, cause?: string): void {
-    this.context.counters.count('http_errors', String(status));
-    const { head, body } = errorResponse(status, this.context.pipeline.retryAfterSeconds, cause);
-    this.context.pipeline.accessLog?.unreadable(this.remote, status);
-    const writer = new ResponseWriter(this.output, unreadableRequest);
-    const remote = this.context.rules?.(this.remote) ?? this.remote;
-    writer.head(ownHead(head, remote), HeaderBlock.empty, this.context.date);
-    writer.data(body);
+    rejectUnreadable(this, new ResponseWriter(this.output, unreadableRequest), status, cause);
     this.#close();
   }
 

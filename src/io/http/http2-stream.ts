@@ -3,7 +3,6 @@ import { http2Limits } from './limits.ts';
 import { httpLimits } from '../../http/limits.ts';
 import {
   asksForConnectionLogin,
-  HeaderBlock,
   type HeaderList,
   type HttpFault,
   httpFault,
@@ -11,11 +10,10 @@ import {
   type ResponseHead,
 } from '../../http/index.ts';
 import type { HttpRemote } from '../../http-proxy/forward.ts';
-import { ownHead } from '../../http-proxy/return-head.ts';
 import { ClientExchange } from '../../http-proxy/exchange/client-exchange.ts';
 import type { ExchangeHost } from '../../http-proxy/exchange/ports.ts';
 import { type Activity, ConnectionClock } from './connection-clock.ts';
-import { errorResponse } from '../../http-proxy/exchange/error-response.ts';
+import { rejectUnreadable } from '../../http-proxy/exchange/error-response.ts';
 import { receivedHttp2Request, receivedHttp2Trailers } from './http2-request.ts';
 import { Http2ResponseWriter, type Http2WriterHost } from './http2-response-writer.ts';
 import type { ListenerContext } from './listener-context.ts';
@@ -236,15 +234,9 @@ export class Http2Stream implements ExchangeHost, Http2WriterHost {
 
   /** Responds to a request that cannot be served. A malformed request gets a stream reset instead of a response. */
   #reject(fault: HttpFault): void {
-    const { counters, pipeline, date } = this.context;
-    counters.count('http_faults', fault.code);
+    this.context.counters.count('http_faults', fault.code);
     if (fault.status === 400) return this.#reset('malformed');
-    counters.count('http_errors', String(fault.status));
-    pipeline.accessLog?.unreadable(this.remote, fault.status);
-    const { head, body } = errorResponse(fault.status, pipeline.retryAfterSeconds);
-    const remote = this.context.rules?.(this.remote) ?? this.remote;
-    this.#writer!.head(ownHead(head, remote), HeaderBlock.empty, date);
-    this.#writer!.data(body);
+    rejectUnreadable(this, this.#writer!, fault.status);
     this.#writer!.end([]);
     this.answered();
   }
