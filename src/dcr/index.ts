@@ -17,7 +17,7 @@
 export { parseRules } from './rule-reader.ts';
 export type { RuleDocument } from './rule-document.ts';
 export { compileRules } from './compiled-rules.ts';
-export { constantPools, type ConstantPool } from './constant-pools.ts';
+export { constantPools } from './constant-pools.ts';
 export { Coverage, type Branch } from './coverage.ts';
 export { sipHeaderReads } from './header-reads.ts';
 export { unresolvedNumbers } from './number.ts';

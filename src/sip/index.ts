@@ -33,7 +33,7 @@ export {
 export { Edits } from './edits.ts';
 export { StreamFramer, type StreamFrame } from './framing.ts';
 export { hash64, hashName, hashOfTexts, type Hash64 } from './hash64.ts';
-export { canonicalName, fieldName, HeaderId } from './header-names.ts';
+export { canonicalName, HeaderId } from './header-names.ts';
 export { SipMessage, splitList } from './message.ts';
 export { hasStatusLine, parseSipMessage } from './parse.ts';
 export { buildDialogProbe, isDialogProbe, probeUri, type ProbedDialog } from './dialog-probe.ts';

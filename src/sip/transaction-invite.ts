@@ -11,7 +11,7 @@ import { sipTimers, serverTransactionLimits } from './limits.ts';
  * | confirmed  | ignore           |      |            |             | ignore        | I: terminate                    |
  * | accepted   | resend until ACK |      |            |             | deliver first | resend until ACK; L: terminate  |
  */
-export type InviteState = 'proceeding' | 'completed' | 'confirmed' | 'accepted' | 'terminated';
+type InviteState = 'proceeding' | 'completed' | 'confirmed' | 'accepted' | 'terminated';
 
 /** The action that a state machine requests from the transaction table. */
 export type TransactionStep =

@@ -13,7 +13,7 @@ import type { TransactionStep } from './transaction-invite.ts';
  * A request without a final response ends silently after 64·T1. The client has given up by then, so a 408 would come
  * too late (RFC 4320 section 4.2).
  */
-export type NonInviteState = 'trying' | 'proceeding' | 'completed' | 'terminated';
+type NonInviteState = 'trying' | 'proceeding' | 'completed' | 'terminated';
 
 const transactionTimeoutMs = 64 * sipTimers.t1Ms;
 

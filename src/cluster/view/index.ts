@@ -11,7 +11,6 @@ export {
   type InstanceStatus,
   type WebServer,
 } from './announcement.ts';
-export type { Pool, PoolFallbacks } from './pools.ts';
 export { isOptionalHttpServer, isOptionalPool } from './optional-pools.ts';
 export { viewOfPool } from './pool-view.ts';
 export { workersOf, HttpWorkerChooser } from './workers.ts';
