@@ -53,10 +53,10 @@ const clauses: readonly Clause[] = [
     },
   ],
   [
-    'is not overtaken by its CANCEL after a reload that removes all trunks',
+    'is not overtaken by its CANCEL after a reload, even one that removes its stage',
     async (rig, kind) => {
       rig.send('INVITE');
-      rig.peer.pipeline.options.trunks?.replace([]);
+      kind.turnOff?.(rig.peer.pipeline.options);
       rig.peer.pipeline.reload();
       rig.peer.pipeline.reload();
       rig.send('CANCEL');

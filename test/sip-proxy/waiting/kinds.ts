@@ -8,6 +8,7 @@ import { sessionLimits } from '../../../src/replication/limits.ts';
 import { StoredValueMessages } from '../../../src/replication/stored-value-messages.ts';
 import { pipelineLimits, slowLinkLimits, trunkCallLimits } from '../../../src/sip-proxy/limits.ts';
 import { Anchoring } from '../../../src/sip-proxy/media/anchoring.ts';
+import type { PipelineOptions } from '../../../src/sip-proxy/ports.ts';
 import { Trunks } from '../../../src/sip-proxy/trunks/trunks.ts';
 import { transactionLimits } from '../../../src/sip/limits.ts';
 import { Clock } from '../../../src/testing/clock.ts';
@@ -40,6 +41,8 @@ export interface Kind {
   readonly ordersTransactions?: true;
   /** Set if the waiting requests have no copies at other peers, because they come from a server or over a connection. */
   readonly survivesPause?: true;
+  /** Changes the configuration so that a reload removes the stage, if that is possible. */
+  readonly turnOff?: (options: PipelineOptions) => void;
   /** Builds a peer at which each INVITE waits. */
   readonly create: () => WaitingPeer;
 }
@@ -137,7 +140,7 @@ function link(): WaitingPeer {
   return rig;
 }
 
-export function window(arrival = client): WaitingPeer {
+function window(arrival = client): WaitingPeer {
   const rig = new WaitingPeer((self) => {
     const windows: PipelineWindows = {
       place: ({ message }, located) =>
@@ -154,14 +157,14 @@ export function window(arrival = client): WaitingPeer {
   return rig;
 }
 
-export const acme = {
+const acme = {
   ...{ name: 'acme', sources: ['203.0.113.0/24'], gateways: ['192.0.2.9'], transport: 'udp' },
   ...{ largeRequestsOverTcp: false, balance: 'ordered', failover: targetFailover },
   ...{ incomingHeaders: { set: {}, remove: [] }, outgoingHeaders: { set: {}, remove: [] } },
   ...{ probeIntervalMs: 0, limits: { callsMax: 1 } },
 } as const;
 
-export function trunkLimit(): WaitingPeer {
+function trunkLimit(): WaitingPeer {
   return new WaitingPeer(({ wait }) => ({
     trunks: new Trunks([acme]),
     trunkAdmission: {
@@ -245,6 +248,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     messagesMax: trunkCallLimits.waitingMax,
     dropReason: 'retransmitted-while-asking',
     whenFull: ['sip_refusals', 'trunk-limit-queue', 486],
+    turnOff: ({ trunks }) => trunks!.replace([]),
     create: trunkLimit,
   },
   'a media engine': {
