@@ -33,7 +33,7 @@ export interface SipFeature {
   report?(nowMs: number, forMs: StateAge): Partial<PeerReport>;
 }
 
-/** The things of a feature whose changes of state appear as events in the overview. */
+/** The state of each gateway, engine or the like. The overview shows each change as an event. */
 export interface FeatureStates {
   readonly subject: Subject;
   readonly byName: ReadonlyMap<string, string>;

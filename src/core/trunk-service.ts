@@ -114,6 +114,7 @@ export class TrunkService implements SipFeature {
   reload(keys: readonly string[]): void {
     if (!keys.includes('trunks')) return;
     const before = this.table.all;
+    this.table.remember(this.#node.world.clock.now());
     this.table.replace(this.#node.config.trunks);
     this.sources.reload(before);
     this.#probes?.start();

@@ -84,7 +84,7 @@ export class AdmissionQueue {
     const { requests, queue } = this.#laneOf(request);
     const { queuedSinceMs = now() } = request;
     const copy = { ...detached(request), queuedSinceMs, lookedUp: undefined };
-    const leave = queue.hold(name, copy, () => this.#host.route(copy));
+    const leave = queue.hold(name, copy, () => requests.delete(name));
     if (request.queuedSinceMs === undefined || leave === undefined)
       counters.count('sip_admission_queue', leave === undefined ? 'full' : 'waited');
     if (leave === undefined) return false;

@@ -468,8 +468,8 @@ export class Decider {
   }
 
   /**
-   * Whether other peers must be queried for the transaction of a CANCEL or ACK that addresses an instance. Its source may
-   * be unknown, or its INVITE may have had a header that led it to another pool.
+   * Whether other peers must be queried for the transaction of a CANCEL or ACK that addresses an instance. It may come
+   * from a former trunk, or its INVITE may have had a header that led it to another pool.
    */
   #needsTransaction(request: SipRequest, located: Located): boolean {
     const { keys, view } = this.#options;

@@ -2,11 +2,11 @@ import type { Envelope } from '../routing/envelope.ts';
 import { isDialogProbe, parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
 import type { Arrival } from './arrival.ts';
 import { Directory } from './directory/directory.ts';
+import { mayHaveCopies } from './directory/rejections.ts';
 import { Searcher } from './directory/search.ts';
 import { MovedFlows } from './flows/moved-flows.ts';
 import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
-import { waitLimits } from './limits.ts';
 import { sendOwnResponse } from './local-response.ts';
 import { TargetHistory } from './outgoing/target-history.ts';
 import { isResuming } from './pause.ts';
@@ -43,6 +43,8 @@ interface Assembled {
   readonly editors: readonly RequestEditor[];
 }
 
+const duplicate: Verdict = { kind: 'drop', reason: 'duplicate-invite' };
+
 /** The entry points for the SIP messages that a peer receives from sockets, links and its application. */
 export class Pipeline {
   readonly options: PipelineOptions;
@@ -74,16 +76,7 @@ export class Pipeline {
       guard,
     }));
     const otherPeers = (this.otherPeers = new OtherPeers(options, table, directory, searcher));
-    const tools = {
-      options,
-      table,
-      otherPeers,
-      directory,
-      searcher,
-      waiting,
-      guard,
-      reject,
-    };
+    const tools = { options, table, otherPeers, directory, searcher, waiting, guard, reject };
     const divertedInvites = (this.divertedInvites = new DivertedInvites(options, tools));
     this.#parts = {
       directory,
@@ -102,7 +95,6 @@ export class Pipeline {
         table,
         otherPeers,
         history: new TargetHistory(),
-        waiting,
       },
     };
     this.#relayed = new RelayedRequests(options, this.#parts, {
@@ -129,11 +121,10 @@ export class Pipeline {
    * @returns a function that counts the transactions and messages that would be lost if the peer exited
    */
   close(rejectsNew: boolean): () => number {
-    const { now } = this.options;
     const transactions = this.transactions.close(rejectsNew);
-    // New messages keep arriving, so the queues of a busy peer may never be empty.
-    const untilMs = now() + waitLimits.timeoutMs;
-    return () => transactions() + (now() < untilMs ? this.waiting.size : 0);
+    // Later calls are not counted, because the queues of a busy peer may never be empty.
+    const calls = new Set(this.waiting.callIds());
+    return () => transactions() + this.waiting.callIds().filter((it) => calls.has(it)).length;
   }
 
   /** Stops all timers. */
@@ -228,7 +219,8 @@ export class Pipeline {
     return {
       listed,
       requests: new StageChain(stages, ({ request }) => request, {
-        end: (request, verdict) => this.#end(request, verdict),
+        end: (request, verdict) =>
+          this.#end(request, this.#isUnderWay(request, verdict) ? duplicate : verdict),
         waiting,
       }),
       responses: new StageChain(stages, ({ response }) => response, {
@@ -263,6 +255,17 @@ export class Pipeline {
   #repeat(response: SipMessage): void {
     const reason = returnResponse(response, this.options);
     if (reason !== undefined) this.#drop(reason);
+  }
+
+  /**
+   * Whether a stage is about to reject the retransmission of an INVITE that this peer has let pass, as after a reload.
+   * The caller would give up, and the callee would ring on.
+   */
+  #isUnderWay(request: SipRequest, { kind }: Verdict): boolean {
+    if (kind !== 'answer' || !mayHaveCopies(request)) return false;
+    return (
+      this.transactions.ringing.has(request.message) || this.waiting.hasCopyOf(request.message)
+    );
   }
 
   /** Ends a request that could not be forwarded, and its transaction. */

@@ -64,7 +64,7 @@ export interface SipRequest extends RequestContext {
   readonly queuedSinceMs?: number | undefined;
   /** Keeps the call's place on its trunk. `waiting.ts` calls it at intervals, wherever the request waits. */
   readonly renewReservation?: () => void;
-  /** Set on a CANCEL or ACK whose source may only end a transaction that is known. It is the response otherwise. */
+  /** Set on a CANCEL or ACK from a former trunk. The request gets this response unless the cluster knows its INVITE. */
   readonly rejectionIfUnknown?: Rejection;
   /** The replacement for a Route header that names an instance which is out of service. */
   readonly readdress?: Readdress;

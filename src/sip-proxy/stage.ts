@@ -57,7 +57,7 @@ export interface Wait<Item> {
   readonly otherwise: (cause: 'full' | 'timeout') => Item | Verdict;
 }
 
-/** Returns what remains of a stage that a reload has turned off. Later messages must not overtake its waiting ones. */
+/** Replaces a stage that a reload has turned off with one that only keeps later messages behind its waiting ones. */
 export function orderOnly(stage: SipStage | undefined): SipStage | undefined {
   if (stage?.waitsFor === undefined) return undefined;
   const { name, waitsFor, request, response } = stage;

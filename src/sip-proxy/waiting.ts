@@ -19,7 +19,7 @@ import { branchOf } from './rewrite/branch.ts';
 
 /** Something that messages wait for. The object identifies its queue, so declare it once, as a constant. */
 export interface WaitKind {
-  /** The reason under which `sip_drops` counts a retransmission of a waiting message. */
+  /** The reason under which `sip_drops` counts the messages of this kind, such as retransmissions. */
   readonly dropReason: string;
   /** The limits of the queue. Other sources find further room if one has reached them; see {@link SourceQuota}. */
   readonly messagesMax: number;
@@ -46,6 +46,8 @@ interface Entry {
   readonly waiter: Waiter;
   /** The room is undefined for a CANCEL that has found the queue full. */
   room: Reservation | undefined;
+  /** Whether the message has arrived after a pause of the process, so that the pipeline has already judged its age. */
+  readonly isAfterPause: boolean;
   /** The step after the timeout of a first message, or at the turn of a later one. */
   readonly next: () => void;
 }
@@ -76,8 +78,16 @@ export class Waiting {
     this.#host = { options, guard, startTimer: (nowMs) => this.#startTimer(nowMs) };
   }
 
-  get size(): number {
-    return [...this.#queues.values()].reduce((sum, { size }) => sum + size, 0);
+  /** Returns the Call-ID of each waiting message. */
+  callIds(): string[] {
+    return this.#waiters().map(({ message }) => message.callId);
+  }
+
+  /** Whether a message is the retransmission of one that waits at a stage. */
+  hasCopyOf(message: SipMessage): boolean {
+    const isIn = (queue: WaitQueue): boolean =>
+      queue.has(message.callId) && queue.find(message.callId, identityOf(message)) !== undefined;
+    return [...this.#queues.values()].some(isIn);
   }
 
   queueOf(kind: WaitKind): WaitQueue {
@@ -90,6 +100,10 @@ export class Waiting {
     this.#timer.stop();
   }
 
+  #waiters(): Waiter[] {
+    return [...this.#queues.values()].flatMap((queue) => [...queue.waiters()]);
+  }
+
   #startTimer(nowMs: number): void {
     if (this.#tickDueMs === Infinity)
       this.#timer.set((this.#tickDueMs = nowMs + waitLimits.tickMs));
@@ -99,15 +113,17 @@ export class Waiting {
     const nowMs = this.#options.now();
     // After a pause of this process, the awaited responses may be in its sockets.
     const wasPaused = nowMs - this.#tickDueMs > waitLimits.pauseMs;
-    const renews = nowMs - this.#renewedMs >= waitLimits.renewalMs;
-    if (renews) this.#renewedMs = nowMs;
+    if (nowMs - this.#renewedMs >= waitLimits.renewalMs) {
+      this.#renewedMs = nowMs;
+      for (const { renewReservation } of this.#waiters())
+        if (renewReservation) this.#host.guard(renewReservation);
+    }
     this.#tickDueMs = Infinity;
     for (const queue of this.#queues.values()) {
-      if (renews) queue.renewReservations();
       if (wasPaused) queue.restartTimeouts(nowMs);
       else queue.expire(nowMs);
     }
-    if (this.size > 0) this.#startTimer(nowMs);
+    if ([...this.#queues.values()].some(({ size }) => size > 0)) this.#startTimer(nowMs);
   }
 }
 
@@ -138,6 +154,13 @@ export class WaitQueue {
     return this.size > 0 && this.#lines.get(name)?.first !== undefined;
   }
 
+  /** Looks a message up by {@link identityOf}, in a line that this queue {@link has}. */
+  find(name: string, identity: string): SipMessage | undefined {
+    const { first, later } = this.#lines.get(name)!;
+    const entry = identity === identityOf(first!.waiter.message) ? first : later?.get(identity);
+    return entry?.waiter.message;
+  }
+
   /**
    * Makes a message the first of its line. Returns undefined if there is no room.
    * @param timedOut runs if the result has not been called in time
@@ -148,7 +171,7 @@ export class WaitQueue {
     const room = line.leaving?.room ?? this.#reserve(waiter);
     if (room === undefined) return undefined;
     if (line.leaving !== undefined) line.leaving.room = undefined;
-    const entry = { waiter, room, next: timedOut };
+    const entry = this.#entryOf(waiter, room, timedOut);
     const nowMs = this.#host.options.now();
     line.first = entry;
     line.dueMs = nowMs + this.#timeoutMs;
@@ -167,22 +190,20 @@ export class WaitQueue {
    */
   follow(name: string, waiter: Waiter, next: () => void): boolean {
     const line = this.#lines.get(name)!;
-    const first = line.first!.waiter.message;
     const later = (line.later ??= new Map<string, Entry>());
-    const find = (identity: string): SipMessage | undefined =>
-      identity === identityOf(first) ? first : later.get(identity)?.waiter.message;
     const { message } = waiter;
     const identity = identityOf(message);
-    if (find(identity) !== undefined) {
+    if (this.find(name, identity) !== undefined) {
       this.#host.options.counters.count('sip_drops', this.#kind.dropReason);
       return true;
     }
     const isLong = later.size + 1 >= (this.#kind.messagesPerLineMax ?? Infinity);
     const room = isLong ? undefined : this.#reserve(waiter);
     // A CANCEL that overtook its INVITE would leave the call ringing. The INVITE's room bounds such a CANCEL too.
-    const invite = message.method === 'CANCEL' ? find(identityOf(message, 'INVITE')) : undefined;
+    const invite =
+      message.method === 'CANCEL' ? this.find(name, identityOf(message, 'INVITE')) : undefined;
     if (room === undefined && message.bytes.length > 2 * (invite?.bytes.length ?? 0)) return false;
-    later.set(identity, { waiter, room, next });
+    later.set(identity, this.#entryOf(waiter, room, next));
     this.size++;
     return true;
   }
@@ -196,13 +217,15 @@ export class WaitQueue {
     for (const line of this.#lines.values()) line.dueMs = nowMs + this.#timeoutMs;
   }
 
-  renewReservations(): void {
+  *waiters(): Generator<Waiter> {
     for (const { first, later } of this.#lines.values()) {
-      for (const entry of [first, ...(later?.values() ?? [])]) {
-        const renew = entry?.waiter.renewReservation;
-        if (renew !== undefined) this.#host.guard(renew);
-      }
+      if (first !== undefined) yield first.waiter;
+      for (const { waiter } of later?.values() ?? []) yield waiter;
     }
+  }
+
+  #entryOf(waiter: Waiter, room: Entry['room'], next: () => void): Entry {
+    return { waiter, room, next, isAfterPause: this.#host.options.peer.isResuming() };
   }
 
   #reserve({ message, arrival, sender }: Waiter): Reservation | undefined {
@@ -233,7 +256,7 @@ export class WaitQueue {
     const { options, guard } = this.#host;
     this.size--;
     line.leaving = entry;
-    if (isStale(entry.waiter, options)) options.counters.count('sip_drops', 'stood-still');
+    if (isStale(entry, options)) options.counters.count('sip_drops', 'stood-still');
     else guard(entry.next);
     if (entry.room !== undefined) this.#quota.release(entry.room);
   }
@@ -256,8 +279,8 @@ function identityOf(message: SipMessage, method = message.method): string {
   return `${method} ${branchOf(message, usableVia(message))} ${message.toTag ?? ''}`;
 }
 
-/** Whether a client's request has waited during a pause, in which other peers may have served its retransmissions. */
-function isStale({ message, arrival, sender }: Waiter, options: PipelineOptions): boolean {
-  const isRepeated = message.isRequest && sender === undefined && arrival?.transport === 'UDP';
-  return isRepeated && isResuming(options);
+/** Whether a request has waited during a pause, in which other peers may have served its retransmissions. */
+function isStale({ waiter, isAfterPause }: Entry, options: PipelineOptions): boolean {
+  const isRepeated = waiter.message.isRequest && waiter.arrival?.transport === 'UDP';
+  return isRepeated && !isAfterPause && isResuming(options);
 }

@@ -68,6 +68,38 @@ describe('A carrier on a trunksOnly listener', () => {
   }
 });
 
+describe('An INVITE that has had no response before a reload', () => {
+  const reloads = {
+    'removes its trunk': [],
+    'adds a limit': [{ ...acme, limits: { callsMax: 1 } }],
+  };
+  for (const [change, trunks] of Object.entries(reloads)) {
+    for (const engines of [0, 1]) {
+      it(`is not rejected with its retransmission if the reload ${change}, with ${engines} engines`, () => {
+        const { site, clock, carrier, reload } = ringingSite(acme, {
+          publicSpread: 'floating',
+          engines,
+        });
+        for (const server of site.servers.values())
+          server.behaviour = () => ({
+            omitsTrying: true,
+            delayMs: engines ? 0 : 2_000,
+            ringMs: 20,
+          });
+        for (const engine of site.engines) engine.delayMs = 800;
+        const calls = Array.from({ length: 4 }, () => carrier.call('sip:1@example.com'));
+        clock.run(100);
+        reload(...trunks);
+        clock.run(10_000);
+        assert.deepEqual(
+          calls.map(({ status }) => status),
+          [200, 200, 200, 200],
+        );
+      });
+    }
+  }
+});
+
 describe('A call that waits for the rate of its trunk', () => {
   // The simulated network may reorder datagrams by itself.
   const overTcp = { ...acme, transport: 'tcp' };

@@ -354,7 +354,7 @@ export interface TrunkCallQuery {
   readonly call: string;
   /** A hash that is equal for the retransmissions of the INVITE. */
   readonly invite: string;
-  /** Whether the call has waited at `callsMax` already, so that the verdict must be final. */
+  /** Whether the call has waited at `callsMax` already, so that the verdict must be final. An admitted call sets it to renew its reservation. */
   readonly hasWaited: boolean;
 }
 

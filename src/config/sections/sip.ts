@@ -85,7 +85,7 @@ const listener = z
       .boolean()
       .exactOptional()
       .describe(
-        "Responds with 403 to requests that come neither from a trunk's `sources` nor from your SIP servers. OPTIONS pings and the requests of ringing or established calls still pass. Off by default.",
+        "Responds with 403 to requests that come neither from a trunk's `sources` nor from your SIP servers. OPTIONS pings and requests of established dialogs still pass. Off by default.",
       ),
     advertise: z
       .exactOptional(advertisedAddress)

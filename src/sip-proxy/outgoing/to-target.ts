@@ -1,7 +1,7 @@
 import { targetFailover, type FailoverPolicy } from '../../base/failover-policy.ts';
 import { hash64, isChallenge, type Rejection, type SipMessage } from '../../sip/index.ts';
 import type { SipNames } from '../arrival.ts';
-import { forwardingLimits, pipelineLimits } from '../limits.ts';
+import { forwardingLimits, pipelineLimits, waitLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import type { SipTarget } from '../sip-target.ts';
@@ -24,7 +24,6 @@ import { advertising } from '../trunks/advertised-names.ts';
 import { trunkRejection } from '../trunks/dialled-trunk.ts';
 import { trunkDialogRejection, trunkOfTarget } from '../trunks/trunk-dialogs.ts';
 import type { Trunk } from '../trunks/trunks.ts';
-import type { Leave, Waiting, WaitKind } from '../waiting.ts';
 import { writeFor, type Hop } from './leg.ts';
 import { namedListener } from './named-listener.ts';
 import { findTargets, hostPortOf, listenerFor } from './next-hop.ts';
@@ -39,11 +38,7 @@ export interface Outgoing {
   readonly table: TransactionTable;
   readonly otherPeers: OtherPeers;
   readonly history: TargetHistory;
-  readonly waiting: Waiting;
 }
-
-/** The resolver bounds and orders the requests that wait for it. This queue only renews their reservations. */
-const dnsWait: WaitKind = { dropReason: 'retransmitted-while-asking', messagesMax: Infinity };
 
 const notRoutable: Rejection = {
   status: 416,
@@ -76,39 +71,34 @@ function resolveAndSend(request: SipRequest, options: PipelineOptions, outgoing:
   const unusable = trunkRejection(request, options.trunks);
   if (unusable !== undefined) return outgoing.reject(request, unusable);
   let isResolved = false;
-  let leave: Leave | undefined;
   const isRoutable = findTargets(request, options, (found) => {
     isResolved = true;
-    if (leave === undefined) sendToTargets(request, found, options, outgoing);
-    else leave(() => sendToTargets(request, found, options, outgoing));
+    const { message } = request;
+    // An earlier copy of the request may have waited for the same DNS lookup.
+    if (outgoing.table.request(request) === undefined) return;
+    const rejection = trunkDialogRejection(request, found, options);
+    if (rejection !== undefined) return outgoing.reject(request, rejection);
+    const targets = outgoing.history.order(
+      onRegisteredPath(request, found, options),
+      message,
+      options.now(),
+    );
+    const hops = targets.flatMap((target) => hopTo(request, target, targets.length, options) ?? []);
+    if (hops.length === 0) outgoing.reject(request, unreachable);
+    else if (outgoing.table.isForLostInvite(message)) sendEverywhere(request, hops, options);
+    else beginNext(request, planOf(message, hops, options, outgoing));
   });
   if (!isRoutable) outgoing.reject(request, notRoutable);
-  else if (!isResolved && request.renewReservation !== undefined) {
-    const timedOut = (): void => outgoing.reject(request, unreachable);
-    leave = outgoing.waiting.queueOf(dnsWait).hold(request.message.callId, request, timedOut);
-  }
+  else renewUntil(() => isResolved, request, options);
 }
 
-function sendToTargets(
-  request: SipRequest,
-  found: readonly SipTarget[],
-  options: PipelineOptions,
-  outgoing: Outgoing,
-): void {
-  const { message } = request;
-  // An earlier copy of the request may have waited for the same DNS lookup.
-  if (outgoing.table.request(request) === undefined) return;
-  const rejection = trunkDialogRejection(request, found, options);
-  if (rejection !== undefined) return outgoing.reject(request, rejection);
-  const targets = outgoing.history.order(
-    onRegisteredPath(request, found, options),
-    message,
-    options.now(),
-  );
-  const hops = targets.flatMap((target) => hopTo(request, target, targets.length, options) ?? []);
-  if (hops.length === 0) outgoing.reject(request, unreachable);
-  else if (outgoing.table.isForLostInvite(message)) sendEverywhere(request, hops, options);
-  else beginNext(request, planOf(message, hops, options, outgoing));
+/** Keeps a call's place on its trunk during a DNS lookup. The resolver bounds and orders such requests itself. */
+function renewUntil(isOver: () => boolean, request: SipRequest, options: PipelineOptions): void {
+  if (request.renewReservation === undefined || isOver()) return;
+  options.schedule(options.now() + waitLimits.renewalMs, () => {
+    if (!isOver()) request.renewReservation?.();
+    renewUntil(isOver, request, options);
+  });
 }
 
 /**

@@ -46,6 +46,11 @@ export class RingingCalls {
     this.#rejectsNew = rejectsNew;
   }
 
+  has({ topVia, callId }: SipMessage): boolean {
+    if (topVia === undefined) return false;
+    return this.#now() < (this.#untilMs.get(transactionName(topVia, callId, 'INVITE')) ?? 0);
+  }
+
   /** Records an INVITE that is about to be forwarded. Returns a verdict if it must not be forwarded. */
   admit({ message, arrival }: SipRequest): Verdict | undefined {
     if (!this.#record(message) || !this.#rejectsNew || message.toTag !== undefined)

@@ -19,17 +19,16 @@ export function trunkStage(
   takesProbeResponse: StageServices['takesProbeResponse'],
 ): SipStage | undefined {
   const { trunks, names, events } = options;
-  const isUsed = (trunks?.all.length ?? 0) > 0 || names.listeners.some((it) => it.trunksOnly);
+  const isUsed = trunks?.hasBeenUsed === true || names.listeners.some((it) => it.trunksOnly);
   if (!isUsed) return undefined;
   return {
     name: 'trunks',
     request: (request) => {
-      const { trunk, sender, arrival } = request;
+      const { trunk, sender } = request;
       const dialled = trunks?.named(dialledTrunk(request));
       if (dialled !== undefined) events.trunkUsed(dialled.name, 'requestsOut');
       if (trunk !== undefined) events.trunkUsed(trunk.name, 'requestsIn');
-      const isStranger = (trunk ?? sender) === undefined && arrival.listener.trunksOnly === true;
-      return isStranger ? screenStranger(request, options) : request;
+      return (trunk ?? sender) === undefined ? screenStranger(request, options) : request;
     },
     response: (response) =>
       takesProbeResponse?.(response.message, response.arrival) === true ? handled : response,
@@ -44,15 +43,20 @@ export function trunkStage(
 }
 
 /**
- * A carrier may send in-dialog requests from a machine that it has not listed, so a valid stamp admits them. It may
- * also cancel a call whose trunk a reload has changed or removed, so a CANCEL and its ACK pass if their INVITE is known.
- * The sprayer's OPTIONS pings are answered too.
+ * A carrier may send in-dialog requests from a machine that it has not listed, so a valid stamp admits them. If a reload
+ * has changed or removed its trunk, it may still cancel its ringing calls. The sprayer's OPTIONS pings are answered too.
  */
 function screenStranger(request: SipRequest, options: PipelineOptions): SipRequest | Verdict {
-  const { message, recognised } = request;
+  const { message, arrival, recognised } = request;
   const isStamped = recognised.stamp !== undefined;
-  if (followsAnother(message))
-    return isStamped ? request : { ...request, rejectionIfUnknown: notATrunk };
   if (message.toTag !== undefined && isStamped) return request;
-  return { kind: 'answer', answer: answerOptions(request, options) ?? notATrunk };
+  const isOpen = arrival.listener.trunksOnly !== true;
+  const trunk = followsAnother(message)
+    ? options.trunks?.formerlyFrom(arrival, message, options.now())
+    : undefined;
+  if (trunk !== undefined)
+    return { ...request, trunk, ...(!isOpen && !isStamped && { rejectionIfUnknown: notATrunk }) };
+  return isOpen
+    ? request
+    : { kind: 'answer', answer: answerOptions(request, options) ?? notATrunk };
 }

@@ -90,6 +90,8 @@ export class Trunks {
   readonly #health = new Map<string, readonly GatewayHealth[]>();
   /** The addresses in `#health`. They are collected on the first use after a change. */
   #resolved: ReadonlySet<string | undefined> | undefined;
+  /** The trunks as they were before recent reloads, the latest first. */
+  #former: readonly { readonly trunks: Trunks; readonly untilMs: number }[] = [];
 
   constructor(all: readonly Trunk[], pauses?: GatewayPauses) {
     this.pauses = pauses;
@@ -112,6 +114,20 @@ export class Trunks {
       if ((this.named(name)?.probeIntervalMs ?? 0) === 0) this.#health.delete(name);
     }
     this.#resolved = undefined;
+  }
+
+  /** Keeps the present sources for {@link formerlyFrom}. Call it before a reload replaces them. */
+  remember(nowMs: number): void {
+    const trunks = new Trunks(this.#all);
+    trunks.#byResolvedSource = this.#byResolvedSource;
+    const former = [{ trunks, untilMs: nowMs + trunkLimits.formerMs }, ...this.#former];
+    this.#former = former.slice(0, trunkLimits.formerMax);
+  }
+
+  /** Returns the trunk to which the source of a request belonged before a recent reload. */
+  formerlyFrom(arrival: Arrival, request: SipMessage, nowMs: number): Trunk | undefined {
+    const recent = this.#former.filter(({ untilMs }) => nowMs < untilMs);
+    return recent.map(({ trunks }) => trunks.from(arrival, request)).find((it) => it !== undefined);
   }
 
   /** Replaces the addresses that the DNS names in `sources` stand for. */

@@ -204,20 +204,32 @@ describe('a trunksOnly listener', () => {
     assert.equal(peer.delivered.length, 0);
   });
 
-  it('rejects the CANCEL and ACK of a stranger unless their INVITE is known', () => {
-    const { peer } = setUp();
+  it('accepts only the CANCEL of a known call from a former source, and only for a time', () => {
+    const { peer, trunks } = setUp();
+    const former = { ...carrier, listener };
+    peer.route({}, former);
+    trunks.remember(peer.nowMs);
+    trunks.replace([]);
+    peer.pipeline.reload();
+    peer.hear({ method: 'CANCEL' }, stranger);
     for (const uri of ['sip:alice@example.com', 'sip:alice@10.0.0.1:5080']) {
-      peer.hear({ method: 'CANCEL', uri }, stranger);
-      peer.hear({ method: 'ACK', uri, toTag: 'invented' }, stranger);
+      peer.hear({ method: 'CANCEL', uri, callId: 'invented' }, former);
+      peer.hear({ method: 'ACK', uri, callId: 'invented', toTag: 'invented' }, former);
       peer.letAnswersArrive();
     }
     assert.deepEqual(
       peer.answered.map(({ message }) => message.status),
-      [403, 403],
+      [403, 403, 403],
     );
-    assert.equal(peer.delivered.length, 0);
-    peer.route({}, { ...carrier, listener });
-    peer.route({ method: 'CANCEL' }, stranger);
+    assert.equal(peer.delivered.length, 1);
+    peer.route({ method: 'CANCEL' }, former);
+    const sourceAt = (nowMs: number) => trunks.formerlyFrom(former, peer.last.message, nowMs)?.name;
+    assert.equal(sourceAt(peer.nowMs + trunkLimits.formerMs), undefined);
+    const names = Array.from(
+      { length: trunkLimits.formerMax },
+      () => (trunks.remember(peer.nowMs), sourceAt(peer.nowMs)),
+    );
+    assert.deepEqual(names.slice(-2), ['acme', undefined]);
   });
 
   it('accepts the BYE of a call from another address', () => {

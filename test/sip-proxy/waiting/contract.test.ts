@@ -99,11 +99,14 @@ const clauses: readonly Clause[] = [
   [
     'is counted by a shutdown',
     async (rig) => {
-      const pending = rig.peer.pipeline.close(false);
       rig.send('INVITE');
-      assert.equal(pending(), 1);
+      const pending = rig.peer.pipeline.close(false);
+      // The INVITE may also count as a ringing call.
+      const before = pending();
+      rig.send('INVITE', 'later');
+      assert.equal(pending(), before, 'a busy peer would never exit');
       await rig.finish();
-      assert.deepEqual([rig.forwarded, pending()], [['INVITE'], 0]);
+      assert.deepEqual([rig.forwarded, pending()], [['INVITE', 'INVITE'], before - 1]);
     },
   ],
 ];

@@ -39,7 +39,7 @@ export interface Kind {
   readonly endsOnCancel?: true;
   /** Set if only the requests of the waiting transaction keep their order, and not all requests of the call. */
   readonly ordersTransactions?: true;
-  /** Set if the waiting requests have no copies at other peers, because they come from a server or over a connection. */
+  /** Set if the waiting requests come over a connection, so that they have no copies at other peers. */
   readonly survivesPause?: true;
   /** Changes the configuration so that a reload removes the stage, if that is possible. */
   readonly turnOff?: (options: PipelineOptions) => void;
@@ -261,7 +261,6 @@ export const kinds: Readonly<Record<string, Kind>> = {
     messagesMax: sessionLimits.waitingMessagesMax,
     dropReason: 'retransmitted-while-asking',
     whenFull: ['sessions', 'unwaited', 'forwarded'],
-    survivesPause: true,
     create: replication,
   },
 };

@@ -104,9 +104,9 @@ describe('A stage that waits', () => {
     send('one', { cseq: 2 });
     send('one', { cseq: 3, method: 'BYE' });
     resumes[0]!();
-    assert.deepEqual([seen, resumes.length, waiting.size], [['one 1 INVITE'], 2, 2]);
+    assert.deepEqual([seen, resumes.length, waiting.callIds().length], [['one 1 INVITE'], 2, 2]);
     resumes[1]!();
-    assert.deepEqual([seen.slice(1), waiting.size], [['one 2 INVITE', 'one 3 BYE'], 0]);
+    assert.deepEqual([seen.slice(1), waiting.callIds().length], [['one 2 INVITE', 'one 3 BYE'], 0]);
   });
 
   it("passes a call's next request on after an exception", () => {
@@ -200,13 +200,11 @@ describe('A queue', () => {
     assert.deepEqual(sizes, [1, 2, 3, 3, 4]);
   });
 
-  it('delays a shutdown for a limited time, although messages keep arriving', () => {
-    const rig = kinds['the limits of a trunk']!.create();
-    const pending = rig.peer.pipeline.close(false);
-    rig.clock.run(waitLimits.timeoutMs - 1);
+  it("passes a server's request that is read after a pause, because its retransmissions are as old", async () => {
+    const rig = kinds['replication']!.create();
+    rig.isResuming = true;
     rig.send('INVITE');
-    assert.equal(pending(), 1);
-    rig.clock.run(1);
-    assert.equal(pending(), 0);
+    await rig.finish();
+    assert.deepEqual(rig.forwarded, ['INVITE']);
   });
 });

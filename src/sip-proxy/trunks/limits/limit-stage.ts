@@ -51,7 +51,8 @@ export function trunkLimitStage(
       } = limitsOf(trunk, direction);
       if ((callsMax ?? callsPerSecond) === undefined) return request;
       const call = newCallOf(request.message, trunk, direction);
-      const renewReservation = (): void => admission.renew(call);
+      // A closure would keep the request's receive buffer alive as long as its transaction.
+      const renewReservation = admission.renew.bind(admission, call);
       const admitted = callsMax === undefined ? request : { ...request, renewReservation };
       if (call.isEmergency) {
         admission.admit(call, () => undefined);

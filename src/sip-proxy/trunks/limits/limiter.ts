@@ -121,7 +121,7 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
 
   renew(newCall: NewCall): void {
     const key = keyOf(channelOf(newCall.trunk.name, newCall.direction), newCall.call);
-    // The coordinator would take a call that it has forgotten for a new one.
+    // Once the entry of the call has expired, the coordinator would read this query as a new call.
     if (this.#sentHere?.has(this.#parts.clock.now(), key) === true)
       this.#ask(newCall, true, () => undefined);
   }
