@@ -97,8 +97,9 @@ export const admissionLimits = {
 export const trunkLimits = {
   /** The number of source addresses whose trunk is cached. Any other address is matched against the networks again. */
   addressesCachedMax: 4_096,
-  /** The time for which the sources from before a reload may cancel their ringing calls, and the number of such reloads. */
+  /** The time for which the sources from before a reload may cancel their ringing calls. */
   formerMs: 3_600_000,
+  /** The number of reloads for which a peer remembers the previous sources. */
   formerMax: 16,
   /** The longest time for which a gateway that has sent Retry-After is tried last. */
   pauseMsMax: 300_000,

@@ -1,5 +1,6 @@
 import type { Envelope } from '../routing/envelope.ts';
 import { isDialogProbe, parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
+import { transactionLimits } from '../sip/limits.ts';
 import type { Arrival } from './arrival.ts';
 import { Directory } from './directory/directory.ts';
 import { mayHaveCopies } from './directory/rejections.ts';
@@ -58,6 +59,7 @@ export class Pipeline {
   readonly #parts: StageParts;
   readonly #relayed: RelayedRequests;
   #stages: Assembled;
+  #reloadedAtMs = -Infinity;
 
   constructor(options: PipelineOptions, services: StageServices = {}) {
     this.options = options;
@@ -113,6 +115,7 @@ export class Pipeline {
   /** Assembles the stages again after a reload. A request that has entered before keeps its stages. */
   reload(): void {
     this.#stages = this.#assemble(this.#stages.listed);
+    this.#reloadedAtMs = this.options.now();
   }
 
   /**
@@ -258,11 +261,13 @@ export class Pipeline {
   }
 
   /**
-   * Whether a stage is about to reject the retransmission of an INVITE that this peer has let pass, as after a reload.
+   * Whether a stage is about to reject the retransmission of an INVITE that this peer let pass before a reload.
    * The caller would give up, and the callee would ring on.
    */
   #isUnderWay(request: SipRequest, { kind }: Verdict): boolean {
-    if (kind !== 'answer' || !mayHaveCopies(request)) return false;
+    const isCopy = mayHaveCopies(request) && request.arrival.returnCount === undefined;
+    const isRecent = this.options.now() - this.#reloadedAtMs < transactionLimits.timeoutMs;
+    if (kind !== 'answer' || !isCopy || !isRecent) return false;
     return (
       this.transactions.ringing.has(request.message) || this.waiting.hasCopyOf(request.message)
     );

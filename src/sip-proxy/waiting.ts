@@ -46,8 +46,8 @@ interface Entry {
   readonly waiter: Waiter;
   /** The room is undefined for a CANCEL that has found the queue full. */
   room: Reservation | undefined;
-  /** Whether the message has arrived after a pause of the process, so that the pipeline has already judged its age. */
-  readonly isAfterPause: boolean;
+  /** Whether the pipeline has accepted the message, or a copy of it, after a pause of the process. */
+  isAfterPause: boolean;
   /** The step after the timeout of a first message, or at the turn of a later one. */
   readonly next: () => void;
 }
@@ -155,10 +155,9 @@ export class WaitQueue {
   }
 
   /** Looks a message up by {@link identityOf}, in a line that this queue {@link has}. */
-  find(name: string, identity: string): SipMessage | undefined {
+  find(name: string, identity: string): Entry | undefined {
     const { first, later } = this.#lines.get(name)!;
-    const entry = identity === identityOf(first!.waiter.message) ? first : later?.get(identity);
-    return entry?.waiter.message;
+    return identity === identityOf(first!.waiter.message) ? first : later?.get(identity);
   }
 
   /**
@@ -193,7 +192,9 @@ export class WaitQueue {
     const later = (line.later ??= new Map<string, Entry>());
     const { message } = waiter;
     const identity = identityOf(message);
-    if (this.find(name, identity) !== undefined) {
+    const original = this.find(name, identity);
+    if (original !== undefined) {
+      original.isAfterPause ||= this.#host.options.peer.isResuming();
       this.#host.options.counters.count('sip_drops', this.#kind.dropReason);
       return true;
     }
@@ -202,7 +203,8 @@ export class WaitQueue {
     // A CANCEL that overtook its INVITE would leave the call ringing. The INVITE's room bounds such a CANCEL too.
     const invite =
       message.method === 'CANCEL' ? this.find(name, identityOf(message, 'INVITE')) : undefined;
-    if (room === undefined && message.bytes.length > 2 * (invite?.bytes.length ?? 0)) return false;
+    if (room === undefined && message.bytes.length > 2 * (invite?.waiter.message.bytes.length ?? 0))
+      return false;
     later.set(identity, this.#entryOf(waiter, room, next));
     this.size++;
     return true;

@@ -354,7 +354,7 @@ export interface TrunkCallQuery {
   readonly call: string;
   /** A hash that is equal for the retransmissions of the INVITE. */
   readonly invite: string;
-  /** Whether the call has waited at `callsMax` already, so that the verdict must be final. An admitted call sets it to renew its reservation. */
+  /** Whether the call has waited at `callsMax` already, so that the verdict must be final. For an admitted call, it asks to renew the reservation. */
   readonly hasWaited: boolean;
 }
 

@@ -19,16 +19,17 @@ export function trunkStage(
   takesProbeResponse: StageServices['takesProbeResponse'],
 ): SipStage | undefined {
   const { trunks, names, events } = options;
-  const isUsed = trunks?.hasBeenUsed === true || names.listeners.some((it) => it.trunksOnly);
+  const isUsed = (trunks?.all.length ?? 0) > 0 || names.listeners.some((it) => it.trunksOnly);
   if (!isUsed) return undefined;
   return {
     name: 'trunks',
     request: (request) => {
-      const { trunk, sender } = request;
+      const { trunk, sender, arrival } = request;
       const dialled = trunks?.named(dialledTrunk(request));
       if (dialled !== undefined) events.trunkUsed(dialled.name, 'requestsOut');
       if (trunk !== undefined) events.trunkUsed(trunk.name, 'requestsIn');
-      return (trunk ?? sender) === undefined ? screenStranger(request, options) : request;
+      const isStranger = (trunk ?? sender) === undefined && arrival.listener.trunksOnly === true;
+      return isStranger ? screenStranger(request, options) : request;
     },
     response: (response) =>
       takesProbeResponse?.(response.message, response.arrival) === true ? handled : response,
@@ -50,13 +51,10 @@ function screenStranger(request: SipRequest, options: PipelineOptions): SipReque
   const { message, arrival, recognised } = request;
   const isStamped = recognised.stamp !== undefined;
   if (message.toTag !== undefined && isStamped) return request;
-  const isOpen = arrival.listener.trunksOnly !== true;
   const trunk = followsAnother(message)
     ? options.trunks?.formerlyFrom(arrival, message, options.now())
     : undefined;
-  if (trunk !== undefined)
-    return { ...request, trunk, ...(!isOpen && !isStamped && { rejectionIfUnknown: notATrunk }) };
-  return isOpen
-    ? request
-    : { kind: 'answer', answer: answerOptions(request, options) ?? notATrunk };
+  if (trunk === undefined)
+    return { kind: 'answer', answer: answerOptions(request, options) ?? notATrunk };
+  return isStamped ? { ...request, trunk } : { ...request, trunk, rejectionIfUnknown: notATrunk };
 }

@@ -205,7 +205,7 @@ describe('a trunksOnly listener', () => {
   });
 
   it('accepts only the CANCEL of a known call from a former source, and only for a time', () => {
-    const { peer, trunks } = setUp();
+    const { peer, trunks } = setUp(acme, { names: sipNamesOf('a', { listeners: [listener] }) });
     const former = { ...carrier, listener };
     peer.route({}, former);
     trunks.remember(peer.nowMs);

@@ -202,9 +202,11 @@ describe('A queue', () => {
 
   it("passes a server's request that is read after a pause, because its retransmissions are as old", async () => {
     const rig = kinds['replication']!.create();
+    rig.send('INVITE', 'retransmitted');
     rig.isResuming = true;
-    rig.send('INVITE');
+    rig.send('INVITE', 'retransmitted');
+    rig.send('INVITE', 'new');
     await rig.finish();
-    assert.deepEqual(rig.forwarded, ['INVITE']);
+    assert.deepEqual(rig.forwarded, ['INVITE', 'INVITE']);
   });
 });
