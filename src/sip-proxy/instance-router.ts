@@ -80,9 +80,9 @@ export class InstanceRouter {
       const isPostponed = this.strayCancels.postpones(request, decision);
       return this.#reject(request, isPostponed ? waitForInstance : decision);
     }
-    const { rejectionIfUnknown: answer } = request;
-    if (answer !== undefined && decision.known === undefined)
-      return this.#reject(request, { kind: 'answer', answer });
+    const answer = rejectionOf(request, decision);
+    if (answer !== undefined) return this.#reject(request, { kind: 'answer', answer });
+
     if (isOvertaken(request, decision)) {
       this.#tools.table.ringing.rejected(request.message);
       return this.#reject(request, { kind: 'drop', reason: 'stale' });
@@ -178,6 +178,10 @@ export class InstanceRouter {
     if (mustHold) this.#held.hold(request);
     else this.#tools.reject(request, verdict);
   }
+}
+
+function rejectionOf(request: SipRequest, { known }: SipRoute): Rejection | undefined {
+  return known === undefined ? request.rejectionIfUnknown : undefined;
 }
 
 /**

@@ -180,7 +180,7 @@ function mediaEngine(): WaitingPeer {
   const { pipeline } = rig.peer;
   const { options } = pipeline;
   const engines = { isConfigured: true, all: [] } as unknown as Engines;
-  const relayed = { engine: { name: 'rtp-1' }, sdp } as Relayed;
+  const relayed = { engine: { name: 'rtp-1' }, sdp } as unknown as Relayed;
   const sessions = {
     create: (_offer, _offered, done) => rig.wait(() => done(relayed)),
     release: ignore,

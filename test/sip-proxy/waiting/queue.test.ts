@@ -172,7 +172,7 @@ describe('A stage that waits', () => {
     const { send, resumes, clock } = setUp();
     const renewals = [0, 0];
     for (const at of [0, 1])
-      send('one', { cseq: at + 1 }, { renewReservation: () => void renewals[at]!++ });
+      send('one', { cseq: at + 1 }, { renewReservation: () => (renewals[at]! += 1) });
     clock.run(3 * waitLimits.renewalMs);
     resumes[0]!();
     clock.run(2 * waitLimits.renewalMs);
