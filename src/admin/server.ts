@@ -184,6 +184,7 @@ export class AdminServer {
   #readiness({ maySeeAll, query }: AdminRequest): Answer {
     const status = this.#source.status();
     const isForFloating = query.get('for') === 'floating';
+    if (isForFloating) this.#source.floatingChecked?.();
     const reasons = isForFloating ? floatingUnreadyReasons(status) : unreadyReasons(status);
     const isReady = reasons.length === 0;
     const warnings = maySeeAll ? { warnings: status.warnings } : {};

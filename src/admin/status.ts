@@ -45,6 +45,8 @@ export interface AdminSource {
   overview?(): Promise<Overview> | undefined;
   /** Sends a query over the link to each other peer, to measure the link's round-trip time. */
   measureLinks?(): void;
+  /** Records that keepalived has checked this peer. */
+  floatingChecked?(): void;
   /** Starts draining this peer. Repeated calls have no effect. */
   drain(): void;
   /** Cancels a drain, so that the peer accepts new sessions again, unless it is shutting down. */

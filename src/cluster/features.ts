@@ -157,4 +157,6 @@ export const featureLevels = {
   registrationAges: 6,
   /** Peers share the nonces that prove a failed login's source, and recognise a phone on any transport and port. */
   provenFailures: 6,
+  /** A peer probes the ports of the peers that ask for it. This depends only on the levels of these two peers. */
+  pathProbes: 6,
 } as const;

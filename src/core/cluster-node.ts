@@ -16,6 +16,7 @@ import {
 import { hostOf, SharedTables, type TablePeer } from '../cluster/tables/index.ts';
 import {
   instanceNameOf,
+  hostsWithoutKeepalived,
   livingPeers,
   type ClusterView,
   type LivingPeer,
@@ -192,6 +193,8 @@ export class ClusterNode {
       isOverloaded: () => this.overload.readiness.isAnnounced,
       isHandingOver: () => this.life.isHandingOver,
       floatingSince: () => this.floating?.heldSince,
+      // keepalived checks only the first worker process.
+      hasKeepalived: () => (config.name === instance ? this.floating?.hasKeepalived : undefined),
       onView: () => {
         this.floating?.membersChanged();
         this.keySelector.review();
@@ -327,9 +330,10 @@ export class ClusterNode {
   get isReplaceable(): boolean {
     const { name: self, others = [], sip } = this.config;
     const own = new Set([self, ...others.map(({ name }) => name)]);
+    const lacking = hostsWithoutKeepalived(this.membership.members());
     // A peer without an application always announces `disabled`.
-    const isServing = ({ name, announced: { status } }: LivingPeer): boolean =>
-      !own.has(name) && (status === 'ready' || status === 'disabled');
+    const isServing = ({ name, address, announced: { status } }: LivingPeer): boolean =>
+      !own.has(name) && !lacking.has(address) && (status === 'ready' || status === 'disabled');
     const isShared = sip.publicAddress !== undefined || sip.floating !== undefined;
     return isShared && livingPeers(this.membership.members()).some(isServing);
   }

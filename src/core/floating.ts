@@ -5,6 +5,7 @@ import { isClientUdpFlow } from '../sip-proxy/flows/flow-id.ts';
 import { listenerFor } from '../sip-proxy/outgoing/next-hop.ts';
 import type { PipelinePorts } from '../sip-proxy/ports.ts';
 import type { SipTarget } from '../sip-proxy/sip-target.ts';
+import { KeepalivedChecks } from './keepalived-checks.ts';
 import { floatingLimits } from './limits.ts';
 import type { World } from './world.ts';
 
@@ -28,13 +29,16 @@ export interface FloatingOptions {
   readonly members: () => readonly AnnouncedMember[];
   /** Whether this peer is draining and another peer can take the addresses over. */
   readonly isYielding: () => boolean;
-  /** Publishes a change of {@link Floating.heldSince}. */
+  /** Publishes a change of {@link Floating.heldSince} or {@link Floating.hasKeepalived}. */
   readonly announce: () => void;
 }
 
 export class Floating {
   /** The Unix time in seconds at which this host got the addresses; undefined while it does not have them. */
   heldSince: number | undefined;
+  /** Whether keepalived checks this peer; undefined until that is known. */
+  hasKeepalived: boolean | undefined;
+  readonly checks: KeepalivedChecks;
   readonly #options: FloatingOptions;
   readonly #timer: Timer;
   /**
@@ -48,6 +52,7 @@ export class Floating {
 
   constructor(options: FloatingOptions) {
     this.#options = options;
+    this.checks = new KeepalivedChecks(options.world.clock.now());
     this.#timer = new Timer(options.world.clock, () => this.start());
   }
 
@@ -59,6 +64,9 @@ export class Floating {
     this.#timer.set(nowMs + floatingLimits.pollIntervalMs);
     const isHeld = sip.floating?.check() === true;
     if (isHeld !== (this.heldSince !== undefined)) this.#moved(isHeld);
+    const hadKeepalived = this.hasKeepalived;
+    this.hasKeepalived = this.checks.areRunning(nowMs);
+    if (this.hasKeepalived !== hadKeepalived) this.#options.announce();
     this.#closeBeforeMove(isHeld && this.#options.isYielding(), nowMs);
     this.#reportConflict(isHeld ? this.#linkedHolder() : undefined, nowMs);
   }

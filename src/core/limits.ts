@@ -62,4 +62,10 @@ export const floatingLimits = {
   moveMs: 5_000,
   /** The time for which two hosts must hold the addresses before it is logged. A failed host is noticed sooner. */
   conflictMs: 15_000,
+  /** keepalived counts as stopped if it has not checked the peer for this time, and for three of its intervals. */
+  checkSilenceMs: 5_000,
+  /** The longest interval of checks that come from keepalived. */
+  checkIntervalMsMax: 15_000,
+  /** The time after the start of a peer by which keepalived must have begun its checks. */
+  checkStartMs: 20_000,
 } as const;

@@ -79,6 +79,7 @@ export interface MembershipOptions {
   readonly isHandingOver?: () => boolean;
   /** Returns the time since which this host has the floating addresses; see `floating.ts`. */
   readonly floatingSince?: () => number | undefined;
+  readonly hasKeepalived?: () => boolean | undefined;
   /** Called when the view may have changed. */
   readonly onView: () => void;
   /** Receives the live peers, including this one, whenever they may have changed. */
@@ -416,6 +417,7 @@ export class Membership {
       rulesDigest: world.rules.digest,
       stampKey: stamper.signerDigest,
       floatingSince: this.#options.floatingSince?.(),
+      hasKeepalived: this.#options.hasKeepalived?.(),
       level: ownLevel,
       epoch: world.epoch,
       // No request may be routed to a peer that has no application.

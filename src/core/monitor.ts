@@ -83,10 +83,12 @@ export class Monitor {
   start(facts: ProcessFacts): void {
     this.#facts = facts;
     this.#timer.set(this.#node.world.clock.now());
+    this.#site.paths.start();
   }
 
   stop(): void {
     this.#timer.stop();
+    this.#site.paths.stop();
   }
 
   knowledge(): LocalKnowledge {

@@ -5,13 +5,18 @@ import { peerNames } from '../diagnostics/overview/peer-names.ts';
 import { RegisterLog } from '../diagnostics/overview/register-log.ts';
 import type { PeerReport, ProbeReport } from '../diagnostics/overview/report.ts';
 import { SeedWatch } from '../diagnostics/overview/seed-watch.ts';
+import { PathProber } from '../diagnostics/paths/path-prober.ts';
+import { PathWatch } from '../diagnostics/paths/path-watch.ts';
+import { pathRequest, type ProbedPort } from '../diagnostics/paths/ports.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import { probedPorts } from './probed-ports.ts';
 
-type SiteReport = Pick<PeerReport, 'probes' | 'registers' | 'absentSeeds' | 'floating'>;
+type SiteReport = Pick<PeerReport, 'probes' | 'registers' | 'absentSeeds' | 'floating' | 'paths'>;
 
 /** Writes the part of a process's report that concerns its surroundings: the other hosts, keepalived and the servers. */
 export class SiteMonitor {
   readonly seeds: SeedWatch;
+  readonly paths: PathWatch;
   readonly #node: ClusterNode;
   readonly #floating = new FloatingLog();
   readonly #registers = new RegisterLog();
@@ -19,6 +24,18 @@ export class SiteMonitor {
   constructor(node: ClusterNode) {
     this.#node = node;
     this.seeds = new SeedWatch(node.tables, node.world.counters);
+    const { config, world, dispatcher } = node;
+    this.paths = new PathWatch({
+      self: config.name,
+      clock: world.clock,
+      links: () => world.links,
+      members: () => node.membership.members(),
+      ports: (prober) => this.#ports(prober),
+    });
+    const prober = new PathProber((port) => world.probePort!(port), world.clock.now);
+    dispatcher.serve(pathRequest, ({ from, ports }) =>
+      world.probePort ? prober.serve(from, ports) : [],
+    );
   }
 
   /** Looks for changes of the members, the seeds and the floating addresses. The peer must have joined the cluster. */
@@ -47,8 +64,25 @@ export class SiteMonitor {
       probes: this.#probes(nowMs),
       registers: this.#registers.report(nowMs),
       absentSeeds: this.seeds.report(nowMs),
+      paths: this.paths.report(),
       ...(this.#node.world.sip.floating && { floating: this.#floating.report(nowMs) }),
     };
+  }
+
+  /** A peer that is starting or shutting down has closed some of its ports on purpose. */
+  #ports(prober: string): ProbedPort[] {
+    const { config, world, life, membership, instance } = this.#node;
+    const self = membership.members().find(({ name }) => name === config.name);
+    const isServing = life.hasJoined && life.leftMs === 0 && !life.isEnding;
+    if (self === undefined || !isServing || !config.cluster.probePaths || !world.probePort)
+      return [];
+    const host = {
+      address: self.address,
+      floating: world.sip.floating?.presence() ?? [],
+      isProxy: world.sipServers !== undefined,
+      isServerUp: life.status === 'ready' && world.sipServers?.healthOf(instance) === 'up',
+    };
+    return probedPorts(config, host, prober);
   }
 
   #probes(nowMs: number): ProbeReport[] {

@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import type { Health, HealthState, ProbeResult, Unavailability } from '../base/health.ts';
 import type { FloatingPresence } from '../diagnostics/overview/floating-log.ts';
+import type { ProbePort } from '../diagnostics/paths/ports.ts';
 import type { Log } from '../base/log.ts';
 import type { Server } from '../base/server.ts';
 import type { SentByQuery } from '../cluster/messages/index.ts';
@@ -51,6 +52,8 @@ export interface World {
   readonly newTraceIds: TraceIdSource | undefined;
   /** The destinations of the access log and the call records, if any. */
   readonly records?: RecordOutputs | undefined;
+  /** Probes a port of another host; undefined if this world has no such network. */
+  readonly probePort?: ProbePort | undefined;
   /** A replacement for the transaction table, with which a simulation injects faults. */
   readonly memory?: TransactionMemory | undefined;
 

@@ -93,6 +93,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
     bans: () => core.bans(),
     overview: () => (exportsProblems(core) ? overview({ hasHistory: false }) : undefined),
     measureLinks: (): void => links.measure(),
+    floatingChecked: (): void => core.floating?.checks.checked(clock.now()),
     drain: (): void => life.drain(),
     undrain: (): void => life.undrain(),
     handover: (): string | undefined => life.handOver(),

@@ -20,6 +20,7 @@ import { randomTraceIds } from '../io/http/index.ts';
 import { GrpcLinks } from '../io/link/index.ts';
 import { BufferCollector } from '../io/node-internals/buffer-collector.ts';
 import { isTestedNode, testedMajors } from '../io/node-internals/tested-versions.ts';
+import { probePort } from '../io/port-probe.ts';
 import { LoginFile, StateFolder } from '../io/state/index.ts';
 import { sipSocketLimits } from '../sip/limits.ts';
 import { createAdmin } from './admin.ts';
@@ -114,6 +115,7 @@ class Peer implements RunningPeer, World {
   readonly epoch = Math.floor(Date.now() / 1000);
   readonly clock = peerClock;
   readonly random = Math.random;
+  readonly probePort = probePort;
   readonly log: Logger;
   readonly counters: Counters;
   readonly records: World['records'];

@@ -44,7 +44,7 @@ export * from './route.ts';
 export * from './route-uri.ts';
 export { hasMagicCookie } from './transaction-key.ts';
 export * from './server-transaction.ts';
-export { answerStun } from './stun.ts';
+export { answerStun, stunRequest } from './stun.ts';
 export { tagOf } from './tag.ts';
 export { isToken } from './token.ts';
 export { assignmentKey, TransactionMemory, type Assignment } from './transaction-memory.ts';

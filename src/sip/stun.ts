@@ -50,6 +50,15 @@ export function answerStun(datagram: Buffer, address: string, port: number): Buf
   return response(datagram, type, body, attributes.hasFingerprint);
 }
 
+/** Builds a Binding request without attributes. @param id 12 random bytes */
+export function stunRequest(id: Buffer): Buffer {
+  const request = Buffer.alloc(headerBytes);
+  request.writeUInt16BE(bindingRequest, 0);
+  request.writeUInt32BE(magicCookie, 4);
+  id.copy(request, 8);
+  return request;
+}
+
 function isBindingRequest(datagram: Buffer): boolean {
   return (
     datagram.length >= headerBytes &&

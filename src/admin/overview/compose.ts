@@ -10,6 +10,7 @@ import { guesserNotes } from './guessers.ts';
 import { absentHostProblems, fileProblems } from './hosts.ts';
 import { judgeInstances } from './instances.ts';
 import { failureOf, lesserFailureOf } from '../../diagnostics/overview/judge-traffic.ts';
+import { judgePaths } from './paths.ts';
 import { judgePeers, type JudgedPeer } from './peers.ts';
 import { callsOf, isServing, judgePools } from './pools.ts';
 import { rejectionProblems } from './rejections.ts';
@@ -28,10 +29,12 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
   const pools = judgePools(known.view, judged, total);
   const trunks = judgeTrunks(peers);
   const engines = judgeEngines(peers);
-  const { floating, problems: ofFloating } = judgeFloating(peers);
+  const paths = judgePaths(peers);
+  const { floating, problems: ofFloating } = judgeFloating(peers, paths.rows);
   const notes = [...guesserNotes(known.bans()), ...probeNotes(instances, reports)];
   const found = [
     ...ofFloating,
+    ...paths.problems,
     ...peers.flatMap(({ problems }) => problems),
     ...engines.problems,
     ...requestProblems(total, reports, instances),
@@ -39,7 +42,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...rejectionProblems(peers),
     ...splitProblems(known.splits()),
     ...pools.problems,
-    ...trunks.problems,
+    ...(paths.isSipBlocked ? [] : trunks.problems),
     ...outage(instances.filter(({ name }) => !isOptionalHttpServer(known.view, name))),
     ...fileProblems(peers),
     ...absentHostProblems(peers),
@@ -66,6 +69,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...(engines.rows.length > 0 && { engines: engines.rows }),
     peers: peers.map(({ row }) => row),
     ...(floating && { floating }),
+    ...(paths.rows.length > 0 && { paths: paths.rows }),
   };
 }
 

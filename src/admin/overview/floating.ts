@@ -1,16 +1,19 @@
-import { isLiving } from '../../cluster/view/index.ts';
+import { hostsWithoutKeepalived, isLiving } from '../../cluster/view/index.ts';
 import { overviewLimits } from '../../diagnostics/overview/limits.ts';
 import { peerNames } from '../../diagnostics/overview/peer-names.ts';
 import type { PeerReport } from '../../diagnostics/overview/report.ts';
 import { durationText } from '../../base/time-text.ts';
 import type { JudgedPeer } from './peers.ts';
-import type { FloatingOverview, Problem } from './shape.ts';
+import type { FloatingOverview, PathOverview, Problem } from './shape.ts';
 import { conditionOf, namesText, type Finding } from './words.ts';
 
 type Row = FloatingOverview['addresses'][number];
 
 /** Finds the holder of each floating address. Without exactly one holder, clients cannot reach the site. */
-export function judgeFloating(peers: readonly JudgedPeer[]): {
+export function judgeFloating(
+  peers: readonly JudgedPeer[],
+  paths: readonly PathOverview[],
+): {
   readonly floating?: FloatingOverview;
   readonly problems: Problem[];
 } {
@@ -26,10 +29,29 @@ export function judgeFloating(peers: readonly JudgedPeer[]): {
   });
   const failed = addresses.filter(({ severity }) => severity !== 'ok');
   const alike = Map.groupBy(failed, ({ holders }) => holders.join());
+  const serving = peers.filter(({ row }) => row.processes > 0 && row.state !== 'draining');
+  const lacking = hostsWithoutKeepalived(peers.map(({ member }) => member));
+  const idle = serving.filter(({ member }) => lacking.has(member.address)).map((it) => it.row.name);
+  const able = serving.map(({ row }) => row.name).filter((name) => !idle.includes(name));
+  const standbys = able
+    .filter((name) => !addresses.some(({ holders }) => holders.includes(name)))
+    .filter((name) => !paths.some(({ peer, state }) => peer === name && state === 'blocked'));
   return {
-    floating: { addresses, moves: reports[0]!.floating!.moves.toReversed() },
-    problems: [...alike.values()].map(problemOf),
+    floating: { addresses, standbys, moves: reports[0]!.floating!.moves.toReversed() },
+    problems: [...[...alike.values()].map(problemOf), ...keepalivedProblems(idle, able)],
   };
+}
+
+function keepalivedProblems(idle: readonly string[], able: readonly string[]): Problem[] {
+  if (idle.length === 0) return [];
+  const cause = `keepalived is not running on ${namesText(idle)}`;
+  const text =
+    able.length === 1
+      ? `only ${able[0]!} can take the floating addresses: ${cause}`
+      : `${cause}, which cannot take the floating addresses`;
+  const advice =
+    'Start keepalived there. If it is running, read its log: its check must request /readyz?for=floating from the peer.';
+  return [{ severity: 'warning', kind: 'floating', subject: idle[0]!, text, advice }];
 }
 
 /** Lists one peer for each host that has the address. A peer that sends no report of it is judged from gossip. */

@@ -37,6 +37,7 @@ const problem = z.object({
     'pool',
     'peer',
     'link',
+    'path',
     'trunk',
     'media',
     'requests',
@@ -213,8 +214,28 @@ const floatingAddress = z.object({
   holders: z.array(text).describe('the peers whose hosts have the address'),
 });
 
+const path = z.object({
+  peer: text.describe('the peer whose host has the port'),
+  role: z
+    .enum(['client', 'proxy', 'server'])
+    .describe("client: a listener; proxy: sip.internal; server: the sidecar's SIP server"),
+  transport: z.enum(['udp', 'tcp']),
+  address: text.describe('host:port'),
+  isFloating: z.boolean(),
+  state: z
+    .enum(['open', 'blocked', 'closed'])
+    .describe(
+      'blocked: it is among the problems; closed: no prober has ever reached it, which may be intended',
+    ),
+  reachedFrom: z.array(text).describe('the peers whose probes get through'),
+});
+
 const floating = z.object({
   addresses: z.array(floatingAddress),
+  standbys: z
+    .array(text)
+    .exactOptional()
+    .describe('the peers that could take the addresses over now; omitted by peers of 0.4.0'),
   moves: z
     .array(z.object({ atUnixMs: count, from: text, to: text }))
     .describe('the last 10 moves between the hosts of two peers, the newest first'),
@@ -255,6 +276,10 @@ export const overview = z.object({
   engines: z.array(engine).exactOptional().describe('the media engines; omitted without media'),
   peers: z.array(peer).describe('one for each peer, whatever its number of worker processes'),
   floating: floating.exactOptional().describe('omitted if no peer has sip.floating'),
+  paths: z
+    .array(path)
+    .exactOptional()
+    .describe('the ports that peers have probed for each other; omitted if there are none'),
   history: z
     .object({ stepMs: count, points: z.array(historyPoint).describe('the oldest first') })
     .exactOptional()
@@ -273,6 +298,7 @@ export type PoolOverview = Overview['pools'][number];
 export type InstanceOverview = Overview['instances'][number];
 export type TrunkOverview = Overview['trunks'][number];
 export type EngineOverview = NonNullable<Overview['engines']>[number];
+export type PathOverview = NonNullable<Overview['paths']>[number];
 export type FloatingOverview = NonNullable<Overview['floating']>;
 export type PeerOverview = Overview['peers'][number];
 export type HistoryPoint = NonNullable<Overview['history']>['points'][number];

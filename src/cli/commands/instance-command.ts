@@ -1,5 +1,6 @@
 import { InvalidArgumentError, type Command } from 'commander';
 import type { ApiBody } from '../../admin/index.ts';
+import type { Overview } from '../../admin/overview/shape.ts';
 import { healthWords } from '../../admin/status.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
@@ -133,7 +134,7 @@ function addChange(
   command: Command,
   out: CliOutput,
   done: Done,
-  flags: (options: ChangeOptions) => object,
+  flags: (options: ChangeOptions) => { readonly status: string },
 ): void {
   command.argument('<name>', 'name of the instance');
   withAdminOptions(withCreate(command)).action(async (name: string, options: ChangeOptions) => {
@@ -149,16 +150,33 @@ function withCreate(command: Command): Command {
   return command.option('--create', 'allow an instance that has not joined yet');
 }
 
-function change(
+async function change(
   name: string,
-  flags: object,
+  flags: { readonly status?: string; readonly weight?: number | null },
   options: ChangeOptions,
   out: CliOutput,
 ): Promise<number> {
+  if (flags.status === 'draining' || flags.status === 'disabled')
+    await warnOfLastHost(name, options, out);
   const path = `${pathOf(name)}${options.create === true ? '?create=1' : ''}`;
   const body = JSON.stringify(flags);
   const text = (answer: unknown): string => `${name} is ${overrideText(answer as Override)}`;
   return new AdminClient(options, out).send({ method: 'PUT', path, body }, text);
+}
+
+/** Warns before the holder of the floating addresses leaves service, if no other host could take them over. */
+async function warnOfLastHost(name: string, options: AdminOptions, out: CliOutput): Promise<void> {
+  // The request for the change reports any error.
+  const answer = await new AdminClient(options, { ...out, err: () => undefined }).request(
+    'GET',
+    '/overview',
+  );
+  const { addresses = [], standbys } =
+    (answer?.body as Partial<Overview> | undefined)?.floating ?? {};
+  if (standbys?.length !== 0 || !addresses.some(({ holders }) => holders.includes(name))) return;
+  out.err(
+    `sailring: warning: only ${name} can serve the floating addresses, so stopping its peer or host ends all service; run "sailring status" to see why no other host can take over\n`,
+  );
 }
 
 function overrideText(decided: Override | null): string {

@@ -74,6 +74,8 @@ export interface Announcement {
   readonly isOverloaded?: true;
   /** The Unix time in seconds since which the peer's host has the floating addresses; omitted if it lacks them. */
   readonly floatingSince?: number | undefined;
+  /** Whether keepalived checks the peer; omitted without floating addresses, and until that is known. */
+  readonly hasKeepalived?: boolean | undefined;
 }
 
 const statuses: readonly InstanceStatus[] = ['joining', 'ready', 'draining', 'disabled'];
@@ -105,12 +107,13 @@ export function announcementTags(announcement: Announcement): Record<string, str
 
 /** Returns the gossip tags of the conditions that come and go while a peer runs. */
 function conditionTags(announcement: Announcement): Record<string, string> {
-  const { isOverloaded, floatingSince, extent, isHttpDown } = announcement;
+  const { isOverloaded, floatingSince, hasKeepalived, extent, isHttpDown } = announcement;
   return {
     ...(extent === undefined ? {} : { de: extentTags[extent] }),
     ...(isHttpDown === true ? { hd: '1' } : {}),
     ...(isOverloaded === true ? { ol: '1' } : {}),
     ...(floatingSince === undefined ? {} : { fl: floatingSince.toString(36) }),
+    ...(hasKeepalived === undefined ? {} : { kv: hasKeepalived ? '1' : '0' }),
   };
 }
 
@@ -174,6 +177,7 @@ function instanceTags(announcement: Announcement): Record<string, string> {
  */
 const optionalTags = new Map([
   ['web', 'address of the web server'],
+  ['kv', 'keepalived'],
   ['ol', 'overload'],
   ['sk', 'stamp key digest'],
   ['share', 'ramp-up share'],
@@ -242,6 +246,7 @@ export function readAnnouncement(tags: Readonly<Record<string, string>>): Announ
     ...announcedFailover(tags),
     ...announcedOverload(tags['ol']),
     ...announcedFloating(tags['fl']),
+    ...announcedKeepalived(tags['kv']),
     ...announcedDigest('stateDigest', tags['cs']),
     ...announcedDigest('rulesDigest', tags['dcr']),
     ...announcedDigest('stampKey', tags['sk']),
@@ -289,6 +294,10 @@ function announcedHandover(tag: string | undefined): Pick<Announcement, 'isHandi
 
 function announcedFloating(tag = ''): Pick<Announcement, 'floatingSince'> {
   return /^[0-9a-z]{1,8}$/.test(tag) ? { floatingSince: parseInt(tag, 36) } : {};
+}
+
+function announcedKeepalived(tag: string | undefined): Pick<Announcement, 'hasKeepalived'> {
+  return tag === undefined ? {} : { hasKeepalived: tag !== '0' };
 }
 
 function announcedOverload(tag: string | undefined): Pick<Announcement, 'isOverloaded'> {

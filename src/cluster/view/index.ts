@@ -18,6 +18,7 @@ export { ViewKeeper } from './view-keeper.ts';
 export {
   acceptsNewSessions,
   disputedUntil,
+  hostsWithoutKeepalived,
   isLiving,
   livingPeers,
   jvmRoutesOf,

@@ -618,6 +618,7 @@ export function memberStatus(member: AnnouncedMember): {
 /** A living peer and its announcement. */
 export interface LivingPeer {
   readonly name: string;
+  readonly address: string;
   readonly announced: Announcement;
 }
 
@@ -625,5 +626,21 @@ export interface LivingPeer {
 export function livingPeers(members: readonly AnnouncedMember[]): LivingPeer[] {
   return members
     .filter(isLiving)
-    .flatMap(({ name, announced }) => (announced === undefined ? [] : [{ name, announced }]));
+    .flatMap(({ name, address, announced }) =>
+      announced === undefined ? [] : [{ name, address, announced }],
+    );
+}
+
+/**
+ * Returns the addresses of the hosts that cannot take the floating addresses. If keepalived checks no peer at all, another
+ * program moves the addresses, about which the peers know nothing.
+ */
+export function hostsWithoutKeepalived(members: readonly AnnouncedMember[]): Set<string> {
+  const peers = livingPeers(members);
+  const hostsWith = (value: boolean): string[] =>
+    peers.flatMap(({ address, announced }) => (announced.hasKeepalived === value ? address : []));
+  const checked = hostsWith(true);
+  return new Set(
+    checked.length === 0 ? [] : hostsWith(false).filter((it) => !checked.includes(it)),
+  );
 }

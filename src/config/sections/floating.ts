@@ -97,7 +97,7 @@ export function floatingServerErrors(
   ];
 }
 
-function receives({ address }: ListenAddress, floatingAddress: string): boolean {
+export function receives({ address }: ListenAddress, floatingAddress: string): boolean {
   if (!isWildcard(address)) return canonicalHost(address) === canonicalHost(floatingAddress);
   return address.includes(':') || !floatingAddress.includes(':');
 }

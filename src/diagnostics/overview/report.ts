@@ -9,6 +9,7 @@ import type { Ban } from '../../sip-proxy/bans/ban-list.ts';
 import type { TrunkUsage } from '../../sip-proxy/trunks/limits/settings.ts';
 import type { TrunkStatus } from '../../sip-proxy/trunks/trunk-monitor.ts';
 import type { GatewayHealth } from '../../sip-proxy/trunks/trunks.ts';
+import type { PathReport } from '../paths/ports.ts';
 import type { FloatingReport } from './floating-log.ts';
 import { overviewLimits } from './limits.ts';
 import type { RegisterReport } from './register-log.ts';
@@ -145,6 +146,8 @@ export interface PeerReport {
   readonly absentSeeds?: readonly AbsentSeed[];
   /** Omitted without `sip.floating`. */
   readonly floating?: FloatingReport;
+  /** The results of other hosts' probes of this one. Peers of 0.4.0 omit it. */
+  readonly paths?: readonly PathReport[];
   /** The first error in the configuration or rule file on disk, if the peer could not start with them. */
   readonly fileError?: string;
   readonly linksUp: readonly string[];

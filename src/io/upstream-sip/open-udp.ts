@@ -40,13 +40,14 @@ export class UpstreamSipOpenUdp {
     this.near = socket.address();
   }
 
-  send(message: Buffer, address: string, port: number): void {
+  /** @param isSip false for a datagram that does not belong in a capture */
+  send(message: Buffer, address: string, port: number, isSip = true): void {
     const { counters, local, mirror } = this.#options;
     if (message.length > sipSocketLimits.datagramBytesMax) {
       return counters.count('application_failures', 'udp-too-large');
     }
     if (this.#traffic === undefined) return;
-    mirror.copy?.(message, 'udp', this.near, { address, port });
+    if (isSip) mirror.copy?.(message, 'udp', this.near, { address, port });
     this.#traffic.send(message, this.#sent, port, writtenFor(local.address, address));
   }
 

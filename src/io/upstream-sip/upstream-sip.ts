@@ -1,4 +1,5 @@
 import { isIPv6, type Socket, type TcpNetConnectOpts } from 'node:net';
+import { answerStun } from '../../sip/index.ts';
 import type { TLSSocket } from 'node:tls';
 import type { SipMonitor, SipServerTransport } from '../../availability/sip-monitor.ts';
 import type { Counters } from '../../base/counters.ts';
@@ -229,6 +230,9 @@ export class UpstreamSip {
   readonly #takeDatagram = (message: Buffer, source: SocketEnd): void => {
     const { port } = source;
     const address = plainAddress(source.address);
+    // Other peers probe this port with STUN, whose first byte no SIP message has.
+    const stun = message[0] === 0 ? answerStun(message, address, port) : undefined;
+    if (stun !== undefined) return this.#open.send(stun, address, port, false);
     this.#options.mirror.copy?.(message, 'udp', source, this.#open.near);
     const server = this.#index.at(address, port);
     const node = server ?? this.#index.sender(address, port);

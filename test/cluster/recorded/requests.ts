@@ -2,6 +2,7 @@ import type { callsRequest } from '../../../src/calls/call-query.ts';
 import type { PeerRequest } from '../../../src/cluster/messages/index.ts';
 import type { logReportsRequest } from '../../../src/diagnostics/logs/sip-logs.ts';
 import type { PeerReport, reportRequest } from '../../../src/diagnostics/overview/report.ts';
+import type { pathRequest } from '../../../src/diagnostics/paths/ports.ts';
 import type { traceRequest } from '../../../src/diagnostics/trace/index.ts';
 import type { replicationRequest } from '../../../src/replication/index.ts';
 import recorded from './requests.json' with { type: 'json' };
@@ -41,8 +42,19 @@ const call = { callId: 'call-1@client', ageMs: 9_000, isRinging: false, silentMs
 const shard = { instance: 'p2', rank: 0, isOwner: true, isCaughtUp: true, isComplete: true };
 const failures = ['p2', 'calls', [9, 0, 0, 0, 503, 4], [['503 overload', 3]]] as const;
 
+const port = {
+  role: 'proxy',
+  transport: 'udp',
+  address: '192.0.2.20',
+  port: 5070,
+  isFloating: true,
+  isRequired: false,
+} as const;
+const pathResult = { hasWorked: true, failure: { cause: 'no response', forMs: 8_000 } };
+
 /** The members that reports have gained since 0.4.0. */
 const latestReport: Partial<PeerReport> = {
+  paths: [{ ...port, results: [{ ...pathResult, from: 'p1' }] }],
   oldestCalls: [call],
   traffic: [failures],
   trunkTraffic: [failures],
@@ -68,7 +80,9 @@ export const requests = {
     content: { action, ...filters, callId: call.callId },
     reply: [['p2', 1, [{ ...call, instance: 'p2', canBeAsked: true, trunks: ['acme'] }]]],
   })),
+  'POST /paths': [{ content: { from: 'p2', ports: [port, port] }, reply: [pathResult, null] }],
 } as unknown as {
+  readonly 'POST /paths': Exchanges<typeof pathRequest>;
   readonly 'POST /sessions': Exchanges<typeof replicationRequest>;
   readonly 'GET /trace': Exchanges<typeof traceRequest>;
   readonly 'POST /log-reports': Exchanges<typeof logReportsRequest>;

@@ -27,6 +27,14 @@ const plainTags = {
 export const announcements: readonly (readonly [Announcement, tags: Record<string, string>])[] = [
   [plain, plainTags],
   [
+    { ...plain, hasKeepalived: true },
+    { ...plainTags, kv: '1' },
+  ],
+  [
+    { ...plain, hasKeepalived: false },
+    { ...plainTags, kv: '0' },
+  ],
+  [
     { ...plain, webServer: { address: '192.0.2.1:8080', protocol: 'http1', isTls: false } },
     { ...plainTags, web: 'http1:192.0.2.1:8080' },
   ],
