@@ -1,14 +1,21 @@
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it, type TestContext } from 'node:test';
+import { setTimeout as pause } from 'node:timers/promises';
 import { requireAsterisk } from '../support/asterisk.ts';
-import { OfficePhone, callRound, connect } from '../support/busy-office.ts';
-import { fingerprintOf, makeCertificate } from '../support/certificate.ts';
+import { callRound, connect } from '../support/busy-office.ts';
+import {
+  edit,
+  installOffice,
+  newCertificate,
+  numbers,
+  overviewAt,
+  type Office,
+} from '../support/installed-office.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { requireNamespaces } from '../support/namespaces.ts';
-import { OperatedSite } from '../support/operated-site.ts';
-import { SiteSockets } from '../support/site-sockets.ts';
+import type { OperatedSite } from '../support/operated-site.ts';
 import { requireTool } from '../support/tools.ts';
 
 /*
@@ -19,19 +26,7 @@ import { requireTool } from '../support/tools.ts';
 
 const runbook = new ManualPage('operate/runbook.md').commandsByHeading();
 const unusedSections = new Set(runbook.keys());
-const addedUsers = ['fay', 'gus', 'hal', 'ivy'];
-const numbers = new Map([
-  ...['alice', 'bob', 'carol', 'dave'].map((user, at) => [user, String(201 + at)] as const),
-  ...addedUsers.map((user, at) => [user, String(211 + at)] as const),
-]);
 const mailboxes = '/var/spool/asterisk/voicemail/default';
-
-interface Office {
-  readonly site: OperatedSite;
-  readonly phones: readonly OfficePhone[];
-  /** The hosts that belong to the site. */
-  readonly hosts: Set<number>;
-}
 
 const operations: Record<string, (office: Office, t: TestContext) => Promise<void>> = {
   'reboot the holder of the floating addresses': async (office) => {
@@ -134,11 +129,11 @@ const operations: Record<string, (office: Office, t: TestContext) => Promise<voi
 it('The runbook loses no call', async (t) => {
   if (!requireAsterisk(t) || !requireNamespaces(t)) return;
   if (!(['curl', 'keepalived', 'openssl'] as const).every((name) => requireTool(name, t))) return;
-  const office = await install(t);
+  const office = await installOffice(t);
   for (const [name, operate] of Object.entries(operations)) {
     const outcome = { hasPassed: false };
     await t.test(name, async (subtest) => {
-      await operate(office, subtest);
+      assert.deepEqual(await alarmsDuring(office, operate(office, subtest)), []);
       await checkSite(office);
       outcome.hasPassed = true;
     });
@@ -153,58 +148,23 @@ it('The runbook loses no call', async (t) => {
   assert.deepEqual([...unusedSections], []);
 });
 
-async function install(t: TestContext): Promise<Office> {
-  const site = new OperatedSite(t, [11, 12, 13, 14]);
-  const hosts = new Set([11, 12, 13]);
-  await Promise.all([...hosts].map((host) => site.install(host)));
-  await site.run(`cp -R '${join(import.meta.dirname, '../../examples/asterisk')}' site`);
-  await newCertificate(site);
-  for (const user of addedUsers) addUser(site, user);
-  edit(site, 'site/peer.yaml', (text) => `${text}drainQuietMs: 1s\n`);
-
-  const sockets = new SiteSockets(t, site.network, 'outside');
-  await site.network.run('outside', 'ip', ['address', 'add', '198.51.100.1/24', 'dev', 'eth0']);
-  await site.network.run('router', 'ip', ['route', 'add', '198.51.100.0/24', 'via', '203.0.113.2']);
-  site.network.start('outside', process.execPath, [
-    join(import.meta.dirname, '../support/site-dns-main.ts'),
-  ]);
-  // The carrier only has to accept the peers' probes and Asterisk's REGISTER.
-  new OfficePhone(await sockets.bind('198.51.100.1', 5060), 'carrier', '');
-
-  const guide = new ManualPage('guides/asterisk.md');
-  await site.run(guide.commands('sailring init') + guide.commands('sh site/deploy.sh'));
-  const phones: OfficePhone[] = [];
-  for (const [user, number] of numbers)
-    phones.push(new OfficePhone(await sockets.bind('203.0.113.2'), user, number));
-  const office = { site, phones, hosts };
-  await checkSite(office);
-  for (const phone of phones) assert.equal(await phone.register(), 200);
-  return office;
-}
-
-function addUser(site: OperatedSite, user: string): void {
-  const number = numbers.get(user)!;
-  edit(site, 'site/asterisk/pjsip-users.conf', (text) => {
-    const alice = text.slice(0, text.indexOf('[bob]'));
-    return `${text}\n${alice.replaceAll(/alice/giu, user).replace('201', number)}`;
-  });
-  const lines = `exten => ${number},1,Goto(phones,${user},1)\nexten => ${user},hint,PJSIP/${user}\n`;
-  edit(site, 'site/asterisk/extensions.conf', (text) =>
-    text.replace('[directory]\n', `$&${lines}`),
-  );
-  edit(site, 'site/asterisk/voicemail.conf', (text) => `${text}${user} => 1357,${user}\n`);
-}
-
-function edit({ workstation }: OperatedSite, name: string, change: (text: string) => string): void {
-  const path = join(workstation, name);
-  writeFileSync(path, change(readFileSync(path, 'utf8')));
-}
-
-/** Saves a certificate for the phones as `cert.pem` and `key.pem`, and returns its fingerprint. */
-async function newCertificate(site: OperatedSite): Promise<string> {
-  const files = await makeCertificate(site.network.folder, 'public', 'DNS:sip.example.com', 90);
-  await site.run(`cp ${files.certificate} cert.pem; cp ${files.key} key.pem`);
-  return fingerprintOf(files);
+/** Returns the alarms about ports, keepalived, gossip and disks that any host raises until an operation ends. */
+async function alarmsDuring(office: Office, operation: Promise<void>): Promise<string[]> {
+  const alarms = new Set<string>();
+  let isOver = false;
+  const watch = async (): Promise<boolean> => {
+    for (const host of office.hosts) {
+      for (const { kind, text } of (await overviewAt(office, host))?.problems ?? [])
+        if (kind === 'path' || /keepalived is not|no gossip|cannot write|other values/u.test(text))
+          alarms.add(text);
+    }
+    await pause(1_000);
+    return isOver;
+  };
+  const watching = office.site.network.until('the operation ends', watch, Infinity);
+  await operation.finally(() => (isOver = true));
+  await watching;
+  return [...alarms];
 }
 
 /** Returns the commands of these sections of the runbook, for one host. */
