@@ -92,7 +92,7 @@ export async function overviewAt({ site }: Office, host: number): Promise<Overvi
     '*',
     '-H',
     `Authorization: Bearer ${token}`,
-    'http://127.0.0.1:7948/overview',
+    `http://192.0.2.${host}:7948/overview`,
   ];
   const text = await site.network.run(host, 'curl', args).catch(() => undefined);
   return text === undefined ? undefined : (JSON.parse(text) as Overview);
