@@ -24,7 +24,9 @@ type Socket = ListenAddress & Pick<ProbedPort, 'role' | 'transport'>;
 /** Lists the ports of a peer's host that should respond to a prober with the given IP address. */
 export function probedPorts(config: Config, host: Host, prober: string): ProbedPort[] {
   const { sip, http } = config;
-  const listeners = [...sip.listeners, ...http.listeners].map((listener): Socket => {
+  // A listener for the PROXY protocol rejects all sources but its load balancers.
+  const open = [...sip.listeners, ...http.listeners].filter((it) => it.proxyProtocol.length === 0);
+  const listeners = open.map((listener): Socket => {
     const isUdp = 'transport' in listener && listener.transport === 'udp';
     const { address, port } = listener;
     return { role: 'client', transport: isUdp ? 'udp' : 'tcp', address, port };

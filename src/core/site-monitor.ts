@@ -32,10 +32,8 @@ export class SiteMonitor {
       members: () => node.membership.members(),
       ports: (prober) => this.#ports(prober),
     });
-    const prober = new PathProber((port) => world.probePort!(port), world.clock.now);
-    dispatcher.serve(pathRequest, ({ from, ports }) =>
-      world.probePort ? prober.serve(from, ports) : [],
-    );
+    const prober = new PathProber((port, done) => world.probePort?.(port, done), world.clock.now);
+    dispatcher.serve(pathRequest, ({ from, ports }) => prober.serve(from, ports));
   }
 
   /** Looks for changes of the members, the seeds and the floating addresses. The peer must have joined the cluster. */

@@ -22,7 +22,7 @@ const causes: Readonly<Record<string, string>> = {
   ENETUNREACH: 'no route to network',
 };
 
-/** Implements `ProbePort`. The promise never rejects. */
+/** Returns undefined if a probe gets through, and otherwise the cause. The promise never rejects. */
 export async function probePort(target: ProbedPort): Promise<string | undefined> {
   const signal = AbortSignal.timeout(pathLimits.timeoutMs);
   try {

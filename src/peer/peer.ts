@@ -115,7 +115,7 @@ class Peer implements RunningPeer, World {
   readonly epoch = Math.floor(Date.now() / 1000);
   readonly clock = peerClock;
   readonly random = Math.random;
-  readonly probePort = probePort;
+  readonly probePort: World['probePort'] = (port, done) => void probePort(port).then(done);
   readonly log: Logger;
   readonly counters: Counters;
   readonly records: World['records'];

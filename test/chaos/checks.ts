@@ -308,8 +308,10 @@ async function wrongCounts(evidence: Evidence, drained: readonly string[]): Prom
   const { deployment, journal } = evidence.rig;
   for (const peer of [deployment.peers[0]!, deployment.peers.at(-1)!]) {
     const before = serverCalls(evidence);
-    const { instances } = await deployment.overview(peer);
+    const { instances, problems } = await deployment.overview(peer);
     const after = serverCalls(evidence);
+    const blocked = problems.filter(({ kind }) => kind === 'path');
+    found.push(...blocked.map(({ text }): Violation => ({ kind: 'wrong-state', text })));
     for (const server of deployment.servers) {
       const { name } = server;
       const { state = 'missing', calls: counted } = instances.find((it) => it.name === name) ?? {};

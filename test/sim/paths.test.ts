@@ -63,11 +63,11 @@ class FirewalledSite {
       flowFor: () => undefined,
       closeConnections: () => undefined,
     };
-    const probePort = (port: ProbedPort) => {
+    const probePort = (port: ProbedPort, done: (cause?: string) => void) => {
       this.sent.set(from, (this.sent.get(from) ?? 0) + 1);
       const host = port.isFloating ? this.holder : port.address.replace('10.0.1.', 'p');
       const isLost = this.drops({ ...port, host, from }) || !this.site.cluster.peer(host).isRunning;
-      return Promise.resolve(isLost ? 'no response' : undefined);
+      this.site.cluster.clock.after(1, () => done(isLost ? 'no response' : undefined));
     };
     for (const name of this.site.processesOf(from)) {
       const { core } = this.site.cluster.peer(name);

@@ -30,7 +30,7 @@ export class PathProber {
     return ports.slice(0, pathLimits.portsMax).map((port) => {
       const name = nameOfPort(port);
       const series = this.#seriesOf(name, peer);
-      void this.#probe(port).then((cause) => this.#record(name, series, cause));
+      this.#probe(port, (cause) => this.#record(name, series, cause));
       return this.#resultOf(name, series);
     });
   }

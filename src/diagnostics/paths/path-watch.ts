@@ -4,7 +4,13 @@ import { featureLevels } from '../../cluster/features.ts';
 import type { RequestLinks } from '../../cluster/messages/index.ts';
 import { livingPeers, type AnnouncedMember, type LivingPeer } from '../../cluster/view/index.ts';
 import { pathLimits } from './limits.ts';
-import { nameOfPort, pathRequest, type PathReport, type ProbedPort } from './ports.ts';
+import {
+  nameOfPort,
+  pathRequest,
+  type PathReport,
+  type PathResult,
+  type ProbedPort,
+} from './ports.ts';
 
 /*
  * Finds ports that a firewall blocks. Such a port gets no traffic, so no counter shows it, and a host's probe of itself
@@ -31,7 +37,7 @@ export class PathWatch {
   readonly #parts: PathWatchParts;
   readonly #timer: Timer;
   /** The latest reply of each neighbour, by {@link nameOfPort}. */
-  readonly #replies = new Map<string, ReadonlyMap<string, Result | null>>();
+  readonly #replies = new Map<string, ReadonlyMap<string, Result>>();
 
   constructor(parts: PathWatchParts) {
     this.#parts = parts;
@@ -44,7 +50,7 @@ export class PathWatch {
     const neighbours = this.#neighbours();
     for (const name of this.#replies.keys())
       if (!neighbours.some((it) => it.name === name)) this.#replies.delete(name);
-    for (const { name, address } of neighbours) void this.#request(name, ports(address));
+    for (const { name, address } of neighbours) this.#request(name, ports(address));
   }
 
   stop(): void {
@@ -65,18 +71,20 @@ export class PathWatch {
     }));
   }
 
-  async #request(from: string, ports: readonly ProbedPort[]): Promise<void> {
-    const { self, links, clock } = this.#parts;
-    const content = { from: self, ports };
-    const reply =
+  #request(from: string, ports: readonly ProbedPort[]): void {
+    const { self, links } = this.#parts;
+    const received = (reply: readonly (PathResult | null)[] = []): void => {
+      const results = ports.flatMap((port, at) => {
+        const result = reply[at];
+        return result ? [[nameOfPort(port), { ...result, from }] as const] : [];
+      });
+      this.#replies.set(from, new Map(results));
+    };
+    const exchange =
       ports.length === 0
         ? undefined
-        : await pathRequest.ask(links(), clock, from, content, pathLimits.timeoutMs);
-    const results = ports.map((port, at) => {
-      const result = reply?.[at];
-      return [nameOfPort(port), result ? { ...result, from } : null] as const;
-    });
-    this.#replies.set(from, new Map(results));
+        : pathRequest.send(links(), from, { from: self, ports }, received);
+    if (exchange === undefined) received();
   }
 
   /**

@@ -13,8 +13,8 @@ export interface ProbedPort {
   readonly isRequired: boolean;
 }
 
-/** Sends one probe. The result is undefined if it got through, and otherwise a cause such as "no response". */
-export type ProbePort = (port: ProbedPort) => Promise<string | undefined>;
+/** Sends one probe. `done` receives undefined if it got through, and otherwise a cause such as "no response". */
+export type ProbePort = (port: ProbedPort, done: (cause: string | undefined) => void) => void;
 
 /** The result of one prober for one port. */
 export interface PathResult {

@@ -147,7 +147,7 @@ export class Acceptor {
     const handshake = new Handshake(socket, source, limits.handshakeTimeoutMs, {
       expired: (stage) => {
         if (stage === 'tls') this.#tls?.expire();
-        else report.failed(`${stage}-timeout`);
+        else report.failed(`${stage === 'first-byte' ? 'tls' : stage}-timeout`);
       },
       over: (one) => this.#handshakes.delete(one),
     });

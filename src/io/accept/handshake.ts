@@ -1,7 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 
-export type HandshakeStage = 'proxy' | 'tls' | 'upgrade';
+export type HandshakeStage = 'proxy' | 'first-byte' | 'tls' | 'upgrade';
 
 /** The remote address and port of a connection. */
 export interface Source {

@@ -46,7 +46,18 @@ export class TlsGate {
     });
   }
 
+  /** A connection that ends before its first byte is a health check or a probe of the port, and no failed handshake. */
   take(handshake: Handshake): void {
+    const { socket } = handshake;
+    handshake.stage = 'first-byte';
+    if (socket.readableLength > 0) this.#begin(handshake);
+    else
+      socket.once('readable', () =>
+        socket.readableLength > 0 ? this.#begin(handshake) : socket.destroy(),
+      );
+  }
+
+  #begin(handshake: Handshake): void {
     handshake.stage = 'tls';
     const ends = addressPairOf(handshake.socket);
     this.#pending.set(ends, handshake);

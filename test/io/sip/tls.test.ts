@@ -206,9 +206,10 @@ describe('SIP over TLS', { skip: withoutOpenssl }, () => {
     await closing(plain);
     assert.equal(rig.counters.get('sip_handshake_failures', 'tls-not-spoken'), 1);
 
-    const gone = connectTcp({ host, port: rig.port() });
-    await once(gone, 'connect');
-    gone.destroy();
+    // A probe of the port sends nothing, and is no failure.
+    await closing(connectTcp({ host, port: rig.port() }).end());
+    assert.equal(rig.counters.get('sip_handshake_failures', 'tls-reset'), 0);
+    connectTcp({ host, port: rig.port() }).end(Buffer.from([0x16, 3]));
     await rig.counted('sip_handshake_failures', 'tls-reset');
 
     // Node's own client says nothing of it.

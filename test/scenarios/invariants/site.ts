@@ -36,6 +36,12 @@ function* healthyServers({ journal, servers, overviews }: Evidence): Iterable<st
   }
 }
 
+/** docs/operate/monitoring.md: no scenario blocks a port, so drains, restarts and crashes must raise no such alarm. */
+function* openPorts({ overviews }: Evidence): Iterable<string> {
+  for (const { kind, text } of overviews.flatMap(({ problems }) => problems))
+    if (kind === 'path') yield `the overview says that ${text}`;
+}
+
 function* countsAtZero({ overviews, metrics }: Evidence): Iterable<string> {
   for (const { name, calls, connections } of overviews.at(-1)!.instances) {
     if (calls) yield `the overview still counts ${calls} calls at ${name}`;
@@ -91,6 +97,7 @@ function* noDefects({ defects }: Evidence): Iterable<string> {
 export const siteInvariants: readonly Invariant[] = [
   webRequests,
   healthyServers,
+  openPorts,
   countsAtZero,
   requestCounts,
   noDefects,

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import type { ProbePort } from '../../../src/diagnostics/paths/ports.ts';
 import { inspect } from 'node:util';
 import { requestMetrics, windowMetrics } from '../../../src/admin/metrics/request-metrics.ts';
 import { overviewSource } from '../../../src/admin/overview/cluster-overview.ts';
@@ -116,7 +117,7 @@ export class SimulatedDeployment implements Deployment {
     this.gateways = gateways.map((agent) => partyOf(agent, 'gateway'));
     this.carrier = plan.hasAccount ? new AccountCarrier(gateways, cluster.clock) : undefined;
     cluster.trace.onHop = (hop) => this.#passToModule(hop);
-    for (const process of cluster.running) startMonitors(process, plan);
+    for (const process of cluster.running) startMonitors(process, plan, cluster);
   }
 
   get nowMs(): number {
@@ -205,7 +206,7 @@ export class SimulatedDeployment implements Deployment {
     const { site } = this;
     site.start(peer);
     const processes = site.processesOf(peer).map((name) => site.cluster.peer(name));
-    for (const process of processes) startMonitors(process, this.plan);
+    for (const process of processes) startMonitors(process, this.plan, this.site.cluster);
     const hasJoined = (): boolean => processes.every(({ core }) => core.life.hasJoined);
     assert.ok(await this.until(hasJoined, 60_000), `${peer} did not become ready`);
     site.checkHealth();
@@ -397,7 +398,16 @@ export class SimulatedDeployment implements Deployment {
   }
 }
 
-function startMonitors({ core }: SimulatedPeer<unknown>, { gatewayHosts }: Plan): void {
+function startMonitors(
+  { core }: SimulatedPeer<unknown>,
+  { gatewayHosts }: Plan,
+  cluster: Site['cluster'],
+): void {
+  const probePort: ProbePort = ({ address }, done) => {
+    const { isRunning, isStill } = cluster.peer(address.replace('10.0.1.', 'p'));
+    core.world.clock.after(1, () => done(isRunning && !isStill ? undefined : 'no response'));
+  };
+  Object.assign(core.world, { probePort });
   core.sip.trunks.sources.start(
     (_, found) => found({ addresses: gatewayHosts }),
     () => undefined,
