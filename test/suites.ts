@@ -19,7 +19,7 @@ const longComputations = [
   'sim/{gossip,overload}/*',
   'sim/{bans,broken,call-probes,call-records,differing-views,failover,held-keys,http-overload,http-pools,instances}',
   'sim/{key-schemes,long-ringing,matrix,media-calls,media-engines,overview,paths,polled-rooms,pool-histories,random}',
-  'sim/{restart,rooms,sessions,shared-state,site-status,slow-links,suspicion,trunk-accounts,trunk-limits}',
+  'sim/{restart,rooms,sessions,shared-state,site-hops,site-status,slow-links,suspicion,trunk-accounts,trunk-limits}',
 ];
 
 /** The quick suite runs a sample of these simulations, and the other suites run them whole. */

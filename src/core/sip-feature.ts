@@ -23,7 +23,7 @@ export interface SipFeature {
   /** Runs when a reload has changed these configuration keys, possibly before {@link start}. */
   reload?(keys: readonly string[]): void;
   /** Stops all timers. */
-  stop(): void;
+  stop?(): void;
   /** Runs every `overviewLimits.sampleMs`, for the rates in the report. */
   sample?(nowMs: number): void;
   /**

@@ -6,6 +6,7 @@ import type { Direction } from '../calls/dialogs.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { formatHostPort } from '../config/address.ts';
 import { applicationSources } from '../config/index.ts';
+import { HopLog } from '../diagnostics/overview/hop-log.ts';
 import { SipTraceBuffer } from '../diagnostics/trace/index.ts';
 import { StoredValueMessages } from '../replication/stored-value-messages.ts';
 import { returnedEnvelope, type Envelope } from '../routing/envelope.ts';
@@ -84,8 +85,8 @@ export class SipProxy implements ApplicationOutlet {
     this.trunks = new TrunkService(node);
     this.media = new MediaService(node);
     this.bans = new Bans(node, this.trunks.table);
-    this.features = [this.trunks, this.media, this.bans];
     const { counters, clock } = world;
+    this.features = [this.trunks, this.media, this.bans, new HopLog(clock.now, counters)];
     const { messenger, view } = node;
     this.detours = new Detours({
       // A real peer builds its links after the core.
@@ -213,7 +214,7 @@ export class SipProxy implements ApplicationOutlet {
   }
 
   stop(): void {
-    for (const each of [this.pipeline, this.windows, ...this.features]) each?.stop();
+    for (const each of [this.pipeline, this.windows, ...this.features]) each?.stop?.();
   }
 
   /**

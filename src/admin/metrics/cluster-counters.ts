@@ -117,6 +117,8 @@ export const clusterCounters: CounterTexts = {
     set-late keyless unreadable field-full unwaited`,
   state_files: `Writes and errors of the cluster state file and the login file in dataDir.
     ${storedFiles}`,
+  overview_hops: `Calls between servers that the status no longer considers, because their table was full.
+    evicted`,
   overview_reports: `Queries for the cluster overview that another peer did not answer in time.
     unanswered`,
   seed_names: `Former members that the status can no longer report as not running, because their table was full.

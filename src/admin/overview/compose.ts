@@ -7,6 +7,7 @@ import { probeNotes } from './call-counts.ts';
 import { judgeEngines } from './engines.ts';
 import { judgeFloating } from './floating.ts';
 import { guesserNotes } from './guessers.ts';
+import { judgeHops } from './hops.ts';
 import { absentHostProblems, fileProblems } from './hosts.ts';
 import { judgeInstances } from './instances.ts';
 import { failureOf, lesserFailureOf } from '../../diagnostics/overview/judge-traffic.ts';
@@ -23,6 +24,8 @@ import { namesText } from './words.ts';
 /** Builds the overview, without its history, from this peer's own knowledge and the reports of all processes. */
 export function composeOverview(known: LocalKnowledge, reports: Reports): Overview {
   const peers = judgePeers(known, reports);
+  // The hops come first, because they explain failed calls of the instances.
+  const ofHops = judgeHops(reports);
   const judged = judgeInstances(known, reports, peers);
   const instances = judged.map(({ row }) => row);
   const total = Load.sum(reports.loads.values());
@@ -37,6 +40,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...paths.problems,
     ...peers.flatMap(({ problems }) => problems),
     ...engines.problems,
+    ...ofHops,
     ...requestProblems(total, reports, instances),
     ...judged.flatMap(({ problems }) => problems),
     ...rejectionProblems(peers),

@@ -35,6 +35,8 @@ export class Load {
     ProbeReport
   >();
   readonly registers: RegisterReport[] = [];
+  /** The failed calls that rejected hops explain; see `hops.ts`. */
+  explained = { calls: 0, 'earlier-calls': 0 };
 
   /** Adds up the traffic of several instances. */
   static sum(loads: Iterable<Load>): Load {
@@ -44,6 +46,8 @@ export class Load {
         sum.tallies[kind].add(load.tallies[kind]);
       sum.requestsPerSecond += load.requestsPerSecond;
       sum.calls += load.calls;
+      for (const kind of ['calls', 'earlier-calls'] as const)
+        sum.explained[kind] += load.explained[kind];
       sum.connections += load.connections;
     }
     return sum;

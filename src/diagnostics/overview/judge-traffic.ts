@@ -13,6 +13,8 @@ import { outcomeOf, requestKinds, type Outcome, type RequestKind, type Tally } f
 export interface JudgedLoad {
   readonly tallies: Readonly<Record<TrafficRow[1], Tally>>;
   readonly isThrottled: boolean;
+  /** The number of failures in each tally that another problem explains. They do not count toward the thresholds. */
+  readonly explained?: Readonly<Partial<Record<TrafficRow[1], number>>>;
 }
 
 /** A share of failed requests that needs attention. */
@@ -84,7 +86,11 @@ function excess(
   const periodMs = kind === name ? overviewLimits.windowMs : overviewLimits.longWindowMs;
   const attempts = attemptsOf(kind, tally);
   const bad = tally.countOf(kind, ...outcomes);
-  if (bad < Math.max(judgedRequestsMin / 2, attempts * ratio) || attempts < judgedRequestsMin)
+  const unexplained = bad - (load.explained?.[name] ?? 0);
+  if (
+    unexplained < Math.max(judgedRequestsMin / 2, attempts * ratio) ||
+    attempts < judgedRequestsMin
+  )
     return undefined;
   const [status, count] = [...tally.statuses]
     .filter(([each]) => outcomes.includes(outcomeOf(kind, each)))

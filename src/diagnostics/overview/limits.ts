@@ -41,6 +41,12 @@ export const overviewLimits = {
   manyErrorsRatio: 0.05,
   /** The number of rejected REGISTERs from which a server without registered phones counts as rejecting all of them. */
   rejectedRegistersMin: 3,
+  /** The number of calls between servers with rejected credentials, and no accepted one since, that is a problem. */
+  rejectedHopsMin: 3,
+  /** The size of each table of calls between servers: pending, rejected and accepted. Above it, the oldest entry is evicted. */
+  hopsMax: 1_024,
+  /** The time for which such a call is kept. It outlasts the failure that it explains, which is kept for `longWindowMs` and one sample. */
+  hopsKeptMs: 130_000,
   /** The time for which a floating address may have no holder, or two, while keepalived moves it. */
   floatingMoveMs: 5_000,
   /** The number of most recent moves of the floating addresses that a peer keeps. */

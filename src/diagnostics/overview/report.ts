@@ -11,6 +11,7 @@ import type { TrunkStatus } from '../../sip-proxy/trunks/trunk-monitor.ts';
 import type { GatewayHealth } from '../../sip-proxy/trunks/trunks.ts';
 import type { PathReport } from '../paths/ports.ts';
 import type { FloatingReport } from './floating-log.ts';
+import type { HopReport } from './hop-log.ts';
 import { overviewLimits } from './limits.ts';
 import type { RegisterReport } from './register-log.ts';
 import type { Rejections } from './rejection-log.ts';
@@ -122,6 +123,8 @@ export interface PeerReport {
   readonly traffic: readonly TrafficRow[];
   /** The same for the calls that servers have sent to each trunk. Peers of 0.4.0 omit it. */
   readonly trunkTraffic?: readonly TrafficRow[];
+  /** The results of recent calls between servers that had credentials. Peers of 0.4.0 omit it. */
+  readonly hops?: readonly HopReport[];
   /** The time for which the requests to an instance have been failing or slow. */
   readonly failingForMs: readonly (readonly [instance: string, ms: number])[];
   readonly slowForMs: readonly (readonly [instance: string, ms: number])[];

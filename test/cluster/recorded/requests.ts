@@ -58,6 +58,7 @@ const latestReport: Partial<PeerReport> = {
   oldestCalls: [call],
   traffic: [failures],
   trunkTraffic: [failures],
+  hops: [{ from: 'p1', to: 'p2', status: 403, callee: '1HNeOiZeFu7', ageMs: 2_000 }],
   shards: (['confirms-all', 'denies-all', 'silent'] as const).map((probeObstacle) => ({
     ...shard,
     ...{ calls: 1, registrations: 0, oldestCalls: [call], probeObstacle },
