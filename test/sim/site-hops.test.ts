@@ -154,7 +154,7 @@ describe('the status of servers that call each other', () => {
       for (const check of rig.checks) Object.assign(check, { challengeStatus, wrongStatus });
       rig.round();
       assert.match(await rig.problems(), blamesSecond);
-      rig.run(overviewLimits.hopsKeptMs + overviewLimits.sampleMs);
+      rig.run(overviewLimits.hopsJudgedMs);
       assert.equal(await rig.problems(), '');
     });
 
@@ -179,8 +179,21 @@ describe('the status of servers that call each other', () => {
     rig.failCallsAt(1, 20, () => rig.hop(1, 2));
     assert.match(await rig.problems(), blamesSecond);
     rig.misconfigure().hop(1, 2);
-    for (let ms = 0; ms < overviewLimits.hopsKeptMs; ms += overviewLimits.reportTimeoutMs)
+    for (let ms = 0; ms < overviewLimits.hopsJudgedMs; ms += overviewLimits.reportTimeoutMs)
       assert.equal(await rig.problems(), '');
+  });
+
+  it('does not name a pair after a correction, when the older rejections expire', async () => {
+    const rig = new HopSite().misconfigure(2);
+    rig.round();
+    rig.run(60_000);
+    for (let call = 0; call < overviewLimits.rejectedHopsMin; call++) rig.hop(1, 2);
+    assert.match(await rig.problems(), blamesSecond);
+    rig.misconfigure().hop(3, 2);
+    for (let ms = 0; ms < overviewLimits.hopsKeptMs; ms += 20_000) {
+      assert.equal(await rig.problems(), '');
+      rig.run(20_000);
+    }
   });
 
   it('still blames a server for more failures than its hops explain', async () => {

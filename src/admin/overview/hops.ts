@@ -10,24 +10,23 @@ import { byName, namesText } from './words.ts';
  * one that takes part in most of the rejected hops.
  */
 
-const { rejectedHopsMin, windowMs, sampleMs } = overviewLimits;
+const { rejectedHopsMin, hopsJudgedMs, windowMs, sampleMs } = overviewLimits;
 const advice =
   'Give all servers the same user name and password for calls between them, and reload the changed server. "sailring trace" lists the recent calls.';
 
 /** Returns the problem, and sets `explained` in the loads of the servers whose calls have failed because of it. */
 export function judgeHops(reports: Reports): Problem[] {
   const all = [...reports.byProcess.values()].flatMap(({ hops = [] }) => hops);
-  const ends = all.filter(isRejected).flatMap(({ from, to }) => [from, to]);
-  const counts = [...Map.groupBy(ends.sort(byName), (name) => name).values()];
-  const suspect = counts.sort((one, other) => other.length - one.length)[0]?.[0] ?? '';
+  all.sort((one, other) => one.ageMs - other.ageMs);
+  const suspect = suspectOf(all.filter(isRejected));
   const partnerOf = ({ from, to }: HopReport): string => (from === suspect ? to : from);
   const own = all.filter(({ from, to }) => from === suspect || to === suspect);
-  const rejected = own.filter(isRejected).sort((one, other) => one.ageMs - other.ageMs);
+  const rejected = own.filter((hop) => isRejected(hop) && isJudged(hop));
   if (weightOf(rejected) < rejectedHopsMin) return [];
   explainFailures(rejected, reports);
-  const partners = new Set(rejected.map(partnerOf));
+  const partners = new Set(own.filter(isRejected).map(partnerOf));
   // An accepted hop shows a correction only in a direction that has failed, and for a pair only between the two.
-  const directions = new Set(rejected.map(({ from }) => from === suspect));
+  const directions = new Set(own.filter(isRejected).map(({ from }) => from === suspect));
   const acceptedAgeMs = own
     .filter((hop) => !isRejected(hop) && directions.has(hop.from === suspect))
     .filter((hop) => partners.size > 1 || partners.has(partnerOf(hop)))
@@ -40,6 +39,20 @@ export function judgeHops(reports: Reports): Problem[] {
       : `instance ${suspect} has WRONG CREDENTIALS: it and ${namesText(partners)}`;
   const text = `${who} reject each other's credentials (${since.length} calls between them, the latest with ${since[0]!.status})`;
   return [{ severity: 'critical', kind: 'instance', subject: suspect, text, advice }];
+}
+
+function suspectOf(rejected: readonly HopReport[]): string {
+  const ends = rejected.flatMap((hop) => [hop.from, hop.to].map((name) => ({ ...hop, name })));
+  const counts = Array.from(
+    Map.groupBy(ends, ({ name }) => name),
+    ([name, hops]) => ({ name, judged: hops.filter(isJudged).length, kept: hops.length }),
+  );
+  counts.sort((a, b) => b.judged - a.judged || b.kept - a.kept || byName(a.name, b.name));
+  return counts[0]?.name ?? '';
+}
+
+function isJudged({ ageMs }: HopReport): boolean {
+  return ageMs < hopsJudgedMs;
 }
 
 function isRejected({ status }: HopReport): boolean {

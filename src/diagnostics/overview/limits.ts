@@ -45,8 +45,10 @@ export const overviewLimits = {
   rejectedHopsMin: 3,
   /** The size of each table of calls between servers: pending, rejected and accepted. Above it, the oldest entry is evicted. */
   hopsMax: 1_024,
-  /** The time for which such a call is kept. It outlasts the failure that it explains, which is kept for `longWindowMs` and one sample. */
-  hopsKeptMs: 130_000,
+  /** The time for which such a call is judged. It outlasts the failure that it explains, which is kept for `longWindowMs` and one sample. */
+  hopsJudgedMs: 130_000,
+  /** Older calls only show which of two servers is at fault, so that the verdict does not change as they expire. */
+  hopsKeptMs: 260_000,
   /** The time for which a floating address may have no holder, or two, while keepalived moves it. */
   floatingMoveMs: 5_000,
   /** The number of most recent moves of the floating addresses that a peer keeps. */
