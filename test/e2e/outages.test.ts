@@ -89,7 +89,6 @@ const faults: readonly Fault[] = [
   ),
   crash('asterisk', (peer) => `instance ${peer} DOWN`),
   crash('sailring', (peer) => `peer ${peer} DOWN`),
-  // The holder sends the advertisements, so its own firewall does no harm until the addresses move.
   firewall('VRRP', 'ip protocol 112', () => 'on 2 HOSTS'),
 ];
 
@@ -100,14 +99,17 @@ it('Each outage of the Asterisk site is named', async (t) => {
   const selected = new RegExp(process.env['SAILRING_FAULT'] ?? '', 'u');
   for (const fault of faults) {
     for (const host of office.hosts) {
-      const isHolder = (await office.site.network.holderOf('192.0.2.10')) === host;
-      const name = `${fault.name} on ${host}, the ${isHolder ? 'holder' : 'standby'}`;
+      const holder = await office.site.network.holderOf('192.0.2.10');
+      const name = `${fault.name} on ${host}, the ${holder === host ? 'holder' : 'standby'}`;
       if (!selected.test(name)) continue;
-      const isHarmless = fault.problem === undefined || (isHolder && fault.name.endsWith('VRRP'));
+      // A host that hears no VRRP takes the addresses. The holder yields to it unless its own priority is higher.
+      const takesOver = fault.name.endsWith('VRRP') && host <= holder;
       await t.test(name, async (subtest) => {
         await fault.begin(office, host);
         try {
-          if (isHarmless) await callRound(office.phones);
+          if (takesOver && host !== holder)
+            await office.site.network.holderOf('192.0.2.10', holder);
+          if (takesOver || fault.problem === undefined) await callRound(office.phones);
           else subtest.diagnostic(await named(office, host, fault));
         } finally {
           await fault.end(office, host);

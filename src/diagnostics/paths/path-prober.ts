@@ -1,6 +1,12 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import { pathLimits } from './limits.ts';
-import { nameOfPort, type PathResult, type ProbedPort, type ProbePort } from './ports.ts';
+import {
+  nameOfPort,
+  type PathResult,
+  type PathResults,
+  type ProbedPort,
+  type ProbePort,
+} from './ports.ts';
 
 /** An unbroken series of probes of one port at one peer. */
 interface Series {
@@ -26,7 +32,7 @@ export class PathProber {
   }
 
   /** Starts a probe of each port, and returns the results of the earlier probes. */
-  serve(peer: string, ports: readonly ProbedPort[]): (PathResult | null)[] {
+  serve(peer: string, ports: readonly ProbedPort[]): PathResults {
     return ports.slice(0, pathLimits.portsMax).map((port) => {
       const name = nameOfPort(port);
       const series = this.#seriesOf(name, peer);

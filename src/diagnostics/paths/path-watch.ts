@@ -8,7 +8,7 @@ import {
   nameOfPort,
   pathRequest,
   type PathReport,
-  type PathResult,
+  type PathResults,
   type ProbedPort,
 } from './ports.ts';
 
@@ -73,7 +73,7 @@ export class PathWatch {
 
   #request(from: string, ports: readonly ProbedPort[]): void {
     const { self, links } = this.#parts;
-    const received = (reply: readonly (PathResult | null)[] = []): void => {
+    const received = (reply: PathResults = []): void => {
       const results = ports.flatMap((port, at) => {
         const result = reply[at];
         return result ? [[nameOfPort(port), { ...result, from }] as const] : [];

@@ -29,13 +29,13 @@ export interface PathReport extends ProbedPort {
   readonly results: readonly (PathResult & { readonly from: string })[];
 }
 
-/**
- * Asks a peer to probe some ports. The reply has the results of the earlier requests, in the order of the ports, with
- * null for a port that has none yet.
- */
+/** The results in the order of the ports, with null for a port that has none yet. */
+export type PathResults = readonly (PathResult | null)[];
+
+/** Asks a peer to probe some ports. The reply has the results of the earlier requests. */
 export const pathRequest = new PeerRequest<
   { readonly from: string; readonly ports: readonly ProbedPort[] },
-  readonly (PathResult | null)[]
+  PathResults
 >('POST', '/paths', pathLimits.requestBytesMax);
 
 export function nameOfPort({ transport, address, port }: ProbedPort): string {
