@@ -86,6 +86,7 @@ export class Core extends ClusterNode {
    */
   configChanged(keys: readonly string[]): void {
     this.sip.configChanged(keys);
+    this.monitor.settings.configChanged();
     if (keys.some((key) => key === 'pools' || key.startsWith('http.'))) this.http.configChanged();
     if (keys.includes('sip.algorithm') || keys.includes('pools')) this.membership.startConverging();
     if (keys.includes('pools')) this.membership.poolsChanged();

@@ -20,6 +20,7 @@ import type {
   ReportQuery,
   ShardReport,
 } from '../diagnostics/overview/report.ts';
+import { SettingsLog } from '../diagnostics/overview/settings-log.ts';
 import { SplitKeys, type Split } from '../diagnostics/overview/split-keys.ts';
 import { StateLog, type Subject } from '../diagnostics/overview/state-log.ts';
 import { RejectionLog } from '../diagnostics/overview/rejection-log.ts';
@@ -48,6 +49,7 @@ const secondHandCauses: ReadonlySet<string> = new Set([
 
 /** Records the traffic and the state changes that this process sees, and writes its report for the cluster overview. */
 export class Monitor {
+  readonly settings: SettingsLog;
   readonly #node: ClusterNode;
   readonly #features: readonly SipFeature[];
   readonly #bans: () => readonly Ban[];
@@ -71,6 +73,7 @@ export class Monitor {
     this.#features = features;
     this.#bans = bans;
     this.#site = new SiteMonitor(node);
+    this.settings = new SettingsLog(node.config, clock.now);
     this.#startedMs = clock.now();
     this.#traffic = new TrafficLog(clock.now());
     this.#trunkTraffic = new TrafficLog(clock.now());
@@ -134,6 +137,7 @@ export class Monitor {
       rejections: this.#rejections.report(),
       ...this.#site.report(nowMs),
       ...(fileError === undefined ? {} : { fileError }),
+      settings: this.settings.report(),
       ...this.#links(),
       trunks: [],
       ...this.#features.reduce((all, it) => ({ ...all, ...it.report?.(nowMs, forMs) }), {}),

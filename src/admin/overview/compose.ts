@@ -17,6 +17,7 @@ import { callsOf, isServing, judgePools } from './pools.ts';
 import { rejectionProblems } from './rejections.ts';
 import { Load, type Reports } from './reports.ts';
 import { withSenders } from './senders.ts';
+import { judgeSettings } from './settings.ts';
 import type { InstanceOverview, Overview, Problem } from './shape.ts';
 import { judgeTrunks } from './trunks.ts';
 import { namesText } from './words.ts';
@@ -34,6 +35,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
   const engines = judgeEngines(peers);
   const paths = judgePaths(peers);
   const { floating, problems: ofFloating } = judgeFloating(peers, paths.rows);
+  const { settings, problems: ofSettings } = judgeSettings(peers);
   const notes = [...guesserNotes(known.bans()), ...probeNotes(instances, reports)];
   const found = [
     ...ofFloating,
@@ -49,6 +51,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...(paths.isSipBlocked ? [] : trunks.problems),
     ...outage(instances.filter(({ name }) => !isOptionalHttpServer(known.view, name))),
     ...fileProblems(peers),
+    ...ofSettings,
     ...absentHostProblems(peers),
     ...notices(peers),
   ];
@@ -72,6 +75,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     trunks: trunks.rows,
     ...(engines.rows.length > 0 && { engines: engines.rows }),
     peers: peers.map(({ row }) => row),
+    settings,
     ...(floating && { floating }),
     ...(paths.rows.length > 0 && { paths: paths.rows }),
   };

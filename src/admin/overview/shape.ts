@@ -40,6 +40,7 @@ const problem = z.object({
     'path',
     'trunk',
     'media',
+    'settings',
     'requests',
     'file',
     // Only a peer of 0.4.0 reports this kind.
@@ -280,6 +281,17 @@ export const overview = z.object({
     .array(path)
     .exactOptional()
     .describe('the ports that peers have probed for each other; omitted if there are none'),
+  settings: z
+    .object({
+      differingKeys: z
+        .array(text)
+        .describe('they become a problem when no deployment is under way'),
+      notCompared: z.array(text).describe('the peers that run another release or sent no report'),
+    })
+    .exactOptional()
+    .describe(
+      'the comparison of the keys that must be equal on all peers; omitted by peers of 0.4.0',
+    ),
   history: z
     .object({ stepMs: count, points: z.array(historyPoint).describe('the oldest first') })
     .exactOptional()

@@ -55,6 +55,8 @@ export const overviewLimits = {
   floatingMovesMax: 10,
   /** The time for which a seed may be absent, as during a restart, before it is a problem. */
   absentSeedMs: 10_000,
+  /** The time after the last start or reload of a peer for which the shared settings of the peers may differ. */
+  deploymentMs: 60_000,
   /** The number of seeds whose peer the cluster remembers. Above it, the oldest entry is evicted. */
   seedNamesMax: 1_024,
   /** The number of peers that export the problems of the cluster as metrics. Each of their scrapes queries all peers. */

@@ -16,6 +16,7 @@ import { overviewLimits } from './limits.ts';
 import type { RegisterReport } from './register-log.ts';
 import type { Rejections } from './rejection-log.ts';
 import type { AbsentSeed } from './seed-watch.ts';
+import type { SettingsReport } from './settings-log.ts';
 import type { Split } from './split-keys.ts';
 import type { OwnErrors, RequestKind, TallyRow } from './tally.ts';
 
@@ -153,6 +154,8 @@ export interface PeerReport {
   readonly paths?: readonly PathReport[];
   /** The first error in the configuration or rule file on disk, if the peer could not start with them. */
   readonly fileError?: string;
+  /** Peers of 0.4.0 omit it. */
+  readonly settings?: SettingsReport;
   readonly linksUp: readonly string[];
   readonly linksDown: readonly BrokenLink[];
   /** The peers that this process can reach, but that have been unable to open a link to it. */

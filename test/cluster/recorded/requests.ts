@@ -59,6 +59,7 @@ const latestReport: Partial<PeerReport> = {
   traffic: [failures],
   trunkTraffic: [failures],
   hops: [{ from: 'p1', to: 'p2', status: 403, callee: '1HNeOiZeFu7', ageMs: 2_000 }],
+  settings: { digests: { trunks: 'T1PNoYwr' }, ageMs: 61_000 },
   shards: (['confirms-all', 'denies-all', 'silent'] as const).map((probeObstacle) => ({
     ...shard,
     ...{ calls: 1, registrations: 0, oldestCalls: [call], probeObstacle },
