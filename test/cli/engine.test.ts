@@ -75,14 +75,14 @@ it('adds, shows, drains and removes a real media engine', { timeout: 120_000 }, 
   write({ media: { engines, interfaces: { outside: 'wan', inside: 'lan' } } });
   assert.match(
     await run('doctor', ['-c', file]),
-    /FAILED +settings p1: .*media\.engines, media\.interfaces/u,
+    /WARNING +settings p1: .*media\.interfaces, .*media\.engines/u,
   );
   assert.match(await run('reload'), /^0 .*media\.engines/su);
   await shows('status --check', /^1 .*no interface named wan/su);
   write({ media: { engines } });
   await run('reload');
   await shows('status --check', /^0 /u);
-  assert.match(await run('doctor', ['-c', file]), /ok +media engine rtp-1: .*ok +settings p1/su);
+  assert.match(await run('doctor', ['-c', file]), /^0 (?!.*settings p1).*ok +status: /su);
 
   const invite = phone.request(
     phone.newLeg(`sip:100@127.0.0.1:${outer!.port}`),

@@ -9,7 +9,7 @@ export function addDoctor(program: Command, out: CliOutput, done: Done): void {
     .command('doctor')
     .summary('test the addresses, certificates and files of a site')
     .description(
-      'Sends OPTIONS to each public and floating address and each listener, checks the certificates and the DNS name, and compares the rules and settings of the peers. Run it on the host of a peer. The exit code is 1 if a check fails.',
+      'Shows the problems of "sailring status" and the ports that other hosts reach. It also checks the files, the DNS name, the public address, and the listeners and certificates of this host. Run it on the host of a peer. The exit code is 1 if a check fails or the status has a problem. A skipped check proves nothing, and does not change the exit code.',
     )
     .option(
       '-c, --config <file>',

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import { networkInterfaces } from 'node:os';
-import type { Overview } from '../../admin/overview/shape.ts';
 import { Counters } from '../../base/counters.ts';
 import { announcedDigest, digestWithPrefixes } from '../../cluster/state/index.ts';
+import { canonicalHost } from '../../config/address.ts';
 import { readBoundedFile } from '../../config/bounded-file.ts';
 import { pemFile } from '../../config/certificate-pair.ts';
 import { loadConfig, shownConfig } from '../../config/index.ts';
@@ -14,48 +14,43 @@ import { rulesDigest } from '../../io/rules/index.ts';
 import type { AdminOptions } from '../admin-client.ts';
 import { defaultConfigFile } from '../admin-target.ts';
 import { check } from '../commands/check.ts';
-import { visible } from '../dcr/explanation.ts';
 import { cliLimits } from '../limits.ts';
 import type { CliOutput } from '../output.ts';
-import { packageVersion } from '../package.ts';
-import { errorsInto, queryOtherPeer, queryOwnPeer } from './cluster.ts';
-import type { OtherPeer, OwnPeer } from './cluster.ts';
-import { finding, type Finding } from './finding.ts';
+import { errorsInto, queryOwnPeer, type OwnPeer } from './cluster.ts';
+import { finding, textOf, verdictOf, type Finding } from './finding.ts';
 import { certificateFinding, dnsFinding, probeFinding } from './network-findings.ts';
-import { engineFindings, gossipFindings, settingsFinding } from './peer-findings.ts';
+import type { Circumstances } from './network-findings.ts';
+import { hasPath, pathFindings } from './path-findings.ts';
+import { statusFindings, unappliedFindings } from './peer-findings.ts';
 import { probe } from './probe.ts';
 import { floatingTargets, listenerTargets, publicNames, publicTargets } from './targets.ts';
 import type { Settings, Target } from './targets.ts';
 
 /*
- * `sailring doctor` tests a site as its clients reach it. It works in three steps, each of which runs its queries
- * concurrently under `cliLimits.doctorTimeoutMs`: it reads the file and the peer of this host, then DNS and the other
- * peers, and then it probes every socket that these have named.
+ * `sailring doctor` prints the problems of the cluster overview, as `sailring status` does, and adds the checks that a
+ * peer cannot make: the files on disk, the DNS name, the public address, and a real request to each listener of this
+ * host. It reads the file and the peer, then DNS, and then it probes the sockets. Each step runs its queries
+ * concurrently under `cliLimits.doctorTimeoutMs`.
  */
 
-/** Runs `sailring doctor`. Returns 1 if a check has failed, or else 0. */
+/** Runs `sailring doctor`. Returns 1 if a check has failed or `status --check` would not exit with 0, or else 0. */
 export async function doctor(options: AdminOptions, out: CliOutput): Promise<number> {
   const file = options.config ?? defaultConfigFile;
   const [ofFile, peer] = await Promise.all([fileFindings(file), queryOwnPeer(options)]);
   const loaded = loadConfig(file);
+  const onDisk = loaded.ok ? (shownConfig(loaded.config) as Settings) : undefined;
   // The file may be invalid, or need environment variables that only the service has.
-  const settings = loaded.ok ? (shownConfig(loaded.config) as Settings) : peer.running;
+  const settings = onDisk ?? peer.running;
   const checks = [
     ...ofFile,
-    ...(await ownPeerFindings(peer, settings)),
-    ...(settings === undefined ? [] : await siteFindings(settings, peer, options)),
+    ...unappliedFindings(peer, onDisk, await digestOnDisk(settings)),
+    ...statusFindings(peer),
+    ...pathFindings(peer, settings),
+    ...(settings === undefined ? [] : await siteFindings(settings, peer)),
   ];
-  const isOk = checks.every(({ result }) => result !== 'failed');
-  const lines = options.json === true ? [JSON.stringify({ ok: isOk, checks })] : checks.map(lineOf);
-  out.out(`${lines.join('\n')}\n`);
-  return isOk ? 0 : 1;
-}
-
-function lineOf({ result, check, text, remedy }: Finding): string {
-  const word = result === 'ok' || result === 'skipped' ? result : result.toUpperCase();
-  return visible(
-    `${word.padEnd(7)}  ${check}: ${text}${remedy === undefined ? '' : `; ${remedy}`}`,
-  );
+  const verdict = verdictOf(checks);
+  out.out(`${options.json === true ? JSON.stringify(verdict) : textOf(checks)}\n`);
+  return verdict.ok ? 0 : 1;
 }
 
 async function fileFindings(file: string): Promise<Finding[]> {
@@ -82,69 +77,28 @@ async function digestOnDisk(settings: Settings | undefined): Promise<string | un
   );
 }
 
-async function ownPeerFindings(
-  { status, overview }: OwnPeer,
-  settings: Settings | undefined,
-): Promise<Finding[]> {
-  if (status.body?.rules === undefined) return [finding('failed', 'peer', status.error)];
-  const found = [
-    finding('ok', 'peer', `${status.body.name} is running and ${status.body.state}`),
-    ...gossipFindings(status.body, await digestOnDisk(settings)),
-  ];
-  if (overview === undefined) return found;
-  const { severity, summary } = overview;
-  const result = severity === 'critical' ? 'failed' : severity;
-  const remedy = result === 'ok' ? undefined : 'run "sailring status"';
-  return [...found, finding(result, 'status', summary, remedy), ...engineFindings(overview)];
-}
-
-async function siteFindings(
-  settings: Settings,
-  peer: OwnPeer,
-  options: AdminOptions,
-): Promise<Finding[]> {
-  const [resolved, { others, found }] = await Promise.all([
-    resolveNames(settings),
-    comparePeers(settings, peer, options),
-  ]);
-  const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map((a) => a.address));
-  const targets = [
-    ...publicTargets(settings, resolved, own),
-    ...floatingTargets(settings),
-    ...listenerTargets(settings),
-    ...others.flatMap((other) => listenerTargets(other.settings, other.host)),
-  ];
-  const probed = await Promise.all(targets.map((each) => targetFindings(each, peer.overview)));
+async function siteFindings(settings: Settings, peer: OwnPeer): Promise<Finding[]> {
+  const { overview, status } = peer;
+  const resolved = await resolveNames(settings);
+  const own = Object.values(networkInterfaces())
+    .flatMap((all = []) => all)
+    .map(({ address }) => canonicalHost(address));
+  const shared = [...publicTargets(settings, resolved, own), ...floatingTargets(settings)];
+  const targets = [...shared.filter((it) => !hasPath(it, overview)), ...listenerTargets(settings)];
+  const isResting = status.body !== undefined && status.body.state !== 'ready';
+  const probed = await Promise.all(
+    targets.map((it) =>
+      targetFindings(it, { isLocal: own.includes(canonicalHost(it.address)), isResting, overview }),
+    ),
+  );
   const floating = settings.sip.floating?.public ?? [];
   const ofDns = [...resolved].map(([name, addresses]) => dnsFinding(name, addresses, floating));
   const ofListeners = probed.filter((_, at) => targets[at]!.place === 'listener');
   // A peer that is down is one finding, and not one more for each of its listeners.
   const isDown =
-    peer.status.body === undefined && ofListeners.every(([first]) => first!.result === 'failed');
+    status.body === undefined && ofListeners.every(([first]) => first!.result === 'failed');
   const shown = isDown ? probed.filter((each) => !ofListeners.includes(each)) : probed;
-  return [...found, ...ofDns, ...shown.flat()];
-}
-
-async function comparePeers(
-  settings: Settings,
-  { overview, running }: OwnPeer,
-  options: AdminOptions,
-): Promise<{ others: OtherPeer[]; found: Finding[] }> {
-  const others: OtherPeer[] = [];
-  const living = overview?.peers.filter(({ processes }) => processes > 0) ?? [];
-  const found = living.map(async (row) => {
-    const skipped = (text: string): Finding => finding('skipped', `settings ${row.name}`, text);
-    if (row.version !== packageVersion()) return skipped('it runs another release');
-    if (row.name === running?.name) return settingsFinding(settings, running);
-    const other = await queryOtherPeer(row, settings, options);
-    if (typeof other === 'string') return skipped(other);
-    others.push(other);
-    return settingsFinding(settings, other.settings);
-  });
-  return {
-    found: await Promise.all(found),
-    others: others.sort((a, b) => a.settings.name.localeCompare(b.settings.name)),
-  };
+  return [...ofDns, ...shown.flat()];
 }
 
 /** Clients do not have the hosts file of this machine, so it counts only for a name that DNS does not know. */
@@ -171,11 +125,12 @@ async function resolveNames(settings: Settings): Promise<Map<string, readonly st
   return resolved;
 }
 
-async function targetFindings(target: Target, overview: Overview | undefined): Promise<Finding[]> {
+async function targetFindings(target: Target, known: Circumstances): Promise<Finding[]> {
   const outcome = await probe(target, cliLimits.doctorTimeoutMs);
-  const found = probeFinding(target, outcome, overview);
+  const found = probeFinding(target, outcome, known);
   // A router without hairpinning may respond itself, with a certificate of its own.
-  if (outcome.served === undefined || found.result === 'skipped') return [found];
+  const isForeign = target.place === 'outside' && found.result === 'skipped';
+  if (outcome.served === undefined || isForeign) return [found];
   const onDisk = await Promise.all((target.files ?? []).map(fingerprintIn));
   return [found, certificateFinding(target, outcome.served, onDisk.flat(), Date.now())];
 }

@@ -8,7 +8,7 @@ import { acceptLimits } from '../../io/accept/limits.ts';
 import { checkSipServer } from '../../io/sip-server-identity.ts';
 import { finding, type Finding } from './finding.ts';
 import type { Outcome, Served } from './probe.ts';
-import { socketText, type Target } from './targets.ts';
+import { serverRestriction, socketText, type Target } from './targets.ts';
 
 const errorTexts: Readonly<Record<string, string>> = {
   timeout: 'no response',
@@ -20,26 +20,48 @@ const errorTexts: Readonly<Record<string, string>> = {
 
 const remedies: Readonly<Record<Target['place'], string>> = {
   listener: 'start the peer, or restart it if you have changed its listeners',
-  peer: 'run "sailring doctor" on that host, and check its firewall',
   floating: 'check that keepalived and the peer run on each host, and that the port is open',
   public: 'forward this port to the listener, or correct sip.publicAddress or advertise',
   outside: 'test it from outside, because a NAT or an allow list may block this host',
 };
 
+/** The facts that decide what the outcome of a probe proves. */
+export interface Circumstances {
+  /** Whether this host has the probed address, so that the probe has bypassed its firewall. */
+  readonly isLocal: boolean;
+  /** Whether the peer of this host is joining or draining, and therefore rejects new calls on purpose. */
+  readonly isResting: boolean;
+  readonly overview?: Overview | undefined;
+}
+
 /** Judges the outcome of a probe. */
-export function probeFinding(target: Target, outcome: Outcome, overview?: Overview): Finding {
-  const { place, transport, restriction = '' } = target;
+export function probeFinding(target: Target, outcome: Outcome, known: Circumstances): Finding {
+  const { place, restriction = '' } = target;
   const check = `${target.label} ${socketText(target)}`;
   const { status, error } = outcome;
-  if (error !== undefined) return errorFinding(check, place, error, otherHolder(target, overview));
-  if (status === undefined)
-    return finding('ok', check, `connected; no request was sent, because ${restriction}`);
-  const text = `OPTIONS got ${status}`;
-  const isHttp = transport.startsWith('http');
-  if (status < 400) return finding('ok', check, text);
-  if (status === 503 && !isHttp) {
-    // One peer that is not ready, for example during a drain, is no outage.
-    const result = place === 'listener' || place === 'peer' ? 'warning' : 'failed';
+  if (error !== undefined) return errorFinding(check, target, error, known.overview);
+  if (status !== undefined && status >= 400) return rejectionFinding(check, target, status, known);
+  const text =
+    status === undefined
+      ? `connected from this host; no request was sent, because ${restriction}`
+      : `OPTIONS from this host got ${status}`;
+  if (place === 'listener' || !known.isLocal) return finding('ok', check, text);
+  const bypass = `${text}, but this host has the address, so its firewall was not tested`;
+  return finding('skipped', check, bypass, 'test the address from another host');
+}
+
+function rejectionFinding(
+  check: string,
+  { place, transport }: Target,
+  status: number,
+  { isResting }: Circumstances,
+): Finding {
+  const text = `OPTIONS from this host got ${status}`;
+  if (status === 503 && !transport.startsWith('http')) {
+    if (place === 'listener' && isResting)
+      return finding('skipped', check, `${text}, because the peer is joining or draining`);
+    // One peer that is not ready is no outage.
+    const result = place === 'listener' ? 'warning' : 'failed';
     return finding(result, check, `${text}: no new calls are accepted`, 'run "sailring status"');
   }
   if (place === 'outside') return finding('skipped', check, text, remedies.outside);
@@ -53,20 +75,27 @@ function otherHolder({ address }: Target, overview: Overview | undefined): strin
 }
 
 /** A firewall that admits only carriers drops the probes of other hosts, so their silence alone proves nothing. */
-function errorFinding(
-  check: string,
-  place: Target['place'],
-  error: string,
-  holder: string | undefined,
-): Finding {
+function errorFinding(check: string, target: Target, error: string, overview?: Overview): Finding {
+  const { place, restriction } = target;
   const text = errorTexts[error] ?? error;
   const isDropped = error === 'timeout' || error === 'EHOSTUNREACH';
-  if (place === 'floating' && isDropped && holder !== undefined) {
-    const remedy = `run "sailring doctor" on ${holder}, and check its firewall`;
-    return finding('skipped', check, `${text}, although ${holder} has the address`, remedy);
-  }
-  const isUnknown = place === 'outside' || (place === 'peer' && isDropped);
-  return finding(isUnknown ? 'skipped' : 'failed', check, text, remedies[place]);
+  const holder = place === 'floating' && isDropped ? otherHolder(target, overview) : undefined;
+  if (holder === undefined)
+    return finding(place === 'outside' ? 'skipped' : 'failed', check, text, remedies[place]);
+  const silence = `${text}, although ${holder} has the address`;
+  return restriction === serverRestriction
+    ? finding(
+        'warning',
+        check,
+        silence,
+        `open the port on ${holder} for the hosts of all SIP servers`,
+      )
+    : finding(
+        'skipped',
+        check,
+        silence,
+        `open the port on ${holder}, unless it admits only clients`,
+      );
 }
 
 /** Only public CAs embed Certificate Transparency timestamps (RFC 6962 section 3.3). */

@@ -1,108 +1,93 @@
+import type { ApiBody } from '../../admin/index.ts';
 import type { Overview } from '../../admin/overview/shape.ts';
-import type { PeerStatus } from '../../admin/status.ts';
-import { isRecord } from '../../base/is-record.ts';
-import { finding, type Finding } from './finding.ts';
+import { sharedDigests } from '../../config/shared-settings.ts';
+import { packageVersion } from '../package.ts';
+import { severityOf } from '../status/status.ts';
+import type { OwnPeer } from './cluster.ts';
+import { finding, statusCheck, type Finding } from './finding.ts';
 import type { Settings } from './targets.ts';
 
-/** The keys that must be equal on all peers, and whose values the peers do not compare by gossip. */
-const sharedKeys = [
-  ...['sip.fallbackKey', 'sip.floating', 'sip.sourceHeader', 'sip.registrationAffinity'],
-  ...['sip.protection.ban', 'trunks', 'application.proxyKeep', 'rules.mergeSimilarKeys'],
-  ...['http.contextRoots', 'http.sessionIds', 'http.affinityKeys', 'http.overload.enabled'],
-  'http.hashBalanceFactor',
-];
+const results = { ok: 'ok', warning: 'warning', critical: 'failed' } as const;
 
-/** A key has no effect on a peer that does not serve its protocol. */
-function isUsed(key: string, { sip, http, application }: Settings): boolean {
-  if (key.startsWith('rules.')) return true;
-  if (key.startsWith('application.')) return application?.kind === 'upstream';
-  return (key.startsWith('http.') ? http : sip).listeners.length > 0;
+/** Repeats the findings of `sailring status`, without judging them again. */
+export function statusFindings({ status: { body: status, error }, overview }: OwnPeer): Finding[] {
+  if (status?.rules === undefined) return [finding('failed', 'peer', error)];
+  const peer = finding('ok', 'peer', `${status.name} is running and ${status.state}`);
+  if (overview === undefined) return [peer, withoutOverview(status)];
+  const reasons = status.state === 'ready' ? status.reasons : [];
+  const found = [
+    ...overview.problems.map((it) =>
+      finding(results[it.severity], statusCheck, it.text, it.advice),
+    ),
+    ...reasons.map((it) => finding('warning', statusCheck, `NOT READY: ${status.name}: ${it}`)),
+  ];
+  if (found.length === 0) found.push(finding('ok', statusCheck, overview.summary));
+  return [peer, ...found, ...comparisonFindings(overview)];
 }
 
-function valueText(key: string, settings: Settings): string {
-  const value = key
-    .split('.')
-    .reduce<unknown>((inner, name) => (isRecord(inner) ? inner[name] : undefined), settings);
-  // The paths of a trunk's TLS files may differ between hosts.
-  const isPath = (name: string): boolean => ['ca', 'certificate', 'key'].includes(name);
-  return JSON.stringify(value ?? false, (name, inner: unknown) =>
-    isPath(name) ? undefined : inner,
-  );
+function withoutOverview(status: ApiBody<'Status'>): Finding {
+  const severity = severityOf({ status, overview: undefined });
+  const text = `${status.name} has sent no overview of the cluster`;
+  return severity === 'ok'
+    ? finding('skipped', statusCheck, text)
+    : finding(
+        results[severity],
+        statusCheck,
+        `${text}, but has problems`,
+        'Run "sailring status".',
+      );
 }
 
-/** Neither the order of the engines nor the addresses of the listeners affect the media of a call. */
-function mediaDifferences(own: Settings, running: Settings): string[] {
-  const values: Record<string, (settings: Settings) => string[]> = {
-    'media.engines': ({ media }) =>
-      media?.engines.map(({ name, address, weight }) => `${name} ${address} ${weight}`) ?? [],
-    'media.interfaces': (settings) => [valueText('media.interfaces', settings)],
-    'media.followSource': ({ media }) => [String(media?.followSource ?? false)],
-    'pools.*.media': ({ pools = {} }) =>
-      Object.entries(pools).flatMap(([name, { media = 'rtp' }]) =>
-        media === 'rtp' ? [] : `${name} ${media}`,
-      ),
-    'sip.listeners[].media': ({ sip }) =>
-      sip.listeners.flatMap(({ transport, media }) =>
-        media === undefined ? [] : `${transport} ${media}`,
-      ),
-  };
-  return Object.entries(values)
-    .filter(([, read]) => read(own).sort().join() !== read(running).sort().join())
-    .map(([key]) => key);
-}
-
-/** Reports each media engine as the running peers see it. */
-export function engineFindings({ engines = [], problems }: Overview): Finding[] {
-  return engines.map(({ name, address, state, cause }) => {
-    const check = `media engine ${name}`;
-    const problem = problems.find(({ kind, subject }) => kind === 'media' && subject === name);
-    const remedy = problem?.advice?.replace(/^./u, (first) => first.toLowerCase());
-    if (problem !== undefined)
-      return finding(state === 'down' ? 'failed' : 'warning', check, cause ?? state, remedy);
-    return state === 'unknown'
-      ? finding('skipped', check, 'no health check has ended yet')
-      : finding('ok', check, `${address} is ${state}`);
-  });
-}
-
-/** Compares the settings of this host with those that a peer runs, which may be the peer of this host. */
-export function settingsFinding(own: Settings, running: Settings): Finding {
-  const check = `settings ${running.name}`;
-  const keys = sharedKeys.filter(
-    (key) =>
-      isUsed(key, own) && isUsed(key, running) && valueText(key, own) !== valueText(key, running),
-  );
-  if (isUsed('media', own) && isUsed('media', running))
-    keys.push(...mediaDifferences(own, running));
-  if (keys.length === 0)
-    return finding('ok', check, 'the shared settings equal those of this host');
-  const text = `it runs with other values than the file of this host: ${keys.join(', ')}`;
-  return finding('failed', check, text, 'give all peers the same values, and restart them');
+/** Says how far the peers have compared their shared settings. A lasting difference is among the problems. */
+function comparisonFindings({ peer, peers, settings, problems }: Overview): Finding[] {
+  if (peers.filter(({ processes }) => processes > 0).length < 2) return [];
+  const skipped = (text: string): Finding[] => [finding('skipped', 'settings', text)];
+  if (settings === undefined) return skipped(`the release of ${peer} does not compare them`);
+  const { differingKeys, notCompared } = settings;
+  if (problems.some(({ kind }) => kind === 'settings')) return [];
+  if (differingKeys.length > 0)
+    return skipped(
+      `the peers differ in ${differingKeys.join(', ')}, but a deployment may be under way`,
+    );
+  if (notCompared.length > 0) return skipped(`no comparable report from ${notCompared.join(', ')}`);
+  return [finding('ok', 'settings', 'all running peers have the same shared settings')];
 }
 
 /**
- * Reports the differences that the peer has found by gossip.
+ * Finds edits of the files that the peer has not loaded.
  *
- * @param fileDigest the announced digest of the rule file on disk
+ * @param rulesDigest the announced digest of the rule file on disk
  */
-export function gossipFindings(
-  { name, rules, differences }: Pick<PeerStatus, 'name' | 'rules' | 'differences'>,
-  fileDigest: string | undefined,
+export function unappliedFindings(
+  { status: { body: status }, overview, running }: OwnPeer,
+  onDisk: Settings | undefined,
+  rulesDigest: string | undefined,
 ): Finding[] {
-  const found = differences.map(({ peer, text, isHarmful }) =>
-    finding(isHarmful ? 'failed' : 'warning', 'peers', `${peer} ${text}`),
+  if (status?.rules === undefined) return [];
+  const { name, rules } = status;
+  const warning = (check: string, what: string): Finding =>
+    finding('warning', check, `${name} runs ${what}`, 'run "sailring reload"');
+  // Another release has other defaults than those with which this command has read the file.
+  const isSameRelease = overview?.peers.some(
+    (it) => it.name === name && it.version === packageVersion(),
   );
-  if (found.length === 0)
-    found.push(finding('ok', 'peers', 'no mismatch of keys, links, clocks or pools'));
-  if (rules.odd.length > 0) {
-    const text = `the rules of ${rules.odd.join(', ')} differ from those of the cluster`;
-    const remedy =
-      'install the same rule file and prefix table on all peers, and run "sailring reload"';
-    return [...found, finding('failed', 'rules', text, remedy)];
-  }
-  if (rules.source !== 'cluster' && fileDigest !== undefined && fileDigest !== rules.digest) {
-    const text = `${name} runs other rules than those in its rule file or prefix table`;
-    return [...found, finding('warning', 'rules', text, 'run "sailring reload"')];
-  }
-  return [...found, finding('ok', 'rules', `all ready peers run the same rules (${rules.digest})`)];
+  const keys = isSameRelease === true ? editedKeys(onDisk, running) : [];
+  const hasOtherRules =
+    rules.source !== 'cluster' && (rulesDigest ?? rules.digest) !== rules.digest;
+  return [
+    ...(keys.length > 0
+      ? [warning(`settings ${name}`, `with other values than its file: ${keys.join(', ')}`)]
+      : []),
+    ...(hasOtherRules
+      ? [warning('rules', 'other rules than those in its rule file or prefix table')]
+      : []),
+  ];
+}
+
+function editedKeys(onDisk: Settings | undefined, running: Settings | undefined): string[] {
+  if (onDisk === undefined || running === undefined) return [];
+  const loaded = sharedDigests(running);
+  return Object.entries(sharedDigests(onDisk))
+    .filter(([key, digest]) => (loaded[key] ?? digest) !== digest)
+    .map(([key]) => key);
 }

@@ -11,13 +11,13 @@ import type { Config, SipListenerConfig } from '../../config/config.ts';
 import { listenerNames } from '../../io/sip/listener-names.ts';
 
 /** A configuration as `GET /config` shows it, where `advertise` still has its transport prefix. */
-export type Settings = Pick<Config, 'name' | 'sip' | 'http' | 'admin' | 'rules' | 'trunks'> &
-  Partial<Pick<Config, 'application' | 'media' | 'pools'>>;
+export type Settings = Pick<Config, 'name' | 'sip' | 'http' | 'rules'> &
+  Partial<Pick<Config, 'application'>> & { readonly cluster: Partial<Config['cluster']> };
 
 /** A socket to which the doctor sends one probe. */
 export interface Target {
-  /** `listener`: of this host; `peer`: of another host; `outside`: a public address of a router or load balancer. */
-  readonly place: 'listener' | 'peer' | 'floating' | 'public' | 'outside';
+  /** `listener`: of this host; `outside`: a public address of a router or load balancer. */
+  readonly place: 'listener' | 'floating' | 'public' | 'outside';
   readonly label: string;
   readonly transport: SipListenerConfig['transport'] | 'http' | 'https';
   readonly address: string;
@@ -53,7 +53,7 @@ function socketOf({ address, port, tls, proxyProtocol }: Listener) {
 
 export const certificateRestriction = 'it requires a client certificate';
 const proxyRestriction = 'it expects the PROXY protocol';
-const serverRestriction = 'it is for your SIP servers only';
+export const serverRestriction = 'it is for your SIP servers only';
 
 function certificateNames(host: string | undefined, { aliases }: Settings['sip']): string[] {
   if (host === undefined || isIP(host) !== 0) return [];
@@ -98,15 +98,21 @@ function endpointsOf(settings: Settings): Endpoint[] {
   ].filter(({ target }) => target.port !== 0);
 }
 
-/** Returns the listeners of this host, or with `host` those of another peer that this host can reach. */
-export function listenerTargets(settings: Settings, host?: string): Target[] {
-  return endpointsOf(settings).flatMap(({ target }): Target[] => {
+/** Returns the listeners of this host. */
+export function listenerTargets(settings: Settings): Target[] {
+  return endpointsOf(settings).map(({ target }) => {
     // A socket on `::` accepts IPv4 too, and some hosts have no IPv6 loopback address.
-    const address = isWildcard(target.address) ? (host ?? '127.0.0.1') : target.address;
-    const own = { ...target, address, label: settings.name };
-    if (host === undefined) return [{ ...own, place: 'listener' }];
-    return isLoopback(address) && !isLoopback(host) ? [] : [{ ...own, place: 'peer', files: [] }];
+    const address = isWildcard(target.address) ? '127.0.0.1' : target.address;
+    return { ...target, address, label: settings.name, place: 'listener' };
   });
+}
+
+/** Returns the listeners that other hosts can reach at an address of this host alone. */
+export function exposedListeners(settings: Settings): Endpoint['target'][] {
+  const floating = floatingTargets(settings).map(({ address }) => canonicalHost(address));
+  return endpointsOf(settings)
+    .map(({ target }) => target)
+    .filter(({ address }) => !isLoopback(address) && !floating.includes(canonicalHost(address)));
 }
 
 /** Returns each listener that clients reach at a floating address, and the floating address of the SIP servers. */

@@ -82,7 +82,7 @@ async function query(client: AdminClient): Promise<Snapshot | undefined> {
 }
 
 /** An older peer has no overview, so its severity comes from its own warnings and members. */
-function severityOf({ status, overview }: Snapshot): Severity {
+export function severityOf({ status, overview }: Snapshot): Severity {
   const { reasons = [], warnings = [] } = status as Partial<Snapshot['status']>;
   const isUnready = status.state === 'ready' && reasons.length > 0;
   if (overview !== undefined)

@@ -68,7 +68,7 @@ it('sailring doctor judges real peers', async (t) => {
   await t.test('a peer that is down', async () => {
     const { exitCode, problems } = await doctor();
     assert.equal(exitCode, 1);
-    assert.match(problems, /^failed peer: cannot reach the admin server.*$/u);
+    assert.match(problems, /^failed peer: cannot reach the admin server.*\nskipped paths: .*$/u);
   });
 
   // The helper waits at an admin port of its own choice, so the file takes that port.
@@ -80,7 +80,7 @@ it('sailring doctor judges real peers', async (t) => {
   await t.test('a healthy peer', async () => {
     const { exitCode, lines, problems } = await doctor();
     assert.deepEqual({ exitCode, problems }, { exitCode: 0, problems: '' });
-    assert.equal(lines.filter((line) => line.endsWith('OPTIONS got 200')).length, 7);
+    assert.equal(lines.filter((line) => line.endsWith('OPTIONS from this host got 200')).length, 7);
     assert.equal(lines.filter((line) => line.startsWith('ok certificate')).length, 4);
     assert.equal((await doctor()).problems, '', 'the probes have caused no problem');
   });
@@ -89,6 +89,12 @@ it('sailring doctor judges real peers', async (t) => {
     const dead = { transport: 'tcp', port: closedPort };
     const { problems } = await doctor({ sip: { listeners: [...listeners, dead] } });
     assert.equal(problems, `failed peer-1 tcp 127.0.0.1:${closedPort}: connection refused`);
+  });
+
+  await t.test('an edit of the file that the peer has not loaded', async () => {
+    const { exitCode, problems } = await doctor({ sip: { listeners, sourceHeader: 'X-Real-IP' } });
+    assert.equal(exitCode, 0);
+    assert.match(problems, /^warning settings peer-1: .*its file: sip\.sourceHeader$/u);
   });
 
   await t.test('a certificate on disk that has expired and is not the served one', async () => {
@@ -101,7 +107,10 @@ it('sailring doctor judges real peers', async (t) => {
   await t.test('different rules', async () => {
     await startPeerHere(t, 'peer-2', { gossip: { seeds: [first.gossip] }, rules: { file: rules } });
     await ringOf([host], 2);
-    await asked(async () => (await doctor()).problems.includes('failed rules: the rules of peer-'));
+    await asked(async () =>
+      /^warning status: .*the rules of peer-/mu.test((await doctor()).problems),
+    );
+    assert.equal((await doctor()).exitCode, 1);
   });
 });
 

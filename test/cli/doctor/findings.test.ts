@@ -1,24 +1,29 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { describe, it } from 'node:test';
+import type { Overview, PathOverview } from '../../../src/admin/overview/shape.ts';
+import type { OwnPeer } from '../../../src/cli/doctor/cluster.ts';
+import { finding, textOf, verdictOf, type Finding } from '../../../src/cli/doctor/finding.ts';
 import {
   certificateFinding,
   dnsFinding,
   probeFinding,
 } from '../../../src/cli/doctor/network-findings.ts';
-import { settingsFinding } from '../../../src/cli/doctor/peer-findings.ts';
+import { hasPath, pathFindings } from '../../../src/cli/doctor/path-findings.ts';
+import { statusFindings } from '../../../src/cli/doctor/peer-findings.ts';
 import type { Outcome } from '../../../src/cli/doctor/probe.ts';
 import {
   floatingTargets,
   listenerTargets,
   publicTargets,
+  serverRestriction,
   socketText,
   type Settings,
   type Target,
 } from '../../../src/cli/doctor/targets.ts';
 import { objectIdentifier, octets } from '../../../src/config/der.ts';
 import { parseConfig, shownConfig } from '../../../src/config/index.ts';
-import { overviewWith } from '../../support/overview.ts';
+import { overviewWith, peerWith } from '../../support/overview.ts';
 import { issue } from './certificates.ts';
 
 function settingsOf(sections: object): Settings {
@@ -60,13 +65,6 @@ describe('the targets of the doctor', () => {
     ]);
   });
 
-  it('leave out the loopback listeners of another host', () => {
-    assert.deepEqual(texts(listenerTargets(site, '192.0.2.12')), [
-      'peer udp 192.0.2.12:5060',
-      'peer tcp 192.0.2.12:5060',
-    ]);
-  });
-
   it('include each public socket once, with the transport of its clients', () => {
     assert.deepEqual(texts(publicTargets(site, resolved('192.0.2.10'), [])), [
       'public wss 192.0.2.10:443',
@@ -86,12 +84,12 @@ describe('the targets of the doctor', () => {
 });
 
 describe('the finding of a probe', () => {
+  const remote = { isLocal: false, isResting: false };
   const cases: [Target['place'], Outcome, string, holders?: string[]][] = [
     ['listener', { status: 200 }, 'ok'],
     ['listener', { status: 503 }, 'warning'],
     ['listener', { error: 'timeout' }, 'failed'],
-    ['peer', { error: 'timeout' }, 'skipped'],
-    ['peer', { error: 'ECONNREFUSED' }, 'failed'],
+    ['floating', { status: 200 }, 'ok'],
     ['floating', { status: 503 }, 'failed'],
     ['floating', { error: 'timeout' }, 'failed'],
     ['floating', { error: 'timeout' }, 'skipped', ['peer-2']],
@@ -108,10 +106,31 @@ describe('the finding of a probe', () => {
       const other = { address: '::2', state: 'up', severity: 'ok', holders: ['peer-4'] } as const;
       const addresses = [other, { ...other, address: target.address, state, holders }];
       const overview = overviewWith({ floating: { addresses, moves: [] } });
-      const found = probeFinding({ ...target, place }, outcome, overview);
+      const found = probeFinding({ ...target, place }, outcome, { ...remote, overview });
       assert.equal(found.result, result);
       assert.equal(found.remedy === undefined, result === 'ok');
     });
+
+  it('is skipped if the probe of a shared address has bypassed the firewall', () => {
+    const results = (['listener', 'floating', 'public'] as const).map(
+      (place) =>
+        probeFinding({ ...target, place }, { status: 200 }, { ...remote, isLocal: true }).result,
+    );
+    assert.deepEqual(results, ['ok', 'skipped', 'skipped']);
+  });
+
+  it('is no warning for the 503 of a draining peer', () => {
+    const found = probeFinding(target, { status: 503 }, { isLocal: true, isResting: true });
+    assert.equal(found.result, 'skipped');
+  });
+
+  it("is a warning if the holder drops the port of the servers' outbound proxy", () => {
+    const row = { address: '::1', state: 'up', severity: 'ok', holders: ['peer-2'] } as const;
+    const overview = overviewWith({ floating: { addresses: [row], moves: [] } });
+    const proxy = { ...target, place: 'floating', restriction: serverRestriction } as const;
+    const found = probeFinding(proxy, { error: 'timeout' }, { ...remote, overview });
+    assert.equal(found.result, 'warning');
+  });
 });
 
 describe('the finding of a certificate', () => {
@@ -182,30 +201,92 @@ describe('the finding of a DNS name', () => {
     });
 });
 
-describe('the finding of settings', () => {
-  const listeners = [{ transport: 'udp' }];
-  const own = settingsOf({ sip: { listeners, sourceHeader: 'X-Real-IP' } });
+const peers = [1, 2].map((n) => peerWith({ name: `peer-${n}`, address: `192.0.2.${n}:7947` }));
+const linesOf = (found: Finding[]) => found.map((it) => `${it.result} ${it.check}: ${it.text}`);
 
-  it('names the keys that differ', () => {
-    const found = settingsFinding(own, settingsOf({ sip: { listeners } }));
-    assert.match(`${found.result} ${found.text}`, /^failed .*: sip\.sourceHeader$/u);
+function ownPeer(changes: Partial<Overview>, running?: Settings): OwnPeer {
+  const body = { name: 'peer-1', state: 'ready', rules: {}, reasons: [] };
+  const status = { body, error: '' } as unknown as OwnPeer['status'];
+  return { status, overview: overviewWith({ peers, ...changes }), running };
+}
+
+describe('the findings of the status', () => {
+  it('repeat each problem with its text, advice and severity', () => {
+    const problems = [
+      { severity: 'critical', kind: 'peer', subject: 'a', text: 'a DOWN', advice: 'Start it.' },
+      { severity: 'warning', kind: 'settings', subject: 'b', text: 'b differs' },
+    ] as const;
+    const settings = { differingKeys: ['trunks'], notCompared: [] };
+    assert.deepEqual(statusFindings(ownPeer({ problems, settings })).slice(1), [
+      { result: 'failed', check: 'status', text: 'a DOWN', remedy: 'Start it.' },
+      { result: 'warning', check: 'status', text: 'b differs' },
+    ]);
   });
 
-  it('compares the media settings, but not the order of the engines', () => {
-    const engines = [1, 2].map((port) => ({ name: `rtp-${port}`, address: `127.0.0.1:${port}` }));
-    const one = settingsOf({ sip: { listeners }, media: { engines } });
-    const other = settingsOf({
-      sip: { listeners: [{ transport: 'udp', media: 'srtp' }] },
-      pools: { default: { media: 'none' } },
-      media: { engines: engines.toReversed() },
+  it('call the settings equal only if all peers were compared', () => {
+    const equal = { differingKeys: [], notCompared: [] };
+    const results = [
+      { settings: equal },
+      { settings: { ...equal, differingKeys: ['trunks'] } },
+      { settings: { ...equal, notCompared: ['peer-2'] } },
+      {},
+    ].map((changes) => statusFindings(ownPeer(changes)).at(-1)!.result);
+    assert.deepEqual(results, ['ok', 'skipped', 'skipped', 'skipped']);
+  });
+});
+
+describe('the findings of the paths', () => {
+  const listeners = ['udp', 'tcp'].map((transport) => ({ transport, address: '0.0.0.0' }));
+  const site = settingsOf({ sip: { listeners, publicAddress: '192.0.2.1:5060' } });
+  const open: PathOverview = {
+    ...{ peer: 'peer-1', role: 'client', transport: 'udp', address: '192.0.2.1:5060' },
+    ...{ isFloating: false, state: 'open', reachedFrom: ['peer-2'] },
+  };
+  const lines = (changes: Partial<Overview>, running = site) =>
+    linesOf(pathFindings(ownPeer(changes, running), site));
+
+  it('pass only for a port that another host reaches', () => {
+    const paths: PathOverview[] = [
+      open,
+      { ...open, transport: 'tcp', state: 'closed', reachedFrom: [] },
+      { ...open, peer: 'peer-2', address: '192.0.2.2:5060', state: 'blocked' },
+    ];
+    assert.deepEqual(lines({ paths }), [
+      'ok paths peer-1: peer-2 can reach udp 192.0.2.1:5060',
+      'skipped paths peer-1: no other host has ever reached tcp 192.0.2.1:5060',
+    ]);
+  });
+
+  it('name the ports without a result, and the reason', () => {
+    const first = (...given: Parameters<typeof lines>) => lines(...given)[0]!;
+    assert.match(lines({ paths: [open] })[1]!, /^skipped paths peer-1: .* probed tcp 5060, /u);
+    assert.match(lines({ paths: [open] })[2]!, /^skipped paths peer-2: .* probed its ports, /u);
+    assert.match(first({ peers: [peers[0]!] }), /^skipped .*only one host$/u);
+    assert.match(first({}, { ...site, cluster: { probePaths: false } }), /^skipped .*is false$/u);
+    assert.match(first({}, { ...site, cluster: {} }), /^skipped .*the release of peer-1/u);
+  });
+
+  it("replace the doctor's own probe of the same socket", () => {
+    const udp = { ...target, transport: 'udp', address: '192.0.2.1', port: 5060 } as const;
+    const overview = overviewWith({ paths: [open] });
+    assert.ok(hasPath(udp, overview));
+    assert.ok(!hasPath({ ...udp, transport: 'tls' }, overview));
+    assert.ok(!hasPath(udp, overviewWith()));
+  });
+});
+
+describe('the verdict', () => {
+  const cases: [Finding['result'], check: string, isOk: boolean, line: string][] = [
+    ['ok', 'file', true, 'OK: 0 failed, 0 warnings, 0 skipped, 2 ok'],
+    ['skipped', 'paths', true, 'INCOMPLETE: 0 failed, 0 warnings, 1 skipped, 1 ok'],
+    ['warning', 'file', true, 'WARNING: 0 failed, 1 warning, 0 skipped, 1 ok'],
+    ['warning', 'status', false, 'WARNING: 0 failed, 1 warning, 0 skipped, 1 ok'],
+    ['failed', 'file', false, 'FAILED: 1 failed, 0 warnings, 0 skipped, 1 ok'],
+  ];
+  for (const [result, check, isOk, line] of cases)
+    it(`is "${line}" for the check ${check}`, () => {
+      const checks = [finding('ok', 'peer', 'text'), finding(result, check, 'text')];
+      assert.equal(textOf(checks).split('\n').at(-1), line);
+      assert.deepEqual(verdictOf(checks), { ok: isOk, isComplete: result !== 'skipped', checks });
     });
-    assert.match(
-      settingsFinding(one, other).text,
-      /: pools\.\*\.media, sip\.listeners\[\]\.media$/u,
-    );
-  });
-
-  it('ignores the SIP keys of a peer that serves only HTTP', () => {
-    assert.equal(settingsFinding(own, settingsOf({ http: { listeners: [{}] } })).result, 'ok');
-  });
 });
