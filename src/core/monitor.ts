@@ -20,7 +20,6 @@ import type {
   ReportQuery,
   ShardReport,
 } from '../diagnostics/overview/report.ts';
-import { SettingsLog } from '../diagnostics/overview/settings-log.ts';
 import { SplitKeys, type Split } from '../diagnostics/overview/split-keys.ts';
 import { StateLog, type Subject } from '../diagnostics/overview/state-log.ts';
 import { RejectionLog } from '../diagnostics/overview/rejection-log.ts';
@@ -28,6 +27,7 @@ import { TrafficLog } from '../diagnostics/overview/traffic-log.ts';
 import { TrafficStates } from '../diagnostics/overview/traffic-states.ts';
 import type { Ban } from '../sip-proxy/bans/ban-list.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import { SettingsLog } from './settings-log.ts';
 import type { SipFeature, StateAge } from './sip-feature.ts';
 import { SiteMonitor } from './site-monitor.ts';
 

@@ -32,9 +32,11 @@ export function pathFindings({ overview, running }: OwnPeer, settings?: Settings
   const living = overview.peers.filter(({ processes }) => processes > 0);
   const hosts = new Set(living.map(({ address }) => parseHostPort(address)?.host));
   const byPeer = Map.groupBy(overview.paths ?? [], ({ peer }) => peer);
-  return living.flatMap(({ name }) => {
+  return living.flatMap(({ name, isReporting }) => {
     const check = `paths ${name}`;
     const paths = byPeer.get(name) ?? [];
+    if (paths.length === 0 && !isReporting)
+      return [finding('skipped', check, 'the peer has sent no report')];
     const isOwn = name === settings?.name;
     const untested = isOwn ? untestedPorts(settings, paths) : paths.length > 0 ? '' : 'its ports';
     if (untested === '') return testedFindings(check, paths);

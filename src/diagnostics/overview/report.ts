@@ -16,7 +16,6 @@ import { overviewLimits } from './limits.ts';
 import type { RegisterReport } from './register-log.ts';
 import type { Rejections } from './rejection-log.ts';
 import type { AbsentSeed } from './seed-watch.ts';
-import type { SettingsReport } from './settings-log.ts';
 import type { Split } from './split-keys.ts';
 import type { OwnErrors, RequestKind, TallyRow } from './tally.ts';
 
@@ -111,6 +110,13 @@ export interface ProbeReport {
   readonly ageMs: number;
   /** The time since a SIP probe last got a 2xx; omitted if this process has seen none. */
   readonly acceptedAgeMs?: number;
+}
+
+export interface SettingsReport {
+  /** A digest of the value of each key that must be equal on all peers; see `config/shared-settings.ts`. */
+  readonly digests: Readonly<Record<string, string>>;
+  /** The time since the process has started, or since a reload has changed any setting. */
+  readonly ageMs: number;
 }
 
 /** The traffic and the findings of one process. */

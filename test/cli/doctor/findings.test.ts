@@ -261,6 +261,7 @@ describe('the findings of the paths', () => {
     const first = (...given: Parameters<typeof lines>) => lines(...given)[0]!;
     assert.match(lines({ paths: [open] })[1]!, /^skipped paths peer-1: .* probed tcp 5060, /u);
     assert.match(lines({ paths: [open] })[2]!, /^skipped paths peer-2: .* probed its ports, /u);
+    assert.match(first({ peers: [peerWith({ isReporting: false })] }), /^skipped .*no report$/u);
     assert.match(first({ peers: [peers[0]!] }), /^skipped .*only one host$/u);
     assert.match(first({}, { ...site, cluster: { probePaths: false } }), /^skipped .*is false$/u);
     assert.match(first({}, { ...site, cluster: {} }), /^skipped .*the release of peer-1/u);

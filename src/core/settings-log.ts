@@ -1,12 +1,7 @@
-import type { Config } from '../../config/index.ts';
-import { sharedDigests, type SharedDigests } from '../../config/shared-settings.ts';
-import { shownConfig } from '../../config/shown.ts';
-
-export interface SettingsReport {
-  readonly digests: SharedDigests;
-  /** The time since the process has started, or since a reload has changed any setting. */
-  readonly ageMs: number;
-}
+import type { Config } from '../config/index.ts';
+import { sharedDigests, type SharedDigests } from '../config/shared-settings.ts';
+import { shownConfig } from '../config/shown.ts';
+import type { SettingsReport } from '../diagnostics/overview/report.ts';
 
 /** Keeps the digests of the settings that must be equal on all peers. `admin/overview/settings.ts` compares them. */
 export class SettingsLog {
