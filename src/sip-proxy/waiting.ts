@@ -1,11 +1,12 @@
+import type { Clock } from '../base/clock.ts';
+import type { Counters } from '../base/counters.ts';
 import { SourceQuota, type Reservation } from '../base/source-quota.ts';
 import { Timer } from '../base/timer.ts';
 import type { SipMessage } from '../sip/index.ts';
 import type { Arrival } from './arrival.ts';
 import { usableVia } from './flows/client-address.ts';
 import { waitLimits } from './limits.ts';
-import { isResuming } from './pause.ts';
-import type { PipelineOptions } from './ports.ts';
+import { isResuming, type PauseOptions } from './pause.ts';
 import { branchOf } from './rewrite/branch.ts';
 
 /*
@@ -62,9 +63,13 @@ interface Line {
   leaving: Entry | undefined;
 }
 
+interface WaitingOptions extends PauseOptions, Pick<Clock, 'now' | 'schedule'> {
+  readonly counters: Counters;
+}
+
 /** All queues of one peer. */
 export class Waiting {
-  readonly #options: PipelineOptions;
+  readonly #options: WaitingOptions;
   readonly #host: QueueHost;
   readonly #queues = new Map<WaitKind, WaitQueue>();
   readonly #timer: Timer;
@@ -72,7 +77,7 @@ export class Waiting {
   #tickDueMs = Infinity;
 
   /** @param guard runs a step, and catches its exceptions */
-  constructor(options: PipelineOptions, guard: (step: () => void) => void) {
+  constructor(options: WaitingOptions, guard: (step: () => void) => void) {
     this.#options = options;
     this.#timer = new Timer(options, () => this.#tick());
     this.#host = { options, guard, startTimer: (nowMs) => this.#startTimer(nowMs) };
@@ -128,7 +133,7 @@ export class Waiting {
 }
 
 interface QueueHost {
-  readonly options: PipelineOptions;
+  readonly options: WaitingOptions;
   readonly guard: (step: () => void) => void;
   readonly startTimer: (nowMs: number) => void;
 }
@@ -282,7 +287,7 @@ function identityOf(message: SipMessage, method = message.method): string {
 }
 
 /** Whether a request has waited during a pause, in which other peers may have served its retransmissions. */
-function isStale({ waiter, isAfterPause }: Entry, options: PipelineOptions): boolean {
+function isStale({ waiter, isAfterPause }: Entry, options: WaitingOptions): boolean {
   const isRepeated = waiter.message.isRequest && waiter.arrival?.transport === 'UDP';
   return isRepeated && !isAfterPause && isResuming(options);
 }
