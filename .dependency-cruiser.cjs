@@ -101,6 +101,8 @@ module.exports = {
           // `doctor` matches the names of a certificate as a peer does.
           '^src/io/sip-server-identity\\.ts$',
           '^src/io/node-internals/non-blocking\\.ts$',
+          // The log files and `dataDir` report a full disk in the same way.
+          '^src/io/write-failure\\.ts$',
           '/limits\\.ts$',
         ],
       },

@@ -18,7 +18,7 @@ const longComputations = [
   'sip/torture-mutations',
   'sim/{gossip,overload}/*',
   'sim/{bans,broken,call-probes,call-records,differing-views,failover,held-keys,http-overload,http-pools,instances}',
-  'sim/{key-schemes,long-ringing,matrix,media-calls,media-engines,overview,paths,polled-rooms,pool-histories,random}',
+  'sim/{key-schemes,long-ringing,matrix,media-calls,media-engines,notices,overview,paths,polled-rooms,pool-histories,random}',
   'sim/{restart,rooms,sessions,shared-state,site-hops,site-status,slow-links,suspicion,trunk-accounts,trunk-limits}',
 ];
 

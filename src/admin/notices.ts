@@ -1,8 +1,8 @@
 import type { Difference } from '../cluster/state/differences.ts';
 import type { PeerStatus } from './status.ts';
 
-/** A problem that a peer has described itself, because the overview has no row for it. */
-export interface Notice {
+/** A mismatch with the rest of the cluster, as a sentence with its advice. */
+export interface ClusterNotice {
   readonly text: string;
   /** Whether it makes the peer unready. `/status` then lists it among the reasons instead of the warnings. */
   readonly isReason?: boolean;
@@ -14,7 +14,12 @@ export interface NoticeParts extends Pick<PeerStatus, 'name' | 'rules'> {
 }
 
 /** Returns a peer's mismatches with the rest of the cluster. The overview finds blocked links itself. */
-export function clusterNotices({ name, rules, minority, differences }: NoticeParts): Notice[] {
+export function clusterNotices({
+  name,
+  rules,
+  minority,
+  differences,
+}: NoticeParts): ClusterNotice[] {
   const odd = rules.isOverdue ? [...new Set([name, ...rules.odd])] : rules.odd;
   return [
     ...(minority === undefined

@@ -5,6 +5,7 @@ import {
   setNonBlocking,
   type StandardStream,
 } from '../io/node-internals/non-blocking.ts';
+import { WriteFailure } from '../io/write-failure.ts';
 import { outputLimits } from './limits.ts';
 import { append, type LogFile } from './log-file.ts';
 
@@ -22,6 +23,8 @@ export class BufferedOutput {
   onRecovered: ((droppedLines: number) => void) | undefined;
   /** Called for the first line that is dropped, and again only after a recovery. */
   onFailing: ((cause: string) => void) | undefined;
+  /** The reason why lines are being dropped, if they are. */
+  readonly failure: WriteFailure;
   readonly #stream: StandardStream | LogFile;
   /** A descriptor of the same pipe whose mode no other process can change. */
   readonly #ownPipe: number | undefined;
@@ -38,6 +41,7 @@ export class BufferedOutput {
 
   constructor(stream: StandardStream | LogFile, counters: Counters) {
     this.#stream = stream;
+    this.failure = new WriteFailure('path' in stream ? stream.path : `/dev/fd/${stream.fd}`);
     this.#ownPipe =
       'fd' in stream && hasNonBlockingMode(stream) ? reopenPipe(stream.fd) : undefined;
     this.#counters = counters;
@@ -50,6 +54,7 @@ export class BufferedOutput {
   write(bytes: Buffer): void {
     if (bytes.length === 0) return;
     if (this.#bufferedBytes + Number(this.#isLineCut) + bytes.length > this.#buffer.length) {
+      this.failure.set({ message: 'the disk or the reader does not keep up' });
       this.#countDropped(bytes, 'buffer-full');
       return;
     }
@@ -119,8 +124,12 @@ export class BufferedOutput {
   }
 
   #failed({ code, message }: NodeJS.ErrnoException): void {
-    if (code !== 'EAGAIN') return this.#dropBuffered(message);
-    this.#retry = setTimeout(() => this.#flush(), outputLimits.retryMs).unref();
+    if (code === 'EAGAIN') {
+      this.#retry = setTimeout(() => this.#flush(), outputLimits.retryMs).unref();
+      return;
+    }
+    this.failure.set({ code, message });
+    this.#dropBuffered(message);
   }
 
   #remove(writtenBytes: number): void {
@@ -153,6 +162,7 @@ export class BufferedOutput {
   }
 
   #reportRecovery(): void {
+    this.failure.clear();
     const lines = this.#unreportedLines;
     if (lines === 0 || this.onRecovered === undefined) return;
     this.#unreportedLines = 0;

@@ -13,6 +13,7 @@ import {
 } from '../cluster/view/index.ts';
 import { formatHostPort } from '../config/address.ts';
 import { overviewLimits } from '../diagnostics/overview/limits.ts';
+import { noticeSentence, type Notice } from '../diagnostics/overview/notice.ts';
 import type {
   BrokenLink,
   LocalKnowledge,
@@ -36,7 +37,7 @@ const { tickMs, sampleMs, historyStepMs, linkDownMs, listedCallsMax } = overview
 /** The facts of a report that the core does not have. */
 export interface ProcessFacts {
   readonly version: string;
-  readonly notices: () => readonly string[];
+  readonly notices: () => readonly Notice[];
   readonly fileError?: () => string | undefined;
 }
 
@@ -141,7 +142,7 @@ export class Monitor {
       ...this.#links(),
       trunks: [],
       ...this.#features.reduce((all, it) => ({ ...all, ...it.report?.(nowMs, forMs) }), {}),
-      notices: this.#facts.notices(),
+      ...this.#notices(),
       ...(hasHistory
         ? { history: this.#traffic.history, trafficChanges: this.#trafficStates.changes }
         : {}),
@@ -181,6 +182,7 @@ export class Monitor {
     const [nowMs, unixMs] = [clock.now(), clock.unixMs()];
     this.#timer.set(nowMs + tickMs - (unixMs % tickMs));
     this.#watchStates();
+    this.#site.gossip.tick(this.#node.membership.members(), nowMs);
     const sample = Math.floor(unixMs / sampleMs);
     if (sample === this.#sample) return;
     const step = Math.floor((this.#sample * sampleMs) / historyStepMs);
@@ -247,6 +249,12 @@ export class Monitor {
           return [name, isOptionalPool(view(), pool) ? 'absent' : health];
         }),
     );
+  }
+
+  #notices(): Pick<PeerReport, 'gossipGaps' | 'findings' | 'notices'> {
+    const [gossipGaps, findings] = [this.#site.gossip.report(), this.#facts.notices()];
+    const ofGaps = gossipGaps.map(({ address }) => `no gossip reaches ${address}`);
+    return { gossipGaps, findings, notices: [...ofGaps, ...findings.map(noticeSentence)] };
   }
 
   #application(): Pick<PeerReport, 'application'> {

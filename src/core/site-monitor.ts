@@ -1,13 +1,16 @@
 import type { ProbeResult } from '../base/health.ts';
 import { isLiving } from '../cluster/view/index.ts';
 import { FloatingLog } from '../diagnostics/overview/floating-log.ts';
+import { GossipWatch } from '../diagnostics/overview/gossip-watch.ts';
+import { overviewLimits } from '../diagnostics/overview/limits.ts';
 import { peerNames } from '../diagnostics/overview/peer-names.ts';
 import { RegisterLog } from '../diagnostics/overview/register-log.ts';
 import type { PeerReport, ProbeReport } from '../diagnostics/overview/report.ts';
 import { SeedWatch } from '../diagnostics/overview/seed-watch.ts';
 import { PathProber } from '../diagnostics/paths/path-prober.ts';
 import { PathWatch } from '../diagnostics/paths/path-watch.ts';
-import { pathRequest, type ProbedPort } from '../diagnostics/paths/ports.ts';
+import { pathRequest, type ProbedPort, type ProbePort } from '../diagnostics/paths/ports.ts';
+import { gossipProfiles } from '../gossip/limits.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { probedPorts } from './probed-ports.ts';
 
@@ -17,6 +20,7 @@ type SiteReport = Pick<PeerReport, 'probes' | 'registers' | 'absentSeeds' | 'flo
 export class SiteMonitor {
   readonly seeds: SeedWatch;
   readonly paths: PathWatch;
+  readonly gossip: GossipWatch;
   readonly #node: ClusterNode;
   readonly #floating = new FloatingLog();
   readonly #registers = new RegisterLog();
@@ -32,7 +36,16 @@ export class SiteMonitor {
       members: () => node.membership.members(),
       ports: (prober) => this.#ports(prober),
     });
-    const prober = new PathProber((port, done) => world.probePort?.(port, done), world.clock.now);
+    const probe: ProbePort = (port, done) => world.probePort?.(port, done);
+    const { silentGossipIntervals, tickMs } = overviewLimits;
+    const { probeIntervalMs } = gossipProfiles[config.gossip.profile];
+    this.gossip = new GossipWatch({
+      self: config.name,
+      probe,
+      packets: () => world.gossip?.remotePackets,
+      silentTicksMin: (silentGossipIntervals * probeIntervalMs) / tickMs,
+    });
+    const prober = new PathProber(probe, world.clock.now);
     dispatcher.serve(pathRequest, ({ from, ports }) => prober.serve(from, ports));
   }
 

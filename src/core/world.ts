@@ -104,6 +104,8 @@ export interface Gossip {
     list(nowMs: number): readonly UnknownSource[];
     isTurnedAway(nowMs: number): boolean;
   };
+  /** The number of valid UDP packets from other hosts; omitted if gossip is simulated. */
+  readonly remotePackets?: number;
   members(): readonly Member[];
   setTags(tags: Member['tags']): void;
   setUserState(bytes: Uint8Array): void;

@@ -18,12 +18,16 @@ export interface CertificatePair {
   readonly cert: Buffer;
   readonly key: Buffer;
   readonly certificate: X509Certificate;
+  /** The CA certificates that follow it in its file. */
+  readonly intermediates: readonly Validity[];
 }
 
 /** A certificate in use, and the file that it was read from. */
 export interface ShownCertificate {
   readonly file: string;
   readonly certificate: Validity;
+  /** The intermediate CAs that must be valid too. Public chains are omitted, because clients may find another path. */
+  readonly intermediates?: readonly Validity[];
   /** The reason why the current certificate or key file cannot be used. It is absent while both files are valid. */
   readonly fault?: string;
 }
@@ -46,6 +50,7 @@ export async function readPairFiles(files: PairFiles): Promise<Read<CertificateP
     cert: certificate.value.content,
     key: key.value.content,
     certificate: chain.value[0]!,
+    intermediates: chain.value.slice(1),
   };
   return { ok: true, value };
 }

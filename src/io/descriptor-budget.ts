@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Logger } from 'pino';
+import type { Notice } from '../diagnostics/overview/notice.ts';
 import { systemClock } from './system-clock.ts';
 import type { Counters } from '../base/counters.ts';
 import { descriptorLimits } from './limits.ts';
@@ -40,6 +41,7 @@ export class DescriptorBudget {
   #untracked: number;
   #nextCountMs = 0;
   #nextWarningMs = 0;
+  #reachedMs = -Infinity;
 
   constructor(options: DescriptorBudgetOptions) {
     const { reserveShare, reserveMin, reserveMax } = descriptorLimits;
@@ -97,12 +99,20 @@ export class DescriptorBudget {
   reached(kind: ConnectionKind): void {
     const { counters, log } = this.#options;
     counters.count('descriptor_limit', kind);
+    this.#reachedMs = this.#now();
     if (this.#now() < this.#nextWarningMs) return;
     this.#nextWarningMs = this.#now() + descriptorLimits.warningIntervalMs;
     log.warn(
       { limit: this.limit, reserve: this.reserve, ...this.#open, other: this.#untracked },
       `The file descriptor limit of ${this.limit} is reached; the peer opens no more ${kind} connections. ${remedy}`,
     );
+  }
+
+  notices(): Notice[] {
+    const ageMs = Math.round(this.#now() - this.#reachedMs);
+    if (ageMs >= descriptorLimits.noticeMs) return [];
+    const text = `cannot open more connections: the file descriptor limit of ${this.limit} was reached`;
+    return [{ severity: 'critical', kind: 'limit', text, ageMs, advice: `${remedy}.` }];
   }
 
   get #tracked(): number {

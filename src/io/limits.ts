@@ -22,4 +22,11 @@ export const descriptorLimits = {
   recountIntervalMs: 1_000,
   /** The shortest interval between two warnings that the file descriptor limit is reached. */
   warningIntervalMs: 60_000,
+  /** The time for which `sailring status` shows that the limit was reached. */
+  noticeMs: 60_000,
+} as const;
+
+export const writeFailureLimits = {
+  /** The interval at which a peer checks whether a file that it could not write has become writable. */
+  checkMs: 2_000,
 } as const;

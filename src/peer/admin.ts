@@ -20,7 +20,7 @@ import {
 } from '../admin/index.ts';
 import type { CallsSource } from '../admin/call-pages.ts';
 import { callsSource } from '../admin/overview/call-counts.ts';
-import { clusterNotices, type Notice } from '../admin/notices.ts';
+import { clusterNotices, type ClusterNotice } from '../admin/notices.ts';
 import { overviewPages, overviewSource, ownWarnings } from '../admin/overview/cluster-overview.ts';
 import { packageVersion } from '../cli/package.ts';
 import { featureLevels } from '../cluster/features.ts';
@@ -29,6 +29,7 @@ import type { Core } from '../core/core.ts';
 import { explain, locateText } from '../diagnostics/explain/index.ts';
 import { missingPoolWarnings, servedPools } from '../diagnostics/missing-pools.ts';
 import { overviewLimits } from '../diagnostics/overview/limits.ts';
+import { plainNotice, type Notice } from '../diagnostics/overview/notice.ts';
 import { ClusterTrace } from '../diagnostics/trace/cluster-trace.ts';
 import type { GrpcLinks } from '../io/link/index.ts';
 import { isUdpBatched } from '../io/udp/index.ts';
@@ -36,6 +37,11 @@ import type { CertificateWatch } from './certificate-watch.ts';
 import type { GossipIo } from './gossip-io.ts';
 import type { Reload } from './reload.ts';
 import type { PeerRules } from './rules.ts';
+
+/** A component of the peer. If it has `notices`, `sailring status` shows them. */
+export interface NoticeSource {
+  notices?(): readonly Notice[];
+}
 
 /** The parts of a running peer that the admin API reads and changes. */
 export interface AdministeredPeer {
@@ -48,6 +54,7 @@ export interface AdministeredPeer {
   readonly certificates: CertificateWatch;
   /** The addresses that the peer has bound; undefined until all sockets are bound. */
   readonly bound: object | undefined;
+  readonly noticeSources: readonly NoticeSource[];
 }
 
 /** Creates the admin server, and connects each of its routes to the subsystem that serves it. */
@@ -79,7 +86,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
   );
   core.monitor.start({
     version: packageVersion(),
-    notices: () => noticesOf(peer).map(({ text }) => text),
+    notices: () => noticesOf(peer, mismatchesOf(peer)),
     fileError: () => peer.reloader.fileError,
   });
   const source = {
@@ -161,9 +168,17 @@ function exportsProblems({ config, membership }: Core): boolean {
     .includes(config.name);
 }
 
-/** Returns the mismatches with other peers, and the problems of the own rules, health checks, certificates and discovery. */
-function noticesOf({ core, rules, certificates, gossipIo }: AdministeredPeer): Notice[] {
+function mismatchesOf({ core, rules }: AdministeredPeer): ClusterNotice[] {
   const { minority, differences } = core.membership;
+  const { name } = core.config;
+  return clusterNotices({ name, rules: rules.status(), minority, differences: differences.list });
+}
+
+/** Returns the given mismatches, the problems of the own rules and health checks, and the notices of all components. */
+function noticesOf(
+  { core, rules, noticeSources }: AdministeredPeer,
+  mismatches: readonly ClusterNotice[],
+): Notice[] {
   const { pools = [] } = poolsStatus(core.view());
   // A listed pool without instances has its own warning, so the rules that name it get none.
   const listed = new Set([...servedPools(core.view()), ...pools.map(({ name }) => name)]);
@@ -171,26 +186,21 @@ function noticesOf({ core, rules, certificates, gossipIo }: AdministeredPeer): N
   const instances = [core.instance, ...core.servers.servers.map(({ name }) => name)].filter(
     (name) => !isOptionalHttpServer(core.view(), name),
   );
-  const own = [
+  const sentences = [
+    ...mismatches.map(({ text }) => text),
     ...missingPoolWarnings(rules.document, listed).map((line) => line.replace(': warning: ', ': ')),
     ...instances.flatMap((name) => core.world.httpServers.poolOf(name)?.warning ?? []),
-    ...certificates.warnings(),
-    ...gossipIo.warnings,
   ];
-  const { name } = core.config;
-  return [
-    ...clusterNotices({ name, rules: rules.status(), minority, differences: differences.list }),
-    ...own.map((text) => ({ text })),
-  ];
+  return [...sentences.map(plainNotice), ...noticeSources.flatMap((it) => it.notices?.() ?? [])];
 }
 
 function warningsOf(peer: AdministeredPeer): string[] {
   const { monitor } = peer.core;
   const known = monitor.knowledge();
-  const notices = noticesOf(peer).flatMap(({ text, isReason }) => (isReason === true ? [] : text));
+  const mismatches = mismatchesOf(peer).filter(({ isReason }) => isReason !== true);
   return ownWarnings(known, {
     ...monitor.report({ hasHistory: false, hasEvents: false }),
-    notices,
+    findings: noticesOf(peer, mismatches),
   });
 }
 

@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import { certificateLimits } from '../config/limits.ts';
-import { expiresSoon } from '../config/certificate-pair.ts';
+import { expiresSoon, type Validity } from '../config/certificate-pair.ts';
+import { plainNotice, type Notice } from '../diagnostics/overview/notice.ts';
 import type { ShownCertificate } from '../io/certificate-files.ts';
 
 /** The components that present TLS certificates, by the name that the log and the status use. */
@@ -62,18 +63,21 @@ export class CertificateWatch {
     );
   }
 
-  /** Returns one sentence for each certificate that expires soon, and for each changed TLS file that failed to load. */
-  warnings(): string[] {
+  /** Returns a notice for each certificate that has expired or expires soon, and for each changed TLS file that failed to load. */
+  notices(): Notice[] {
     const now = this.#now();
-    return this.#inUse().flatMap(({ use, file, certificate, fault }) => [
+    return this.#inUse().flatMap(({ use, file, certificate, intermediates = [], fault }) => [
       ...(fault === undefined
         ? []
-        : [`new TLS files of ${use} cannot be used, and the old ones stay in force: ${fault}`]),
-      ...(expiresSoon(certificate, now)
-        ? [
-            `the certificate in ${file} expires on ${certificate.validToDate.toISOString()}; renew it`,
-          ]
-        : []),
+        : [
+            plainNotice(
+              `new TLS files of ${use} cannot be used, and the old ones stay in force: ${fault}`,
+            ),
+          ]),
+      ...expiryNotices(use, `the certificate in ${file}`, certificate, now),
+      ...intermediates.flatMap((it) =>
+        expiryNotices(use, `an intermediate CA in ${file}`, it, now),
+      ),
     ]);
   }
 
@@ -85,4 +89,15 @@ export class CertificateWatch {
       ends: certificate.validToDate.toISOString(),
     }));
   }
+}
+
+function expiryNotices(use: string, name: string, validity: Validity, now: number): Notice[] {
+  if (!expiresSoon(validity, now)) return [];
+  const ends = validity.validToDate;
+  const ageMs = now - ends.getTime();
+  if (ageMs < 0) return [plainNotice(`${name} expires on ${ends.toISOString()}; renew it`)];
+  const connections = use === 'link' ? 'links' : `TLS connections for ${use.toUpperCase()}`;
+  const text = `cannot accept new ${connections}: ${name} expired`;
+  const advice = 'Renew it. The peer reads the new files without a restart.';
+  return [{ severity: 'critical', kind: 'certificate', text, ageMs, advice }];
 }

@@ -3,6 +3,7 @@ import type { KeySource } from '../admin/index.ts';
 import { announcedMember } from '../cluster/view/index.ts';
 import { parseHostPort } from '../config/address.ts';
 import type { Core } from '../core/core.ts';
+import { plainNotice, type Notice } from '../diagnostics/overview/notice.ts';
 import { keyId, type KeyAnswers, type KeyOperation, type Member } from '../gossip/index.ts';
 import { createDiscovery, type Discovery } from '../io/discovery/index.ts';
 import { GossipAgent } from '../io/gossip/index.ts';
@@ -41,11 +42,6 @@ export class GossipIo {
     return this.agent?.port ?? this.#core.config.gossip.listen.port;
   }
 
-  /** The current problems with the discovery of seeds, one sentence each. */
-  get warnings(): readonly string[] {
-    return this.#discovery?.warnings ?? [];
-  }
-
   /** The key rotation interface of the admin API. */
   get keys(): KeySource {
     const rotate = (operation: KeyOperation): Promise<KeyAnswers> =>
@@ -57,6 +53,12 @@ export class GossipIo {
       ask: () => rotate({ kind: 'list' }),
       change: (kind, key) => rotate({ kind, key }),
     };
+  }
+
+  /** Returns the current problems with the discovery of seeds and with the key file. */
+  notices(): Notice[] {
+    const ofDiscovery = this.#discovery?.warnings ?? [];
+    return [...ofDiscovery.map(plainNotice), ...(this.#keyring?.notices() ?? [])];
   }
 
   /** Binds the gossip port and begins to join the seeds. The process must already hold the lock on `dataDir`. */

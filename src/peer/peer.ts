@@ -11,6 +11,7 @@ import { Core } from '../core/core.ts';
 import { peerLimits } from '../core/limits.ts';
 import type { World } from '../core/world.ts';
 import { createApplication as createDemo } from '../demo/conference.ts';
+import type { Notice } from '../diagnostics/overview/notice.ts';
 import { EmbeddedApplicationHost } from '../io/application/embedded.ts';
 import { surviveUncaughtErrors } from '../io/application/uncaught-errors.ts';
 import { UpstreamApplication } from '../io/application/upstream.ts';
@@ -23,12 +24,12 @@ import { isTestedNode, testedMajors } from '../io/node-internals/tested-versions
 import { probePort } from '../io/port-probe.ts';
 import { LoginFile, StateFolder } from '../io/state/index.ts';
 import { sipSocketLimits } from '../sip/limits.ts';
-import { createAdmin } from './admin.ts';
+import { createAdmin, type NoticeSource } from './admin.ts';
 import { CertificateWatch } from './certificate-watch.ts';
 import { peerClock } from './clock.ts';
 import { GossipIo } from './gossip-io.ts';
 import { HttpIo } from './http-io.ts';
-import { firstError, Reload, type ReadConfig } from './reload.ts';
+import { Reload, type ReadConfig } from './reload.ts';
 import { PeerRules } from './rules.ts';
 import { SipIo } from './sip-io.ts';
 
@@ -62,14 +63,16 @@ export interface PeerOutputs {
   readonly counters: Counters;
   /** The destinations of the access log and the call records. By default neither is written. */
   readonly records?: World['records'];
+  /** Returns the faults of these destinations and of the log. */
+  readonly notices?: () => readonly Notice[];
 }
 
 export interface RunningPeer {
   readonly addresses: PeerAddresses;
   /** Reloads the configuration file and logs the outcome. The promise never rejects. */
   reload(): Promise<unknown>;
-  /** Receives the errors of the configuration and rule files after they have changed on disk, for the status. */
-  filesChecked(faults: readonly string[]): void;
+  /** Receives the errors of the configuration and rule files, or the valid configuration, after a change on disk. */
+  filesChecked(faults: readonly string[], onDisk?: Config): void;
   /** Sends new sessions to other instances, and settles when the running ones have ended or the drain times out. */
   drain(): Promise<void>;
   /** Leaves the cluster and closes all sockets and files. */
@@ -109,6 +112,7 @@ interface Service {
   /** May return a promise, which the peer awaits. */
   start(): unknown;
   stop(): Promise<void>;
+  notices?(): readonly Notice[];
 }
 
 class Peer implements RunningPeer, World {
@@ -119,7 +123,7 @@ class Peer implements RunningPeer, World {
   readonly log: Logger;
   readonly counters: Counters;
   readonly records: World['records'];
-  readonly stateStore: World['stateStore'];
+  readonly stateStore: StateFolder | undefined;
   readonly newTraceIds: World['newTraceIds'];
   readonly core: Core;
   readonly rules: PeerRules;
@@ -136,9 +140,11 @@ class Peer implements RunningPeer, World {
   readonly #descriptors: DescriptorBudget;
   /** The services that were started, to be stopped in reverse order. */
   readonly #started: Service[] = [];
+  readonly #outputs: PeerOutputs;
   #hasLinks = false;
 
-  constructor(config: Config, log: Logger, read: ReadConfig, { counters, records }: PeerOutputs) {
+  constructor(config: Config, log: Logger, read: ReadConfig, outputs: PeerOutputs) {
+    const { counters, records } = (this.#outputs = outputs);
     const { name, dataDir: folder, link } = config;
     const cluster = config.cluster.name;
     const descriptors = (this.#descriptors = new DescriptorBudget({ counters, log }));
@@ -207,6 +213,16 @@ class Peer implements RunningPeer, World {
     return this.gossipIo.agent;
   }
 
+  get noticeSources(): NoticeSource[] {
+    return [
+      this.#outputs,
+      this.stateStore ?? {},
+      this.reloader,
+      this.#descriptors,
+      ...this.#started,
+    ];
+  }
+
   get addresses(): PeerAddresses {
     if (this.bound === undefined) throw new Error('the peer has not started');
     return this.bound;
@@ -266,8 +282,8 @@ class Peer implements RunningPeer, World {
     await this.reloader.reload();
   }
 
-  filesChecked(faults: readonly string[]): void {
-    this.reloader.fileError = firstError(faults);
+  filesChecked(faults: readonly string[], onDisk?: Config): void {
+    this.reloader.filesChecked(faults, onDisk);
   }
 
   async drain(): Promise<void> {

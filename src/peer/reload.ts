@@ -18,6 +18,7 @@ import {
 import type { Core } from '../core/core.ts';
 import type { RuleDocument } from '../dcr/index.ts';
 import { missingPoolWarnings, servedPools } from '../diagnostics/missing-pools.ts';
+import type { Notice } from '../diagnostics/overview/notice.ts';
 
 /*
  * Reloads the configuration file of a running peer, on SIGHUP or by the admin API.
@@ -37,7 +38,7 @@ export type ReadConfig = () => Promise<
 >;
 
 /** Returns the first of a file's formatted errors and warnings that is an error. */
-export function firstError(lines: readonly string[]): string | undefined {
+function firstError(lines: readonly string[]): string | undefined {
   return lines.find((line) => !line.includes(': warning: ')) ?? lines[0];
 }
 
@@ -103,6 +104,25 @@ export class Reload implements ConfigSource {
     log.level = level;
   }
 
+  /** Records the outcome of a check of the files on disk. A key that has its running value again needs no restart. */
+  filesChecked(faults: readonly string[], onDisk?: Config): void {
+    this.fileError = firstError(faults);
+    if (onDisk === undefined) return;
+    const different = [
+      ...differentKeys(this.#parts.config, onDisk),
+      ...this.#ownPoolHealthKey(onDisk),
+    ];
+    this.#needsRestart = this.#needsRestart.filter((key) => different.includes(key));
+  }
+
+  notices(): Notice[] {
+    if (this.#needsRestart.length === 0) return [];
+    const text = `must be restarted to apply ${this.#needsRestart.join(', ')}`;
+    const advice =
+      'A reload cannot apply these keys. Restart one peer at a time, or undo the change.';
+    return [{ severity: 'warning', kind: 'restart', text, advice }];
+  }
+
   /** Reloads the file and logs the outcome. The promise never rejects. */
   reload(): Promise<ReloadOutcome> {
     this.#next ??= this.#last.then(() => {
@@ -135,9 +155,9 @@ export class Reload implements ConfigSource {
   }
 
   /** Returns the key of the own application's pool health settings if they differ from those at startup. */
-  #ownPoolHealthKey(): string[] {
+  #ownPoolHealthKey(next: Config): string[] {
     const { config } = this.#parts;
-    const isSame = isDeepStrictEqual(poolHealth(config, config.pool), this.#ownHealth);
+    const isSame = isDeepStrictEqual(poolHealth(next, config.pool), this.#ownHealth);
     if (isSame || config.application.kind !== 'upstream') return [];
     return [`pools.${config.pool ?? defaultPool}.health`];
   }
@@ -182,7 +202,7 @@ export class Reload implements ConfigSource {
     const changed = new Set(keys.filter(isLive));
     for (const key of changed) copyKey(key, next, config);
     for (const key of [...edited, ...listeners]) changed.add(key);
-    this.#needsRestart = [...keys.filter((key) => !isLive(key)), ...this.#ownPoolHealthKey()];
+    this.#needsRestart = [...keys.filter((key) => !isLive(key)), ...this.#ownPoolHealthKey(config)];
     if (changed.size > 0) this.#notify([...changed]);
     log.level = config.log.level;
     counters.count('reloads', 'taken');

@@ -3,6 +3,7 @@ import type { Core } from '../core/core.ts';
 import type { World } from '../core/world.ts';
 import { linkLimits } from '../cluster/limits.ts';
 import { Queries, type QueryLane } from '../cluster/queries.ts';
+import { pathRequest } from '../diagnostics/paths/ports.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../http/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
@@ -290,9 +291,11 @@ export class SimulatedLinks {
     }
     const server = this.#ends.get(to)!;
     const lost = (): void => exchange.break();
+    // Like the frames of the tables, those of the port probes draw no random number.
+    const jitterMs = request.target === pathRequest.path ? 0.5 : undefined;
     const endOf = (end: LinkEnd, other: string): ExchangeEnd => ({
       carry: (action) => {
-        if (!this.#carry(other, end.name, action, lost)) lost();
+        if (!this.#carry(other, end.name, action, lost, jitterMs)) lost();
       },
       run: (action) => end.run(action),
     });

@@ -37,6 +37,19 @@ describe('a log file', () => {
     assert.equal(await readFile(path, 'utf8'), 'three\n');
   });
 
+  it('is a notice after one failed write, until it is writable again, without further lines', async (t) => {
+    const folder = await mkdtemp(join(tmpdir(), 'sailring-log-'));
+    t.after(() => rm(folder, { recursive: true }));
+    const path = join(folder, 'later', 'calls.log');
+    const output = new BufferedOutput({ path }, new Counters());
+    const texts = () => output.failure.notices('').map(({ text }) => text);
+    await written(output, 'lost\n');
+    assert.deepEqual(texts(), [`cannot write ${path}: its folder does not exist`]);
+    await mkdir(join(folder, 'later'));
+    await asked(() => texts().length === 0);
+    assert.equal(existsSync(path), false);
+  });
+
   it('counts the lines that a full disk rejects', { skip: !existsSync('/dev/full') }, async () => {
     const counters = new Counters();
     await written(new BufferedOutput({ path: '/dev/full' }, counters), 'lost\n');

@@ -6,6 +6,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { rulesDigest } from '../../src/io/rules/index.ts';
 import { Certificates, withoutOpenssl } from '../io/accept/certificates.ts';
 import { section } from '../dcr/request.ts';
+import { asked } from '../support/waiting.ts';
 import { Child } from './child.ts';
 import { run, type Outcome } from './recorded-output.ts';
 
@@ -79,6 +80,20 @@ describe('sailring handover', { timeout: 120_000 }, () => {
     assert.equal(exitCode, 1);
     assert.match(err, /no handover is possible, because this peer has no server of its own/);
     assert.equal((await given.json('/status'))['state'], 'ready');
+  });
+});
+
+describe('a key that needs a restart', { timeout: 120_000 }, () => {
+  it('is a warning in the status until the file is changed back, even without a reload', async (t) => {
+    const given = new Given(t);
+    await given.ready();
+    given.write('log: { calls: calls.log }');
+    assert.equal((await given.ask('reload')).out, 'needs a restart: log.calls\n');
+    const { out, exitCode } = await given.ask('status', '--check');
+    assert.match(out, /WARNING.*peer-1 must be restarted to apply log\.calls/u);
+    assert.notEqual(exitCode, 0);
+    given.write('');
+    await asked(async () => (await given.ask('status', '--check')).exitCode === 0);
   });
 });
 

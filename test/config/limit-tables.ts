@@ -17,6 +17,7 @@ import { upstreamHttp } from '../../src/config/sections/application.ts';
 import { dcrLimits } from '../../src/dcr/limits.ts';
 import { recordLimits } from '../../src/diagnostics/logs/limits.ts';
 import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
+import { pathLimits } from '../../src/diagnostics/paths/limits.ts';
 import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
 import { gossipLimits } from '../../src/gossip/limits.ts';
 import { httpLimits } from '../../src/http/limits.ts';
@@ -236,6 +237,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Size of that report', bytes(overviewLimits.reportBytesMax), "The overview lacks that peer's figures.", 'overview_reports{unanswered}'],
     ['History of the overview', `${time(overviewLimits.historyMs)}, and ${count(overviewLimits.eventsMax)} events`, 'The oldest figures and events disappear.'],
     ['Calls between servers whose credentials the status judges', `${count(overviewLimits.hopsMax)} for each process, for ${time(overviewLimits.hopsKeptMs)}`, 'The oldest call is forgotten, so a healthy server may be shown as failing too.', 'overview_hops{evicted}'],
+    ['Ports of one peer that other hosts probe', count(pathLimits.portsMax), 'Only the first listeners of the configuration are probed.'],
     ['Moves of the floating addresses that a peer keeps', count(overviewLimits.floatingMovesMax), 'The oldest move disappears.'],
     ['Seeds whose last peer the cluster remembers', count(overviewLimits.seedNamesMax), 'The status no longer warns if the peer of the oldest seed stops.', 'seed_names{evicted}'],
     ['Calls that are listed for a draining instance', count(overviewLimits.listedCallsMax), 'Only the oldest calls are listed. The count includes all calls.'],

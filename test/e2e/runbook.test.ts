@@ -155,7 +155,10 @@ async function alarmsDuring(office: Office, operation: Promise<void>): Promise<s
   const watch = async (): Promise<boolean> => {
     for (const host of office.hosts) {
       for (const { kind, text } of (await overviewAt(office, host))?.problems ?? [])
-        if (kind === 'path' || /keepalived is not|no gossip|cannot write|other values/u.test(text))
+        if (
+          kind === 'path' ||
+          /keepalived is not|no gossip|cannot write|settings of .* differ/u.test(text)
+        )
           alarms.add(text);
     }
     await pause(1_000);

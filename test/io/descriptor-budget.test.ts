@@ -38,6 +38,17 @@ class Process {
 }
 
 describe('the file descriptor budget', () => {
+  it('is a notice for a minute after it has turned a connection away', () => {
+    const process = new Process(1_024);
+    const ages = () => process.budget.notices().map(({ ageMs }) => ageMs);
+    assert.deepEqual(ages(), []);
+    process.budget.reached('client');
+    process.nowMs = 59_999;
+    assert.deepEqual(ages(), [59_999]);
+    process.nowMs = 60_000;
+    assert.deepEqual(ages(), []);
+  });
+
   it('reserves a quarter of the limit, within bounds, and gives DNS lookups a part of it', () => {
     const budgets = [64, 1_024, 65_536].map((limit) => new Process(limit).budget);
     assert.deepEqual(

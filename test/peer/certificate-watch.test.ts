@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { noticeText } from '../../src/diagnostics/overview/notice.ts';
 import type { ShownCertificate } from '../../src/io/certificate-files.ts';
 import { CertificateWatch } from '../../src/peer/certificate-watch.ts';
 
@@ -32,15 +33,50 @@ it('tells once a day which certificates end, until they are renewed', () => {
   assert.deepEqual(until(7), [`6.75 short ${over}`]);
   link.certificates.pop();
   assert.deepEqual(until(77), [`76.25 long ${soon}`]);
-  assert.deepEqual(watch.warnings(), [
-    'the certificate in long expires on 1970-04-01T00:00:00.000Z; renew it',
-  ]);
+  assert.deepEqual(
+    watch.notices().map(({ text }) => text),
+    ['the certificate in long expires on 1970-04-01T00:00:00.000Z; renew it'],
+  );
   link.certificates = [{ ...lasting('long', 180), fault: 'cannot read long: ENOENT' }];
   assert.deepEqual(until(160), []);
-  assert.deepEqual(watch.warnings(), [
-    'new TLS files of link cannot be used, and the old ones stay in force: cannot read long: ENOENT',
-  ]);
+  assert.deepEqual(
+    watch.notices().map(({ text }) => text),
+    [
+      'new TLS files of link cannot be used, and the old ones stay in force: cannot read long: ENOENT',
+    ],
+  );
   assert.deepEqual(watch.status(), [
     { use: 'link', file: 'long', ends: new Date(180 * dayMs).toISOString() },
   ]);
+});
+
+it('is critical from the moment at which a certificate or an intermediate CA expires', () => {
+  const until = (days: number) => ({
+    validFromDate: new Date(0),
+    validToDate: new Date(days * dayMs),
+  });
+  const uses = {
+    link: {
+      certificates: [{ file: 'link.pem', certificate: until(900), intermediates: [until(90)] }],
+    },
+    sip: { certificates: [{ file: 'sip.pem', certificate: until(90) }] },
+    http: { certificates: [] },
+  };
+  const noticesAt = (ms: number) =>
+    new CertificateWatch(uses, { warn: () => undefined }, () => 90 * dayMs + ms).notices();
+  assert.deepEqual(
+    noticesAt(-1).map(({ severity }) => severity),
+    ['warning', 'warning'],
+  );
+  assert.deepEqual(
+    noticesAt(0).map(({ severity }) => severity),
+    ['critical', 'critical'],
+  );
+  assert.deepEqual(
+    noticesAt(15_000).map((it) => noticeText('p1', it)),
+    [
+      'p1 cannot accept new links: an intermediate CA in link.pem expired 15 s ago',
+      'p1 cannot accept new TLS connections for SIP: the certificate in sip.pem expired 15 s ago',
+    ],
+  );
 });

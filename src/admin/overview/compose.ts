@@ -6,13 +6,14 @@ import type { Split } from '../../diagnostics/overview/split-keys.ts';
 import { probeNotes } from './call-counts.ts';
 import { judgeEngines } from './engines.ts';
 import { judgeFloating } from './floating.ts';
+import { gossipProblems } from './gossip.ts';
 import { guesserNotes } from './guessers.ts';
 import { judgeHops } from './hops.ts';
-import { absentHostProblems, fileProblems } from './hosts.ts';
+import { absentHostProblems, fileProblems, noticeProblems } from './hosts.ts';
 import { judgeInstances } from './instances.ts';
 import { failureOf, lesserFailureOf } from '../../diagnostics/overview/judge-traffic.ts';
 import { judgePaths } from './paths.ts';
-import { judgePeers, type JudgedPeer } from './peers.ts';
+import { judgePeers } from './peers.ts';
 import { callsOf, isServing, judgePools } from './pools.ts';
 import { rejectionProblems } from './rejections.ts';
 import { Load, type Reports } from './reports.ts';
@@ -38,6 +39,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
   const { settings, problems: ofSettings } = judgeSettings(peers);
   const notes = [...guesserNotes(known.bans()), ...probeNotes(instances, reports)];
   const found = [
+    ...gossipProblems(reports),
     ...ofFloating,
     ...paths.problems,
     ...peers.flatMap(({ problems }) => problems),
@@ -53,7 +55,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...fileProblems(peers),
     ...ofSettings,
     ...absentHostProblems(peers),
-    ...notices(peers),
+    ...noticeProblems(peers),
   ];
   if (!found.some(({ kind }) => kind === 'requests' || kind === 'instance' || kind === 'peer'))
     found.push(...lesserRequestProblems(total, reports));
@@ -136,22 +138,6 @@ function outage(instances: readonly InstanceOverview[]): Problem[] {
   const text = 'no instance accepts new sessions';
   const advice = 'Add an instance, or run "sailring instance enable NAME".';
   return [{ severity: 'critical', kind: 'pool', subject: '', text, advice }];
-}
-
-/** Lists each notice once, with the peers that have reported it. */
-function notices(peers: readonly JudgedPeer[]): Problem[] {
-  const all = peers.flatMap(({ row, reports }) =>
-    reports.flatMap((report) => report.notices.map((text) => ({ text, peer: row.name }))),
-  );
-  return Array.from(
-    Map.groupBy(all, ({ text }) => text),
-    ([text, alike]) => ({
-      severity: 'warning',
-      kind: 'other',
-      subject: alike[0]!.peer,
-      text: `at ${namesText(alike.map(({ peer }) => peer))}: ${text}`,
-    }),
-  );
 }
 
 function summaryOf(instances: readonly InstanceOverview[], problems: readonly Problem[]): string {

@@ -1,18 +1,20 @@
 import { durationText } from '../../base/time-text.ts';
 import { overviewLimits } from '../../diagnostics/overview/limits.ts';
+import { noticeText, plainNotice } from '../../diagnostics/overview/notice.ts';
 import { peerNames } from '../../diagnostics/overview/peer-names.ts';
 import type { JudgedPeer } from './peers.ts';
 import type { Problem } from './shape.ts';
 import { namesText } from './words.ts';
 
-/** Names the former members that some peer lists as a seed. A peer that has crashed has its own problem. */
+/** Names the former members that some peer lists as a seed. A peer that has crashed or is unreachable has its own problem. */
 export function absentHostProblems(peers: readonly JudgedPeer[]): Problem[] {
-  const crashed = new Set(peers.filter(({ row }) => row.state === 'down').map((it) => it.row.name));
+  const failed = peers.filter(({ row }) => row.state === 'down' || row.state === 'unreachable');
+  const explained = new Set(failed.map(({ row }) => row.name));
   const absent = peers.flatMap(({ reports }) => reports.flatMap((it) => it.absentSeeds ?? []));
   return [...Map.groupBy(absent, ({ seed }) => seed)].flatMap(([seed, alike]): Problem[] => {
     const { name } = alike[0]!;
     const forMs = Math.max(...alike.map((it) => it.forMs));
-    if (forMs < overviewLimits.absentSeedMs || crashed.has(name)) return [];
+    if (forMs < overviewLimits.absentSeedMs || explained.has(name)) return [];
     const text = `peer ${name} NOT RUNNING for ${durationText(forMs)}: it has left the cluster, but gossip.seeds still lists ${seed}`;
     const advice = `Start it. If the host has been removed, run "sailring instance forget ${name}".`;
     return [{ severity: 'warning', kind: 'peer', subject: name, text, advice }];
@@ -38,4 +40,20 @@ export function fileProblems(peers: readonly JudgedPeer[]): Problem[] {
         'The previous settings stay in force, but the next restart will fail. Correct the file, and run "sailring reload".',
     }),
   );
+}
+
+/** Lists each notice once, with the peers that have reported it. */
+export function noticeProblems(peers: readonly JudgedPeer[]): Problem[] {
+  const nameOf = peerNames(peers.map(({ member }) => member));
+  const all = peers.flatMap(({ member, reports }) =>
+    reports
+      .flatMap(({ findings, notices }) => findings ?? notices.map(plainNotice))
+      .map((notice) => ({ notice, at: nameOf(member) })),
+  );
+  return Array.from(Map.groupBy(all, ({ notice }) => notice.text).values(), (alike) => {
+    const { notice, at: subject } = alike[0]!;
+    const { severity, kind, advice } = notice;
+    const text = noticeText(namesText(alike.map(({ at }) => at)), notice);
+    return { severity, kind, subject, text, ...(advice === undefined ? {} : { advice }) };
+  });
 }

@@ -1,6 +1,7 @@
 import { instanceNameOf, isLiving, type AnnouncedMember } from '../../cluster/view/index.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import type { BrokenLink, LocalKnowledge, PeerReport } from '../../diagnostics/overview/report.ts';
+import { processesWithoutGossip } from './gossip.ts';
 import type { Reports } from './reports.ts';
 import type { PeerOverview, Problem } from './shape.ts';
 import { durationText } from '../../base/time-text.ts';
@@ -29,12 +30,13 @@ const releases: Readonly<Record<number, string>> = { 1: '0.1.0', 3: '0.2.0' };
 export function judgePeers(known: LocalKnowledge, reports: Reports): JudgedPeer[] {
   const members = known.members.filter(({ announced }) => announced !== undefined);
   const peerOf = new Map(members.map((member) => [member.name, instanceNameOf(member)]));
-  const links = new LinkMap(members, peerOf, reports);
+  const withoutGossip = processesWithoutGossip(reports);
+  const links = new LinkMap(members, peerOf, reports, withoutGossip);
   return [...Map.groupBy(members, instanceNameOf)]
     .sort(([one], [other]) => byName(one, other))
     .map(([name, all]) => {
       const processes = all.toSorted((one, other) => byName(one.name, other.name));
-      return judgePeer(name, processes, { known, reports, links, peerOf });
+      return judgePeer(name, processes, { known, reports, links, peerOf, withoutGossip });
     });
 }
 
@@ -51,6 +53,7 @@ class LinkMap {
     members: readonly AnnouncedMember[],
     peerOf: ReadonlyMap<string, string>,
     { byProcess }: Reports,
+    withoutGossip: ReadonlySet<string>,
   ) {
     const addresses = new Map(members.map(({ name, announced }) => [name, announced!.link]));
     const nameOf = (process: string): string => peerOf.get(process) ?? process;
@@ -58,18 +61,22 @@ class LinkMap {
       const from = nameOf(process);
       const reached = report.linksUp.map(nameOf).filter((peer) => peer !== from);
       for (const peer of reached) this.reached.add(peer);
-      const outbound = report.linksDown.map((link) => ({
-        ...link,
-        from,
-        to: nameOf(link.to),
-        cause: linkCause(link.cause),
-      }));
+      const hasGossip = (other: string): boolean =>
+        !withoutGossip.has(process) && !withoutGossip.has(other);
+      const outbound = report.linksDown
+        .filter(({ to }) => hasGossip(to))
+        .map((link) => ({
+          ...link,
+          from,
+          to: nameOf(link.to),
+          cause: linkCause(link.cause),
+        }));
       if (reached.length === 0 && new Set(outbound.map(({ to }) => to)).size > 1)
         this.isolated.add(from);
       const address = addresses.get(process) ?? '';
       const cause = 'no connection arrives';
       const inbound = report.missingInbound
-        .filter(([other]) => !byProcess.has(other))
+        .filter(([other]) => !byProcess.has(other) && hasGossip(other))
         .map(([other, forMs]) => ({ from: nameOf(other), to: from, address, cause, forMs }));
       return [...outbound, ...inbound];
     });
@@ -91,6 +98,7 @@ interface Context {
   readonly reports: Reports;
   readonly links: LinkMap;
   readonly peerOf: ReadonlyMap<string, string>;
+  readonly withoutGossip: ReadonlySet<string>;
 }
 
 function judgePeer(
@@ -103,6 +111,7 @@ function judgePeer(
   const member = living[0] ?? processes[0]!;
   const reports = living.flatMap((each) => context.reports.byProcess.get(each.name) ?? []);
   const finding =
+    gossipFinding(member, reports.length > 0, context) ??
     absence(name, member, reports.length > 0, known) ??
     linkFinding(name, links) ??
     processFinding(processes, reports.length);
@@ -141,6 +150,19 @@ function problemsOf(name: string, finding: PeerFinding): Problem[] {
   if (severity === 'ok' || advice === undefined) return [];
   const kind = state === 'unreachable' ? 'link' : 'peer';
   return [{ severity, kind, subject: name, text: findingText(`peer ${name}`, finding), advice }];
+}
+
+/** Returns the state of a peer that sends no report because gossip is blocked. `gossip.ts` has the problem and its advice. */
+function gossipFinding(
+  { name, state }: AnnouncedMember,
+  isReporting: boolean,
+  { known, withoutGossip }: Context,
+): PeerFinding | undefined {
+  if (isReporting || state === 'left') return undefined;
+  if (withoutGossip.has(name))
+    return { state: 'unreachable', severity: 'critical', cause: 'no gossip reaches it' };
+  if (state !== 'alive' || !withoutGossip.has(known.self)) return undefined;
+  return { state: 'up', severity: 'ok', cause: `it sent no report to ${known.self}` };
 }
 
 /** Returns the state of a peer that is not running, or that gossip suspects of that. */

@@ -43,6 +43,11 @@ const problem = z.object({
     'settings',
     'requests',
     'file',
+    'disk',
+    'certificate',
+    'restart',
+    'limit',
+    'gossip',
     // Only a peer of 0.4.0 reports this kind.
     'guessing',
     'other',

@@ -10,13 +10,13 @@ import type { CliOutput } from '../output.ts';
  * them. A file that nobody has reloaded would otherwise go unnoticed until it fails the next start, perhaps after a
  * power cut.
  *
- * @param checked receives the errors, or an empty list if a peer could start with the files
+ * @param checked receives the errors, or an empty list and the configuration if a peer could start with the files
  */
 export function watchFiles(
   file: string,
   running: Config,
   out: CliOutput,
-  checked: (faults: readonly string[]) => void,
+  checked: (faults: readonly string[], valid?: Config) => void,
 ): void {
   let followed: readonly string[] = [];
   // Polling also notices a file that is replaced by a rename or through a symbolic link.
@@ -28,7 +28,7 @@ export function watchFiles(
     for (const path of next) if (!followed.includes(path)) watch(path);
     followed = next;
   };
-  const check = async (): Promise<readonly string[]> => {
+  const check = async (): Promise<void> => {
     const loaded = loadConfig(file);
     if (loaded.ok) followRules(loaded.config);
     let output = '';
@@ -38,10 +38,11 @@ export function watchFiles(
       loaded.ok && isPluginFile(loaded.config.rules.file ?? '')
         ? await checkPrefixes(loaded.config, { ...out, err })
         : (await readConfigWithTls(file, { ...out, err })) !== undefined;
-    return isValid ? [] : output.trimEnd().split('\n');
+    if (isValid) checked([], loaded.ok ? loaded.config : undefined);
+    else checked(output.trimEnd().split('\n'));
   };
   function changed(): void {
-    check().then(checked, (error: unknown) => checked([`${file}: ${String(error)}`]));
+    check().catch((error: unknown) => checked([`${file}: ${String(error)}`]));
   }
   watch(file);
   followRules(running);

@@ -5,6 +5,7 @@ import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
 import type { Config } from '../../config/index.ts';
 import type { RecordOutputs, WriteRecord } from '../../diagnostics/logs/line.ts';
+import type { Notice } from '../../diagnostics/overview/notice.ts';
 import type { StandardStream } from '../../io/node-internals/non-blocking.ts';
 import { BufferedOutput } from '../buffered-output.ts';
 import { inert } from '../log-text.ts';
@@ -20,7 +21,8 @@ export function openRecordOutputs(
   { access, calls }: Config['log'],
   stdout: BufferedOutput,
   { log, counters }: { readonly log: Log<'warn'>; readonly counters: Counters },
-): RecordOutputs {
+): RecordOutputs & { notices(): Notice[] } {
+  const outputs = new Map<string, BufferedOutput>();
   const bufferFor = (destination: string): BufferedOutput => {
     const isStdout = destination === 'stdout';
     if (isStdout && process.env[parentOutput.variable] === undefined) return stdout;
@@ -30,6 +32,7 @@ export function openRecordOutputs(
   const open = (destination: string | undefined): WriteRecord | undefined => {
     if (destination === undefined) return undefined;
     const output = bufferFor(destination);
+    outputs.set(destination, output);
     output.onFailing = (cause) =>
       log.warn(
         { destination, cause },
@@ -40,7 +43,12 @@ export function openRecordOutputs(
     return (record) => output.write(Buffer.from(`${inert(JSON.stringify(record))}\n`));
   };
   const writeAccess = open(access);
-  return { access: writeAccess, calls: calls === access ? writeAccess : open(calls) };
+  const notices = (): Notice[] =>
+    [...outputs].flatMap(([destination, { failure }]) => {
+      const lost = destination === calls ? 'Call records' : 'Access log lines';
+      return failure.notices(`${lost} are being lost.`, destination);
+    });
+  return { access: writeAccess, calls: calls === access ? writeAccess : open(calls), notices };
 }
 
 /** Gives an inherited pipe, socket or terminal the handle through which it can be made non-blocking. */

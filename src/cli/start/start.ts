@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { setTimeout as passed } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { Counters } from '../../base/counters.ts';
+import type { Notice } from '../../diagnostics/overview/notice.ts';
 import { cliLimits } from '../limits.ts';
 import { processConfig, type Config } from '../../config/index.ts';
 import type { PeerAddresses, PeerOutputs, ReadConfig, RunningPeer } from '../../peer/peer.ts';
@@ -171,6 +172,10 @@ async function runOne(
   const config = asProcess(whole);
   const log = createLog(config, stderr, process.stderr.isTTY ? process.stderr : undefined);
   const records = openRecordOutputs(config.log, stdout, { log, counters });
+  const notices = (): Notice[] => [
+    ...stderr.failure.notices('Log lines are being lost.', 'its log to standard error'),
+    ...records.notices(),
+  ];
   const read = readAgain(options.config, whole, asProcess, out);
   const parentGone = options.exitWithParent === true ? standardInputEnd() : undefined;
   // If the parent process exits, this process exits after `stopTimeoutMs` even if it is still starting or stopping.
@@ -180,7 +185,7 @@ async function runOne(
   const stopRequest = Promise.race([signal, ...(parentGone === undefined ? [] : [parentGone])]);
   let peer: RunningPeer | undefined;
   try {
-    peer = await startUnless(stopRequest, config, log, read, { counters, records });
+    peer = await startUnless(stopRequest, config, log, read, { counters, records, notices });
     if (peer === undefined) {
       log.info({ reason: await stopRequest }, 'stopped before it was ready');
       return 0;
@@ -190,7 +195,9 @@ async function runOne(
     printError(out, describeStartFailure(error, config, options.config));
     return 1;
   }
-  watchFiles(options.config, whole, out, peer.filesChecked.bind(peer));
+  watchFiles(options.config, whole, out, (faults, valid) =>
+    peer.filesChecked(faults, valid && asProcess(valid)),
+  );
   out.out(`${options.json === true ? asJson(peer) : asText(peer.addresses)}\n`);
   reload.canBegin(peer);
   if (options.process === undefined) {

@@ -191,11 +191,8 @@ export class Differences {
       // it as alive.
       const isSettled = failure !== undefined && now() - failure.sinceMs >= peerLimits.unlinkedMs;
       if (failure?.isDistrust === true || isSettled) {
-        const cause = failure.isDistrust
-          ? 'compare link.tls on both peers'
-          : 'check its log, its link.advertise address and any firewall on the link port';
+        const { cause, isBlockedLink } = linkRemedy(failure);
         const text = `is unreachable over the link at ${announced.link}, so requests for its instance go to other instances; ${cause}: ${failure.details === 'silent' ? 'connection timed out' : failure.details}`;
-        const isBlockedLink = !failure.isDistrust;
         differences.push({ kind: 'link', peer, text, isHarmful: isJoining(), isBlockedLink });
       }
     }
@@ -252,6 +249,22 @@ export class Differences {
       text: unknownSourceTexts[kind],
     }));
   }
+}
+
+function linkRemedy({ details, isDistrust }: NonNullable<LinkFindings['failure']>): {
+  cause: string;
+  isBlockedLink: boolean;
+} {
+  if (details.includes('not_a_member'))
+    return {
+      cause:
+        'it does not list this peer as a live member; open the gossip port of this peer for UDP and TCP',
+      isBlockedLink: true,
+    };
+  const cause = isDistrust
+    ? 'compare link.tls on both peers'
+    : 'check its log, its link.advertise address and any firewall on the link port';
+  return { cause, isBlockedLink: !isDistrust };
 }
 
 function keyOf({ kind, peer }: Difference): string {

@@ -23,6 +23,12 @@ export const overviewLimits = {
   cacheMsPerRow: 0.05,
   /** A link counts as down after this time. A peer that has just died is reported by gossip instead. */
   linkDownMs: 3_000,
+  /** The interval at which a peer connects to the ports of a member that gossip does not reach. */
+  gossipProbeMs: 3_000,
+  /** The number of such members that a peer probes in one tick. The others wait for their turn. */
+  gossipProbesMax: 4,
+  /** A peer's gossip port counts as blocked after this many probe intervals of `gossip.profile` without a packet. */
+  silentGossipIntervals: 10,
   /** The number of requests from which the share of failures is meaningful. */
   judgedRequestsMin: 10,
   /** An instance is failing if this share of its requests gets a 5xx or no response. */

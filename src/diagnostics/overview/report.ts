@@ -11,8 +11,10 @@ import type { TrunkStatus } from '../../sip-proxy/trunks/trunk-monitor.ts';
 import type { GatewayHealth } from '../../sip-proxy/trunks/trunks.ts';
 import type { PathReport } from '../paths/ports.ts';
 import type { FloatingReport } from './floating-log.ts';
+import type { GossipGap } from './gossip-watch.ts';
 import type { HopReport } from './hop-log.ts';
 import { overviewLimits } from './limits.ts';
+import type { Notice } from './notice.ts';
 import type { RegisterReport } from './register-log.ts';
 import type { Rejections } from './rejection-log.ts';
 import type { AbsentSeed } from './seed-watch.ts';
@@ -169,7 +171,11 @@ export interface PeerReport {
   readonly trunks: readonly TrunkReport[];
   /** Omitted without `media`. */
   readonly media?: { readonly hasOlderPeers: boolean; readonly engines: readonly EngineReport[] };
+  /** Peers of 0.4.0 omit this member and `findings`. */
+  readonly gossipGaps?: readonly GossipGap[];
   /** The problems that the other members of the report do not express, such as an expiring certificate. */
+  readonly findings?: readonly Notice[];
+  /** `gossipGaps` and `findings` as sentences, for peers of 0.4.0 and older. */
   readonly notices: readonly string[];
   readonly history?: readonly HistoryRow[];
   readonly events?: readonly RecordedEvent[];

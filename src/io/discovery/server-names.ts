@@ -1,12 +1,13 @@
 import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
 import type { Server } from '../../base/server.ts';
+import { plainNotice, type Notice } from '../../diagnostics/overview/notice.ts';
 import { discoveryLimits } from './limits.ts';
 import { serverLimits } from '../../cluster/state/limits.ts';
 import type { InstancesDnsConfig } from '../../config/index.ts';
 import { ResolvConfFile } from '../dns/index.ts';
 import type { DnsTimes } from './dns-lookup.ts';
-import { EngineHealth } from './engine-health.ts';
+import { EngineHealth, type EngineWarnings } from './engine-health.ts';
 import { FoundServers, serversAt, type ServerEndpoint } from './found-servers.ts';
 import { backoffMs, pause } from './pause.ts';
 import type { Outcome } from './rendezvous.ts';
@@ -36,6 +37,7 @@ export class ServerNames {
   readonly #times: DnsTimes & { readonly dnsPollMs: number };
   readonly #found = new FoundServers();
   readonly #lookup: ServerLookup;
+  readonly #warnings: EngineWarnings = new Map();
   #isPartial = false;
   readonly #stop = new AbortController();
   #run: Promise<void> | undefined;
@@ -55,10 +57,14 @@ export class ServerNames {
     await this.#run;
   }
 
+  notices(): Notice[] {
+    return Array.from(this.#warnings.values(), plainNotice);
+  }
+
   async #follow(signal: AbortSignal): Promise<void> {
     const { dns, log, nameServers, onFound } = this.#options;
     const { dnsPollMs } = this.#times;
-    const health = new EngineHealth('dns', 'finding servers', log);
+    const health = new EngineHealth('dns', 'finding servers', log, this.#warnings);
     const system = new ResolvConfFile();
     let failedAttempts = 0;
     for (;;) {

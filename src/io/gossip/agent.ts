@@ -90,6 +90,8 @@ export interface GossipAgentOptions {
 export class GossipAgent {
   /** The reachable gossip nodes that cannot become members, for example because they use a different encryption key. */
   readonly unknownSources: UnknownSources;
+  /** The number of valid UDP packets that have not come from a member on this host. */
+  remotePackets = 0;
   readonly #options: GossipAgentOptions;
   readonly #seeds: readonly Seed[];
   readonly #filter: PacketFilter;
@@ -161,7 +163,7 @@ export class GossipAgent {
       await this.#stopSockets();
       throw error;
     }
-    this.#packets = this.#createPackets(sockets);
+    this.#packets = this.#createPackets(sockets, endpoint.address);
     sockets.streams.on('connection', (socket) => this.#streams.accept(socket));
     sockets.streams.on('error', (error) =>
       log.error({ err: error }, 'the gossip stream socket failed'),
@@ -262,14 +264,19 @@ export class GossipAgent {
     ]);
   }
 
-  #createPackets({ packets: socket, isIPv6 }: GossipSockets): GossipPackets {
+  #createPackets({ packets: socket, isIPv6 }: GossipSockets, host: string): GossipPackets {
     const { counters, log } = this.#options;
+    const isLocal = ({ address, port }: Endpoint): boolean =>
+      address === host && this.members().some((it) => it.address === host && it.port === port);
     return new GossipPackets({
       socket,
       isIPv6,
       filter: this.#filter,
       counters,
-      onInput: (input) => this.#input(input),
+      onInput: (input) => {
+        if (input.kind === 'packet' && !isLocal(input.from)) this.remotePackets++;
+        this.#input(input);
+      },
       onError: (error) => log.error({ err: error }, 'the gossip packet socket failed'),
     });
   }

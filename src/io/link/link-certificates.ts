@@ -64,10 +64,10 @@ export class LinkCertificates implements experimental.CertificateProvider {
    */
   get inForce(): ShownCertificate[] {
     const { files } = this.#options;
-    const { certificate, authorities } = this.#content;
+    const { certificate, intermediates, authorities } = this.#content;
     const fault = this.#fault === undefined ? {} : { fault: this.#fault };
     return [
-      { file: files.certificate, certificate, ...fault },
+      { file: files.certificate, certificate, intermediates, ...fault },
       { file: files.ca, certificate: authorities.last },
     ];
   }

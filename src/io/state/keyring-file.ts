@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
+import type { Notice } from '../../diagnostics/overview/notice.ts';
 import { gossipKeyBytes, gossipLimits } from '../../gossip/limits.ts';
 import { PersistedFile } from './persisted-file.ts';
 
@@ -86,6 +87,10 @@ export class KeyringFile {
    */
   save(keys: readonly Uint8Array[]): Promise<boolean> {
     return this.#file.save(serializeKeyring(this.#origin, keys));
+  }
+
+  notices(): Notice[] {
+    return this.#file.notices();
   }
 
   /** Waits for the write in progress and stops retrying. */

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { Notice } from '../../diagnostics/overview/notice.ts';
 import type { Logins } from '../../sip-proxy/bans/logins.ts';
 import { stateFolderLimits } from './limits.ts';
 import { PersistedFile, type PersistedFileOptions } from './persisted-file.ts';
@@ -38,6 +39,10 @@ export class LoginFile {
     this.#options.logins.onChange = () => {
       this.#timer ??= setTimeout(() => void this.#save(), this.#delayMs);
     };
+  }
+
+  notices(): Notice[] {
+    return this.#file.notices();
   }
 
   async stop(): Promise<void> {

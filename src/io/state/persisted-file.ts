@@ -2,6 +2,8 @@ import { open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
+import type { Notice } from '../../diagnostics/overview/notice.ts';
+import { WriteFailure } from '../write-failure.ts';
 import { describeHolder, lockHolder, lockName } from './folder-lock.ts';
 import { stateFolderLimits } from './limits.ts';
 
@@ -22,6 +24,8 @@ export interface PersistedFileOptions {
   readonly texts: { readonly setAside: string; readonly unwritten: string };
 }
 
+const hanging = { message: 'the disk does not respond' };
+
 /**
  * A file that is replaced atomically, so that a crash never leaves it partly written. New content goes to a temporary
  * file with mode 0600, which is synced and then renamed over the old one. Failed writes are retried with backoff. A
@@ -29,6 +33,8 @@ export interface PersistedFileOptions {
  */
 export class PersistedFile {
   readonly path: string;
+  /** The reason why the file cannot be written, if that is so. */
+  readonly failure: WriteFailure;
   readonly #options: PersistedFileOptions;
   readonly #newPath: string;
   /** The content to write next. A later `save` replaces it. */
@@ -44,6 +50,16 @@ export class PersistedFile {
     this.#options = options;
     this.path = join(options.folder, options.name);
     this.#newPath = `${this.path}.new`;
+    this.failure = new WriteFailure(options.folder, () => {
+      if (this.#due === undefined || this.#isClosed) this.failure.clear();
+      else void this.save(this.#due);
+    });
+  }
+
+  /** Names the folder and not the file, so that a full disk is one problem. */
+  notices(): Notice[] {
+    const loss = 'Runtime overrides, gossip keys and logins are kept only in memory.';
+    return this.failure.notices(loss, `to dataDir ${this.#options.folder}`);
   }
 
   /**
@@ -92,11 +108,14 @@ export class PersistedFile {
     const timeout = Promise.withResolvers<undefined>();
     const timer = setTimeout(() => {
       this.#overdueOperations++;
+      this.failure.set(hanging);
       void operation
         .catch((error: unknown) =>
           log.error({ file: this.path, err: error }, 'dataDir cannot be used'),
         )
-        .finally(() => this.#overdueOperations--);
+        .finally(() => {
+          if (--this.#overdueOperations === 0) this.failure.clear(hanging);
+        });
       counters.count(counter, 'timeout');
       log.error(
         { file: this.path, timeoutMs: diskTimeoutMs },
@@ -143,6 +162,7 @@ export class PersistedFile {
    */
   async close(): Promise<boolean> {
     this.#isClosed = true;
+    this.failure.clear();
     clearTimeout(this.#retry);
     // Loop, because a queued save starts its own write when the current one finishes.
     while (this.#writing !== undefined && this.#overdueOperations === 0)
@@ -182,12 +202,14 @@ export class PersistedFile {
         await this.#replace(bytes);
       } catch (error) {
         this.#due ??= bytes;
+        this.failure.set(error as Error);
         counters.count(counter, 'write-failed');
         log.error({ folder, err: error }, texts.unwritten);
         this.#retryLater();
         return false;
       }
       this.#retryMs = stateFolderLimits.retryMinMs;
+      this.failure.clear();
       counters.count(counter, 'written');
     }
     return true;

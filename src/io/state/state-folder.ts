@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
 import { clusterLimits } from '../../cluster/state/limits.ts';
+import type { Notice } from '../../diagnostics/overview/notice.ts';
 import { describeHolder, lockFolder, lockHolder, lockName, unlockFolder } from './folder-lock.ts';
 import { folderInUse, PersistedFile, unusableFolder } from './persisted-file.ts';
 import { parseStateFile, serializeStateFile, type StateOwner } from './state-file.ts';
@@ -94,6 +95,10 @@ export class StateFolder {
     await this.#file.setAside(reason);
   }
 
+  notices(): Notice[] {
+    return this.#file.notices();
+  }
+
   /** Waits for the write in progress and releases the lock. */
   async close(): Promise<void> {
     // A lock that stays behind is harmless, because the next process sees that its holder has exited.
@@ -115,6 +120,7 @@ export class StateFolder {
     } catch (error) {
       const holder = await lockHolder(this.#lock);
       if (holder !== undefined) throw folderInUse(folder, describeHolder(holder));
+      this.#file.failure.set(error as Error);
       log.warn(
         { folder, err: error },
         'dataDir cannot be written; the peer starts, but keeps changes only in memory until you free disk space or make the folder writable',

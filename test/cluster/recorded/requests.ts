@@ -55,6 +55,21 @@ const pathResult = { hasWorked: true, failure: { cause: 'no response', forMs: 8_
 /** The members that reports have gained since 0.4.0. */
 const latestReport: Partial<PeerReport> = {
   paths: [{ ...port, results: [{ ...pathResult, from: 'p1' }] }],
+  gossipGaps: [{ process: 'p3', address: '10.0.0.3:7946' }],
+  findings: [
+    {
+      severity: 'critical',
+      kind: 'certificate',
+      text: 'cannot accept new links: the certificate in link.pem expired',
+      ageMs: 15_000,
+      advice: 'Renew it.',
+    },
+    ...(['disk', 'restart', 'limit', 'other'] as const).map((kind) => ({
+      severity: 'warning' as const,
+      kind,
+      text: 'has a fault',
+    })),
+  ],
   oldestCalls: [call],
   traffic: [failures],
   trunkTraffic: [failures],

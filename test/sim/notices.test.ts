@@ -1,0 +1,167 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { overviewSource } from '../../src/admin/overview/cluster-overview.ts';
+import { composeOverview } from '../../src/admin/overview/compose.ts';
+import { Reports } from '../../src/admin/overview/reports.ts';
+import { overview as shape } from '../../src/admin/overview/shape.ts';
+import type { Notice } from '../../src/diagnostics/overview/notice.ts';
+import type { ProbedPort } from '../../src/diagnostics/paths/ports.ts';
+import { VirtualTime } from '../../src/testing/virtual-time.ts';
+import { Site } from './site/site.ts';
+
+const names = ['p1', 'p2', 'p3'];
+
+/** Three hosts whose notices, gossip packets and open ports the test controls. */
+class Hosts {
+  readonly cluster = new Site({
+    ...{ seed: 1, peers: 3, remoteServers: 0, serverTransport: 'UDP' },
+    ...{ publicSpread: 'floating', serverSpread: 'fixed' },
+    config: () => ({ cluster: { probePaths: false } }),
+  }).cluster;
+  notices: Partial<Record<string, Notice[]>> = {};
+  /** The host that receives no gossip packets. */
+  silent: string | undefined;
+  probes = 0;
+  accepts: (port: ProbedPort) => boolean = () => true;
+
+  constructor() {
+    const probePort = (port: ProbedPort, done: (cause?: string) => void) => {
+      this.probes++;
+      done(this.accepts(port) ? undefined : 'no response');
+    };
+    for (const name of names) {
+      const { world, monitor } = this.cluster.peer(name).core;
+      const get = () => (this.silent === name ? 0 : this.cluster.clock.nowMs);
+      Object.assign(world, { probePort });
+      Object.defineProperty(world.gossip, 'remotePackets', { get });
+      monitor.start({ version: '1.2.3', notices: () => this.notices[name] ?? [] });
+    }
+  }
+
+  async run(seconds: number): Promise<void> {
+    for (let at = 0; at < seconds; at++) await new VirtualTime(this.cluster.clock).run(1_000);
+  }
+
+  async problemsAt(name: string): Promise<string> {
+    const { world, monitor } = this.cluster.peer(name).core;
+    const gathered = overviewSource({ ...world, monitor })({ hasHistory: false });
+    await this.run(2);
+    const { problems } = shape.parse(await gathered);
+    return problems.map(({ severity, text }) => `${severity} ${text}`).join('\n');
+  }
+}
+
+const fullDisk: Notice = {
+  ...{ severity: 'warning', kind: 'disk' },
+  ...{ text: 'cannot write calls.log: no space left', advice: 'Free some.' },
+};
+
+describe('the notices of peers', () => {
+  it('are merged and ranked at every peer, and end with their cause', async () => {
+    const hosts = new Hosts();
+    const expired = (ageMs: number): Notice => ({
+      severity: 'critical',
+      kind: 'certificate',
+      text: 'cannot accept new links: ca.pem expired',
+      ageMs,
+    });
+    hosts.notices = { p1: [fullDisk], p2: [expired(15_000)], p3: [fullDisk, expired(16_000)] };
+    for (const name of names)
+      assert.equal(
+        await hosts.problemsAt(name),
+        'critical p2, p3 cannot accept new links: ca.pem expired 15 s ago\nwarning p1, p3 cannot write calls.log: no space left',
+      );
+    hosts.notices = {};
+    assert.equal(await hosts.problemsAt('p1'), '');
+  });
+
+  it('are exchanged as sentences with older releases', () => {
+    const hosts = new Hosts();
+    hosts.notices = { p2: [fullDisk] };
+    const reports = new Reports();
+    for (const name of names) {
+      const report = {
+        ...hosts.cluster.peer(name).core.monitor.report({ hasHistory: false, hasEvents: false }),
+      };
+      delete report.findings;
+      delete report.gossipGaps;
+      reports.add(name, report);
+    }
+    const { problems } = composeOverview(
+      hosts.cluster.peer('p1').core.monitor.knowledge(),
+      reports,
+    );
+    assert.deepEqual(
+      problems.map(({ text }) => text),
+      ['at p2: this peer cannot write calls.log: no space left. Free some.'],
+    );
+  });
+});
+
+describe('a blocked gossip port', () => {
+  it('is a warning at every peer while only UDP is blocked', async () => {
+    const hosts = new Hosts();
+    hosts.silent = 'p2';
+    await hosts.run(7);
+    for (const name of names)
+      assert.match(
+        await hosts.problemsAt(name),
+        /^warning no gossip reaches p2:7946 over UDP: .*$/u,
+      );
+    hosts.silent = undefined;
+    await hosts.run(1);
+    assert.equal(await hosts.problemsAt('p1'), '');
+  });
+
+  it('is the only problem that the other peers show, and is named at both sides', async () => {
+    const hosts = new Hosts();
+    hosts.silent = 'p2';
+    hosts.accepts = ({ port }) => port !== 7946;
+    hosts.cluster.divide(['p2'], 60_000, 3_000);
+    await hosts.run(15);
+    for (const name of names)
+      assert.match(
+        await hosts.problemsAt(name),
+        /^critical no gossip reaches p2:7946: p2 is running.*$/u,
+      );
+    hosts.silent = undefined;
+    hosts.accepts = () => true;
+    await hosts.run(55);
+    for (const name of names) assert.equal(await hosts.problemsAt(name), '');
+  });
+
+  for (const [title, isAccepted] of [
+    ['has crashed', false],
+    ['hangs', true],
+  ] as const)
+    it(`is not blamed for a peer that ${title}`, async () => {
+      const hosts = new Hosts();
+      hosts.accepts = () => isAccepted;
+      hosts.cluster.kill('p2', 'process', 3_000);
+      await hosts.run(15);
+      const problems = await hosts.problemsAt('p1');
+      assert.match(problems, /^critical peer p2 DOWN .* without a clean shutdown/u);
+      assert.doesNotMatch(problems, /gossip/u);
+    });
+
+  it('is not blamed for a starting peer that has bound only its link port so far', async () => {
+    const hosts = new Hosts();
+    hosts.accepts = () => false;
+    hosts.cluster.kill('p2', 'process', 3_000);
+    await hosts.run(15);
+    hosts.accepts = ({ port }) => port !== 7946;
+    const { monitor } = hosts.cluster.peer('p1').core;
+    await hosts.run(3);
+    assert.deepEqual(monitor.report({ hasHistory: false, hasEvents: false }).gossipGaps, []);
+  });
+
+  it('is not looked for when the other peers leave', async () => {
+    const hosts = new Hosts();
+    hosts.cluster.leave('p2');
+    hosts.cluster.leave('p3');
+    hosts.silent = 'p1';
+    await hosts.run(30);
+    assert.doesNotMatch(await hosts.problemsAt('p1'), /gossip/u);
+    assert.equal(hosts.probes, 0);
+  });
+});
