@@ -79,7 +79,7 @@ const faults: readonly Fault[] = [
     'the disk is full',
     `mount -t tmpfs -o size=64k none ${state}; cat /dev/zero >${state}/fill || sailring pin room peer-1 || true`,
     `umount -l ${state}; sailring pin room peer-2`,
-    (peer) => `${peer}.* cannot write ${state}`,
+    (peer) => `${peer} cannot write (to dataDir )?${state}`,
   ),
   commands(
     'keepalived stops',
