@@ -227,6 +227,27 @@ describe('an INVITE that has failed over from a paused server', () => {
     );
   });
 
+  it('is cancelled at its new server through a peer that has only sent a copy to the paused one', () => {
+    const site = siteWith({});
+    const paused = site.servers.get('s1')!;
+    // The first copy is lost, so the paused server later responds to the peer with the second one.
+    paused.admits = ({ method }) => method !== 'INVITE';
+    const calls = ring(site);
+    paused.admits = () => true;
+    paused.standStill();
+    site.moveAddresses();
+    run(site, 500);
+    site.moveAddresses();
+    site.moveAddresses();
+    run(site, 7_000);
+    paused.goOn();
+    run(site, 1_000);
+    site.moveAddresses();
+    for (const call of calls) call.cancel();
+    run(site, 1_000);
+    assert.deepEqual(endsOf(site.servers.values()), new Set(['cancel']));
+  });
+
   it('is cancelled at that server too, although the peer that sent the first copy has died', () => {
     const site = siteWith({});
     const paused = site.servers.get('s1')!;

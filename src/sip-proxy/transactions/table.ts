@@ -412,7 +412,7 @@ export class TransactionTable {
   #cancelRequest(transaction: Transaction, request: SipRequest): boolean {
     const { running, attempts } = transaction;
     transaction.isCancelled = true;
-    if (mayBeCopy(transaction)) {
+    if (mayBeCopy(transaction) || wasMovedByOtherPeer(transaction)) {
       // The CANCEL is routed like any request, and may overtake the INVITE of this attempt.
       if (!running.destination.isPinned) this.cancel(transaction.name);
       return false;
