@@ -192,9 +192,11 @@ export class ClusterNode {
       isHttpDown: () => isHttpDown(instance),
       isOverloaded: () => this.overload.readiness.isAnnounced,
       isHandingOver: () => this.life.isHandingOver,
-      floatingSince: () => this.floating?.heldSince,
-      // keepalived checks only the first worker process.
-      hasKeepalived: () => (config.name === instance ? this.floating?.hasKeepalived : undefined),
+      floating: () => ({
+        floatingSince: this.floating?.heldSince,
+        // keepalived checks only the first worker process.
+        hasKeepalived: config.name === instance ? this.floating?.hasKeepalived : undefined,
+      }),
       onView: () => {
         this.floating?.membersChanged();
         this.keySelector.review();

@@ -7,6 +7,8 @@ import { floatingLimits } from './limits.ts';
 export class KeepalivedChecks {
   readonly #startedMs: number;
   #lastMs = -Infinity;
+  #lastGapMs = Infinity;
+  /** The longer of the last two gaps between checks. */
   #intervalMs = Infinity;
 
   constructor(nowMs: number) {
@@ -14,11 +16,12 @@ export class KeepalivedChecks {
   }
 
   checked(nowMs: number): void {
-    this.#intervalMs = nowMs - this.#lastMs;
+    this.#intervalMs = Math.max(this.#lastGapMs, nowMs - this.#lastMs);
+    this.#lastGapMs = nowMs - this.#lastMs;
     this.#lastMs = nowMs;
   }
 
-  /** Returns undefined while keepalived may still be starting. A single request, as from an operator, proves nothing. */
+  /** Returns undefined while keepalived may still be starting. One or two requests, as from an operator, prove nothing. */
   areRunning(nowMs: number): boolean | undefined {
     const { checkSilenceMs, checkIntervalMsMax, checkStartMs } = floatingLimits;
     const silenceMs = Math.max(checkSilenceMs, 3 * this.#intervalMs);

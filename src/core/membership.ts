@@ -77,9 +77,11 @@ export interface MembershipOptions {
   readonly isOverloaded: () => boolean;
   /** Whether this peer is stopping and leaves its servers to the other peers. */
   readonly isHandingOver?: () => boolean;
-  /** Returns the time since which this host has the floating addresses; see `floating.ts`. */
-  readonly floatingSince?: () => number | undefined;
-  readonly hasKeepalived?: () => boolean | undefined;
+  /** Returns since when this host has the floating addresses, and whether it could take them; see `floating.ts`. */
+  readonly floating?: () => {
+    readonly floatingSince: number | undefined;
+    readonly hasKeepalived: boolean | undefined;
+  };
   /** Called when the view may have changed. */
   readonly onView: () => void;
   /** Receives the live peers, including this one, whenever they may have changed. */
@@ -416,8 +418,7 @@ export class Membership {
       stateDigest: state.announced,
       rulesDigest: world.rules.digest,
       stampKey: stamper.signerDigest,
-      floatingSince: this.#options.floatingSince?.(),
-      hasKeepalived: this.#options.hasKeepalived?.(),
+      ...this.#options.floating?.(),
       level: ownLevel,
       epoch: world.epoch,
       // No request may be routed to a peer that has no application.

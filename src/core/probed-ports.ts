@@ -41,9 +41,11 @@ export function probedPorts(config: Config, host: Host, prober: string): ProbedP
     const held = host.floating
       .filter(({ address, isHeld }) => isHeld && receives(socket, address))
       .filter(({ address }) => floating[socket.role].some((it) => it === address));
-    const own = isWildcard(socket.address) ? host.address : canonicalHost(socket.address);
-    const isOwn = !host.floating.some(({ address }) => address === own);
-    const isRequired = socket.role === 'proxy' && sidecarOf(config) !== undefined;
+    const required = socket.role === 'proxy' ? requiredAddress(config) : undefined;
+    const isRequired = required !== undefined;
+    const own =
+      required ?? (isWildcard(socket.address) ? host.address : canonicalHost(socket.address));
+    const isOwn = receives(socket, own) && !host.floating.some(({ address }) => address === own);
     return [
       // The proxy's socket responds from the host's own address, which the firewall of a prober may not let in.
       ...held.map(({ address }) => ({
@@ -63,6 +65,14 @@ export function probedPorts(config: Config, host: Host, prober: string): ProbedP
 function sidecarOf({ application, sip }: Config): Upstream['sip'] {
   const isShared = sip.floating?.internal !== undefined;
   return isShared && application.kind === 'upstream' ? application.sip : undefined;
+}
+
+/** Returns the IP address at which the sidecar servers of other hosts must reach `sip.internal`, if there is one. */
+function requiredAddress(config: Config): string | undefined {
+  const { advertise = '', port } = config.sip.internal;
+  const advertised = sidecarOf(config) && parseHostPort(advertise);
+  const isDirect = advertised?.port === port && parseAddress(advertised.host) !== undefined;
+  return isDirect ? canonicalHost(advertised.host) : undefined;
 }
 
 /** The proxy closes a connection from a host without a known server, so TCP is probed only between sidecars. */

@@ -2,7 +2,6 @@ import type { ProbeResult } from '../base/health.ts';
 import { isLiving } from '../cluster/view/index.ts';
 import { FloatingLog } from '../diagnostics/overview/floating-log.ts';
 import { GossipWatch } from '../diagnostics/overview/gossip-watch.ts';
-import { overviewLimits } from '../diagnostics/overview/limits.ts';
 import { peerNames } from '../diagnostics/overview/peer-names.ts';
 import { RegisterLog } from '../diagnostics/overview/register-log.ts';
 import type { PeerReport, ProbeReport } from '../diagnostics/overview/report.ts';
@@ -37,13 +36,11 @@ export class SiteMonitor {
       ports: (prober) => this.#ports(prober),
     });
     const probe: ProbePort = (port, done) => world.probePort?.(port, done);
-    const { silentGossipIntervals, tickMs } = overviewLimits;
-    const { probeIntervalMs } = gossipProfiles[config.gossip.profile];
     this.gossip = new GossipWatch({
       self: config.name,
       probe,
       packets: () => world.gossip?.remotePackets,
-      silentTicksMin: (silentGossipIntervals * probeIntervalMs) / tickMs,
+      gossipIntervalMs: gossipProfiles[config.gossip.profile].probeIntervalMs,
     });
     const prober = new PathProber(probe, world.clock.now);
     dispatcher.serve(pathRequest, ({ from, ports }) => prober.serve(from, ports));

@@ -41,11 +41,12 @@ async function overTcp({ address: host, port }: ProbedPort, signal: AbortSignal)
 }
 
 async function overUdp(target: ProbedPort, signal: AbortSignal): Promise<void> {
-  const { role, address, port, isFloating } = target;
+  const { role, address, port } = target;
   const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4').on('error', () => undefined);
   socket.unref();
   // A connected socket reports a closed port, and ignores a response from another address, as a phone's NAT does.
-  const isConnected = role !== 'proxy' || !isFloating;
+  // The proxy's socket may respond from any address of its host.
+  const isConnected = role !== 'proxy';
   let timer: NodeJS.Timeout | undefined;
   try {
     if (isConnected) socket.connect(port, address);

@@ -116,8 +116,10 @@ export class Reload implements ConfigSource {
   }
 
   notices(): Notice[] {
-    if (this.#needsRestart.length === 0) return [];
-    const text = `must be restarted to apply ${this.#needsRestart.join(', ')}`;
+    // `sailring keys` changes the gossip keys of a running peer, and the file then only follows.
+    const keys = this.#needsRestart.filter((key) => key !== 'gossip.keys');
+    if (keys.length === 0) return [];
+    const text = `must be restarted to apply ${keys.join(', ')}`;
     const advice =
       'A reload cannot apply these keys. Restart one peer at a time, or undo the change.';
     return [{ severity: 'warning', kind: 'restart', text, advice }];

@@ -31,8 +31,12 @@ function firewall(name: string, match: string, problem?: Fault['problem']): Faul
   const chain = `chain in { type filter hook input priority 0; iifname "lo" accept; ${match} drop; }`;
   return {
     name: `the firewall drops ${name}`,
-    begin: ({ site }, host) => site.network.nft(host, `table inet wall { ${chain}\n}\n`),
-    end: ({ site }, host) => site.network.nft(host, 'delete table inet wall\n'),
+    begin: ({ site }, host) => {
+      site.network.nft(host, `table inet wall { ${chain}\n}\n`);
+    },
+    end: ({ site }, host) => {
+      site.network.nft(host, 'delete table inet wall\n');
+    },
     ...(problem && { problem }),
   };
 }
@@ -139,5 +143,6 @@ async function named(office: Office, host: number, { problem }: Fault): Promise<
   const seconds = Math.round((performance.now() - startMs) / 1_000);
   const output = await office.site.ssh(asked, '! sailring status --check');
   assert.match(output, expected);
+  assert.doesNotMatch(output, /on NO HOST|Check the carrier/u);
   return `after ${seconds} s: ${output.split('\n', 1)[0]}`;
 }

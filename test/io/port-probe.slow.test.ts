@@ -47,11 +47,11 @@ describe('A probe of a port', () => {
     assert.equal(await probed, undefined);
   });
 
-  it("accepts a response from another socket only for the proxy's floating address", async (t) => {
+  it('accepts a response from another socket only for the proxy', async (t) => {
     const [socket, other] = [await udpSocket(t), await udpSocket(t)];
     socket.on('message', (bytes, { address, port }) => other.send(bytes, port, address));
     const causes = (['proxy', 'client'] as const).map((role) =>
-      probePort(target(socket.address().port, { role, isFloating: true })),
+      probePort(target(socket.address().port, { role })),
     );
     assert.deepEqual(await Promise.all(causes), [undefined, 'no response']);
   });

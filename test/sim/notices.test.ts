@@ -4,6 +4,9 @@ import { overviewSource } from '../../src/admin/overview/cluster-overview.ts';
 import { composeOverview } from '../../src/admin/overview/compose.ts';
 import { Reports } from '../../src/admin/overview/reports.ts';
 import { overview as shape } from '../../src/admin/overview/shape.ts';
+import type { AnnouncedMember } from '../../src/cluster/view/index.ts';
+import { GossipWatch } from '../../src/diagnostics/overview/gossip-watch.ts';
+import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
 import type { Notice } from '../../src/diagnostics/overview/notice.ts';
 import type { ProbedPort } from '../../src/diagnostics/paths/ports.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
@@ -113,8 +116,12 @@ describe('a blocked gossip port', () => {
     assert.equal(await hosts.problemsAt('p1'), '');
   });
 
-  it('is the only problem that the other peers show, and is named at both sides', async () => {
+  it('is the only problem that the other peers show, and is named at both sides, each time', async () => {
     const hosts = new Hosts();
+    for (let round = 0; round < 2; round++) await blockAndRepair(hosts);
+  });
+
+  async function blockAndRepair(hosts: Hosts): Promise<void> {
     hosts.silent = 'p2';
     hosts.accepts = ({ port }) => port !== 7946;
     hosts.cluster.divide(['p2'], 60_000, 3_000);
@@ -128,6 +135,22 @@ describe('a blocked gossip port', () => {
     hosts.accepts = () => true;
     await hosts.run(55);
     for (const name of names) assert.equal(await hosts.problemsAt(name), '');
+  }
+
+  it('is not suspected while gossip may be busy with the many worker processes of the own host', () => {
+    const member = (name: string, address: string) =>
+      ({ name, address, port: 7946, state: 'alive', announced: {} }) as AnnouncedMember;
+    const members = [
+      ...Array.from({ length: 12 }, (_, at) => member(`p1.${at}`, 'p1')),
+      member('p2', 'p2'),
+    ];
+    const parts = { self: 'p1.0', probe: () => undefined, packets: () => 0 };
+    const watch = new GossipWatch({ ...parts, gossipIntervalMs: overviewLimits.tickMs });
+    const gaps = Array.from({ length: 30 }, (_, tick) => {
+      watch.tick(members, tick * overviewLimits.tickMs);
+      return watch.report().length;
+    });
+    assert.equal(gaps.indexOf(1), 26);
   });
 
   for (const [title, isAccepted] of [

@@ -19,6 +19,7 @@ type Firewall = (port: ProbedPort & { readonly host: string; readonly from: stri
 interface Variant {
   readonly peers?: number;
   readonly workers?: number;
+  readonly remoteServers?: number;
   readonly drops?: Firewall;
   readonly keepalived?: readonly string[];
   readonly config?: ConfigKeys;
@@ -33,14 +34,22 @@ class FirewalledSite {
   drops: Firewall;
   keepalived: readonly string[];
 
-  constructor({ peers = 3, workers = 1, drops = () => false, keepalived, config }: Variant = {}) {
+  constructor(variant: Variant = {}) {
+    const {
+      peers = 3,
+      workers = 1,
+      remoteServers = 0,
+      drops = () => false,
+      keepalived,
+      config,
+    } = variant;
     const names = Array.from({ length: peers }, (_, at) => `p${at + 1}`);
     const listeners = ['udp', 'tcp'].map((transport) => ({ transport, address: '0.0.0.0' }));
     const floating = { public: [addresses[0]], internal: `${addresses[1]}:5070` };
     this.drops = drops;
     this.keepalived = keepalived ?? names;
     this.site = new Site({
-      ...{ seed: 1, peers, workers, remoteServers: 0, serverTransport: 'UDP' },
+      ...{ seed: 1, peers, workers, remoteServers, serverTransport: 'UDP' },
       ...{ publicSpread: 'floating', serverSpread: 'fixed' },
       config: (peer) => {
         const internal = {
@@ -151,6 +160,16 @@ describe('A port that a firewall begins to drop', () => {
     );
   });
 
+  it('is named once for a host whose worker processes share it', async () => {
+    const rig = new FirewalledSite({ workers: 2, remoteServers: 2 });
+    await rig.run(noticedMs);
+    rig.drops = ({ host, port }) => host === 'p3' && port === 5060;
+    assert.deepEqual(await rig.problemsAfter(), [
+      'warning: nobody reaches p3:5060 on p3 over UDP and TCP: no response',
+    ]);
+    assert.deepEqual((await rig.look()).floating!.standbys, ['p2']);
+  });
+
   it('is not named after one lost probe, or with cluster.probePaths off', async () => {
     const rig = new FirewalledSite();
     await rig.run(noticedMs);
@@ -186,12 +205,16 @@ describe('A port that has never been open', () => {
     assert.deepEqual(await problemsWith(isAcross, 4), []);
   });
 
+  it('is no problem at the address of gossip, if the servers use another one', async () => {
+    assert.deepEqual(await problemsWith(({ address }) => /^p\d$/u.test(address)), []);
+  });
+
   it('is a problem if it is open in the other direction, or if servers need it', async () => {
     assert.deepEqual(await problemsWith(({ host, port }) => host === 'p2' && port === 5060, 2), [
       'warning: p1 cannot reach p2:5060 on p2 over UDP and TCP: no response',
     ]);
     const [first, ...others] = await problemsWith(({ port }) => port === 5070);
-    assert.match(first!, /^critical: p2 and p3 cannot reach p1:5070/u);
+    assert.match(first!, /^critical: p2 and p3 cannot reach 10\.0\.1\.1:5070/u);
     assert.equal(others.length, 2);
   });
 });
@@ -257,10 +280,12 @@ describe('A host without keepalived', () => {
     );
   });
 
-  it('is no problem where another program moves the addresses, although an operator requests the check once', async () => {
+  it('is no problem where another program moves the addresses, although an operator requests the check twice', async () => {
     const rig = new FirewalledSite({ keepalived: [] });
     await rig.run(floatingLimits.checkStartMs);
     const { core } = rig.site.cluster.peer('p1');
+    core.floating!.checks.checked(core.world.clock.now());
+    await rig.run(6_000);
     core.floating!.checks.checked(core.world.clock.now());
     assert.deepEqual(await rig.problemsAfter(2_000), []);
     core.life.drain();

@@ -29,8 +29,11 @@ export function judgeFloating(
   });
   const failed = addresses.filter(({ severity }) => severity !== 'ok');
   const alike = Map.groupBy(failed, ({ holders }) => holders.join());
-  const serving = peers.filter(({ row }) => row.processes > 0 && row.state !== 'draining');
-  const lacking = hostsWithoutKeepalived(peers.map(({ member }) => member));
+  const members = peers.map(({ member }) => member);
+  const [nameOf, lacking] = [peerNames(members), hostsWithoutKeepalived(members)];
+  const serving = peers
+    .filter(({ row, member }) => nameOf(member) === row.name)
+    .filter(({ row }) => row.processes > 0 && row.state !== 'draining');
   const idle = serving.filter(({ member }) => lacking.has(member.address)).map((it) => it.row.name);
   const able = serving.map(({ row }) => row.name).filter((name) => !idle.includes(name));
   const standbys = able
@@ -56,13 +59,14 @@ function keepalivedProblems(idle: readonly string[], able: readonly string[]): P
 
 /** Lists one peer for each host that has the address. A peer that sends no report of it is judged from gossip. */
 function holdersOf(address: string, peers: readonly JudgedPeer[]): string[] {
-  const holders = peers.filter(({ reports, member }) => {
+  const holders = peers.filter(({ reports, member, row }) => {
     const own = reports[0]?.floating?.addresses.find((each) => each.address === address);
     if (own !== undefined || reports[0]?.floating?.addresses.length) return own?.isHeld === true;
-    return isLiving(member) && member.announced?.floatingSince !== undefined;
+    const isRunning = isLiving(member) || row.state === 'unreachable';
+    return isRunning && member.announced?.floatingSince !== undefined;
   });
   // A host that has lost power still announces the addresses until gossip declares it dead.
-  const running = holders.filter(({ row }) => row.state !== 'down');
+  const running = holders.filter(({ row, member }) => isLiving(member) && row.state !== 'down');
   const hosts = Map.groupBy(running.length > 0 ? running : holders, ({ member }) => member.address);
   const nameOf = peerNames(peers.map(({ member }) => member));
   return [...hosts.values()].map(([first]) => nameOf(first!.member));

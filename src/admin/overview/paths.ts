@@ -21,7 +21,7 @@ interface Judged {
 export function judgePaths(peers: readonly JudgedPeer[]): {
   readonly rows: PathOverview[];
   readonly problems: Problem[];
-  /** Whether no datagram of a client or carrier gets in, so that all trunks must look down too. */
+  /** Whether no datagram gets in at a floating address, so that the trunks look down too. */
   readonly isSipBlocked: boolean;
 } {
   const byName = new Map(peers.map((peer) => [peer.row.name, peer]));
@@ -38,7 +38,11 @@ export function judgePaths(peers: readonly JudgedPeer[]): {
   const blocked = judged.filter(({ faults }) => faults.length > 0);
   const byPort = Map.groupBy(blocked, ({ peer, path }) => `${peer.row.name} ${path.port}`);
   const isSipBlocked = blocked.some(
-    (it) => it.path.role === 'client' && it.path.transport === 'udp' && isOutage(it),
+    (it) =>
+      it.path.isFloating &&
+      it.path.role === 'client' &&
+      it.path.transport === 'udp' &&
+      isOutage(it),
   );
   return { rows: judged.map(rowOf), problems: [...byPort.values()].map(problemOf), isSipBlocked };
 }
@@ -104,6 +108,9 @@ function problemOf(alike: readonly Judged[]): Problem {
     kind: 'path',
     subject: name,
     text: `${who} ${address} on ${name} over ${transports} for ${durationText(forMs)}: ${cause}`,
-    advice: path.role === 'client' ? remedy + onPurpose : remedy,
+    advice:
+      path.role === 'server' || alike.some((it) => it.path.isRequired)
+        ? remedy
+        : remedy + onPurpose,
   };
 }

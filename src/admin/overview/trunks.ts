@@ -8,7 +8,10 @@ type Gateway = TrunkOverview['gateways'][number];
 type Reported = TrunkReport & { readonly peer: string };
 
 /** Combines the probe results of all peers. A gateway is down only if no peer gets a response from it. */
-export function judgeTrunks(peers: readonly JudgedPeer[]): {
+export function judgeTrunks(
+  peers: readonly JudgedPeer[],
+  isSipBlocked: boolean,
+): {
   readonly rows: TrunkOverview[];
   readonly problems: Problem[];
 } {
@@ -21,6 +24,8 @@ export function judgeTrunks(peers: readonly JudgedPeer[]): {
   const problems = judged.flatMap(({ row, advice }): Problem[] => {
     const { severity, name: subject } = row;
     const text = findingText(`trunk ${subject}`, row);
+    // The carrier is not to blame if its responses cannot get in.
+    if (isSipBlocked && row.state === 'down') return [];
     return severity === 'ok' ? [] : [{ severity, kind: 'trunk', subject, text, advice }];
   });
   return { rows: judged.map(({ row }) => row), problems };

@@ -27,8 +27,8 @@ export interface GossipWatchParts {
   readonly probe: ProbePort;
   /** Returns the number of gossip packets from other hosts, or undefined if gossip has no real network. */
   readonly packets: () => number | undefined;
-  /** The number of ticks without a packet from which gossip counts as blocked. */
-  readonly silentTicksMin: number;
+  /** The probe interval of gossip itself. */
+  readonly gossipIntervalMs: number;
 }
 
 interface Suspect {
@@ -47,6 +47,7 @@ export class GossipWatch {
   #packets: number | undefined;
   /** Ticks are counted instead of time, so that a pause of this process is no silence. */
   #silentTicks = 0;
+  #silentTicksMin = Infinity;
 
   constructor(parts: GossipWatchParts) {
     this.#parts = parts;
@@ -69,10 +70,14 @@ export class GossipWatch {
     const isSilent = isExpected && packets !== undefined && packets === this.#packets;
     this.#silentTicks = isSilent ? this.#silentTicks + 1 : 0;
     this.#packets = packets;
+    // Gossip probes its members in shuffled rounds, so it may probe those of this host twice before any other.
+    const local = members.length - others.length;
+    const intervals = Math.max(overviewLimits.silentGossipIntervals, 2 * local + 2);
+    this.#silentTicksMin = (intervals * this.#parts.gossipIntervalMs) / overviewLimits.tickMs;
   }
 
   report(): GossipGap[] {
-    const own = this.#own && this.#silentTicks >= this.#parts.silentTicksMin ? [this.#own] : [];
+    const own = this.#own && this.#silentTicks >= this.#silentTicksMin ? [this.#own] : [];
     return [...own, ...this.#blocked()].map((it) => ({
       process: it.name,
       address: endpointText(it),
@@ -92,8 +97,8 @@ export class GossipWatch {
       const member = byName.get(name);
       const isSame = member?.incarnation === suspect.member.incarnation;
       suspect.member = member ?? suspect.member;
-      if (member?.state === 'left' || (!isSame && suspect.failures === 0))
-        this.#suspects.delete(name);
+      const isOver = member?.state === 'left' || (member?.state === 'alive' && suspect.isOpen);
+      if (isOver || (!isSame && suspect.failures === 0)) this.#suspects.delete(name);
     }
     for (const member of others) {
       const isDoubted = member.state === 'suspect' || member.state === 'dead';

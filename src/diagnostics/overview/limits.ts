@@ -27,7 +27,7 @@ export const overviewLimits = {
   gossipProbeMs: 3_000,
   /** The number of such members that a peer probes in one tick. The others wait for their turn. */
   gossipProbesMax: 4,
-  /** A peer's gossip port counts as blocked after this many probe intervals of `gossip.profile` without a packet. */
+  /** A peer's gossip port counts as blocked after at least this many probe intervals of `gossip.profile` without a packet. */
   silentGossipIntervals: 10,
   /** The number of requests from which the share of failures is meaningful. */
   judgedRequestsMin: 10,

@@ -6,7 +6,7 @@ import { instanceNameOf, type AnnouncedMember } from '../../cluster/view/index.t
  */
 export function peerNames(
   members: readonly AnnouncedMember[],
-): (member: AnnouncedMember) => string {
+): (member: Pick<AnnouncedMember, 'name' | 'address' | 'announced'>) => string {
   const addresses = new Map(members.map(({ name, address }) => [name, address]));
   return (member) => {
     const first = member.name.replace(/\.\d+$/u, '');

@@ -3,6 +3,7 @@ import { Timer } from '../../base/timer.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import type { RequestLinks } from '../../cluster/messages/index.ts';
 import { livingPeers, type AnnouncedMember, type LivingPeer } from '../../cluster/view/index.ts';
+import { peerNames } from '../overview/peer-names.ts';
 import { pathLimits } from './limits.ts';
 import {
   nameOfPort,
@@ -93,9 +94,10 @@ export class PathWatch {
    */
   #neighbours(): LivingPeer[] {
     const { self, members } = this.#parts;
+    const peerOf = peerNames(members());
     const peers = livingPeers(members())
       .filter(({ announced }) => announced.level >= featureLevels.pathProbes)
-      .filter(({ announced }) => announced.isFurtherWorker !== true)
+      .filter((member) => peerOf(member) === member.name)
       .sort((one, other) => (one.name < other.name ? -1 : 1));
     const hosts = [...Map.groupBy(peers, ({ address }) => address).values()];
     const at = hosts.findIndex((all) => all.some(({ name }) => name === self));
