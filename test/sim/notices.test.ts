@@ -102,6 +102,15 @@ describe('the notices of peers', () => {
 });
 
 describe('a blocked gossip port', () => {
+  const member = (name: string, address: string) =>
+    ({
+      name,
+      address,
+      port: 7946,
+      state: 'alive',
+      announced: { link: `${address}:7947` },
+    }) as AnnouncedMember;
+
   it('is a warning at every peer while only UDP is blocked', async () => {
     const hosts = new Hosts();
     hosts.silent = 'p2';
@@ -116,12 +125,8 @@ describe('a blocked gossip port', () => {
     assert.equal(await hosts.problemsAt('p1'), '');
   });
 
-  it('is the only problem that the other peers show, and is named at both sides, each time', async () => {
+  it('is the only problem that the other peers show, and is named at both sides', async () => {
     const hosts = new Hosts();
-    for (let round = 0; round < 2; round++) await blockAndRepair(hosts);
-  });
-
-  async function blockAndRepair(hosts: Hosts): Promise<void> {
     hosts.silent = 'p2';
     hosts.accepts = ({ port }) => port !== 7946;
     hosts.cluster.divide(['p2'], 60_000, 3_000);
@@ -135,11 +140,30 @@ describe('a blocked gossip port', () => {
     hosts.accepts = () => true;
     await hosts.run(55);
     for (const name of names) assert.equal(await hosts.problemsAt(name), '');
-  }
+  });
+
+  it('is named again when it is blocked a second time', () => {
+    let [nowMs, isBlocked] = [0, true];
+    const watch = new GossipWatch({
+      ...{ self: 'p1', packets: () => nowMs, gossipIntervalMs: 500 },
+      probe: ({ port }, done) => done(isBlocked && port === 7946 ? 'no response' : undefined),
+    });
+    const gapsAfter = (state: string, incarnation: number): number => {
+      const members = [
+        member('p1', 'p1'),
+        { ...member('p2', 'p2'), state, incarnation },
+      ] as AnnouncedMember[];
+      isBlocked = state === 'dead';
+      for (let tick = 0; tick < 10; tick++) watch.tick(members, (nowMs += overviewLimits.tickMs));
+      return watch.report().length;
+    };
+    assert.deepEqual(
+      [gapsAfter('dead', 1), gapsAfter('alive', 2), gapsAfter('dead', 2)],
+      [1, 0, 1],
+    );
+  });
 
   it('is not suspected while gossip may be busy with the many worker processes of the own host', () => {
-    const member = (name: string, address: string) =>
-      ({ name, address, port: 7946, state: 'alive', announced: {} }) as AnnouncedMember;
     const members = [
       ...Array.from({ length: 12 }, (_, at) => member(`p1.${at}`, 'p1')),
       member('p2', 'p2'),
