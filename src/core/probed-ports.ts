@@ -12,6 +12,8 @@ export interface Host {
   /** The IP address under which the other peers know the host. It stands for a wildcard address. */
   readonly address: string;
   readonly floating: readonly FloatingPresence[];
+  /** Whether this process is not the first one of its peer, which lists the ports that they share. */
+  readonly isFurtherWorker: boolean;
   /** Whether the peer serves SIP servers at `sip.internal`. */
   readonly isProxy: boolean;
   /** Whether the sidecar's SIP server is up. A server that is down has a problem of its own. */
@@ -25,7 +27,9 @@ type Socket = ListenAddress & Pick<ProbedPort, 'role' | 'transport'>;
 export function probedPorts(config: Config, host: Host, prober: string): ProbedPort[] {
   const { sip, http } = config;
   // A listener for the PROXY protocol rejects all sources but its load balancers.
-  const open = [...sip.listeners, ...http.listeners].filter((it) => it.proxyProtocol.length === 0);
+  const open = [...sip.listeners, ...http.listeners]
+    .filter((it) => it.proxyProtocol.length === 0)
+    .filter(({ isShared }) => isShared !== true || !host.isFurtherWorker);
   const listeners = open.map((listener): Socket => {
     const isUdp = 'transport' in listener && listener.transport === 'udp';
     const { address, port } = listener;
@@ -34,14 +38,15 @@ export function probedPorts(config: Config, host: Host, prober: string): ProbedP
   const internal = canonicalHost(parseHostPort(sip.floating?.internal ?? '')?.host ?? '');
   const floating = {
     client: sip.floating?.public.map(canonicalHost) ?? [],
-    proxy: [internal],
+    proxy: host.isFurtherWorker ? [] : [internal],
     server: [],
   };
   const ports = [...listeners, ...serverSockets(config, host)].flatMap((socket): ProbedPort[] => {
     const held = host.floating
       .filter(({ address, isHeld }) => isHeld && receives(socket, address))
       .filter(({ address }) => floating[socket.role].some((it) => it === address));
-    const required = socket.role === 'proxy' ? requiredAddress(config) : undefined;
+    const required =
+      socket.role === 'proxy' && !host.isFurtherWorker ? requiredAddress(config) : undefined;
     const isRequired = required !== undefined;
     const own =
       required ?? (isWildcard(socket.address) ? host.address : canonicalHost(socket.address));

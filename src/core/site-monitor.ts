@@ -80,15 +80,19 @@ export class SiteMonitor {
   /** A peer that is starting or shutting down has closed some of its ports on purpose. */
   #ports(prober: string): ProbedPort[] {
     const { config, world, life, membership, instance } = this.#node;
-    const self = membership.members().find(({ name }) => name === config.name);
+    const members = membership.members();
+    const self = members.find(({ name }) => name === config.name);
     const isServing = life.hasJoined && life.leftMs === 0 && !life.isEnding;
     if (self === undefined || !isServing || !config.cluster.probePaths || !world.probePort)
       return [];
+    const isFurtherWorker = peerNames(members)(self) !== config.name;
+    const isFirstReady = !isFurtherWorker && life.status === 'ready';
     const host = {
+      isFurtherWorker,
       address: self.address,
       floating: world.sip.floating?.presence() ?? [],
       isProxy: world.sipServers !== undefined,
-      isServerUp: life.status === 'ready' && world.sipServers?.healthOf(instance) === 'up',
+      isServerUp: isFirstReady && world.sipServers?.healthOf(instance) === 'up',
     };
     return probedPorts(config, host, prober);
   }

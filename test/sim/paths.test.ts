@@ -170,6 +170,18 @@ describe('A port that a firewall begins to drop', () => {
     assert.deepEqual((await rig.look()).floating!.standbys, ['p2']);
   });
 
+  for (const remoteServers of [0, 2]) {
+    it(`is named if only a further worker process has it, with ${remoteServers} remote servers`, async () => {
+      const rig = new FirewalledSite({ workers: 2, remoteServers });
+      await rig.run(noticedMs);
+      rig.drops = ({ host, port }) => host === 'p3' && port === 5170;
+      assert.match(
+        (await rig.problemsAfter()).join('\n'),
+        /^warning: p1 and p2 cannot reach p3:5170 on p3.*$/u,
+      );
+    });
+  }
+
   it('is not named after one lost probe, or with cluster.probePaths off', async () => {
     const rig = new FirewalledSite();
     await rig.run(noticedMs);

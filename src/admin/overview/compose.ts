@@ -32,9 +32,9 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
   const instances = judged.map(({ row }) => row);
   const total = Load.sum(reports.loads.values());
   const pools = judgePools(known.view, judged, total);
+  const trunks = judgeTrunks(peers);
   const engines = judgeEngines(peers);
   const paths = judgePaths(peers);
-  const trunks = judgeTrunks(peers, paths.isSipBlocked);
   const { floating, problems: ofFloating } = judgeFloating(peers, paths.rows);
   const { settings, problems: ofSettings } = judgeSettings(peers);
   const notes = [...guesserNotes(known.bans()), ...probeNotes(instances, reports)];
@@ -50,7 +50,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...rejectionProblems(peers),
     ...splitProblems(known.splits()),
     ...pools.problems,
-    ...trunks.problems,
+    ...(paths.isSipBlocked ? [] : trunks.problems),
     ...outage(instances.filter(({ name }) => !isOptionalHttpServer(known.view, name))),
     ...fileProblems(peers),
     ...ofSettings,

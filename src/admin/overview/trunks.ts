@@ -8,10 +8,7 @@ type Gateway = TrunkOverview['gateways'][number];
 type Reported = TrunkReport & { readonly peer: string };
 
 /** Combines the probe results of all peers. A gateway is down only if no peer gets a response from it. */
-export function judgeTrunks(
-  peers: readonly JudgedPeer[],
-  isSipBlocked: boolean,
-): {
+export function judgeTrunks(peers: readonly JudgedPeer[]): {
   readonly rows: TrunkOverview[];
   readonly problems: Problem[];
 } {
@@ -24,8 +21,6 @@ export function judgeTrunks(
   const problems = judged.flatMap(({ row, advice }): Problem[] => {
     const { severity, name: subject } = row;
     const text = findingText(`trunk ${subject}`, row);
-    // The carrier is not to blame if its responses cannot get in.
-    if (isSipBlocked && row.state === 'down') return [];
     return severity === 'ok' ? [] : [{ severity, kind: 'trunk', subject, text, advice }];
   });
   return { rows: judged.map(({ row }) => row), problems };

@@ -35,6 +35,9 @@ export function pathFindings({ overview, running }: OwnPeer, settings?: Settings
   return living.flatMap(({ name, isReporting }) => {
     const check = `paths ${name}`;
     const paths = byPeer.get(name) ?? [];
+    // A further worker process may have only the ports of its peer.
+    if (paths.length === 0 && living.some((it) => it.name === /^(.+)\.\d+$/u.exec(name)?.[1]))
+      return [];
     if (paths.length === 0 && !isReporting)
       return [finding('skipped', check, 'the peer has sent no report')];
     const isOwn = name === settings?.name;

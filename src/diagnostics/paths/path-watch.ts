@@ -90,17 +90,19 @@ export class PathWatch {
 
   /**
    * Returns the previous and the next host, each as the first peer on it. The relation is mutual, so the two directions
-   * of a path can be compared. A further worker process has no neighbours, because the first one has the same ports.
+   * of a path can be compared.
    */
   #neighbours(): LivingPeer[] {
     const { self, members } = this.#parts;
     const peerOf = peerNames(members());
-    const peers = livingPeers(members())
+    const living = livingPeers(members());
+    const here = living.find(({ name }) => name === self)?.address;
+    const peers = living
       .filter(({ announced }) => announced.level >= featureLevels.pathProbes)
       .filter((member) => peerOf(member) === member.name)
       .sort((one, other) => (one.name < other.name ? -1 : 1));
     const hosts = [...Map.groupBy(peers, ({ address }) => address).values()];
-    const at = hosts.findIndex((all) => all.some(({ name }) => name === self));
+    const at = hosts.findIndex(([first]) => first!.address === here);
     if (at < 0 || hosts.length < 2) return [];
     return [...new Set([hosts.at(at - 1)![0]!, hosts[(at + 1) % hosts.length]![0]!])];
   }
