@@ -90,15 +90,12 @@ export class GossipWatch {
     );
   }
 
-  /** A blocked member stays a suspect while it refutes its death over its own connections, and after gossip forgets it. */
   #follow(others: readonly AnnouncedMember[]): void {
     const byName = new Map(others.map((member) => [member.name, member]));
     for (const [name, suspect] of this.#suspects) {
       const member = byName.get(name);
-      const isSame = member?.incarnation === suspect.member.incarnation;
+      if (isCleared(suspect, member)) this.#suspects.delete(name);
       suspect.member = member ?? suspect.member;
-      const isOver = member?.state === 'left' || (member?.state === 'alive' && suspect.isOpen);
-      if (isOver || (!isSame && suspect.failures === 0)) this.#suspects.delete(name);
     }
     for (const member of others) {
       const isDoubted = member.state === 'suspect' || member.state === 'dead';
@@ -121,4 +118,10 @@ export class GossipWatch {
         });
     });
   }
+}
+
+/** A blocked member stays a suspect while it refutes its death over its own connections, and after gossip forgets it. */
+function isCleared(suspect: Suspect, member: AnnouncedMember | undefined): boolean {
+  if (member?.state === 'left' || (member?.state === 'alive' && suspect.isOpen)) return true;
+  return suspect.failures === 0 && member?.incarnation !== suspect.member.incarnation;
 }
