@@ -230,9 +230,9 @@ function engineText({ engine }: Hop): string {
   return engine === undefined ? '' : `, media engine ${engine}`;
 }
 
-function reasonText({ reason, protocol, keyDigest, pool }: Hop): string {
+function reasonText({ reason, protocol, keyDigest, key: named, pool }: Hop): string {
   const inPool = pool === undefined ? '' : `, pool ${pool}`;
-  const key = keyDigest === '' ? inPool : `${inPool}, key ${keyDigest}`;
+  const key = keyDigest === '' ? inPool : `${inPool}, key ${named ?? keyDigest}`;
   if (reason === 'fallback') {
     return `${protocol === 'sip' ? 'no rule, hashed by Call-ID' : 'no rule, hashed by client address'}${key}`;
   }

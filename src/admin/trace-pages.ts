@@ -1,7 +1,7 @@
 import { parseHostPort } from '../config/address.ts';
-import { isKeyDigest } from '../ring/index.ts';
+import { endOfDigest, isKeyDigest } from '../ring/index.ts';
 import { digestOf } from '../routing/routing-key.ts';
-import { callNamed, type TracedPeer, type Wanted } from '../diagnostics/trace/index.ts';
+import { callNamed, type Hop, type TracedPeer, type Wanted } from '../diagnostics/trace/index.ts';
 import { poolParameter } from './pool-parameter.ts';
 import { json, type Answer, type Route } from './route.ts';
 
@@ -39,7 +39,16 @@ async function traced(source: TraceSource, query: ReadonlyMap<string, string>): 
   const callId = query.get('call-id');
   const calls = callId === undefined ? undefined : [callNamed(callId)];
   const lastMs = last === undefined ? undefined : Number(last);
-  return json(200, { peers: await source.trace(wantedBy(query, pool), calls, lastMs) });
+  const peers = await source.trace(wantedBy(query, pool), calls, lastMs);
+  const key = query.get('key') ?? query.get('text');
+  return json(200, { peers: key === undefined ? peers : withKey(peers, key) });
+}
+
+/** Adds a routing key to the requests that have its digest, in any pool. */
+function withKey(peers: readonly TracedPeer[], key: string): TracedPeer[] {
+  const end = endOfDigest(digestOf(key));
+  const named = (hop: Hop): Hop => (endOfDigest(hop.keyDigest) === end ? { ...hop, key } : hop);
+  return peers.map((peer) => ('silent' in peer ? peer : { ...peer, hops: peer.hops.map(named) }));
 }
 
 const names: ReadonlySet<string> = new Set([

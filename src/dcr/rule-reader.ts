@@ -2,6 +2,7 @@ import { isPoolName } from '../base/pool.ts';
 import { constantPools } from './constant-pools.ts';
 import { ErrorList } from './error-list.ts';
 import { isRuleName } from './grammar.ts';
+import { returnMistake, uriMistake, type TestedItem } from './likely-mistakes.ts';
 import { likelyTypoOf, meantVariable } from './suggest-variable.ts';
 import { Pattern } from './pattern.ts';
 import type { ElseNode, ElementPosition, RuleDocument, RuleNode } from './rule-document.ts';
@@ -199,7 +200,10 @@ class RuleReader {
   #requestUri(element: XmlElement): RuleNode | undefined {
     const match = element.children.find(({ name }) => name === 'match');
     if (match === undefined) return this.#presence(element, 'parameter', 'parameter');
-    return this.#match(element, match, undefined);
+    const node = this.#match(element, match, undefined);
+    const mistake = node && uriMistake(match.text.trim(), this.#protocol);
+    if (mistake !== undefined) this.#report.warn(match.textOffset, 'match', `<match>: ${mistake}`);
+    return node;
   }
 
   #body(element: XmlElement): RuleNode | undefined {
@@ -280,13 +284,11 @@ class RuleReader {
     const value = this.#variable(element, false);
     const presence = element.children.find((child) => /^(?:not)?exist$/.test(child.name))?.name;
     if (name === undefined || value === undefined || presence === undefined) return undefined;
-    return {
-      kind,
-      position: this.#position(element, ` ${presence}`),
-      name,
-      presence: presence === 'exist' ? 'exist' : 'notexist',
-      value,
-    };
+    const item: TestedItem = { kind, name, presence: presence === 'exist' ? 'exist' : 'notexist' };
+    const mistake = returnMistake(item, value);
+    if (mistake !== undefined)
+      this.#report.warn(element.offset, element.name, `<${element.name}>: ${mistake}`);
+    return { ...item, position: this.#position(element, ` ${presence}`), value };
   }
 
   /** Parses the `return` attribute. Returns undefined if it is missing or invalid. */

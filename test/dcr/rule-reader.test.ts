@@ -372,6 +372,70 @@ describe('warnings of a rule file', () => {
     });
   }
 
+  const uri = (expression: string) => `<request-uri><match>${expression}</match></request-uri>`;
+
+  for (const [protocol, rule, text] of [
+    [
+      'sip',
+      '<header name="Room" return="request.Rom"><exist/></header>',
+      'did you mean "request.Room"',
+    ],
+    [
+      'sip',
+      '<header name="From" return="request.form.uri.user"><exist/></header>',
+      '"request.From.uri.user"',
+    ],
+    [
+      'sip',
+      '<request-uri parameter="room" return="parameter.Room"><exist/></request-uri>',
+      '"parameter.room"',
+    ],
+    ['http', '<cookie name="sid" return="cookie.SID"><exist/></cookie>', '"cookie.sid"'],
+    ['sip', '<header name="Room" return="request.room"><notexist/></header>', 'never has a value'],
+    ['sip', uri('^(6[0-9][0-9])$'), 'no Request-URI matches'],
+    ['sip', uri('^(?:support|\\+49\\d{3,})@|^\\p{Digit}'), 'no Request-URI matches'],
+    ['sip', uri('^SIP:room'), 'no Request-URI matches'],
+    ['sip', uri('^sip:+4930([0-9]+)@'), 'write \\+'],
+    ['sip', uri('sips?:+([0-9]+)@'), 'write \\+'],
+    ['http', uri('^rooms/(.*)'), 'no request matches'],
+    ['http', uri('^https?://example.com/'), 'no request matches'],
+  ] as const) {
+    it(`name the mistake in ${rule}`, () => {
+      const [warning = '', ...more] = warningsOf(protocol, rule);
+      assert.ok(warning.startsWith('f.xml:2:') && warning.includes(text), warning);
+      assert.deepEqual(more, []);
+    });
+  }
+
+  it('leave rules alone that can work', () => {
+    const expressions = [
+      ...[
+        '^sips?:\\+4930',
+        '(6[0-9][0-9])@',
+        '(?i)^SIP:(.*)',
+        '^[^:]+:([^@]+)',
+        '^6|room',
+        '^(?:x)?tel:',
+      ],
+      ...[
+        '^\\w{3}:(?&lt;user>\\d+)',
+        '^[[a-z]&amp;&amp;[^x]]+:',
+        '^\\Qsip:\\E',
+        '^\\x73\\p{L}{2}\\b.',
+        '^urn:service:sos$',
+      ],
+    ];
+    const rules = [
+      ...expressions.map(uri),
+      '<header name="Room" return="request.room"><exist/></header>',
+      '<header name="X-Id1" return="request.X-Id2"><exist/></header>',
+      '<header name="P-Asserted-Identity" return="request.P-Preferred-Identity"><exist/></header>',
+      '<header name="Rooms" return="request.Room"><notexist/></header>',
+    ];
+    for (const rule of rules) assert.deepEqual(warningsOf('sip', rule), [], rule);
+    assert.deepEqual(warningsOf('http', uri('^/?rooms/([^/]+)')), []);
+  });
+
   it('do not suggest a header for a Kamailio pseudo-variable', () => {
     const [error] = errorsOf(section('sip', '<header name="To" return="$tU"><exist/></header>'));
     assert.match(error!, /unknown variable "\$tU"/);

@@ -229,7 +229,7 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
     id: 'trace',
     summary: 'Show where all peers routed recent requests, and why',
     query: {
-      text: 'Call-ID, user, address or path',
+      text: 'Call-ID, user, address, path or routing key',
       'call-id': 'Call-ID of one call',
       caller: 'suffix of the user in From',
       callee: 'suffix of the user in To',
@@ -273,7 +273,7 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
     query: {
       tab: '"trace" or "rules"; the default is the overview',
       instance: 'the instance whose runtime overrides to show',
-      went: 'a Call-ID, user, address or path to trace',
+      went: 'a Call-ID, user, address, path or routing key to trace',
       key: 'a routing key to locate',
       pool: 'the pool of that routing key',
       part: '"live" returns only the part that refreshes itself',

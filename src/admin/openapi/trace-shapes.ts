@@ -29,6 +29,7 @@ const hop: z.ZodType<Hop> = z.object({
   ),
   reason: z.enum(reasons).exactOptional(),
   keyDigest,
+  key: text.exactOptional().describe('the routing key, if the filter `key` or `text` has named it'),
   pool: text.exactOptional().describe('omitted in a cluster without pools, or if it is unknown'),
   engine: text
     .exactOptional()

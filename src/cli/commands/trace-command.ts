@@ -12,7 +12,10 @@ export function addTrace(program: Command, out: CliOutput, done: Done): void {
     .description(
       'Shows where the peers routed recent requests, why, and with which response. Each peer keeps a limited trace buffer in memory. With --follow, new requests are shown as they arrive.',
     )
-    .argument('[text]', 'a Call-ID, user, client address or path (default: the latest calls)')
+    .argument(
+      '[text]',
+      'a Call-ID, user, client address, path or routing key (default: the latest calls)',
+    )
     .option('--call-id <id>', 'the call with this Call-ID')
     .option('--caller <user>', 'calls from this user; the last digits of a number are enough')
     .option('--callee <user>', 'calls to this user')

@@ -33,7 +33,7 @@ const overlapMs = 2 * traceLimits.askMs;
 /**
  * Runs `sailring trace`.
  *
- * @param text a Call-ID, user, address or path to search for
+ * @param text a Call-ID, user, address, path or routing key to search for
  * @returns the exit code, which is 0 if the peer responded
  */
 export async function trace(

@@ -1,5 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { endOfDigest, poolMarker, tagOfDigest, tagOfPool } from '../../ring/index.ts';
+import { digestOf } from '../../routing/routing-key.ts';
 import type { Hop } from './hop.ts';
 import type { HopTable } from './hop-table.ts';
 import { failures, kinds, fields, reasons, transports } from './hop-codes.ts';
@@ -71,7 +72,11 @@ function isInPool(table: HopTable, pool: string): Test {
 }
 
 function textTests(table: HopTable, text: string): readonly Test[] {
-  return [begins(table, fields.name, text), is(table, fields.source, text)];
+  return [
+    begins(table, fields.name, text),
+    is(table, fields.source, text),
+    hasRoutingKey(table, digestOf(text)),
+  ];
 }
 
 function anyOf(tests: readonly Test[]): Test {

@@ -48,6 +48,8 @@ export interface Hop {
   readonly reason?: RoutingReason | 'issuer';
   /** The digest of the routing key, or empty if none was needed. */
   readonly keyDigest: KeyDigest;
+  /** The routing key, if the search has named it. A trace buffer has only its digest. */
+  readonly key?: string;
   /** The pool of the request. It is omitted in a cluster without pools, and if it is not known. */
   readonly pool?: string;
   /** The media engine of a request that negotiates anchored media. */

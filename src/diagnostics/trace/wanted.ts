@@ -14,7 +14,7 @@ export interface Wanted {
   readonly keyDigest?: KeyDigest;
   /** The name of the pool. */
   readonly pool?: string;
-  /** A text that may match the Call-ID, a user, the source address or the path. */
+  /** A text that may match the Call-ID, a user, the source address, the path or the routing key. */
   readonly text?: string;
 }
 

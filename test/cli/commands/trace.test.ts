@@ -50,6 +50,15 @@ const call: Hop = {
 const told: TracedPeer = { peer: 'peer-1', hops: [call], omitted: 0, callsSinceMs: 0 };
 
 describe('sailring trace', () => {
+  it('prints the routing key that was searched for, and the digest of any other', async (t) => {
+    const hops = ['42', '43'].map((key) => ({ ...call, id: key, keyDigest: digestOf(key) }));
+    const { admin } = await start(t, () => [{ ...told, hops }]);
+    for (const args of [['42'], ['--key', '42']]) {
+      const { out } = await run(['trace', ...args, '--peer', admin]);
+      assert.deepEqual(out.match(/(?<=key ).*/gu), ['42', digestOf('43')]);
+    }
+  });
+
   it('asks one peer for what was given, with the token of readers', async (t) => {
     const { admin, asked } = await start(t, () => [told]);
     const digest = digestOf('room-7');

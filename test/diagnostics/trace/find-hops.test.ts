@@ -23,6 +23,7 @@ it('finds a routing key in all pools, unless the filter names one', () => {
   }
   const found = (wanted: Wanted): number[] => findSlots(table, fitsSip(table, wanted), 0);
   assert.deepEqual(found({ keyDigest: room }), [0, 1, 2, 4]);
+  assert.deepEqual(found({ text: 'room' }), [0, 1, 2, 4]);
   assert.deepEqual(found({ keyDigest: room, pool: 'b' }), [2]);
   assert.deepEqual(found({ keyDigest: room, pool: 'default' }), [0, 4]);
   assert.deepEqual(found({ keyDigest: digests[1]! }), [1]);

@@ -1,0 +1,76 @@
+import { RE2JS } from 're2js';
+import { editDistance } from '../base/suggest.ts';
+import { configLimits } from '../config/limits.ts';
+import { fromJava } from './java-expression.ts';
+import { meant } from './rule-error.ts';
+import type { Protocol, Variable } from './variable.ts';
+
+/* Finds valid rules that cannot do what their author meant. Each function returns the text of a warning, or undefined. */
+
+/** The header, cookie or parameter that a rule tests. */
+export interface TestedItem {
+  readonly kind: 'header' | 'cookie' | 'parameter';
+  readonly name: string;
+  readonly presence: 'exist' | 'notexist';
+}
+
+/** Compares the item that a rule tests with the one that it returns. */
+export function returnMistake(item: TestedItem, { source, text }: Variable): string | undefined {
+  if (source.kind !== item.kind) return undefined;
+  const [tested, returned] = [item.name.toLowerCase(), source.name.toLowerCase()];
+  const isSame = item.kind === 'header' ? tested === returned : item.name === source.name;
+  if (item.presence === 'notexist')
+    return isSame
+      ? `"${text}" never has a value, because <notexist> requires its absence`
+      : undefined;
+  if (isSame || !isMistyped(tested, returned)) return undefined;
+  const correct = text.replace(`.${source.name}`, () => `.${item.name}`);
+  return `it tests the ${item.kind} "${item.name}", but returns "${source.name}"${meant(correct)}`;
+}
+
+/** Short names, and names that differ in a digit, are often different on purpose. */
+function isMistyped(one: string, other: string): boolean {
+  if (one === other) return true;
+  const length = Math.max(one.length, other.length);
+  if (length < 4 || length > configLimits.suggestionLengthMax) return false;
+  return one.replace(/\d/gu, '') !== other.replace(/\d/gu, '') && editDistance(one, other) === 1;
+}
+
+const uriStarts: Readonly<Record<Protocol, readonly string[]>> = {
+  sip: ['sip:', 'sips:', 'tel:', 'urn:', 'im:', 'pres:'],
+  http: ['/', '*'],
+};
+
+const uriAdvice: Readonly<Record<Protocol, string>> = {
+  sip: 'no Request-URI matches, because it begins with a scheme; to match the user part, write ^sips?:USER@',
+  http: 'no request matches, because the text begins with the path, such as "/rooms"',
+};
+
+/** Checks the expression of a `request-uri` rule. */
+export function uriMistake(expression: string, protocol: Protocol): string | undefined {
+  if (protocol === 'sip' && /(?:sip|s\?|sips|tel):\+[\d[(\\]/u.test(expression))
+    return '"+" repeats the colon before it; write \\+ for the plus sign of a number';
+  const start = startExpression(expression);
+  const isPossible = start === undefined || uriStarts[protocol].some((it) => start.test(it));
+  return isPossible ? undefined : uriAdvice[protocol];
+}
+
+/** A token of RE2's syntax. Only those in the first group consume no character, or belong to another token. */
+const token =
+  /(\(\?[^:)>]*[:)>]|\{\d+(?:,\d*)?\}|[()|?*+^$]|\\A)|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]|\\[pPx]\{[^}]*\}|\\x\w\w|\\[pP]\w|\\\d{1,3}|\\.|./gsu;
+
+/**
+ * Returns an expression that matches the start of any text that the given one matches: each of its characters may also
+ * be the end of the text. Returns undefined if the given one can match anywhere, or quotes a part of itself.
+ */
+function startExpression(expression: string): RE2JS | undefined {
+  const text = fromJava(expression);
+  if (!/\^|\\A/u.test(text) || text.includes('\\Q')) return undefined;
+  try {
+    return RE2JS.compile(
+      text.replace(token, (each, syntax: string | undefined) => syntax ?? `(?:${each}|$)`),
+    );
+  } catch {
+    return undefined;
+  }
+}
