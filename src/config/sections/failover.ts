@@ -20,13 +20,13 @@ export const sipFailover = z
     statuses: statuses
       .default([503])
       .describe(
-        'If a server rejects a new call with one of these statuses, the next instance gets the call, unless a rule gave the routing key. An empty list turns this off, and `silenceMs` too.',
+        'If a server rejects a new call with one of these statuses, the next instance gets the call, unless a rule gave the routing key. An empty list turns this off, and `responseMs` too.',
       )
       .meta(reloadable),
     responseMs: responseMs
       .exactOptional()
       .describe(
-        'A new call goes to the next instance if its server has not responded for this long and fails its health check too, unless a rule gave the routing key. 0 turns this off. Defaults to `silenceMs`.',
+        'A new call goes to the next instance if its server has not responded for this long and fails its health check too, unless a rule gave the routing key. 0 turns this off. Defaults to 2.5 s, or to `silenceMs` if that is set.',
       )
       .meta(reloadable),
     progressMs: progressMs
