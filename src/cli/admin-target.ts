@@ -92,7 +92,7 @@ async function targetIn(file: string, plain: AdminTarget): Promise<AdminTarget |
 }
 
 /** A file in a folder that this user may not enter does not count as absent, so that errors can mention it. */
-function isAbsent(file: string): boolean {
+export function isAbsent(file: string): boolean {
   try {
     return statSync(file, { throwIfNoEntry: false }) === undefined;
   } catch {

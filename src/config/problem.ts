@@ -1,7 +1,7 @@
 /** An error or warning about a configuration, with its position in the file. */
 export interface Problem {
   readonly file: string;
-  /** The line, counted from 1. */
+  /** The line, counted from 1. It is 0 if `file` names a command-line option instead of a file. */
   readonly line: number;
   /** The column, counted from 1. */
   readonly column: number;
@@ -55,7 +55,8 @@ export function formatWarning(problem: Problem): string {
 }
 
 function format(problem: Problem, severity: string): string {
-  const place = `${problem.file}:${problem.line}:${problem.column}`;
+  const { file, line, column } = problem;
+  const place = line === 0 ? file : `${file}:${line}:${column}`;
   return `${place}: ${severity}: ${oneLine(problem.message)}; ${oneLine(problem.remedy)}`;
 }
 

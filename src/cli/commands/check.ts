@@ -1,4 +1,4 @@
-import type { Config } from '../../config/index.ts';
+import type { Config, ConfigResult } from '../../config/index.ts';
 import {
   checkTlsFiles,
   formatProblem,
@@ -13,9 +13,16 @@ import { outdatedFiles } from '../init/outdated-files.ts';
 import type { CliOutput } from '../output.ts';
 import { supportsProcesses, processCount } from '../start/processes.ts';
 
-/** Loads and validates a configuration file and its rules. On failure it prints all errors and returns undefined. */
-export async function readConfig(file: string, out: CliOutput): Promise<Config | undefined> {
-  const result = loadConfig(file);
+/** The path of a configuration file, or a function that returns a configuration that has no file. */
+export type ConfigSource = string | (() => ConfigResult);
+
+export function loadSource(source: ConfigSource): ConfigResult {
+  return typeof source === 'string' ? loadConfig(source) : source();
+}
+
+/** Loads and validates a configuration and its rules. On failure it prints all errors and returns undefined. */
+export async function readConfig(source: ConfigSource, out: CliOutput): Promise<Config | undefined> {
+  const result = loadSource(source);
   if (!result.ok) {
     for (const problem of result.problems) out.err(`${formatProblem(problem)}\n`);
     return undefined;
@@ -47,13 +54,14 @@ export async function checkPrefixes(config: Config, out: CliOutput): Promise<boo
  * @param inForce the configuration of the running peer; a TLS error that this configuration has too is only a warning
  */
 export async function readConfigWithTls(
-  file: string,
+  source: ConfigSource,
   out: CliOutput,
   inForce?: Config,
 ): Promise<Config | undefined> {
-  const config = await readConfig(file, out);
-  if (config === undefined) return undefined;
-  const { errors, warnings } = checkTlsFiles(file, config, Date.now(), inForce);
+  const config = await readConfig(source, out);
+  // Only a configuration file can name TLS files.
+  if (config === undefined || typeof source !== 'string') return config;
+  const { errors, warnings } = checkTlsFiles(source, config, Date.now(), inForce);
   for (const problem of errors) out.err(`${formatProblem(problem)}\n`);
   for (const problem of warnings) out.err(`${formatWarning(problem)}\n`);
   return errors.length > 0 ? undefined : config;

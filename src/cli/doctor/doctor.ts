@@ -12,7 +12,7 @@ import { readHosts } from '../../io/dns/hosts.ts';
 import { SipResolver } from '../../io/dns/index.ts';
 import { rulesDigest } from '../../io/rules/index.ts';
 import type { AdminOptions } from '../admin-client.ts';
-import { defaultConfigFile } from '../admin-target.ts';
+import { defaultConfigFile, isAbsent } from '../admin-target.ts';
 import { check } from '../commands/check.ts';
 import { cliLimits } from '../limits.ts';
 import type { CliOutput } from '../output.ts';
@@ -33,6 +33,12 @@ import type { Settings, Target } from './targets.ts';
  * concurrently under `cliLimits.doctorTimeoutMs`.
  */
 
+const noFile = finding(
+  'skipped',
+  'file',
+  `${defaultConfigFile} does not exist; if the peer has a configuration file, pass it with --config`,
+);
+
 /** Runs `sailring doctor`. Returns 1 if a check has failed or `status --check` would not exit with 0, or else 0. */
 export async function doctor(options: AdminOptions, out: CliOutput): Promise<number> {
   const file = options.config ?? defaultConfigFile;
@@ -41,8 +47,10 @@ export async function doctor(options: AdminOptions, out: CliOutput): Promise<num
   const onDisk = loaded.ok ? (shownConfig(loaded.config) as Settings) : undefined;
   // The file may be invalid, or need environment variables that only the service has.
   const settings = onDisk ?? peer.running;
+  // A peer that was started with --sip-server or --http-server has no file.
+  const hasNoFile = options.config === undefined && peer.running !== undefined && isAbsent(file);
   const checks = [
-    ...ofFile,
+    ...(hasNoFile ? [noFile] : ofFile),
     ...unappliedFindings(peer, onDisk, await digestOnDisk(settings)),
     ...statusFindings(peer),
     ...pathFindings(peer, settings),

@@ -1,7 +1,7 @@
 import { unwatchFile, watchFile } from 'node:fs';
-import { loadConfig, type Config } from '../../config/index.ts';
+import type { Config } from '../../config/index.ts';
 import { isPluginFile } from '../../io/rules/load-rules.ts';
-import { checkPrefixes, readConfigWithTls } from '../commands/check.ts';
+import { checkPrefixes, loadSource, readConfigWithTls, type ConfigSource } from '../commands/check.ts';
 import { cliLimits } from '../limits.ts';
 import type { CliOutput } from '../output.ts';
 
@@ -13,11 +13,12 @@ import type { CliOutput } from '../output.ts';
  * @param checked receives the errors, or an empty list and the configuration if a peer could start with the files
  */
 export function watchFiles(
-  file: string,
+  source: ConfigSource,
   running: Config,
   out: CliOutput,
   checked: (faults: readonly string[], valid?: Config) => void,
 ): void {
+  const file = typeof source === 'string' ? source : undefined;
   let followed: readonly string[] = [];
   // Polling also notices a file that is replaced by a rename or through a symbolic link.
   const watch = (path: string): unknown =>
@@ -29,7 +30,7 @@ export function watchFiles(
     followed = next;
   };
   const check = async (): Promise<void> => {
-    const loaded = loadConfig(file);
+    const loaded = loadSource(source);
     if (loaded.ok) followRules(loaded.config);
     let output = '';
     const err = (text: string): void => void (output += text);
@@ -37,13 +38,13 @@ export function watchFiles(
     const isValid =
       loaded.ok && isPluginFile(loaded.config.rules.file ?? '')
         ? await checkPrefixes(loaded.config, { ...out, err })
-        : (await readConfigWithTls(file, { ...out, err })) !== undefined;
+        : (await readConfigWithTls(source, { ...out, err })) !== undefined;
     if (isValid) checked([], loaded.ok ? loaded.config : undefined);
     else checked(output.trimEnd().split('\n'));
   };
   function changed(): void {
-    check().catch((error: unknown) => checked([`${file}: ${String(error)}`]));
+    check().catch((error: unknown) => checked([`${file ?? '--rules'}: ${String(error)}`]));
   }
-  watch(file);
+  if (file !== undefined) watch(file);
   followRules(running);
 }

@@ -1,4 +1,5 @@
 import type { Config, ListenAddress } from '../../config/index.ts';
+import type { ConfigSource } from '../commands/check.ts';
 
 const reasons: Readonly<Record<string, string>> = {
   EADDRINUSE: 'is in use; stop the program that uses it, or configure another port',
@@ -6,23 +7,33 @@ const reasons: Readonly<Record<string, string>> = {
   EACCES: 'may not be used by this user; configure a port above 1023 or grant CAP_NET_BIND_SERVICE',
 };
 
+const reasonsWithoutFile: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'is in use; stop the program that uses it, or choose other ports in a configuration file',
+  EADDRNOTAVAIL: 'is not an address of this machine; correct --address',
+};
+
 const notHeld =
   'is a floating address that this host does not hold; listen on 0.0.0.0, or set the sysctl net.ipv4.ip_nonlocal_bind to 1';
 
 /** Describes a failed start in one line. For a bind error it names the address and its configuration key. */
-export function describeStartFailure(error: unknown, config: Config, file: string): string {
+export function describeStartFailure(error: unknown, config: Config, source: ConfigSource): string {
   const messages = messagesOf(error);
   for (const message of messages) {
     const match = /\b(EADDRINUSE|EADDRNOTAVAIL|EACCES)\b.*?(\S+):(\d+)\b/u.exec(message);
     if (match === null) continue;
     const [, code = '', host = '', port = ''] = match;
+    if (typeof source !== 'string')
+      return `cannot listen: ${host}:${port} ${reasonsWithoutFile[code] ?? code}`;
     const key = keyOf(config, Number(port));
-    const where = key === undefined ? '' : ` (${key} in ${file})`;
-    const isFloating = code === 'EADDRNOTAVAIL' && config.sip.floating?.public.includes(host);
-    const reason = isFloating === true ? notHeld : (reasons[code] ?? code);
-    return `cannot listen: ${host}:${port}${where} ${reason}`;
+    const where = key === undefined ? '' : ` (${key} in ${source})`;
+    return `cannot listen: ${host}:${port}${where} ${reasonOf(code, host, config)}`;
   }
   return messages[0] ?? 'the peer did not start';
+}
+
+function reasonOf(code: string, host: string, { sip }: Config): string {
+  const isFloating = code === 'EADDRNOTAVAIL' && sip.floating?.public.includes(host);
+  return isFloating === true ? notHeld : (reasons[code] ?? code);
 }
 
 function messagesOf(error: unknown): string[] {

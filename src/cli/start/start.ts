@@ -7,15 +7,17 @@ import { cliLimits } from '../limits.ts';
 import { processConfig, type Config } from '../../config/index.ts';
 import type { PeerAddresses, PeerOutputs, ReadConfig, RunningPeer } from '../../peer/peer.ts';
 import type { BufferedOutput } from '../buffered-output.ts';
-import { readConfig, readConfigWithTls } from '../commands/check.ts';
+import { readConfig, readConfigWithTls, type ConfigSource } from '../commands/check.ts';
 import { createLog } from '../log.ts';
 import { tryPort } from '../local-cluster/free-ports.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { watchFiles } from './file-watch.ts';
+import { configFromOptions, type ServerOptions } from './options-config.ts';
 import { bufferProcessOutput, exitProcess } from './process-output.ts';
 import { supportsProcesses, processCount, Processes, processStarts } from './processes.ts';
 import { openRecordOutputs } from './record-outputs.ts';
 import { restartText } from '../restart-text.ts';
+import { OptionError } from './server-address.ts';
 import { describeStartFailure } from './start-failure.ts';
 import { stopSignal, type StopSignal } from './stop-signals.ts';
 
@@ -31,8 +33,9 @@ import { stopSignal, type StopSignal } from './stop-signals.ts';
  * failed start prints the cause and exits with code 1.
  */
 
-export interface StartOptions {
-  readonly config: string;
+export interface StartOptions extends ServerOptions {
+  /** The configuration file. Without it, the configuration is made from the server options. */
+  readonly config?: string;
   /** The number of worker processes, which overrides the configuration. */
   readonly processes?: number | 'auto';
   /** Runs only the worker process with this number, counted from 1. */
@@ -59,18 +62,43 @@ export async function start(options: StartOptions, out: CliOutput): Promise<numb
   );
   // SIGUSR2 is meant for the supervisor, and its default action would kill a worker that also receives it.
   process.on('SIGUSR2', () => undefined);
-  const config = await Promise.race([readConfig(options.config, out), signal]);
-  if (typeof config === 'string') return 0;
-  if (config === undefined) return 1;
+  const first = await Promise.race([readFirst(options, out), signal]);
+  if (typeof first === 'string') return 0;
+  if (first === undefined) return 1;
+  const { config, source } = first;
   const { process: number } = options;
   const count = processCount(config, options.processes);
-  if (number === undefined && count > 1) {
-    return runAll(count, config, options, { signal, reload, out });
+  if (number === undefined && count > 1 && typeof source === 'string') {
+    return runAll(count, config, { ...options, config: source }, { signal, reload, out });
   }
   const asProcess = (whole: Config): Config =>
     number === undefined ? whole : processConfig(whole, number, count);
-  return runOne(config, asProcess, options, { signal, reload, out, counters, ...streams });
+  return runOne(config, asProcess, options, { source, signal, reload, out, counters, ...streams });
 }
+
+/** Reads the configuration from the file or the options. On failure it prints the errors and returns undefined. */
+async function readFirst(
+  options: StartOptions,
+  out: CliOutput,
+): Promise<{ config: Config; source: ConfigSource } | undefined> {
+  try {
+    const { load: source, exposed } =
+      options.config === undefined
+        ? await configFromOptions(options)
+        : { load: options.config, exposed: [] };
+    const config = await readConfig(source, out);
+    if (config === undefined) return undefined;
+    for (const text of exposed) out.err(`sailring: warning: ${text}\n`);
+    return { config, source };
+  } catch (error) {
+    if (!(error instanceof OptionError)) throw error;
+    printError(out, error.message);
+    return undefined;
+  }
+}
+
+/** Several worker processes need a file, because each of them reads the configuration itself. */
+type FileOptions = StartOptions & { readonly config: string };
 
 /** The context that the single-process and the multi-process mode share. */
 interface Run {
@@ -80,6 +108,7 @@ interface Run {
 }
 
 interface PeerRun extends Run {
+  readonly source: ConfigSource;
   readonly counters: Counters;
   readonly stdout: BufferedOutput;
   readonly stderr: BufferedOutput;
@@ -88,7 +117,7 @@ interface PeerRun extends Run {
 async function runAll(
   count: number,
   config: Config,
-  options: StartOptions,
+  options: FileOptions,
   { signal, reload, out }: Run,
 ): Promise<number> {
   const report = (message: string): void => printError(out, message);
@@ -129,7 +158,7 @@ async function runAll(
 async function restart(
   processes: Processes,
   { count, config: inForce }: { readonly count: number; readonly config: Config },
-  options: StartOptions,
+  options: FileOptions,
   out: CliOutput,
 ): Promise<void> {
   const config = await readConfigWithTls(options.config, out, inForce);
@@ -167,7 +196,7 @@ async function runOne(
   whole: Config,
   asProcess: (config: Config) => Config,
   options: StartOptions,
-  { signal, reload, out, counters, stdout, stderr }: PeerRun,
+  { source, signal, reload, out, counters, stdout, stderr }: PeerRun,
 ): Promise<number> {
   const config = asProcess(whole);
   const log = createLog(config, stderr, process.stderr.isTTY ? process.stderr : undefined);
@@ -176,7 +205,7 @@ async function runOne(
     ...stderr.failure.notices('Log lines are being lost.', 'its log to standard error'),
     ...records.notices(),
   ];
-  const read = readAgain(options.config, whole, asProcess, out);
+  const read = readAgain(source, whole, asProcess, out);
   const parentGone = options.exitWithParent === true ? standardInputEnd() : undefined;
   // If the parent process exits, this process exits after `stopTimeoutMs` even if it is still starting or stopping.
   void parentGone?.then(() =>
@@ -192,10 +221,10 @@ async function runOne(
     }
   } catch (error) {
     log.debug({ err: error }, 'start failed');
-    printError(out, describeStartFailure(error, config, options.config));
+    printError(out, describeStartFailure(error, config, source));
     return 1;
   }
-  watchFiles(options.config, whole, out, (faults, valid) =>
+  watchFiles(source, whole, out, (faults, valid) =>
     peer.filesChecked(faults, valid && asProcess(valid)),
   );
   out.out(`${options.json === true ? asJson(peer) : asText(peer.addresses)}\n`);
@@ -230,7 +259,7 @@ class DeferredReload {
 
 /** Returns the function that reloads the file. It collects errors and warnings for the log and the admin response. */
 function readAgain(
-  file: string,
+  source: ConfigSource,
   first: Config,
   asProcess: (config: Config) => Config,
   out: CliOutput,
@@ -241,7 +270,7 @@ function readAgain(
     const err = (text: string): void => {
       output += text;
     };
-    const config = await readConfigWithTls(file, { ...out, err }, last);
+    const config = await readConfigWithTls(source, { ...out, err }, last);
     const lines = output.split('\n').slice(0, -1);
     if (config === undefined) return { ok: false, faults: lines };
     last = config;
