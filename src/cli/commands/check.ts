@@ -21,7 +21,10 @@ export function loadSource(source: ConfigSource): ConfigResult {
 }
 
 /** Loads and validates a configuration and its rules. On failure it prints all errors and returns undefined. */
-export async function readConfig(source: ConfigSource, out: CliOutput): Promise<Config | undefined> {
+export async function readConfig(
+  source: ConfigSource,
+  out: CliOutput,
+): Promise<Config | undefined> {
   const result = loadSource(source);
   if (!result.ok) {
     for (const problem of result.problems) out.err(`${formatProblem(problem)}\n`);

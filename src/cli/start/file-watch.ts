@@ -1,7 +1,12 @@
 import { unwatchFile, watchFile } from 'node:fs';
 import type { Config } from '../../config/index.ts';
 import { isPluginFile } from '../../io/rules/load-rules.ts';
-import { checkPrefixes, loadSource, readConfigWithTls, type ConfigSource } from '../commands/check.ts';
+import {
+  checkPrefixes,
+  loadSource,
+  readConfigWithTls,
+  type ConfigSource,
+} from '../commands/check.ts';
 import { cliLimits } from '../limits.ts';
 import type { CliOutput } from '../output.ts';
 

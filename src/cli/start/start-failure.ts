@@ -8,7 +8,8 @@ const reasons: Readonly<Record<string, string>> = {
 };
 
 const reasonsWithoutFile: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'is in use; stop the program that uses it, or choose other ports in a configuration file',
+  EADDRINUSE:
+    'is in use; stop the program that uses it, or choose other ports in a configuration file',
   EADDRNOTAVAIL: 'is not an address of this machine; correct --address',
 };
 
