@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { stopAfter } from '../support/cluster.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { requireNamespaces, TestNetwork, type Station } from '../support/namespaces.ts';
+import { sendsOnce } from '../support/sipp-process.ts';
 import { scenario } from '../support/sipp.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
@@ -112,7 +113,7 @@ describe('The first steps', { timeout: 120_000, concurrency: true }, () => {
 
     await alone.run(servers);
     assert.doesNotMatch(await alone.start(start, / ready /u), /warning/u);
-    const shown = await alone.run(look);
+    const shown = await alone.run(once(look));
 
     assert.match(shown, /2 of 2 instances up/u);
     assert.match(shown, /INVITE .* 127\.0\.0\.1_508[12]/u);
@@ -134,7 +135,7 @@ describe('The first steps', { timeout: 120_000, concurrency: true }, () => {
       / ready /u,
     );
     const caller = `sipp -sf ${scenario('hung-up-on')} -i ${client.address} -p 5090 -m 4 -r 50`;
-    await client.run(`${caller} ${peer.address}:5060`);
+    await client.run(once(`${caller} ${peer.address}:5060`));
     const served = await client.run(`curl -sf 'http://${peer.address}:8080/?ConferenceName=42'`);
     const shown = await peer.run(`echo '${invite}' |\nsailring explain\nsailring reload`);
 
@@ -156,9 +157,16 @@ interface Conference {
   readonly participants?: readonly unknown[];
 }
 
+/** A SIPp server aborts a call whose INVITE arrives twice, which happens when a busy machine delays the response. */
+function once(commands: string): string {
+  return commands.replace('sipp ', `sipp ${sendsOnce.join(' ')} `);
+}
+
 /** Starts a SIP server that hangs up each call itself, and an HTTP server that responds with the host's address. */
 async function serve(host: Host): Promise<void> {
   const web = `http.createServer((_, r) => r.end('${host.address}')).listen(3000, () => console.log('up'))`;
-  await host.run(`sipp -sf ${scenario('callee-hangs-up')} -aa -i ${host.address} -p 5060 -bg`);
+  await host.run(
+    once(`sipp -sf ${scenario('callee-hangs-up')} -aa -i ${host.address} -p 5060 -bg`),
+  );
   await host.start(`"${process.execPath}" -e "${web}"`, /up/u);
 }
