@@ -426,7 +426,7 @@ describe('sailring init --rtpengine', () => {
     assert.doesNotMatch(await output.init('peer-4=192.0.2.14'), /warning/u);
     for (const host of ['peer-1', 'peer-4'])
       assert.deepEqual(mediaOf(output, host), { engines: [1, 2, 3, 4].map(engine), interfaces });
-    assert.doesNotMatch(await output.init('--rtpengine'), /written/u);
+    assert.doesNotMatch(await output.init('--rtpengine'), /written|updated/u);
 
     const edited = output.read('peer-1/peer.yaml').replace('name: peer-3,', '$& weight: 0,');
     writeFileSync(output.path('peer-1/peer.yaml'), edited);

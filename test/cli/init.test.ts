@@ -151,7 +151,7 @@ describe('sailring init', () => {
     await setUp(output, 'peer-1=192.0.2.11', 'peer-4=192.0.2.14');
     const now = contents(output);
     for (const [path, content] of before)
-      if (!['authority/cluster.json', 'authority/generated.json', 'prometheus.yml'].includes(path))
+      if (!/^(?:authority\/(?:cluster|generated|printed)\.|prometheus\.yml)/u.test(path))
         assert.equal(
           now.get(path),
           content.replace(/(?<=seeds: .*)\]$/mu, ", '192.0.2.14:7946']"),

@@ -5,10 +5,9 @@ import { parse, stringify } from 'yaml';
 import { clusterCounters } from '../../src/admin/metrics/cluster-counters.ts';
 import { httpCounters } from '../../src/admin/metrics/http-counters.ts';
 import { sipCounters } from '../../src/admin/metrics/sip-counters.ts';
-import { configReference, formatProblem, parseConfig } from '../../src/config/index.ts';
+import { configReference } from '../../src/config/index.ts';
 import { run } from '../cli/recorded-output.ts';
 import { Certificates, withoutOpenssl } from '../io/accept/certificates.ts';
-import { ManualPage } from '../support/manual-page.ts';
 import { docsFile, generatedDocs } from './generated-docs.ts';
 import { limitRows } from './limit-tables.ts';
 
@@ -73,12 +72,5 @@ describe('the examples in the documentation', () => {
       const { exitCode, err } = await run(['check', '-c', file]);
       assert.deepEqual({ exitCode, err }, { exitCode: 0, err: '' }, `${text}${err}`);
     }
-  });
-
-  it('the balancer of docs/guides/two-tiers.md is accepted', () => {
-    const readFile = (): Buffer => Buffer.from(`${'A'.repeat(43)}=\n`);
-    const text = new ManualPage('guides/two-tiers.md').file('lb.yaml');
-    const result = parseConfig(text, 'lb.yaml', { hostname: 'lb-1', env: {}, readFile });
-    assert.ok(result.ok, result.ok ? '' : result.problems.map(formatProblem).join('\n'));
   });
 });

@@ -1,18 +1,40 @@
-import { join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { formatWarning } from '../../config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { openAuthorityFolder } from './authority-folder.ts';
 import { readText, removeFiles, writeFiles } from './files.ts';
 import { generatedNames } from './host-folder.ts';
-import { copyPath, inputCopies, readInputs, rejectNewInputs, savedInputs } from './inputs.ts';
-import { authorityWarning, stepsToConnect, stepsToInstall, stepsToRemove } from './next-steps.ts';
+import {
+  type Inputs,
+  copyPath,
+  inputCopies,
+  readInputs,
+  rejectNewInputs,
+  savedInputs,
+} from './inputs.ts';
+import {
+  type Outcome,
+  authorityWarning,
+  stepsToConnect,
+  stepsToInstall,
+  stepsToOpenPorts,
+  stepsToRemove,
+} from './next-steps.ts';
 import { hostFiles } from './peer-yaml.ts';
+import { PrintedRecord } from './printed-record.ts';
 import { quoted } from './quoted.ts';
 import { firstExpiry, renew } from './renew.ts';
 import { type InitOptions, requestedSetUp } from './request.ts';
-import { type Host, extendSetUp } from './set-up.ts';
+import {
+  type Host,
+  type RequestedSetUp,
+  type SetUp,
+  extendSetUp,
+  isFromSettings,
+} from './set-up.ts';
+import { serversOfSettings } from './settings-servers.ts';
 import { settingsWarnings } from './settings-warnings.ts';
-import { type ResolvedHost, type Site, resolveSite } from './site.ts';
+import { type ResolvedHost, type Site, type SiteDescription, resolveSite } from './site.ts';
 import { type SiteChange, SitePlan } from './site-plan.ts';
 
 /*
@@ -42,9 +64,9 @@ export function init(
   now: number = Date.now(),
 ): number {
   try {
-    const change = options.renew ? undefined : changeOf(hosts, options, now);
-    const lines = change === undefined ? renew(hosts, options.output, now) : apply(change);
-    if (change !== undefined) warnAboutSettings(change, options, out);
+    const lines = options.renew
+      ? renew(hosts, options.output, now)
+      : apply(changeOf(hosts, options, now), options, out);
     out.out(`${lines.join('\n')}\n`);
     return 0;
   } catch (error) {
@@ -69,8 +91,8 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
   if (texts.length === 0) requireChange(options, before !== undefined);
   requireLastingAuthority(saved, output);
   const requested = requestedSetUp(texts, options);
-  const setUp = extendSetUp(saved.setUp, requested, isOverwriting);
   const inputs = readInputs(savedInputs(output), options);
+  const setUp = setUpOf(saved.setUp, requested, inputs, isOverwriting);
   if (before !== undefined && !isOverwriting) rejectNewInputs(before.inputs, inputs);
   const secrets = new Map([
     [hostFiles.gossipKey, saved.gossipKey],
@@ -82,12 +104,7 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
     { setUp, inputs, demoRules },
     { output, secrets, isKeeping: !isOverwriting },
   );
-  const earlier =
-    before &&
-    resolveSite(
-      { ...before, inputs: { ...before.inputs, settings: undefined } },
-      { output, secrets, isKeeping: false },
-    );
+  const earlier = before && resolveSite(asGenerated(before), { output, secrets, isKeeping: false });
   const named = requested.hosts.map(({ name }) => name);
   return {
     output,
@@ -101,13 +118,33 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
   };
 }
 
-function warnAboutSettings(change: SiteChange, options: InitOptions, out: CliOutput): void {
-  const { inputs } = change.after;
-  if (inputs.settings === undefined || change.generated.length === 0) return;
-  const file = options.settings ?? copyPath(change.output, 'settings');
-  const configurations = change.generated.map((host) => host.generatedText);
-  for (const warning of settingsWarnings(inputs.settings, file, configurations))
-    out.err(`${formatWarning(warning)}\n`);
+/** Releases without a record of their files ignored the settings, but could not take the servers from them either. */
+function asGenerated(site: SiteDescription): SiteDescription {
+  if (isFromSettings(site.setUp.servers)) return site;
+  return { ...site, inputs: { ...site.inputs, settings: undefined } };
+}
+
+function setUpOf(
+  known: SetUp | undefined,
+  requested: RequestedSetUp,
+  { settings }: Inputs,
+  isOverwriting: boolean,
+): SetUp {
+  const servers = requested.servers ?? serversOfSettings(settings, known?.servers);
+  return extendSetUp(known, { ...requested, servers }, isOverwriting);
+}
+
+function newSettingsWarnings(
+  { output, after: { inputs, hosts } }: SiteChange,
+  options: InitOptions,
+  printed: PrintedRecord,
+): string[] {
+  if (inputs.settings === undefined) return [];
+  const file = options.settings ?? copyPath(output, 'settings');
+  const configurations = hosts.map((host) => host.generatedText);
+  return settingsWarnings(inputs.settings, file, configurations)
+    .filter(({ message }) => printed.add(message))
+    .map(formatWarning);
 }
 
 function rulesOfHosts(output: string, hosts: readonly Host[]): string | undefined {
@@ -127,29 +164,53 @@ function requireChange({ output, ...options }: InitOptions, hasSite: boolean): v
 }
 
 /** Writes the files, and returns the lines to print. */
-function apply(change: SiteChange): string[] {
-  const { output, saved, before, after, generated, removed } = change;
+function apply(change: SiteChange, options: InitOptions, out: CliOutput): string[] {
+  const { output, saved, before, after, removed } = change;
   const { files, warnings, changedHosts } = new SitePlan(change);
-  writeFiles([...saved.files(after.setUp), ...inputCopies(output, after.inputs), ...files]);
-  const shown = after.hosts.filter(
-    (host) => generated.includes(host) || changedHosts.includes(host),
-  );
+  const added = after.hosts.filter(({ name }) => !before?.hosts.some((old) => old.name === name));
+  const printed = new PrintedRecord(output);
+  const outcome: Outcome = {
+    output,
+    site: after,
+    added,
+    changed: after.hosts.filter((host) => added.includes(host) || changedHosts.includes(host)),
+    written: new Set(files.map(({ path }) => path)),
+    printed,
+  };
+  const steps = [stepsToOpenPorts, stepsToInstall, stepsToConnect].flatMap((each) => each(outcome));
+  const ofSettings = newSettingsWarnings(change, options, printed);
+  writeFiles([
+    ...saved.files(after.setUp),
+    ...inputCopies(output, after.inputs),
+    ...files,
+    printed.file(),
+  ]);
+  for (const text of ofSettings) out.err(`${text}\n`);
   const lines = [
-    ...shown.map(
-      (host) => `${join(output, host.name)}: ${changedHosts.includes(host) ? 'written' : 'kept'}`,
-    ),
+    ...outcome.changed.map((host) => folderSummary(host, outcome)),
     ...removed.map((host) => removeFolder(output, host, before ?? after)),
     ...warnings.map((text) => `warning: ${text}`),
     ...removed.flatMap((host) => stepsToRemove(host, before ?? after)),
-    ...stepsToInstall(output, shown, after),
-    ...stepsToConnect(output, after),
+    ...steps,
+    ...closingNotes(change, added),
+  ];
+  if (lines.length === 0) return [`${output}: no generated file has changed`];
+  return lines[0] === '' ? lines.slice(1) : lines;
+}
+
+function folderSummary(host: ResolvedHost, { output, added, written }: Outcome): string {
+  const folder = join(output, host.name);
+  if (added.includes(host)) return `${folder}: written`;
+  const paths = [...written].filter((path) => dirname(path) === folder);
+  return `${folder}: updated ${paths.map((path) => relative(folder, path)).join(', ')}`;
+}
+
+function closingNotes({ output, before }: SiteChange, added: readonly Host[]): string[] {
+  if (before !== undefined) return [];
+  return [
     '',
     authorityWarning(output),
-  ];
-  if (generated.length === 0) return lines;
-  return [
-    ...lines,
-    `Certificates expire on ${firstExpiry(output, generated)}. Before then, run: sailring init --renew --output ${quoted(output)}`,
+    `Certificates expire on ${firstExpiry(output, added)}. Before then, run: sailring init --renew --output ${quoted(output)}`,
   ];
 }
 

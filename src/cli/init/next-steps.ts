@@ -1,28 +1,69 @@
 import { join } from 'node:path';
-import { isLoopback } from '../../config/address.ts';
-import { listenAddresses } from '../../config/sockets.ts';
+import { formatHostPort } from '../../config/address.ts';
 import { prometheusToken } from './deploy-files.ts';
 import { enginePorts } from './engine-files.ts';
+import { hostOpenings, serverOpenings } from './firewall.ts';
 import { frontEndFiles } from './front-end-files.ts';
 import { hostFiles } from './peer-yaml.ts';
+import type { PrintedRecord } from './printed-record.ts';
 import { quoted } from './quoted.ts';
 import { type Host, authorityFolder, isRemote } from './set-up.ts';
-import { adminAddress, type ResolvedHost, type Site } from './site.ts';
+import { adminAddress, remoteHosts, type ResolvedHost, type Site } from './site.ts';
 import { openedFolders } from './unit.ts';
 
-/* The instructions that `sailring init` prints after it has written the files. */
+/* The instructions that `sailring init` prints after it has written the files. A later run prints only new ones. */
+
+/** What a run has changed. */
+export interface Outcome {
+  readonly output: string;
+  readonly site: Site;
+  /** The hosts that are new in the site. */
+  readonly added: readonly ResolvedHost[];
+  /** The hosts whose folders have to be installed, which include the added ones. */
+  readonly changed: readonly ResolvedHost[];
+  /** The paths of the written files. */
+  readonly written: ReadonlySet<string>;
+  readonly printed: PrintedRecord;
+}
+
+/** Returns the firewall openings that the previous run did not print. */
+export function stepsToOpenPorts({ site, added, printed }: Outcome): string[] {
+  const hosts = remoteHosts(site);
+  const groups = Map.groupBy(hosts, (host) =>
+    hostOpenings(host, site.setUp)
+      .filter((text) => printed.add(`${host.address} ${text}`))
+      .join('\n'),
+  );
+  groups.delete('');
+  const joining = added.length < site.hosts.length ? added.filter(isRemote) : [];
+  return [
+    ...[...groups].flatMap(([text, group]) =>
+      paragraph(
+        `Open these ports in the firewall of ${group.length === hosts.length ? 'each host' : group.map(({ name }) => name).join(', ')}:`,
+        text.split('\n'),
+      ),
+    ),
+    ...paragraph(
+      'Open these ports of your servers to all hosts:',
+      unprinted(printed, hosts.flatMap(serverOpenings)),
+    ),
+    ...paragraph(
+      'Allow these addresses in the firewalls of the other hosts and of your servers:',
+      joining.map(({ address }) => address),
+    ),
+  ];
+}
 
 /** Returns the commands that bring new or changed folders to their hosts. */
-export function stepsToInstall(
-  output: string,
-  hosts: readonly ResolvedHost[],
-  { setUp }: Site,
-): string[] {
-  const remote = hosts.filter(isRemote);
-  const local = hosts.filter((host) => !isRemote(host));
+export function stepsToInstall(outcome: Outcome): string[] {
+  const { output, site, added, changed, printed } = outcome;
+  const remote = changed.filter(isRemote);
+  const local = changed.filter((host) => !isRemote(host));
+  const folders = remoteHosts(site).flatMap(({ address, config }) =>
+    openedFolders(config).filter((folder) => printed.add(`${address} ${folder}`)),
+  );
   return [
-    ...paragraph('Open these ports in the firewall of each host:', portLines(remote)),
-    ...(setUp.hasEngines ? stepsForEngines(output, remote, local) : []),
+    ...stepsForEngines(outcome),
     ...paragraph(
       'Copy each folder to its host:',
       remote.map(
@@ -38,79 +79,75 @@ export function stepsToInstall(
     ),
     ...paragraph(
       'On each host, create these folders, let the user sailring write to them, and restart the peer:',
-      [...new Set(remote.flatMap(({ config }) => openedFolders(config)))],
+      [...new Set(folders)],
+    ),
+    ...paragraph(
+      'Reload each running peer:',
+      local
+        .filter((host) => !added.includes(host))
+        .map((host) => `sailring reload -c ${configurationOf(output, host)}`),
     ),
     ...paragraph(
       'Start each peer in a terminal of its own:',
-      local.map((host) => `sailring start -c ${configurationOf(output, host)}`),
+      local
+        .filter((host) => added.includes(host))
+        .map((host) => `sailring start -c ${configurationOf(output, host)}`),
     ),
   ];
 }
 
-function stepsForEngines(
-  output: string,
-  remote: readonly Host[],
-  local: readonly Host[],
-): string[] {
+function stepsForEngines({ output, site, written }: Outcome): string[] {
+  const hosts = site.hosts.filter(({ name }) => written.has(join(output, name, hostFiles.engine)));
+  const remote = hosts.filter(isRemote);
   const addresses = remote.map(({ address, media }) => media?.address ?? address);
   const steps = [
     'sudo apt install rtpengine-daemon',
     `open ${enginePorts.control}/udp only to the other hosts, because it has no authentication`,
-    `open ${enginePorts.media}/udp to your servers and to clients, which must reach ${addresses.join(', ')} (otherwise add --rtpengine-public or --rtpengine-nat)`,
-    "let the SIP server use plain RTP on other ports, at the host's own address and not on loopback",
+    `clients must reach ${enginePorts.media}/udp at ${addresses.join(', ')} (otherwise add --rtpengine-public or --rtpengine-nat)`,
+    "let the SIP server use plain RTP on other ports, at its host's own address and not on loopback",
   ];
   return [
     ...paragraph(
-      'Prepare each host for rtpengine, as docs/guides/media.md describes:',
+      `Prepare ${remote.map(({ name }) => name).join(', ')} for rtpengine, as docs/guides/media.md describes:`,
       remote.length === 0 ? [] : steps,
     ),
     ...paragraph(
       'Install the package rtpengine-daemon, stop its service, and start each engine in a terminal of its own:',
-      local.map(
-        ({ name }) =>
-          `rtpengine -f -E --config-file ${quoted(join(output, name, hostFiles.engine))}`,
-      ),
+      hosts
+        .filter((host) => !isRemote(host))
+        .map(
+          ({ name }) =>
+            `rtpengine -f -E --config-file ${quoted(join(output, name, hostFiles.engine))}`,
+        ),
     ),
   ];
 }
 
-function portLines(hosts: readonly ResolvedHost[]): string[] {
-  const sockets = hosts
-    .flatMap(({ processes }) => processes.flatMap(listenAddresses))
-    .filter(({ listen }) => !isLoopback(listen.address) && listen.port !== 0);
-  const groups = Map.groupBy(sockets, ({ section, path }) => {
-    if (path[1] === 'listeners') return 'clients';
-    if (section === 'admin') return 'operators, Prometheus and health checks';
-    return section === 'gossip' || section === 'link' ? 'the other hosts' : 'your servers';
-  });
-  return [...groups].map(([sources, group]) => {
-    const ports = group.flatMap(({ listen, transports }) =>
-      transports.map((each) => `${listen.port}/${each}`),
-    );
-    return `to ${sources}: ${[...new Set(ports)].join(' ')}`;
-  });
-}
-
 /** Returns the steps that connect the servers, the front end and the monitoring. */
-export function stepsToConnect(output: string, site: Site): string[] {
+export function stepsToConnect({ output, site, added, written, printed }: Outcome): string[] {
   const first = site.hosts[0]!;
   const paths = (names: Iterable<string>): string[] =>
-    [...names].map((name) => quoted(join(output, name)));
-  const proxy = first.config.sip.floating?.internal;
+    [...names]
+      .map((name) => join(output, name))
+      .filter((path) => written.has(path))
+      .map(quoted);
   const tokenFile = first.readPaths.some((path) => path.endsWith(`/${hostFiles.adminToken}`))
     ? `in ${quoted(join(output, authorityFolder, hostFiles.adminToken))}`
     : 'admin.token';
   const login =
     first.config.admin.token === undefined ? '' : ` (any user name; the password is ${tokenFile})`;
+  const dashboard = `Dashboard: http://${adminAddress(first)}/`;
+  const status = isRemote(first)
+    ? 'sudo sailring status'
+    : `sailring status -c ${configurationOf(output, first)}`;
   return [
-    ...paragraph('On any host, check that all peers are ready and all links are up:', [
-      isRemote(first)
-        ? 'sudo sailring status'
-        : `sailring status -c ${configurationOf(output, first)}`,
-    ]),
+    ...paragraph(
+      'On any host, check that all peers are ready and all links are up:',
+      added.length === 0 ? [] : [status],
+    ),
     ...paragraph(
       'Set the outbound proxy of every SIP server to:',
-      proxy === undefined ? [] : [proxy],
+      unprinted(printed, outboundProxy(site)),
     ),
     ...paragraph(
       'Install these files on the front end, as docs/guides/front-ends.md describes:',
@@ -120,9 +157,24 @@ export function stepsToConnect(output: string, site: Site): string[] {
       'Copy these files to /etc/prometheus, or merge them with yours:',
       paths(['prometheus.yml', 'alerts.yaml', prometheusToken]),
     ),
-    '',
-    `Dashboard: http://${adminAddress(first)}/${login}`,
+    ...(printed.add(dashboard) ? ['', dashboard + login] : []),
   ];
+}
+
+/** Without a floating address, a sidecar server uses its own peer, and a remote server may use any. */
+function outboundProxy({ hosts, setUp }: Site): string[] {
+  const floating = hosts[0]!.config.sip.floating?.internal;
+  if (floating !== undefined) return [floating];
+  if (!setUp.servers.remote?.includes('sip')) return [];
+  const proxies = hosts.map(
+    ({ address, config: { sip } }) =>
+      sip.internal.advertise ?? formatHostPort(address, sip.internal.port),
+  );
+  return [proxies.join(' or ')];
+}
+
+function unprinted(printed: PrintedRecord, lines: readonly string[]): string[] {
+  return [...new Set(lines)].filter((text) => printed.add(text));
 }
 
 /** Points to the procedure that retires a host without losing calls, and says which of its secrets stay valid. */

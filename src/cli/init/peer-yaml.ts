@@ -8,6 +8,7 @@ import {
   type Host,
   type SetUp,
   isDemo,
+  isFromSettings,
   isRemote,
   ownHost,
   serves,
@@ -170,8 +171,9 @@ function internalLines(
   listen: string,
   ports: Ports,
 ): Line[] {
-  if (servers.sip === undefined) return [];
-  if (isLoopback(parseHostPort(servers.sip)!.host) && !isLoopback(listen)) return [];
+  const sidecar = parseHostPort(servers.sip ?? '');
+  if (sidecar === undefined && !servers.remote?.includes('sip')) return [];
+  if (sidecar !== undefined && isLoopback(sidecar.host) && !isLoopback(listen)) return [];
   const address = floatingInternal === undefined ? listen : wildcardFor(listen);
   if (address === host.address) return [line`  internal: { address: ${address} }`];
   const advertise = formatHostPort(host.address, ports.sipInternal);
@@ -195,6 +197,8 @@ function httpLines(setUp: SetUp, listen: string): Line[] {
 function applicationLines(own: Host, setUp: SetUp, inputs: Inputs, ports: Ports): Line[] {
   const rules = line`rules: { file: ${hostFiles.rules} } # routes related calls and HTTP requests to one host; must be the same on all hosts`;
   if (isDemo(setUp)) return [rules, line`application: { kind: embedded, module: demo }`];
+  const rulesLine = inputs.rules === undefined ? comment(rules) : rules;
+  if (isFromSettings(setUp.servers)) return [rulesLine];
   const server = (protocol: 'sip' | 'http'): Line[] => {
     const address = parseHostPort(setUp.servers[protocol] ?? '');
     if (address === undefined) return [];
@@ -207,7 +211,7 @@ function applicationLines(own: Host, setUp: SetUp, inputs: Inputs, ports: Ports)
   const calls =
     setUp.servers.sip === undefined ? '' : `; it sends outbound calls to port ${ports.sipInternal}`;
   return [
-    inputs.rules === undefined ? comment(rules) : rules,
+    rulesLine,
     { text: `application: # the application server of this host${calls}`, origins: [] },
     line`  kind: upstream`,
     ...server('sip'),

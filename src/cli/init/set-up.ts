@@ -20,14 +20,17 @@ export interface MediaAddress {
   readonly isNat: boolean;
 }
 
-/**
- * The SIP server and the HTTP server of each host. If neither `sip` nor `http` is set, the peers run the demo
- * application.
- */
+export type Protocol = 'sip' | 'http';
+
+/** The layout of a site. If no member is set, the peers run the demo application. */
 export interface Servers {
   /** The `host:port` at which a peer reaches the SIP server on its own host. `http` is the same for the HTTP server. */
   readonly sip?: string | undefined;
   readonly http?: string | undefined;
+  /** The protocols of the remote servers, if `instances` in `--settings` names the only servers of the site. */
+  readonly remote?: readonly Protocol[] | undefined;
+  /** Whether `application` in `--settings` names an embedded module. */
+  readonly isEmbedded?: boolean | undefined;
 }
 
 /** In the address of a server, this host name stands for the address of each host. */
@@ -84,7 +87,12 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
   floatingInternal: network.optional(),
   interface: z.string().regex(interfaceName).optional(),
   frontEnd: z.enum(['haproxy', 'nftables', 'nginx']).optional(),
-  servers: z.strictObject({ sip: hostPort.optional(), http: hostPort.optional() }),
+  servers: z.strictObject({
+    sip: hostPort.optional(),
+    http: hostPort.optional(),
+    remote: z.array(z.enum(['sip', 'http'])).optional(),
+    isEmbedded: z.boolean().optional(),
+  }),
   hosts: z.array(
     z.strictObject({
       name: nameText,
@@ -109,9 +117,14 @@ export function serializeSetUp(known: SetUp): string {
 /** The name of the CA's folder, which is next to the hosts' folders. */
 export const authorityFolder = 'authority';
 
+/** Returns whether `--settings` names the servers, and no option does. */
+export function isFromSettings({ remote, isEmbedded }: Servers): boolean {
+  return remote !== undefined || isEmbedded === true;
+}
+
 /** Returns whether the set-up runs the demo application, which serves both protocols. */
 export function isDemo({ servers }: SetUp): boolean {
-  return servers.sip === undefined && servers.http === undefined;
+  return servers.sip === undefined && servers.http === undefined && !isFromSettings(servers);
 }
 
 /**
@@ -123,8 +136,10 @@ export function mayHaveOwnDeployFiles({ isAdminOpen }: SetUp): boolean {
 }
 
 /** Returns whether the peers have listeners for a protocol. */
-export function serves(setUp: SetUp, protocol: 'sip' | 'http'): boolean {
-  return isDemo(setUp) || setUp.servers[protocol] !== undefined;
+export function serves(setUp: SetUp, protocol: Protocol): boolean {
+  const { servers } = setUp;
+  if (isDemo(setUp) || servers.isEmbedded === true) return true;
+  return servers.remote?.includes(protocol) ?? servers[protocol] !== undefined;
 }
 
 /** Returns whether a host is a machine of its own, and not a loopback address for a trial. */
@@ -155,7 +170,7 @@ export function extendSetUp(
   const servers = requested.servers ?? known?.servers;
   if (servers === undefined)
     throw new Error(
-      'no application server given; add --sip-server, --http-server or both, or --demo to try Sailring',
+      'no application server given; add --sip-server or --http-server for a server on each host, --settings with instances.list for remote servers, or --demo to try Sailring',
     );
   const options = mergedOptions(known ?? {}, requested);
   const hosts = mergedHosts(known?.hosts ?? [], requested);
@@ -230,7 +245,9 @@ function mergedHosts(known: readonly Host[], requested: RequestedSetUp): Host[] 
 function checkEngines(setUp: SetUp): void {
   if (setUp.hasEngines !== true) return;
   if (!serves(setUp, 'sip'))
-    throw new Error('--rtpengine relays the media of SIP calls; add --sip-server');
+    throw new Error(
+      '--rtpengine relays the media of SIP calls; add --sip-server, or a SIP server to instances.list',
+    );
   const used = new Set(floatingAddresses(setUp).map(withoutLength).map(canonicalHost));
   for (const { name, address, media } of setUp.hosts) {
     const outside = canonicalHost(media?.address ?? address);
@@ -260,16 +277,24 @@ function checkFloating(setUp: SetUp): void {
     throw new Error(
       `${repeated} is used twice; a floating address must be an unused address of the hosts' network`,
     );
-  const server = parseHostPort(setUp.servers.sip ?? '');
-  if (setUp.floatingInternal !== undefined && (server === undefined || isLoopback(server.host)))
+  if (setUp.floatingInternal !== undefined) checkFloatingInternal(setUp.servers);
+}
+
+function checkFloatingInternal({ sip, remote }: Servers): void {
+  if (remote?.includes('sip')) return;
+  if (remote !== undefined)
+    throw new Error(
+      '--floating-internal is the outbound proxy of SIP servers, but instances in --settings has none; add a server with a sip address',
+    );
+  const server = parseHostPort(sip ?? '');
+  if (server === undefined || isLoopback(server.host))
     throw new Error(
       `--floating-internal needs a SIP server that listens on the address of its host; pass --sip-server ${ownHost}:${server?.port ?? 5_062}`,
     );
 }
 
-function requirePublicAddress({ publicAddress, servers }: SetUp): void {
-  const isForHttpAlone = servers.http !== undefined && servers.sip === undefined;
-  if (publicAddress === undefined && !isForHttpAlone)
+function requirePublicAddress(setUp: SetUp): void {
+  if (setUp.publicAddress === undefined && serves(setUp, 'sip'))
     throw new Error(
       'add --public with the address that SIP clients use: the load balancer in front of the hosts, or a DNS name for all hosts; or add --floating',
     );
@@ -280,6 +305,9 @@ function rejectChanges(known: SetUp, extended: SetUp): void {
     [known.publicAddress, extended.publicAddress],
     [known.servers.sip, extended.servers.sip],
     [known.servers.http, extended.servers.http],
+    [known, extended].map(({ servers }) =>
+      isFromSettings(servers) ? 'the servers of --settings' : '--demo',
+    ),
     [known.floating, extended.floating],
     [known.floatingInternal, extended.floatingInternal],
     ...known.hosts.map(({ name, address }) => [

@@ -19,7 +19,7 @@ import { withSeeds } from './yaml-edits.ts';
 export interface SiteChange {
   readonly output: string;
   readonly saved: AuthorityFolder;
-  /** The site of the previous run without its settings, which released versions ignored. Undefined on the first run. */
+  /** The site of the previous run, without the operator's edits. Undefined on the first run. */
   readonly before: Site | undefined;
   readonly after: Site;
   /** The hosts whose configuration, keys and certificate this run generates. */

@@ -8,13 +8,9 @@ import type { Host } from './set-up.ts';
 /** These keys would contradict the generated certificates and keepalived files, so `--settings` cannot add them. */
 const generatedOnly = new Set(['link.insecure', 'gossip.insecure', 'sip.floating']);
 
-/** Adds the keys of `settings` that the configuration lacks. Generated values take precedence, and lists are not merged. */
-export function withSettings(
-  configuration: string,
-  settings: string,
-  hosts: readonly Host[] = [],
-): string {
-  const [document, added] = [parseDocument(configuration), parseDocument(settings)];
+/** @throws if the text is not a YAML map */
+export function parseSettings(settings: string): YAMLMap {
+  const added = parseDocument(settings);
   // The message comes from `YamlSource`, because that of the parser quotes the line, which may hold a secret.
   const [error] = added.errors.length > 0 ? new YamlSource(settings, '').yamlProblems() : [];
   if (error !== undefined)
@@ -23,8 +19,18 @@ export function withSettings(
     );
   if (!isMap(added.contents))
     throw new Error('--settings has no configuration keys; write them as in peer.yaml');
-  if (hosts.length > 1) dropHostKeys(added.contents, hosts);
-  addMissing(document.contents as YAMLMap, added.contents, '');
+  return added.contents;
+}
+
+/** Adds the keys of `settings` that the configuration lacks. Generated values take precedence, and lists are not merged. */
+export function withSettings(
+  configuration: string,
+  settings: string,
+  hosts: readonly Host[] = [],
+): string {
+  const [document, added] = [parseDocument(configuration), parseSettings(settings)];
+  if (hosts.length > 1) dropHostKeys(added, hosts);
+  addMissing(document.contents as YAMLMap, added, '');
   return document.toString({ lineWidth: 0 });
 }
 

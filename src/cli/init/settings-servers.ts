@@ -1,0 +1,53 @@
+import { isRecord } from '../../base/is-record.ts';
+import { dnsNamesOf, instances } from '../../config/sections/instances.ts';
+import { type Protocol, type Servers, isFromSettings } from './set-up.ts';
+import { contentOf } from './settings-ports.ts';
+import { parseSettings } from './yaml-edits.ts';
+
+const protocols: readonly Protocol[] = ['sip', 'http'];
+
+/**
+ * Returns the layout that `--settings` describes: remote servers, an embedded module, or both. A site whose servers were
+ * named by an option keeps that layout, and `instances` only adds servers to it.
+ *
+ * @param known the layout of the previous run
+ * @throws if the file is not valid YAML, or if it no longer names the servers of the site
+ */
+export function serversOfSettings(
+  settings: string | undefined,
+  known: Servers | undefined,
+): Servers | undefined {
+  if (settings === undefined || (known !== undefined && !isFromSettings(known))) return undefined;
+  parseSettings(settings);
+  const content = contentOf(settings);
+  const servers = isRecord(content) ? layoutOf(content) : {};
+  if (isFromSettings(servers)) return servers;
+  if (known === undefined) return undefined;
+  throw new Error(
+    '--settings replaces the previous file, but names no servers; copy instances or application into it from authority/settings.yaml',
+  );
+}
+
+function layoutOf({ application, instances: section }: Record<string, unknown>): Servers {
+  return {
+    remote: section === undefined ? undefined : protocolsOf(section),
+    isEmbedded: (isRecord(application) && application['kind'] === 'embedded') || undefined,
+  };
+}
+
+/**
+ * Servers that only register themselves may use either protocol. An invalid section is reported when the whole
+ * configuration is validated.
+ */
+function protocolsOf(section: unknown): readonly Protocol[] {
+  const { data } = instances.safeParse(section);
+  const discovered = dnsNamesOf(data).map(({ name, type, port, httpPort }) => {
+    if (type === 'address') return { sip: port, http: httpPort };
+    return /^_https?\./iu.test(name)
+      ? { sip: undefined, http: name }
+      : { sip: name, http: httpPort };
+  });
+  const servers = [...(data?.list ?? []), ...discovered];
+  const used = protocols.filter((each) => servers.some((server) => server[each] !== undefined));
+  return used.length === 0 ? protocols : used;
+}

@@ -1,0 +1,165 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, describe, it } from 'node:test';
+import { type Config, loadConfig } from '../../src/config/index.ts';
+import { ManualPage } from '../support/manual-page.ts';
+import { run } from './recorded-output.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'sailring-init-layouts-'));
+after(() => {
+  rmSync(folder, { recursive: true });
+});
+
+const hosts = 'a=192.0.2.11 b=192.0.2.12';
+const floating = `${hosts} --floating 192.0.2.10 --floating-internal 192.0.2.20`;
+const sidecars = `${floating} --sip-server self:5062`;
+const listOf = (...numbers: number[]): string =>
+  `instances:\n  list:\n${numbers.map((n) => `    - { name: fs-${n}, sip: '192.0.2.2${n}:5080' }\n`).join('')}`;
+
+class Site {
+  readonly #output = mkdtempSync(join(folder, 'site-'));
+
+  /** Returns all that the command prints, with `.` for the output folder. */
+  async init(line: string, settings?: string): Promise<string> {
+    const file = `${this.#output}.yaml`;
+    if (settings !== undefined) writeFileSync(file, settings);
+    const args = [...(line.match(/\S+/gu) ?? []), ...(settings ? ['--settings', file] : [])];
+    const { out, err } = await run(['init', '-o', this.#output, ...args]);
+    return (err + out).replaceAll(this.#output, '.');
+  }
+
+  edit(host: string, from: RegExp, to: string): void {
+    const file = join(this.#output, host, 'peer.yaml');
+    writeFileSync(file, readFileSync(file, 'utf8').replace(from, to));
+  }
+
+  config(host: string): Config {
+    const result = loadConfig(join(this.#output, host, 'peer.yaml'));
+    assert.ok(result.ok);
+    return result.config;
+  }
+}
+
+describe('sailring init with the servers in --settings', () => {
+  it('writes the balancers of docs/guides/two-tiers.md', async () => {
+    const [page, site] = [new ManualPage('guides/two-tiers.md'), new Site()];
+    const [, line] = /^sailring init (.*?)--settings servers\.yaml/su.exec(
+      page.commands('sailring init lb-1'),
+    )!;
+    const printed = await site.init(line!.replace('\\', ''), page.file('servers.yaml'));
+    assert.doesNotMatch(printed, /warning/u);
+    assert.match(printed, /to all hosts:\n {2}192\.0\.2\.21: 5080\/udp 5080\/tcp 8080\/tcp\n/u);
+    const { application, sip, link } = site.config('lb-2');
+    assert.equal(application.kind, 'none');
+    assert.equal(sip.internal.advertise, '192.0.2.12:5070');
+    assert.equal(sip.floating?.internal, '192.0.2.20:5070');
+    assert.ok(link.tls);
+  });
+
+  for (const [settings, expected] of [
+    [listOf(1), [true, false]],
+    ["instances: { list: [{ name: w, http: '192.0.2.21:80' }] }", [false, true]],
+    ['instances: { dns: { name: _sip._udp.example.com, type: srv } }', [true, false]],
+    ['instances: { dns: { name: _http._tcp.example.com, type: srv } }', [false, true]],
+    ['instances: { dns: { name: example.com, type: address, httpPort: 80 } }', [false, true]],
+    ['instances: { register: { from: [192.0.2.0/24] } }', [true, true]],
+    ['application: { kind: embedded, module: demo }', [true, true]],
+  ] as const)
+    it(`listens for the protocols of ${JSON.stringify(settings)}`, async () => {
+      const site = new Site();
+      await site.init(`${hosts} --public sip.example.com`, settings);
+      const { sip, http } = site.config('a');
+      assert.deepEqual([sip.listeners.length > 0, http.listeners.length > 0], expected);
+    });
+
+  it('keeps the layout when hosts and servers come and go', async () => {
+    const site = new Site();
+    const serversOf = (host: string): unknown => {
+      assert.equal(site.config(host).application.kind, 'none');
+      return site.config(host).instances.list.map(({ name }) => name);
+    };
+    await site.init(floating, listOf(1, 2));
+    await site.init('c=192.0.2.13');
+    assert.deepEqual(serversOf('c'), ['fs-1', 'fs-2']);
+    const printed = await site.init('--overwrite', listOf(2, 3));
+    assert.match(printed, /to all hosts:\n {2}192\.0\.2\.23: 5080\/udp 5080\/tcp\n\n/u);
+    await site.init('--remove a');
+    for (const host of ['b', 'c']) assert.deepEqual(serversOf(host), ['fs-2', 'fs-3']);
+  });
+
+  it('keeps the sidecars of a site that gets remote servers', async () => {
+    const site = new Site();
+    await site.init(sidecars);
+    await site.init('--overwrite', listOf(1));
+    assert.equal(site.config('a').application.kind, 'upstream');
+  });
+
+  for (const [line, settings, error] of [
+    ['--demo', undefined, /has the servers of --settings, but you passed --demo/u],
+    ['', listOf(2), /add --overwrite/u],
+    ['--overwrite', 'processes: 2', /names no servers/u],
+    ['--overwrite', 'instances:\n\tlist: []', /not valid YAML in line 2/u],
+    ['--overwrite', 'instances: { list: [{ name: x }] }', /x has no address/u],
+    ['--overwrite', "instances: { list: [{ name: w, http: 'w:80' }] }", /has none/u],
+  ] as const)
+    it(`reports ${error.source}`, async () => {
+      const site = new Site();
+      await site.init(floating, listOf(1));
+      assert.match(await site.init(line, settings), error);
+      assert.equal(site.config('a').instances.list[0]?.name, 'fs-1');
+    });
+});
+
+describe('The firewall openings that sailring init prints', () => {
+  for (const [line, settings, expected] of [
+    [sidecars, undefined, /other hosts: .* 5062\/udp 5062\/tcp VRRP \(IP protocol 112\)\n/u],
+    [`${hosts} --floating 192.0.2.10 --http-server 81`, undefined, /7947\/tcp VRRP/u],
+    [`${hosts} --public a.example --sip-server 5062`, undefined, /other hosts: .* 7947\/tcp\n/u],
+    [`${hosts} --http-server 192.0.2.30:81`, undefined, /all hosts:\n {2}192\.0\.2\.30: 81\/tcp/u],
+    [
+      `${sidecars} --rtpengine`,
+      undefined,
+      /clients: .*30000-39999\/udp\n.*\n.*hosts: .*2223\/udp/u,
+    ],
+    [sidecars, 'application: { sip: { transport: tcp } }', /7947\/tcp 5062\/tcp VRRP/u],
+    [`${hosts} --http-server self:81`, undefined, /other hosts: .* 81\/tcp\n/u],
+    [sidecars, 'processes: auto', /second worker process.*8046\/udp/u],
+  ] as const)
+    it(`match ${expected.source}`, async () => {
+      assert.match(await new Site().init(line, settings), expected);
+    });
+});
+
+describe('A later run of sailring init', () => {
+  it('prints one line if nothing has changed, and repeats no warning about --settings', async () => {
+    const site = new Site();
+    assert.match(await site.init(`${sidecars} --rtpengine`, 'name: x'), /ignored: name/u);
+    for (const line of ['', hosts, '--overwrite'])
+      assert.equal(await site.init(line), '.: no generated file has changed\n');
+    assert.match(await site.init('--overwrite', 'name: x\ndataDir: y'), /ignored: name, dataDir/u);
+  });
+
+  it('prints the steps for a new host, and no other first-time steps', async () => {
+    const site = new Site();
+    await site.init(sidecars);
+    const printed = await site.init('c=192.0.2.13');
+    assert.match(
+      printed,
+      /^a: updated peer\.yaml, keepalived\.conf$|^\.\/a: updated peer\.yaml, keepalived\.conf$/mu,
+    );
+    assert.match(
+      printed,
+      /firewall of c:\n.*VRRP.*other hosts and of your servers:\n {2}192\.0\.2\.13\n.*prometheus\.yml/su,
+    );
+    assert.doesNotMatch(printed, /outbound proxy|Dashboard|alerts\.yaml|ca\.key|expire/u);
+  });
+
+  it('prints the port that an edit of peer.yaml has changed', async () => {
+    const site = new Site();
+    await site.init(sidecars);
+    site.edit('b', /port: 5062/u, 'port: 5064');
+    assert.match(await site.init(''), /^Open .* of b:\n {2}to the other hosts: .*5064\/udp.*\n$/u);
+  });
+});
