@@ -17,7 +17,17 @@ const cases: readonly (readonly [words: readonly string[], found: readonly strin
   [['log', 'd'], ['debug']],
   [
     ['start', '--'],
-    ['--config', '--exit-with-parent', '--help', '--json', '--processes'],
+    [
+      '--address',
+      '--config',
+      '--exit-with-parent',
+      '--help',
+      '--http-server',
+      '--json',
+      '--processes',
+      '--rules',
+      '--sip-server',
+    ],
   ],
   [['status', '--admin', ''], []],
   [

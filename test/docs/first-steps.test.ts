@@ -69,7 +69,9 @@ describe('The first steps', { timeout: 120_000, concurrency: true }, () => {
   const names = ['demo', 'alone', 'client', 'peer', 'first', 'second'] as const;
   const removals: (() => void)[] = [];
   let network: TestNetwork | undefined;
-  after(() => removals.forEach((remove) => remove()));
+  after(() => {
+    for (const remove of removals) remove();
+  });
 
   function hosts(t: TestContext): Record<(typeof names)[number], Host> | undefined {
     if (!requireTool('sipp', t) || !requireTool('curl', t) || !requireNamespaces(t)) return;
@@ -103,7 +105,9 @@ describe('The first steps', { timeout: 120_000, concurrency: true }, () => {
     await asked(hasCallers(/peer-1/u));
     await demo.run(/kill -9 \d+/u.exec(banner)![0]);
     await asked(hasCallers(/peer-[23]/u));
-    await asked(async () => /^2 of 3 instances up; peer peer-1 DOWN/u.test(await demo.run(status)));
+    await asked(async () =>
+      (await demo.run(status)).startsWith('2 of 3 instances up; peer peer-1 DOWN'),
+    );
   });
 
   it('put a peer in front of SIP servers on the same machine', async (t) => {
