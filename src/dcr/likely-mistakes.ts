@@ -16,24 +16,27 @@ export interface TestedItem {
 
 /** Compares the item that a rule tests with the one that it returns. */
 export function returnMistake(item: TestedItem, { source, text }: Variable): string | undefined {
-  if (source.kind !== item.kind) return undefined;
+  if (!('name' in source)) return undefined;
   const [tested, returned] = [item.name.toLowerCase(), source.name.toLowerCase()];
-  const isSame = item.kind === 'header' ? tested === returned : item.name === source.name;
+  const isSameName = item.kind === 'header' ? tested === returned : item.name === source.name;
+  const isSame = isSameName && source.kind === item.kind;
   if (item.presence === 'notexist')
     return isSame
       ? `"${text}" never has a value, because <notexist> requires its absence`
       : undefined;
   if (isSame || !isMistyped(tested, returned)) return undefined;
-  const correct = text.replace(`.${source.name}`, () => `.${item.name}`);
-  return `it tests the ${item.kind} "${item.name}", but returns "${source.name}"${meant(correct)}`;
+  const prefix = item.kind === 'header' ? 'request' : item.kind;
+  const suffix = text.slice(text.indexOf('.') + 1 + source.name.length);
+  const hint = meant(`${prefix}.${item.name}${suffix}`);
+  return `it tests the ${item.kind} "${item.name}", but returns the ${source.kind} "${source.name}"${hint}`;
 }
 
-/** Short names, and names that differ in a digit, are often different on purpose. */
+/** Names that differ in a digit or in a short word, as `X-CID` and `X-DID` do, are often different on purpose. */
 function isMistyped(one: string, other: string): boolean {
   if (one === other) return true;
-  const length = Math.max(one.length, other.length);
-  if (length < 4 || length > configLimits.suggestionLengthMax) return false;
-  return one.replace(/\d/gu, '') !== other.replace(/\d/gu, '') && editDistance(one, other) === 1;
+  if (Math.max(one.length, other.length) > configLimits.suggestionLengthMax) return false;
+  const longWords = (name: string): string => name.match(/[a-z]{4,}/gu)?.join() ?? '';
+  return longWords(one) !== longWords(other) && editDistance(one, other) === 1;
 }
 
 const uriStarts: Readonly<Record<Protocol, readonly string[]>> = {
@@ -42,7 +45,7 @@ const uriStarts: Readonly<Record<Protocol, readonly string[]>> = {
 };
 
 const uriAdvice: Readonly<Record<Protocol, string>> = {
-  sip: 'no Request-URI matches, because it begins with a scheme; to match the user part, write ^sips?:USER@',
+  sip: 'no Request-URI matches, because it begins with a scheme in lower case; to match the user part, write ^sips?:USER@',
   http: 'no request matches, because the text begins with the path, such as "/rooms"',
 };
 

@@ -133,11 +133,14 @@ describe('The firewall openings that sailring init prints', () => {
 });
 
 describe('A later run of sailring init', () => {
-  it('prints one line if nothing has changed, and repeats no warning about --settings', async () => {
+  it('says that nothing has changed, and repeats no warning about --settings', async () => {
     const site = new Site();
     assert.match(await site.init(`${sidecars} --rtpengine`, 'name: x'), /ignored: name/u);
     for (const line of ['', hosts, '--overwrite'])
-      assert.equal(await site.init(line), '.: no generated file has changed\n');
+      assert.match(
+        await site.init(line),
+        /^\.: no generated file has changed\nTo apply .* --settings FILE.*\n$/u,
+      );
     assert.match(await site.init('--overwrite', 'name: x\ndataDir: y'), /ignored: name, dataDir/u);
   });
 

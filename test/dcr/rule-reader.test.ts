@@ -392,6 +392,7 @@ describe('warnings of a rule file', () => {
     ],
     ['http', '<cookie name="sid" return="cookie.SID"><exist/></cookie>', '"cookie.sid"'],
     ['sip', '<header name="Room" return="request.room"><notexist/></header>', 'never has a value'],
+    ['http', '<cookie name="sid" return="request.sid"><exist/></cookie>', '"cookie.sid"'],
     ['sip', uri('^(6[0-9][0-9])$'), 'no Request-URI matches'],
     ['sip', uri('^(?:support|\\+49\\d{3,})@|^\\p{Digit}'), 'no Request-URI matches'],
     ['sip', uri('^SIP:room'), 'no Request-URI matches'],
@@ -428,6 +429,8 @@ describe('warnings of a rule file', () => {
     const rules = [
       ...expressions.map(uri),
       '<header name="Room" return="request.room"><exist/></header>',
+      '<header name="X-CID" return="request.X-DID"><exist/></header>',
+      '<header name="Room" return="parameter.Room"><notexist/></header>',
       '<header name="X-Id1" return="request.X-Id2"><exist/></header>',
       '<header name="P-Asserted-Identity" return="request.P-Preferred-Identity"><exist/></header>',
       '<header name="Rooms" return="request.Room"><notexist/></header>',

@@ -194,8 +194,15 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
     ...steps,
     ...closingNotes(change, added),
   ];
-  if (lines.length === 0) return [`${output}: no generated file has changed`];
+  if (lines.length === 0)
+    return [`${output}: no generated file has changed`, ...settingsNote(change, options)];
   return lines[0] === '' ? lines.slice(1) : lines;
+}
+
+/** A run without `--settings` reads the saved copy, and not the file that the operator may have edited. */
+function settingsNote({ after }: SiteChange, options: InitOptions): string[] {
+  if (after.inputs.settings === undefined || options.settings !== undefined) return [];
+  return ['To apply an edited settings file, add --settings FILE --overwrite.'];
 }
 
 function folderSummary(host: ResolvedHost, { output, added, written }: Outcome): string {

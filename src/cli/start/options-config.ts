@@ -25,8 +25,8 @@ export interface ServerOptions {
 
 export interface OptionsConfig {
   readonly load: () => ConfigResult;
-  /** One sentence for each socket that other hosts can reach. */
-  readonly exposed: readonly string[];
+  /** One sentence for each socket that other hosts can reach, and for servers that cannot be paired. */
+  readonly warnings: readonly string[];
 }
 
 /** An option, the configuration key that it sets, and the next step if validation rejects that key. */
@@ -68,7 +68,7 @@ export async function configFromOptions(options: ServerOptions): Promise<Options
   });
   return {
     load: () => validate(text, originsOf(instances, rules)),
-    exposed: exposedSockets(address, internal),
+    warnings: [...exposedSockets(address, internal), ...pairingWarnings(sip, http, rules)],
   };
 }
 
@@ -87,6 +87,20 @@ function paired(sip: readonly GivenServer[], http: readonly GivenServer[]): Inst
     const name = `${host.replaceAll(':', '.').slice(0, 58)}_${port}`;
     return { name, sip: sip[at], http: http[at] };
   });
+}
+
+function pairingWarnings(
+  sip: readonly GivenServer[],
+  http: readonly GivenServer[],
+  rules: string | undefined,
+): string[] {
+  if (rules === undefined || sip.length === 0 || http.length === 0) return [];
+  const hosts = new Set(sip.map(({ host }) => host));
+  const isMixedUp = http.some(({ host }, at) => hosts.has(host) && host !== sip[at]?.host);
+  if (sip.length === http.length && !isMixedUp) return [];
+  return [
+    'the calls and web requests of one routing key may reach different hosts; give one --http-server for each --sip-server, in the same order',
+  ];
 }
 
 function sipSection(address: string, internal: string): object {

@@ -23,7 +23,7 @@ const sipPorts = { udp: defaultPorts.sip, tcp: defaultPorts.sip, tls: 5_061 };
 
 /** Parses `[sip:|sips:]host[:port][;transport=udp|tcp|tls]`. */
 export function parseSipServer(text: string): GivenServer {
-  const option = `--sip-server ${text}`;
+  const option = optionText('--sip-server', text);
   // In `sip:5080`, "sip" is a host name, as Compose services are often called.
   const form = /^(?:(sips?):(?:\/\/)?(?!\d+(?:;|$)))?([^;]*)(?:;transport=(udp|tcp|tls))?$/u;
   const [, scheme, authority = '', named = 'udp'] = form.exec(text.toLowerCase()) ?? [];
@@ -39,7 +39,7 @@ export function parseSipServer(text: string): GivenServer {
 
 /** Parses `[http://|https://]host[:port][/]`. */
 export function parseHttpServer(text: string): GivenServer {
-  const option = `--http-server ${text}`;
+  const option = optionText('--http-server', text);
   const [, scheme, authority = ''] =
     /^(?:(https?):\/\/)?([^/]*)\/?$/u.exec(text.toLowerCase()) ?? [];
   const isSecure = scheme === 'https';
@@ -52,10 +52,17 @@ export function parseHttpServer(text: string): GivenServer {
   );
 }
 
+/** A URL's user part may hold a password. */
+function optionText(name: string, value: string): string {
+  return `${name} ${value.replace(/[^/]*@/u, '…@')}`;
+}
+
+/** A port alone is on loopback, as in `sailring init`. */
 function parseAuthority(
   text: string,
   defaultPort: number,
 ): { host: string; port: number } | undefined {
+  if (/^\d+$/u.test(text)) return parseAuthority(`127.0.0.1:${text}`, defaultPort);
   const bare = isIPv6(text) ? `[${text}]` : text;
   const parsed = parseHostPort(bare) ?? parseHostPort(`${bare}:${defaultPort}`);
   if (parsed === undefined || parsed.port === 0 || isWildcard(parsed.host)) return undefined;

@@ -82,13 +82,13 @@ async function readFirst(
   out: CliOutput,
 ): Promise<{ config: Config; source: ConfigSource } | undefined> {
   try {
-    const { load: source, exposed } =
+    const { load: source, warnings } =
       options.config === undefined
         ? await configFromOptions(options)
-        : { load: options.config, exposed: [] };
+        : { load: options.config, warnings: [] };
     const config = await readConfig(source, out);
     if (config === undefined) return undefined;
-    for (const text of exposed) out.err(`sailring: warning: ${text}\n`);
+    for (const text of warnings) out.err(`sailring: warning: ${text}\n`);
     return { config, source };
   } catch (error) {
     if (!(error instanceof OptionError)) throw error;

@@ -22,6 +22,8 @@ describe('The address of a server', () => {
     [parseSipServer, 'sip:192.0.2.21:5080;transport=TCP', '192.0.2.21 5080 tcp'],
     [parseSipServer, 'pbx;transport=tls', 'pbx 5061 tls'],
     [parseSipServer, 'sips:pbx', 'pbx 5061 tls'],
+    [parseSipServer, '5080', '127.0.0.1 5080 udp'],
+    [parseHttpServer, '3000', '127.0.0.1 3000 tcp'],
     [parseHttpServer, 'web', 'web 80 tcp'],
     [parseHttpServer, 'http://[::1]:3000/', '::1 3000 tcp'],
     [parseHttpServer, 'https://web', 'web 443 tls'],
@@ -32,7 +34,7 @@ describe('The address of a server', () => {
     });
   }
 
-  for (const text of ['', '5080', 'a:0', 'a:70000', '0.0.0.0', 'a,b', 'me@a', 'a;transport=ws']) {
+  for (const text of ['', '70000', 'a:0', 'a:70000', '0.0.0.0', 'a,b', 'me@a', 'a;transport=ws']) {
     it(`may not be "${text}"`, () => {
       assert.throws(() => parseSipServer(text), /--sip-server .*: this is not the address/u);
       assert.throws(() => parseHttpServer(text), /--http-server .*: this is not the address/u);
@@ -65,11 +67,21 @@ describe('The configuration from the options of start', () => {
     );
   });
 
+  it('warns if the rules cannot keep the two protocols on one host', async () => {
+    const sipServer = ['127.0.0.2:5081', '127.0.0.3:5081'];
+    const counts = [['127.0.0.2', '127.0.0.3'], ['127.0.0.3', '127.0.0.2'], ['127.0.0.2']].map(
+      async (httpServer) =>
+        (await configFromOptions({ sipServer, httpServer, rules: 'a.xml' })).warnings.length,
+    );
+    assert.deepEqual(await Promise.all(counts), [0, 1, 1]);
+  });
+
   for (const [options, error] of [
     [{ sipServer: ['127.0.0.1'] }, /--sip-server 127\.0\.0\.1: error: .* another port/u],
     [{ httpServer: ['localhost:8080'] }, /--http-server localhost:8080: error: .* another port/u],
     [{ httpServer: ['localhost', 'localhost:80'] }, /--http-server localhost:80: .* given twice/u],
     [{ httpServer: ['http://localhost/app'] }, /--http-server .* without a path/u],
+    [{ httpServer: ['http://user:secret@localhost'] }, /--http-server http:\/\/…@localhost: /u],
     [{ sipServer: ['127.0.0.1:5081', '[::1]:5082'] }, /--sip-server .* one address family/u],
     [{ httpServer: ['localhost'], rules: 'no.xml' }, /--rules no\.xml: error: cannot read/u],
     [{ httpServer: ['localhost'], address: '0.0.0.0' }, /--address 0\.0\.0\.0: /u],
