@@ -1,6 +1,6 @@
 import { hexEscape } from '../base/unicode.ts';
 import type { RoutingReason } from '../routing/envelope.ts';
-import type { Hop, HopFailure, TracedPeer } from '../diagnostics/trace/index.ts';
+import type { ShownHop, HopFailure, TracedPeer } from '../diagnostics/trace/index.ts';
 
 /** One line of the ladder diagram before it is formatted. */
 interface LadderLine {
@@ -8,7 +8,7 @@ interface LadderLine {
   /** Identifies a line of the diagram across successive polls, so that it is printed only once. */
   readonly id: string;
   readonly peer: string;
-  readonly hop: Hop;
+  readonly hop: ShownHop;
   readonly step: 'request' | 'ringing' | 'answer' | 'failure';
 }
 
@@ -161,7 +161,7 @@ function visible(text: string): string {
   return text.replace(/\p{C}/gu, hexEscape);
 }
 
-function linesOf(peer: string, hop: Hop): readonly LadderLine[] {
+function linesOf(peer: string, hop: ShownHop): readonly LadderLine[] {
   const { id, atMs, kind, ringing, answer, failure } = hop;
   const line = (step: LadderLine['step'], afterMs = 0): LadderLine => ({
     id: `${peer} ${id} ${step}`,
@@ -181,23 +181,23 @@ function linesOf(peer: string, hop: Hop): readonly LadderLine[] {
 }
 
 /** Groups SIP requests by Call-ID and HTTP requests by client address. */
-function groupOf({ protocol, name, source }: Hop): string {
+function groupOf({ protocol, name, source }: ShownHop): string {
   return protocol === 'sip' ? name : source.replace(/:\d+$/u, '');
 }
 
-function titleOf(hop: Hop): string {
+function titleOf(hop: ShownHop): string {
   const { protocol, name, from, to } = hop;
   if (protocol === 'http') return `HTTP from ${groupOf(hop)}`;
   return `Call-ID ${name}, from ${from} to ${to}`;
 }
 
-function whatOf(hop: Hop, step: LadderLine['step']): string {
+function whatOf(hop: ShownHop, step: LadderLine['step']): string {
   if (step === 'request') return hop.method;
   if (step === 'failure') return '  -';
   return `  ${(step === 'ringing' ? hop.ringing : hop.answer)?.status ?? ''}`;
 }
 
-function whyOf(hop: Hop, step: LadderLine['step']): string {
+function whyOf(hop: ShownHop, step: LadderLine['step']): string {
   if (step === 'request') return requestText(hop);
   if (step === 'failure') return failureWords[hop.failure ?? 'broken'];
   if (step === 'ringing') return `after ${hop.ringing?.afterMs ?? 0} ms`;
@@ -205,14 +205,14 @@ function whyOf(hop: Hop, step: LadderLine['step']): string {
   return `after ${hop.answer?.afterMs ?? 0} ms${failure}`;
 }
 
-function requestText(hop: Hop): string {
+function requestText(hop: ShownHop): string {
   const { protocol, name, repeats } = hop;
   const path = protocol === 'http' ? `${name}: ` : '';
   const again = repeats === 0 ? '' : `; received ${repeats + 1} times`;
   return `${path}${fateText(hop)}${again}`;
 }
 
-function fateText(hop: Hop): string {
+function fateText(hop: ShownHop): string {
   const { kind, answer, instead } = hop;
   switch (kind) {
     case 'given':
@@ -226,11 +226,11 @@ function fateText(hop: Hop): string {
   }
 }
 
-function engineText({ engine }: Hop): string {
+function engineText({ engine }: ShownHop): string {
   return engine === undefined ? '' : `, media engine ${engine}`;
 }
 
-function reasonText({ reason, protocol, keyDigest, key: named, pool }: Hop): string {
+function reasonText({ reason, protocol, keyDigest, key: named, pool }: ShownHop): string {
   const inPool = pool === undefined ? '' : `, pool ${pool}`;
   const key = keyDigest === '' ? inPool : `${inPool}, key ${named ?? keyDigest}`;
   if (reason === 'fallback') {

@@ -1,7 +1,12 @@
 import { parseHostPort } from '../config/address.ts';
 import { endOfDigest, isKeyDigest } from '../ring/index.ts';
 import { digestOf } from '../routing/routing-key.ts';
-import { callNamed, type Hop, type TracedPeer, type Wanted } from '../diagnostics/trace/index.ts';
+import {
+  callNamed,
+  type ShownHop,
+  type TracedPeer,
+  type Wanted,
+} from '../diagnostics/trace/index.ts';
 import { poolParameter } from './pool-parameter.ts';
 import { json, type Answer, type Route } from './route.ts';
 
@@ -47,7 +52,8 @@ async function traced(source: TraceSource, query: ReadonlyMap<string, string>): 
 /** Adds a routing key to the requests that have its digest, in any pool. */
 function withKey(peers: readonly TracedPeer[], key: string): TracedPeer[] {
   const end = endOfDigest(digestOf(key));
-  const named = (hop: Hop): Hop => (endOfDigest(hop.keyDigest) === end ? { ...hop, key } : hop);
+  const named = (hop: ShownHop): ShownHop =>
+    endOfDigest(hop.keyDigest) === end ? { ...hop, key } : hop;
   return peers.map((peer) => ('silent' in peer ? peer : { ...peer, hops: peer.hops.map(named) }));
 }
 

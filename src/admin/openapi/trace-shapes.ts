@@ -4,7 +4,7 @@ import {
   kinds,
   reasons,
   transports,
-  type Hop,
+  type ShownHop,
   type TracedPeer,
 } from '../../diagnostics/trace/index.ts';
 import { keyDigest } from './explanation-shapes.ts';
@@ -13,7 +13,7 @@ const text = z.string();
 const count = z.int().min(0);
 const answer = z.object({ status: count, afterMs: count });
 
-const hop: z.ZodType<Hop> = z.object({
+const hop: z.ZodType<ShownHop> = z.object({
   id: text.describe('unique within its peer'),
   atMs: count.describe('Unix time in milliseconds'),
   kind: z.enum(kinds),

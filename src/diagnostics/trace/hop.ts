@@ -48,8 +48,6 @@ export interface Hop {
   readonly reason?: RoutingReason | 'issuer';
   /** The digest of the routing key, or empty if none was needed. */
   readonly keyDigest: KeyDigest;
-  /** The routing key, if the search has named it. A trace buffer has only its digest. */
-  readonly key?: string;
   /** The pool of the request. It is omitted in a cluster without pools, and if it is not known. */
   readonly pool?: string;
   /** The media engine of a request that negotiates anchored media. */
@@ -65,4 +63,10 @@ export interface Hop {
   /** The final response. */
   readonly answer?: HopAnswer;
   readonly failure?: HopFailure;
+}
+
+/** A request as the admin API shows it. */
+export interface ShownHop extends Hop {
+  /** The routing key, if the search has named it. A trace buffer has only its digest. */
+  readonly key?: string;
 }

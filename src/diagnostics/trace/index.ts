@@ -1,4 +1,4 @@
-export type { Hop, HopFailure } from './hop.ts';
+export type { Hop, HopFailure, ShownHop } from './hop.ts';
 export { failures, kinds, reasons, transports } from './hop-codes.ts';
 export { HttpTraceBuffer } from './http-trace-buffer.ts';
 export * from './trace-query.ts';
