@@ -39,7 +39,7 @@ export class EngineSite extends LoopbackSite {
           publicAddress: `${address}:${ports[0]}`,
           listeners: [{ transport: 'udp', address, port: ports[at] }],
           internal: { address, port: ports[at + 2] },
-          // The parties do not retransmit, so the peers must shed nothing on a busy machine.
+          // The parties retransmit only late, so the peers must shed nothing on a busy machine.
           overload: { windows: false, eventLoopDelayMs: 0 },
           protection: { allow: ['127.0.0.0/8'] },
         },
@@ -114,13 +114,16 @@ export class EngineSite extends LoopbackSite {
 
   /** Sends a request, and returns it as the other party receives it. */
   async send(party: Party, ...parts: Parameters<Party['request']>): Promise<SipMessage> {
-    return this.#checked(party, await this.other(party).take(party.request(...parts)));
+    const request = party.request(...parts);
+    const taken = this.other(party).take(request);
+    return this.#checked(party, await repeatedUntil(taken, () => party.repeat(request)));
   }
 
   /** Sends a response, and returns it as the other party receives it. */
   async respond(party: Party, ...parts: Parameters<Party['respond']>): Promise<SipMessage> {
     party.respond(...parts);
-    return this.#checked(party, await this.other(party).take(parts[0], parts[1]));
+    const taken = this.other(party).take(parts[0], parts[1]);
+    return this.#checked(party, await repeatedUntil(taken, () => party.respond(...parts)));
   }
 
   /** Exchanges an offer and an answer in one transaction, and connects the streams. */
@@ -189,4 +192,10 @@ export class EngineSite extends LoopbackSite {
     socket.close();
     return reply && decodeDatagram(reply);
   }
+}
+
+/** A peer that a busy machine has paused drops old UDP messages, and relies on their retransmission. */
+function repeatedUntil(taken: Promise<SipMessage>, repeat: () => void): Promise<SipMessage> {
+  const timer = setInterval(repeat, 3_000);
+  return taken.finally(() => clearInterval(timer));
 }
