@@ -1,4 +1,4 @@
-# Three peers with the demo application, behind Sailring's sprayer (layer-4 load balancer). See docs/guides/containers.md.
+# Three peers with the demo application, behind Sailring's sprayer (layer-4 load balancer). See docs/deploy/compose.md.
 #
 #   docker compose up --build                     the cluster: SIP on 5060 (UDP, TCP), HTTP on 8080
 #   docker compose --profile sipp run --rm sipp   200 calls at 50 a second through the sprayer

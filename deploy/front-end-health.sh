@@ -1,7 +1,7 @@
 #!/bin/bash
-# Health checks for the front ends that have none: nftables.conf and nginx.conf. See docs/guides/front-ends.md.
+# Health checks for the sprayers that have none: nftables.conf and nginx.conf. See deploy/README.md.
 # The script requests /readyz from every host once a second, and moves traffic off a host that fails twice in a row.
-# Run it as root on the front end. It needs curl and nft, and for nftables.conf also conntrack.
+# Run it as root on the sprayer. It needs curl and nft, and for nftables.conf also conntrack.
 set -u
 
 # The peers' admin port, and the ports of their listeners.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs a host's folder that "sailring init" generated, and starts the peer under systemd.
-# Run it as root on that host, and again after every change to the folder. See docs/get-started/three-hosts.md.
+# Run it as root on that host, and again after every change to the folder. See docs/deploy/cluster.md.
 set -eu
 cd "$(dirname "$0")"
 

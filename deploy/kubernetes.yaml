@@ -1,4 +1,4 @@
-# Three peers with the demo application, for any namespace. See docs/guides/containers.md.
+# Three peers with the demo application, for any namespace. See docs/deploy/kubernetes.md.
 # This file is the Kustomize base (kustomization.yaml), and examples/kubernetes is an overlay for it.
 # The pods need a Secret named sailring with the keys gossip, stamp and admin.
 apiVersion: v1

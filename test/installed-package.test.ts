@@ -131,7 +131,7 @@ async function tryTesting(): Promise<void> {
   const name = 'click-to-dial';
   const example = join(fromTarball, 'node_modules/sailring/docs/examples', `${name}.mjs`);
   cpSync(example, join(fromTarball, `${name}.mjs`));
-  const test = exampleOf(readPage('guides/testing-applications.md'), 'js');
+  const test = exampleOf(readPage('reference/testing.md'), 'js');
   writeFileSync(join(fromTarball, `${name}.test.mjs`), test);
   await runIn(fromTarball, 'node', `${name}.test.mjs`);
   const lines = [
@@ -145,7 +145,7 @@ async function tryTesting(): Promise<void> {
 
 /** Compiles the modules of the documentation as its page says, and runs one. */
 async function tryExamples(t: TestContext): Promise<void> {
-  const page = readPage('guides/embedded-applications.md');
+  const page = readPage('reference/modules.md');
   const [, command = '', file = ''] = /^npx (tsc .*?(\S+))$/mu.exec(page) ?? [];
   writeFileSync(join(fromTarball, file), exampleOf(page));
   writeFileSync(join(fromTarball, 'rules.ts'), exampleOf(readPage('reference/rules.md')));

@@ -1,6 +1,6 @@
 /**
  * Shows how the cost of each kind of work grows with the number of peers, and with the open calls and connections.
- * Usage: node bench/growth/main.ts [PEERS:OPEN]...   See docs/reference/benchmarks.md.
+ * Usage: node bench/growth/main.ts [PEERS:OPEN]...   See internals/measuring.md.
  */
 import { setImmediate } from 'node:timers/promises';
 import { table } from '../report.ts';

@@ -1,6 +1,6 @@
 /**
  * Runs three peers under call and connection churn, and reports whether their memory stays flat.
- * Usage: npm run soak -- [SECONDS]. See docs/reference/benchmarks.md.
+ * Usage: npm run soak -- [SECONDS]. See internals/measuring.md.
  */
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';

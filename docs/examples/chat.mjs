@@ -1,4 +1,4 @@
-// A chat server whose rooms exist only in its memory, and its client. docs/guides/websockets.md explains how to run them.
+// A chat server whose rooms exist only in its memory, and its client. docs/guides/web-applications.md explains how to run them.
 //   node chat.mjs server PORT   serves rooms at ws://127.0.0.1:PORT/?room=NAME (needs the package ws)
 //   node chat.mjs client URL    sends each line that you type, and prints the messages of the room
 import { createInterface } from 'node:readline';

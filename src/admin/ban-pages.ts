@@ -37,7 +37,7 @@ async function put(source: BansSource, audit: AuditLog, request: AdminRequest): 
     return json(400, { error });
   }
   if (source.isExempt(network)) {
-    const error = `${network} is never banned, because it belongs to a peer, a server, a trunk, a front end or sip.protection.allow`;
+    const error = `${network} is never banned, because it belongs to a peer, a server, a trunk, the sprayer or sip.protection.allow`;
     return json(409, { error });
   }
   if (!source.isShared()) {

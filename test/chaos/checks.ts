@@ -9,7 +9,7 @@ import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
 import type { TrackedCall } from './workload.ts';
 
 /*
- * The guarantees of docs/concepts/failures.md, checked against what the parties saw. The checks make no excuses; those
+ * The guarantees of docs/reference/guarantees.md, checked against what the parties saw. The checks make no excuses; those
  * are in `exceptions.ts`.
  */
 

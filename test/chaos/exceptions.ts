@@ -14,7 +14,7 @@ import { mediaExceptions } from './media-exceptions.ts';
 import type { TrackedCall } from './workload.ts';
 
 /*
- * The exceptions to the guarantees in `checks.ts`. docs/concepts/failures.md must state each of them, so add one only for a
+ * The exceptions to the guarantees in `checks.ts`. docs/reference/guarantees.md must state each of them, so add one only for a
  * loss that no design could avoid. Tie it to the fault that causes the loss, and to the call or routing key that suffers it.
  */
 

@@ -43,8 +43,8 @@ class Site {
 }
 
 describe('sailring init with the servers in --settings', () => {
-  it('writes the balancers of docs/guides/two-tiers.md', async () => {
-    const [page, site] = [new ManualPage('guides/two-tiers.md'), new Site()];
+  it('writes the balancers of docs/deploy/remote-servers.md', async () => {
+    const [page, site] = [new ManualPage('deploy/remote-servers.md'), new Site()];
     const [, line] = /^sailring init (.*?)--settings servers\.yaml/su.exec(
       page.commands('sailring init lb-1'),
     )!;

@@ -313,12 +313,12 @@ describe('sailring init refuses', () => {
   });
 });
 
-describe('docs/get-started/three-hosts.md', () => {
+describe('docs/guides/tls.md', () => {
   it('makes the same by openssl', async (t) => {
     if (!requireTool('openssl', t)) return;
     const output = fresh();
     await setUp(output, ...hosts, ...servers);
-    const commands = new ManualPage('get-started/three-hosts.md').commands('openssl x509');
+    const commands = new ManualPage('guides/tls.md').commands('openssl x509');
     const options = { cwd: output, stdio: 'pipe' } as const;
     execFileSync('sh', ['-ec', commands], options);
     assert.deepEqual(await greet(output, 'peer-1', 'peer-2'), ['DNS:peer-2', 'DNS:peer-1']);

@@ -222,7 +222,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Remote servers: listed, discovered and registered', count(serverLimits.serversMax), 'The last servers by name are omitted.', 'servers_left_out{full}'],
     ['Addresses and names that a peer announces', bytes(gossipLimits.metaBytesMax), '`check` warns if optional ones are omitted, and fails if required ones do not fit.', 'gossip_tags{omitted}'],
     ['Runtime overrides, including removed ones', count(clusterLimits.entriesMax), 'A new override is rejected.', 'cluster_state{entries-full}'],
-    ['Concurrent HTTP requests relayed over one link', `${count(linkLimits.exchangesMax)}, or \`http.connections.max\` of the relaying peer if that is higher and all peers run 0.4.0 or later`, 'The link rejects further requests.', 'http.connections.max link_http_refusals{exchanges_max}'],
+    ['Concurrent HTTP requests relayed over one link', `${count(linkLimits.exchangesMax)}, or \`http.connections.max\` of the relaying peer if that is higher`, 'The link rejects further requests.', 'http.connections.max link_http_refusals{exchanges_max}'],
     ['Wait of an HTTP request for a link or a detour', time(linkWaitLimits.waitMs), 'The request of a session gets 503, and any other fails over.', 'http_slow_links{timeout}'],
     ['HTTP requests that wait for a link or a detour', count(linkWaitLimits.requestsMax), 'Further requests of sessions get 503, and others fail over.', 'http_slow_links{full}'],
     ['Unsent data on a link stream', bytes(linkLimits.laneQueueBytesMax), `SIP is dropped and HTTP is paused. Initial SIP requests are dropped from ${bytes(linkLimits.laneQueueInitialBytesMax)}.`, 'link_sip_drops{congested}'],

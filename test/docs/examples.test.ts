@@ -5,7 +5,7 @@ import { describe, it } from 'node:test';
 import { parse, stringify } from 'yaml';
 import { formatProblem, parseConfig } from '../../src/config/index.ts';
 
-const docs = join(import.meta.dirname, '../../docs');
+const root = join(import.meta.dirname, '../..');
 const secret = `${'A'.repeat(43)}=`;
 
 /** A minimal configuration for a host on a network. Each example is merged over it. */
@@ -26,15 +26,20 @@ function merged(example: Record<string, object>): object {
 /** Every file and environment variable that an example names exists and holds a secret. */
 const surroundings = {
   hostname: 'peer-1',
-  env: new Proxy({}, { get: () => secret }),
+  env: new Proxy<Record<string, string>>(
+    { PEER_NAME: 'peer-1', PEER_ADDRESS: '192.0.2.11' },
+    { get: (known, name: string) => known[name] ?? secret },
+  ),
   readFile: () => Buffer.from(`${secret}\n`),
 };
 
 describe('The configuration examples of the manual', () => {
   // test/config/documents.test.ts checks the reference page with real certificates.
-  const pages = globSync('**/*.md', { cwd: docs }).filter((it) => !it.endsWith('configuration.md'));
+  const pages = globSync(['README.md', '{docs,examples,internals}/**/*.md'], { cwd: root }).filter(
+    (it) => !it.endsWith('configuration.md'),
+  );
   for (const page of pages) {
-    const blocks = [...readFileSync(join(docs, page), 'utf8').matchAll(/```yaml\n(.*?)```/gsu)];
+    const blocks = [...readFileSync(join(root, page), 'utf8').matchAll(/```yaml\n(.*?)```/gsu)];
     for (const [at, [, text]] of blocks.entries()) {
       // A Kubernetes file is no configuration of a peer.
       if (/^apiVersion:/mu.test(text!)) continue;

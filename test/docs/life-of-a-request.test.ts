@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 
 const root = new URL('../../', import.meta.url);
-const page = readFileSync(new URL('docs/internals/life-of-a-request.md', root), 'utf8');
+const page = readFileSync(new URL('internals/life-of-a-request.md', root), 'utf8');
 const steps = page.split('\n').filter((line) => /^\d+\. /.test(line));
 
 /** Whether a source file defines a function or method with this name. A call of it does not count. */

@@ -7,7 +7,7 @@ const root = join(import.meta.dirname, '../..');
 
 /** Returns the first column of the table in the section "Log messages", without the table's header. */
 function firstColumn(): string[] {
-  const page = readFileSync(join(root, 'docs/operate/troubleshooting.md'), 'utf8');
+  const page = readFileSync(join(root, 'docs/reference/logs.md'), 'utf8');
   const section = page.split(/^## /mu).find((text) => text.startsWith('Log messages\n')) ?? '';
   const rows = section.split('\n').filter((line) => line.startsWith('|'));
   return rows.slice(2).map((row) => row.split('|')[1]!.trim());
@@ -21,7 +21,7 @@ function sourceCode(): string {
     .join('\n');
 }
 
-describe('the log messages in docs/operate/troubleshooting.md', () => {
+describe('the log messages in docs/reference/logs.md', () => {
   const cells = firstColumn();
 
   it('are quoted in backticks', () => {

@@ -5,7 +5,11 @@ import { describe, it } from 'node:test';
 
 const root = join(import.meta.dirname, '../..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-const pages = ['README.md', 'CHANGELOG.md', ...globSync('docs/**/*.md', { cwd: root })];
+const find = (pattern: string): string[] => globSync(pattern, { cwd: root });
+const manual = find('{docs,deploy,examples}/**/*.md');
+const pages = ['README.md', 'CHANGELOG.md', ...manual];
+const contributorPages = ['CONTRIBUTING.md', ...find('internals/*.md')];
+const handbook = manual.filter((page) => /^docs\/(?!reference\/)/u.test(page));
 const { files } = JSON.parse(read('package.json')) as { files: string[] };
 const packaged = ['README.md', 'LICENSE', 'package.json', ...files];
 
@@ -31,7 +35,7 @@ function anchorsOf(page: string): string[] {
 }
 
 describe('The links of the manual', () => {
-  for (const page of [...pages, 'CONTRIBUTING.md']) {
+  for (const page of [...pages, ...contributorPages]) {
     it(`resolve in ${page}`, () => {
       const broken = linksOf(page).filter(
         ({ path, anchor }) =>
@@ -53,7 +57,7 @@ describe('The links of the manual', () => {
 
   it('reach every page from the index', () => {
     const listed = ['docs/README.md', ...linksOf('docs/README.md').map(({ path }) => path)];
-    const missing = pages.filter((page) => page.startsWith('docs/') && !listed.includes(page));
+    const missing = manual.filter((page) => !listed.includes(page));
     assert.deepEqual(missing, []);
   });
 });
@@ -69,11 +73,71 @@ describe('Paths that are named in text', () => {
 
   it('exist where the manual names a source file', () => {
     const pattern = /`((?:src|test|bench)\/[a-z\d/.-]+)`/g;
-    assert.deepEqual(missingIn([...pages, 'CONTRIBUTING.md'], pattern), []);
+    assert.deepEqual(missingIn([...pages, ...contributorPages], pattern), []);
   });
 
   it('exist where the source or a shipped file names a page', () => {
-    const sources = globSync('{src,proto,deploy,dcr-examples,docs/examples}/**/*.*', { cwd: root });
-    assert.deepEqual(missingIn(sources, /\b(docs\/[\w/-]+\.md)/g), []);
+    const folders = '{src,bench,proto,deploy,dcr-examples,examples,docs/examples}';
+    const sources = [
+      ...find(`${folders}/**/*.{ts,mjs,proto,yaml,json,xml,sh,c*,service}`),
+      'docker-compose.yml',
+    ];
+    const pattern = /(?<![\w/])((?:docs|deploy|examples|internals)\/[\w/-]+\.md)/g;
+    assert.deepEqual(missingIn(sources, pattern), []);
   });
+});
+
+/** Counts the words that a reader sees, without generated tables and the targets of links. */
+function wordsIn(text: string): number {
+  return text
+    .replaceAll(/<!-- (?:keys|limits):.*?<!-- end of generated table -->/gsu, '')
+    .replaceAll(/<!--.*?-->|\]\([^)]*\)/gsu, '')
+    .split(/\s+/u)
+    .filter((word) => /[\p{L}\d]/u.test(word)).length;
+}
+
+describe('The length of the manual', () => {
+  const assertAtMost = (wordsMax: number, name: string, texts: string[]): void => {
+    const words = wordsIn(texts.join('\n'));
+    assert.ok(words > 0 && words <= wordsMax, `${name} has ${words} words; cut it to ${wordsMax}`);
+  };
+
+  it('lets an operator read the handbook in an evening', () => {
+    assertAtMost(22_000, 'the handbook', handbook.map(read));
+    for (const page of handbook) assertAtMost(1_200, page, [read(page)]);
+  });
+
+  it('stays within the budget for all prose that is not generated', () => {
+    const written = [...pages, ...contributorPages].filter((page) => !page.endsWith('/metrics.md'));
+    assertAtMost(60_000, 'all prose', written.map(prose));
+  });
+
+  it('gives each release a short section of the change log', () => {
+    for (const section of read('CHANGELOG.md').split(/^## /mu))
+      assertAtMost(500, section.slice(0, section.indexOf('\n')), [section]);
+  });
+});
+
+describe('The words of the manual', () => {
+  const upgradeGuide = 'docs/operate/upgrading.md';
+  const forUsers = ['README.md', ...manual];
+  const withoutUpgradeGuide = forUsers.filter((page) => page !== upgradeGuide);
+
+  for (const [name, pattern, checked] of [
+    [
+      'release numbers outside the upgrade guide',
+      /(?<![\d.])0\.[1-9]\.0(?!\.?\d)/u,
+      withoutUpgradeGuide,
+    ],
+    ['cluster protocol levels', /\blevel [1-9]\b/iu, [...forUsers, 'CHANGELOG.md']],
+    ['other names for the sprayer or a layout', /\bfront ends?\b|\btwo[ -]tiers?\b/iu, forUsers],
+    ['test files in the handbook', /\btest\/[\w/-]+/u, handbook],
+  ] as const)
+    it(`include no ${name}`, () => {
+      const found = checked.flatMap((page) => {
+        const match = pattern.exec(prose(page));
+        return match === null ? [] : [`${page}: ${match[0]}`];
+      });
+      assert.deepEqual(found, []);
+    });
 });

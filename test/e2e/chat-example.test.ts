@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { describe, it, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { parse } from 'yaml';
+import { ManualPage } from '../support/manual-page.ts';
 import { ringOf, startPeerProcess } from '../support/peers.ts';
 
 const example = fileURLToPath(new URL('../../docs/examples/chat.mjs', import.meta.url));
-const guide = readFileSync(new URL('../../docs/guides/websockets.md', import.meta.url), 'utf8');
 
 interface Program {
   type(line: string): void;
@@ -25,9 +24,9 @@ function run(t: TestContext, ...args: string[]): Program {
   };
 }
 
-describe('The chat example of the WebSocket guide', { timeout: 90_000 }, () => {
+describe('The chat example of the guide to web applications', { timeout: 90_000 }, () => {
   it('keeps a room together when its server drains', async (t) => {
-    let text = [...guide.matchAll(/```yaml\n(.*?)```/gsu)][1]![1]!.replace('8080', '0');
+    let text = new ManualPage('guides/web-applications.md').file('chat.yaml').replace('8080', '0');
     const servers = ['9001', '9002'].map((port) => ({ port, server: run(t, 'server', '0') }));
     for (const { port, server } of servers) {
       text = text.replace(`:${port}'`, `:${(await server.nextLine()).split(' ').at(-1)!}'`);

@@ -62,7 +62,7 @@ it('installs and starts a generated site', { timeout: 300_000 }, async (t) => {
   const site = new NamespaceSite(t);
   const output = join(site.folder, 'sailring-cluster');
   const read = (path: string): string => readFileSync(join(output, path), 'utf8');
-  const command = new ManualPage('get-started/three-hosts.md').commands('sailring init peer-1');
+  const command = new ManualPage('deploy/cluster.md').commands('sailring init peer-1');
   const args = command.replaceAll('\\\n', ' ').trim().split(/\s+/u).slice(1);
   const settings = join(site.folder, 'settings.yaml');
   writeFileSync(settings, 'log: { calls: records/calls.log }\n');

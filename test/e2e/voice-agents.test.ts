@@ -7,7 +7,6 @@ import { describe, it, type TestContext } from 'node:test';
 import { Baresip } from '../support/baresip.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { LoopbackSite } from '../support/loopback-site.ts';
-import { ManualPage } from '../support/manual-page.ts';
 import { freePhonePort } from '../support/module-site.ts';
 import { forHost, shippedFile, type SiteProcess } from '../support/namespace-site.ts';
 import {
@@ -199,11 +198,9 @@ async function callInEveryWay(rig: Rig, phone: Baresip, agents: Agent[]): Promis
   }
 }
 
-describe('the guide "Voice-agent servers"', { timeout: 180_000 }, () => {
+describe('the example "Voice-agent servers"', { timeout: 180_000 }, () => {
   it('carries calls through a carrier that demands registration and digest, before and after kill -9', async (t) => {
     if (!requireTool('kamailio', t) || !requireTool('baresip', t)) return;
-    const page = new ManualPage('guides/voice-agents.md');
-    assert.equal(page.file('examples/voice-agents/peer.yaml'), shipped);
     const rig = await startSite(t);
     const { site, peers, phones, registrant, startAgents } = rig;
     const [ann, bob] = phones as [Baresip, Baresip];

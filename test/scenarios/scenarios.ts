@@ -561,7 +561,7 @@ scenario('room-drain', async (rig) => {
       `room ${member.room} was closed ${length} times`,
     );
   }
-  // A module closes its rooms at once (docs/guides/embedded-applications.md).
+  // A module closes its rooms at once (docs/reference/modules.md).
   if (rig.plan.instances === 'embedded') return;
   const timesMs = moving.flatMap(({ closedAtMs }) => closedAtMs);
   const seconds = Math.round((Math.max(...timesMs) - Math.min(...timesMs)) / 1_000);

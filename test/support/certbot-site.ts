@@ -16,7 +16,7 @@ import { ManualPage } from './manual-page.ts';
 import { findTool } from './tools.ts';
 import { asked } from './waiting.ts';
 
-export const guide: ManualPage = new ManualPage('guides/certbot.md');
+export const guide: ManualPage = new ManualPage('../examples/certbot/README.md');
 export const hosts = ['127.0.0.11', '127.0.0.12'] as const;
 
 const domain = 'www.example.test';

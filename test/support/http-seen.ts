@@ -71,7 +71,7 @@ export function comparableAcrossVersions(seen: Seen): unknown {
   });
 }
 
-/** What a peer tells the application about where a request came from and whom it is for (docs/concepts/http.md). */
+/** What a peer tells the application about where a request came from and whom it is for (docs/reference/http.md). */
 const toldByPeers =
   /^(?:via|forwarded|x-forwarded-(?:for|proto|host|port)|proxy-be(?:key|route)|traceparent)$/;
 

@@ -40,7 +40,7 @@ export async function installOffice(t: TestContext): Promise<Office> {
   // The carrier only has to accept the peers' probes and Asterisk's REGISTER.
   new OfficePhone(await sockets.bind('198.51.100.1', 5060), 'carrier', '');
 
-  const guide = new ManualPage('guides/asterisk.md');
+  const guide = new ManualPage('../examples/asterisk/README.md');
   await site.run(guide.commands('sailring init') + guide.commands('sh site/deploy.sh'));
   const phones: OfficePhone[] = [];
   for (const [user, number] of numbers)

@@ -8,12 +8,12 @@ import { promisify } from 'node:util';
 
 const root = join(import.meta.dirname, '../..');
 
-it('the test in docs/guides/testing-applications.md passes', async (t) => {
+it('the test in docs/reference/testing.md passes', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'sailring-testing-'));
   t.after(() => {
     rmSync(folder, { recursive: true });
   });
-  const page = readFileSync(join(root, 'docs/guides/testing-applications.md'), 'utf8');
+  const page = readFileSync(join(root, 'docs/reference/testing.md'), 'utf8');
   const [, text = ''] = /^```js\n(.*?)^```$/msu.exec(page) ?? [];
   // In a clone nothing is built that the name of the package could lead to.
   const source = `'${join(root, 'src/testing/index.ts')}'`;

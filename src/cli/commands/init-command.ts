@@ -93,7 +93,7 @@ export function addInit(program: Command, out: CliOutput, done: Done): void {
 Default ports for clients: SIP 5060 (UDP and TCP), HTTP 8080.
 Ports between peers: gossip 7946 (UDP and TCP), link 7947 (TCP).
 Port for operators, Prometheus and health checks: 7948 (TCP).
-The output lists the commands to run next. See docs/get-started/three-hosts.md.
+The output lists the commands to run next. See docs/deploy/cluster.md.
 
 Examples:
   sailring init peer-1=192.0.2.11 peer-2=192.0.2.12 peer-3=192.0.2.13 \\

@@ -13,7 +13,7 @@ type ReportText = string | ((old: OldBalancer) => string);
 
 const clientPort = 'imported as the port of sip.listeners';
 const securePort =
-  'warning: this listener is commented out in sip.listeners; enable it when you have its certificate as PEM files (docs/guides/from-restcomm.md)';
+  'warning: this listener is commented out in sip.listeners; enable it when you have its certificate as PEM files (docs/guides/migrating.md)';
 const serverPort = 'imported as the port of sip.internal, for UDP and TCP';
 const serverTransport =
   'not needed: a peer uses UDP or TCP with its servers, regardless of the client transport';
@@ -34,17 +34,17 @@ const publicHost: ReportText = (old) =>
 const ipv6Front =
   'warning: not imported: sip.publicAddress is one address; set advertise on the IPv6 listeners';
 const pem =
-  'replaced by tls: { certificate, key } of a listener, as PEM files (docs/guides/from-restcomm.md)';
+  'replaced by tls: { certificate, key } of a listener, as PEM files (docs/guides/migrating.md)';
 const register = (old: OldBalancer): string =>
   heartbeatListener(old) === undefined
-    ? 'replaced by instances.register; warning: servers cannot register by Java RMI or Kubernetes labels, so list them or use SIP or HTTP heartbeats (docs/guides/from-restcomm.md)'
+    ? 'replaced by instances.register; warning: servers cannot register by Java RMI or Kubernetes labels, so list them or use SIP or HTTP heartbeats (docs/guides/migrating.md)'
     : 'replaced by instances.register.listen, which accepts HTTP heartbeats';
 const heartbeats: ReportText = (old) =>
   heartbeatListener(old) === undefined
     ? register(old)
     : 'imported as instances.register.listen, which accepts HTTP heartbeats';
 const rmi =
-  'replaced by instances.register; warning: servers cannot register by Java RMI, so list them or use SIP or HTTP heartbeats (docs/guides/from-restcomm.md)';
+  'replaced by instances.register; warning: servers cannot register by Java RMI, so list them or use SIP or HTTP heartbeats (docs/guides/migrating.md)';
 const adminServer = 'replaced by the admin server, admin.listen: /status and /metrics';
 const adminToken = 'replaced by admin.token';
 const calls = 'not needed: the stamp in each call names its server, so there is no affinity cache';

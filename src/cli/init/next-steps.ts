@@ -150,7 +150,7 @@ export function stepsToConnect({ output, site, added, written, printed }: Outcom
       unprinted(printed, outboundProxy(site)),
     ),
     ...paragraph(
-      'Install these files on the front end, as docs/guides/front-ends.md describes:',
+      'Install these files on the front end, as deploy/README.md describes:',
       paths(frontEndFiles(site).keys()),
     ),
     ...paragraph(

@@ -139,7 +139,7 @@ export const instances = z.strictObject({
     .boolean()
     .exactOptional()
     .describe(
-      'Needed only while the cluster has peers of 0.3.0 or earlier. It then tracks the active calls of remote servers for `sailring status` and `instance drain --wait`, as `least-calls` and `callsMax` do. Set it on all peers. Once all peers are upgraded, these calls are always tracked.',
+      'Needed only during an upgrade from an old release, as the upgrade guide describes. It then tracks the active calls of remote servers for `sailring status` and `instance drain --wait`, as `least-calls` and `callsMax` do. Set it on all peers. Once all peers are upgraded, these calls are always tracked.',
     )
     .meta({ reloadable: true }),
   ...remoteSettingKeys,

@@ -21,7 +21,7 @@ export const rules = z.strictObject({
     .boolean()
     .default(false)
     .describe(
-      'Whether every routing key is normalized like the numbers and hosts that the rules read, as in 0.3.0. `020-555` and `020555` then meet, but so do the rooms `2-23` and `22-3`. It must be the same on all peers.',
+      'Whether every routing key is normalized like the numbers and hosts that the rules read. `020-555` and `020555` then meet, but so do the rooms `2-23` and `22-3`. It must be the same on all peers.',
     )
     .meta({ reloadable: true }),
   enum: z

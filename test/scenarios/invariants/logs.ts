@@ -3,7 +3,7 @@ import { uriOf } from '../../sim/site/text-message.ts';
 import type { Exchange } from '../rig/journal.ts';
 import type { Evidence } from './invariant.ts';
 
-/* The access log and the call records, as docs/operate/logs.md describes them. */
+/* The access log and the call records, as docs/reference/logs.md describes them. */
 
 type Line = Evidence['records'][number];
 

@@ -4,7 +4,7 @@ import type { TextMessage } from '../../sim/site/text-message.ts';
 import type { Exchange, Journal, Packet } from '../rig/journal.ts';
 import type { Invariant } from './invariant.ts';
 
-/* The guarantees of docs/guides/media.md. The chaos test checks them too, and needs the period of each violation. */
+/* The guarantees of docs/reference/media.md. The chaos test checks them too, and needs the period of each violation. */
 
 type SdpError = 'not-relayed' | 'differs' | 'wrongly-relayed';
 

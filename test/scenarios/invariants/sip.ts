@@ -13,7 +13,7 @@ function* rightPool({ plan, journal }: Evidence): Iterable<string> {
   }
 }
 
-/** docs/guides/trunks.md and docs/concepts/sip.md: only a peer writes these headers, and only for requests from outside. */
+/** docs/guides/trunks.md and docs/reference/sip.md: only a peer writes these headers, and only for requests from outside. */
 const trustedHeaders = requestHeaders((from, to, { trunk }) => ({
   'X-Real-IP': to === 'server' ? from?.host : undefined,
   'X-Sailring-Trunk': to === 'server' && from?.role === 'gateway' ? trunk : undefined,

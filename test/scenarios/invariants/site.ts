@@ -1,6 +1,6 @@
 import type { Evidence, Invariant } from './invariant.ts';
 
-/** docs/concepts/http.md: a web request stays in its pool, and only the peer describes the client and the routing. */
+/** docs/reference/http.md: a web request stays in its pool, and only the peer describes the client and the routing. */
 function* webRequests({ plan, journal, servers, browserHost }: Evidence): Iterable<string> {
   for (const request of journal.webRequests) {
     const { instance, target } = request;
@@ -23,7 +23,7 @@ function* webRequests({ plan, journal, servers, browserHost }: Evidence): Iterab
   }
 }
 
-/** docs/operate/monitoring.md: only 5xx, missing responses and certain rejections are errors. */
+/** docs/reference/status.md: only 5xx, missing responses and certain rejections are errors. */
 function* healthyServers({ journal, servers, overviews }: Evidence): Iterable<string> {
   for (const server of servers.filter((it) => !journal.unhealthy.has(it))) {
     for (const { instances } of overviews) {
@@ -36,7 +36,7 @@ function* healthyServers({ journal, servers, overviews }: Evidence): Iterable<st
   }
 }
 
-/** docs/operate/monitoring.md: no scenario blocks a port, so drains, restarts and crashes must raise no such alarm. */
+/** docs/reference/status.md: no scenario blocks a port, so drains, restarts and crashes must raise no such alarm. */
 function* openPorts({ overviews }: Evidence): Iterable<string> {
   for (const { kind, text } of overviews.flatMap(({ problems }) => problems))
     if (kind === 'path') yield `the overview says that ${text}`;

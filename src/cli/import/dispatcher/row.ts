@@ -19,7 +19,7 @@ const tableColumns = ['id', 'setid', 'destination', 'flags', 'priority', 'attrs'
 /** The table of OpenSIPS has the same name, but its states, priorities and algorithms mean something else. */
 export const openSipsTable: Remark = {
   line: 0,
-  text: "this is the dispatcher table of OpenSIPS, and only Kamailio's is imported; convert it as docs/guides/from-opensips.md describes",
+  text: "this is the dispatcher table of OpenSIPS, and only Kamailio's is imported; convert it as docs/guides/migrating.md describes",
 };
 
 /**
