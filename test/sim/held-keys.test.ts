@@ -210,7 +210,7 @@ class Site {
   }
 }
 
-const seeds = seedsBySuite({ full: 20, release: 64 });
+const seeds = seedsBySuite({ full: 8, release: 64 });
 
 function violations(seed: number, mode: Mode): string[] {
   const site = new Site(seed, mode);

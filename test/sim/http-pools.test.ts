@@ -348,7 +348,7 @@ describe('HTTP tenants in a random history', () => {
     ])();
   }
 
-  for (const seed of seedsBySuite({ full: 20, release: 64 }))
+  for (const seed of seedsBySuite({ full: 8, release: 64 }))
     it(`get no request of another tenant (seed ${seed})`, () => {
       const site = new Site(tenants(), {}, seed);
       const { random, clock, peers } = site.cluster;

@@ -9,7 +9,7 @@ import { Tenants, type Servers } from './tenants.ts';
  * pool. Every history ends with the death of both servers of tenant a.
  */
 
-const seeds = seedsBySuite({ full: 20, release: 64 });
+const seeds = seedsBySuite({ full: 8, release: 64 });
 const busyMs = 20_000;
 
 class History {
