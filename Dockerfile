@@ -27,7 +27,7 @@ COPY dcr-examples dcr-examples
 COPY deploy deploy
 RUN chmod +x /opt/sailring/dist/main.js && ln -s /opt/sailring/dist/main.js /usr/local/bin/sailring
 USER node
-# SIP, HTTP, gossip, link. The admin server stays on the container's loopback.
+# SIP, HTTP, gossip, link. By default, the admin server listens on the container's loopback.
 EXPOSE 5060/udp 5060/tcp 8080/tcp 7946/udp 7946/tcp 7947/tcp
 # The check asks for liveness, not readiness: restarting a draining peer would end its calls.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=15s --retries=3 \

@@ -1,9 +1,10 @@
 # Three peers with the demo application, behind Sailring's sprayer (layer-4 load balancer). See docs/guides/containers.md.
 #
-#   docker compose up --build                     the cluster: SIP on 5060 (UDP, TCP), HTTP on 8080
-#   docker compose --profile sipp run --rm sipp   200 calls at 50 a second through the sprayer
+#   docker compose up --build                             the cluster: SIP on 5060 (UDP, TCP), HTTP on 8080
+#   docker compose exec peer-1 cat /dev/shm/admin.token   the password of the dashboard, http://127.0.0.1:7948
+#   docker compose --profile sipp run --rm sipp           200 calls at 50 a second through the sprayer
 #
-# The addresses are fixed, because the sprayer and the peers' configuration files name them.
+# To add a fourth peer, uncomment peer-4 below. The addresses are fixed, because the sprayer's command lists them.
 
 x-sailring: &sailring
   image: sailring
@@ -14,26 +15,35 @@ x-sailring: &sailring
   security_opt: ['no-new-privileges:true']
   restart: unless-stopped
 
+# The secret signs Record-Route headers and sticky cookies. Generate your own: openssl rand -hex 32
+x-environment: &environment
+  SAILRING_STAMP_SECRET: ${SAILRING_STAMP_SECRET:-only-for-trying-it-out-on-one-machine}
+  # For clients on other machines, set this to host:5060 of the Docker host.
+  SAILRING_PUBLIC_ADDRESS: ${SAILRING_PUBLIC_ADDRESS:-127.0.0.1:5060}
+
 x-peer: &peer
   <<: *sailring
-  environment:
-    # Signs Record-Route headers and sticky cookies. Generate your own: openssl rand -hex 32
-    SAILRING_STAMP_SECRET: ${SAILRING_STAMP_SECRET:-only-for-trying-it-out-on-one-machine}
-    # For clients on other machines, set this to host:5060 of the Docker host.
-    SAILRING_PUBLIC_ADDRESS: ${SAILRING_PUBLIC_ADDRESS:-127.0.0.1:5060}
+  # Each start generates a new admin token. A web page could use a well-known default token through DNS rebinding.
+  entrypoint:
+    - sh
+    - -c
+    - head -c 24 /dev/urandom | base64 >/dev/shm/admin.token && exec sailring start -c /etc/sailring/peer.yaml
+  volumes:
+    - ./deploy/compose-peer.yaml:/etc/sailring/peer.yaml:ro
+    # To use your own XML rule file, set SAILRING_RULES to a path that begins with ./ or /.
+    - ${SAILRING_RULES:-./dcr-examples/conference.xml}:/etc/sailring/rules.xml:ro
   # Compose stops the sprayer last, so that BYE requests still reach the draining peers.
   depends_on: [sprayer]
   # A peer drains before it stops. Keep this above drainTimeoutMs.
   stop_grace_period: 630s
-
-x-rules: &rules ./dcr-examples:/etc/dcr-examples:ro
 
 services:
   sprayer:
     <<: *sailring
     # Only one service builds the image, because parallel builds of one name fail.
     build: .
-    command: [spray, --address, 0.0.0.0, 172.28.0.11, 172.28.0.12, 172.28.0.13]
+    # The sprayer skips an address without a running peer, so peer-4 can join without a restart of the sprayer.
+    command: [spray, --address, 0.0.0.0, 172.28.0.11, 172.28.0.12, 172.28.0.13, 172.28.0.14]
     # The image's health check queries a peer's admin server, which the sprayer does not have.
     healthcheck: { disable: true }
     ports: ['5060:5060/udp', '5060:5060/tcp', '8080:8080/tcp']
@@ -41,25 +51,22 @@ services:
 
   peer-1:
     <<: *peer
-    hostname: peer-1
-    volumes:
-      - ./deploy/peer-1.yaml:/etc/sailring/peer.yaml:ro
-      - *rules
+    environment: { <<: *environment, PEER_NAME: peer-1, PEER_ADDRESS: 172.28.0.11 }
     networks: { cluster: { ipv4_address: 172.28.0.11 } }
+    # The dashboard is published on the host's loopback only.
+    ports: ['127.0.0.1:7948:7948']
   peer-2:
     <<: *peer
-    hostname: peer-2
-    volumes:
-      - ./deploy/peer-2.yaml:/etc/sailring/peer.yaml:ro
-      - *rules
+    environment: { <<: *environment, PEER_NAME: peer-2, PEER_ADDRESS: 172.28.0.12 }
     networks: { cluster: { ipv4_address: 172.28.0.12 } }
   peer-3:
     <<: *peer
-    hostname: peer-3
-    volumes:
-      - ./deploy/peer-3.yaml:/etc/sailring/peer.yaml:ro
-      - *rules
+    environment: { <<: *environment, PEER_NAME: peer-3, PEER_ADDRESS: 172.28.0.13 }
     networks: { cluster: { ipv4_address: 172.28.0.13 } }
+  # peer-4:
+  #   <<: *peer
+  #   environment: { <<: *environment, PEER_NAME: peer-4, PEER_ADDRESS: 172.28.0.14 }
+  #   networks: { cluster: { ipv4_address: 172.28.0.14 } }
 
   sipp:
     profiles: [sipp]

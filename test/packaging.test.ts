@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { Script } from 'node:vm';
 import { parse, parseAllDocuments } from 'yaml';
 import { configDefaults } from './config/defaults.ts';
-import { formatProblem, loadConfig, parseConfig } from '../src/config/index.ts';
+import { formatProblem, parseConfig } from '../src/config/index.ts';
 import { planOf, type Plan } from './suites.ts';
 import { requireNamespaces } from './support/namespaces.ts';
 import { findTool, nginxStreamModule, requireTool } from './support/tools.ts';
@@ -23,6 +23,8 @@ interface Service {
   readonly stop_grace_period?: string;
   readonly depends_on?: Readonly<Record<string, unknown>>;
   readonly profiles?: readonly string[];
+  readonly environment?: Readonly<Record<string, string>>;
+  readonly ports?: readonly string[];
   readonly volumes?: readonly string[];
   readonly networks: Readonly<Record<string, { readonly ipv4_address?: string } | null>>;
 }
@@ -62,36 +64,32 @@ describe('the composition', () => {
     );
   });
 
-  it('gives each peer the file and the address that the other peers expect', () => {
-    const text = readFileSync(join(root, 'docker-compose.yml'), 'utf8');
-    const { services } = parse(text, { merge: true }) as { services: Record<string, Service> };
-    process.env['SAILRING_STAMP_SECRET'] = 'a secret for this test alone, long enough';
-    const seen = ['peer-1', 'peer-2', 'peer-3'].map((name) => {
-      const loaded = loadConfig(join(root, 'deploy', `${name}.yaml`));
-      if (!loaded.ok) assert.fail(loaded.problems.map(formatProblem).join('\n'));
-      const { config } = loaded;
-      const address = services[name]?.networks['cluster']?.ipv4_address;
-      const addresses = [
-        config.gossip.listen,
-        config.link.listen,
-        ...config.sip.listeners,
-        ...config.http.listeners,
-      ].map((listen) => listen.address);
+  it('gives each peer its own name and address, and publishes the dashboard on loopback only', () => {
+    const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+    const withDefaults = read('docker-compose.yml').replaceAll(/\$\{\w+:-([^}]*)\}/gu, '$1');
+    const { services } = parse(withDefaults, { merge: true }) as {
+      services: Record<string, Service>;
+    };
+    for (const name of ['peer-1', 'peer-2', 'peer-3']) {
+      const { environment: env = {}, networks, volumes, stop_grace_period = '' } = services[name]!;
+      const world = { hostname: 'container', env, readFile: () => Buffer.from('x'.repeat(32)) };
+      const parsed = parseConfig(read('deploy/compose-peer.yaml'), 'peer.yaml', world);
+      if (!parsed.ok) assert.fail(parsed.problems.map(formatProblem).join('\n'));
+      const { config } = parsed;
+      const address = networks['cluster']?.ipv4_address ?? '';
       assert.equal(config.name, name);
-      assert.deepEqual(
-        addresses,
-        addresses.map(() => address),
-      );
-      assert.ok(services[name]?.volumes?.some((volume) => volume.includes(`/${name}.yaml:`)));
-      const grace = Number.parseInt(services[name]?.stop_grace_period ?? '', 10) * 1_000;
-      assert.ok(grace > config.drainTimeoutMs, 'a peer is killed while it still drains');
-      assert.ok(services['sprayer']?.command?.includes(address ?? ''));
-      assert.equal(config.sip.publicAddress, '127.0.0.1:5060');
-      // What is left must be equal, or the peers would route differently.
-      return { ...config, name: '', gossip: config.gossip.seeds, link: '', sip: '', http: '' };
-    });
-    assert.deepEqual(seen[1], seen[0]);
-    assert.deepEqual(seen[2], seen[0]);
+      assert.equal(config.gossip.listen.address, address);
+      assert.ok(services['sprayer']?.command?.includes(address));
+      assert.ok(volumes?.includes('./dcr-examples/conference.xml:/etc/sailring/rules.xml:ro'));
+      const graceMs = Number.parseInt(stop_grace_period, 10) * 1_000;
+      assert.ok(graceMs > config.drainTimeoutMs, 'a peer is killed while it still drains');
+    }
+    const published = Object.values(services).flatMap(({ ports = [] }) => ports);
+    assert.deepEqual(
+      published.filter((port) => port.includes('7948')),
+      ['127.0.0.1:7948:7948'],
+    );
+    assert.deepEqual(services['peer-1']?.ports, ['127.0.0.1:7948:7948']);
   });
 
   it('has a sprayer that nginx accepts', async (t) => {

@@ -121,12 +121,15 @@ export async function callsAround(
 /**
  * Dials a conference, finds the caller on the conference's web page, and hangs up there. The phone can reach only the
  * published port, so the route set must name it and the BYE must come from it.
+ *
+ * @param publicAddress the address that the published port stands for
  */
 export async function checkConference(
   t: TestContext,
   published: PublishedPort,
   website: string,
   room: number,
+  publicAddress = published.address,
 ): Promise<void> {
   const phone = await boundSocket(t);
   const received: string[] = [];
@@ -146,13 +149,13 @@ export async function checkConference(
       ...lines,
       'Content-Length: 0\r\n\r\n',
     ].join('\r\n');
-  const number = `sip:${room}@${published.address}`;
+  const number = `sip:${room}@${publicAddress}`;
   send(request('INVITE', number, [`To: <${number}>`]));
   const ok = await next('SIP/2.0 200');
   const uris = (name: string): string[] =>
     linesOf(ok, name).flatMap((line) => line.match(/(?<=<)[^>]+/gu) ?? []);
   const routes = uris('Record-Route').reverse();
-  assert.equal(/^sip:(?:[^@;]*@)?([^;]+)/u.exec(routes[0] ?? '')?.[1], published.address);
+  assert.equal(/^sip:(?:[^@;]*@)?([^;]+)/u.exec(routes[0] ?? '')?.[1], publicAddress);
   const routeLines = routes.map((route) => `Route: <${route}>`);
   send(request('ACK', uris('Contact')[0]!, [...linesOf(ok, 'To'), ...routeLines]));
 
@@ -163,7 +166,7 @@ export async function checkConference(
   const body = new URLSearchParams({ out: page.participants[0]!.id });
   const hangingUp = fetch(url, { method: 'POST', headers, body });
   const bye = await next('BYE ');
-  assert.ok(linesOf(bye, 'Via')[0]?.includes(published.address), bye);
+  assert.ok(linesOf(bye, 'Via')[0]?.includes(publicAddress), bye);
   const copied = linesOf(bye, '(?:Via|From|To|Call-ID|CSeq)');
   send(['SIP/2.0 200 OK', ...copied, 'Content-Length: 0\r\n\r\n'].join('\r\n'));
   await (await hangingUp).arrayBuffer();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -12,7 +12,7 @@ import { asked } from '../../support/waiting.ts';
 
 /*
  * Emulates a container engine. A container is a process in its own network and mount namespaces, with a hard limit of
- * 1,024 open files and only the environment that its recipe gives it. Its mounts are files below a folder of its own.
+ * 1,024 open files and only the environment that its recipe gives it. It has its own /etc and /dev/shm.
  * The image is the source tree with the Dockerfile's entry point and its `sailring` command.
  */
 
@@ -32,10 +32,12 @@ export function forBusyMachine(config: string): string {
 
 export interface ContainerSpec {
   readonly name: string;
+  /** Replaces the image's ENTRYPOINT and CMD. */
+  readonly entrypoint?: readonly string[] | undefined;
   /** Replaces the image's CMD. */
   readonly args: readonly string[] | undefined;
   readonly env: Readonly<Record<string, string>>;
-  /** The content of each mounted file, by its absolute path in the container. */
+  /** The content of each mounted file, by its absolute path below /etc. */
   readonly files: Readonly<Record<string, string>>;
   /** An address of the container to which the test's process has no route. */
   readonly privateAddress?: string;
@@ -45,8 +47,9 @@ export class Container {
   readonly station: Station;
   /** Resolves with the exit code after the container's address has disappeared. */
   readonly exited: Promise<number | null>;
+  /** Runs a command in the container and returns its output. Rejects unless the exit code is 0. */
+  readonly exec: (words: readonly string[]) => Promise<string>;
   readonly #child: ChildProcess;
-  readonly #exec: (words: readonly string[]) => Promise<string>;
   #output = '';
 
   constructor(
@@ -56,7 +59,7 @@ export class Container {
   ) {
     this.station = station;
     this.#child = child;
-    this.#exec = exec;
+    this.exec = exec;
     for (const stream of [child.stdout, child.stderr])
       stream?.on('data', (data: Buffer) => (this.#output += data.toString()));
     this.exited = new Promise((resolve) => {
@@ -73,7 +76,7 @@ export class Container {
   /** Waits for the ready line. */
   started(): Promise<void> {
     return asked(() => {
-      assert.equal(this.#child.exitCode, null, this.#output);
+      assert.equal(this.#child.exitCode ?? this.#child.signalCode, null, this.#output);
       return /^\S+ (?:\S+ )?ready\b/mu.test(this.#output);
     });
   }
@@ -86,7 +89,7 @@ export class Container {
   linkedTo(peers: number): Promise<void> {
     return asked(async () => {
       const { members } = JSON.parse(
-        await this.#exec(['sailring', 'status', '--json']),
+        await this.exec(['sailring', 'status', '--json']),
       ) as PeerStatus;
       return members.filter(({ link }) => link === 'up').length === peers;
     });
@@ -116,18 +119,16 @@ export class Engine {
     return join(this.#folder, name, path);
   }
 
-  run({ name, args, env: given, files, privateAddress }: ContainerSpec): Container {
-    const station = this.network.stations.find((one) => one.name === name)!;
+  run({ name, entrypoint, args, env: given, files, privateAddress }: ContainerSpec): Container {
+    const station = this.#stationOf(name);
     if (privateAddress !== undefined)
       execFileSync('ip', [
         ...['-n', station.namespace],
         ...['address', 'add', `${privateAddress}/24`, 'dev', 'eth0'],
       ]);
-    for (const [path, text] of Object.entries(files)) write(this.pathIn(name, path), text);
-    const mounts = ['/etc/hosts', '/etc/resolv.conf']
-      .filter((path) => path in files)
-      .map((path) => `mount --bind ${this.pathIn(name, path)} ${path}`);
-    const script = [...mounts, 'ulimit -n 1024', 'exec "$@"'].join(' && ');
+    const script = [...this.#mounts(name, files, '/dev/shm'), 'ulimit -n 1024', 'exec "$@"'].join(
+      ' && ',
+    );
     const options = {
       cwd: join(this.#image, instruction('WORKDIR')),
       env: {
@@ -139,9 +140,45 @@ export class Engine {
     const inside = (words: readonly string[]): [string, string[]] =>
       this.network.command(station, 'sh', ['-c', script, 'sh', ...words]);
     const words = [
-      ...(JSON.parse(instruction('ENTRYPOINT')) as string[]),
-      ...(args ?? (JSON.parse(instruction('CMD')) as string[])),
-    ].map((word) => (word.startsWith('/') ? this.pathIn(name, word) : word));
+      ...(entrypoint ?? (JSON.parse(instruction('ENTRYPOINT')) as string[])),
+      ...(args ?? (entrypoint ? [] : (JSON.parse(instruction('CMD')) as string[]))),
+    ];
+    return this.#start(station, inside, words, options);
+  }
+
+  /** Runs an installed program in a pod's network and with the pod's host name, as user 1000 with its own /tmp. */
+  runServer(pod: string, command: readonly string[], files: ContainerSpec['files']): Container {
+    const station = this.#stationOf(pod);
+    const mounts = this.#mounts(`${pod}-${command[0]!}`, files, '/tmp');
+    const asUser = 'setpriv --reuid 1000 --regid 1000 --clear-groups --pdeathsig keep';
+    const script = [...mounts, `hostname ${pod}`, `exec ${asUser} "$@"`].join(' && ');
+    // In a PID namespace, the server's worker processes die with its main process.
+    const isolated = ['--uts', '--pid', '--kill-child', 'sh', '-c', script, 'sh'];
+    const inside = (words: readonly string[]): [string, string[]] =>
+      this.network.command(station, 'unshare', [...isolated, ...words]);
+    return this.#start(station, inside, command, { cwd: '/', env: { PATH: '/usr/sbin:/usr/bin' } });
+  }
+
+  #stationOf(name: string): Station {
+    return this.network.stations.find((one) => one.name === name)!;
+  }
+
+  /** Writes a container's /etc and one writable folder, and returns the commands that mount them. */
+  #mounts(name: string, files: ContainerSpec['files'], writable: string): string[] {
+    const ofImage = { '/etc/nsswitch.conf': 'hosts: files dns\n' };
+    for (const [path, text] of Object.entries({ ...ofImage, ...files }))
+      write(this.pathIn(name, path), text);
+    mkdirSync(this.pathIn(name, writable), { recursive: true });
+    chmodSync(this.pathIn(name, writable), 0o1777);
+    return ['/etc', writable].map((path) => `mount --bind ${this.pathIn(name, path)} ${path}`);
+  }
+
+  #start(
+    station: Station,
+    inside: (words: readonly string[]) => [string, string[]],
+    words: readonly string[],
+    options: { readonly cwd: string; readonly env: NodeJS.ProcessEnv },
+  ): Container {
     const container = new Container(station, spawn(...inside(words), options), async (command) => {
       const { signal } = this.#t;
       return (await promisify(execFile)(...inside(command), { ...options, signal })).stdout;

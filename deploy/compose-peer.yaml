@@ -1,16 +1,17 @@
-# Peer 2 of the cluster of docker-compose.yml. The three files differ in name and addresses only.
-name: peer-2
+# The configuration of every peer in docker-compose.yml, which sets the environment variables.
+name: { env: PEER_NAME }
 cluster:
   name: compose
 
 gossip:
-  listen: { address: 172.28.0.12, port: 7946 }
+  listen: { address: { env: PEER_ADDRESS } }
+  # A further peer joins through these seeds, and need not be listed.
   seeds: ['peer-1:7946', 'peer-2:7946', 'peer-3:7946']
   # Unencrypted, because the Compose network is private. On other networks, set gossip.keys.
   insecure: true
 
 link:
-  listen: { address: 172.28.0.12, port: 7947 }
+  listen: { address: { env: PEER_ADDRESS } }
   # Unencrypted for the same reason. Between hosts, set link.tls.
   insecure: true
 
@@ -23,20 +24,26 @@ stamps:
 sip:
   # Clients send ACK and BYE to this address, so it must be the published port.
   # A Docker Desktop host has no route to the addresses of containers.
-  publicAddress: { env: SAILRING_PUBLIC_ADDRESS, default: '127.0.0.1:5060' }
+  publicAddress: { env: SAILRING_PUBLIC_ADDRESS }
   useIpLoadBalancerAddressInViaHeaders: true
   aliases: [sprayer, 172.28.0.10, localhost, 127.0.0.1]
+  # With 0.0.0.0, the public address 127.0.0.1:5060 also works inside the container, where `sailring doctor` probes it.
   listeners:
-    - { transport: udp, address: 172.28.0.12, port: 5060 }
-    - { transport: tcp, address: 172.28.0.12, port: 5060 }
+    - { transport: udp, address: 0.0.0.0, port: 5060 }
+    - { transport: tcp, address: 0.0.0.0, port: 5060 }
 
 http:
   listeners:
-    - { address: 172.28.0.12, port: 8080 }
+    - { address: 0.0.0.0, port: 8080 }
+
+admin:
+  # Docker cannot publish a port on the container's loopback, so a token protects the admin server.
+  listen: { address: 0.0.0.0 }
+  token: { file: /dev/shm/admin.token }
 
 rules:
-  # The path is relative to this file.
-  file: ../dcr-examples/conference.xml
+  # docker-compose.yml mounts the rule file under this name.
+  file: rules.xml
 
 application:
   kind: embedded
