@@ -1,6 +1,6 @@
 # Three peers with the demo application, for any namespace. See docs/guides/containers.md.
 # This file is the Kustomize base (kustomization.yaml), and examples/kubernetes is an overlay for it.
-# The pods need a Secret named sailring with the keys gossip, stamp and admin.
+# The pods need a Secret named sailring with the keys gossip, stamp, admin and read.
 apiVersion: v1
 kind: ConfigMap
 metadata: { name: sailring }
@@ -27,8 +27,12 @@ data:
     rules: { file: rules.xml }
     application: { kind: embedded, module: demo }
     dataDir: /data
-    # Probes use the pod's address; kubectl exec and port-forward use loopback. For IPv6 pods, write "::".
-    admin: { listen: { address: 0.0.0.0 }, token: { env: SAILRING_ADMIN_TOKEN } }
+    admin:
+      # Probes use the pod's address; kubectl exec and port-forward use loopback. For IPv6 pods, write "::".
+      listen: { address: 0.0.0.0 }
+      token: { env: SAILRING_ADMIN_TOKEN }
+      # Prometheus scrapes /metrics with this token, which cannot change anything.
+      readToken: { env: READ_TOKEN }
   rules.xml: |
     <?xml version="1.0" encoding="UTF-8"?>
     <!-- All requests for one conference reach the same instance. Callers name the conference in a SIP
@@ -84,6 +88,7 @@ spec:
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: GOSSIP_KEY, valueFrom: { secretKeyRef: { name: sailring, key: gossip } } }
             - { name: STAMP_KEY, valueFrom: { secretKeyRef: { name: sailring, key: stamp } } }
+            - { name: READ_TOKEN, valueFrom: { secretKeyRef: { name: sailring, key: read } } }
             - {
                 name: SAILRING_ADMIN_TOKEN,
                 valueFrom: { secretKeyRef: { name: sailring, key: admin } },
@@ -108,7 +113,7 @@ spec:
           # A stopping peer refuses new SIP connections, so the Service must remove the pod before SIGTERM.
           lifecycle: { preStop: { exec: { command: [sleep, '5'] } } }
           # There is no CPU limit, because throttling delays calls and gossip.
-          resources: { requests: { cpu: 250m, memory: 256Mi } }
+          resources: { requests: { cpu: 250m, memory: 256Mi }, limits: { memory: 1Gi } }
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
@@ -168,9 +173,14 @@ spec:
         - { port: 5060, protocol: UDP }
         - { port: 5060 }
         - { port: 8080 }
-        - { port: 7948 }
     - from: [{ podSelector: { matchLabels: { app: sailring } } }]
       ports:
         - { port: 7946, protocol: UDP }
         - { port: 7946 }
         - { port: 7947 }
+    # Of all pods, only Prometheus reaches the admin server. Set its namespace and label here.
+    # A NetworkPolicy does not block the kubelet's probes or kubectl port-forward.
+    - from:
+        - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } }
+          podSelector: { matchLabels: { app.kubernetes.io/name: prometheus } }
+      ports: [{ port: 7948 }]

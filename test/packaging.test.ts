@@ -124,6 +124,7 @@ describe('the other ways to deploy', () => {
       ...keys,
       STAMP_KEY: 'x'.repeat(64),
       SAILRING_ADMIN_TOKEN: 'y'.repeat(64),
+      READ_TOKEN: 'z'.repeat(64),
       SAILRING_PUBLIC_ADDRESS: 'sip.example.com:5060',
       POD_NAME: 'sailring-0',
       POD_IP: '10.1.2.3',
@@ -136,6 +137,19 @@ describe('the other ways to deploy', () => {
     assert.equal(documents[2]?.metadata.name, spec.serviceName);
     const [dns] = parsed.config.gossip.discovery.dns;
     assert.equal(dns?.name, spec.serviceName);
+  });
+
+  it('have a NetworkPolicy that opens only SIP and HTTP to every source', () => {
+    const { spec } = parseAllDocuments(read('kubernetes.yaml')).at(-1)!.toJS() as {
+      spec: { ingress: { from?: unknown; ports: { port: number }[] }[] };
+    };
+    const open = spec.ingress
+      .filter(({ from }) => from === undefined)
+      .flatMap(({ ports }) => ports);
+    assert.deepEqual(
+      open.map(({ port }) => port),
+      [5060, 5060, 8080],
+    );
   });
 
   it('have a service that waits for longer than a drain', () => {
