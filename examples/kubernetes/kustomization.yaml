@@ -5,18 +5,6 @@ namespace: telephony
 images:
   - { name: sailring, newName: registry.example.com/sailring, newTag: 0.5.0 }
 configMapGenerator:
-  # Add peer.yaml to the files to replace the configuration too.
-  - { name: sailring, behavior: merge, files: [rules.xml] }
+  - { name: sailring, behavior: merge, files: [peer.yaml, rules.xml, kamailio.cfg, nginx.conf] }
 patches:
-  - patch: |
-      apiVersion: apps/v1
-      kind: StatefulSet
-      metadata: { name: sailring }
-      spec:
-        template:
-          spec:
-            containers:
-              - name: peer
-                env:
-                  # Clients reach the Service sailring at this address.
-                  - { name: SAILRING_PUBLIC_ADDRESS, value: 'sip.example.org:5060' }
+  - path: pod.yaml

@@ -64,7 +64,7 @@ async function startApiServer(t: TestContext): Promise<Kubectl> {
 }
 
 describe('The Kustomize base with the example overlay', { timeout: 180_000 }, () => {
-  it('renders with the namespace, image, address and rules of the overlay', async (t) => {
+  it('renders with the namespace, image, address, files and servers of the overlay', async (t) => {
     if (!optionalTool('kubectl', t)) return;
     const text = await kubectlWith([])('kustomize', 'examples/kubernetes');
     const objects = parseAllDocuments(text).map(
@@ -76,8 +76,11 @@ describe('The Kustomize base with the example overlay', { timeout: 180_000 }, ()
     assert.match(text, /image: registry\.example\.com\/sailring:/u);
     assert.deepEqual(text.match(/sip\.example\.\w+:5060/gu), ['sip.example.org:5060']);
     const data = objects.find((object) => object.data !== undefined)?.data ?? {};
-    assert.deepEqual(Object.keys(data), ['peer.yaml', 'rules.xml']);
-    assert.equal(data['rules.xml'], shipped('examples/kubernetes/rules.xml'));
+    assert.deepEqual(Object.keys(data), ['kamailio.cfg', 'nginx.conf', 'peer.yaml', 'rules.xml']);
+    for (const [name, content] of Object.entries(data))
+      assert.equal(content, shipped(`examples/kubernetes/${name}`));
+    // The peer and both servers have a memory limit.
+    assert.equal(text.match(/limits:\s+memory:/gu)?.length, 3);
   });
 
   it('is accepted by an API server under the restricted Pod Security Standard', async (t) => {
