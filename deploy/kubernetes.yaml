@@ -1,6 +1,6 @@
 # Three peers with the demo application, for any namespace. See docs/deploy/kubernetes.md.
 # This file is the Kustomize base (kustomization.yaml), and examples/kubernetes is an overlay for it.
-# The pods need a Secret named sailring with the keys gossip, stamp, admin and read.
+# The pods need a Secret named sailring with the keys gossip, stamp and admin.
 apiVersion: v1
 kind: ConfigMap
 metadata: { name: sailring }
@@ -31,8 +31,6 @@ data:
       # Probes use the pod's address; kubectl exec and port-forward use loopback. For IPv6 pods, write "::".
       listen: { address: 0.0.0.0 }
       token: { env: SAILRING_ADMIN_TOKEN }
-      # Prometheus scrapes /metrics with this token, which cannot change anything.
-      readToken: { env: READ_TOKEN }
   rules.xml: |
     <?xml version="1.0" encoding="UTF-8"?>
     <!-- All requests for one conference reach the same instance. Callers name the conference in a SIP
@@ -88,7 +86,6 @@ spec:
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: GOSSIP_KEY, valueFrom: { secretKeyRef: { name: sailring, key: gossip } } }
             - { name: STAMP_KEY, valueFrom: { secretKeyRef: { name: sailring, key: stamp } } }
-            - { name: READ_TOKEN, valueFrom: { secretKeyRef: { name: sailring, key: read } } }
             - {
                 name: SAILRING_ADMIN_TOKEN,
                 valueFrom: { secretKeyRef: { name: sailring, key: admin } },
@@ -141,7 +138,7 @@ spec:
   selector: { app: sailring }
   ports: [{ name: gossip, port: 7946 }]
 ---
-# The front end (sprayer). Any peer can receive any packet.
+# The sprayer. Any peer can receive any packet.
 apiVersion: v1
 kind: Service
 metadata: { name: sailring }

@@ -124,7 +124,6 @@ describe('the other ways to deploy', () => {
       ...keys,
       STAMP_KEY: 'x'.repeat(64),
       SAILRING_ADMIN_TOKEN: 'y'.repeat(64),
-      READ_TOKEN: 'z'.repeat(64),
       SAILRING_PUBLIC_ADDRESS: 'sip.example.com:5060',
       POD_NAME: 'sailring-0',
       POD_IP: '10.1.2.3',

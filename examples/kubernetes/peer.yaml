@@ -1,4 +1,4 @@
-# The configuration in deploy/kubernetes.yaml, with the pod's own servers instead of the demo application.
+# The configuration in deploy/kubernetes.yaml, with the pod's own servers instead of the demo, and a token for Prometheus.
 name: { env: POD_NAME }
 gossip:
   listen: { address: { env: POD_IP } }

@@ -10,6 +10,7 @@ spec:
           env:
             # Clients reach the Service sailring at this address.
             - { name: SAILRING_PUBLIC_ADDRESS, value: 'sip.example.org:5060' }
+            - { name: READ_TOKEN, valueFrom: { secretKeyRef: { name: sailring, key: read } } }
       # With restartPolicy: Always, a server starts before the peer and stops only after the peer has drained.
       # An ordinary container would stop at once and end its calls. This needs Kubernetes 1.29 or newer.
       initContainers:

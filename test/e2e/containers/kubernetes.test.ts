@@ -5,7 +5,7 @@ import { requireTool } from '../../support/tools.ts';
 import { asked } from '../../support/waiting.ts';
 import { callsAround, checkConference, unreplicatedCallsMax, PublishedPort } from './clients.ts';
 import { Engine, type Container } from './engine.ts';
-import { runPod, secret, startClusterDns, template } from './pods.ts';
+import { runPod, startClusterDns, template } from './pods.ts';
 
 /** Runs the manifest's readiness probe, and returns the set of ready pods, which it keeps up to date. */
 function readyPods(t: TestContext, pods: readonly Container[]): ReadonlySet<Container> {
@@ -49,13 +49,6 @@ it('deploy/kubernetes.yaml forms one cluster in any namespace', { timeout: 240_0
   await t.test('routes the calls and the page of a conference to one pod', async (t) => {
     for (let room = 40; room < 48; room++)
       await checkConference(t, service, third.station.address, room);
-  });
-
-  await t.test('lets the read token scrape the metrics, but not change anything', async () => {
-    const admin = `http://${third.station.address}:7948`;
-    const headers = { authorization: `Bearer ${secret['read']!}`, connection: 'close' };
-    assert.match(await (await fetch(`${admin}/metrics`, { headers })).text(), /^sailring_/mu);
-    assert.equal((await fetch(`${admin}/reload`, { method: 'POST', headers })).status, 403);
   });
 
   await t.test('loses only calls that are being answered when a pod is deleted', async (t) => {

@@ -8,7 +8,7 @@ import { requireTool } from '../../support/tools.ts';
 import { asked } from '../../support/waiting.ts';
 import { PublishedPort } from './clients.ts';
 import { Engine, shipped } from './engine.ts';
-import { configMap, runPod, startClusterDns } from './pods.ts';
+import { configMap, runPod, secret, startClusterDns, type Variable } from './pods.ts';
 
 const ofOverlay = (name: string): string => shipped(`examples/kubernetes/${name}`);
 const { configMapGenerator } = parse(ofOverlay('kustomization.yaml')) as {
@@ -16,14 +16,25 @@ const { configMapGenerator } = parse(ofOverlay('kustomization.yaml')) as {
 };
 const data = Object.fromEntries(configMapGenerator[0].files.map((name) => [name, ofOverlay(name)]));
 const patch = parse(ofOverlay('pod.yaml')) as {
-  spec: { template: { spec: { initContainers: { command: string[]; restartPolicy: string }[] } } };
+  spec: {
+    template: {
+      spec: {
+        containers: [{ env: Variable[] }];
+        initContainers: { command: string[]; restartPolicy: string }[];
+      };
+    };
+  };
 };
-const servers = patch.spec.template.spec.initContainers;
+const {
+  containers: [peer],
+  initContainers: servers,
+} = patch.spec.template.spec;
 
-it("The overlay's peer.yaml differs from that of the base only in the application", () => {
+it("The overlay's peer.yaml differs from that of the base only in the application and the admin tokens", () => {
   const [own, base] = [data, configMap.data].map((files) => ({
     ...(parse(files['peer.yaml']!) as object),
     application: undefined,
+    admin: undefined,
   }));
   assert.deepEqual(own, base);
 });
@@ -55,13 +66,18 @@ it(
           if (code !== null) t.diagnostic(server.output);
         });
       }
-      return runPod(engine, station, service.address, data);
+      return runPod(engine, station, service.address, data, peer.env);
     });
     await Promise.all(pods.map((pod) => pod.started()));
     const [ingress] = pods;
     assert.ok(ingress);
     await ingress.linkedTo(1);
     service.target = () => ingress.station.address;
+
+    const admin = `http://${ingress.station.address}:7948`;
+    const headers = { authorization: `Bearer ${secret['read']!}`, connection: 'close' };
+    assert.match(await (await fetch(`${admin}/metrics`, { headers })).text(), /^sailring_/mu);
+    assert.equal((await fetch(`${admin}/reload`, { method: 'POST', headers })).status, 403);
 
     const podOfPage = async (room: number): Promise<string> => {
       const url = `http://${ingress.station.address}:8080/?ConferenceName=${room}`;

@@ -9,7 +9,7 @@ import { forBusyMachine, shipped, type Container, type Engine } from './engine.t
 
 /* Emulates the pods, the Secret and the DNS records of deploy/kubernetes.yaml. */
 
-interface Variable {
+export interface Variable {
   readonly name: string;
   readonly valueFrom?: {
     readonly fieldRef?: { readonly fieldPath: string };
@@ -59,12 +59,16 @@ export async function startClusterDns(t: TestContext, { network }: Engine): Prom
   await once(socket, 'listening');
 }
 
-/** @param data the files of the ConfigMap */
+/**
+ * @param data the files of the ConfigMap
+ * @param added the variables that an overlay adds to the peer's container
+ */
 export function runPod(
   engine: Engine,
   { name, address }: Station,
   publicAddress: string,
   data = configMap.data,
+  added: readonly Variable[] = [],
 ): Container {
   const sources: Readonly<Record<string, string>> = {
     ...secret,
@@ -73,7 +77,9 @@ export function runPod(
   };
   const valueOf = ({ valueFrom }: Variable): string =>
     sources[valueFrom?.fieldRef?.fieldPath ?? valueFrom?.secretKeyRef?.key ?? ''] ?? '';
-  const env = Object.fromEntries(template.env.map((one) => [one.name, valueOf(one)]));
+  const env = Object.fromEntries(
+    [...template.env, ...added].map((one) => [one.name, valueOf(one)]),
+  );
   const config = data['peer.yaml']!.replace('/data', engine.pathIn(name, '/data'));
   return engine.run({
     name,
