@@ -153,17 +153,23 @@ class Compiler<Subject> {
       }
       case 'if':
         return this.#if(node, depth);
-      case 'session-case': {
-        const sources = this.#sources;
-        const children = this.firstOf(node.children, depth + 1);
-        return (subject) =>
-          sources.sessionCase(subject) === node.sessionCase ? children(subject) : null;
-      }
+      case 'session-case':
+        return this.#sessionCase(node, depth);
       case 'match':
         return this.#match(node);
       default:
         return this.#presence(node);
     }
+  }
+
+  #sessionCase(node: NodeOf<'session-case'>, depth: number): Read<Subject> {
+    const children = this.firstOf(node.children, depth + 1);
+    return (subject) => {
+      const actual = this.#sources.sessionCase(subject);
+      if (actual === node.sessionCase) return children(subject);
+      this.#tracer?.note(`the case is ${actual ?? 'unknown'}`);
+      return null;
+    };
   }
 
   #if(node: NodeOf<'if'>, depth: number): Read<Subject> {
@@ -304,6 +310,12 @@ class Tracer {
       if (step !== undefined) step.variable = name;
       return read(subject);
     };
+  }
+
+  /** Adds a note to the step of the element that is being evaluated, before any of its children. */
+  note(text: string): void {
+    const step = this.#steps.at(-1);
+    if (step !== undefined) step.note = text;
   }
 
   /** Passes the recorded steps to `trace` and clears them. */

@@ -40,6 +40,8 @@ export interface TraceStep {
   readonly variable?: string;
   /** The element's value, or null if it yielded none. */
   readonly value: string | null;
+  /** Why the element has no value, if the other members do not show that. */
+  readonly note?: string;
 }
 
 /** Receives the steps in evaluation order. Tracing is slow, so omit it when routing real traffic. */

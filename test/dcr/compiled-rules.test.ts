@@ -377,7 +377,7 @@ describe('trace', () => {
     assert.equal(key, rules.sipKey(request));
     assert.deepEqual(steps, [
       { line: 3, column: 3, depth: 0, element: 'if', value: 'bob' },
-      { line: 4, column: 4, depth: 1, element: 'session-case equal ORIGINATING', value: null },
+      { line: 4, column: 4, depth: 1, element: 'session-case equal ORIGINATING', value: null, note: 'the case is EXTERNAL' },
       { line: 7, column: 4, depth: 1, element: 'header name="B" return="request.B" notexist', value: null },
       { line: 9, column: 4, depth: 1, element: 'else return="request.to.uri.user"', variable: 'request.to.uri.user', value: 'bob' },
     ]); // prettier-ignore

@@ -65,10 +65,11 @@ function locatedPart({ instance, owner, successors, digest, home, homeBy }: Loca
 }
 
 function explainedPart({ summary, steps, stamp, key, ifDraining, ifGone }: Explanation): Html {
-  const path = steps.map(({ line, depth, element, variable, value }) => {
+  const path = steps.map(({ line, depth, element, variable, value, note }) => {
     const position = line === 0 ? '' : `line ${line}`.padEnd(10);
     const read = variable === undefined ? '' : `  [${variable}]`;
-    const text = `${position}${'  '.repeat(depth)}${element}${read} → ${value ?? 'no value'}\n`;
+    const why = note === undefined ? '' : ` (${note})`;
+    const text = `${position}${'  '.repeat(depth)}${element}${read} → ${value ?? 'no value'}${why}\n`;
     return markup`<span class="${value === null ? 'soft' : 'good'}">${text}</span>`;
   });
   return markup`<p class="answer">${summary}</p>

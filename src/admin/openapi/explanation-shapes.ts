@@ -47,6 +47,7 @@ const step: z.ZodType<Explanation['steps'][number]> = z.object({
   element: text,
   variable: text.exactOptional(),
   value: text.nullable(),
+  note: text.exactOptional().describe('why the element has no value'),
 });
 
 const locationMembers = {

@@ -54,7 +54,8 @@ export function formatStep(step: TraceStep): string {
   const position = step.line === 0 ? '' : `line ${step.line}`;
   const variable = step.variable === undefined ? '' : `  [${step.variable}]`;
   const value = step.value === null ? 'no value' : visible(step.value);
-  return `  ${position.padEnd(9)}${'  '.repeat(step.depth)}${step.element}${variable} -> ${value}`;
+  const note = step.note === undefined ? '' : ` (${visible(step.note)})`;
+  return `  ${position.padEnd(9)}${'  '.repeat(step.depth)}${step.element}${variable} -> ${value}${note}`;
 }
 
 function sourceOf(explanation: Explanation): string {

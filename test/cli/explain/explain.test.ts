@@ -61,6 +61,12 @@ describe('sailring explain with a configuration file', () => {
     ]);
   });
 
+  it('names the session case that a rule did not match', async () => {
+    const call = request({ uri: 'sip:42@example.com' }).toString();
+    const { out } = await run(['dcr', 'explain', 'dcr-examples/session-case.xml'], call);
+    assert.match(out, /session-case equal ORIGINATING -> no value \(the case is EXTERNAL\)\n/u);
+  });
+
   it('tells it for a page, too, as JSON', async (t) => {
     const page = 'GET /conference?ConferenceName=42 HTTP/1.1\nHost: example.com\n';
     const args = ['explain', '-c', configFile(t), ...three, '--from', '192.0.2.9:99', '--json'];
