@@ -70,7 +70,7 @@ export class ClusterTrace {
     return { ...hop, keyDigest, ...(pool === undefined ? {} : { pool }) };
   }
 
-  /** Queries all live peers. The result maps each peer to its reply, or to a string that says why there is none. */
+  /** Queries all live peers. The result maps each live or failed peer to its reply, or to the reason why there is none. */
   async #askAll<Answer>(question: PeerQuery): Promise<ReadonlyMap<string, Answer | string>> {
     const { self, members, local } = this.#options;
     const others = livingPeers(members()).filter(({ name }) => name !== self);
@@ -81,6 +81,12 @@ export class ClusterTrace {
     return new Map([
       [self, answerTo(question, local) as Answer | string],
       ...(await Promise.all(answers)),
+      ...members()
+        .filter(isFailedPeer)
+        .map(({ name }): [string, string] => [
+          name,
+          'it is down, so the requests that entered there are missing',
+        ]),
     ]);
   }
 
@@ -93,4 +99,8 @@ export class ClusterTrace {
     counters.count('trace', 'unanswered');
     return 'it did not answer';
   }
+}
+
+function isFailedPeer({ state, announced, isServer }: AnnouncedMember): boolean {
+  return state === 'dead' && announced !== undefined && isServer !== true;
 }

@@ -50,6 +50,7 @@ function sideOf(
   own: TracedSides,
   others: Readonly<Record<string, Answering>>,
   levels: Readonly<Record<string, number>> = {},
+  former: readonly AnnouncedMember[] = [],
 ): { side: ClusterTrace; counters: Counters } {
   const counters = new Counters();
   const cluster = {
@@ -57,7 +58,10 @@ function sideOf(
     clock,
     view: () => ({}),
     local: traceResultOf(own.sip.traceBuffer, own.http.traceBuffer, now),
-    members: () => ['a', ...Object.keys(others)].map((name) => member(name, levels[name])),
+    members: () => [
+      ...['a', ...Object.keys(others)].map((name) => member(name, levels[name])),
+      ...former,
+    ],
   };
   const links: ConstructorParameters<typeof ClusterTrace>[0]['links'] = {
     openHttp(peer, head, { instance }, response) {
@@ -123,6 +127,19 @@ describe('TraceSide', () => {
       broken: 'it did not answer',
       talkative: 'it did not answer',
       old: 'it runs an earlier version',
+    });
+  });
+
+  it('names a failed peer, but neither one that has left nor a member that is no peer', async () => {
+    const { side } = sideOf(sidesWith(bye), {}, {}, [
+      { ...member('killed'), state: 'dead' },
+      { ...member('retired'), state: 'left' },
+      { ...member('observer'), state: 'dead', announced: undefined },
+      { ...member('server'), state: 'dead', isServer: true },
+    ]);
+    assert.deepEqual(brief(await side.trace({}, undefined, undefined)), {
+      a: 'BYE',
+      killed: 'it is down, so the requests that entered there are missing',
     });
   });
 
