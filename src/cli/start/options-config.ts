@@ -82,11 +82,15 @@ function distinct(servers: readonly GivenServer[]): readonly GivenServer[] {
 /** The nth SIP server and the nth HTTP server form one instance, so that a routing key leads both protocols to it. */
 function paired(sip: readonly GivenServer[], http: readonly GivenServer[]): Instance[] {
   return Array.from({ length: Math.max(sip.length, http.length) }, (_, at) => {
-    const { host, port } = (sip[at] ?? http[at])!;
-    // An instance name has at most 64 characters, and no colon.
-    const name = `${host.replaceAll(':', '.').slice(0, 58)}_${port}`;
-    return { name, sip: sip[at], http: http[at] };
+    return { name: nameOf((sip[at] ?? http[at])!), sip: sip[at], http: http[at] };
   });
+}
+
+/** An instance name has at most 64 characters and no colon, so `[2001:db8::21]:5060` becomes `ipv6-2001-db8--21_5060`. */
+function nameOf({ host, port }: GivenServer): string {
+  if (host === '::1') return `ipv6-loopback_${port}`;
+  const text = isIP(host) === 6 ? `ipv6-${host.replaceAll(':', '-')}` : host;
+  return `${text.slice(0, 58)}_${port}`;
 }
 
 function pairingWarnings(

@@ -67,6 +67,17 @@ describe('The configuration from the options of start', () => {
     );
   });
 
+  it('names each instance after the address of its server', async () => {
+    const { instances } = await configOf({
+      httpServer: ['127.0.0.1:3001', 'localhost:3002', '[::1]:3003', '2001:db8::21'],
+    });
+
+    assert.deepEqual(
+      instances.list.map(({ name }) => name),
+      ['127.0.0.1_3001', 'localhost_3002', 'ipv6-loopback_3003', 'ipv6-2001-db8--21_80'],
+    );
+  });
+
   it('warns if the rules cannot keep the two protocols on one host', async () => {
     const sipServer = ['127.0.0.2:5081', '127.0.0.3:5081'];
     const counts = [['127.0.0.2', '127.0.0.3'], ['127.0.0.3', '127.0.0.2'], ['127.0.0.2']].map(
