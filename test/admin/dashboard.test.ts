@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { banner } from '../../src/admin/dashboard/banner.ts';
 import { markup } from '../../src/admin/dashboard/html.ts';
 import { livePart } from '../../src/admin/dashboard/overview-tab.ts';
 import { sequenceDiagrams } from '../../src/admin/dashboard/sequence.ts';
@@ -298,9 +299,22 @@ describe('what the dashboard is made of', () => {
 
   it('lists a failed instance first, with its cause and duration', () => {
     const { text } = livePart(serverDown, false);
-    assert.match(text, /class="banner critical".*<h1>peer-2 DOWN for 16 s<\/h1>\s*<p>Start it\./s);
+    assert.match(
+      text,
+      /class="banner critical".*<h1>peer-2 DOWN for 16\u00a0s<\/h1>\s*<p>Start it\./s,
+    );
     const [first = ''] = /<tbody>.*?<\/tr>/s.exec(text) ?? [];
     assert.match(first, /<tr class="critical".*peer-2.*DOWN.*for 16 s.*connection refused/s);
+  });
+
+  it('keeps each number of the banner on one line with its unit', () => {
+    const text = 'pbx-2 sends late for 3 min: 40 % took 7.2 ms, at 2 sites';
+    const problem = { ...serverDown.problems[0]!, text, advice: 'Wait 2 h or 3 days.' };
+    const shown = banner(overviewWith({ problems: [problem, problem] })).text;
+    assert.match(
+      shown.replaceAll('\u00a0', '~'),
+      /<h1>pbx-2 sends late for 3~min <span>40~% took 7\.2~ms, at 2 sites<.*<p>Wait 2~h or 3~days\..*>pbx-2 sends late for 3~min: /s,
+    );
   });
 
   it('puts the table of peers first if only a peer has failed', () => {

@@ -36,8 +36,8 @@ export function banner(overview: Overview): Html {
     <svg viewBox="0 0 24 24" aria-hidden="true"><circle cx="12" cy="12" r="11" /><path d="${severitySymbols[severity]}" /></svg>
     <div>
       <p class="verdict" role="status">${severityWords[severity]}</p>
-      <h1>${worst === undefined ? summary : headline(worst)}</h1>
-      <p>${worst?.advice}</p>
+      <h1>${worst === undefined ? withUnitsJoined(summary) : headline(worst)}</h1>
+      <p>${withUnitsJoined(worst?.advice ?? '')}</p>
       ${problemList([...others.slice(0, problemsListed), ...notes])}
       ${collapsed.length === 0 ? undefined : markup`<details><summary>${collapsed.length} more</summary>${problemList(collapsed)}</details>`}
     </div>
@@ -51,14 +51,20 @@ export function banner(overview: Overview): Html {
 }
 
 /** Sets the cause of a problem in smaller type below its subject and state, which keeps the large type short. */
-function headline({ kind, text }: Problem): Html {
-  const at = kind === 'other' ? -1 : text.indexOf(': ');
+function headline(problem: Problem): Html {
+  const text = withUnitsJoined(problem.text);
+  const at = problem.kind === 'other' ? -1 : text.indexOf(': ');
   if (at < 0) return markup`${text}`;
   return markup`${text.slice(0, at)} <span>${text.slice(at + 2)}</span>`;
 }
 
 function problemList(problems: readonly Pick<Problem, 'text' | 'advice'>[]): Html {
-  return markup`<ul>${problems.map(({ text, advice }) => markup`<li title="${advice}">${text}</li>`)}</ul>`;
+  return markup`<ul>${problems.map(({ text, advice }) => markup`<li title="${advice}">${withUnitsJoined(text)}</li>`)}</ul>`;
+}
+
+/** Puts a no-break space between each number and its unit, so that a narrow screen does not wrap there. */
+function withUnitsJoined(text: string): string {
+  return text.replace(/(?<=\d) (?=%|(?:ms|s|min|h|days)\b)/gu, '\u00a0');
 }
 
 function isWorking({ state }: { readonly state: string }): boolean {
