@@ -18,6 +18,7 @@ import { parse } from 'yaml';
 import { Authority } from '../../src/cli/init/authority.ts';
 import type { SetUp } from '../../src/cli/init/set-up.ts';
 import { withSeeds } from '../../src/cli/init/yaml-edits.ts';
+import { asteriskPeerYaml } from '../support/asterisk-peer.ts';
 import { forHost, shippedFile } from '../support/namespace-site.ts';
 import { run } from './recorded-output.ts';
 
@@ -104,12 +105,13 @@ describe('The files that sailring init generates for the reference site', () => 
     const output = new Output();
     await output.init(
       `${hosts} ${floating} --public sip.example.com ${example} ${await tlsOptions()}`,
-      /^[^\n]*: warning: [^\n]* ignored: name, dataDir, gossip\.listen\.address, link\.listen\.address, link\.insecure, sip\.internal\.advertise, application\.sip\.host;[^\n]*\n$/u,
     );
-    const [own, wanted] = [
-      output.read('peer-2/peer.yaml'),
-      forHost(shippedFile('examples/asterisk/peer.yaml'), 12),
-    ].map((text) => ({ ...(parse(text) as object), link: '', admin: '', dataDir: '' }));
+    const [own, wanted] = [output.read('peer-2/peer.yaml'), asteriskPeerYaml(12)].map((text) => ({
+      ...(parse(text) as object),
+      link: '',
+      admin: '',
+      dataDir: '',
+    }));
     assert.deepEqual(own, wanted);
     assert.doesNotMatch(output.read('peer-2/peer.yaml'), /insecure/u);
     assert.equal((await run(['check', '-c', output.path('peer-2/peer.yaml')])).exitCode, 0);

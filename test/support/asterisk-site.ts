@@ -2,6 +2,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { Asterisk } from './asterisk.ts';
+import { asteriskPeerYaml } from './asterisk-peer.ts';
 import { Baresip, type BaresipOptions } from './baresip.ts';
 import { makeCertificate } from './certificate.ts';
 import { forHost, NamespaceSite, shippedFile } from './namespace-site.ts';
@@ -65,7 +66,7 @@ export async function startAsteriskSite(t: TestContext): Promise<AsteriskSite> {
     await site.run(host, 'cp', [tls.certificate, 'cert.pem']);
     await site.run(host, 'cp', [tls.key, 'key.pem']);
     site.write(host, 'rules.xml', shippedFile('examples/asterisk/rules.xml'));
-    const config = forHost(shippedFile('examples/asterisk/peer.yaml'), host).replace(
+    const config = asteriskPeerYaml(host).replace(
       '/var/lib/sailring',
       join(site.folderOf(host), 'data'),
     );
