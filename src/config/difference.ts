@@ -65,6 +65,12 @@ export function copyListenerKeys(from: Config, to: ReplaceableConfig): boolean {
   return true;
 }
 
+/** Returns whether a peer opens the socket for SIP servers when it starts. Otherwise `instances.list` needs a restart. */
+export function hasSipServers({ application, instances }: Config): boolean {
+  if (application.kind === 'upstream' && application.sip !== undefined) return true;
+  return application.kind === 'none' || instances.list.length > 0 || instances.dns !== undefined;
+}
+
 function withKey([name = '', ...rest]: readonly string[], from: Section, to: Section): Section {
   const { [name]: before, ...others } = to;
   if (!(name in from)) return others;

@@ -1,6 +1,12 @@
 export type * from './config.ts';
 export { applicationAddresses, applicationSources } from './sections/application.ts';
-export { differentKeys, copyKey, copyListenerKeys, type ReplaceableConfig } from './difference.ts';
+export {
+  differentKeys,
+  copyKey,
+  copyListenerKeys,
+  hasSipServers,
+  type ReplaceableConfig,
+} from './difference.ts';
 export { findsOthers } from './sections/discovery.ts';
 export { configuredPools } from './configured-pools.ts';
 export { dnsNamesOf } from './sections/instances.ts';

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { Logger } from 'pino';
 import { Backlog } from '../overload/backlog.ts';
 import { formatHostPort } from '../config/address.ts';
+import { hasSipServers } from '../config/index.ts';
 import type { Core } from '../core/core.ts';
 import { MonitoredSipServers, sipServerOptionsOf } from '../core/sip-servers.ts';
 import type { SipSockets } from '../core/world.ts';
@@ -33,7 +34,7 @@ export class SipIo {
 
   constructor(core: Core, descriptors: DescriptorBudget, log: Logger) {
     const { config, world, sip: proxy } = core;
-    const { sip, application, instances } = config;
+    const { sip } = config;
     const { counters } = world;
     const { now } = world.clock;
     const mirror = (this.mirror = new HepMirror({ node: config.name, counters, log }));
@@ -56,11 +57,8 @@ export class SipIo {
     const { addressesOf } = new NamedApplications(now);
     const instanceAt = (origin: SenderPlace): string | undefined =>
       applicationAt(origin, core.view(), addressesOf);
-    const own = application.kind === 'upstream' ? application.sip : undefined;
-    const hasRemoteServers =
-      application.kind === 'none' || instances.list.length > 0 || instances.dns !== undefined;
     let serverSockets: UpstreamSip | undefined;
-    if (own !== undefined || hasRemoteServers) {
+    if (hasSipServers(config)) {
       serverSockets = new UpstreamSip({
         ...common,
         local: sip.internal,

@@ -69,10 +69,21 @@ describe('sailring init with the servers in --settings', () => {
   ] as const)
     it(`listens for the protocols of ${JSON.stringify(settings)}`, async () => {
       const site = new Site();
-      await site.init(`${hosts} --public sip.example.com`, settings);
+      assert.doesNotMatch(
+        await site.init(`${hosts} --public sip.example.com`, settings),
+        /warning/u,
+      );
       const { sip, http } = site.config('a');
       assert.deepEqual([sip.listeners.length > 0, http.listeners.length > 0], expected);
     });
+
+  it('warns once if instances names no source of servers', async () => {
+    const warning = /warning: instances names no server.*instances\.list/u;
+    const site = new Site();
+    assert.match(await site.init(floating, 'instances: { list: [] }'), warning);
+    assert.doesNotMatch(await site.init(''), warning);
+    assert.doesNotMatch(await new Site().init(sidecars, 'instances: { list: [] }'), warning);
+  });
 
   it('keeps the layout when hosts and servers come and go', async () => {
     const site = new Site();
@@ -157,6 +168,24 @@ describe('A later run of sailring init', () => {
       /firewall of c:\n.*VRRP.*other hosts and of your servers:\n {2}192\.0\.2\.13\n.*prometheus\.yml/su,
     );
     assert.doesNotMatch(printed, /outbound proxy|Dashboard|alerts\.yaml|ca\.key|expire/u);
+  });
+
+  it('names the changed keys that a reload cannot apply', async () => {
+    const site = new Site();
+    assert.doesNotMatch(await site.init(sidecars), /restart/iu);
+    assert.doesNotMatch(await site.init('c=192.0.2.13'), /restart/iu);
+    assert.doesNotMatch(await site.init('--overwrite', 'log: { level: debug }'), /restart/iu);
+    assert.match(
+      await site.init('--overwrite --sip-server self:5062 --http-server self:81'),
+      /restart these peers.*:\n {2}a, b, c: application\.http, http\.listeners\n/u,
+    );
+  });
+
+  it('asks for a restart for the first remote server beside a module, but not for the second', async () => {
+    const [site, module] = [new Site(), 'application: { kind: embedded, module: demo }\n'];
+    await site.init(`${hosts} --public sip.example.com`, module);
+    assert.match(await site.init('--overwrite', module + listOf(1)), /a, b: .*instances\.list/u);
+    assert.doesNotMatch(await site.init('--overwrite', module + listOf(1, 2)), /restart/u);
   });
 
   it('prints the port that an edit of peer.yaml has changed', async () => {

@@ -25,6 +25,7 @@ import { PrintedRecord } from './printed-record.ts';
 import { quoted } from './quoted.ts';
 import { firstExpiry, renew } from './renew.ts';
 import { type InitOptions, requestedSetUp } from './request.ts';
+import { restartKeys } from './restart-keys.ts';
 import {
   type Host,
   type RequestedSetUp,
@@ -32,7 +33,7 @@ import {
   extendSetUp,
   isFromSettings,
 } from './set-up.ts';
-import { serversOfSettings } from './settings-servers.ts';
+import { missingServerWarnings, serversOfSettings } from './settings-servers.ts';
 import { settingsWarnings } from './settings-warnings.ts';
 import { type ResolvedHost, type Site, type SiteDescription, resolveSite } from './site.ts';
 import { type SiteChange, SitePlan } from './site-plan.ts';
@@ -175,10 +176,12 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
     added,
     changed: after.hosts.filter((host) => added.includes(host) || changedHosts.includes(host)),
     written: new Set(files.map(({ path }) => path)),
+    restartKeys: new Map(changedHosts.map((host) => [host, restartKeys(host, output, files)])),
     printed,
   };
   const steps = [stepsToOpenPorts, stepsToInstall, stepsToConnect].flatMap((each) => each(outcome));
   const ofSettings = newSettingsWarnings(change, options, printed);
+  const ofServers = missingServerWarnings(after).filter((text) => printed.add(text));
   writeFiles([
     ...saved.files(after.setUp),
     ...inputCopies(output, after.inputs),
@@ -189,7 +192,7 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
   const lines = [
     ...outcome.changed.map((host) => folderSummary(host, outcome)),
     ...removed.map((host) => removeFolder(output, host, before ?? after)),
-    ...warnings.map((text) => `warning: ${text}`),
+    ...[...warnings, ...ofServers].map((text) => `warning: ${text}`),
     ...removed.flatMap((host) => stepsToRemove(host, before ?? after)),
     ...steps,
     ...closingNotes(change, added),

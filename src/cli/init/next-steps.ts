@@ -23,6 +23,8 @@ export interface Outcome {
   readonly changed: readonly ResolvedHost[];
   /** The paths of the written files. */
   readonly written: ReadonlySet<string>;
+  /** The changed keys of each host that a reload cannot apply. */
+  readonly restartKeys: ReadonlyMap<Host, readonly string[]>;
   readonly printed: PrintedRecord;
 }
 
@@ -87,6 +89,7 @@ export function stepsToInstall(outcome: Outcome): string[] {
         .filter((host) => !added.includes(host))
         .map((host) => `sailring reload -c ${configurationOf(output, host)}`),
     ),
+    ...stepsToRestart(outcome),
     ...paragraph(
       'Start each peer in a terminal of its own:',
       local
@@ -94,6 +97,15 @@ export function stepsToInstall(outcome: Outcome): string[] {
         .map((host) => `sailring start -c ${configurationOf(output, host)}`),
     ),
   ];
+}
+
+function stepsToRestart({ restartKeys }: Outcome): string[] {
+  const groups = Map.groupBy(restartKeys, ([, keys]) => keys.join(', '));
+  groups.delete('');
+  return paragraph(
+    'Then restart these peers one at a time, because a reload cannot apply their changed keys:',
+    [...groups].map(([keys, hosts]) => `${hosts.map(([{ name }]) => name).join(', ')}: ${keys}`),
+  );
 }
 
 function stepsForEngines({ output, site, written }: Outcome): string[] {

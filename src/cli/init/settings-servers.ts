@@ -1,7 +1,9 @@
+import { isDeepStrictEqual } from 'node:util';
 import { isRecord } from '../../base/is-record.ts';
-import { dnsNamesOf, instances } from '../../config/sections/instances.ts';
+import { dnsNamesOf, instances, noInstances } from '../../config/sections/instances.ts';
 import { type Protocol, type Servers, isFromSettings } from './set-up.ts';
 import { contentOf } from './settings-ports.ts';
+import type { Site } from './site.ts';
 import { parseSettings } from './yaml-edits.ts';
 
 const protocols: readonly Protocol[] = ['sip', 'http'];
@@ -26,6 +28,21 @@ export function serversOfSettings(
   throw new Error(
     '--settings replaces the previous file, but names no servers; copy instances or application into it from authority/settings.yaml',
   );
+}
+
+/** A site without servers is not an error, because the admin API can register them later. */
+export function missingServerWarnings({ hosts }: Site): string[] {
+  const isEmpty = hosts.every(
+    ({ config }) =>
+      config.application.kind === 'none' &&
+      config.instances.list.length === 0 &&
+      dnsNamesOf(config.instances).length === 0 &&
+      isDeepStrictEqual(config.instances.register, noInstances.register),
+  );
+  if (!isEmpty) return [];
+  return [
+    'instances names no server, so the peers will reject all requests until one is registered; set instances.list, instances.dns or instances.register.from in --settings, or run "sailring instance register"',
+  ];
 }
 
 function layoutOf({ application, instances: section }: Record<string, unknown>): Servers {

@@ -99,6 +99,12 @@ export function resolveSite(description: SiteDescription, sources: SiteSources):
   return { ...description, hosts };
 }
 
+/** Resolves the text of a host's `peer.yaml` with the files that its folder has now. Returns undefined if it is invalid. */
+export function configOf(text: string, host: Host, output: string): Config | undefined {
+  const found = resolveText(text, host, { output, secrets: new Map(), isKeeping: true }, true);
+  return typeof found === 'string' ? undefined : found.config;
+}
+
 /** Validates a configuration as `sailring check` would on the host. Returns its errors as text. */
 function resolveText(
   text: string,
