@@ -130,6 +130,7 @@ test('HTTP reaches nginx over mutual TLS', options, async (t) => {
       const peer = await start(t, remote(own));
       assert.ok((await fetch(`http://${peer.http!}`)).status >= 502);
       assert.match(peer.log.join(''), new RegExp(`"instance":"web".*${cause}.*TLS handshake`));
+      if (cause === 'SELF_SIGNED') assert.match(peer.log.join(''), /NODE_EXTRA_CA_CERTS/u);
     });
   }
 });

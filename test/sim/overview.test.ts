@@ -107,6 +107,16 @@ describe('the cluster overview', () => {
     assert.match(textOf(overview), /^p2 +DOWN 1\d s /mu);
   });
 
+  it('names the handshake as a cause if a TLS server cannot be reached', async () => {
+    const list = [{ name: 's1', sip: '10.0.2.1:5081', transport: 'tls' }];
+    const simulation = start({ config: () => ({ application: undefined, instances: { list } }) });
+    simulation.servers.down.add('s1');
+    traffic(simulation, 2);
+    const [problem] = (await look(simulation)).problems.filter(({ subject }) => subject === 's1');
+    assert.match(problem!.text, /connection refused or TLS handshake failed at its SIP server/u);
+    assert.match(problem!.advice!, /log.*certificate/u);
+  });
+
   it('names the protection that has rejected requests, and its switch', async () => {
     const simulation = start();
     for (const name of ['p1', 'p3']) simulation.peer(name).load.isOverloaded = true;

@@ -30,6 +30,7 @@ interface Instance {
   readonly pool: string;
   readonly weight: number;
   readonly sip: string | undefined;
+  readonly isSipOverTls: boolean;
   readonly http: string | undefined;
   /** Omitted for a remote server. */
   readonly peer?: JudgedPeer;
@@ -38,6 +39,11 @@ interface Instance {
 /** The state, the text and the remedy for each cause that a check reports. `%` stands for the server. */
 const causes: Readonly<Record<string, readonly [InstanceFinding['state'], string, string]>> = {
   refused: ['down', 'connection refused by its %', 'Start the server, or correct its address.'],
+  'refused-tls': [
+    'down',
+    'connection refused or TLS handshake failed at its %',
+    "If the server is running at that address, see the peer's log for the error of its certificate or handshake.",
+  ],
   silent: ['down', 'no response from its %', 'Check that the server is running and reachable.'],
   late: ['slow', 'its % has not responded to the latest requests', 'Check the load of the server.'],
   status: [
@@ -80,7 +86,7 @@ export function judgeInstances(
 
 function instanceOfPeer(peer: JudgedPeer, known: LocalKnowledge): Instance[] {
   const { name, state } = peer.row;
-  const { status, pool, weight, applications } = peer.member.announced!;
+  const { status, pool, weight, applications, sipTransport } = peer.member.announced!;
   if (state === 'left' && !known.view.instances.has(name)) return [];
   const [report] = peer.reports;
   // A peer without an application announces itself as disabled, although it has no runtime override.
@@ -88,13 +94,15 @@ function instanceOfPeer(peer: JudgedPeer, known: LocalKnowledge): Instance[] {
   const hasApplication = report ? report.application : status !== 'disabled' || isNamed;
   if (hasApplication === undefined || hasApplication === false) return [];
   const http = report?.application?.http;
-  return [{ name, pool: pool ?? defaultPool, weight, sip: applications[0], http, peer }];
+  const [sip, isSipOverTls] = [applications[0], sipTransport === 'TLS'];
+  return [{ name, pool: pool ?? defaultPool, weight, sip, isSipOverTls, http, peer }];
 }
 
 function instanceOfServer({ name, pool = defaultPool, weight, sip, http }: Server): Instance {
   const text = (address: ServerAddress | undefined): string | undefined =>
     address && formatHostPort(address.host, address.port);
-  return { name, pool, weight, sip: text(sip), http: text(http) };
+  const isSipOverTls = sip?.transport === 'tls';
+  return { name, pool, weight, sip: text(sip), isSipOverTls, http: text(http) };
 }
 
 function judge(
@@ -252,10 +260,15 @@ function gossipFinding(name: string, known: LocalKnowledge): InstanceFinding | u
     : { ...common, state: 'failing', severity: 'warning', cause: 'it accepts no new sessions' };
 }
 
-function causeFinding({ sip, http }: Instance, { health, cause }: Unavailability): InstanceFinding {
+function causeFinding(
+  { sip, isSipOverTls, http }: Instance,
+  { health, cause }: Unavailability,
+): InstanceFinding {
   const isHttp = cause.startsWith('http-');
   const isBrief = cause === 'sip-silent' && health === 'avoided';
-  const key = isBrief ? 'late' : cause.replace(/^(?:sip|http)-/u, '');
+  // A failed handshake is reported with the same cause as a closed port.
+  const suffix = cause === 'sip-refused' && isSipOverTls ? '-tls' : '';
+  const key = isBrief ? 'late' : cause.replace(/^(?:sip|http)-/u, '') + suffix;
   const [state, text, advice] = causes[key] ?? ['failing', cause, 'See the log of its peer.'];
   const server = isHttp ? `HTTP server ${http ?? ''}` : `SIP server ${sip ?? ''}`;
   const severity = state === 'slow' || state === 'full' ? 'warning' : 'critical';

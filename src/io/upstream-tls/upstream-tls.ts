@@ -33,13 +33,16 @@ const rejection = /ALERT.*(CERTIFICATE|UNKNOWN_CA)/;
 
 /** Pairs of a pattern for error codes and the advice for them. The first match applies. */
 const remedies: readonly (readonly [RegExp, string])[] = [
-  [/ALTNAME/, "set tls.serverName to a name in the server's certificate"],
+  [
+    /ALTNAME/,
+    'address the server by a name in its certificate, or set tls.serverName to that name',
+  ],
   [/^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/, "check this host's clock, and renew the certificate"],
   [rejection, 'set tls.certificate and tls.key to a certificate that the server trusts'],
   [/NO_APPLICATION_PROTOCOL/, 'set protocol to an HTTP version that the server offers by ALPN'],
   [
     /SELF_SIGNED|ISSUER|LEAF_SIGNATURE|UNTRUSTED|SIGNATURE_FAILURE/,
-    "add the server's CA and any intermediate certificates to tls.ca",
+    "add the server's CA and any intermediate certificates to tls.ca; without a configuration file, name their PEM file in NODE_EXTRA_CA_CERTS",
   ],
 ];
 
