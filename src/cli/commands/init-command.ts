@@ -10,7 +10,7 @@ export function addInit(program: Command, out: CliOutput, done: Done): void {
     .command('init')
     .summary('generate configuration, keys and service files for a cluster')
     .description(
-      'Writes a folder for each host of a cluster, with its configuration, certificate, keys, systemd unit and keepalived file, and writes the files for Prometheus and a front end. Run the command again to add or remove hosts; it remembers the options and keeps your edits. The other files follow the ports and paths of each peer.yaml, so also run it again after you edit one.',
+      'Writes a folder for each host of a cluster, with its configuration, certificate, keys, systemd unit and keepalived file, and writes the files for Prometheus and a sprayer. Run the command again to add or remove hosts; it remembers the options and keeps your edits. The other files follow the ports and paths of each peer.yaml, so also run it again after you edit one.',
     )
     .argument(
       '[host...]',

@@ -162,7 +162,7 @@ export function stepsToConnect({ output, site, added, written, printed }: Outcom
       unprinted(printed, outboundProxy(site)),
     ),
     ...paragraph(
-      'Install these files on the front end, as deploy/README.md describes:',
+      'Install these files on the sprayer, as deploy/README.md describes:',
       paths(frontEndFiles(site).keys()),
     ),
     ...paragraph(
