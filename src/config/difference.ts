@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isRecord } from '../base/is-record.ts';
+import { defaultPool } from '../base/pool.ts';
 import type { Config } from './config.ts';
+import { poolHealth } from './sections/pools.ts';
 import { mergeLayers } from './sections/server-settings.ts';
 import { isReloadable } from './schema.ts';
 
@@ -69,6 +71,17 @@ export function copyListenerKeys(from: Config, to: ReplaceableConfig): boolean {
 export function hasSipServers({ application, instances }: Config): boolean {
   if (application.kind === 'upstream' && application.sip !== undefined) return true;
   return application.kind === 'none' || instances.list.length > 0 || instances.dns !== undefined;
+}
+
+/**
+ * A sidecar's health checks are set up once, so a change to those of its pool needs a restart. Returns the changed key.
+ *
+ * @param atStart the health settings of that pool when the peer started
+ */
+export function changedOwnHealth(atStart: Config['health'], config: Config): string[] {
+  const isSame = isDeepStrictEqual(poolHealth(config, config.pool), atStart);
+  if (isSame || config.application.kind !== 'upstream') return [];
+  return [`pools.${config.pool ?? defaultPool}.health`];
 }
 
 function withKey([name = '', ...rest]: readonly string[], from: Section, to: Section): Section {

@@ -1,6 +1,7 @@
 export type * from './config.ts';
 export { applicationAddresses, applicationSources } from './sections/application.ts';
 export {
+  changedOwnHealth,
   differentKeys,
   copyKey,
   copyListenerKeys,

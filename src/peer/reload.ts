@@ -1,13 +1,12 @@
-import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import type { ConfigAnswer, ConfigSource, ReloadOutcome } from '../admin/index.ts';
 import type { Counters } from '../base/counters.ts';
 import type { LogLevel } from '../base/log-level.ts';
-import { defaultPool } from '../base/pool.ts';
 import {
   configuredPools,
   differentKeys,
   isReloadable,
+  changedOwnHealth,
   poolHealth,
   shownConfig,
   copyKey,
@@ -110,7 +109,7 @@ export class Reload implements ConfigSource {
     if (onDisk === undefined) return;
     const different = [
       ...differentKeys(this.#parts.config, onDisk),
-      ...this.#ownPoolHealthKey(onDisk),
+      ...changedOwnHealth(this.#ownHealth, onDisk),
     ];
     this.#needsRestart = this.#needsRestart.filter((key) => different.includes(key));
   }
@@ -156,14 +155,6 @@ export class Reload implements ConfigSource {
     }
   }
 
-  /** Returns the key of the own application's pool health settings if they differ from those at startup. */
-  #ownPoolHealthKey(next: Config): string[] {
-    const { config } = this.#parts;
-    const isSame = isDeepStrictEqual(poolHealth(next, config.pool), this.#ownHealth);
-    if (isSame || config.application.kind !== 'upstream') return [];
-    return [`pools.${config.pool ?? defaultPool}.health`];
-  }
-
   #reject(faults: readonly string[]): ReloadOutcome {
     const { log, counters } = this.#parts;
     counters.count('reloads', 'refused');
@@ -204,7 +195,10 @@ export class Reload implements ConfigSource {
     const changed = new Set(keys.filter(isLive));
     for (const key of changed) copyKey(key, next, config);
     for (const key of [...edited, ...listeners]) changed.add(key);
-    this.#needsRestart = [...keys.filter((key) => !isLive(key)), ...this.#ownPoolHealthKey(config)];
+    this.#needsRestart = [
+      ...keys.filter((key) => !isLive(key)),
+      ...changedOwnHealth(this.#ownHealth, config),
+    ];
     if (changed.size > 0) this.#notify([...changed]);
     log.level = config.log.level;
     counters.count('reloads', 'taken');

@@ -100,7 +100,7 @@ instances:
     ['externalHost=127.0.0.2', /udp, address: 127\.0\.0\.2, port: 5060/u, /imported/u],
     ['internalHost=127.0.0.2', /internal: \{ address: 127\.0\.0\.2, port: 5065/u, /imported/u],
     ['unavailableHost=www.example.com', /host: 'www\.example\.com:80', mode: proxy/u, /imported/u],
-    ['internalTransport=UDP', /round-robin/u, /not needed: a peer uses UDP or TCP/u],
+    ['internalTransport=UDP', /round-robin/u, /not needed: set transport on each server/u],
     ['externalTransport=UDP', /transport: udp/u, /replaced by sip\.listeners/u],
     [
       'externalIpLoadBalancerAddress=192.0.2.1\nexternalIpLoadBalancerPort=111\nuseIpLoadBalancerAddressInViaHeaders=true',

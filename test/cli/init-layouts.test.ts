@@ -50,7 +50,7 @@ describe('sailring init with the servers in --settings', () => {
     )!;
     const printed = await site.init(line!.replace('\\', ''), page.file('servers.yaml'));
     assert.doesNotMatch(printed, /warning/u);
-    assert.match(printed, /to all hosts:\n {2}192\.0\.2\.21: 5080\/udp 5080\/tcp 8080\/tcp\n/u);
+    assert.match(printed, /to all peers:\n {2}192\.0\.2\.21: 5080\/udp 5080\/tcp 8080\/tcp\n/u);
     const { application, sip, link } = site.config('lb-2');
     assert.equal(application.kind, 'none');
     assert.equal(sip.internal.advertise, '192.0.2.12:5070');
@@ -85,6 +85,25 @@ describe('sailring init with the servers in --settings', () => {
     assert.doesNotMatch(await new Site().init(sidecars, 'instances: { list: [] }'), warning);
   });
 
+  it('warns when an option for one protocol removes the server of the other', async () => {
+    const site = new Site();
+    await site.init(`${hosts} --public a.example --sip-server 5062`);
+    const printed = await site.init('--http-server 8081 --overwrite');
+    assert.match(printed, /warning: .* no longer has .*127\.0\.0\.1:5062.*--sip-server/u);
+    const both = await site.init('--sip-server 5062 --http-server 8081 --overwrite');
+    assert.doesNotMatch(both, /no longer/u);
+  });
+
+  it("names a restart for the health checks of a sidecar's own pool", async () => {
+    const site = new Site();
+    await site.init(sidecars, 'pools: { default: {} }');
+    const printed = await site.init(
+      '--overwrite',
+      'pools: { default: { health: { probeUp: true } } }',
+    );
+    assert.match(printed, /restart these peers.*\n.*: pools\.default\n/u);
+  });
+
   it('keeps the layout when hosts and servers come and go', async () => {
     const site = new Site();
     const serversOf = (host: string): unknown => {
@@ -95,7 +114,7 @@ describe('sailring init with the servers in --settings', () => {
     await site.init('c=192.0.2.13');
     assert.deepEqual(serversOf('c'), ['fs-1', 'fs-2']);
     const printed = await site.init('--overwrite', listOf(2, 3));
-    assert.match(printed, /to all hosts:\n {2}192\.0\.2\.23: 5080\/udp 5080\/tcp\n\n/u);
+    assert.match(printed, /to all peers:\n {2}192\.0\.2\.23: 5080\/udp 5080\/tcp\n\n/u);
     await site.init('--remove a');
     for (const host of ['b', 'c']) assert.deepEqual(serversOf(host), ['fs-2', 'fs-3']);
   });
@@ -128,7 +147,7 @@ describe('The firewall openings that sailring init prints', () => {
     [sidecars, undefined, /other hosts: .* 5062\/udp 5062\/tcp VRRP \(IP protocol 112\)\n/u],
     [`${hosts} --floating 192.0.2.10 --http-server 81`, undefined, /7947\/tcp VRRP/u],
     [`${hosts} --public a.example --sip-server 5062`, undefined, /other hosts: .* 7947\/tcp\n/u],
-    [`${hosts} --http-server 192.0.2.30:81`, undefined, /all hosts:\n {2}192\.0\.2\.30: 81\/tcp/u],
+    [`${hosts} --http-server 192.0.2.30:81`, undefined, /all peers:\n {2}192\.0\.2\.30: 81\/tcp/u],
     [
       `${sidecars} --rtpengine`,
       undefined,

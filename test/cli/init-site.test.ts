@@ -204,7 +204,7 @@ describe('A site of a release that kept no record of its files', () => {
       writeFileSync(output.path(name), text);
       return text;
     };
-    edit('haproxy.cfg', /docs\/guides/u, 'docs');
+    edit('haproxy.cfg', /deploy\/README/u, 'docs/front-ends');
     edit('prometheus.yml', /^ *# List every worker.*\n/mu, '');
     const unit = edit('peer-1/sailring.service', /^/u, '# Ask Anna before a restart.\n');
     await output.init('peer-4=192.0.2.14');

@@ -79,7 +79,7 @@ describe('Paths that are named in text', () => {
   it('exist where the source or a shipped file names a page', () => {
     const folders = '{src,bench,proto,deploy,dcr-examples,examples,docs/examples}';
     const sources = [
-      ...find(`${folders}/**/*.{ts,mjs,proto,yaml,json,xml,sh,c*,service}`),
+      ...find(`${folders}/**/*.{ts,mjs,proto,yaml,json,xml,sh,c*,service,nft,Dockerfile}`),
       'docker-compose.yml',
     ];
     const pattern = /(?<![\w/])((?:docs|deploy|examples|internals)\/[\w/-]+\.md)/g;
@@ -126,11 +126,15 @@ describe('The words of the manual', () => {
   for (const [name, pattern, checked] of [
     [
       'release numbers outside the upgrade guide',
-      /(?<![\d.])0\.[1-9]\.0(?!\.?\d)/u,
+      /(?<![\d.])[01]\.\d+\.\d+(?![.:/]?\d)/u,
       withoutUpgradeGuide,
     ],
-    ['cluster protocol levels', /\blevel [1-9]\b/iu, [...forUsers, 'CHANGELOG.md']],
-    ['other names for the sprayer or a layout', /\bfront ends?\b|\btwo[ -]tiers?\b/iu, forUsers],
+    ['cluster protocol levels', /\blevel\s+[1-9]\b/iu, [...forUsers, 'CHANGELOG.md']],
+    [
+      'other names for the sprayer or a layout',
+      /\bfront\s+ends?\b|\btwo[\s-]+tiers?\b/iu,
+      forUsers,
+    ],
     ['test files in the handbook', /\btest\/[\w/-]+/u, handbook],
   ] as const)
     it(`include no ${name}`, () => {

@@ -126,9 +126,11 @@ async function offlinePeerOf(
   const config = await readConfig(file, out);
   if (config === undefined) return undefined;
   if (members === undefined && joinsOthers(config)) {
+    const list =
+      config.application.kind === 'none' ? ' alone if no other peer has an application' : ',…';
     printError(
       out,
-      `${file} does not list the other instances of its cluster; pass them with --members ${config.name},…, or query a running peer without --config`,
+      `${file} does not list the other instances of its cluster; pass --members ${config.name}${list}, or query a running peer with --admin and --token-file instead of --config`,
     );
     return undefined;
   }

@@ -16,9 +16,9 @@ const securePort =
   'warning: this listener is commented out in sip.listeners; enable it when you have its certificate as PEM files (docs/guides/migrating.md)';
 const serverPort = 'imported as the port of sip.internal, for UDP and TCP';
 const serverTransport =
-  'not needed: a peer uses UDP or TCP with its servers, regardless of the client transport';
+  'not needed: set transport on each server; it does not depend on the client transport';
 const otherServerPort =
-  'warning: not imported: a peer uses only UDP and TCP with its servers; point them at sip.internal';
+  'warning: not imported: point the servers at sip.internal, and set transport: tls on those that need TLS';
 const frontPort = only(
   'externalIpLoadBalancerAddress',
   'imported as the port of sip.publicAddress, or advertise of its listener',

@@ -33,7 +33,11 @@ import {
   extendSetUp,
   isFromSettings,
 } from './set-up.ts';
-import { missingServerWarnings, serversOfSettings } from './settings-servers.ts';
+import {
+  droppedServerWarnings,
+  missingServerWarnings,
+  serversOfSettings,
+} from './settings-servers.ts';
 import { settingsWarnings } from './settings-warnings.ts';
 import { type ResolvedHost, type Site, type SiteDescription, resolveSite } from './site.ts';
 import { type SiteChange, SitePlan } from './site-plan.ts';
@@ -192,7 +196,9 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
   const lines = [
     ...outcome.changed.map((host) => folderSummary(host, outcome)),
     ...removed.map((host) => removeFolder(output, host, before ?? after)),
-    ...[...warnings, ...ofServers].map((text) => `warning: ${text}`),
+    ...[...warnings, ...ofServers, ...droppedServerWarnings(before, after)].map(
+      (text) => `warning: ${text}`,
+    ),
     ...removed.flatMap((host) => stepsToRemove(host, before ?? after)),
     ...steps,
     ...closingNotes(change, added),

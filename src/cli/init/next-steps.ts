@@ -46,7 +46,7 @@ export function stepsToOpenPorts({ site, added, printed }: Outcome): string[] {
       ),
     ),
     ...paragraph(
-      'Open these ports of your servers to all hosts:',
+      'Open these ports of your servers to all peers:',
       unprinted(printed, hosts.flatMap(serverOpenings)),
     ),
     ...paragraph(

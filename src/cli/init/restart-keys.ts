@@ -1,9 +1,11 @@
 import { join } from 'node:path';
 import {
+  changedOwnHealth,
   copyListenerKeys,
   hasSipServers,
   differentKeys,
   isReloadable,
+  poolHealth,
 } from '../../config/index.ts';
 import { type NewFile, readText } from './files.ts';
 import { hostFiles } from './peer-yaml.ts';
@@ -21,11 +23,12 @@ export function restartKeys(host: Host, output: string, files: readonly NewFile[
   if (oldText === undefined || newText === undefined) return [];
   const [running, next] = [oldText, newText].map((text) => configOf(text, host, output));
   if (running === undefined || next === undefined) return [];
-  const reloaded = { ...running };
+  const reloaded = { ...running, pools: next.pools ?? {} };
   copyListenerKeys(next, reloaded);
   const keys = differentKeys(reloaded, next).filter(
     (key) => !isReloadable(key) || (key === 'instances.list' && !hasSipServers(running)),
   );
+  keys.push(...changedOwnHealth(poolHealth(running, running.pool), reloaded));
   // A new group, such as application.http, would otherwise be listed with each of its default values.
   return [...new Set(keys.map((key) => key.split('.').slice(0, 2).join('.')))];
 }

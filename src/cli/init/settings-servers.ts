@@ -45,6 +45,15 @@ export function missingServerWarnings({ hosts }: Site): string[] {
   ];
 }
 
+/** `--sip-server` and `--http-server` replace the saved servers as a pair, which is the only way to remove one. */
+export function droppedServerWarnings(before: Site | undefined, { setUp }: Site): string[] {
+  return protocols.flatMap((protocol) => {
+    const old = before?.setUp.servers[protocol];
+    if (old === undefined || setUp.servers[protocol] !== undefined) return [];
+    return `the site no longer has the ${protocol.toUpperCase()} server ${old} and its listeners; to keep them, repeat the command with --${protocol}-server ${old}`;
+  });
+}
+
 function layoutOf({ application, instances: section }: Record<string, unknown>): Servers {
   return {
     remote: section === undefined ? undefined : protocolsOf(section),
