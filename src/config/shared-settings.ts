@@ -29,6 +29,10 @@ const sharedParts: Readonly<Record<string, (shown: Shown) => string[]>> = {
     sip.listeners.flatMap(({ transport, media }) =>
       media === undefined ? [] : `${transport} ${media}`,
     ),
+  'sip.listeners[].mediaOptions': ({ sip }) =>
+    sip.listeners.flatMap(({ mediaOptions }, at) =>
+      mediaOptions === undefined ? [] : `${at} ${JSON.stringify(mediaOptions)}`,
+    ),
 };
 
 /** The paths of a trunk's TLS files, and the address by which it knows a host, may differ between hosts. */

@@ -4,9 +4,12 @@ import { answerOf } from '../cluster/messages/index.ts';
 import type { PeerReport } from '../diagnostics/overview/report.ts';
 import { Engines, type EngineStatus } from '../media/engines.ts';
 import { countSilence } from '../media/quality.ts';
+import { Releases } from '../media/releases.ts';
+import { SessionNotes } from '../media/session-notes.ts';
 import { Sessions } from '../media/sessions.ts';
 import type { SipEvents } from '../sip-proxy/events.ts';
 import { Anchoring } from '../sip-proxy/media/anchoring.ts';
+import { keysOf } from '../sip-proxy/media/plan.ts';
 import type { Pipeline } from '../sip-proxy/pipeline.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import type { FeatureStates, SipFeature, StateAge } from './sip-feature.ts';
@@ -23,8 +26,9 @@ export class MediaService implements SipFeature {
   readonly observers: readonly Partial<SipEvents>[];
   readonly #node: ClusterNode;
   readonly #log: LimitedLog;
+  readonly #notes: SessionNotes;
   #pipeline: Pipeline | undefined;
-  /** Undefined until engines are configured. It outlasts their removal, because their calls go on. */
+  /** Undefined until a peer has engines. It outlasts their removal, because their calls go on. */
   #anchoring: Anchoring | undefined;
   #cookieSeed: string | undefined;
   #cookieCount = 0;
@@ -38,7 +42,9 @@ export class MediaService implements SipFeature {
       ...{ clock, counters, tables, log: this.#log, guard: this.#guard },
       send: (address, datagram) => world.sip.sendToEngine?.(address, datagram),
       newCookie: () => this.#newCookie(),
+      published: () => this.#startAnchoring(),
     });
+    this.#notes = new SessionNotes(tables, counters);
     this.observers = [
       { mediaEnded: (_bye, found) => countSilence(found, clock.unixMs(), counters) },
     ];
@@ -81,27 +87,36 @@ export class MediaService implements SipFeature {
 
   reload(): void {
     if (this.#pipeline === undefined) return;
-    const { engines } = this;
-    const { options, waiting } = this.#pipeline;
-    const { config, world } = this.#node;
-    engines.configure(config.media);
-    if (!engines.isConfigured || this.#anchoring !== undefined) return;
-    const sessions = new Sessions({
-      engines,
-      counters: world.counters,
-      log: this.#log,
-      unixMs: world.clock.unixMs,
-    });
-    options.media = this.#anchoring = new Anchoring(
-      { options, engines, sessions },
-      this.#log,
-      waiting,
+    const { media, trunks, sip } = this.#node.config;
+    const interfaces = [...trunks, ...sip.listeners].flatMap(
+      (it) => it.mediaOptions?.interface ?? [],
     );
+    this.engines.configure(media, interfaces);
+    this.#startAnchoring();
   }
 
   stop(): void {
     this.engines.stop();
     this.#anchoring?.unanswered.stop();
+  }
+
+  #startAnchoring(): void {
+    const [{ engines }, pipeline, notes, log] = [this, this.#pipeline, this.#notes, this.#log];
+    if (pipeline === undefined || this.#anchoring !== undefined || !engines.isInUse) return;
+    const { options, waiting } = pipeline;
+    const { counters, clock } = this.#node.world;
+    const sessions = new Sessions({
+      ...{ engines, notes, counters, log },
+      circumstancesOf: (session) => ({
+        options: keysOf(session, options).mediaOptions ?? {},
+        addsTlsId: options.view().level >= featureLevels.mediaTables,
+        unixMs: clock.unixMs(),
+      }),
+    });
+    const releases = new Releases(engines, notes);
+    const parts = { options, engines, sessions, notes, releases, log };
+    options.media = this.#anchoring = new Anchoring(parts, waiting);
+    pipeline.reload();
   }
 
   /** An engine has one cache for the cookies of all its clients, so they must differ between processes and their runs. */

@@ -1,15 +1,10 @@
+import type { MediaOptions } from '../base/media-profile.ts';
 import type { MediaSettings } from './engines.ts';
-import { commonFlags, offerFlags } from './flags.ts';
-import { bytesOf, listOf, textOf, type Dictionary } from './ng-codec.ts';
-import {
-  engineTag,
-  labelText,
-  otherSide,
-  type Label,
-  type Session,
-  type SessionState,
-  type Side,
-} from './session.ts';
+import { combined, operatorFlags, receiverFlags, senderFlags, type FlagSet } from './flags.ts';
+import { bytesOf, type Dictionary } from './ng-codec.ts';
+import { withHiddenDirections, withStreamIds, withTlsId, withVersionStep } from './sdp-edits.ts';
+import { engineTag, labelText, otherSide, type Label, type Session, type Side } from './session.ts';
+import type { Transport } from './transport.ts';
 
 /** An SDP on its way through a session. */
 export interface Description {
@@ -18,89 +13,68 @@ export interface Description {
   readonly session: Session;
   readonly sdp: string;
   readonly from: Side;
-  readonly label: Label;
+  /** Undefined keeps the sender's label. */
+  readonly label: Label | undefined;
   readonly cookie: string;
   /** Whether the receiver may have had an earlier SDP. */
   readonly isLater: boolean;
 }
 
+/** What a command depends on besides its SDP. */
+export interface Circumstances {
+  readonly settings: MediaSettings;
+  /** The options of the party outside. */
+  readonly options: MediaOptions;
+  readonly receiver: Transport;
+  readonly canBundle: boolean;
+  /** False while the cluster has an older peer, whose SDP without that attribute would restart DTLS. */
+  readonly addsTlsId: boolean;
+  readonly unixMs: number;
+}
+
 /**
- * Builds the command `offer` or `answer`. In both, `from-tag` names the party that has made the offer.
- * @param state the session at its engine, unless the command creates it
+ * Builds the command `offer` or `answer`. In both, `from-tag` names the party that has made the offer. An offer has all
+ * that the engine needs to create the session, so it also serves an engine that does not know the call.
  */
-export function commandOf(
-  description: Description,
-  state: SessionState | undefined,
-  { interfaces, followSource }: MediaSettings,
-  unixMs: number,
-): Dictionary {
+export function commandOf(description: Description, circumstances: Circumstances): Dictionary {
   const { type, callId, session, from, label, isLater } = description;
-  const to = otherSide[from];
-  const [senderTag, receiverTag] = [engineTag(session, from), engineTag(session, to)];
-  const sdp = isLater ? withLaterVersion(description.sdp, unixMs) : description.sdp;
-  const common = { command: type, 'call-id': bytesOf(callId), label: labelText(label) };
-  if (type === 'answer')
-    return {
-      ...common,
-      ...commonFlags(followSource),
-      'from-tag': receiverTag,
-      'to-tag': senderTag,
-      sdp: bytesOf(sdp),
-    };
-  const isUnanswered = state?.labels[to].party === '';
-  const flags = offerFlags(
-    session[to],
-    session.isV6[to],
-    state === undefined || isUnanswered ? [] : state.medias[to],
-    followSource,
-  );
-  const hidden = state !== undefined && isLater ? withHiddenDirections(sdp) : sdp;
+  const { settings, options, addsTlsId, unixMs } = circumstances;
+  const { followSource = false } = settings;
+  // After a move, the version must exceed those of the former engine, or the receiver would ignore the new address
+  // (RFC 3264 section 8). The clock supplies a step that grows with each move.
+  const stepped = isLater
+    ? withVersionStep(description.sdp, Math.floor(unixMs / 1_000) % 2 ** 24)
+    : description.sdp;
+  const sdp = addsTlsId ? withTlsId(stepped) : stepped;
+  const [senderTag, receiverTag] = [engineTag(session, from), engineTag(session, otherSide[from])];
   return {
-    ...common,
-    ...flags,
-    ...(hidden !== sdp && { flags: [...listOf(flags['flags']), 'original-sendrecv'] }),
-    'from-tag': senderTag,
-    // An engine that has not learned this tag yet would open a further branch for it.
-    'to-tag': isUnanswered ? undefined : receiverTag,
-    sdp: bytesOf(session[to] === 'webrtc' ? withStreamIds(hidden) : hidden),
-    direction: interfaces && [interfaces[from], interfaces[to]],
+    ...combined(
+      senderFlags({ followSource, ...(from === 'outside' && options) }),
+      type === 'offer'
+        ? offerOf({ ...description, sdp }, circumstances)
+        : { flags: [], sdp: bytesOf(sdp), 'from-tag': receiverTag, 'to-tag': senderTag },
+      operatorFlags(options.flags),
+    ),
+    command: type,
+    'call-id': bytesOf(callId),
+    label: label && labelText(label, session),
   };
 }
 
-/** Returns the SDP in the reply to such a command, or an empty string after an error. */
-export function sdpIn(reply: Dictionary): string {
-  return textOf(reply['sdp']).replaceAll(/^a=x-offered-/gmu, 'a=');
-}
-
-/**
- * A rejected offer must leave the session as it was (RFC 3261 section 14.1), but the engine would stop the media as soon as it
- * saw a hold. It therefore learns the direction only from the answer.
- */
-function withHiddenDirections(sdp: string): string {
-  return sdp.replaceAll(/^a=(?=(?:sendonly|recvonly|inactive)$)/gmu, 'a=x-offered-');
-}
-
-/**
- * A browser rejects an offer that changes the `a=mid` of a stream, and a new engine does not know the former ones. Browsers
- * number their streams from 0 and the engine from 1, so the peer numbers them as a browser does.
- */
-function withStreamIds(sdp: string): string {
-  if (/^a=mid:/mu.test(sdp)) return sdp;
-  let index = 0;
-  return sdp.replaceAll(
-    /^m=.*\r?\n(?:[icbk]=.*\r?\n)*/gmu,
-    (head) => `${head}a=mid:${index++}\r\n`,
-  );
-}
-
-/**
- * An engine counts the versions from the first SDP that it sees. After a move, that version must exceed those of the former
- * engine, or the receiver would ignore the new address (RFC 3264 section 8). The clock supplies a step that grows with each move.
- */
-function withLaterVersion(sdp: string, unixMs: number): string {
-  const step = BigInt(Math.floor(unixMs / 1_000) % 2 ** 24);
-  return sdp.replace(
-    /^(o=\S+ \S+ )(\d{1,19}) /mu,
-    (_, before: string, version: string) => `${before}${BigInt(version) + step} `,
-  );
+function offerOf(description: Description, circumstances: Circumstances): FlagSet {
+  const { session, sdp, from, isLater } = description;
+  const to = otherSide[from];
+  const { settings, options, receiver, canBundle } = circumstances;
+  const hidden = isLater ? withHiddenDirections(sdp) : sdp;
+  const { interfaces } = settings;
+  const names = interfaces && { ...interfaces, outside: options.interface ?? interfaces.outside };
+  const hasOfferedFirst = (to === session.callerSide) === (session.callerTransport !== '');
+  return combined(receiverFlags(receiver, canBundle), {
+    flags: hidden === sdp ? [] : ['original-sendrecv'],
+    sdp: bytesOf(receiver.keys === 'dtls' ? withStreamIds(hidden) : hidden),
+    direction: names && [names[from], names[to]],
+    'from-tag': engineTag(session, from),
+    // An engine that has missed the first answer does not know its sender's tag, and would open a further branch for it.
+    'to-tag': hasOfferedFirst ? engineTag(session, to) : undefined,
+  });
 }

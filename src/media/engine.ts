@@ -1,7 +1,9 @@
 import type { Log } from '../base/log.ts';
+import type { MediaSettings } from './engines.ts';
 import { mediaLimits } from './limits.ts';
 import { NgClient, type NgClientParts, type NgResult } from './ng-client.ts';
 import { dictionaryOf, listOf, numberOf, textOf, type Dictionary } from './ng-codec.ts';
+import { makeTrialCall } from './trial-call.ts';
 
 export interface EngineParts extends NgClientParts {
   readonly log: Log<'info' | 'warn'>;
@@ -26,14 +28,25 @@ export class Engine {
   state: 'unknown' | 'up' | 'down' = 'unknown';
   cause: string | undefined;
   statistics: EngineStatistics | undefined;
+  /** The reason for which the engine has rejected the latest trial call. It still serves the calls that it has. */
+  rejection: string | undefined;
+  /** Undefined until a trial call has succeeded. */
+  canBundle: boolean | undefined;
   readonly #parts: EngineParts;
   #statisticsDueMs = -Infinity;
+  #lostStatistics = 0;
+  #trialDueMs = -Infinity;
 
   constructor(name: string, address: string, parts: EngineParts) {
     this.name = name;
     this.address = address;
     this.client = new NgClient(parts);
     this.#parts = parts;
+  }
+
+  /** Whether small replies arrive and large ones do not, as on a network that drops IP fragments. */
+  get losesFragments(): boolean {
+    return this.#lostStatistics >= mediaLimits.lostStatisticsMin;
   }
 
   /** @param cookie set if the engine must execute the command only once, whichever peers send it */
@@ -46,7 +59,8 @@ export class Engine {
     this.client.send(cookie ?? this.#parts.newCookie(), command, timeoutMs, done);
   }
 
-  probe(): void {
+  /** @param trial the settings for a trial call, if the engine is meant to take new calls */
+  probe(trial: MediaSettings | undefined): void {
     const { name: engine, address } = this;
     // An engine that is too slow for new calls must not return to them.
     const timeoutMs = this.state === 'down' ? mediaLimits.nextEngineMs : mediaLimits.pingMs;
@@ -56,7 +70,13 @@ export class Engine {
       this.state = 'up';
       this.cause = undefined;
       this.#queryStatistics();
+      if (trial !== undefined) this.#makeTrialCall(trial);
     });
+  }
+
+  /** Brings the next trial call forward. It shows whether an error concerns one call or all. */
+  suspect(): void {
+    if (this.rejection === undefined) this.#trialDueMs = -Infinity;
   }
 
   failed(failure: keyof typeof causes): void {
@@ -69,6 +89,28 @@ export class Engine {
       );
     this.state = 'down';
     this.statistics = undefined;
+    // It may return with another configuration or version.
+    this.rejection = this.canBundle = undefined;
+    this.#trialDueMs = -Infinity;
+    if (!this.losesFragments) this.#lostStatistics = 0;
+  }
+
+  #makeTrialCall(settings: MediaSettings): void {
+    const { clock, log, newCookie } = this.#parts;
+    if (clock.now() < this.#trialDueMs) return;
+    this.#trialDueMs = clock.now() + mediaLimits.trialMs;
+    const [send, callId] = [this.send.bind(this), `sailring-trial-${newCookie()}`];
+    makeTrialCall(send, callId, settings, this.canBundle !== false, (trial) => {
+      if (trial === undefined) return;
+      const { rejection: reason, canBundle } = trial;
+      if (reason !== undefined && this.rejection === undefined)
+        log.warn(
+          { engine: this.name, reason },
+          "a media engine rejects calls; see rtpengine's log",
+        );
+      if (reason === undefined) this.canBundle = canBundle;
+      this.rejection = reason;
+    });
   }
 
   #queryStatistics(): void {
@@ -77,6 +119,7 @@ export class Engine {
     this.#statisticsDueMs = nowMs + mediaLimits.statisticsMs - mediaLimits.tickMs;
     this.send({ command: 'statistics' }, mediaLimits.pingMs, (result) => {
       this.statistics = typeof result === 'string' ? undefined : readStatistics(result);
+      this.#lostStatistics = result === 'timeout' ? this.#lostStatistics + 1 : 0;
     });
   }
 }

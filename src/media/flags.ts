@@ -1,23 +1,13 @@
-import type { MediaProfile } from '../base/media-profile.ts';
-import { dictionaryOf, listOf, textOf, type Dictionary } from './ng-codec.ts';
+import type { MediaOptions } from '../base/media-profile.ts';
+import type { Transport } from './transport.ts';
 
-/*
- * Translates a media profile into rtpengine's flags. The flags of an offer describe the party that receives it. An
- * answer needs none of them, because the engine answers each offer in kind.
- */
+/* Translates what is known about the two parties into rtpengine's flags. */
 
-interface Transport {
-  readonly protocol: string;
-  readonly keys: 'none' | 'sdes' | 'dtls';
-  readonly hasIce: boolean;
-  readonly hasRtcpMux: boolean;
+/** Members of a command. The members of `flags` are combined, whereas a later set replaces any other member. */
+export interface FlagSet {
+  readonly flags: readonly string[];
+  readonly [member: string]: unknown;
 }
-
-const transports: Readonly<Record<MediaProfile, Transport>> = {
-  rtp: { protocol: 'RTP/AVP', keys: 'none', hasIce: false, hasRtcpMux: false },
-  srtp: { protocol: 'RTP/SAVP', keys: 'sdes', hasIce: false, hasRtcpMux: false },
-  webrtc: { protocol: 'UDP/TLS/RTP/SAVPF', keys: 'dtls', hasIce: true, hasRtcpMux: true },
-};
 
 /** By default rtpengine offers twelve suites, which fill a datagram and include two without encryption. */
 const unwantedSuites = [
@@ -31,64 +21,53 @@ const unwantedSuites = [
 const keyFlags = { none: {}, sdes: { DTLS: 'off', SDES: unwantedSuites }, dtls: { SDES: ['off'] } };
 
 /**
+ * Returns the flags that describe the sender of an SDP.
+ *
  * With `port-latching`, a party keeps its port when another fork answers or when its re-INVITE is rejected.
  * `allow-asymmetric-codecs` keeps a codec that the answer gives another payload type (RFC 3264 section 6.1).
- * `strict-source` keeps a third party from injecting media once the engine has learned the party's address.
+ * Without `media-handover`, the engine keeps sending to the source that it has learned, so no stranger gets the stream.
  */
-export function commonFlags(followSource = false): { replace: string[]; flags: string[] } {
-  const source = followSource ? 'media-handover' : 'strict-source';
+export function senderFlags({ asymmetric, followSource }: MediaOptions): FlagSet {
   return {
     replace: ['origin', 'session-connection', 'sdp-version'],
-    flags: ['trust-address', 'port-latching', 'allow-asymmetric-codecs', source],
+    flags: [
+      ...['trust-address', 'port-latching', 'allow-asymmetric-codecs'],
+      ...(asymmetric === true ? ['asymmetric'] : []),
+      ...(followSource === true ? ['media-handover'] : []),
+    ],
   };
 }
 
 /**
- * @param medias the receiver's streams, if it has sent an SDP. A later offer keeps what they have negotiated, because a
- *   phone may differ from its profile, for example by using ICE with plain RTP.
+ * Returns the flags that describe the receiver of an offer. An answer needs none, because the engine answers in kind.
+ * @param canBundle whether the engine knows BUNDLE (RFC 9143)
  */
-export function offerFlags(
-  profile: MediaProfile,
-  isV6: boolean,
-  medias: readonly Dictionary[],
-  followSource: boolean | undefined,
-): Dictionary {
-  const common = commonFlags(followSource);
-  const streams = medias.filter(({ protocol }) => textOf(protocol).includes('RTP/'));
-  // A phone may have offered RTP and SRTP as two streams, of which one was rejected.
-  const media = streams.find(hasPort) ?? streams[0];
-  const { protocol, keys, hasIce, hasRtcpMux } = media ? transportOf(media) : transports[profile];
-  const family = textOf(dictionaryOf(listOf(media?.['streams'])[0])['family']);
+export function receiverFlags(transport: Transport, canBundle: boolean): FlagSet {
+  const { protocol, keys, hasIce, hasRtcpMux, isV6 } = transport;
   return {
-    ...common,
     ...keyFlags[keys],
+    // With optional SRTP, a plain protocol has keys (RFC 8643).
+    ...(keys !== 'none' && !protocol.includes('SAVP') && { OSRTP: ['offer'] }),
+    ...(canBundle && { bundle: keys === 'dtls' && hasIce ? ['accept', 'offer'] : ['accept'] }),
     // A browser rejects a stream without an identifier (RFC 8829 section 5.2.1).
-    ...(keys === 'dtls' && { flags: [...common.flags, 'generate-mid'] }),
+    flags: keys === 'dtls' ? ['generate-mid'] : [],
     'transport-protocol': protocol,
     ICE: hasIce ? 'force' : 'remove',
     'rtcp-mux': hasRtcpMux ? ['require', 'accept'] : ['demux'],
-    'address-family': (family === '' ? isV6 : family === 'IPv6') ? 'IP6' : 'IP4',
+    'address-family': isV6 ? 'IP6' : 'IP4',
   };
 }
 
-function hasPort({ streams }: Dictionary): boolean {
-  return Boolean(dictionaryOf(listOf(streams)[0])['local port']);
+/** Reads `mediaOptions.flags` as Kamailio reads them: `NAME=VALUE` is a member of the command, unless it names a codec. */
+export function operatorFlags(written: readonly string[] = []): FlagSet {
+  const all = written.map((flag) => flag.replace(/^(codec-\w+|transcode)=/u, '$1-'));
+  const members = all.flatMap((flag) => {
+    const [, name, value] = /^([\w-]+)=(.*)/u.exec(flag) ?? [];
+    return name === undefined ? [] : [[name, value] as const];
+  });
+  return { ...Object.fromEntries(members), flags: all.filter((flag) => !/^[\w-]+=/u.test(flag)) };
 }
 
-function transportOf(media: Dictionary): Transport {
-  const flags = listOf(media['flags']).map(textOf);
-  const protocol = textOf(media['protocol']);
-  const keys = flags.includes('DTLS-SRTP') ? 'dtls' : 'sdes';
-  return {
-    protocol,
-    keys: protocol.includes('SAVP') ? keys : 'none',
-    hasIce: flags.includes('ICE'),
-    hasRtcpMux: flags.includes('rtcp-mux'),
-  };
-}
-
-/** Returns the profile of the party that has written an SDP. */
-export function profileOf(sdp: string): MediaProfile {
-  if (!/^m=\S+ [1-9]\S* \S*SAVP/mu.test(sdp)) return 'rtp';
-  return /^a=fingerprint:/mu.test(sdp) ? 'webrtc' : 'srtp';
+export function combined(...sets: readonly FlagSet[]): FlagSet {
+  return sets.reduce((all, set) => ({ ...all, ...set, flags: [...all.flags, ...set.flags] }));
 }

@@ -2,6 +2,7 @@
 export const mediaLimits = {
   enginesMax: 64,
   weightMax: 1_000,
+  flagsMax: 64,
   /** The size of an SDP that is relayed. The engine's reply is larger, and must fit in one datagram. */
   sdpBytesMax: 32_768,
   /** The number of commands that may wait for one engine. A further one fails as if the engine were silent. */
@@ -10,7 +11,7 @@ export const mediaLimits = {
   tickMs: 100,
   /** The time after which a new call moves to the next engine. */
   nextEngineMs: 500,
-  /** The number of engines that get the offer of one call. */
+  /** The number of silent engines that one SDP waits for. Any number of engines may reject it. */
   attemptsMax: 3,
   /** The wait for the last engine that may take an offer, and for the engine of a running call before the call moves. */
   offerMs: 2_000,
@@ -26,6 +27,17 @@ export const mediaLimits = {
   pingMs: 1_000,
   /** The interval at which an engine is queried for its sessions and interfaces. */
   statisticsMs: 2_000,
+  /** The number of these queries in a row that an engine which answers pings must miss to show that fragments are lost. */
+  lostStatisticsMin: 3,
+  /** The interval of the trial calls. An error brings the next one forward. */
+  trialMs: 10_000,
+  /** The bound of the number that is added to the version of a call's first SDP. */
+  versionStepMax: 4_096,
+  /** The number of calls that have moved or changed their transport, and the time for which that is remembered. */
+  notesMax: 65_536,
+  noteMs: 86_400_000,
+  /** The time for which the address of an engine stays known after the last peer has removed it. */
+  publishedMs: 86_400_000,
   /** The time for which a drain by command lasts. */
   drainMs: 365 * 86_400_000,
   /** The time without a reply after which the name of an engine is resolved again. */

@@ -40,6 +40,11 @@ export function textOf(value: unknown): string {
   return value instanceof Uint8Array ? Buffer.from(value).toString('latin1') : '';
 }
 
+/** Returns the reason in a reply that reports an error. */
+export function errorOf(reply: Dictionary): string {
+  return textOf(reply['error-reason']).slice(0, 200);
+}
+
 export function bytesOf(latin1: string): Buffer {
   return Buffer.from(latin1, 'latin1');
 }

@@ -1,6 +1,6 @@
 import type { Counters } from '../base/counters.ts';
 import { dictionaryOf, listOf, numberOf, textOf, type Dictionary } from './ng-codec.ts';
-import { isConfirmed, otherSide, type SessionState, type Side } from './session.ts';
+import { isConfirmed, otherSide, sides, type SessionState, type Side } from './session.ts';
 
 /* Reads the audio quality of a session from the engine's reply to `query`. */
 
@@ -9,7 +9,7 @@ export interface Quality {
   readonly packetLossPercent: number | undefined;
   readonly jitterMs: number | undefined;
   readonly mos: number | undefined;
-  /** The party from which the engine has never received audio. */
+  /** The party from which the engine has never received audio, or whose packets it has dropped. */
   readonly silent: 'caller' | 'callee' | 'both' | undefined;
 }
 
@@ -19,12 +19,15 @@ const startSeconds = 5;
 /** A party that sends more packets than this is not only sending RTCP. */
 const rtcpPerSecondMax = 2;
 
-const sides = ['outside', 'inside'] as const;
+/** This many packets are 5 s of audio. A few packets are also dropped when keys change. */
+const droppedPacketsMax = 250;
 
 export function qualityOf(state: SessionState, unixMs: number): Quality {
   const sources = dictionaryOf(state.reply['SSRC']);
   const streams = sides.flatMap((side) => audioOf(state, side)).flatMap(streamsOf);
-  const figures = streams.map(({ SSRC }) => {
+  const figures = streams.map((stream) => {
+    // rtpengine 12 lists the sources of a stream, with the latest one first.
+    const { SSRC = stream['SSRC'] } = dictionaryOf(listOf(stream['ingress SSRCs'])[0]);
     const average = dictionaryOf(dictionaryOf(sources[String(SSRC)])['average MOS']);
     const tenths = numberOf(average['MOS']) ?? 0;
     return {
@@ -61,7 +64,7 @@ export function countSilence(state: SessionState, unixMs: number, counters: Coun
   if (side !== undefined) counters.count('media_silent', further === undefined ? side : 'both');
 }
 
-/** Lists the sides that have sent no audio, although both have agreed to send and have had the time. */
+/** Lists the sides whose audio has not passed the engine, although both have agreed to send and have had the time. */
 function silentSides(state: SessionState, unixMs: number): Side[] {
   const audio = sides.flatMap((side) => audioOf(state, side));
   if (!isConfirmed(state) || audio.length < sides.length || !audio.every(isTwoWay)) return [];
@@ -73,8 +76,9 @@ function silentSides(state: SessionState, unixMs: number): Side[] {
     nowSeconds - (numberOf(state.reply[member]) ?? Infinity);
   if (secondsSince('last signal') < startSeconds) return [];
   const hasSent = (media: Dictionary): boolean => {
-    const packets = numberOf(dictionaryOf(streamsOf(media)[0]?.['stats'])['packets']) ?? 0;
-    return hasCodec(media) || packets > rtcpPerSecondMax * secondsSince('created');
+    const { packets, errors } = dictionaryOf(streamsOf(media)[0]?.['stats']);
+    if ((numberOf(errors) ?? 0) > droppedPacketsMax) return false;
+    return hasCodec(media) || (numberOf(packets) ?? 0) > rtcpPerSecondMax * secondsSince('created');
   };
   return sides.filter((side) => !audioOf(state, side).some(hasSent));
 }

@@ -1,14 +1,17 @@
 import type { MediaProfile } from '../base/media-profile.ts';
 import { dictionaryOf, listOf, textOf, type Dictionary } from './ng-codec.ts';
+import type { TransportCode } from './transport.ts';
 
 /** The side of a party: clients and carriers are outside, and the cluster's servers are inside. */
 export type Side = 'outside' | 'inside';
+
+export const sides = ['outside', 'inside'] as const;
 
 export const otherSide = { outside: 'inside', inside: 'outside' } as const;
 
 /**
  * The media path that one INVITE opens between the two sides. The engine knows it by the Call-ID and two tags of our own,
- * which contain all these members. The branches of a forking server thus get separate ports, and ending one cannot end another.
+ * which contain its name. The branches of a forking server thus get separate ports, and ending one cannot end another.
  */
 export interface Session extends Readonly<Record<Side, MediaProfile>> {
   /** A hash of the INVITE's transaction. */
@@ -17,6 +20,11 @@ export interface Session extends Readonly<Record<Side, MediaProfile>> {
   readonly caller: string;
   readonly callerSide: Side;
   readonly isV6: Readonly<Record<Side, boolean>>;
+  /** The details follow, which are not part of the name. The transport is empty if the INVITE had no offer. */
+  readonly callerTransport: TransportCode;
+  /** The flow name of the listener and the name of the trunk of the party outside. Each is empty unless it has media keys. */
+  readonly listener: string;
+  readonly trunk: string;
 }
 
 /** What the peers have recorded about the party on one side, in the label of its tag. */
@@ -27,14 +35,14 @@ export interface Label {
   readonly isFinal: boolean;
   /** The RSeq and CSeq of the reliable provisional response that has carried the party's latest offer, if one has. */
   readonly offeredIn: string;
-  /** The party to which a request has carried the latest offer. A session that has just moved has no other record of it. */
-  readonly offeredTo: string;
 }
 
 /** A session as an engine reports it. */
 export interface SessionState {
   readonly session: Session;
   readonly labels: Readonly<Record<Side, Label>>;
+  /** The sides whose tags the engine knows. It learns that of an answerer with the first answer. */
+  readonly knownSides: readonly Side[];
   /** The engine's description of the media streams of each side. */
   readonly medias: Readonly<Record<Side, readonly Dictionary[]>>;
   readonly reply: Dictionary;
@@ -47,9 +55,16 @@ export function sessionName({ id, caller, callerSide, outside, inside, isV6 }: S
   return `${id}${caller}${callerSide[0]}${outside[0]}${inside[0]}${families}`;
 }
 
-export function readSessionName(name: string): Session | undefined {
+export function sessionDetails({ callerTransport, listener, trunk }: Session): string {
+  return `${callerTransport}~${listener}~${trunk}`.replace(/~+$/u, '');
+}
+
+/** @param details is empty for a session that a peer of 0.4.0 has opened */
+export function readSession(name: string, details = ''): Session | undefined {
   if (!/^[0-9a-v]{14}[io][rsw]{2}[0-3]$/u.test(name)) return undefined;
+  const [callerTransport = '', listener = '', trunk = ''] = details.split('~');
   return {
+    ...{ callerTransport, listener, trunk },
     id: name.slice(0, 8),
     caller: name.slice(8, 14),
     callerSide: name[14] === 'i' ? 'inside' : 'outside',
@@ -63,8 +78,9 @@ export function engineTag(session: Session, side: Side): string {
   return `${sessionName(session)}-${side}`;
 }
 
-export function labelText({ party, isFinal, offeredIn, offeredTo }: Label): string {
-  return `${party}/${isFinal ? 'final' : 'early'}/${offeredIn}/${offeredTo}`;
+/** Peers of 0.4.0 use the fourth field. The details serve a request that does not bring our Route. */
+export function labelText({ party, isFinal, offeredIn }: Label, session: Session): string {
+  return `${party}/${isFinal ? 'final' : 'early'}/${offeredIn}//${sessionDetails(session)}`;
 }
 
 /** Returns our sessions in the reply to a `query`. */
@@ -72,7 +88,12 @@ export function sessionsIn(reply: Dictionary): SessionState[] {
   const tags = dictionaryOf(reply['tags']);
   const names = new Set(Object.keys(tags).map((tag) => tag.replace(/-(?:out|in)side$/u, '')));
   return [...names].flatMap((name) => {
-    const session = readSessionName(name);
+    const details = sides.map((side) =>
+      textOf(dictionaryOf(tags[`${name}-${side}`])['label'])
+        .split('/')
+        .at(4),
+    );
+    const session = readSession(name, details.find(Boolean));
     if (session === undefined) return [];
     const bySide = <Value>(read: (party: Dictionary) => Value): Record<Side, Value> => ({
       outside: read(dictionaryOf(tags[engineTag(session, 'outside')])),
@@ -82,6 +103,7 @@ export function sessionsIn(reply: Dictionary): SessionState[] {
     return {
       session,
       labels,
+      knownSides: sides.filter((side) => engineTag(session, side) in tags),
       medias: bySide(({ medias }) => listOf(medias).map(dictionaryOf)),
       reply,
     };
@@ -89,12 +111,17 @@ export function sessionsIn(reply: Dictionary): SessionState[] {
 }
 
 function readLabel(text: string): Label {
-  const [party = '', stage, offeredIn = '', offeredTo = ''] = text.split('/');
-  return { party, isFinal: stage === 'final', offeredIn, offeredTo };
+  const [party = '', stage, offeredIn = ''] = text.split('/');
+  return { party, isFinal: stage === 'final', offeredIn };
 }
 
 export function isConfirmed({ labels }: SessionState): boolean {
   return labels.outside.isFinal || labels.inside.isFinal;
+}
+
+/** Whether an in-dialog offer, which has no label, has created a session that no answer has completed. */
+export function isOrphan({ labels, knownSides }: SessionState): boolean {
+  return knownSides.length < sides.length && sides.every((side) => labels[side].party === '');
 }
 
 /** Returns the party of the callee whose media the session carries, or an empty string if none has sent an SDP. */

@@ -1,4 +1,4 @@
-import type { MediaSetting } from '../base/media-profile.ts';
+import type { MediaKeys } from '../base/media-profile.ts';
 import { uriParameter, type RouteUri } from '../sip/index.ts';
 import type { FlowId, SipTransport } from './flows/flow-id.ts';
 
@@ -14,7 +14,7 @@ export type ListenerType = 'default' | 'internal' | 'external';
  * The addresses under which a listener appears in SIP messages. All messages received at a listener share one such
  * object.
  */
-export interface ListenerNames {
+export interface ListenerNames extends MediaKeys {
   readonly type: ListenerType;
   /** The transport that clients use. It is TLS even if TLS is terminated in front of the listener. */
   readonly transport: SipTransport;
@@ -28,7 +28,6 @@ export interface ListenerNames {
   readonly name?: string;
   /** Whether the listener rejects requests that come from neither a trunk nor a server. */
   readonly trunksOnly?: boolean;
-  readonly media?: MediaSetting;
   /** Whether the socket uses IPv6. */
   readonly isV6: boolean;
   /** The prefix of the listener's flow IDs; omitted for the sockets that face applications. */

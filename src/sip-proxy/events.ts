@@ -1,5 +1,5 @@
 import type { RequestCounts } from '../base/request-counts.ts';
-import type { Found } from '../media/sessions.ts';
+import type { Found } from '../media/queries.ts';
 import type { Located } from '../routing/locate.ts';
 import {
   hash64,

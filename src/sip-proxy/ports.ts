@@ -14,7 +14,7 @@ import type { BoundedCache } from '../base/bounded-cache.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { ResponseTarget, SipDestination, SipTarget } from './sip-target.ts';
 import type { SipRequest } from './request.ts';
-import type { Outcome } from './stage.ts';
+import type { Outcome, SipResponse } from './stage.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import type { Shedding } from '../overload/shedding.ts';
 import type { SipEvents } from './events.ts';
@@ -178,6 +178,8 @@ export interface TrackedCalls {
 /** See `media/anchoring.ts`. */
 export interface MediaAnchoring {
   request(request: SipRequest): Outcome<SipRequest>;
+  /** Sees a response at the peer that has received it. */
+  received(response: SipResponse): SipResponse;
   /** Handles a verified response that is about to leave the cluster's path. `forward` is called at once or later. */
   response(response: SipMessage, forward: (response: SipMessage) => void): void;
 }

@@ -65,7 +65,12 @@ export function listStages(
     translationStage(options),
     trunkLimitStage(options, services.trunkAdmission),
     // Responses are anchored on their return path, once it is certain that they are forwarded.
-    media && { name: 'media', waitsFor: mediaWait, request: (request) => media.request(request) },
+    media && {
+      name: 'media',
+      waitsFor: mediaWait,
+      request: (request) => media.request(request),
+      response: (response) => media.received(response),
+    },
 
     // These stages match a message with the state of its transaction.
     {

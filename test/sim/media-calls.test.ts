@@ -209,7 +209,7 @@ describe('the session of an INVITE', () => {
 describe('an `ma` parameter has no effect on the engines', () => {
   const forgeries: Record<string, (own: string, other: string) => string> = {
     'with a wrong signature': (own) => own.replace(/^[^~]+/u, 'AAAAAAAAAAA'),
-    'with another profile': (own) => own.replace(/rr0$/u, 'rs0'),
+    'with another profile': (own) => own.replace(/rr0~/u, 'rs0~'),
     'of another call': (_, other) => other,
     'that is malformed': () => '~~!~',
   };

@@ -80,10 +80,13 @@ const engineStatus = z.object({
   weight: count,
   state: z.enum(['unknown', 'up', 'down']),
   cause: text.exactOptional().describe('why it is down'),
+  isRejecting: z.literal(true).exactOptional().describe('it replies, but rejects a trial call'),
+  losesFragments: z.literal(true).exactOptional().describe('its large replies do not arrive'),
+  canBundle: z.boolean().exactOptional().describe('whether it supports BUNDLE'),
   isDraining: z.boolean().describe('by command, or because its weight is 0'),
   calls: count.exactOptional(),
   freePorts: count.exactOptional(),
-  missingInterfaces: texts.exactOptional().describe('the names in media.interfaces that it lacks'),
+  missingInterfaces: texts.exactOptional().describe('the configured interfaces that it lacks'),
 });
 
 const rules = z.object({

@@ -9,7 +9,10 @@ type Reported = EngineReport & { readonly peer: string };
 const downAdvice =
   'Check that rtpengine runs, that its listen-ng address is the one in media.engines, and that the firewall admits all peers.';
 
-/** Combines the health checks of all peers. A media engine is down only if no peer gets a reply from it. */
+const rejectingAdvice =
+  'Check max-sessions, the port range, and that the host has each address under "interface" in rtpengine.conf. Behind one-to-one NAT, write NAME/LOCAL!PUBLIC.';
+
+/** Combines the health checks of all peers. A media engine is down only if no peer gets a call through it. */
 export function judgeEngines(peers: readonly JudgedPeer[]): {
   readonly rows: EngineOverview[];
   readonly problems: Problem[];
@@ -30,7 +33,7 @@ export function judgeEngines(peers: readonly JudgedPeer[]): {
       const finding =
         using.length === 0
           ? drainFinding(reported)
-          : (healthFinding(reported) ?? setUpFinding(counted));
+          : (healthFinding(reported) ?? setUpFinding(counted, reported));
       const { advice } = finding;
       const text = findingText(`media engine ${name}`, finding);
       if (advice !== undefined)
@@ -53,26 +56,32 @@ function healthFinding(
   const failing = reported.filter(({ state }) => state === 'down');
   const isUp = reported.some(({ state }) => state === 'up');
   if (failing[0] === undefined) return isUp ? undefined : { state: 'unknown', severity: 'ok' };
-  const { address, cause = 'no reply', forMs } = failing[0];
+  const { address, cause = 'no reply', forMs, isRejecting = false } = failing[0];
   const where = isUp ? `, but only from ${namesText(failing.map(({ peer }) => peer))}` : '';
   const state = isUp ? 'degraded' : 'down';
   return {
     state,
     severity: 'warning',
-    cause: `${cause} at ${address}${where}`,
+    cause: isRejecting ? `it rejects calls (${cause})` : `${cause} at ${address}${where}`,
     forMs,
-    advice: downAdvice,
+    advice: isRejecting ? rejectingAdvice : downAdvice,
   };
 }
 
-function setUpFinding({
-  missingInterfaces,
-  freePorts = Infinity,
-}: Reported): Finding<EngineOverview['state']> {
+function setUpFinding(
+  { missingInterfaces, freePorts = Infinity }: Reported,
+  all: readonly Reported[],
+): Finding<EngineOverview['state']> {
   const warning = { state: 'degraded', severity: 'warning' } as const;
+  const cutOff = all.filter(({ losesFragments }) => losesFragments).map(({ peer }) => peer);
+  if (cutOff.length > 0) {
+    const advice =
+      'Ordinary calls work, but large SDPs fail and call records lack the audio quality. Let IP fragments pass between the peers and the engine.';
+    return { ...warning, cause: `its large replies do not reach ${namesText(cutOff)}`, advice };
+  }
   if (missingInterfaces !== undefined) {
     const advice =
-      'Its calls may have no audio. Use the same names in media.interfaces and under "interface" in rtpengine.conf.';
+      'Its calls may have no audio. Use the same names in the configuration and under "interface" in rtpengine.conf.';
     return {
       ...warning,
       cause: `it has no interface named ${missingInterfaces.join(' or ')}`,
@@ -89,6 +98,12 @@ function clusterProblems(peers: readonly JudgedPeer[]): Problem[] {
   if (peers.some(({ reports }) => reports.some(({ media }) => media?.hasOlderPeers))) {
     const text = 'the media of new calls is not anchored: the cluster has a peer older than 0.4.0';
     const advice = 'Upgrade all peers. Until then, calls that need a media engine have no audio.';
+    return [{ ...ofCluster, severity: 'warning', text, advice }];
+  }
+  const without = peers.filter(({ reports }) => reports.some(({ media }) => media === undefined));
+  if (without.length > 0 && peers.some(({ reports }) => reports.some(({ media }) => media))) {
+    const text = `new calls at ${namesText(without.map(({ row }) => row.name))} are not anchored: only other peers have media engines`;
+    const advice = 'Give all peers the same "media" section, and reload them.';
     return [{ ...ofCluster, severity: 'warning', text, advice }];
   }
   const stranded = peers.filter(({ reports }) =>

@@ -22,7 +22,15 @@ export function statusFindings({ status: { body: status, error }, overview }: Ow
     ...reasons.map((it) => finding('warning', statusCheck, `NOT READY: ${status.name}: ${it}`)),
   ];
   if (found.length === 0) found.push(finding('ok', statusCheck, overview.summary));
-  return [peer, ...found, ...comparisonFindings(overview)];
+  return [peer, ...found, ...comparisonFindings(overview), ...bundleFindings(status)];
+}
+
+/** Most sites have no such browsers, so this is no warning. */
+function bundleFindings({ media }: ApiBody<'Status'>): Finding[] {
+  const older = media?.engines.filter(({ canBundle }) => canBundle === false) ?? [];
+  if (older.length === 0) return [];
+  const text = `browsers with bundlePolicy "max-bundle" need rtpengine 26, and get no audio from ${older.map(({ name }) => name).join(', ')}`;
+  return [finding('skipped', 'max-bundle', text)];
 }
 
 function withoutOverview(status: ApiBody<'Status'>): Finding {

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { mediaSettings, type MediaSetting } from '../../base/media-profile.ts';
+import { mediaSettings, type MediaKeys } from '../../base/media-profile.ts';
 import { mediaLimits } from '../../media/limits.ts';
 import { parseHostPort } from '../address.ts';
 import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
@@ -24,7 +24,7 @@ const engine = z.strictObject({
 const interfaceName = pattern(
   /^[A-Za-z][\w.:-]{0,63}$/u,
   'is not the name of an interface; for "interface = public/203.0.113.41" in rtpengine.conf, write public',
-).meta({ reloadable: true });
+);
 
 export const media = z
   .strictObject({
@@ -35,10 +35,12 @@ export const media = z
       .meta({ reloadable: true }),
     interfaces: z
       .strictObject({
-        outside: interfaceName.describe(
-          "Name of the engines' interface towards clients and carriers.",
-        ),
-        inside: interfaceName.describe("Name of the engines' interface towards your servers."),
+        outside: interfaceName
+          .describe("Name of the engines' interface towards clients and carriers.")
+          .meta({ reloadable: true }),
+        inside: interfaceName
+          .describe("Name of the engines' interface towards your servers.")
+          .meta({ reloadable: true }),
       })
       .exactOptional()
       .describe('Interfaces of the engines. By default, both sides use the first one.'),
@@ -63,15 +65,46 @@ export function mediaSetting(parties: string, fallback: string) {
     );
 }
 
-interface WithSetting {
-  readonly media?: MediaSetting;
-}
+/** The peers identify a session and its parties by these members of a command. */
+const ownMembers =
+  /^(?:command|sdp|call-id|(?:from|to)-tag|via-branch|(?:from-|to-|set-)?label|direction|flags|replace)=/iu;
+
+const flag = text(
+  (value) => /^[!-~]{1,256}$/u.test(value) && !ownMembers.test(value),
+  'is not a flag that you can pass to rtpengine; write one flag per item, such as record-call, and leave tags, labels and direction to the peers',
+);
+
+export const mediaOptions = z
+  .strictObject({
+    interface: interfaceName
+      .exactOptional()
+      .describe(
+        "The engines' interface towards this party. Defaults to `media.interfaces.outside`.",
+      ),
+    asymmetric: z
+      .boolean()
+      .exactOptional()
+      .describe(
+        "Whether media goes to the address in the party's SDP, although it sends from another one.",
+      ),
+    followSource: z
+      .boolean()
+      .exactOptional()
+      .describe('Replaces `media.followSource` for this party.'),
+    flags: z
+      .array(flag)
+      .max(mediaLimits.flagsMax)
+      .exactOptional()
+      .describe("Further flags of rtpengine for each offer and answer of this party's calls."),
+  })
+  .exactOptional()
+  .describe("Options for anchored calls. Those of a trunk take precedence over its listener's.");
 
 interface Related {
   readonly media?: Parsed<typeof media>;
-  readonly sip: { readonly listeners: readonly (WithSetting & { readonly type: string })[] };
-  readonly pools?: Readonly<Record<string, WithSetting & { readonly fallback?: string }>>;
-  readonly trunks: readonly WithSetting[];
+  readonly sip: { readonly listeners: readonly (MediaKeys & { readonly type: string })[] };
+  readonly pools?: Readonly<Record<string, MediaKeys & { readonly fallback?: string }>>;
+  readonly trunks: readonly MediaKeys[];
 }
 
 export function mediaErrors(settings: Related): ConfigError[] {
@@ -86,9 +119,9 @@ export function mediaErrors(settings: Related): ConfigError[] {
     ),
   );
   const internal = settings.sip.listeners.flatMap((one, at) =>
-    one.type === 'internal' && one.media !== undefined
+    one.type === 'internal' && (one.media ?? one.mediaOptions) !== undefined
       ? valueError(
-          ['sip', 'listeners', at, 'media'],
+          ['sip', 'listeners', at, one.media === undefined ? 'mediaOptions' : 'media'],
           'an internal listener serves only your servers, whose pool decides their media',
           'set pools.default.media instead',
         )
@@ -109,16 +142,19 @@ function fallbackErrors({ pools = {} }: Related): ConfigError[] {
 
 /** Without engines, `media: srtp` would promise encryption and have no effect. */
 function unusedErrors({ media: section, trunks, sip, pools = {} }: Related): ConfigError[] {
-  const check = (path: KeyPath, { media: setting = 'none' }: WithSetting): ConfigError[] =>
-    section !== undefined || setting === 'none'
-      ? []
-      : [
-          valueError(
-            [...path, 'media'],
-            `media: ${setting} needs a media engine`,
-            'add media.engines, or remove this key',
-          ),
-        ];
+  const check = (path: KeyPath, keys: MediaKeys): ConfigError[] => {
+    const { media: setting = 'none', mediaOptions: options } = keys;
+    const missing = (key: KeyPath, message: string, needed: string): ConfigError[] => [
+      valueError([...path, ...key], message, `add ${needed}, or remove this key`),
+    ];
+    if (section === undefined && setting !== 'none')
+      return missing(['media'], `media: ${setting} needs a media engine`, 'media.engines');
+    if (section === undefined && options !== undefined)
+      return missing(['mediaOptions'], 'mediaOptions needs a media engine', 'media.engines');
+    if (options?.interface === undefined || section?.interfaces !== undefined) return [];
+    const message = "the engines' other interfaces have no names";
+    return missing(['mediaOptions', 'interface'], message, 'media.interfaces');
+  };
   return [
     ...trunks.flatMap((one, at) => check(['trunks', at], one)),
     ...sip.listeners.flatMap((one, at) => check(['sip', 'listeners', at], one)),

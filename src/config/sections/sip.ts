@@ -38,7 +38,7 @@ import {
 } from '../values.ts';
 import { sipFailover } from './failover.ts';
 import { floating, floatingErrors } from './floating.ts';
-import { mediaSetting } from './media.ts';
+import { mediaOptions, mediaSetting } from './media.ts';
 import { resolveListeners, serverTls, serverTlsErrors } from './tls.ts';
 
 /** The default port of each transport (RFC 3261 section 19.1.2, RFC 7118 section 7). */
@@ -96,6 +96,7 @@ const listener = z
       "this listener's clients",
       '`webrtc` for `ws` and `wss`, and otherwise to `rtp`',
     ),
+    mediaOptions,
     proxyProtocol: proxySources,
     tls: z
       .exactOptional(serverTls)

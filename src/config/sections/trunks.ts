@@ -18,7 +18,7 @@ import {
   type Resolved,
 } from '../values.ts';
 import { trunkFailover } from './failover.ts';
-import { mediaSetting } from './media.ts';
+import { mediaOptions, mediaSetting } from './media.ts';
 import { isOwn, type SipConfig } from './sip.ts';
 import { trunkCallLimits } from './trunk-limits.ts';
 import {
@@ -158,6 +158,7 @@ const trunk = z.strictObject({
     .exactOptional()
     .describe("Converts incoming numbers to E.164, and outgoing ones to the carrier's format."),
   media: mediaSetting('the carrier', 'that of the listener'),
+  mediaOptions,
   tls: tls.exactOptional().describe('Certificates for `transport: tls`.'),
   incomingHeaders: headerChanges
     .prefault({})

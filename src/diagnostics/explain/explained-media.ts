@@ -6,7 +6,7 @@ import { planSession } from '../../sip-proxy/media/plan.ts';
 import { noEngine } from '../../sip-proxy/media/requests.ts';
 import type { MediaAnchoring, PipelineOptions, PipelinePorts } from '../../sip-proxy/ports.ts';
 import type { SipRequest } from '../../sip-proxy/request.ts';
-import type { Outcome } from '../../sip-proxy/stage.ts';
+import type { Outcome, SipResponse } from '../../sip-proxy/stage.ts';
 import type { SeenMedia } from './explanation.ts';
 
 /** Takes the place of media anchoring in a dry run. It records the decision, and sends no command to an engine. */
@@ -45,6 +45,10 @@ export class DryAnchoring implements MediaAnchoring {
       };
     this.seen = { state: 'none', why: 'the cluster has a peer older than 0.4.0' };
     return request;
+  }
+
+  received(response: SipResponse): SipResponse {
+    return response;
   }
 
   response(): void {

@@ -1,6 +1,6 @@
 import { callName, dialogOf, inviteOf } from '../../calls/call-names.ts';
 import { qualityOf } from '../../media/quality.ts';
-import type { Found } from '../../media/sessions.ts';
+import type { Found } from '../../media/queries.ts';
 import type { Located } from '../../routing/locate.ts';
 import {
   hash64,

@@ -48,6 +48,7 @@ export function listenerNames(
     isV6: address.includes(':'),
     ...(listener.name === undefined ? {} : { name: listener.name }),
     ...(listener.media === undefined ? {} : { media: listener.media }),
+    ...(listener.mediaOptions === undefined ? {} : { mediaOptions: listener.mediaOptions }),
     ...(listener.trunksOnly === true ? { trunksOnly: true } : {}),
   };
 }

@@ -1,6 +1,7 @@
 import {
   otherSide,
-  readSessionName,
+  readSession,
+  sessionDetails,
   sessionName,
   type Session,
   type Side,
@@ -13,7 +14,7 @@ import { branchOf } from '../rewrite/branch.ts';
 
 /**
  * The signed `ma` parameter of our Record-Route and Via, which leads any peer to the session of a message. It has the
- * form `<signature>~<engine>~<session>~<flags>`, and `!` separates several of them.
+ * form `<signature>~<engine>~<session>~<flags>~<details>`, and `!` separates several of them.
  */
 export interface Anchor {
   readonly engine: string;
@@ -21,7 +22,7 @@ export interface Anchor {
   /** The following members occur only in a Via, and describe its request. */
   readonly isInitial?: boolean;
   readonly hasOffer?: boolean;
-  /** Whether an in-dialog request has re-created the session, because its engine had lost it. */
+  /** Whether an in-dialog request has taken the session to this engine, because the former one has failed. */
   readonly hasMoved?: boolean;
 }
 
@@ -38,7 +39,8 @@ export function anchorParameter(
 ): string {
   const values = anchors.map(({ engine, session, isInitial, hasOffer, hasMoved }) => {
     const flags = `${isInitial ? 'i' : ''}${hasOffer ? 'o' : ''}${hasMoved ? 'm' : ''}`;
-    const text = `${engine}~${sessionName(session)}${flags && `~${flags}`}`;
+    const fields = [engine, sessionName(session), flags, sessionDetails(session)];
+    const text = fields.join('~').replace(/~+$/u, '');
     return `${brief(stamper.sign('media', `${text};${callId}`))}~${text}`;
   });
   return values.length === 0 ? '' : `;ma=${values.join('!')}`;
@@ -55,8 +57,8 @@ export function readAnchors(texts: readonly string[], callId: string, stamper: S
     texts.flatMap((text) => parameterPattern.exec(text)?.[1]?.split('!') ?? []),
   );
   return [...values].slice(0, anchorsMax).flatMap((value) => {
-    const [signature = '', engine = '', name = '', flags = ''] = value.split('~');
-    const session = readSessionName(name);
+    const [signature = '', engine = '', name = '', flags = '', ...details] = value.split('~');
+    const session = readSession(name, details.join('~'));
     const signed = `${value.slice(signature.length + 1)};${callId}`;
     if (session === undefined || !stamper.verifyBrief('media', signed, signature)) return [];
     return {

@@ -1,5 +1,4 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
-import type { Log } from '../../base/log.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { mediaLimits } from '../../media/limits.ts';
 import { sdpOf, withSdp } from '../../media/sdp-body.ts';
@@ -8,10 +7,11 @@ import { forwardingLimits } from '../limits.ts';
 import type { MediaAnchoring } from '../ports.ts';
 import type { RequestMedia, SipRequest } from '../request.ts';
 import { addToOwnRecordRoutes } from '../rewrite/record-route.ts';
-import type { Outcome } from '../stage.ts';
+import type { Outcome, SipResponse } from '../stage.ts';
 import { nameOf } from '../transactions/table.ts';
 import type { Waiting, WaitKind, WaitQueue } from '../waiting.ts';
 import { anchorParameter, anchorsOfRoutes, readAnchors, type Anchor } from './anchor.ts';
+import { responseWithSource } from './behind-nat.ts';
 import { ForkMemory } from './fork-memory.ts';
 import type { AnchoringParts } from './parts.ts';
 import {
@@ -22,7 +22,7 @@ import {
   searchesOf,
   type Anchored,
 } from './requests.ts';
-import { anchorResponse, confirmEarlyAnswer, releaseOnFailure } from './responses.ts';
+import { anchorResponse, confirmEarlyAnswer, editsOfLoser, releaseOnFailure } from './responses.ts';
 import { UnansweredOffers } from './unanswered-offers.ts';
 
 /*
@@ -56,27 +56,21 @@ export class Anchoring implements MediaAnchoring {
   readonly unanswered: UnansweredOffers;
   readonly #parts: AnchoringParts;
   readonly #queue: WaitQueue;
-  readonly #log: Log<'warn'>;
   /**
    * The rejections of servers' requests, by transaction. A retransmission must get the same response (RFC 3261 section
    * 17.2.1), because the call table has recorded the end of its call.
    */
   readonly #rejections = new BoundedCache<Rejection>(forwardingLimits.callsRemembered);
 
-  constructor(
-    parts: Omit<AnchoringParts, 'unanswered' | 'forks'>,
-    log: Log<'warn'>,
-    waiting: Waiting,
-  ) {
-    const { options, sessions } = parts;
+  constructor(parts: Omit<AnchoringParts, 'unanswered' | 'forks'>, waiting: Waiting) {
+    const { options, releases } = parts;
     this.#queue = waiting.queueOf(mediaWait);
-    this.unanswered = new UnansweredOffers(options, sessions);
+    this.unanswered = new UnansweredOffers(options, releases);
     this.#parts = {
       ...parts,
       unanswered: this.unanswered,
       forks: new ForkMemory(options.counters),
     };
-    this.#log = log;
   }
 
   request(request: SipRequest): Outcome<SipRequest> {
@@ -94,6 +88,10 @@ export class Anchoring implements MediaAnchoring {
         return { kind: 'answer', answer: queueFull };
       },
     };
+  }
+
+  received(response: SipResponse): SipResponse {
+    return responseWithSource(response, this.#parts.options);
   }
 
   response(response: SipMessage, forward: (response: SipMessage) => void): void {
@@ -131,11 +129,11 @@ export class Anchoring implements MediaAnchoring {
   }
 
   #takesNewCalls(): boolean {
-    const { engines, options } = this.#parts;
+    const { engines, options, log } = this.#parts;
     if (!engines.isConfigured) return false;
     if (options.view().level >= featureLevels.media) return true;
     options.counters.count('media_unrelayed', 'older-peer');
-    this.#log.warn(
+    log.warn(
       {},
       'the media of a call is not anchored, because the cluster has a peer older than 0.4.0; upgrade all peers',
     );
@@ -201,7 +199,7 @@ export class Anchoring implements MediaAnchoring {
   ): void {
     const { status, cseqMethod } = response;
     for (const anchor of anchors) {
-      if (anchor.isInitial || anchor.hasMoved) this.unanswered.responded(response, anchor);
+      if (anchor.isInitial || anchor.hasOffer) this.unanswered.responded(response, anchor);
       if (status >= 300) releaseOnFailure(response, status, anchor, this.#parts);
     }
     const [first] = anchors;
@@ -210,7 +208,10 @@ export class Anchoring implements MediaAnchoring {
     const sdp = sdpOf(response);
     if (sdp !== undefined)
       return anchorResponse(response, sdp, anchors, this.#parts, (relayed) => {
-        const parsed = parseSipMessage(withSdp(response, relayed));
+        const hasLost =
+          first.isInitial && this.#parts.forks.hasOtherCallee(response, first.session);
+        const edits = hasLost && status >= 200 ? editsOfLoser(response, first.session) : undefined;
+        const parsed = parseSipMessage(withSdp(response, relayed, edits));
         done(parsed.ok ? parsed.message : response);
       });
     if (status >= 200) confirmEarlyAnswer(response, first, this.#parts, () => done(response));

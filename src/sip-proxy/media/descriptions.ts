@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
-import { calleeOf, type Session, type SessionState } from '../../media/session.ts';
+import { calleeOf, type Label, type SessionState } from '../../media/session.ts';
 import type { Description } from '../../media/commands.ts';
 import type { Stamper } from '../../routing/stamp.ts';
 import type { SipMessage } from '../../sip/index.ts';
-import { partyOf, sideOf } from './anchor.ts';
+import { partyOf, sideOf, type Anchor } from './anchor.ts';
 
 /** An SDP, the message that carries it, and the start of the cookies of its commands. */
 export interface Carried {
@@ -14,6 +14,10 @@ export interface Carried {
 
 /**
  * The cookie is the same for all copies of a message. It is signed, so that an outsider cannot forge the engine's reply.
+ *
+ * The 2xx responses of all callees to an initial INVITE share one cookie. The engine thus executes only the first of
+ * them, even if they pass different peers.
+ *
  * @param scope separates the uses of one SDP in one transaction
  */
 export function carriedBy(
@@ -21,32 +25,46 @@ export function carriedBy(
   sdp: string,
   scope: string,
   stamper: Stamper,
+  isInitial = false,
 ): Carried {
-  const { callId, fromTag, toTag, cseqNumber, cseqMethod, isRequest } = message;
-  const identity = [scope, callId, fromTag, toTag, cseqNumber, cseqMethod, isRequest, sdp].join(
-    '\n',
-  );
-  return { message, sdp, cookie: stamper.sign('media', hash('sha256', identity, 'base64url')) };
+  const { callId, fromTag, toTag, cseqNumber, cseqMethod, isRequest, status } = message;
+  const isFinal = status >= 200;
+  const [party, content] = isInitial && isFinal ? ['', ''] : [toTag, sdp];
+  const use = isRequest ? scope : `${scope} ${isFinal}`;
+  const identity = [use, callId, fromTag, party, cseqNumber, cseqMethod, isRequest, content];
+  const digest = hash('sha256', identity.join('\n'), 'base64url');
+  return { message, sdp, cookie: stamper.sign('media', digest) };
 }
 
-/** @param state the session at its engine, if it exists */
 export function describe(
   { message, sdp, cookie }: Carried,
-  role: Pick<Description, 'type' | 'isLater'> & { readonly isFinal?: boolean },
-  session: Session,
-  state?: SessionState,
+  type: Description['type'],
+  anchor: Omit<Anchor, 'engine'>,
 ): Description {
-  const { type, isLater, isFinal = false } = role;
-  const { callId, isRequest, fromTag, toTag, cseqNumber } = message;
+  const { session, isInitial = false } = anchor;
   const from = sideOf(message, session);
+  const label = labelOf(message, type, anchor);
+  return { type, callId: message.callId, session, sdp, from, label, cookie, isLater: !isInitial };
+}
+
+/**
+ * An in-dialog offer may be rejected, and an UPDATE or a PRACK does not show whether its dialog is confirmed. They leave
+ * the labels as they are, unless the session is new at its engine.
+ */
+function labelOf(
+  message: SipMessage,
+  type: Description['type'],
+  { isInitial = false, hasMoved = false }: Omit<Anchor, 'engine'>,
+): Label | undefined {
+  const { isRequest, fromTag, toTag, cseqNumber, cseqMethod, status } = message;
+  const isOfInvite = isRequest ? cseqMethod === 'ACK' : cseqMethod === 'INVITE';
+  if (!isInitial && !isOfInvite && !hasMoved) return undefined;
   const rseq = type === 'offer' && !isRequest ? message.header('rseq') : undefined;
-  const label = {
+  return {
     party: partyOf(isRequest ? fromTag : toTag),
-    isFinal: isFinal || state?.labels[from].isFinal === true,
+    isFinal: !isInitial || status >= 200,
     offeredIn: rseq === undefined ? '' : `${Number(rseq)}-${cseqNumber}`,
-    offeredTo: type === 'offer' && isRequest && toTag !== undefined ? partyOf(toTag) : '',
   };
-  return { type, callId, session, sdp, from, label, cookie, isLater };
 }
 
 /** Whether the SDP in a PRACK answers the response that the PRACK acknowledges. Otherwise it is an offer (RFC 3262 section 5). */
@@ -58,6 +76,5 @@ export function answersInPrack(prack: SipMessage, { labels }: SessionState): boo
 
 /** Whether a session carries the media of another fork than the one that a message belongs to. */
 export function isOfOtherFork({ fromTag, toTag }: SipMessage, state: SessionState): boolean {
-  const callee = calleeOf(state) || state.labels[state.session.callerSide].offeredTo;
-  return !['', partyOf(fromTag), partyOf(toTag)].includes(callee);
+  return !['', partyOf(fromTag), partyOf(toTag)].includes(calleeOf(state));
 }

@@ -1,4 +1,7 @@
+import type { Log } from '../../base/log.ts';
 import type { Engines } from '../../media/engines.ts';
+import type { Releases } from '../../media/releases.ts';
+import type { SessionNotes } from '../../media/session-notes.ts';
 import type { Sessions } from '../../media/sessions.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { ForkMemory } from './fork-memory.ts';
@@ -9,6 +12,9 @@ export interface AnchoringParts {
   readonly options: PipelineOptions;
   readonly engines: Engines;
   readonly sessions: Sessions;
+  readonly notes: SessionNotes;
+  readonly releases: Releases;
+  readonly log: Log<'warn'>;
   readonly unanswered: UnansweredOffers;
   readonly forks: ForkMemory;
 }

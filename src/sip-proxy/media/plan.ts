@@ -1,8 +1,9 @@
-import type { MediaSetting } from '../../base/media-profile.ts';
+import type { MediaKeys, MediaSetting } from '../../base/media-profile.ts';
 import { defaultPool } from '../../base/pool.ts';
-import { profileOf } from '../../media/flags.ts';
 import type { Session } from '../../media/session.ts';
+import { profileOf, readTransport, transportIn } from '../../media/transport.ts';
 import { tagOfDigest } from '../../ring/index.ts';
+import type { SipMessage } from '../../sip/index.ts';
 import type { ListenerNames, SipTransport } from '../arrival.ts';
 import { pipelineLimits } from '../limits.ts';
 import { findTargets, listenerFor } from '../outgoing/next-hop.ts';
@@ -12,7 +13,8 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { RuleSubject } from '../rule-subject.ts';
 import type { Trunk } from '../trunks/trunks.ts';
-import { partyOf, sessionIdOf } from './anchor.ts';
+import { partyOf, sessionIdOf, sideOf } from './anchor.ts';
+import type { AnchoringParts } from './parts.ts';
 
 /** The client or carrier of a call, as far as it is known. */
 interface OutsideParty {
@@ -52,6 +54,10 @@ export function planSession(
       },
       ...(sdp !== undefined && { [callerSide]: profileOf(sdp) }),
       isV6: { outside: isV6(party, options), inside: areServersV6(options) },
+      // An offer without RTP, such as T.38, also counts as one.
+      callerTransport: sdp === undefined ? '' : (transportIn(sdp) ?? '0'),
+      listener: (hasKeys(party.listener) && party.listener?.flow) || '',
+      trunk: (hasKeys(party.trunk) && party.trunk?.name) || '',
     });
   };
   if (exit === undefined)
@@ -69,6 +75,36 @@ export function planSession(
     plan({ ...target, listener, trunk: options.trunks?.named(target?.trunk) }, pool);
   });
   if (!isRoutable) done(undefined);
+}
+
+/** Returns the keys that apply to the party outside. Those of its trunk take precedence over those of its listener. */
+export function keysOf(session: Session, { names, trunks }: PipelineOptions): MediaKeys {
+  const listener = names.listeners.find(({ flow }) => flow === session.listener);
+  const trunk = trunks?.named(session.trunk);
+  const media = trunk?.media ?? listener?.media;
+  const mediaOptions = { ...listener?.mediaOptions, ...trunk?.mediaOptions };
+  return { mediaOptions, ...(media !== undefined && { media }) };
+}
+
+/** Warns if the first offer of a call is a server's SRTP, and leaves as plain RTP although no `media` key asks for that. */
+export function warnIfDecrypted(
+  offer: string,
+  message: SipMessage,
+  session: Session,
+  { options, log }: AnchoringParts,
+): void {
+  if (sideOf(message, session) === 'outside' || session.outside !== 'rtp') return;
+  const { keys } = readTransport(transportIn(offer) ?? '');
+  if (keys === 'none' || keysOf(session, options).media !== undefined) return;
+  options.counters.count('media_sessions', 'decrypted');
+  log.warn(
+    { callId: message.callId },
+    'a server has offered SRTP, but the call leaves as plain RTP; set "media: srtp" on its trunk or listener, or "media: rtp" if that is intended',
+  );
+}
+
+function hasKeys(keys: MediaKeys | undefined): boolean {
+  return (keys?.media ?? keys?.mediaOptions) !== undefined;
 }
 
 function settingOf({ trunk, listener, transport }: OutsideParty): MediaSetting {

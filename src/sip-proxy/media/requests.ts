@@ -1,9 +1,12 @@
-import { calleeOf, isConfirmed, type Session, type SessionState } from '../../media/session.ts';
-import type { Found, Relayed, Search } from '../../media/sessions.ts';
-import type { Rejection } from '../../sip/index.ts';
+import type { Engine } from '../../media/engine.ts';
+import { find, type Found, type Search } from '../../media/queries.ts';
+import { calleeOf, isConfirmed, sides, type SessionState } from '../../media/session.ts';
+import type { Relayed } from '../../media/sessions.ts';
+import type { Rejection, SipMessage } from '../../sip/index.ts';
 import { noInstance } from '../deliver.ts';
 import type { SipRequest } from '../request.ts';
 import { anchorParameterIn, anchorsOfRoutes, sessionIdOf, sideOf, type Anchor } from './anchor.ts';
+import { withSource } from './behind-nat.ts';
 import {
   answersInPrack,
   carriedBy,
@@ -12,7 +15,7 @@ import {
   type Carried,
 } from './descriptions.ts';
 import type { AnchoringParts } from './parts.ts';
-import { planSession } from './plan.ts';
+import { planSession, warnIfDecrypted } from './plan.ts';
 
 /** The result of anchoring a request: the SDP for its receiver, and the anchors for our Via. */
 export interface Anchored {
@@ -38,12 +41,15 @@ export function anchorCall(
   done: Done,
 ): void {
   const { options, engines, forks } = parts;
-  const { message } = request;
+  const { message, arrival } = request;
   planSession(request, sdp, options, (session) => {
     if (session === undefined) return done({ sdp, anchors: [] });
     if (sdp !== undefined) {
-      forks.keep('offer', message, session, sdp);
-      return create(carriedBy(message, sdp, session.id, options.stamper), session, parts, done);
+      const reachable = withSource(sdp, message, arrival, session, options);
+      forks.keep('offer', message, session, reachable);
+      warnIfDecrypted(sdp, message, session, parts);
+      const carried = carriedBy(message, reachable, session.id, options.stamper);
+      return offer(carried, { engine: '', session, isInitial: true }, parts, done);
     }
     const [engine] = engines.ranked(message.callId);
     const isUsable = engine !== undefined && engine.state !== 'down';
@@ -54,18 +60,22 @@ export function anchorCall(
 }
 
 /** Lists the sessions of an in-dialog request. If its sender ignores Record-Route, the engines are searched for its dialog. */
-export function searchesOf(request: SipRequest, { options }: AnchoringParts): Search[] {
+export function searchesOf(request: SipRequest, { options, sessions }: AnchoringParts): Search[] {
   const { message, recognised, sender } = request;
   const { callId } = message;
   const anchors = anchorsOfRoutes(request, options.stamper);
   if (anchors.length > 0 || recognised.stamp !== undefined)
-    return anchors.map((it) => ({ ...it, callId }));
+    return anchors.map(({ engine, session }) => ({
+      callId,
+      session,
+      engine: sessions.homeOf({ callId, session }, engine),
+    }));
   // On its way to a proxy that does not record-route, the request may have passed the session already.
   const passed = sender === undefined ? '' : anchorParameterIn(message.headers('via')[1] ?? '');
   const side = sender === undefined ? 'outside' : 'inside';
   const matches = (state: SessionState): boolean =>
     !passed.includes(state.session.id) &&
-    calleeOf(state) !== '' &&
+    (calleeOf(state) !== '' || state.knownSides.length === sides.length) &&
     !isOfOtherFork(message, state) &&
     sideOf(message, state.session) === side;
   return [{ callId, session: matches }];
@@ -92,80 +102,72 @@ export function anchorInDialog(
       done,
     );
   };
-  const named = typeof search.session === 'function' ? undefined : search.session;
-  if (sdp === undefined && named !== undefined)
-    return next({ sdp, anchors: [{ engine: search.engine ?? '', session: named }] });
-  const carried = carriedBy(
-    message,
-    sdp ?? '',
-    named?.id ?? sessionIdOf(message),
-    parts.options.stamper,
+  const { engine = '', session } = search;
+  const named = typeof session === 'function' ? undefined : { engine, session };
+  const { options, engines } = parts;
+  const scope = named?.session.id ?? sessionIdOf(message);
+  const pass = (anchor: Anchor | undefined, found?: Found): void => {
+    if (anchor === undefined || sdp === undefined)
+      return next({ sdp, anchors: anchor === undefined ? [] : [anchor] });
+    const reachable = withSource(sdp, message, request.arrival, anchor.session, options);
+    const carried = carriedBy(message, reachable, scope, options.stamper);
+    (isAnswer(message, anchor, found) ? answer : offer)(carried, anchor, parts, next);
+  };
+  if (named !== undefined && message.method !== 'PRACK') return pass(named);
+  const { cookie } = carriedBy(message, sdp ?? '', scope, options.stamper);
+  find(engines, { ...search, cookie }, (found) =>
+    pass(found ? { engine: found.engine.name, session: found.session } : named, found),
   );
-  parts.sessions.find({ ...search, cookie: carried.cookie }, (found) => {
-    if (found !== undefined && sdp !== undefined) return update(carried, found, parts, next);
-    const isOffer = message.method === 'INVITE' || message.method === 'UPDATE';
-    if (named !== undefined && isOffer) return create(carried, named, parts, next);
-    if (named !== undefined) parts.options.counters.count('media_unrelayed', 'no-session');
-    next({
-      sdp,
-      anchors: found === undefined ? [] : [{ engine: found.engine.name, session: found.session }],
-    });
-  });
 }
 
-function create(
+/** Without the engine's record, the SDP of a PRACK counts as the answer if the INVITE had no offer. */
+function isAnswer(request: SipMessage, { session }: Anchor, found: Found | undefined): boolean {
+  if (request.method !== 'PRACK') return request.method === 'ACK';
+  return found === undefined ? session.callerTransport === '' : answersInPrack(request, found);
+}
+
+/** @param anchor names the engine that should have the session, or no engine for a new call */
+function offer(
   carried: Carried,
-  session: Session,
+  anchor: Anchor,
   { sessions, unanswered }: AnchoringParts,
   done: Done,
 ): void {
-  const { message } = carried;
-  const isInitial = message.toTag === undefined;
-  sessions.create(
-    describe(carried, { type: 'offer', isLater: !isInitial }, session),
-    (engine) => unanswered.offered(message, session, engine),
-    (result) => done(offered(result, { session, isInitial, hasMoved: !isInitial })),
-  );
-}
-
-/** An answer is passed on even if the engine fails, because its receiver would otherwise end the call. */
-function update(
-  carried: Carried,
-  found: Found,
-  { sessions, options }: AnchoringParts,
-  done: Done,
-): void {
-  const { message, sdp } = carried;
-  const { session } = found;
-  const isAnswer =
-    message.method === 'ACK' || (message.method === 'PRACK' && answersInPrack(message, found));
-  const anchors = [{ engine: found.engine.name, session }];
-  if (isAnswer && isOfOtherFork(message, found)) return done({ sdp, anchors });
-  const description = describe(
-    carried,
-    { type: isAnswer ? 'answer' : 'offer', isLater: true },
-    session,
-    found,
-  );
-  sessions.update(found, description, (result) => {
-    if (!isAnswer) return done(offered(result, { session }));
-    if (typeof result === 'string') options.counters.count('media_unrelayed', result);
-    done({ sdp: typeof result === 'string' ? sdp : result.sdp, anchors });
+  const { engine: home, session, isInitial = false } = anchor;
+  const trying = (engine: Engine): void => unanswered.offered(carried.message, session, engine);
+  sessions.relay(describe(carried, 'offer', anchor), { home, trying }, (result) => {
+    if (typeof result === 'string') return done(rejectionOf(result));
+    const engine = result.engine.name;
+    const hasMoved = !isInitial && engine !== home;
+    done({ sdp: result.sdp, anchors: [{ engine, session, isInitial, hasMoved, hasOffer: true }] });
   });
 }
 
-function offered(result: Relayed, anchor: Omit<Anchor, 'engine'>): Anchored | Rejection {
-  if (result === 'too-large') return largeSdp;
-  if (typeof result === 'string') return result === 'bad-sdp' ? badSdp : noEngine;
-  return { sdp: result.sdp, anchors: [{ ...anchor, engine: result.engine.name, hasOffer: true }] };
+function rejectionOf(failure: Extract<Relayed, string>): Rejection {
+  if (failure === 'too-large') return largeSdp;
+  return failure === 'bad-sdp' ? badSdp : noEngine;
+}
+
+/** An answer is passed on even if the engine fails, because its receiver would otherwise end the call. */
+function answer(
+  carried: Carried,
+  anchor: Anchor,
+  { sessions, options }: AnchoringParts,
+  done: Done,
+): void {
+  sessions.relay(describe(carried, 'answer', anchor), { home: anchor.engine }, (result) => {
+    if (typeof result === 'string') options.counters.count('media_unrelayed', result);
+    done({ sdp: typeof result === 'string' ? carried.sdp : result.sdp, anchors: [anchor] });
+  });
 }
 
 /** The sender of a BYE has stopped its media, whatever the response (RFC 3261 section 15.1.1). */
 export function releaseOnBye(request: SipRequest, parts: AnchoringParts): void {
   const { message } = request;
   for (const search of searchesOf(request, parts))
-    parts.sessions.release(search, {
+    parts.releases.release(search, {
       isDue: (state) => !isOfOtherFork(message, state),
+      isDueUnseen: true,
       released: (found) => parts.options.events.mediaEnded(message, found),
     });
 }
@@ -173,12 +175,12 @@ export function releaseOnBye(request: SipRequest, parts: AnchoringParts): void {
 /** The 487 releases the session at once. The CANCEL covers a callee that sends none, and leaves time for a 2xx that crosses it. */
 export function releaseOnCancel(
   { message }: SipRequest,
-  { engines, sessions }: AnchoringParts,
+  { engines, releases }: AnchoringParts,
 ): void {
   const id = sessionIdOf(message);
   // A CANCEL does not name its engine, and a slow engine that was given up may have a session with the same ID.
   for (const engine of engines.all)
-    sessions.releaseAt(
+    releases.releaseAt(
       engine,
       { callId: message.callId, session: (state) => state.session.id === id },
       { isDue: (state) => !isConfirmed(state), lingers: true },

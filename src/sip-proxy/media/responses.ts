@@ -1,12 +1,12 @@
-import { mediaLimits } from '../../media/limits.ts';
-import { isConfirmed } from '../../media/session.ts';
-import type { Found, Relayed } from '../../media/sessions.ts';
-import { isChallenge, type SipMessage } from '../../sip/index.ts';
-import type { Anchor } from './anchor.ts';
+import { isConfirmed, isOrphan, sessionName, type Session } from '../../media/session.ts';
+import type { Relayed } from '../../media/sessions.ts';
+import { Edits, HeaderId, isChallenge, routeValues, type SipMessage } from '../../sip/index.ts';
+import { anchorParameterIn, type Anchor } from './anchor.ts';
 import { carriedBy, describe, isOfOtherFork, type Carried } from './descriptions.ts';
 import type { AnchoringParts } from './parts.ts';
+import { warnIfDecrypted } from './plan.ts';
 
-type Done = (result: { readonly sdp: string } | Extract<Relayed, string> | 'no-session') => void;
+type Done = (result: { readonly sdp: string } | Extract<Relayed, string>) => void;
 
 /**
  * Passes the SDP of a response through the sessions in its Via, in reverse order. If an engine fails, the SDP stays
@@ -23,20 +23,21 @@ export function anchorResponse(
   if (anchor === undefined) return done(sdp);
   const { options, forks } = parts;
   const { session, isInitial = false, hasOffer = false } = anchor;
-  const { status } = response;
-  // A 2xx must reach the engine even if it repeats an early answer, because another fork may have answered in between.
-  const carried = carriedBy(response, sdp, `${session.id} ${status >= 200}`, options.stamper);
-  (hasOffer ? answer : offer)(carried, anchor, parts, (result) => {
-    if (isInitial && status < 200) forks.keep('early', response, session, sdp);
+  const next: Done = (result) => {
+    if (isInitial && response.status < 200) forks.keep('early', response, session, sdp);
     if (typeof result === 'string') options.counters.count('media_unrelayed', result);
     else if (isInitial) forks.keep('sent', response, session, result.sdp);
-    anchorResponse(
-      response,
-      typeof result === 'string' ? sdp : result.sdp,
-      anchors.slice(0, -1),
-      parts,
-      done,
-    );
+    const written = typeof result === 'string' ? sdp : result.sdp;
+    anchorResponse(response, written, anchors.slice(0, -1), parts, done);
+  };
+  if (isInitial && forks.hasLost(response, session)) {
+    const sent = forks.recall('sent', response, session);
+    return next(sent === undefined ? 'no-session' : { sdp: sent });
+  }
+  const carried = carriedBy(response, sdp, session.id, options.stamper, isInitial);
+  (hasOffer ? answer : offer)(carried, anchor, parts, (result) => {
+    if (isInitial && typeof result !== 'string') forks.choose(response, session);
+    next(result);
   });
 }
 
@@ -47,113 +48,90 @@ export function confirmEarlyAnswer(
   parts: AnchoringParts,
   done: () => void,
 ): void {
-  const sdp = parts.forks.recall('early', response, anchor.session);
-  if (sdp === undefined || !anchor.isInitial || !anchor.hasOffer) return done();
-  parts.sessions.find({ ...anchor, callId: response.callId }, (found) => {
-    if (found === undefined || !isOfOtherFork(response, found)) done();
-    else anchorResponse(response, sdp, [anchor], parts, done);
-  });
+  const { forks } = parts;
+  const { session } = anchor;
+  const sdp = forks.recall('early', response, session);
+  if (sdp === undefined || !anchor.isInitial || forks.hasLost(response, session)) return done();
+  if (anchor.hasOffer && forks.hasOtherCallee(response, session))
+    return anchorResponse(response, sdp, [anchor], parts, done);
+  forks.choose(response, session);
+  done();
+}
+
+/** Removes the anchor from the Record-Route of a 2xx that has lost, so that its ACK and BYE leave the session alone. */
+export function editsOfLoser(response: SipMessage, session: Session): Edits {
+  const edits = new Edits(response);
+  for (const { text, start, end } of routeValues(response, HeaderId.recordRoute)) {
+    const parameter = anchorParameterIn(text);
+    if (parameter.includes(sessionName(session)))
+      edits.replace(start, end, text.replace(parameter, ''));
+  }
+  return edits;
 }
 
 function answer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: Done): void {
-  const { engines, sessions } = parts;
+  const { engines, sessions, forks } = parts;
   const { message, cookie } = carried;
   const { session, isInitial = false, hasMoved = false } = anchor;
   const engine = engines.named(anchor.engine);
   if (engine === undefined) return done('no-session');
-  sessions.findAt(
-    engine,
-    { callId: message.callId, session, cookie },
-    mediaLimits.answerMs,
-    (found) => {
-      if (typeof found === 'string') return done(found === 'absent' ? 'no-session' : found);
-      if (isInitial && hasLost(message, found)) return done(loserSdp(message, found, parts));
-      const isFinal = message.status >= 200 && (message.cseqMethod === 'INVITE' || hasMoved);
-      if (isFinal && hasMoved) releaseElsewhere(message, found, parts);
-      const send = (): void =>
-        sessions.update(
-          found,
-          describe(carried, { type: 'answer', isLater: !isInitial, isFinal }, session, found),
-          done,
-        );
-      if (isInitial && (isOfOtherFork(message, found) || changesCodecs(carried, found, parts)))
-        repeatOffer(carried, found, parts, send);
-      else send();
-    },
-  );
+  const send = (): void =>
+    sessions.sendTo(engine, describe(carried, 'answer', anchor), (result) => {
+      if (hasMoved && message.status >= 200) settleAt(anchor.engine, message, session, parts);
+      done(result);
+    });
+  const offered = forks.recall('offer', message, session);
+  if (!isInitial || offered === undefined || !changesCodecs(carried, session, parts)) return send();
+  // The first answer has narrowed the engine's codecs down, and the next one may choose another codec of the offer.
+  const repeated = { callId: message.callId, session, sdp: offered, from: session.callerSide };
+  const role = { type: 'offer', isLater: false, label: undefined, cookie: `${cookie}r` } as const;
+  sessions.sendTo(engine, { ...repeated, ...role }, send);
 }
 
-/** A gateway may play its early media with one codec, and answer with another one under the same tag. */
-function changesCodecs({ message, sdp }: Carried, found: Found, parts: AnchoringParts): boolean {
+/** Another fork may use any codec, and a gateway may play its early media with another one than it answers with. */
+function changesCodecs(
+  { message, sdp }: Carried,
+  session: Session,
+  { forks }: AnchoringParts,
+): boolean {
+  if (forks.hasOtherCallee(message, session)) return true;
   const codecsOf = (text: string): string => String(text.match(/(?<=^m=\S+ \S+ ).*/gmu));
-  const early = parts.forks.recall('early', message, found.session);
-  return early !== undefined && !isConfirmed(found) && codecsOf(early) !== codecsOf(sdp);
-}
-
-/** The first answer has narrowed the engine's codecs down, and the next fork may choose another one of the offer. */
-function repeatOffer(
-  { message, cookie }: Carried,
-  found: Found,
-  { sessions, forks }: AnchoringParts,
-  done: () => void,
-): void {
-  const { session, labels } = found;
-  const sdp = forks.recall('offer', message, session);
-  if (sdp === undefined) return done();
-  const from = session.callerSide;
-  const repeated = {
-    callId: message.callId,
-    session,
-    sdp,
-    from,
-    label: labels[from],
-    cookie: `${cookie}r`,
-  };
-  sessions.update(found, { ...repeated, type: 'offer', isLater: false }, done);
+  const early = forks.recall('early', message, session) ?? sdp;
+  return forks.calleeOf(message, session)?.isFinal === false && codecsOf(early) !== codecsOf(sdp);
 }
 
 /** Handles a late offer, which the ACK or a PRACK will answer (RFC 3261 section 13.2.1). */
 function offer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: Done): void {
   const { sessions, forks } = parts;
-  const { message, cookie } = carried;
+  const { message } = carried;
   const { session, isInitial = false } = anchor;
-  const role = { type: 'offer', isLater: !isInitial, isFinal: message.status >= 200 } as const;
-  sessions.find({ ...anchor, callId: message.callId, cookie }, (found) => {
-    if (found === undefined)
-      return sessions.create(describe(carried, role, session), () => undefined, done);
-    if (isInitial && hasLost(message, found)) return done(loserSdp(message, found, parts));
-    // After a PRACK has answered the offer, the 2xx only repeats it. A further offer would leave the engine waiting for an answer.
-    const isSettled =
-      isInitial && found.labels[session.callerSide].party !== '' && !isOfOtherFork(message, found);
-    const sdp = isSettled ? forks.recall('sent', message, session) : undefined;
-    if (sdp !== undefined) return done({ sdp });
-    sessions.update(found, describe(carried, role, session, found), done);
+  // After a PRACK has answered the offer, the 2xx only repeats it. A further offer would leave the engine waiting for an answer.
+  const isSettled =
+    isInitial &&
+    forks.calleeOf(message, session)?.isReliable === true &&
+    !forks.hasOtherCallee(message, session);
+  const sdp = isSettled ? forks.recall('sent', message, session) : undefined;
+  if (sdp !== undefined) return done({ sdp });
+  if (isInitial) warnIfDecrypted(carried.sdp, message, session, parts);
+  const home = sessions.homeOf({ callId: message.callId, session }, anchor.engine);
+  sessions.relay(describe(carried, 'offer', anchor), { home }, (result) => {
+    if (typeof result !== 'string' && result.engine.name !== home)
+      settleAt(result.engine.name, message, session, parts);
+    done(result);
   });
 }
 
-/** The first 2xx keeps the media, because a caller ends the dialog of any further one (RFC 3261 section 13.2.2.4). */
-function hasLost(response: SipMessage, found: Found): boolean {
-  return isConfirmed(found) && (response.status < 200 || isOfOtherFork(response, found));
-}
-
-function loserSdp(
-  response: SipMessage,
-  { session }: Found,
-  { forks }: AnchoringParts,
-): Parameters<Done>[0] {
-  const sdp = forks.recall('sent', response, session);
-  return sdp === undefined ? 'no-session' : { sdp };
-}
-
-/** The former engine of a call may only have been silent. */
-function releaseElsewhere(
+/** Records that a call has moved to an engine. Its former engine may only have been silent, and still has a session. */
+function settleAt(
+  name: string,
   { callId }: SipMessage,
-  { session, engine }: Found,
-  { engines, sessions }: AnchoringParts,
+  session: Session,
+  { engines, notes, releases }: AnchoringParts,
 ): void {
+  notes.add({ callId, session }, { engine: name });
   for (const other of engines.all)
-    if (other.address !== engine.address)
-      sessions.releaseAt(other, { callId, session }, { isDue: () => true });
+    if (other.address !== engines.named(name)?.address)
+      releases.releaseAt(other, { callId, session }, { isDue: () => true, isDueUnseen: true });
 }
 
 /**
@@ -164,16 +142,22 @@ export function releaseOnFailure(
   message: SipMessage,
   status: number,
   anchor: Anchor,
-  { sessions }: AnchoringParts,
+  { engines, releases }: AnchoringParts,
 ): void {
-  const { isInitial = false, hasMoved = false } = anchor;
   const search = { ...anchor, callId: message.callId };
-  // RFC 3261 section 12.2.1.2: a 481 ends the dialog, often without a BYE.
-  if (status === 481 && !isInitial && message.cseqMethod !== 'PRACK')
-    sessions.release(search, { isDue: (state) => !isOfOtherFork(message, state) });
-  else if (isInitial || hasMoved)
-    sessions.release(search, {
+  const engine = engines.named(anchor.engine);
+  if (anchor.isInitial)
+    releases.release(search, {
       isDue: (state) => !isConfirmed(state),
-      lingers: hasMoved || isChallenge(status),
+      isDueUnseen: true,
+      lingers: isChallenge(status),
     });
+  // RFC 3261 section 12.2.1.2: a 481 ends the dialog, often without a BYE.
+  else if (status === 481 && message.cseqMethod !== 'PRACK')
+    releases.release(search, {
+      isDue: (state) => !isOfOtherFork(message, state),
+      isDueUnseen: true,
+    });
+  else if (anchor.hasOffer && engine !== undefined)
+    releases.releaseAt(engine, search, { isDue: isOrphan, lingers: true });
 }

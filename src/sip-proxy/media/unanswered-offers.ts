@@ -2,8 +2,8 @@ import { BoundedCache, own } from '../../base/bounded-cache.ts';
 import { Timer } from '../../base/timer.ts';
 import type { Engine } from '../../media/engine.ts';
 import { mediaLimits } from '../../media/limits.ts';
-import { isConfirmed, type Session } from '../../media/session.ts';
-import type { Sessions } from '../../media/sessions.ts';
+import type { Releases } from '../../media/releases.ts';
+import { isConfirmed, isOrphan, type Session, type SessionState } from '../../media/session.ts';
 import { hash64, isChallenge, type SipMessage } from '../../sip/index.ts';
 import { peersOf } from '../directory/entry-holders.ts';
 import type { PipelineOptions } from '../ports.ts';
@@ -12,6 +12,7 @@ import type { Anchor } from './anchor.ts';
 interface Offer {
   readonly callId: string;
   readonly session: Session;
+  readonly isInitial: boolean;
   /** The engines that have got the offer from this peer. */
   readonly engines: Set<Engine>;
   readonly dueMs: number;
@@ -23,16 +24,16 @@ interface Offer {
  */
 export class UnansweredOffers {
   readonly #options: PipelineOptions;
-  readonly #sessions: Sessions;
+  readonly #releases: Releases;
   /** The offers by {@link nameOf}, oldest first. */
   readonly #offers = new Map<string, Offer>();
   /** The engine in the Via of the responses to each recent offer. */
   readonly #responded = new BoundedCache<string | false>(mediaLimits.unansweredMax);
   readonly #timer: Timer;
 
-  constructor(options: PipelineOptions, sessions: Sessions) {
+  constructor(options: PipelineOptions, releases: Releases) {
     this.#options = options;
-    this.#sessions = sessions;
+    this.#releases = releases;
     this.#timer = new Timer(options, () => this.#expire());
   }
 
@@ -40,7 +41,8 @@ export class UnansweredOffers {
     const name = nameOf(request, session);
     const known = this.#offers.get(name);
     if (known !== undefined) return void known.engines.add(engine);
-    this.#watch(name, { callId: own(request.callId), session, engines: new Set([engine]) });
+    const [callId, isInitial] = [own(request.callId), request.toTag === undefined];
+    this.#watch(name, { callId, session, isInitial, engines: new Set([engine]) });
   }
 
   /** Observes a response. After a final one, a late copy of the request may create the session again, and gets a new timeout. */
@@ -97,15 +99,13 @@ export class UnansweredOffers {
     });
   }
 
-  #release({ callId, session, engines }: Offer, inUse: string | undefined): void {
+  #release({ callId, session, isInitial, engines }: Offer, inUse: string | undefined): void {
     const released = (): void => this.#options.counters.count('media_sessions', 'abandoned');
+    const isDue = (state: SessionState): boolean =>
+      isInitial ? !isConfirmed(state) : isOrphan(state);
     for (const engine of engines)
       if (engine.name !== inUse)
-        this.#sessions.releaseAt(
-          engine,
-          { callId, session },
-          { isDue: (state) => !isConfirmed(state), released },
-        );
+        this.#releases.releaseAt(engine, { callId, session }, { isDue, released });
   }
 }
 

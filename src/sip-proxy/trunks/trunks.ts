@@ -1,6 +1,6 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { FailoverPolicy } from '../../base/failover-policy.ts';
-import type { MediaSetting } from '../../base/media-profile.ts';
+import type { MediaOptions, MediaSetting } from '../../base/media-profile.ts';
 import { NetworkMap, parseAddress, sourceNameOf } from '../../base/network.ts';
 import type { NumberPlan } from '../../base/number-formats.ts';
 import type { SipMessage } from '../../sip/index.ts';
@@ -45,6 +45,7 @@ export interface Trunk {
   readonly incomingHeaders: HeaderChanges;
   readonly outgoingHeaders: HeaderChanges;
   readonly media?: MediaSetting;
+  readonly mediaOptions?: MediaOptions;
   readonly advertise?: string;
   readonly credentials?: { readonly user: string; readonly password: Buffer } | undefined;
   readonly register?: {

@@ -7,6 +7,7 @@ import {
   textOf,
   type Dictionary,
 } from '../../../src/media/ng-codec.ts';
+import { versionOf } from '../../../src/media/sdp-edits.ts';
 import type { Appointment } from '../../../src/testing/clock.ts';
 import type { Environment } from '../../../src/testing/peer.ts';
 import type { Death } from '../../../src/testing/simulated-cluster.ts';
@@ -19,6 +20,8 @@ interface Leg {
   tag: string;
   label: string;
   protocol: string;
+  /** The version of the latest SDP that this party has got. The first one has that of its original. */
+  version?: number;
   /** The engine's `ip:port` to which this party sends. */
   readonly relay: string;
   /** The `ip:port` in each SDP of this party. */
@@ -38,6 +41,8 @@ const latencyMs = 0.2;
 /** rtpengine keeps a reply for between 30 and 60 s. */
 export const cookieMs = 30_000;
 const portsPerSession = 2;
+/** The replies to `query` and `statistics` exceed the usual MTU. */
+const padding = Buffer.alloc(1_500);
 
 /**
  * Models the control port of rtpengine on virtual time. It never reuses a port and has no timeouts, and each SDP that it
@@ -57,6 +62,10 @@ export class SimulatedEngine extends SimulatedProcess {
   loss = 0;
   /** The number of ports on each interface. A session takes two. */
   portsMax = 10_000;
+  /** The size above which a reply is lost, as on a network that drops IP fragments. */
+  replyBytesMax = Infinity;
+  /** The commands that the engine has executed for calls. */
+  readonly commands: Dictionary[] = [];
   /** Further members of the reply to a `query`, such as quality reports, and of each stream in it. */
   report: { call?: Dictionary; stream?: (tag: string) => Dictionary } = {};
   readonly #environment: Pick<Environment, 'clock' | 'random'>;
@@ -64,7 +73,6 @@ export class SimulatedEngine extends SimulatedProcess {
   readonly #replies = new Map<string, { readonly datagram: Buffer; readonly atMs: number }>();
   #death: Death | undefined;
   #nextPort = 20_000;
-  #version = 0;
 
   constructor(number: number, environment: Pick<Environment, 'clock' | 'random'>) {
     super();
@@ -112,7 +120,7 @@ export class SimulatedEngine extends SimulatedProcess {
       if (this.#death === 'process') this.#carry(0, refused);
       this.run(() => {
         const reply = this.#replyTo(datagram);
-        this.#carry(0, () => replied(reply));
+        if (reply.length <= this.replyBytesMax) this.#carry(0, () => replied(reply));
       });
     });
   }
@@ -148,10 +156,14 @@ export class SimulatedEngine extends SimulatedProcess {
       textOf(command['from-tag']),
     ];
     if (name === 'statistics') return this.#statistics();
+    if (callId.startsWith('sailring-trial-'))
+      return this.#freePorts < portsPerSession ? 'Ran out of ports' : { sdp: command['sdp'] };
+    this.commands.push(command);
     if ('sdp' in command && endpointOf(textOf(command['sdp'])) === undefined)
       return 'Failed to parse SDP';
     const ofCall = this.sessions.filter((it) => it.callId === callId);
-    const named = ofCall.filter(({ legs }) => tag === '' || legs.some((leg) => leg.tag === tag));
+    const tags = [tag, textOf(command['to-tag'])].filter(Boolean);
+    const named = ofCall.filter(({ legs }) => tag === '' || legs.some((leg) => tags.includes(leg.tag)));
     if (name === 'offer') {
       const session =
         named[0] ?? this.#create(callId, tag, listOf(command['direction']).map(textOf));
@@ -180,7 +192,7 @@ export class SimulatedEngine extends SimulatedProcess {
       name,
       ports: { free: this.#freePorts },
     }));
-    return { statistics: { currentstatistics: { sessionsown: this.#live.size }, interfaces } };
+    return { statistics: { currentstatistics: { sessionsown: this.#live.size }, interfaces }, padding };
   }
 
   #create(
@@ -212,15 +224,16 @@ export class SimulatedEngine extends SimulatedProcess {
     const [sender, receiver] =
       (legs[0].tag === text('from-tag')) === isOffer ? legs : [legs[1], legs[0]];
     deletion?.cancel();
-    if (!isOffer) sender.tag = text('to-tag');
-    sender.label = text('label');
+    sender.tag = text(isOffer ? 'from-tag' : 'to-tag');
+    sender.label = text('label') || sender.label;
     sender.protocol = protocolOf(text('sdp'))!;
     sender.endpoints.push({
       atMs: this.#environment.clock.nowMs,
       endpoint: endpointOf(text('sdp'))!,
     });
     if (isOffer) receiver.protocol = text('transport-protocol') || sender.protocol;
-    return { sdp: sdpAt(receiver.relay, receiver.protocol, ++this.#version) };
+    receiver.version = (receiver.version ?? Number(versionOf(text('sdp'))) - 1) + 1;
+    return { sdp: sdpAt(receiver.relay, receiver.protocol, receiver.version) };
   }
 
   #describe(sessions: readonly EngineSession[]): Dictionary {
@@ -230,7 +243,7 @@ export class SimulatedEngine extends SimulatedProcess {
       const streams = [{ family: 'IPv4', flags: ['RTP'], ...this.report.stream?.(tag) }];
       return [tag, { tag, label, medias: [{ type: 'audio', protocol, flags, streams }] }] as const;
     });
-    return { tags: Object.fromEntries(tags), ...this.report.call };
+    return { tags: Object.fromEntries(tags), padding, ...this.report.call };
   }
 
   #end(session: EngineSession): void {

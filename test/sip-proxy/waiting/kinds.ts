@@ -8,6 +8,7 @@ import { sessionLimits } from '../../../src/replication/limits.ts';
 import { StoredValueMessages } from '../../../src/replication/stored-value-messages.ts';
 import { pipelineLimits, slowLinkLimits, trunkCallLimits } from '../../../src/sip-proxy/limits.ts';
 import { Anchoring } from '../../../src/sip-proxy/media/anchoring.ts';
+import type { AnchoringParts } from '../../../src/sip-proxy/media/parts.ts';
 import type { PipelineOptions } from '../../../src/sip-proxy/ports.ts';
 import { Trunks } from '../../../src/sip-proxy/trunks/trunks.ts';
 import { transactionLimits } from '../../../src/sip/limits.ts';
@@ -182,10 +183,10 @@ function mediaEngine(): WaitingPeer {
   const engines = { isConfigured: true, all: [] } as unknown as Engines;
   const relayed = { engine: { name: 'rtp-1' }, sdp } as unknown as Relayed;
   const sessions = {
-    create: (_offer, _offered, done) => rig.wait(() => done(relayed)),
-    release: ignore,
+    relay: (_offer, _attempts, done) => rig.wait(() => done(relayed)),
   } as Partial<Sessions> as Sessions;
-  options.media = new Anchoring({ options, engines, sessions }, { warn: ignore }, pipeline.waiting);
+  const parts = { options, engines, sessions, releases: { release: ignore }, log: { warn: ignore } };
+  options.media = new Anchoring(parts as unknown as AnchoringParts, pipeline.waiting);
   pipeline.reload();
   rig.inviteOptions = { extra: ['Content-Type: application/sdp'], body: sdp };
   return rig;
