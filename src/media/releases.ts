@@ -48,14 +48,17 @@ export class Releases {
 
   releaseAt(engine: Engine, search: Search, release: Release): void {
     const { callId, session } = search;
-    const deleteUnseen = (): void => {
-      if (typeof session === 'function' || release.isDueUnseen !== true) return;
-      for (const side of sides) deleteAt(engine, callId, session, side, release);
+    const named = typeof session === 'function' ? undefined : session;
+    const deleteUnseen = (): boolean => {
+      if (!engine.losesFragments || named === undefined || release.isDueUnseen !== true)
+        return false;
+      for (const side of sides) deleteAt(engine, callId, named, side, release);
+      return true;
     };
-    if (engine.losesFragments) return deleteUnseen();
+    if (deleteUnseen()) return;
     findAt(engine, search, mediaLimits.releaseMs, (found) => {
       if (typeof found !== 'string') deleteIfDue(found, search, release);
-      else if (engine.losesFragments) deleteUnseen();
+      else if (found !== 'absent') deleteUnseen();
     });
   }
 }

@@ -42,6 +42,18 @@ describe('the problems of media engines', () => {
       [peer('a', [{}, drained]), peer('b', [down, drained])],
       /^critical .* at b are rejected/u,
     ],
+    'rejects calls': [
+      [peer('a', [{ ...down, isRejecting: true, cause: 'Ran out of ports' }, {}])],
+      /^warning media engine e0 DOWN: it rejects calls \(Ran out of ports\)$/u,
+    ],
+    'lost fragments': [
+      [peer('a', [{}]), peer('b', [{ losesFragments: true }])],
+      /^warning .*DEGRADED: its large replies do not reach b$/u,
+    ],
+    'a peer without engines': [
+      [peer('a', [{}]), { ...peer('b', []), reports: [{}] } as unknown as JudgedPeer],
+      /^warning new calls at b are not anchored/u,
+    ],
     'a missing interface': [
       [peer('a', [{ missingInterfaces: ['lan'] }])],
       /^warning .*named lan$/u,

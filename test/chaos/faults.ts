@@ -300,6 +300,10 @@ const definitions = {
     (it) => (it.loss = lostPacketShare),
     (it) => (it.loss = 0),
   ),
+  'engine-fragments': ofEngine(
+    (it) => (it.replyBytesMax = 1_472),
+    (it) => (it.replyBytesMax = Infinity),
+  ),
   'engine-full': ofEngine(
     (it) => (it.portsMax = 0),
     (it) => (it.portsMax = 10_000),

@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { parseConfig } from '../../src/config/index.ts';
+import { mediaLimits } from '../../src/media/limits.ts';
 
 const engine = { name: 'rtp-1', address: '192.0.2.41:2223' };
 const media = { engines: [engine] };
+const trunk = (mediaOptions: object) => ({
+  trunks: [{ name: 'a', sources: ['192.0.2.1'], mediaOptions }],
+});
 
 function problemsOf(keys: object): string {
   const base = {
@@ -30,6 +34,12 @@ describe('the media settings', () => {
       /write public/u,
     ],
     [{ trunks: [{ name: 'a', sources: ['192.0.2.1'], media: 'srtp' }] }, /add media\.engines/u],
+    [{ media, ...trunk({ asymmetric: true, flags: ['record-call', 'ptime=20'] }) }, /^$/u],
+    [trunk({ asymmetric: true }), /mediaOptions needs a media engine/u],
+    [{ media, ...trunk({ interface: 'link' }) }, /add media\.interfaces/u],
+    [{ media, ...trunk({ flags: ['record-call strict-source'] }) }, /one flag per item/u],
+    [{ media, ...trunk({ flags: ['direction=link'] }) }, /leave tags, labels and direction/u],
+    [{ media, ...trunk({ flags: Array(mediaLimits.flagsMax + 1).fill('a') }) }, /64/u],
     [{ media, pools: { a: { media: 'srtp', fallback: 'default' } } }, /both pools the same media/u],
     [
       { media, sip: { listeners: [{ transport: 'udp', type: 'internal', media: 'rtp' }] } },

@@ -2,16 +2,18 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../src/base/counters.ts';
 import { mediaLimits } from '../../src/media/limits.ts';
-import { readSessionName } from '../../src/media/session.ts';
+import { SessionNotes } from '../../src/media/session-notes.ts';
+import { readSession } from '../../src/media/session.ts';
 import { ForkMemory } from '../../src/sip-proxy/media/fork-memory.ts';
 import { UnansweredOffers } from '../../src/sip-proxy/media/unanswered-offers.ts';
 import type { PipelineOptions } from '../../src/sip-proxy/ports.ts';
 import { messageOf } from '../../src/sip-proxy/transactions/transaction.ts';
 import { Clock } from '../../src/testing/clock.ts';
+import { loneTracker } from '../support/lone-tracker.ts';
 
 const invite = (call: number) =>
   messageOf(Buffer.from(`INVITE sip:a@b SIP/2.0\r\ni: ${call}\r\nCSeq: 1 INVITE\r\n\r\n`));
-const session = readSessionName('0123456789abcdorr0')!;
+const session = readSession('0123456789abcdorr0')!;
 
 describe('media anchoring', () => {
   it('bounds the offers that it watches', () => {
@@ -23,6 +25,18 @@ describe('media anchoring', () => {
     for (let call = 0; call <= mediaLimits.unansweredMax; call++)
       offers.offered(invite(call), session, undefined as never);
     assert.equal(counters.get('media_limits', 'unanswered'), 1);
+  });
+
+  it('forgets the oldest note when it has too many', () => {
+    const { tables, counters } = loneTracker();
+    const notes = new SessionNotes(tables, counters);
+    const callOf = (number: number) => ({ callId: String(number), session });
+    for (let call = 0; call <= mediaLimits.notesMax; call++)
+      notes.add(callOf(call), { engine: 'b' });
+    assert.deepEqual(
+      [notes.movedTo(callOf(0)), notes.movedTo(callOf(1)), counters.get('media_limits', 'notes')],
+      [undefined, 'b', 1],
+    );
   });
 
   it('remembers no large SDP for forks', () => {

@@ -274,6 +274,42 @@ const cases: Record<string, Case> = {
     await site.hangUp(phone, legOf(ok));
   },
 
+  async 'a hold that keeps the keys of a phone with optional SRTP'(site) {
+    const { server, near, far, ok, serverLeg } = await incomingCall(site, { isOptionalSrtp: true });
+    const [hold] = await site.negotiate(server, serverLeg, 'INVITE', [far], [near]);
+    for (const message of [ok, hold]) assert.match(bodyOf(message), /RTP\/AVP [^]*^a=crypto/mu);
+    await site.hear(near, far);
+    await site.hangUp(server, serverLeg);
+  },
+
+  async 'SRTP that a phone has turned on during the call'(site) {
+    const { phone, server, far, phoneLeg, serverLeg } = await incomingCall(site, {});
+    const near = await phone.stream({ protocol: 'RTP/SAVP' });
+    await site.negotiate(phone, phoneLeg, 'INVITE', [near], [far]);
+    await site.hear(near, far);
+    for (const _ofEachPeer of [1, 2]) {
+      const [offer] = await site.negotiate(server, serverLeg, 'INVITE', [far], [near]);
+      assert.deepEqual(protocolsOf(offer), ['RTP/SAVP']);
+    }
+    await site.hear(near, far);
+    await site.hangUp(server, serverLeg);
+  },
+
+  async 'a late offer that two forks make in their 2xx'(site) {
+    const { phone, server } = site;
+    const [near, far] = [await phone.stream(), await server.stream()];
+    const invite = await site.send(phone, phone.newLeg(site.uri), 'INVITE');
+    const ok = await site.respond(server, invite, 200, server.sdp(far), 'first');
+    const late = await site.respond(server, invite, 200, server.sdp(await server.stream()), 'late');
+    near.connect(bodyOf(ok));
+    far.connect(bodyOf(await site.send(phone, legOf(ok), 'ACK', phone.sdp(near))));
+    const refusal = phone.sdp(near).replace(/^m=audio \d+/mu, 'm=audio 0');
+    await server.take(phone.request(legOf(late), 'ACK', refusal));
+    await site.respond(server, await site.send(phone, legOf(late), 'BYE'), 200);
+    await site.hear(near, far);
+    await site.hangUp(phone, legOf(ok));
+  },
+
   async 'a late offer of a phone that ignores Record-Route'(site) {
     const { phone, server } = site;
     const [near, far] = [await phone.stream(), await server.stream()];
@@ -296,7 +332,10 @@ const cases: Record<string, Case> = {
     const [refresh] = await site.negotiate(phone, phoneLeg, 'INVITE', [near], [far]);
     near.options = { attributes: ['a=sendonly'] };
     const [hold] = await site.negotiate(phone, phoneLeg, 'INVITE', [near], [far]);
-    assert.deepEqual([invite, refresh, hold].map(versionOf), [5, 5, 6]);
+    assert.deepEqual(
+      [refresh, hold].map((it) => versionOf(it) - versionOf(invite)),
+      [0, 1],
+    );
     await site.hangUp(phone, phoneLeg);
   },
 
@@ -387,16 +426,21 @@ it('rtpengine relays', async (t) => {
       await t.test(`${title}, with ${protocol}`, () => play(site, { protocol }));
 });
 
-for (const followSource of [false, true])
-  it(`a new source of media ${followSource ? 'is followed with media.followSource' : 'is ignored by default'}`, async (t) => {
+for (const [title, media, mediaOptions, isHeard] of [
+  ['is heard, but gets no media', {}, {}, true],
+  ['is not heard with the flag strict-source', {}, { flags: ['strict-source'] }, false],
+  ['is followed with media.followSource', { followSource: true }, {}, undefined],
+  ['is followed with mediaOptions.followSource', {}, { followSource: true }, undefined],
+] as const)
+  it(`a new source of media ${title}`, async (t) => {
     if (!requireTool('rtpengine', t)) return;
     const site = new EngineSite(t);
-    await site.open(t, followSource ? { followSource } : {});
+    await site.open(t, media, mediaOptions);
     const { phone, near, far, ok } = await incomingCall(site, {});
     await site.talkUntilConfirmed(ok.callId, near, far);
     const moved = await phone.stream();
     moved.connect(bodyOf(ok));
-    if (followSource) return site.hear(moved, far);
+    if (isHeard === undefined) return site.hear(moved, far);
     for (let round = 0; round < 5; round++) {
       near.heard = '';
       moved.talk();
@@ -405,5 +449,19 @@ for (const followSource of [false, true])
         return near.heard === far.said;
       });
     }
-    assert.deepEqual([moved.heard, far.heard], ['', near.said]);
+    assert.deepEqual([moved.heard, far.heard], ['', (isHeard ? moved : near).said]);
   });
+
+it('rtpengine transcodes with mediaOptions.flags', async (t) => {
+  if (!requireTool('rtpengine', t)) return;
+  const site = new EngineSite(t);
+  await site.open(t, {}, { flags: ['codec-transcode=PCMA', 'codec-transcode-PCMU'] });
+  const { phone, server } = site;
+  const [near, far] = [await phone.stream({ codecs: [8] }), await server.stream({ codecs: [0] })];
+  await site.negotiate(phone, phone.newLeg(site.uri), 'INVITE', [near], [far]);
+  await site.until('each party gets its own codec', () => {
+    near.talk();
+    far.talk();
+    return near.heard.endsWith(' 8') && far.heard.endsWith(' 0');
+  });
+});

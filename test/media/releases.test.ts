@@ -1,16 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import {
-  engineTag,
-  labelText,
-  readSessionName,
-  sessionsIn,
-  type Session,
-  type SessionState,
-} from '../../src/media/session.ts';
-import type { Release } from '../../src/media/sessions.ts';
-import { partyOf } from '../../src/sip-proxy/media/anchor.ts';
-import { describe as describeSdp, isOfOtherFork } from '../../src/sip-proxy/media/descriptions.ts';
+import type { Release } from '../../src/media/releases.ts';
+import type { Session, SessionState, Side } from '../../src/media/session.ts';
 import type { AnchoringParts } from '../../src/sip-proxy/media/parts.ts';
 import { releaseOnCancel } from '../../src/sip-proxy/media/requests.ts';
 import { releaseOnFailure } from '../../src/sip-proxy/media/responses.ts';
@@ -20,16 +11,28 @@ import { request } from '../support/sip-text.ts';
 
 const session = { callerSide: 'outside' } as Session;
 
-/** Returns whether an event releases a session that is still early, or that a 2xx has confirmed. */
-function releases(stage: 'early' | 'confirmed', event: (parts: AnchoringParts) => void): boolean {
-  const label = { party: '', isFinal: stage === 'confirmed', offeredIn: '', offeredTo: '' };
-  const state = { session, labels: { outside: label, inside: label } } as SessionState;
+/**
+ * Returns whether an event releases a session. `new` is one that an in-dialog offer has just created, `ringing` has only
+ * the caller's offer, `early` has a provisional answer too, and a 2xx has `confirmed` the last kind.
+ */
+function releases(
+  stage: 'new' | 'ringing' | 'early' | 'confirmed',
+  event: (parts: AnchoringParts) => void,
+): boolean {
+  const party = stage === 'ringing' ? 'caller' : '';
+  const label = { party: '', isFinal: stage === 'confirmed', offeredIn: '' };
+  const knownSides: Side[] = ['new', 'ringing'].includes(stage)
+    ? ['outside']
+    : ['outside', 'inside'];
+  const labels = { outside: { ...label, party }, inside: label };
+  const state = { session, labels, knownSides } as unknown as SessionState;
   let isReleased = false;
   const release = (_search: unknown, { isDue }: Release): void =>
     void (isReleased ||= isDue(state));
   const releaseAt = (_engine: unknown, search: unknown, order: Release): void =>
     release(search, order);
-  event({ engines: { all: [{}] }, sessions: { release, releaseAt } } as unknown as AnchoringParts);
+  const engines = { all: [{}], named: () => ({}) };
+  event({ engines, releases: { release, releaseAt } } as unknown as AnchoringParts);
   return isReleased;
 }
 
@@ -47,21 +50,13 @@ describe('a media session', () => {
     assert.equal(releases('early', reject('PRACK')), false);
   });
 
-  it('belongs to the dialog of the re-INVITE that moves it, even before the answer', () => {
-    const message = parsed(request({ method: 'INVITE', toTag: 'to1' }));
-    const moved = readSessionName(`01234567${partyOf(message.fromTag)}orr0`)!;
-    const { label } = describeSdp(
-      { message, sdp: '', cookie: '' },
-      { type: 'offer', isLater: true },
-      moved,
-    );
-    const [state] = sessionsIn({
-      tags: { [engineTag(moved, 'outside')]: { label: Buffer.from(labelText(label)) } },
-    });
-    const byes = ['to1', 'to2'].map((toTag) => parsed(request({ method: 'BYE', toTag })));
+  it('ends with the rejection of an in-dialog offer only if that offer has created it', () => {
+    const message = parsed(request({ method: 'UPDATE', toTag: 'to1' }));
+    const reject = (parts: AnchoringParts): void =>
+      releaseOnFailure(message, 491, { engine: 'rtp-1', session, hasOffer: true }, parts);
     assert.deepEqual(
-      byes.map((bye) => isOfOtherFork(bye, state!)),
-      [false, true],
+      (['new', 'ringing', 'early', 'confirmed'] as const).map((stage) => releases(stage, reject)),
+      [true, false, false, false],
     );
   });
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { profileOf } from '../../src/media/flags.ts';
 import { sdpOf, withSdp } from '../../src/media/sdp-body.ts';
+import { profileOf } from '../../src/media/transport.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import { messageOf } from '../../src/sip-proxy/transactions/transaction.ts';
 

@@ -214,7 +214,17 @@ const table = {
       invariants: [callRecords, accessLog],
     },
   },
-  media: { direct: {}, anchored: { ...set({ engineCount: 2 }), invariants: [mediaInvariants] } },
+  media: {
+    direct: {},
+    anchored: {
+      plan: (plan) => {
+        plan.engineCount = 2;
+        for (const trunk of (plan.config['trunks'] ?? []) as object[])
+          Object.assign(trunk, { mediaOptions: { followSource: true, flags: ['pad-crypto'] } });
+      },
+      invariants: [mediaInvariants],
+    },
+  },
   web: {
     plain: {},
     rules: {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { textOf } from '../../src/media/ng-codec.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { MediaSite } from './site/media-site.ts';
-import { protocolOf } from './site/sdp.ts';
+import { endpointOf, protocolOf } from './site/sdp.ts';
 import type { Behaviour, StrictAgent } from './site/strict-agent.ts';
 import { destinationOf, TextMessage, uriOf } from './site/text-message.ts';
 
@@ -111,6 +112,90 @@ describe('the key `media` decides what a callee is offered', () => {
     );
   });
 });
+
+/** Returns what the offers and answers of the party on one side have in a member, without repetitions. */
+function sentBy({ engines }: MediaSite, side: string, member: string): string[] {
+  const commands = engines.flatMap((it) => it.commands).filter((it) => 'sdp' in it);
+  const own = commands.filter((it) =>
+    textOf(it[textOf(it['command']) === 'offer' ? 'from-tag' : 'to-tag']).endsWith(side),
+  );
+  return [...new Set(own.map((it) => [it[member] ?? []].flat().map(textOf).join(' ')))].sort();
+}
+
+it('a call with a re-INVITE from each party takes eight commands', () => {
+  const media = new MediaSite();
+  const call = media.call();
+  media.reInvite([call]);
+  media.finish([call]);
+  assert.equal(
+    media.engines.flatMap(({ commands }) => commands.map((it) => textOf(it['command']))).join(' '),
+    'offer answer offer answer offer answer query delete',
+  );
+});
+
+it('the mediaOptions of a trunk and its listener apply to all its SDPs, through any peer', () => {
+  const mediaOptions = { interface: 'link', asymmetric: true, flags: ['record-call', 'ptime=30'] };
+  const media = new MediaSite({
+    sip: {
+      listeners: [{ transport: 'udp', mediaOptions: { followSource: true, asymmetric: false } }],
+    },
+    trunks: [{ name: 'acme', sources: ['203.0.113.1'], gateways: ['203.0.113.1'], mediaOptions }],
+  });
+  const calls = [
+    media.call(media.gateway),
+    media.call(media.servers[0], 'sip:user@acme.trunk.invalid'),
+  ];
+  for (let round = 0; round < 5; round++) media.reInvite(calls);
+  const common = 'trust-address port-latching allow-asymmetric-codecs';
+  assert.deepEqual(
+    ['outside', 'inside'].map((side) =>
+      ['flags', 'direction', 'ptime'].flatMap((it) => sentBy(media, side, it)),
+    ),
+    [
+      [`${common} asymmetric media-handover record-call`, '', 'link private', '30'],
+      [`${common} record-call`, '', 'private link', '30'],
+    ],
+  );
+  const { engines } = media.site.cluster.peer('p1').core.sip.media.status!;
+  assert.deepEqual(engines[0]!.missingInterfaces, ['link']);
+});
+
+describe('the address to which an engine first sends the media of a carrier', () => {
+  const cases: [written: string, flags: string[], expected: string][] = [
+    ['192.168.1.5', [], '203.0.113.1'],
+    ['192.168.1.5', ['trust-address'], '192.168.1.5'],
+    ['198.51.100.7', [], '198.51.100.7'],
+    ['0.0.0.0', [], '0.0.0.0'],
+  ];
+  for (const [written, flags, expected] of cases)
+    it(`is ${expected} for ${[written, ...flags].join(' with ')}`, () => {
+      const acme = { name: 'acme', sources: ['203.0.113.1'], gateways: ['203.0.113.1'] };
+      const media = new MediaSite({ trunks: [{ ...acme, mediaOptions: { flags } }] });
+      media.gateway.mediaAddress = written;
+      const calls = [
+        media.call(media.gateway),
+        media.call(media.servers[0], 'sip:user@acme.trunk.invalid'),
+      ];
+      for (let round = 0; round < 5; round++) media.reInvite(calls);
+      const addresses = sentBy(media, 'outside', 'sdp').map(
+        (sdp) => endpointOf(sdp)!.split(':')[0],
+      );
+      assert.deepEqual(new Set(addresses), new Set([expected]));
+    });
+});
+
+for (const [setting, count] of [
+  [undefined, 1],
+  ['rtp', 0],
+  ['srtp', 0],
+] as const)
+  it(`a server's SRTP offer to a trunk with media: ${setting} causes ${count} warnings`, () => {
+    const acme = { name: 'acme', sources: ['203.0.113.1'], gateways: ['203.0.113.1'] };
+    const media = new MediaSite({ trunks: [{ ...acme, media: setting }] });
+    media.servers[0]!.mediaProtocol = 'RTP/SAVP';
+    media.call(media.servers[0], 'sip:user@acme.trunk.invalid');
+    assert.equal(media.count('media_sessions', 'decrypted'), count);
+  });
 
 describe('the session of an INVITE', () => {
   it('outlasts a challenge briefly, and its end does not affect the INVITE with credentials', () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ownLevel } from '../../src/cluster/features.ts';
+import { mediaLimits } from '../../src/media/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { announceLevel } from './announce-level.ts';
 import { MediaSite } from './site/media-site.ts';
@@ -49,6 +50,62 @@ for (const [name, strike] of Object.entries(faults)) {
     );
   });
 }
+
+describe('an engine that rejects calls', () => {
+  const statusOf = ({ site }: MediaSite): unknown =>
+    site.cluster.peer('p1').core.sip.media.status!.engines.map((it) => it.cause ?? it.state);
+
+  it('is found without any call, gets no new ones, and returns', () => {
+    const media = new MediaSite();
+    const before = media.calls();
+    media.engines[0].portsMax = 0;
+    media.run(mediaLimits.trialMs + mediaLimits.pingMs);
+    assert.deepEqual(statusOf(media), ['Ran out of ports', 'up']);
+    const during = media.calls();
+    media.reInvite(before);
+    assert.deepEqual([media.pathsOf(before), media.pathsOf(during)], [both, 'rtp-2']);
+    assert.equal(media.count('media_sessions', 'next-engine'), 0);
+    media.engines[0].portsMax = 100;
+    media.run(mediaLimits.trialMs + mediaLimits.pingMs);
+    assert.deepEqual(statusOf(media), ['up', 'up']);
+    media.finish([...before, ...during]);
+  });
+
+  it('does not count towards the engines that a call tries', () => {
+    const media = new MediaSite({}, { engines: 5 });
+    for (const engine of media.site.engines.slice(1)) engine.portsMax = 0;
+    assert.equal(media.pathsOf(media.calls(30)), 'rtp-1');
+  });
+});
+
+it('a call waits for a limited number of silent engines', () => {
+  const media = new MediaSite({}, { engines: 5, peers: 1 });
+  for (const engine of media.site.engines) engine.freeze(3_000);
+  media.call(media.site.client('caller', 'TCP'));
+  media.run(3_100);
+  const offered = media.site.engines.filter(({ history }) => history.length > 0);
+  assert.equal(offered.length, mediaLimits.attemptsMax);
+});
+
+describe('on a network that drops IP fragments', () => {
+  for (const [when, waitMs] of [
+    ['at once', 0],
+    ['after the peers have noticed it', 10_000],
+  ] as const)
+    it(`calls have audio and are released, ${when}`, () => {
+      const media = new MediaSite();
+      for (const engine of media.engines) engine.replyBytesMax = 1_472;
+      media.run(waitMs);
+      const calls = media.calls();
+      media.reInvite(calls);
+      assert.equal(media.pathsOf(calls), both);
+      media.behaviour = () => ({ rejection: 486 });
+      media.calls();
+      media.finish(calls, waitMs > 0 ? 100 : mediaLimits.releaseMs + 2_000);
+      const { engines } = media.site.cluster.peer('p1').core.sip.media.status!;
+      assert.ok(engines.every(({ state, losesFragments }) => state === 'up' && losesFragments));
+    });
+});
 
 it('a session is released although its release has overtaken the offer at a slow engine', () => {
   const media = new MediaSite();
@@ -165,6 +222,21 @@ describe('running calls keep their path, and new calls follow', () => {
       media.finish([...during, ...after]);
     });
   }
+
+  it('the addition of the section at one peer after the other', () => {
+    const media = new MediaSite({ media: undefined });
+    media.reload({}, ['p1']);
+    media.run(1_000);
+    const calls = media.calls(20);
+    const paths = calls.map((call) => media.pathOf(call));
+    assert.equal(media.pathsOf(calls), `direct,${both}`);
+    media.reInvite(calls);
+    assert.deepEqual(
+      calls.map((call) => media.pathOf(call)),
+      paths,
+    );
+    media.finish(calls);
+  });
 
   it('the addition of the section, and then of an engine', () => {
     const media = new MediaSite({ media: undefined });

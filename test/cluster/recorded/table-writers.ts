@@ -56,6 +56,25 @@ function calls(seed: number, watch: Watch): void {
   clock.run(1_000);
 }
 
+/** A server answers with another protocol than it was offered, and the call then loses its engine. */
+function media(seed: number, watch: Watch): void {
+  const site = siteOf(seed, { engines: 2 });
+  const { clock } = site.cluster;
+  watch(site.cluster);
+  for (const server of site.servers.values()) {
+    server.behaviour = () => ({ ringMs: 10 });
+    server.mediaProtocol = 'RTP/SAVP';
+  }
+  site.cluster.peer('p1').core.sip.media.reload();
+  site.engines[1]!.portsMax = 0;
+  const call = site.client('ann', 'UDP').call('sip:lobby@example.com');
+  clock.run(100);
+  site.engines[0]!.crash();
+  site.engines[1]!.portsMax = 100;
+  for (const dialog of call.dialogs.values()) dialog.send('INVITE', [], () => undefined);
+  clock.run(1_000);
+}
+
 function registrations(seed: number, watch: Watch): void {
   const site = siteOf(seed, { rules });
   watch(site.cluster);
@@ -178,6 +197,7 @@ export function formOf([table, shard, key, version, , value]: WireEntry): string
     .replace(/"call-[\w-]+"/gu, 'CALL-ID')
     .replace(/\bp\d\b/gu, 'PEER')
     .replace(/\bs\d\b/gu, 'SERVER');
+  if (table === 'media-sessions') return text.replace(key, 'HASH');
   if (!tablesOfCalls.includes(table)) return text;
   return text
     .replace(/-\d+"/gu, '-N"')
@@ -196,7 +216,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     };
     announceLevel(cluster, 'p1', level);
   };
-  for (const script of [calls, registrations, displacedKeys, bans, trunks, web, absence])
+  for (const script of [calls, media, registrations, displacedKeys, bans, trunks, web, absence])
     script(seed, watch);
   return entries;
 }

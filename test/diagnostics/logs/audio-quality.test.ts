@@ -6,6 +6,11 @@ import { decodeDatagram } from '../../../src/media/ng-codec.ts';
 import { countSilence, qualityOf } from '../../../src/media/quality.ts';
 import { sessionsIn, type SessionState } from '../../../src/media/session.ts';
 
+function replyIn(name: string): SessionState {
+  const reply = decodeDatagram(readFileSync(`${import.meta.dirname}/engine-replies/${name}.ng`));
+  return sessionsIn(reply!)[0]!;
+}
+
 /*
  * The files are replies of rtpengine after calls of 7 seconds with multiplexed RTCP. The caller reported 10 % loss and
  * 30 ms jitter. In `silent` and `hold` it sent only RTCP, and in `hold` the answer had `a=sendonly`.
@@ -15,10 +20,7 @@ for (const [version, mos] of [
   ['10.5', 3.4],
   ['26', 2.6],
 ] as const) {
-  const read = (name: string): SessionState =>
-    sessionsIn(
-      decodeDatagram(readFileSync(`${import.meta.dirname}/engine-replies/${version}-${name}.ng`))!,
-    )[0]!;
+  const read = (name: string): SessionState => replyIn(`${version}-${name}`);
   const silent = read('silent');
   const start = Number(silent.reply['last signal']);
   const silentIn = (changes: Partial<SessionState>, seconds = 7): unknown =>
@@ -62,3 +64,19 @@ for (const [version, mos] of [
     });
   });
 }
+
+/* In these calls of 12 seconds, RTCP had its own ports. In `dropped`, the flag strict-source met a caller's new port. */
+describe('the audio quality that rtpengine 12.5 reports', () => {
+  it('has the figures, although a stream lists its sources', () => {
+    assert.deepEqual(qualityOf(replyIn('12.5-both'), 0), {
+      packetLossPercent: 10,
+      jitterMs: 5,
+      mos: 3.4,
+      silent: undefined,
+    });
+  });
+
+  it('names the party whose packets the engine has dropped', () => {
+    assert.equal(qualityOf(replyIn('12.5-dropped'), 0).silent, 'caller');
+  });
+});

@@ -22,7 +22,7 @@ export class EngineSite extends LoopbackSite {
   readonly #engines = new Map<number, SiteProcess>();
   readonly #admins: string[] = [];
 
-  async open(t: TestContext, media = {}): Promise<void> {
+  async open(t: TestContext, media = {}, mediaOptions = {}): Promise<void> {
     const ports = await freeSipPorts(4);
     const [address, network] = ['127.0.0.1', this.#network];
     this.phone = new Party(await bind(`${network}.10`), ports.slice(0, 2));
@@ -37,7 +37,7 @@ export class EngineSite extends LoopbackSite {
         instances: { list: [{ name: 'server', sip: this.server.address }] },
         sip: {
           publicAddress: `${address}:${ports[0]}`,
-          listeners: [{ transport: 'udp', address, port: ports[at] }],
+          listeners: [{ transport: 'udp', address, port: ports[at], mediaOptions }],
           internal: { address, port: ports[at + 2] },
           // The parties retransmit only late, so the peers must shed nothing on a busy machine.
           overload: { windows: false, eventLoopDelayMs: 0 },
@@ -180,7 +180,13 @@ export class EngineSite extends LoopbackSite {
 
   async #callsAt(number: number): Promise<string[] | undefined> {
     const reply = await this.#command(number, { command: 'list' });
-    return reply && listOf(reply['calls']).map(textOf);
+    const isTrial = (call: string): boolean => call.startsWith('sailring-trial-');
+    return (
+      reply &&
+      listOf(reply['calls'])
+        .map(textOf)
+        .filter((call) => !isTrial(call))
+    );
   }
 
   async #command(number: number, command: Record<string, string>) {

@@ -11,6 +11,8 @@ export async function bind(address: string): Promise<Socket> {
 export interface StreamOptions {
   readonly kind?: 'audio' | 'video' | 'image';
   readonly protocol?: string;
+  /** Whether the SDP has a key although its protocol is plain (RFC 8643). */
+  readonly isOptionalSrtp?: boolean;
   readonly codecs?: readonly number[];
   readonly attributes?: readonly string[];
 }
@@ -50,7 +52,7 @@ export class Stream {
     const crypto = `a=crypto:${this.#remote.tag} ${suite} inline:${this.#key.toString('base64')}`;
     return [
       `m=${kind} ${port} ${protocol} ${codecs.join(' ')}`,
-      ...(protocol.startsWith('RTP/SAVP') ? [crypto] : []),
+      ...(protocol.startsWith('RTP/SAVP') || this.options.isOptionalSrtp ? [crypto] : []),
       ...attributes,
     ];
   }

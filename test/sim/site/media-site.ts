@@ -45,9 +45,9 @@ export class MediaSite {
     this.site.cluster.clock.run(ms);
   }
 
-  reload(keys: ConfigKeys): void {
+  reload(keys: ConfigKeys, peers = this.site.cluster.running.map(({ name }) => name)): void {
     this.#keys = keys;
-    for (const { name } of this.site.cluster.running) this.site.cluster.reload(name);
+    for (const name of peers) this.site.cluster.reload(name);
   }
 
   /** Returns the sum of a counter over all peers. */

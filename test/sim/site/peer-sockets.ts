@@ -64,10 +64,16 @@ export class PeerSockets {
       options.sendsFromOwnAddress === true ? `${this.host}:${listenerPorts.UDP}` : publicAddress;
     this.#outerPool = new ChannelPool(wire, this.outer, source);
     this.#innerPool = new ChannelPool(wire, this.inner, peer.internal.own);
-    const keysOf = (transport: string): Pick<ListenerNames, 'media' | 'trunksOnly'> => {
-      const { media, trunksOnly } =
+    const keysOf = (
+      transport: string,
+    ): Pick<ListenerNames, 'media' | 'mediaOptions' | 'trunksOnly'> => {
+      const { media, mediaOptions, trunksOnly } =
         options.listeners.find((it) => it.transport === transport.toLowerCase()) ?? {};
-      return { ...(media && { media }), ...(trunksOnly === true && { trunksOnly }) };
+      return {
+        ...(media && { media }),
+        ...(mediaOptions && { mediaOptions }),
+        ...(trunksOnly === true && { trunksOnly }),
+      };
     };
     this.#listeners = clientTransports.map((transport, index) => ({
       type: 'default',

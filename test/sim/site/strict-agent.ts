@@ -129,6 +129,9 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   readonly #origins = new Map<string, ServerTransaction>();
   #busyUntilMs = 0;
   #serial = 0;
+  /** These replace the address and the protocol in each SDP. */
+  mediaAddress: string | undefined;
+  mediaProtocol: string | undefined;
   #mediaPort = 10_000;
 
   constructor(options: StrictAgentOptions) {
@@ -273,7 +276,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
 
   #newSdp(protocol?: string): string | undefined {
     if (this.#options.hasSdp !== true) return undefined;
-    return sdpAt(`${splitAddress(this.address).address}:${(this.#mediaPort += 2)}`, protocol);
+    const { mediaAddress = splitAddress(this.address).address, mediaProtocol = protocol } = this;
+    return sdpAt(`${mediaAddress}:${(this.#mediaPort += 2)}`, mediaProtocol);
   }
 
   #newTag(): string {
