@@ -236,7 +236,7 @@ function engineMetrics({ media }: PeerStatus): string[] {
   return [
     gauge(
       'media_engine_up',
-      '1 if a media engine replies to this process. Absent until a health check has ended.',
+      '1 if a media engine replies to this process and accepts its trial calls. Absent until a health check has ended.',
       ({ state }) => (state === 'unknown' ? undefined : Number(state === 'up')),
     ),
     gauge(

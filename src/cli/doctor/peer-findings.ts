@@ -29,8 +29,8 @@ export function statusFindings({ status: { body: status, error }, overview }: Ow
 function bundleFindings({ media }: ApiBody<'Status'>): Finding[] {
   const older = media?.engines.filter(({ canBundle }) => canBundle === false) ?? [];
   if (older.length === 0) return [];
-  const text = `browsers with bundlePolicy "max-bundle" need rtpengine 26, and get no audio from ${older.map(({ name }) => name).join(', ')}`;
-  return [finding('skipped', 'max-bundle', text)];
+  const text = `the default bundlePolicy works; "max-bundle" needs a newer rtpengine, such as 26, at ${older.map(({ name }) => name).join(', ')}`;
+  return [finding('ok', 'browsers', text)];
 }
 
 function withoutOverview(status: ApiBody<'Status'>): Finding {
