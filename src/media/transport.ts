@@ -29,8 +29,8 @@ export function transportOfProfile(profile: MediaProfile, isV6: boolean): Transp
 /** Returns the transport of the first RTP stream that is not rejected, or undefined for an SDP without one, such as T.38. */
 export function transportIn(sdp: string): TransportCode | undefined {
   const [head = '', ...streams] = sdp.split(/^(?=m=)/mu);
-  const stream = streams.find((it) => /^m=\S+ [1-9]\S* \S*RTP\//u.test(it));
-  const protocol = protocols.indexOf(stream?.split(' ', 3)[2] ?? '');
+  const stream = streams.find((it) => /^m=\S+ [1-9]\S* \S*RTP\//u.test(it)) ?? '';
+  const protocol = protocols.indexOf(stream.split(' ', 3)[2] ?? '');
   if (protocol < 0) return undefined;
   const text = stream + head;
   const letter = (pattern: RegExp, code: string): string => (pattern.test(text) ? code : '');

@@ -287,7 +287,7 @@ const cases: Record<string, Case> = {
     const near = await phone.stream({ protocol: 'RTP/SAVP' });
     await site.negotiate(phone, phoneLeg, 'INVITE', [near], [far]);
     await site.hear(near, far);
-    for (const _ofEachPeer of [1, 2]) {
+    for (let peer = 0; peer < 2; peer++) {
       const [offer] = await site.negotiate(server, serverLeg, 'INVITE', [far], [near]);
       assert.deepEqual(protocolsOf(offer), ['RTP/SAVP']);
     }

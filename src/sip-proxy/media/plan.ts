@@ -56,8 +56,7 @@ export function planSession(
       isV6: { outside: isV6(party, options), inside: areServersV6(options) },
       // An offer without RTP, such as T.38, also counts as one.
       callerTransport: sdp === undefined ? '' : (transportIn(sdp) ?? '0'),
-      listener: (hasKeys(party.listener) && party.listener?.flow) || '',
-      trunk: (hasKeys(party.trunk) && party.trunk?.name) || '',
+      ...ownersOfKeys(party),
     });
   };
   if (exit === undefined)
@@ -103,8 +102,10 @@ export function warnIfDecrypted(
   );
 }
 
-function hasKeys(keys: MediaKeys | undefined): boolean {
-  return (keys?.media ?? keys?.mediaOptions) !== undefined;
+function ownersOfKeys({ listener, trunk }: OutsideParty): Pick<Session, 'listener' | 'trunk'> {
+  const nameOf = (keys: MediaKeys | undefined, name = ''): string =>
+    (keys?.media ?? keys?.mediaOptions) === undefined ? '' : name;
+  return { listener: nameOf(listener, listener?.flow), trunk: nameOf(trunk, trunk?.name) };
 }
 
 function settingOf({ trunk, listener, transport }: OutsideParty): MediaSetting {
