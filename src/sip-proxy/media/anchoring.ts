@@ -208,9 +208,7 @@ export class Anchoring implements MediaAnchoring {
     const sdp = sdpOf(response);
     if (sdp !== undefined)
       return anchorResponse(response, sdp, anchors, this.#parts, (relayed) => {
-        const hasLost =
-          first.isInitial && this.#parts.forks.hasOtherCallee(response, first.session);
-        const edits = hasLost && status >= 200 ? editsOfLoser(response, first.session) : undefined;
+        const edits = editsOfLoser(response, first, this.#parts);
         const parsed = parseSipMessage(withSdp(response, relayed, edits));
         done(parsed.ok ? parsed.message : response);
       });

@@ -58,9 +58,15 @@ export function confirmEarlyAnswer(
   done();
 }
 
-/** Removes the anchor from the Record-Route of a 2xx that has lost, so that its ACK and BYE leave the session alone. */
-export function editsOfLoser(response: SipMessage, session: Session): Edits {
+/** Removes the anchor from the Record-Route of a 2xx whose late offer has lost, so that the answer in its ACK leaves the session alone. */
+export function editsOfLoser(
+  response: SipMessage,
+  { session, isInitial, hasOffer }: Anchor,
+  { forks }: AnchoringParts,
+): Edits {
   const edits = new Edits(response);
+  if (!isInitial || hasOffer || response.status < 200 || !forks.hasLost(response, session))
+    return edits;
   for (const { text, start, end } of routeValues(response, HeaderId.recordRoute)) {
     const parameter = anchorParameterIn(text);
     if (parameter.includes(sessionName(session)))
