@@ -159,6 +159,6 @@ export const featureLevels = {
   provenFailures: 6,
   /** A peer probes the ports of the peers that ask for it. This depends only on the levels of these two peers. */
   pathProbes: 6,
-  /** Peers share their media engines and the changes of anchored calls, and add `a=tls-id` to a browser's SDP. */
+  /** Peers share their media engines and the changes of anchored calls, and correct the SDP of browsers and of parties behind NAT. */
   mediaTables: 6,
 } as const;

@@ -5,7 +5,7 @@ import type { PeerReport } from '../diagnostics/overview/report.ts';
 import { Engines, type EngineStatus } from '../media/engines.ts';
 import { countSilence } from '../media/quality.ts';
 import { Releases } from '../media/releases.ts';
-import { SessionNotes } from '../media/session-notes.ts';
+import { SessionChanges } from '../media/session-changes.ts';
 import { Sessions } from '../media/sessions.ts';
 import type { SipEvents } from '../sip-proxy/events.ts';
 import { Anchoring } from '../sip-proxy/media/anchoring.ts';
@@ -26,7 +26,7 @@ export class MediaService implements SipFeature {
   readonly observers: readonly Partial<SipEvents>[];
   readonly #node: ClusterNode;
   readonly #log: LimitedLog;
-  readonly #notes: SessionNotes;
+  readonly #changes: SessionChanges;
   #pipeline: Pipeline | undefined;
   /** Undefined until a peer has engines. It outlasts their removal, because their calls go on. */
   #anchoring: Anchoring | undefined;
@@ -44,7 +44,7 @@ export class MediaService implements SipFeature {
       newCookie: () => this.#newCookie(),
       published: () => this.#startAnchoring(),
     });
-    this.#notes = new SessionNotes(tables, counters);
+    this.#changes = new SessionChanges(tables, counters);
     this.observers = [
       { mediaEnded: (_bye, found) => countSilence(found, clock.unixMs(), counters) },
     ];
@@ -101,20 +101,19 @@ export class MediaService implements SipFeature {
   }
 
   #startAnchoring(): void {
-    const [{ engines }, pipeline, notes, log] = [this, this.#pipeline, this.#notes, this.#log];
+    const [{ engines }, pipeline, changes, log] = [this, this.#pipeline, this.#changes, this.#log];
     if (pipeline === undefined || this.#anchoring !== undefined || !engines.isInUse) return;
     const { options, waiting } = pipeline;
     const { counters, clock } = this.#node.world;
     const sessions = new Sessions({
-      ...{ engines, notes, counters, log },
-      circumstancesOf: (session) => ({
+      ...{ engines, changes, counters, log },
+      contextOf: (session) => ({
         options: keysOf(session, options).mediaOptions ?? {},
-        addsTlsId: options.view().level >= featureLevels.mediaTables,
         unixMs: clock.unixMs(),
       }),
     });
-    const releases = new Releases(engines, notes);
-    const parts = { options, engines, sessions, notes, releases, log };
+    const releases = new Releases(engines, changes);
+    const parts = { options, engines, sessions, changes, releases, log };
     options.media = this.#anchoring = new Anchoring(parts, waiting);
     pipeline.reload();
   }

@@ -1,9 +1,24 @@
 import type { MediaOptions } from '../base/media-profile.ts';
 import type { MediaSettings } from './engines.ts';
-import { combined, operatorFlags, receiverFlags, senderFlags, type FlagSet } from './flags.ts';
+import {
+  combined,
+  operatorFlags,
+  receiverFlags,
+  senderFlags,
+  transcodes,
+  type FlagSet,
+} from './flags.ts';
 import { bytesOf, type Dictionary } from './ng-codec.ts';
 import { withHiddenDirections, withStreamIds, withTlsId, withVersionStep } from './sdp-edits.ts';
-import { engineTag, labelText, otherSide, type Label, type Session, type Side } from './session.ts';
+import {
+  engineTag,
+  isSharedWithOlderPeers,
+  labelText,
+  otherSide,
+  type Label,
+  type Session,
+  type Side,
+} from './session.ts';
 import type { Transport } from './transport.ts';
 
 /** An SDP on its way through a session. */
@@ -21,14 +36,12 @@ export interface Description {
 }
 
 /** What a command depends on besides its SDP. */
-export interface Circumstances {
+export interface CommandContext {
   readonly settings: MediaSettings;
   /** The options of the party outside. */
   readonly options: MediaOptions;
   readonly receiver: Transport;
   readonly canBundle: boolean;
-  /** False while the cluster has an older peer, whose SDP without that attribute would restart DTLS. */
-  readonly addsTlsId: boolean;
   readonly unixMs: number;
 }
 
@@ -36,24 +49,25 @@ export interface Circumstances {
  * Builds the command `offer` or `answer`. In both, `from-tag` names the party that has made the offer. An offer has all
  * that the engine needs to create the session, so it also serves an engine that does not know the call.
  */
-export function commandOf(description: Description, circumstances: Circumstances): Dictionary {
+export function commandOf(description: Description, context: CommandContext): Dictionary {
   const { type, callId, session, from, label, isLater } = description;
-  const { settings, options, addsTlsId, unixMs } = circumstances;
+  const { settings, options, unixMs } = context;
   const { followSource = false } = settings;
   // After a move, the version must exceed those of the former engine, or the receiver would ignore the new address
   // (RFC 3264 section 8). The clock supplies a step that grows with each move.
   const stepped = isLater
     ? withVersionStep(description.sdp, Math.floor(unixMs / 1_000) % 2 ** 24)
     : description.sdp;
-  const sdp = addsTlsId ? withTlsId(stepped) : stepped;
+  const sdp = isSharedWithOlderPeers(session) ? stepped : withTlsId(stepped);
   const [senderTag, receiverTag] = [engineTag(session, from), engineTag(session, otherSide[from])];
   return {
     ...combined(
       senderFlags({ followSource, ...(from === 'outside' && options) }),
+      { flags: transcodes(options.flags) ? [] : ['allow-asymmetric-codecs'] },
       type === 'offer'
-        ? offerOf({ ...description, sdp }, circumstances)
+        ? offerOf({ ...description, sdp }, context)
         : { flags: [], sdp: bytesOf(sdp), 'from-tag': receiverTag, 'to-tag': senderTag },
-      operatorFlags(options.flags),
+      operatorFlags(options.flags, type),
     ),
     command: type,
     'call-id': bytesOf(callId),
@@ -61,20 +75,18 @@ export function commandOf(description: Description, circumstances: Circumstances
   };
 }
 
-function offerOf(description: Description, circumstances: Circumstances): FlagSet {
+/** An offer has no `to-tag`, because an engine that has not learned that tag yet would open a further branch for it. */
+function offerOf(description: Description, context: CommandContext): FlagSet {
   const { session, sdp, from, isLater } = description;
   const to = otherSide[from];
-  const { settings, options, receiver, canBundle } = circumstances;
+  const { settings, options, receiver, canBundle } = context;
   const hidden = isLater ? withHiddenDirections(sdp) : sdp;
   const { interfaces } = settings;
   const names = interfaces && { ...interfaces, outside: options.interface ?? interfaces.outside };
-  const hasOfferedFirst = (to === session.callerSide) === (session.callerTransport !== '');
   return combined(receiverFlags(receiver, canBundle), {
     flags: hidden === sdp ? [] : ['original-sendrecv'],
     sdp: bytesOf(receiver.keys === 'dtls' ? withStreamIds(hidden) : hidden),
     direction: names && [names[from], names[to]],
     'from-tag': engineTag(session, from),
-    // An engine that has missed the first answer does not know its sender's tag, and would open a further branch for it.
-    'to-tag': hasOfferedFirst ? engineTag(session, to) : undefined,
   });
 }

@@ -24,14 +24,14 @@ const keyFlags = { none: {}, sdes: { DTLS: 'off', SDES: unwantedSuites }, dtls: 
  * Returns the flags that describe the sender of an SDP.
  *
  * With `port-latching`, a party keeps its port when another fork answers or when its re-INVITE is rejected.
- * `allow-asymmetric-codecs` keeps a codec that the answer gives another payload type (RFC 3264 section 6.1).
- * Without `media-handover`, the engine keeps sending to the source that it has learned, so no stranger gets the stream.
+ * Without `media-handover`, the engine keeps sending to the source that it has learned after the latest SDP.
  */
 export function senderFlags({ asymmetric, followSource }: MediaOptions): FlagSet {
   return {
     replace: ['origin', 'session-connection', 'sdp-version'],
     flags: [
-      ...['trust-address', 'port-latching', 'allow-asymmetric-codecs'],
+      'trust-address',
+      'port-latching',
       ...(asymmetric === true ? ['asymmetric'] : []),
       ...(followSource === true ? ['media-handover'] : []),
     ],
@@ -58,9 +58,19 @@ export function receiverFlags(transport: Transport, canBundle: boolean): FlagSet
   };
 }
 
-/** Reads `mediaOptions.flags` as Kamailio reads them: `NAME=VALUE` is a member of the command, unless it names a codec. */
-export function operatorFlags(written: readonly string[] = []): FlagSet {
-  const all = written.map((flag) => flag.replace(/^(codec-\w+|transcode)=/u, '$1-'));
+/**
+ * `allow-asymmetric-codecs` keeps a codec that the answer gives another payload type (RFC 3264 section 6.1), but it keeps
+ * rtpengine 12 from transcoding.
+ */
+export function transcodes(flags: readonly string[] = []): boolean {
+  return flags.some((flag) => /transcod|^codec-(?:accept|consume)/u.test(flag));
+}
+
+/** Reads `mediaOptions.flags`. `NAME=VALUE` is a member of the command, unless it names a codec. Only offers change codecs. */
+export function operatorFlags(written: readonly string[] = [], type: 'offer' | 'answer'): FlagSet {
+  const all = written
+    .map((flag) => flag.replace(/^(codec-\w+|transcode)=/u, '$1-'))
+    .filter((flag) => type === 'offer' || !/^(?:codec-)?(?:transcode|mask)-/u.test(flag));
   const members = all.flatMap((flag) => {
     const [, name, value] = /^([\w-]+)=(.*)/u.exec(flag) ?? [];
     return name === undefined ? [] : [[name, value] as const];

@@ -34,8 +34,8 @@ export const mediaLimits = {
   /** The bound of the number that is added to the version of a call's first SDP. */
   versionStepMax: 4_096,
   /** The number of calls that have moved or changed their transport, and the time for which that is remembered. */
-  notesMax: 65_536,
-  noteMs: 86_400_000,
+  changesMax: 65_536,
+  changeMs: 86_400_000,
   /** The time for which the address of an engine stays known after the last peer has removed it. */
   publishedMs: 86_400_000,
   /** The time for which a drain by command lasts. */

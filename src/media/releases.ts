@@ -3,13 +3,13 @@ import type { Engines } from './engines.ts';
 import { mediaLimits } from './limits.ts';
 import { bytesOf } from './ng-codec.ts';
 import { findAt, firstOf, type Found, type Search } from './queries.ts';
-import type { SessionNotes } from './session-notes.ts';
+import type { SessionChanges } from './session-changes.ts';
 import { engineTag, sides, type Session, type SessionState, type Side } from './session.ts';
 
 export interface Release {
   readonly isDue: (state: SessionState) => boolean;
   /** Whether the session also ends if its state is unknown, because the network loses the reply to a query. */
-  readonly isDueUnseen?: boolean;
+  readonly isDueWithoutQuery?: boolean;
   /** Whether the engine waits a moment, during which a further offer or answer keeps the session. */
   readonly lingers?: boolean;
   readonly released?: (found: Found) => void;
@@ -18,17 +18,17 @@ export interface Release {
 /** Deletes sessions at the engines, after a query has shown that this is due. No SIP message waits for it. */
 export class Releases {
   readonly #engines: Engines;
-  readonly #notes: SessionNotes;
+  readonly #changes: SessionChanges;
 
-  constructor(engines: Engines, notes: SessionNotes) {
+  constructor(engines: Engines, changes: SessionChanges) {
     this.#engines = engines;
-    this.#notes = notes;
+    this.#changes = changes;
   }
 
   /** Releases the session of a call that has ended, wherever it is. */
   release(search: Search, wanted: Release): void {
     const released = (found: Found): void => {
-      this.#notes.forget({ callId: search.callId, session: found.session });
+      this.#changes.forget({ callId: search.callId, session: found.session });
       wanted.released?.(found);
     };
     const release = { ...wanted, released };
@@ -37,8 +37,11 @@ export class Releases {
       for (const engine of this.#engines.all)
         if (engine !== except) this.releaseAt(engine, search, release);
     };
-    // The call may have left an engine that is down, and that engine may still resume with the former session.
-    if (first === undefined || first.state === 'down') return everywhere();
+    const { callId, session } = search;
+    const hasMoved =
+      typeof session !== 'function' && this.#changes.of({ callId, session })?.engine !== undefined;
+    // An engine that the call has left may resume with the former session, or restore it from Redis.
+    if (first === undefined || first.state === 'down' || hasMoved) return everywhere();
     if (first.losesFragments) return this.releaseAt(first, search, release);
     findAt(first, search, mediaLimits.nextEngineMs, (found) => {
       if (typeof found !== 'string') deleteIfDue(found, search, release);
@@ -49,16 +52,16 @@ export class Releases {
   releaseAt(engine: Engine, search: Search, release: Release): void {
     const { callId, session } = search;
     const named = typeof session === 'function' ? undefined : session;
-    const deleteUnseen = (): boolean => {
-      if (!engine.losesFragments || named === undefined || release.isDueUnseen !== true)
+    const deleteWithoutQuery = (): boolean => {
+      if (!engine.losesFragments || named === undefined || release.isDueWithoutQuery !== true)
         return false;
       for (const side of sides) deleteAt(engine, callId, named, side, release);
       return true;
     };
-    if (deleteUnseen()) return;
+    if (deleteWithoutQuery()) return;
     findAt(engine, search, mediaLimits.releaseMs, (found) => {
       if (typeof found !== 'string') deleteIfDue(found, search, release);
-      else if (found !== 'absent') deleteUnseen();
+      else if (found !== 'absent') deleteWithoutQuery();
     });
   }
 }

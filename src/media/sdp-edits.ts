@@ -37,6 +37,14 @@ export function withTlsId(sdp: string): string {
   return /^a=tls-id:/mu.test(sdp) ? sdp : sdp.replaceAll(/^a=setup:.*\r\n/gmu, `$&${tlsId}`);
 }
 
+/**
+ * An engine that is new to a call gives the header extension for BUNDLE an ID that the browser may already use for
+ * another one, which makes Chromium crash. The payload types also tell the streams apart (RFC 9143 section 9.2).
+ */
+export function withoutMidExtension(sdp: string): string {
+  return sdp.replaceAll(/^a=extmap:\S+ urn:ietf:params:rtp-hdrext:sdes:mid\r\n/gmu, '');
+}
+
 /** An engine counts the versions that it writes from the first SDP that it sees, and ignores those of later ones. */
 export function withVersionStep(sdp: string, step: number): string {
   return sdp.replace(

@@ -20,7 +20,7 @@ export interface Session extends Readonly<Record<Side, MediaProfile>> {
   readonly caller: string;
   readonly callerSide: Side;
   readonly isV6: Readonly<Record<Side, boolean>>;
-  /** The details follow, which are not part of the name. The transport is empty if the INVITE had no offer. */
+  /** The transport in the INVITE. This member and the next two are the details, which the tags do not contain. */
   readonly callerTransport: TransportCode;
   /** The flow name of the listener and the name of the trunk of the party outside. Each is empty unless it has media keys. */
   readonly listener: string;
@@ -55,16 +55,25 @@ export function sessionName({ id, caller, callerSide, outside, inside, isV6 }: S
   return `${id}${caller}${callerSide[0]}${outside[0]}${inside[0]}${families}`;
 }
 
+/**
+ * Whether a session began while the cluster had a peer of 0.4.0. Such a peer shares no changes, so the engine must be
+ * queried for them. It also passes a party's SDP as it is, and the engine would take the difference for a change.
+ */
+export function isSharedWithOlderPeers({ callerTransport }: Session): boolean {
+  return callerTransport === '';
+}
+
 export function sessionDetails({ callerTransport, listener, trunk }: Session): string {
   return `${callerTransport}~${listener}~${trunk}`.replace(/~+$/u, '');
 }
 
-/** @param details is empty for a session that a peer of 0.4.0 has opened */
 export function readSession(name: string, details = ''): Session | undefined {
   if (!/^[0-9a-v]{14}[io][rsw]{2}[0-3]$/u.test(name)) return undefined;
   const [callerTransport = '', listener = '', trunk = ''] = details.split('~');
   return {
-    ...{ callerTransport, listener, trunk },
+    callerTransport,
+    listener,
+    trunk,
     id: name.slice(0, 8),
     caller: name.slice(8, 14),
     callerSide: name[14] === 'i' ? 'inside' : 'outside',
@@ -78,7 +87,7 @@ export function engineTag(session: Session, side: Side): string {
   return `${sessionName(session)}-${side}`;
 }
 
-/** Peers of 0.4.0 use the fourth field. The details serve a request that does not bring our Route. */
+/** The fourth field stays empty, because peers of 0.4.0 read it as a party. The details serve a request without our Route. */
 export function labelText({ party, isFinal, offeredIn }: Label, session: Session): string {
   return `${party}/${isFinal ? 'final' : 'early'}/${offeredIn}//${sessionDetails(session)}`;
 }

@@ -1,14 +1,14 @@
 import type { Counters } from '../base/counters.ts';
 import type { Log } from '../base/log.ts';
-import { commandOf, type Circumstances, type Description } from './commands.ts';
+import { commandOf, type CommandContext, type Description } from './commands.ts';
 import type { Engine } from './engine.ts';
 import type { Engines } from './engines.ts';
 import { mediaLimits } from './limits.ts';
 import type { NgFailure, NgResult } from './ng-client.ts';
 import { bytesOf, dictionaryOf, errorOf, textOf, type Dictionary } from './ng-codec.ts';
 import { findAt } from './queries.ts';
-import { versionOf, withoutEdits, withVersionStep } from './sdp-edits.ts';
-import type { SessionNotes, SessionOfCall } from './session-notes.ts';
+import { versionOf, withoutEdits, withoutMidExtension, withVersionStep } from './sdp-edits.ts';
+import type { SessionChanges, SessionOfCall } from './session-changes.ts';
 import { otherSide, type Session } from './session.ts';
 import { readTransport, transportIn } from './transport.ts';
 
@@ -21,12 +21,10 @@ import { readTransport, transportIn } from './transport.ts';
 
 export interface SessionsParts {
   readonly engines: Engines;
-  readonly notes: SessionNotes;
+  readonly changes: SessionChanges;
   readonly counters: Counters;
   readonly log: Log<'warn'>;
-  readonly circumstancesOf: (
-    session: Session,
-  ) => Pick<Circumstances, 'options' | 'addsTlsId' | 'unixMs'>;
+  readonly contextOf: (session: Session) => Pick<CommandContext, 'options' | 'unixMs'>;
 }
 
 /** The SDP for the receiver, or the reason why there is none. */
@@ -56,7 +54,7 @@ export class Sessions {
 
   /** Returns the name of the engine that has a session, given the one in the call's Record-Route. */
   homeOf(call: SessionOfCall, recorded: string): string {
-    return this.#parts.notes.movedTo(call) ?? recorded;
+    return this.#parts.changes.of(call)?.engine ?? recorded;
   }
 
   /**
@@ -94,13 +92,13 @@ export class Sessions {
     done: Done,
     timeoutMs: number = mediaLimits.answerMs,
   ): void {
-    const { engines, notes, circumstancesOf } = this.#parts;
+    const { engines, changes, contextOf } = this.#parts;
     const { type, session, sdp, from, cookie } = description;
     if (sdp.length > mediaLimits.sdpBytesMax) return done('too-large');
     const command = commandOf(description, {
-      ...circumstancesOf(session),
+      ...contextOf(session),
       settings: engines.settings,
-      receiver: readTransport(notes.transportOf(description, otherSide[from])),
+      receiver: readTransport(changes.transportOf(description, otherSide[from])),
       canBundle: engine.canBundle === true,
     });
     const read = (reply: NgResult): void => {
@@ -117,7 +115,7 @@ export class Sessions {
    * version. A reply with a foreign version is a cached one, and if its session is gone, the next cookie is used.
    */
   #create(engine: Engine, offer: Description, timeoutMs: number, copy: number, done: Done): void {
-    const { unixMs } = this.#parts.circumstancesOf(offer.session);
+    const { unixMs } = this.#parts.contextOf(offer.session);
     const sdp = withVersionStep(offer.sdp, Math.floor(unixMs) % mediaLimits.versionStepMax);
     const verify: Done = (result) => {
       if (typeof result === 'string' || engine.losesFragments) return done(result);
@@ -133,10 +131,14 @@ export class Sessions {
   }
 
   #read(engine: Engine, description: Description, reply: Dictionary): Relayed {
-    const { type, callId } = description;
+    const { type, callId, from, isLater } = description;
     const sdp = withoutEdits(textOf(reply['sdp']));
+    if (sdp !== '' && type === 'offer')
+      return { engine, sdp: isLater ? withoutMidExtension(sdp) : sdp };
     if (sdp !== '') {
-      if (type === 'answer') this.#noteTransports(description, sdp);
+      // An answer shows what its sender has accepted, and the engine's version of it shows the same for the receiver.
+      this.#parts.changes.setTransport(description, from, transportIn(description.sdp));
+      this.#parts.changes.setTransport(description, otherSide[from], transportIn(sdp));
       return { engine, sdp };
     }
     const reason = errorOf(reply);
@@ -151,19 +153,6 @@ export class Sessions {
     }
     if (type === 'offer') deleteIfEmpty(engine, callId);
     return 'bad-sdp';
-  }
-
-  /** An answer shows what its sender has accepted, and the engine's version of it shows the same for the receiver. */
-  #noteTransports(answer: Description, written: string): void {
-    const { notes } = this.#parts;
-    for (const [side, sdp] of [
-      [answer.from, answer.sdp],
-      [otherSide[answer.from], written],
-    ] as const) {
-      const transport = transportIn(sdp);
-      if (transport !== undefined && transport !== notes.transportOf(answer, side))
-        notes.add(answer, { [side]: transport });
-    }
   }
 }
 

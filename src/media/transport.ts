@@ -1,4 +1,5 @@
 import type { MediaProfile } from '../base/media-profile.ts';
+import { dictionaryOf, listOf, textOf, type Dictionary } from './ng-codec.ts';
 
 /**
  * How a party exchanges RTP, in a form that is short enough for a Record-Route: the index of its protocol, followed by
@@ -15,10 +16,12 @@ export interface Transport {
   readonly isV6: boolean;
 }
 
-const protocols = ['RTP/AVP', 'RTP/AVPF', 'RTP/SAVP', 'RTP/SAVPF'].concat([
-  'UDP/TLS/RTP/SAVP',
-  'UDP/TLS/RTP/SAVPF',
-]);
+/** Stands for the transport of an INVITE without an offer. */
+export const noOffer = 'x';
+
+const protocols = 'RTP/AVP RTP/AVPF RTP/SAVP RTP/SAVPF UDP/TLS/RTP/SAVP UDP/TLS/RTP/SAVPF'.split(
+  ' ',
+);
 
 const profileCodes = { rtp: '0', srtp: '2s', webrtc: '5dim' } as const;
 
@@ -30,17 +33,50 @@ export function transportOfProfile(profile: MediaProfile, isV6: boolean): Transp
 export function transportIn(sdp: string): TransportCode | undefined {
   const [head = '', ...streams] = sdp.split(/^(?=m=)/mu);
   const stream = streams.find((it) => /^m=\S+ [1-9]\S* \S*RTP\//u.test(it)) ?? '';
-  const protocol = protocols.indexOf(stream.split(' ', 3)[2] ?? '');
-  if (protocol < 0) return undefined;
   const text = stream + head;
-  const letter = (pattern: RegExp, code: string): string => (pattern.test(text) ? code : '');
-  return [
+  const sdes = /^a=crypto:|^m=\S+ \S+ \S*SAVP/mu.test(text) ? 'sdes' : 'none';
+  return codeOf({
+    protocol: stream.split(' ', 3)[2] ?? '',
+    keys: /^a=fingerprint:/mu.test(text) ? 'dtls' : sdes,
+    hasIce: /^a=ice-ufrag:/mu.test(text),
+    hasRtcpMux: /^a=rtcp-mux$/mu.test(text),
+    isV6: /^c=IN (\S+)/mu.exec(text)?.[1] === 'IP6',
+  });
+}
+
+/** Returns the same for the streams of one party in an engine's reply to `query`. */
+export function transportAt(medias: readonly Dictionary[]): TransportCode | undefined {
+  const streamOf = ({ streams }: Dictionary): Dictionary => dictionaryOf(listOf(streams)[0]);
+  const media = medias.find(
+    (it) => textOf(it['protocol']).includes('RTP/') && streamOf(it)['local port'],
+  );
+  if (media === undefined) return undefined;
+  const [protocol, flags] = [textOf(media['protocol']), listOf(media['flags']).map(textOf)];
+  const keys = flags.includes('DTLS-SRTP') ? 'dtls' : 'sdes';
+  return codeOf({
     protocol,
-    letter(/^a=fingerprint:/mu, 'd') || letter(/^a=crypto:|^m=\S+ \S+ \S*SAVP/mu, 's'),
-    letter(/^a=ice-ufrag:/mu, 'i'),
-    letter(/^a=rtcp-mux$/mu, 'm'),
-    /^c=IN (\S+)/mu.exec(text)?.[1] === 'IP6' ? 'v' : '',
-  ].join('');
+    keys: protocol.includes('SAVP') ? keys : 'none',
+    hasIce: flags.includes('ICE'),
+    hasRtcpMux: flags.includes('rtcp-mux'),
+    isV6: textOf(streamOf(media)['family']) === 'IPv6',
+  });
+}
+
+function codeOf({
+  protocol,
+  keys,
+  hasIce,
+  hasRtcpMux,
+  isV6,
+}: Transport): TransportCode | undefined {
+  const letters = [
+    { none: '', sdes: 's', dtls: 'd' }[keys],
+    hasIce && 'i',
+    hasRtcpMux && 'm',
+    isV6 && 'v',
+  ];
+  const index = protocols.indexOf(protocol);
+  return index < 0 ? undefined : `${index}${letters.filter(Boolean).join('')}`;
 }
 
 export function readTransport(code: TransportCode): Transport {

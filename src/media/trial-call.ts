@@ -29,7 +29,10 @@ export function makeTrialCall(
   done: (trial: Trial | undefined) => void,
 ): void {
   const offer = {
-    ...{ command: 'offer', 'call-id': callId, 'from-tag': 'trial', sdp },
+    command: 'offer',
+    'call-id': callId,
+    'from-tag': 'trial',
+    sdp,
     direction: interfaces && [interfaces.outside, interfaces.inside],
     bundle: asksForBundle ? ['offer'] : undefined,
   };

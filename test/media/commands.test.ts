@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { commandOf, type Circumstances, type Description } from '../../src/media/commands.ts';
+import { commandOf, type CommandContext, type Description } from '../../src/media/commands.ts';
 import { textOf } from '../../src/media/ng-codec.ts';
 import { withoutEdits } from '../../src/media/sdp-edits.ts';
 import { readSession } from '../../src/media/session.ts';
@@ -15,12 +15,12 @@ const browser = sdpOf(
   ...['a=setup:actpass', 'a=rtcp-mux', 'a=mid:0'],
 );
 
-function offer(sdp: string, changes: Partial<Circumstances> = {}) {
-  const session = readSession('0123456789abcdorr0', '0')!;
+function offer(sdp: string, changes: Partial<CommandContext> = {}, details = '0') {
+  const session = readSession('0123456789abcdorr0', details)!;
   const description = { type: 'offer', callId: 'a', session, sdp, from: 'outside', isLater: true };
   return commandOf(description as Description, {
     ...{ settings: { engines: [] }, options: {}, receiver: readTransport('0') },
-    ...{ canBundle: false, addsTlsId: true, unixMs: 0, ...changes },
+    ...{ canBundle: false, unixMs: 0, ...changes },
   });
 }
 
@@ -63,7 +63,7 @@ describe('an offer to an engine', () => {
     const sent = textOf(offer(browser)['sdp']);
     assert.match(sent, /^a=tls-id:\w{32}\r$/mu);
     assert.equal(withoutEdits(sent), browser);
-    assert.equal(textOf(offer(browser, { addsTlsId: false })['sdp']), browser);
+    assert.equal(textOf(offer(browser, {}, '')['sdp']), browser);
     assert.equal(textOf(offer(`${browser}a=tls-id:own\r\n`)['sdp']).split('tls-id').length, 2);
   });
 
@@ -73,6 +73,12 @@ describe('an offer to an engine', () => {
     assert.doesNotMatch(textOf(offer(hold)['sdp']), /^a=(?:sendrecv|inactive)/mu);
     assert.equal(withoutEdits(textOf(offer(hold)['sdp'])), hold);
     assert.equal(textOf(offer(ordinary)['sdp']), ordinary);
+  });
+
+  it('lets an engine transcode', () => {
+    const flagsWith = (flags: string[]): unknown => offer(browser, { options: { flags } })['flags'];
+    assert.match(String(flagsWith([])), /allow-asymmetric-codecs/u);
+    assert.doesNotMatch(String(flagsWith(['codec-transcode-PCMA'])), /allow-asymmetric-codecs/u);
   });
 
   it("has the operator's flags, whose values replace those of the peer", () => {

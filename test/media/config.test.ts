@@ -38,7 +38,8 @@ describe('the media settings', () => {
     [trunk({ asymmetric: true }), /mediaOptions needs a media engine/u],
     [{ media, ...trunk({ interface: 'link' }) }, /add media\.interfaces/u],
     [{ media, ...trunk({ flags: ['record-call strict-source'] }) }, /one flag per item/u],
-    [{ media, ...trunk({ flags: ['direction=link'] }) }, /leave tags, labels and direction/u],
+    [{ media, ...trunk({ flags: ['direction=link'] }) }, /use the keys media and interface/u],
+    [{ media, ...trunk({ flags: ['RTP/SAVP'] }) }, /use the keys media and interface/u],
     [{ media, ...trunk({ flags: Array(mediaLimits.flagsMax + 1).fill('a') }) }, /64/u],
     [{ media, pools: { a: { media: 'srtp', fallback: 'default' } } }, /both pools the same media/u],
     [

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../src/base/counters.ts';
 import { mediaLimits } from '../../src/media/limits.ts';
-import { SessionNotes } from '../../src/media/session-notes.ts';
+import { SessionChanges } from '../../src/media/session-changes.ts';
 import { readSession } from '../../src/media/session.ts';
 import { ForkMemory } from '../../src/sip-proxy/media/fork-memory.ts';
 import { UnansweredOffers } from '../../src/sip-proxy/media/unanswered-offers.ts';
@@ -27,21 +27,25 @@ describe('media anchoring', () => {
     assert.equal(counters.get('media_limits', 'unanswered'), 1);
   });
 
-  it('forgets the oldest note when it has too many', () => {
+  it('forgets the oldest change of a session when it has too many', () => {
     const { tables, counters } = loneTracker();
-    const notes = new SessionNotes(tables, counters);
+    const changes = new SessionChanges(tables, counters);
     const callOf = (number: number) => ({ callId: String(number), session });
-    for (let call = 0; call <= mediaLimits.notesMax; call++)
-      notes.add(callOf(call), { engine: 'b' });
+    for (let call = 0; call <= mediaLimits.changesMax; call++)
+      changes.add(callOf(call), { engine: 'b' });
     assert.deepEqual(
-      [notes.movedTo(callOf(0)), notes.movedTo(callOf(1)), counters.get('media_limits', 'notes')],
+      [
+        changes.of(callOf(0))?.engine,
+        changes.of(callOf(1))?.engine,
+        counters.get('media_limits', 'changes'),
+      ],
       [undefined, 'b', 1],
     );
   });
 
   it('remembers no large SDP for forks', () => {
     const counters = new Counters();
-    const forks = new ForkMemory(counters);
+    const forks = new ForkMemory(counters, undefined as never);
     forks.keep('offer', invite(1), session, 'x'.repeat(mediaLimits.forkBodyBytesMax + 1));
     assert.deepEqual(
       [forks.recall('offer', invite(1), session), counters.get('media_limits', 'fork-body')],

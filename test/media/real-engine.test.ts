@@ -59,7 +59,9 @@ async function forkedCall(site: EngineSite, phoneMedia: StreamOptions) {
     await hear(early);
     const answer = (sdp = server.sdp(far)) =>
       site.respond(server, invite, 200, sdp, `fork${codec}`);
-    forks.push({ early, hear, answer });
+    const leg = { ...legOf(invite), from: early.header('to')! };
+    const update = () => site.negotiate(server, leg, 'UPDATE', [far], [near]);
+    forks.push({ early, hear, answer, update });
   }
   return [forks[0]!, forks[1]!] as const;
 }
@@ -242,6 +244,21 @@ const casesOfEachProfile: Record<string, Case> = {
     const ok = await first.answer('');
     await first.hear(first.early);
     await site.hangUp(site.phone, legOf(ok));
+  },
+
+  async 'a later fork that answers without SDP after an UPDATE of the earlier one'(site, media) {
+    const [first, second] = await forkedCall(site, media);
+    await first.update();
+    const ok = await second.answer('');
+    await second.hear(second.early);
+    await site.hangUp(site.phone, legOf(ok));
+  },
+
+  async 'a re-INVITE of the callee that crosses a BYE, and is rejected'(site, media) {
+    const { phone, server, far, phoneLeg, serverLeg } = await incomingCall(site, media);
+    await site.hangUp(phone, phoneLeg);
+    await site.respond(phone, await site.send(server, serverLeg, 'INVITE', server.sdp(far)), 500);
+    await site.released(phoneLeg.callId);
   },
 
   async 'a re-INVITE after the engine has died'(site, media) {

@@ -32,7 +32,8 @@ function releases(
   const releaseAt = (_engine: unknown, search: unknown, order: Release): void =>
     release(search, order);
   const engines = { all: [{}], named: () => ({}) };
-  event({ engines, releases: { release, releaseAt } } as unknown as AnchoringParts);
+  const forks = { isOfOtherFork: () => false };
+  event({ engines, forks, releases: { release, releaseAt } } as unknown as AnchoringParts);
   return isReleased;
 }
 

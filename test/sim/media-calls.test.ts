@@ -146,14 +146,14 @@ it('the mediaOptions of a trunk and its listener apply to all its SDPs, through 
     media.call(media.servers[0], 'sip:user@acme.trunk.invalid'),
   ];
   for (let round = 0; round < 5; round++) media.reInvite(calls);
-  const common = 'trust-address port-latching allow-asymmetric-codecs';
+  const [common, last] = ['trust-address port-latching', 'allow-asymmetric-codecs record-call'];
   assert.deepEqual(
     ['outside', 'inside'].map((side) =>
       ['flags', 'direction', 'ptime'].flatMap((it) => sentBy(media, side, it)),
     ),
     [
-      [`${common} asymmetric media-handover record-call`, '', 'link private', '30'],
-      [`${common} record-call`, '', 'private link', '30'],
+      [`${common} asymmetric media-handover ${last}`, '', 'link private', '30'],
+      [`${common} ${last}`, '', 'private link', '30'],
     ],
   );
   const { engines } = media.site.cluster.peer('p1').core.sip.media.status!;

@@ -223,6 +223,20 @@ describe('running calls keep their path, and new calls follow', () => {
     });
   }
 
+  it('a move that an older peer has not shared', () => {
+    const media = new MediaSite();
+    announceLevel(media.site.cluster, 'p3', 5);
+    media.run(1_000);
+    const calls = media.calls();
+    media.engines[0].crash();
+    media.reInvite(calls, 3_000);
+    media.engines[0].start();
+    media.run(2_000);
+    media.reInvite(calls);
+    assert.equal(media.pathsOf(calls), 'rtp-2');
+    media.finish(calls);
+  });
+
   it('the addition of the section at one peer after the other', () => {
     const media = new MediaSite({ media: undefined });
     media.reload({}, ['p1']);

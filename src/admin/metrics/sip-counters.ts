@@ -36,7 +36,7 @@ export const sipCounters: CounterTexts = {
   media_commands: `Commands to media engines, including health checks, by result.
     replied timeout refused malformed too-many`,
   media_limits: `Limits of media anchoring that were reached.
-    waiting unanswered fork-body drains engines notes`,
+    waiting unanswered fork-body drains engines changes`,
   media_sessions: `Offers that created a media session, moved a running call or went to the next engine, servers' SRTP offers that left as plain RTP, and sessions that were released for lack of a response.
     created moved next-engine decrypted abandoned`,
   media_silent: `Media sessions that ended with one-way audio or none, by the side that sent nothing. A call through a SIP proxy has two sessions.

@@ -65,13 +65,13 @@ export function mediaSetting(parties: string, fallback: string) {
     );
 }
 
-/** The peers identify a session and its parties by these members of a command. */
-const ownMembers =
-  /^(?:command|sdp|call-id|(?:from|to)-tag|via-branch|(?:from-|to-|set-)?label|direction|flags|replace)=/iu;
+/** The peers set these themselves, or for one direction only. Kamailio's module, and not rtpengine, knows some of them. */
+const ownFlags =
+  /^(?:(?:command|sdp|call-id|\w+-tag|via-branch|[\w-]*label|direction|flags|replace|transport-protocol|received-from)=|(?:UDP\/TLS\/)?RTP\/|SIP-source-address$|(?:in|ex)ternal$)/iu;
 
 const flag = text(
-  (value) => /^[!-~]{1,256}$/u.test(value) && !ownMembers.test(value),
-  'is not a flag that you can pass to rtpengine; write one flag per item, such as record-call, and leave tags, labels and direction to the peers',
+  (value) => /^[!-~]{1,256}$/u.test(value) && !ownFlags.test(value),
+  'is not a flag that you can pass to rtpengine; write one flag per item, such as record-call, and use the keys media and interface for the protocol and the direction; the peers handle tags and NAT',
 );
 
 export const mediaOptions = z
@@ -152,7 +152,7 @@ function unusedErrors({ media: section, trunks, sip, pools = {} }: Related): Con
     if (section === undefined && options !== undefined)
       return missing(['mediaOptions'], 'mediaOptions needs a media engine', 'media.engines');
     if (options?.interface === undefined || section?.interfaces !== undefined) return [];
-    const message = "the engines' other interfaces have no names";
+    const message = 'mediaOptions.interface needs the names of the other two interfaces';
     return missing(['mediaOptions', 'interface'], message, 'media.interfaces');
   };
   return [

@@ -69,7 +69,7 @@ export class Anchoring implements MediaAnchoring {
     this.#parts = {
       ...parts,
       unanswered: this.unanswered,
-      forks: new ForkMemory(options.counters),
+      forks: new ForkMemory(options.counters, parts.changes),
     };
   }
 

@@ -4,6 +4,7 @@ import type { Description } from '../../media/commands.ts';
 import type { Stamper } from '../../routing/stamp.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import { partyOf, sideOf, type Anchor } from './anchor.ts';
+import type { AnchoringParts } from './parts.ts';
 
 /** An SDP, the message that carries it, and the start of the cookies of its commands. */
 export interface Carried {
@@ -40,29 +41,27 @@ export function describe(
   { message, sdp, cookie }: Carried,
   type: Description['type'],
   anchor: Omit<Anchor, 'engine'>,
+  { changes }: Pick<AnchoringParts, 'changes'>,
 ): Description {
-  const { session, isInitial = false } = anchor;
+  const { session, isInitial = false, hasMoved = false } = anchor;
+  const { callId, isRequest, cseqMethod, status } = message;
+  const isForking = changes.of({ callId, session })?.fork?.isFinal === false;
+  // An in-dialog offer may be rejected, and an UPDATE or a PRACK does not show whether its dialog is confirmed. They keep
+  // the labels, unless the session is new at its engine or passes to another callee.
+  const isLabelled =
+    isInitial || hasMoved || isForking || cseqMethod === (isRequest ? 'ACK' : 'INVITE');
+  const isFinal = isInitial ? status >= 200 : !isForking;
+  const label = isLabelled ? labelOf(message, type, isFinal) : undefined;
   const from = sideOf(message, session);
-  const label = labelOf(message, type, anchor);
-  return { type, callId: message.callId, session, sdp, from, label, cookie, isLater: !isInitial };
+  return { type, callId, session, sdp, from, label, cookie, isLater: !isInitial };
 }
 
-/**
- * An in-dialog offer may be rejected, and an UPDATE or a PRACK does not show whether its dialog is confirmed. They leave
- * the labels as they are, unless the session is new at its engine.
- */
-function labelOf(
-  message: SipMessage,
-  type: Description['type'],
-  { isInitial = false, hasMoved = false }: Omit<Anchor, 'engine'>,
-): Label | undefined {
-  const { isRequest, fromTag, toTag, cseqNumber, cseqMethod, status } = message;
-  const isOfInvite = isRequest ? cseqMethod === 'ACK' : cseqMethod === 'INVITE';
-  if (!isInitial && !isOfInvite && !hasMoved) return undefined;
+function labelOf(message: SipMessage, type: Description['type'], isFinal: boolean): Label {
+  const { isRequest, fromTag, toTag, cseqNumber } = message;
   const rseq = type === 'offer' && !isRequest ? message.header('rseq') : undefined;
   return {
     party: partyOf(isRequest ? fromTag : toTag),
-    isFinal: !isInitial || status >= 200,
+    isFinal,
     offeredIn: rseq === undefined ? '' : `${Number(rseq)}-${cseqNumber}`,
   };
 }

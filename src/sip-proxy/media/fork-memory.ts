@@ -1,6 +1,7 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { Counters } from '../../base/counters.ts';
 import { mediaLimits } from '../../media/limits.ts';
+import type { SessionChanges } from '../../media/session-changes.ts';
 import type { Session } from '../../media/session.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import { partyOf } from './anchor.ts';
@@ -25,8 +26,11 @@ export class ForkMemory {
   readonly #callees = new BoundedCache<Callee>(mediaLimits.unansweredMax);
   readonly #counters: Counters;
 
-  constructor(counters: Counters) {
+  readonly #changes: SessionChanges;
+
+  constructor(counters: Counters, changes: SessionChanges) {
     this.#counters = counters;
+    this.#changes = changes;
   }
 
   keep(kind: Kind, message: SipMessage, session: Session, sdp: string): void {
@@ -43,6 +47,9 @@ export class ForkMemory {
   choose(response: SipMessage, session: Session): void {
     const party = partyOf(response.toTag);
     const former = this.calleeOf(response, session);
+    if (former !== undefined && former.party !== party)
+      this.#share(response, session, party, false);
+    this.follow(response, session, response.status >= 200);
     const wasReliable = former?.party === party && former.isReliable;
     this.#callees.set(keyOf('sent', response, session), {
       party,
@@ -51,8 +58,15 @@ export class ForkMemory {
     });
   }
 
+  /** Lets the session of a forked call that still rings follow the dialog of a message, such as an UPDATE at any peer. */
+  follow(message: SipMessage, session: Session, isFinal: boolean): void {
+    if (this.#changes.of({ callId: message.callId, session })?.fork?.isFinal === false)
+      this.#share(message, session, calleeIn(message, session), isFinal);
+  }
+
   calleeOf(response: SipMessage, session: Session): Callee | undefined {
-    return this.#callees.get(keyOf('sent', response, session));
+    const known = this.#callees.get(keyOf('sent', response, session));
+    return known && { ...known, ...this.#changes.of({ callId: response.callId, session })?.fork };
   }
 
   /** Whether the session carries the media of another callee than the sender of a response. */
@@ -66,6 +80,27 @@ export class ForkMemory {
     const isAnswered = this.calleeOf(response, session)?.isFinal === true;
     return isAnswered && (response.status < 200 || this.hasOtherCallee(response, session));
   }
+
+  /** Records that another callee has responded after the answer. */
+  lost(response: SipMessage, session: Session): void {
+    const winner = this.calleeOf(response, session)?.party;
+    if (winner !== undefined && winner !== partyOf(response.toTag))
+      this.#share(response, session, winner, true);
+  }
+
+  /** Whether a message belongs to the dialog of another callee than the one that the peers know the session to carry. */
+  isOfOtherFork(message: SipMessage, session: Session): boolean {
+    const party = this.#changes.of({ callId: message.callId, session })?.fork?.party;
+    return party !== undefined && party !== calleeIn(message, session);
+  }
+
+  #share({ callId }: SipMessage, session: Session, party: string, isFinal: boolean): void {
+    this.#changes.add({ callId, session }, { fork: { party, isFinal } });
+  }
+}
+
+function calleeIn({ fromTag, toTag }: SipMessage, { caller }: Session): string {
+  return partyOf(partyOf(fromTag) === caller ? toTag : fromTag);
 }
 
 function keyOf(kind: Kind, { callId, toTag }: SipMessage, { id }: Session): string {

@@ -1,7 +1,7 @@
 import type { Log } from '../../base/log.ts';
 import type { Engines } from '../../media/engines.ts';
 import type { Releases } from '../../media/releases.ts';
-import type { SessionNotes } from '../../media/session-notes.ts';
+import type { SessionChanges } from '../../media/session-changes.ts';
 import type { Sessions } from '../../media/sessions.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { ForkMemory } from './fork-memory.ts';
@@ -12,7 +12,7 @@ export interface AnchoringParts {
   readonly options: PipelineOptions;
   readonly engines: Engines;
   readonly sessions: Sessions;
-  readonly notes: SessionNotes;
+  readonly changes: SessionChanges;
   readonly releases: Releases;
   readonly log: Log<'warn'>;
   readonly unanswered: UnansweredOffers;

@@ -1,7 +1,15 @@
 import type { MediaKeys, MediaSetting } from '../../base/media-profile.ts';
 import { defaultPool } from '../../base/pool.ts';
+import { featureLevels } from '../../cluster/features.ts';
 import type { Session } from '../../media/session.ts';
-import { profileOf, readTransport, transportIn } from '../../media/transport.ts';
+import {
+  noOffer,
+  profileOf,
+  readTransport,
+  transportIn,
+  transportOfProfile,
+  type TransportCode,
+} from '../../media/transport.ts';
 import { tagOfDigest } from '../../ring/index.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import type { ListenerNames, SipTransport } from '../arrival.ts';
@@ -54,8 +62,7 @@ export function planSession(
       },
       ...(sdp !== undefined && { [callerSide]: profileOf(sdp) }),
       isV6: { outside: isV6(party, options), inside: areServersV6(options) },
-      // An offer without RTP, such as T.38, also counts as one.
-      callerTransport: sdp === undefined ? '' : (transportIn(sdp) ?? '0'),
+      callerTransport: callerTransportOf(sdp, options),
       ...ownersOfKeys(party),
     });
   };
@@ -100,6 +107,11 @@ export function warnIfDecrypted(
     { callId: message.callId },
     'a server has offered SRTP, but the call leaves as plain RTP; set "media: srtp" on its trunk or listener, or "media: rtp" if that is intended',
   );
+}
+
+function callerTransportOf(sdp: string | undefined, { view }: PipelineOptions): TransportCode {
+  if (view().level < featureLevels.mediaTables) return '';
+  return sdp === undefined ? noOffer : (transportIn(sdp) ?? transportOfProfile('rtp', false));
 }
 
 function ownersOfKeys({ listener, trunk }: OutsideParty): Pick<Session, 'listener' | 'trunk'> {

@@ -1,7 +1,14 @@
 import type { Engine } from '../../media/engine.ts';
 import { find, type Found, type Search } from '../../media/queries.ts';
-import { calleeOf, isConfirmed, sides, type SessionState } from '../../media/session.ts';
+import {
+  calleeOf,
+  isConfirmed,
+  isSharedWithOlderPeers,
+  sides,
+  type SessionState,
+} from '../../media/session.ts';
 import type { Relayed } from '../../media/sessions.ts';
+import { noOffer, transportAt } from '../../media/transport.ts';
 import type { Rejection, SipMessage } from '../../sip/index.ts';
 import { noInstance } from '../deliver.ts';
 import type { SipRequest } from '../request.ts';
@@ -113,29 +120,36 @@ export function anchorInDialog(
     const carried = carriedBy(message, reachable, scope, options.stamper);
     (isAnswer(message, anchor, found) ? answer : offer)(carried, anchor, parts, next);
   };
-  if (named !== undefined && message.method !== 'PRACK') return pass(named);
+  if (named !== undefined && !needsQuery(message, named, parts)) return pass(named);
   const { cookie } = carriedBy(message, sdp ?? '', scope, options.stamper);
-  find(engines, { ...search, cookie }, (found) =>
-    pass(found ? { engine: found.engine.name, session: found.session } : named, found),
-  );
+  find(engines, { ...search, cookie }, (found) => {
+    if (found === undefined) return pass(named);
+    const call = { callId: message.callId, session: named?.session ?? found.session };
+    if (isSharedWithOlderPeers(call.session))
+      for (const side of sides)
+        parts.changes.setTransport(call, side, transportAt(found.medias[side]));
+    pass({ engine: found.engine.name, session: call.session }, found);
+  });
+}
+
+/** Only the engine's labels show whether the SDP of a PRACK is an offer or an answer. */
+function needsQuery({ method }: SipMessage, anchor: Anchor, { engines }: AnchoringParts): boolean {
+  if (engines.named(anchor.engine)?.losesFragments === true) return false;
+  return method === 'PRACK' || isSharedWithOlderPeers(anchor.session);
 }
 
 /** Without the engine's record, the SDP of a PRACK counts as the answer if the INVITE had no offer. */
 function isAnswer(request: SipMessage, { session }: Anchor, found: Found | undefined): boolean {
   if (request.method !== 'PRACK') return request.method === 'ACK';
-  return found === undefined ? session.callerTransport === '' : answersInPrack(request, found);
+  return found === undefined ? session.callerTransport === noOffer : answersInPrack(request, found);
 }
 
 /** @param anchor names the engine that should have the session, or no engine for a new call */
-function offer(
-  carried: Carried,
-  anchor: Anchor,
-  { sessions, unanswered }: AnchoringParts,
-  done: Done,
-): void {
+function offer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: Done): void {
+  const { sessions, unanswered } = parts;
   const { engine: home, session, isInitial = false } = anchor;
   const trying = (engine: Engine): void => unanswered.offered(carried.message, session, engine);
-  sessions.relay(describe(carried, 'offer', anchor), { home, trying }, (result) => {
+  sessions.relay(describe(carried, 'offer', anchor, parts), { home, trying }, (result) => {
     if (typeof result === 'string') return done(rejectionOf(result));
     const engine = result.engine.name;
     const hasMoved = !isInitial && engine !== home;
@@ -149,13 +163,9 @@ function rejectionOf(failure: Extract<Relayed, string>): Rejection {
 }
 
 /** An answer is passed on even if the engine fails, because its receiver would otherwise end the call. */
-function answer(
-  carried: Carried,
-  anchor: Anchor,
-  { sessions, options }: AnchoringParts,
-  done: Done,
-): void {
-  sessions.relay(describe(carried, 'answer', anchor), { home: anchor.engine }, (result) => {
+function answer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: Done): void {
+  const { sessions, options } = parts;
+  sessions.relay(describe(carried, 'answer', anchor, parts), { home: anchor.engine }, (result) => {
     if (typeof result === 'string') options.counters.count('media_unrelayed', result);
     done({ sdp: typeof result === 'string' ? carried.sdp : result.sdp, anchors: [anchor] });
   });
@@ -167,7 +177,8 @@ export function releaseOnBye(request: SipRequest, parts: AnchoringParts): void {
   for (const search of searchesOf(request, parts))
     parts.releases.release(search, {
       isDue: (state) => !isOfOtherFork(message, state),
-      isDueUnseen: true,
+      isDueWithoutQuery:
+        typeof search.session !== 'function' && !parts.forks.isOfOtherFork(message, search.session),
       released: (found) => parts.options.events.mediaEnded(message, found),
     });
 }

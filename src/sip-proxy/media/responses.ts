@@ -31,12 +31,14 @@ export function anchorResponse(
     anchorResponse(response, written, anchors.slice(0, -1), parts, done);
   };
   if (isInitial && forks.hasLost(response, session)) {
+    forks.lost(response, session);
     const sent = forks.recall('sent', response, session);
     return next(sent === undefined ? 'no-session' : { sdp: sent });
   }
   const carried = carriedBy(response, sdp, session.id, options.stamper, isInitial);
   (hasOffer ? answer : offer)(carried, anchor, parts, (result) => {
     if (isInitial && typeof result !== 'string') forks.choose(response, session);
+    else if (typeof result !== 'string') forks.follow(response, session, false);
     next(result);
   });
 }
@@ -51,7 +53,10 @@ export function confirmEarlyAnswer(
   const { forks } = parts;
   const { session } = anchor;
   const sdp = forks.recall('early', response, session);
-  if (sdp === undefined || !anchor.isInitial || forks.hasLost(response, session)) return done();
+  if (!anchor.isInitial) return done();
+  const hasLost = forks.hasLost(response, session);
+  if (hasLost) forks.lost(response, session);
+  if (sdp === undefined || hasLost) return done();
   if (anchor.hasOffer && forks.hasOtherCallee(response, session))
     return anchorResponse(response, sdp, [anchor], parts, done);
   forks.choose(response, session);
@@ -82,7 +87,7 @@ function answer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: D
   const engine = engines.named(anchor.engine);
   if (engine === undefined) return done('no-session');
   const send = (): void =>
-    sessions.sendTo(engine, describe(carried, 'answer', anchor), (result) => {
+    sessions.sendTo(engine, describe(carried, 'answer', anchor, parts), (result) => {
       if (hasMoved && message.status >= 200) settleAt(anchor.engine, message, session, parts);
       done(result);
     });
@@ -120,7 +125,7 @@ function offer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: Do
   if (sdp !== undefined) return done({ sdp });
   if (isInitial) warnIfDecrypted(carried.sdp, message, session, parts);
   const home = sessions.homeOf({ callId: message.callId, session }, anchor.engine);
-  sessions.relay(describe(carried, 'offer', anchor), { home }, (result) => {
+  sessions.relay(describe(carried, 'offer', anchor, parts), { home }, (result) => {
     if (typeof result !== 'string' && result.engine.name !== home)
       settleAt(result.engine.name, message, session, parts);
     done(result);
@@ -132,12 +137,16 @@ function settleAt(
   name: string,
   { callId }: SipMessage,
   session: Session,
-  { engines, notes, releases }: AnchoringParts,
+  { engines, changes, releases }: AnchoringParts,
 ): void {
-  notes.add({ callId, session }, { engine: name });
+  changes.add({ callId, session }, { engine: name });
   for (const other of engines.all)
     if (other.address !== engines.named(name)?.address)
-      releases.releaseAt(other, { callId, session }, { isDue: () => true, isDueUnseen: true });
+      releases.releaseAt(
+        other,
+        { callId, session },
+        { isDue: () => true, isDueWithoutQuery: true },
+      );
 }
 
 /**
@@ -148,21 +157,21 @@ export function releaseOnFailure(
   message: SipMessage,
   status: number,
   anchor: Anchor,
-  { engines, releases }: AnchoringParts,
+  { engines, releases, forks }: AnchoringParts,
 ): void {
   const search = { ...anchor, callId: message.callId };
   const engine = engines.named(anchor.engine);
   if (anchor.isInitial)
     releases.release(search, {
       isDue: (state) => !isConfirmed(state),
-      isDueUnseen: true,
+      isDueWithoutQuery: true,
       lingers: isChallenge(status),
     });
   // RFC 3261 section 12.2.1.2: a 481 ends the dialog, often without a BYE.
   else if (status === 481 && message.cseqMethod !== 'PRACK')
     releases.release(search, {
       isDue: (state) => !isOfOtherFork(message, state),
-      isDueUnseen: true,
+      isDueWithoutQuery: !forks.isOfOtherFork(message, anchor.session),
     });
   else if (anchor.hasOffer && engine !== undefined)
     releases.releaseAt(engine, search, { isDue: isOrphan, lingers: true });

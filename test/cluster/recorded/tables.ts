@@ -36,7 +36,7 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
   rooms: [['p1', 1, 'yielding', atMs]],
   'auth-failures': ['forbidden', 'register-forbidden'].map((kind) => ({ ...failure, kind })),
   bans: [{ ...ban, account: undefined, spared: ['2a9n7cln8s8lg'] }],
-  'media-sessions': [{ outside: '0sim' }],
+  'media-sessions': [{ outside: '0sim', fork: { party: '0a1b2c', isFinal: true } }],
   'registered-keys': [['p1', atMs, 600, '', 1_500]],
   'server-tests': ['confirms-all', 'denies-all'],
   'trunk-registrants': [{ ...attempt, state: 'unreachable', isPassedOn: true }],
