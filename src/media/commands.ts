@@ -63,6 +63,8 @@ export function commandOf(description: Description, context: CommandContext): Di
   return {
     ...combined(
       senderFlags({ followSource, ...(from === 'outside' && options) }),
+      // This flag keeps a codec that the answer gives another payload type (RFC 3264 section 6.1), but it keeps
+      // rtpengine 12 from transcoding.
       { flags: transcodes(options.flags) ? [] : ['allow-asymmetric-codecs'] },
       type === 'offer'
         ? offerOf({ ...description, sdp }, context)
@@ -75,7 +77,6 @@ export function commandOf(description: Description, context: CommandContext): Di
   };
 }
 
-/** An offer has no `to-tag`, because an engine that has not learned that tag yet would open a further branch for it. */
 function offerOf(description: Description, context: CommandContext): FlagSet {
   const { session, sdp, from, isLater } = description;
   const to = otherSide[from];
@@ -88,5 +89,7 @@ function offerOf(description: Description, context: CommandContext): FlagSet {
     sdp: bytesOf(receiver.keys === 'dtls' ? withStreamIds(hidden) : hidden),
     direction: names && [names[from], names[to]],
     'from-tag': engineTag(session, from),
+    // The engine learns the tag of the first receiver only from its answer, and would open a further branch before that.
+    'to-tag': isLater ? engineTag(session, to) : undefined,
   });
 }

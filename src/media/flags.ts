@@ -58,10 +58,6 @@ export function receiverFlags(transport: Transport, canBundle: boolean): FlagSet
   };
 }
 
-/**
- * `allow-asymmetric-codecs` keeps a codec that the answer gives another payload type (RFC 3264 section 6.1), but it keeps
- * rtpengine 12 from transcoding.
- */
 export function transcodes(flags: readonly string[] = []): boolean {
   return flags.some((flag) => /transcod|^codec-(?:accept|consume)/u.test(flag));
 }

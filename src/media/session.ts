@@ -20,7 +20,7 @@ export interface Session extends Readonly<Record<Side, MediaProfile>> {
   readonly caller: string;
   readonly callerSide: Side;
   readonly isV6: Readonly<Record<Side, boolean>>;
-  /** The transport in the INVITE. This member and the next two are the details, which the tags do not contain. */
+  /** The transport in the INVITE. The tags have neither this member nor the next two; see {@link sessionDetails}. */
   readonly callerTransport: TransportCode;
   /** The flow name of the listener and the name of the trunk of the party outside. Each is empty unless it has media keys. */
   readonly listener: string;
@@ -57,12 +57,13 @@ export function sessionName({ id, caller, callerSide, outside, inside, isV6 }: S
 
 /**
  * Whether a session began while the cluster had a peer of 0.4.0. Such a peer shares no changes, so the engine must be
- * queried for them. It also passes a party's SDP as it is, and the engine would take the difference for a change.
+ * queried for them. It also corrects no SDP, so no peer may: a party's address or DTLS association would seem to change between offers.
  */
 export function isSharedWithOlderPeers({ callerTransport }: Session): boolean {
   return callerTransport === '';
 }
 
+/** Returns the members that are not part of the name, because peers of 0.4.0 must be able to read that. */
 export function sessionDetails({ callerTransport, listener, trunk }: Session): string {
   return `${callerTransport}~${listener}~${trunk}`.replace(/~+$/u, '');
 }
@@ -87,7 +88,7 @@ export function engineTag(session: Session, side: Side): string {
   return `${sessionName(session)}-${side}`;
 }
 
-/** The fourth field stays empty, because peers of 0.4.0 read it as a party. The details serve a request without our Route. */
+/** The fourth field stays empty, because peers of 0.4.0 read it as a party. The fifth one completes the session for a request without our Route. */
 export function labelText({ party, isFinal, offeredIn }: Label, session: Session): string {
   return `${party}/${isFinal ? 'final' : 'early'}/${offeredIn}//${sessionDetails(session)}`;
 }
@@ -129,8 +130,11 @@ export function isConfirmed({ labels }: SessionState): boolean {
 }
 
 /** Whether an in-dialog offer, which has no label, has created a session that no answer has completed. */
-export function isOrphan({ labels, knownSides }: SessionState): boolean {
-  return knownSides.length < sides.length && sides.every((side) => labels[side].party === '');
+export function isOrphan({ labels, medias }: SessionState): boolean {
+  const hasAddress = ({ streams }: Dictionary): boolean =>
+    Boolean(dictionaryOf(dictionaryOf(listOf(streams)[0])['advertised endpoint'])['port']);
+  const hasSentSdp = (side: Side): boolean => medias[side].some(hasAddress);
+  return sides.every((side) => labels[side].party === '') && !sides.every(hasSentSdp);
 }
 
 /** Returns the party of the callee whose media the session carries, or an empty string if none has sent an SDP. */

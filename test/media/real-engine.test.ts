@@ -261,6 +261,16 @@ const casesOfEachProfile: Record<string, Case> = {
     await site.released(phoneLeg.callId);
   },
 
+  async "a re-INVITE after the engine has died and the other party's was rejected"(site, media) {
+    const { phone, server, near, far, phoneLeg, serverLeg, ok } = await incomingCall(site, media);
+    const dead = await site.killEngine(bodyOf(ok));
+    await site.respond(phone, await site.send(server, serverLeg, 'INVITE', server.sdp(far)), 488);
+    await site.negotiate(phone, phoneLeg, 'INVITE', [near], [far]);
+    await site.startEngine(dead);
+    await site.hear(near, far);
+    await site.hangUp(phone, phoneLeg);
+  },
+
   async 'a re-INVITE after the engine has died'(site, media) {
     const { phone, server, near, far, phoneLeg, serverLeg, invite, ok } = await incomingCall(
       site,

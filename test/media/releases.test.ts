@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Release } from '../../src/media/releases.ts';
-import type { Session, SessionState, Side } from '../../src/media/session.ts';
+import type { Session, SessionState } from '../../src/media/session.ts';
 import type { AnchoringParts } from '../../src/sip-proxy/media/parts.ts';
 import { releaseOnCancel } from '../../src/sip-proxy/media/requests.ts';
 import { releaseOnFailure } from '../../src/sip-proxy/media/responses.ts';
@@ -21,11 +21,10 @@ function releases(
 ): boolean {
   const party = stage === 'ringing' ? 'caller' : '';
   const label = { party: '', isFinal: stage === 'confirmed', offeredIn: '' };
-  const knownSides: Side[] = ['new', 'ringing'].includes(stage)
-    ? ['outside']
-    : ['outside', 'inside'];
+  const sent = [{ streams: [{ 'advertised endpoint': { port: 4_000 } }] }];
+  const medias = { outside: sent, inside: ['new', 'ringing'].includes(stage) ? [] : sent };
   const labels = { outside: { ...label, party }, inside: label };
-  const state = { session, labels, knownSides } as unknown as SessionState;
+  const state = { session, labels, medias } as unknown as SessionState;
   let isReleased = false;
   const release = (_search: unknown, { isDue }: Release): void =>
     void (isReleased ||= isDue(state));

@@ -65,7 +65,7 @@ export function mediaSetting(parties: string, fallback: string) {
     );
 }
 
-/** The peers set these themselves, or for one direction only. Kamailio's module, and not rtpengine, knows some of them. */
+/** These members identify a session, or must differ between its two directions. Some spellings exist only in Kamailio's module. */
 const ownFlags =
   /^(?:(?:command|sdp|call-id|\w+-tag|via-branch|[\w-]*label|direction|flags|replace|transport-protocol|received-from)=|(?:UDP\/TLS\/)?RTP\/|SIP-source-address$|(?:in|ex)ternal$)/iu;
 

@@ -58,7 +58,7 @@ export class ForkMemory {
     });
   }
 
-  /** Lets the session of a forked call that still rings follow the dialog of a message, such as an UPDATE at any peer. */
+  /** Records that the callee of a message now has the media, if its call has forked and still rings. Any peer may see an UPDATE. */
   follow(message: SipMessage, session: Session, isFinal: boolean): void {
     if (this.#changes.of({ callId: message.callId, session })?.fork?.isFinal === false)
       this.#share(message, session, calleeIn(message, session), isFinal);

@@ -152,6 +152,7 @@ function offer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: Do
   sessions.relay(describe(carried, 'offer', anchor, parts), { home, trying }, (result) => {
     if (typeof result === 'string') return done(rejectionOf(result));
     const engine = result.engine.name;
+    if (!isInitial) parts.forks.follow(carried.message, session, false);
     const hasMoved = !isInitial && engine !== home;
     done({ sdp: result.sdp, anchors: [{ engine, session, isInitial, hasMoved, hasOffer: true }] });
   });

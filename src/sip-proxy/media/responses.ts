@@ -38,7 +38,6 @@ export function anchorResponse(
   const carried = carriedBy(response, sdp, session.id, options.stamper, isInitial);
   (hasOffer ? answer : offer)(carried, anchor, parts, (result) => {
     if (isInitial && typeof result !== 'string') forks.choose(response, session);
-    else if (typeof result !== 'string') forks.follow(response, session, false);
     next(result);
   });
 }
@@ -63,7 +62,7 @@ export function confirmEarlyAnswer(
   done();
 }
 
-/** Removes the anchor from the Record-Route of a 2xx whose late offer has lost, so that the answer in its ACK leaves the session alone. */
+/** Removes the anchor from the Record-Route of a second callee's 2xx with an offer, so that the answer in its ACK leaves the session alone. */
 export function editsOfLoser(
   response: SipMessage,
   { session, isInitial, hasOffer }: Anchor,

@@ -163,7 +163,9 @@ export class SimulatedEngine extends SimulatedProcess {
       return 'Failed to parse SDP';
     const ofCall = this.sessions.filter((it) => it.callId === callId);
     const tags = [tag, textOf(command['to-tag'])].filter(Boolean);
-    const named = ofCall.filter(({ legs }) => tag === '' || legs.some((leg) => tags.includes(leg.tag)));
+    const named = ofCall.filter(
+      ({ legs }) => tag === '' || legs.some((leg) => tags.includes(leg.tag)),
+    );
     if (name === 'offer') {
       const session =
         named[0] ?? this.#create(callId, tag, listOf(command['direction']).map(textOf));
@@ -192,7 +194,10 @@ export class SimulatedEngine extends SimulatedProcess {
       name,
       ports: { free: this.#freePorts },
     }));
-    return { statistics: { currentstatistics: { sessionsown: this.#live.size }, interfaces }, padding };
+    return {
+      statistics: { currentstatistics: { sessionsown: this.#live.size }, interfaces },
+      padding,
+    };
   }
 
   #create(
@@ -225,6 +230,7 @@ export class SimulatedEngine extends SimulatedProcess {
       (legs[0].tag === text('from-tag')) === isOffer ? legs : [legs[1], legs[0]];
     deletion?.cancel();
     sender.tag = text(isOffer ? 'from-tag' : 'to-tag');
+    if (isOffer) receiver.tag ||= text('to-tag');
     sender.label = text('label') || sender.label;
     sender.protocol = protocolOf(text('sdp'))!;
     sender.endpoints.push({
@@ -238,9 +244,12 @@ export class SimulatedEngine extends SimulatedProcess {
 
   #describe(sessions: readonly EngineSession[]): Dictionary {
     const tagged = sessions.flatMap(({ legs }) => legs).filter(({ tag }) => tag !== '');
-    const tags = tagged.map(({ tag, label, protocol }) => {
+    const tags = tagged.map(({ tag, label, protocol, endpoints }) => {
       const flags = protocol.includes('TLS') ? ['DTLS-SRTP', 'ICE', 'rtcp-mux'] : [];
-      const streams = [{ family: 'IPv4', flags: ['RTP'], ...this.report.stream?.(tag) }];
+      const advertised = { 'advertised endpoint': { port: endpoints.length } };
+      const streams = [
+        { family: 'IPv4', flags: ['RTP'], ...advertised, ...this.report.stream?.(tag) },
+      ];
       return [tag, { tag, label, medias: [{ type: 'audio', protocol, flags, streams }] }] as const;
     });
     return { tags: Object.fromEntries(tags), padding, ...this.report.call };
