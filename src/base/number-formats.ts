@@ -28,7 +28,8 @@ export function isCountry(code: string): code is CountryCode {
 /**
  * Returns a number in E.164, or undefined if the text is not a full telephone number.
  *
- * @param expected the sender's format. It decides if the digits make both a national and an international number.
+ * @param expected the sender's format. It decides if the digits make both an international number and a national one that
+ *   is not written as people dial it.
  */
 export function toE164(
   text: string,
@@ -50,7 +51,11 @@ function withoutPlus(
 ): PhoneNumber | undefined {
   const national = parse(digits, country);
   const international = parse(`+${digits}`);
-  const readings = isInternational ? [international, national] : [national, international];
+  // Carriers send domestic callers as they are dialled, whatever format they want. In North America, that is ten digits.
+  const isDomestic =
+    national?.isValid() === true && fromE164(national.number, country, 'national') === digits;
+  const readings =
+    isInternational && !isDomestic ? [international, national] : [national, international];
   const valid = readings.find((number) => number?.isValid() === true && isFull(number));
   if (valid !== undefined) return valid;
   // The library does not know the ranges that were opened after its release, or those that are reserved for tests.

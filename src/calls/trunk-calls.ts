@@ -49,6 +49,7 @@ interface TrunkRequest {
   readonly message: SipMessage;
   readonly sender: string | undefined;
   readonly trunk: { readonly name: string } | undefined;
+  readonly route?: object | undefined;
 }
 
 export class TrunkCalls {
@@ -63,6 +64,8 @@ export class TrunkCalls {
   readonly #due = new Map<string, string[]>();
   /** The instance to which this peer last delivered each recent INVITE from a trunk. */
   readonly #deliveredTo = new BoundedCache<string>(dialogLimits.ringingMax);
+  /** The trunk to which this peer last sent each recent INVITE with a route. */
+  readonly #sentTo = new BoundedCache<string>(dialogLimits.ringingMax);
   readonly #nearLimitUntilMs = new Map<string, number>();
   readonly #dueTimer: Timer;
   readonly #reviewTimer: Timer;
@@ -127,12 +130,22 @@ export class TrunkCalls {
       .addTrunkLeg(name, legOf('i', invite, stages.trying) + trunk.name, isUrgent);
   }
 
-  /** Implements `SipEvents.sent`. */
-  sent({ message, sender }: TrunkRequest, _destination: string, trunk: string | undefined): void {
+  /** Implements `SipEvents.sent`. A call that fails over to another trunk frees its channel on the former one. */
+  sent(
+    { message, sender, route }: TrunkRequest,
+    _destination: string,
+    trunk: string | undefined,
+  ): void {
     if (trunk === undefined || sender === undefined || !isNewCall(message)) return;
-    const leg = legOf('o', inviteOf(message), stages.trying) + trunk;
-    const isUrgent = this.#hasCallsMax(channelOf(trunk, 'outgoing'));
-    this.#parts.tracker.of(sender).addTrunkLeg(callName(message.callId), leg, isUrgent);
+    const [name, invite] = [callName(message.callId), inviteOf(message)];
+    const add = (to: string, stage: typeof stages.trying | typeof stages.rejected): void => {
+      const isUrgent = this.#hasCallsMax(channelOf(to, 'outgoing'));
+      this.#parts.tracker.of(sender).addTrunkLeg(name, legOf('o', invite, stage) + to, isUrgent);
+    };
+    const former = route && this.#sentTo.peek(name + invite);
+    if (route !== undefined) this.#sentTo.set(name + invite, trunk);
+    if (former !== undefined && former !== trunk) add(former, stages.rejected);
+    add(trunk, stages.trying);
   }
 
   /** Updates the counts after a change in the call tracker. */

@@ -45,7 +45,12 @@ export function awaitsCredentials(trunkLegs: readonly string[]): boolean {
 export function mergeTrunkLegs(trunkLegs: readonly string[], legs: readonly string[]): string[] {
   const failures = [...legs, ...trunkLegs].filter((leg) => leg[idLength]! >= stages.rejected);
   const merged = trunkLegs.map((leg) => {
-    const own = failures.filter((other) => other.startsWith(leg.slice(0, idLength)));
+    // An INVITE that one trunk has rejected may go on to another one.
+    const own = failures.filter(
+      (other) =>
+        other.startsWith(leg.slice(0, idLength)) &&
+        ['', leg.slice(legLength)].includes(other.slice(legLength)),
+    );
     return [leg, ...own].sort().at(-1)!.slice(0, legLength) + leg.slice(legLength);
   });
   const isOver = (leg: string): number => Number(leg[idLength] !== stages.trying);

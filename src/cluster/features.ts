@@ -161,4 +161,6 @@ export const featureLevels = {
   pathProbes: 6,
   /** Peers share their media engines and the changes of anchored calls, and correct the SDP of browsers and of parties behind NAT. */
   mediaTables: 6,
+  /** Peers share the base from which a dialog's CSeq numbers at a carrier count, if those numbers are large. */
+  trunkSequences: 6,
 } as const;

@@ -63,6 +63,11 @@ export const trunkConfigLimits = {
   /** The maximum number of gateways of one trunk. */
   gatewaysMax: 16,
   gatewayWeightMax: 1_000,
+  /** The number of `outbound` routes, of the prefixes of one route, and of the trunks of one route or `fallback`. */
+  routesMax: 256,
+  routePrefixesMax: 256,
+  routeTrunksMax: 8,
+  emergencyNumbersMax: 64,
   /** The maximum number of headers that a trunk sets in one direction, and likewise that it removes. */
   headersMax: 32,
   headerValueBytesMax: 1_024,

@@ -37,6 +37,7 @@ import {
   processKeys,
   resolveLog,
 } from './sections/peer.ts';
+import { outbound, outboundErrors } from './sections/outbound.ts';
 import { poolErrors, pools } from './sections/pools.ts';
 import { resolveRemoteSettings } from './sections/remote-settings.ts';
 import { resolveRules, rules } from './sections/rules.ts';
@@ -71,6 +72,7 @@ const schema = z.strictObject({
     .describe('Signing of stamps: the affinity tokens in Record-Route, Path and cookies.'),
   sip: sip.prefault({}).describe('The SIP proxy.'),
   trunks,
+  outbound,
   media,
   http: http.prefault({}).describe('The HTTP proxy.'),
   rules: rules.prefault({}).describe('Routing rules (Data Centric Rules).'),
@@ -144,6 +146,7 @@ export function checkRelations(settings: Settings): ConfigError[] {
     ...stampErrors(settings.stamps, sockets, hasSeeds(settings.gossip)),
     ...sipErrors(settings.sip, hasSipServers),
     ...trunkErrors(settings.trunks, settings.sip),
+    ...outboundErrors(settings),
     ...mediaErrors(settings),
     ...httpErrors(settings.http),
     ...noListenerErrors(settings),

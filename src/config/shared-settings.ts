@@ -12,7 +12,14 @@ export type SharedDigests = Readonly<Record<string, string>>;
 /** The keys that must be equal on all peers, and whose values the peers do not compare by gossip. */
 const sharedKeys = [
   ...['sip.fallbackKey', 'sip.floating', 'sip.sourceHeader', 'sip.registrationAffinity'],
-  ...['sip.protection.ban', 'trunks', 'application.proxyKeep', 'rules.mergeSimilarKeys'],
+  ...[
+    'sip.protection.ban',
+    'trunks',
+    'outbound',
+    'sip.emergencyNumbers',
+    'application.proxyKeep',
+    'rules.mergeSimilarKeys',
+  ],
   ...['http.contextRoots', 'http.sessionIds', 'http.affinityKeys', 'http.overload.enabled'],
   ...['http.hashBalanceFactor', 'media.interfaces', 'media.followSource'],
 ];

@@ -143,6 +143,7 @@ export class SipProxy implements ApplicationOutlet {
     const shedding = new Shedding({
       retryAfterSeconds: sip.overload.retryAfterSeconds,
       load: sockets.load,
+      emergencyNumbers: () => this.pipeline?.emergencyNumbers,
       isAlone: () => this.pipeline?.directory.isAlone !== false,
       isMajorityOverloaded: () => node.overload.readiness.isMajorityOverloaded,
       now: clock.now,

@@ -14,8 +14,9 @@ const keyCharacters = 4;
 const backgroundKey = '_'.repeat(keyCharacters);
 
 /** A server has already spent work on a request that it forwards or that answers its challenge. */
-export function precedenceOf({ message, sender }: SipRequest): Precedence {
-  if (isEmergencyCall(message)) return 'urgent';
+export function precedenceOf(request: SipRequest): Precedence {
+  const { message, sender } = request;
+  if (isEmergencyCall(request)) return 'urgent';
   if (sender !== undefined) return 'favoured';
   if (message.method === 'INVITE') return hasCredentials(message) ? 'favoured' : 'normal';
   return hasCredentials(message) ? 'normal' : 'background';

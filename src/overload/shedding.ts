@@ -15,6 +15,7 @@ export interface SheddingOptions {
   readonly isAlone: () => boolean;
   readonly isMajorityOverloaded: () => boolean;
   readonly now: () => number;
+  readonly emergencyNumbers?: () => ReadonlySet<string> | undefined;
 }
 
 /**
@@ -46,7 +47,7 @@ export class Shedding {
     // The retransmission of a dropped request looks fresh, but its caller has waited for seconds and may give up soon.
     const hash = hashOf(request);
     if (!load.isOverloaded && this.#dropped?.[hash & slotMask] !== hash) return undefined;
-    if (isEmergencyCall(request) && this.#admitsEmergency(address, now())) return undefined;
+    if (this.#isEmergency(request) && this.#admitsEmergency(address, now())) return undefined;
     if (request.method !== 'REGISTER') return overloaded;
     // The hash spreads the phones' next attempts, and gives each retransmission the same response.
     const spread = (hash >>> 0) % (2 * retryAfterSeconds + 1);
@@ -64,6 +65,10 @@ export class Shedding {
     return isMajorityOverloaded() ? undefined : now() - load.waitMs + ownLoadLimits.staleMs;
   }
 
+  #isEmergency(message: SipMessage): boolean {
+    return isEmergencyCall({ message, emergencyNumbers: this.#options.emergencyNumbers?.() });
+  }
+
   #admitsEmergency(address: string, nowMs: number): boolean {
     return this.#emergencies.take(nowMs) || this.#spareEmergencies.take(nowMs, address);
   }
@@ -75,6 +80,7 @@ export class Shedding {
   dropsStale(message: SipMessage, queue: InputQueue): boolean {
     const { load, isAlone } = this.#options;
     if (!message.isRequest || !load.isStale(queue) || !isExpendable(message)) return false;
+    if (this.#isEmergency(message)) return false;
     // After a single pause, a lone peer gains nothing by waiting for the retransmission.
     if (!load.isCongested && isAlone()) return false;
     const hash = hashOf(message);
@@ -83,11 +89,11 @@ export class Shedding {
   }
 }
 
-/** Whether a request starts ordinary new work. A lost ping would make its sender avoid the whole cluster. */
+/** Whether a request starts new work. A lost ping would make its sender avoid the whole cluster. */
 function isExpendable(request: SipMessage): boolean {
   const { method, toTag } = request;
   if (toTag !== undefined || method === 'CANCEL' || method === 'ACK') return false;
-  return method !== 'OPTIONS' && !isEmergencyCall(request);
+  return method !== 'OPTIONS';
 }
 
 function hashOf({ callId, cseqNumber }: SipMessage): number {

@@ -41,6 +41,7 @@ export type StampKind =
   | 'flow-dialog'
   | 'far-end'
   | 'media'
+  | 'redirection'
   | 'contact'
   | 'nonce'
   | 'bekey'

@@ -1,3 +1,4 @@
+import { emergencyNumbersOf } from '../base/emergency-numbers.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { isDialogProbe, parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
@@ -23,6 +24,7 @@ import { forwardingStage, listStages, progressStage, type StageParts } from './s
 import { DivertedInvites } from './transactions/diverted-invites.ts';
 import { OtherPeers } from './transactions/other-peers.ts';
 import { TransactionTable } from './transactions/table.ts';
+import { admitToTrunk } from './trunks/limits/limit-stage.ts';
 import { Waiting } from './waiting.ts';
 
 /*
@@ -42,6 +44,7 @@ interface Assembled {
   readonly requests: StageChain<SipRequest>;
   readonly responses: StageChain<SipResponse>;
   readonly editors: readonly RequestEditor[];
+  readonly emergencyNumbers: ReadonlySet<string>;
 }
 
 const duplicate: Verdict = { kind: 'drop', reason: 'duplicate-invite' };
@@ -94,6 +97,10 @@ export class Pipeline {
       }),
       outgoing: {
         reject: (request, answer) => guard(() => reject(request, { kind: 'answer', answer })),
+        admit: (request, done) =>
+          admitToTrunk(request, options, services.trunkAdmission, (result) =>
+            guard(() => done(result)),
+          ),
         table,
         otherPeers,
         history: new TargetHistory(),
@@ -105,6 +112,10 @@ export class Pipeline {
       guard,
     });
     this.#stages = this.#assemble([]);
+  }
+
+  get emergencyNumbers(): ReadonlySet<string> {
+    return this.#stages.emergencyNumbers;
   }
 
   /** The names of the stages, in their order. */
@@ -215,6 +226,7 @@ export class Pipeline {
 
   #assemble(former: Assembled['listed']): Assembled {
     const { waiting } = this;
+    const { trunks, config } = this.options;
     const listed = listStages(this.options, this.#services, this.#parts).map(
       (stage, at) => stage ?? orderOnly(former[at]),
     );
@@ -232,6 +244,7 @@ export class Pipeline {
         waiting,
       }),
       editors: stages.flatMap(({ edit }) => edit ?? []),
+      emergencyNumbers: emergencyNumbersOf(trunks?.all, config.sip.emergencyNumbers),
     };
   }
 
@@ -246,6 +259,7 @@ export class Pipeline {
       arrival,
       sender,
       trunk: sender === undefined ? trunks?.from(arrival, message) : undefined,
+      emergencyNumbers: this.#stages.emergencyNumbers,
       editors: this.#stages.editors,
       attempt: '',
       lookedUp: undefined,

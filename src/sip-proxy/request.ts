@@ -16,6 +16,10 @@ export interface RequestContext {
   readonly sender: string | undefined;
   /** The trunk from whose source networks the request has arrived. */
   readonly trunk: Trunk | undefined;
+  /** Set if a server's call takes an outbound route, or names a trunk with a fallback. */
+  readonly route?: TrunkRoute | undefined;
+  /** The numbers that make an INVITE an emergency call. */
+  readonly emergencyNumbers?: ReadonlySet<string> | undefined;
   /** The `edit` functions of the stages that were configured when the request arrived. */
   readonly editors: readonly RequestEditor[];
   /** The text that follows the branch in our Via, to tell the responses of several attempts apart. */
@@ -24,6 +28,15 @@ export interface RequestContext {
   readonly translation?: RequestTranslation | undefined;
   /** Set if the request negotiates media that an engine relays. */
   readonly media?: RequestMedia | undefined;
+}
+
+/** See `trunks/outbound-routes.ts`. */
+export interface TrunkRoute {
+  /** The names of the trunks in the order in which the call tries them, and the position of the present one. */
+  readonly trunks: readonly string[];
+  readonly at: number;
+  /** What the route is for, such as `the prefix +44`. */
+  readonly reason: string;
 }
 
 /** See `media/anchoring.ts`. `received` is the request before the peer has added its headers. */

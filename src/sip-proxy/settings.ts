@@ -22,9 +22,11 @@ export interface PipelineConfig {
     readonly protection: { readonly droppedUserAgents: readonly string[] };
     /** The header in which servers receive the source address of a request from outside. */
     readonly sourceHeader?: string;
+    readonly emergencyNumbers?: readonly string[];
     /** `internal` is the `host:port` at which the servers reach whichever peer holds the floating addresses. */
     readonly floating?: { readonly internal?: string };
   };
+  readonly outbound?: readonly OutboundRoute[];
   readonly pools?: Readonly<
     Record<
       string,
@@ -40,6 +42,12 @@ export interface PipelineConfig {
     /** The treatment of a stamp that this cluster did not sign. */
     readonly onInvalid: 'ignore' | 'reject';
   };
+}
+
+/** One entry of `outbound`. `config/sections/outbound.ts` describes the keys. */
+export interface OutboundRoute {
+  readonly prefixes?: readonly string[];
+  readonly trunks: readonly string[];
 }
 
 /** The keys of `sip.failover`. `transactions/pool-failover.ts` turns them into the policy of a pool. */

@@ -30,6 +30,8 @@ export interface SipTarget {
    * that has another transport or address family than the target.
    */
   readonly listener?: string | undefined;
+  /** Set if the carrier has named the target in a redirection. It may be any host. */
+  readonly isRedirected?: true;
   /** The process that must send the request, because the carrier accepts it only from the address that has registered. */
   readonly sendingPeer?: string;
   /** Whether the target has the trunk's registration. The other gateways may reject a call, so only probes demote it. */

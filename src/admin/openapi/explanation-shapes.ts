@@ -23,6 +23,7 @@ const outcome: z.ZodType<Outcome> = z.discriminatedUnion('kind', [
     host: text,
     trunk: text.exactOptional(),
     failover: z.array(text).exactOptional(),
+    route: z.object({ reason: text, trunks: texts }).exactOptional(),
   }),
   z.object({ kind: z.literal('answer'), status: z.int(), reason: text }),
   z.object({ kind: z.literal('drop'), cause: text }),

@@ -13,7 +13,7 @@ import {
   parseHostPort,
   type ListenAddress,
 } from '../address.ts';
-import { configLimits } from '../limits.ts';
+import { configLimits, trunkConfigLimits } from '../limits.ts';
 import { defaultPorts } from '../ports.ts';
 import { valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { isReservedHeader } from '../reserved-sip-headers.ts';
@@ -255,6 +255,14 @@ export const sip = z.strictObject({
     .describe(
       'Adds Path, and `path` in Supported, to every REGISTER. With `false`, Path is added only if the client lists it in Supported.',
     ),
+  emergencyNumbers: z
+    .array(pattern(/^\+?\d{2,15}$/u, "is not a number; write digits in quotes, such as '933'"))
+    .max(trunkConfigLimits.emergencyNumbersMax)
+    .exactOptional()
+    .describe(
+      "Emergency numbers besides 112, 911 and those of the countries in the trunks' `numbers`.",
+    )
+    .meta({ reloadable: true }),
   registrationAffinity: z
     .boolean()
     .default(true)

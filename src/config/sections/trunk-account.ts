@@ -86,6 +86,13 @@ export function resolveAccount(
   };
 }
 
+/** Returns the user of the Contact that a trunk registers, or undefined if it does not register. */
+export function contactUserOf(one: AccountSettings): string | undefined {
+  const { register = false } = one;
+  if (register === false) return undefined;
+  return (register === true ? undefined : register.contactUser) ?? recordUser(one);
+}
+
 function recordUser({ credentials, register }: AccountSettings): string | undefined {
   const own = typeof register === 'object' ? register.user : undefined;
   return own ?? credentials?.user.replace(/@.*/u, '');

@@ -38,6 +38,10 @@ export const trunkCallLimits = z
       .strictObject(keys)
       .exactOptional()
       .describe('Values that take precedence for calls to the carrier.'),
+    total: z
+      .strictObject({ callsMax: keys.callsMax })
+      .exactOptional()
+      .describe('A further limit for the calls of both directions together.'),
   })
   .exactOptional()
   .describe(

@@ -22,7 +22,7 @@ export const trunkNumbers = z.strictObject({
     .enum(numberFormats)
     .exactOptional()
     .describe(
-      "Format of the caller's number in From and P-Asserted-Identity. Defaults to `format`.",
+      "Format of the caller's number in From, P-Asserted-Identity and similar headers. Defaults to `format`.",
     ),
   prefix: pattern(
     /^[\d*#]{1,16}$/u,

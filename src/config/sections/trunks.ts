@@ -19,10 +19,12 @@ import {
 } from '../values.ts';
 import { trunkFailover } from './failover.ts';
 import { mediaOptions, mediaSetting } from './media.ts';
+import { trunkList } from './outbound.ts';
 import { isOwn, type SipConfig } from './sip.ts';
 import { trunkCallLimits } from './trunk-limits.ts';
 import {
   accountErrors,
+  contactUserOf,
   resolveAccount,
   trunkCredentials,
   trunkRegister,
@@ -157,6 +159,29 @@ const trunk = z.strictObject({
   numbers: trunkNumbers
     .exactOptional()
     .describe("Converts incoming numbers to E.164, and outgoing ones to the carrier's format."),
+  from: z
+    .strictObject({
+      user: pattern(
+        /^[\w+%().*-]{1,40}$/u,
+        'is not a user for From; write up to 40 of the characters A-Z a-z 0-9 _ + % ( ) . * -',
+      )
+        .exactOptional()
+        .describe(
+          "User in From, such as the account's name. The caller's number then goes into P-Asserted-Identity.",
+        ),
+      host: z.exactOptional(hostOrHostPort).describe('Host in From.'),
+    })
+    .exactOptional()
+    .describe('Replaces parts of the From of outgoing calls. Your servers still see their own.'),
+  calledNumber: z
+    .enum(['request-uri', 'to'])
+    .exactOptional()
+    .describe(
+      'Where the carrier writes the called number. With `to`, the peer copies it into the Request-URI. Defaults to `request-uri`.',
+    ),
+  fallback: trunkList(
+    'Trunks that a call to this trunk tries next, if this one fails or is at a limit.',
+  ).exactOptional(),
   media: mediaSetting('the carrier', 'that of the listener'),
   mediaOptions,
   tls: tls.exactOptional().describe('Certificates for `transport: tls`.'),
@@ -218,7 +243,7 @@ export function trunkErrors(all: readonly TrunkSettings[], sip: SipConfig): Conf
   ];
 }
 
-/** A request must belong to at most one trunk. Trunks on different listeners, or with different advertised hosts, may therefore share a network. */
+/** A request must belong to at most one trunk. Trunks on different listeners, with different advertised hosts or with different registered Contacts may therefore share a network. */
 function sourceErrors(all: readonly TrunkSettings[]): ConfigError[] {
   const entries = all.flatMap((owner, trunkAt) =>
     owner.sources.map((source, at) => ({ owner, source, trunkAt, at })),
@@ -233,14 +258,15 @@ function sourceErrors(all: readonly TrunkSettings[]): ConfigError[] {
     for (const other of overlapsOf(position).map((found) => entries[found]!)) {
       const isApart =
         (listener !== undefined && (other.owner.listener ?? listener) !== listener) ||
-        advertisedHost(owner) !== advertisedHost(other.owner);
+        advertisedHost(owner) !== advertisedHost(other.owner) ||
+        contactUserOf(owner) !== contactUserOf(other.owner);
       if (isApart || other.trunkAt >= trunkAt || other.trunkAt === reportedTrunkAt) continue;
       reportedTrunkAt = other.trunkAt;
       errors.push(
         valueError(
           ['trunks', trunkAt, 'sources', at],
           `${source} overlaps ${other.source} of the trunk ${other.owner.name}, so a request could belong to both trunks`,
-          'remove or narrow one of the sources, or give each trunk its own listener or advertise',
+          'remove or narrow one of the sources, or give each trunk its own listener, advertise or register.contactUser',
         ),
       );
     }

@@ -23,6 +23,7 @@ import {
   ReadOnlyMemory,
   readOnlyWindows,
 } from './read-only-overlays.ts';
+import type { SipRequest, TrunkRoute } from '../../sip-proxy/request.ts';
 import {
   dryAdmission,
   explainedAccount,
@@ -84,6 +85,7 @@ export async function explainSip(
   const { keys, digest } = latest;
   const sender = applicationOf(message, arrival, view);
   const recognised = recognise(message, names, stamper);
+  const dialling = { message, recognised, sender, route: first.route };
   const { transport, address, port } = arrival;
   const explained = {
     protocol: 'sip',
@@ -96,8 +98,8 @@ export async function explainSip(
       ...(sender === undefined ? sourceTrunk(message, arrival, options.trunks) : { sender }),
     },
     ...(delivered === undefined ? {} : { delivered }),
-    ...explainedUsage({ message, recognised, sender }, arrival, options),
-    ...explainedAccount({ message, recognised, sender }, arrival, options),
+    ...explainedUsage(dialling, arrival, options),
+    ...explainedAccount(dialling, arrival, options),
     ...first.anchoring,
     flow: seenFlow(recognised),
     stamp: seenStamp(message, recognised, stampKeys),
@@ -110,7 +112,7 @@ export async function explainSip(
     ring: ringOf(view.ring),
     asks: first.queried,
     ...(first.overloaded === undefined ? {} : { overloaded: first.overloaded }),
-    outcome: withDialledTrunk(first.outcome, { message, recognised, sender }, options),
+    outcome: withDialledTrunk(first.outcome, dialling, options),
     ...(await whatIfOutcomes(first.outcome, view, (changed) =>
       run(message, arrival, { ...options, view: () => changed }, scene),
     )),
@@ -126,6 +128,7 @@ async function run(
 ): Promise<
   TracedRun & {
     readonly overloaded: string | undefined;
+    readonly route: TrunkRoute | undefined;
     readonly anchoring: Pick<Explanation, 'media'> | undefined;
   }
 > {
@@ -134,6 +137,8 @@ async function run(
   const keys = new TracedKeys(options.keys());
   const { memory, callCounts, callsAtServers, bans, flowRegistry, trunkAdmission } = options;
   let overloaded: string | undefined;
+  let route: TrunkRoute | undefined;
+  const seeRoute = (request: SipRequest): void => void (route = request.route);
   const { engines } = surroundings;
   const media =
     engines &&
@@ -146,7 +151,7 @@ async function run(
     });
   const dryOptions: PipelineOptions = {
     ...options,
-    events: noEvents,
+    events: { ...noEvents, sent: seeRoute, rejected: seeRoute },
     schedule: () => () => undefined,
     media,
     ports,
@@ -172,6 +177,7 @@ async function run(
     ...traced,
     outcome: widenRoundRobin(traced, options.view()),
     overloaded,
+    route,
     anchoring: media?.seen && { media: media.seen },
   };
 }

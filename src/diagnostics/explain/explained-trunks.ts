@@ -4,9 +4,13 @@ import type { PipelineOptions, StageServices } from '../../sip-proxy/ports.ts';
 import { dialledTrunk, type Dialling } from '../../sip-proxy/trunks/dialled-trunk.ts';
 import { orderGateways } from '../../sip-proxy/trunks/gateway-order.ts';
 import { trunkOfNewCall } from '../../sip-proxy/trunks/limits/limit-stage.ts';
-import type { TrunkAdmission } from '../../sip-proxy/trunks/limits/settings.ts';
+import { otherDirection, type TrunkAdmission } from '../../sip-proxy/trunks/limits/settings.ts';
 import { messageOf } from '../../sip-proxy/transactions/transaction.ts';
-import { convertNumbers } from '../../sip-proxy/trunks/translation/numbers.ts';
+import { partyFields } from '../../sip-proxy/trunks/translation/fields.ts';
+import {
+  translateIncoming,
+  translateOutgoing,
+} from '../../sip-proxy/trunks/translation/parties.ts';
 import type { GatewayHealth, Trunks } from '../../sip-proxy/trunks/trunks.ts';
 import type { Explanation, Outcome } from './explanation.ts';
 
@@ -47,7 +51,14 @@ export function withDialledTrunk(
   );
   const tried = order.slice(0, trunk.failover.attemptsMax).map(({ gateway }) => gateway);
   const [host = outcome.host, ...failover] = new Set(tried);
-  return { kind: 'outside', host, trunk: trunk.name, ...(failover.length > 0 && { failover }) };
+  const { route } = request;
+  return {
+    kind: 'outside',
+    host,
+    trunk: trunk.name,
+    ...(failover.length > 0 && { failover }),
+    ...(route && { route: { reason: route.reason, trunks: route.trunks } }),
+  };
 }
 
 /** Returns the member of an explanation that shows the calls and limits of a new call's trunk. */
@@ -76,17 +87,21 @@ export function explainedAccount(
   if (trunk === undefined || message.toTag !== undefined) return {};
   const { registration } = accounts?.statusOf(trunk) ?? {};
   const edits = new Edits(message);
-  convertNumbers(edits, message, trunk, sender === undefined ? 'in' : 'out');
+  (sender === undefined ? translateIncoming : translateOutgoing)(edits, message, trunk);
   const converted = messageOf(edits.toBuffer());
   const valueOf = (each: SipMessage, field: string): string =>
     field === 'Request-URI' ? each.requestUri : each.headers(field).join(', ');
-  const numbers = ['Request-URI', 'From', 'To', 'P-Asserted-Identity']
+  const numbers = ['Request-URI', 'From', 'To', ...Object.keys(partyFields).map(titleOf)]
     .map((field) => ({ field, before: valueOf(message, field), after: valueOf(converted, field) }))
     .filter(({ before, after }) => before !== after);
   return {
     ...(registration && { trunkRegistration: registration }),
     ...(numbers.length > 0 && { numbers }),
   };
+}
+
+function titleOf(field: string): string {
+  return field.replaceAll(/\bid$|\b\w/gu, (text) => text.toUpperCase());
 }
 
 /** Returns an admission that records nothing. It ignores `callsPerSecond`, whose verdict changes within a second. */
@@ -96,7 +111,9 @@ export function dryAdmission(real: TrunkAdmission): TrunkAdmission {
     renew: () => undefined,
     admit: ({ trunk, direction, isEmergency }, done) => {
       const { calls, callsMax = Infinity } = real.usageOf(trunk, direction);
-      done(calls >= callsMax && !isEmergency ? 'callsMax' : undefined);
+      const total = calls + real.usageOf(trunk, otherDirection[direction]).calls;
+      const isFull = calls >= callsMax || total >= (trunk.limits?.total?.callsMax ?? Infinity);
+      done(isFull && !isEmergency ? 'callsMax' : undefined);
     },
   };
 }

@@ -30,6 +30,8 @@ export type Outcome =
       readonly kind: 'outside';
       readonly host: string;
       readonly trunk?: string;
+      /** What has selected the trunks that the call may try, and their order. */
+      readonly route?: { readonly reason: string; readonly trunks: readonly string[] };
       /** The further gateways, in the order in which the request would try them. */
       readonly failover?: string[];
     }

@@ -42,6 +42,12 @@ function routeText(explained: Explained): string {
 }
 
 /** Describes an outcome as the predicate of a sentence whose subject is the request. */
+function trunkRouteText({ route }: Extract<Outcome, { kind: 'outside' }>): string {
+  return route === undefined
+    ? ''
+    : `, by the route for ${route.reason} (${route.trunks.join(', then ')})`;
+}
+
 export function fateOf(outcome: Outcome): string {
   switch (outcome.kind) {
     case 'instance':
@@ -53,7 +59,7 @@ export function fateOf(outcome: Outcome): string {
     case 'outside':
       return outcome.trunk === undefined
         ? `is forwarded out of the cluster to ${outcome.host}`
-        : `goes through the trunk ${outcome.trunk}, first to the gateway ${[outcome.host, ...(outcome.failover ?? [])].join(', then to ')}`;
+        : `goes through the trunk ${outcome.trunk}, first to the gateway ${[outcome.host, ...(outcome.failover ?? [])].join(', then to ')}${trunkRouteText(outcome)}`;
     case 'answer':
       return `is answered by the peer itself: ${`${outcome.status} ${outcome.reason}`.trim()}`;
     case 'drop':

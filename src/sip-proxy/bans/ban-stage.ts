@@ -31,12 +31,12 @@ export function banStage({ view }: PipelineOptions, bans?: BanScreen): SipStage 
 }
 
 function banOf(request: SipRequest, bans: BanScreen, level: number): string | undefined {
-  const { message, arrival, sender } = request;
+  const { arrival, sender } = request;
   if (sender !== undefined) return undefined;
   if (bans.list.manualAround(arrival.address).length > 0) return 'banned-manually';
   if (!bans.isAutomatic()) return undefined;
   const identity = identityOf(request, level);
-  if (identity === undefined && isEmergencyCall(message)) return undefined;
+  if (identity === undefined && isEmergencyCall(request)) return undefined;
   const ban = bans.list.covering(sourceText(arrival.address), identity);
   return ban && (ban.account === undefined ? 'banned-source' : 'banned-account');
 }

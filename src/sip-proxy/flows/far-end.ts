@@ -65,6 +65,11 @@ export function farEndParameterIn(text: string): string {
   return parameterPattern.exec(text)?.[0] ?? '';
 }
 
+/** Returns the trunk in the `fe` parameter of a URI, without verifying it. */
+export function unverifiedTrunkIn(uri: string): string | undefined {
+  return parameterPattern.exec(uri)?.[2]?.split('~')[3];
+}
+
 /** Reads the `fe` parameter in a URI or Via. Returns undefined unless the cluster signed it for this scope. */
 export function readFarEnd(uri: string, scope: FarEndScope, stamper: Stamper): FarEnd | undefined {
   const [, signature, text] = parameterPattern.exec(uri) ?? [];

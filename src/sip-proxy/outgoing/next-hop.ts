@@ -15,7 +15,9 @@ import { isForSips } from '../rewrite/route-uri.ts';
 import type { SipDestination, SipTarget } from '../sip-target.ts';
 import { dialledTrunk } from '../trunks/dialled-trunk.ts';
 import { orderGateways } from '../trunks/gateway-order.ts';
-import { resolveGateways, withTrunksOfAddresses } from '../trunks/gateways.ts';
+import { onTrunk, resolveGateways, withTrunksOfAddresses } from '../trunks/gateways.ts';
+import { isRedirected } from '../trunks/redirections.ts';
+import type { Trunk } from '../trunks/trunks.ts';
 import { dialogTargets, farEndOf } from './dialog-targets.ts';
 import { namedListener } from './named-listener.ts';
 
@@ -45,7 +47,9 @@ export function findTargets(
   if (trunks !== undefined && trunk !== undefined) {
     const placeOf = (it: SipTarget) => ({ gateway: it.gateway, address: hostPortOf(it) });
     resolveGateways(trunk, callId, options, (targets) =>
-      found(orderGateways(targets, placeOf, request.message, trunk, trunks)),
+      findRedirected(request, trunk, options, (redirected) =>
+        found([...redirected, ...orderGateways(targets, placeOf, request.message, trunk, trunks)]),
+      ),
     );
     return true;
   }
@@ -57,6 +61,22 @@ export function findTargets(
     found(withTrunksOfAddresses(targets, trunks, names));
   });
   return true;
+}
+
+/** Resolves the host to which a carrier has redirected a call. A trunk that uses TLS keeps it. */
+function findRedirected(
+  { message }: SipRequest,
+  trunk: Trunk,
+  { ports, stamper, names }: PipelineOptions,
+  found: (targets: readonly SipTarget[]) => void,
+): void {
+  const uri = isRedirected(message, stamper) ? readUri(message.requestUri) : undefined;
+  const named = destinationOf(uri, trunk.transport === 'tls');
+  if (named === undefined) return found([]);
+  const transport = trunk.transport === 'tls' ? 'TLS' : named.transport;
+  ports.resolve({ ...named, transport }, message.callId, (targets) =>
+    found(targets.map((target) => ({ ...onTrunk(target, trunk, names), isRedirected: true }))),
+  );
 }
 
 /** Returns the URI of the next hop: the top remaining Route, or else the Request-URI. */

@@ -1,12 +1,13 @@
 import { targetFailover, type FailoverPolicy } from '../../base/failover-policy.ts';
 import { hash64, isChallenge, type Rejection, type SipMessage } from '../../sip/index.ts';
 import type { SipNames } from '../arrival.ts';
+import { followsAnother } from '../classify.ts';
 import { forwardingLimits, pipelineLimits, waitLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import type { SipTarget } from '../sip-target.ts';
 import type { OtherPeers } from '../transactions/other-peers.ts';
-import { cancelAccepted, type TransactionTable } from '../transactions/table.ts';
+import { cancelAccepted, soleDestination, type TransactionTable } from '../transactions/table.ts';
 import { detached, type Destination, type FailoverCause } from '../transactions/transaction.ts';
 import {
   answersChallenges,
@@ -21,7 +22,8 @@ import {
   watchRelay,
 } from '../trunks/account/registered-path.ts';
 import { advertising } from '../trunks/advertised-names.ts';
-import { trunkRejection } from '../trunks/dialled-trunk.ts';
+import { dialledTrunk, trunkRejection } from '../trunks/dialled-trunk.ts';
+import { onNextTrunk } from '../trunks/outbound-routes.ts';
 import { trunkDialogRejection, trunkOfTarget } from '../trunks/trunk-dialogs.ts';
 import type { Trunk } from '../trunks/trunks.ts';
 import { writeFor, type Hop } from './leg.ts';
@@ -35,6 +37,8 @@ export type Reject = (request: SipRequest, rejection: Rejection) => void;
 /** The state and callback that outgoing requests need in addition to the pipeline's options. */
 export interface Outgoing {
   readonly reject: Reject;
+  /** Applies the limits of the trunk that a request has reached in its route, and of the further ones if it exceeds them. */
+  readonly admit: (request: SipRequest, done: (result: SipRequest | Rejection) => void) => void;
   readonly table: TransactionTable;
   readonly otherPeers: OtherPeers;
   readonly history: TargetHistory;
@@ -52,44 +56,97 @@ const unreachable: Rejection = {
   cause: 'outgoing-unreachable',
 };
 
+const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause: 'cancel' };
+
 /**
  * Sends a server's request to its Route or Request-URI. The targets are tried in order, and the next one gets the
- * request after a transport error, or as the failover policy says (RFC 3263 section 4.3).
+ * request after a transport error, or as the failover policy says (RFC 3263 section 4.3). After the last one, the next
+ * trunk of its route gets it.
  */
 export function sendOut(request: SipRequest, options: PipelineOptions, outgoing: Outgoing): void {
-  if (request.message.method !== 'CANCEL') return resolveAndSend(request, options, outgoing);
+  const journey = { options, outgoing, trunkAt: 0 };
+  // An earlier copy of the request may have waited for the same DNS lookup.
+  const isDue = (): boolean => outgoing.table.request(request) !== undefined;
+  if (request.message.method !== 'CANCEL') return resolveAndSend(request, journey, isDue);
   // The table would have handled the CANCEL if this peer had forwarded its INVITE.
   outgoing.otherPeers.cancel(request.message, (isCancelled) => {
     if (isCancelled) return outgoing.reject(request, cancelAccepted);
     options.counters.count('sip_outgoing', 'cancel-unmatched');
     outgoing.table.cancelledWithoutState(request);
-    resolveAndSend(request, options, outgoing);
+    resolveAndSend(request, journey, isDue);
   });
 }
 
-function resolveAndSend(request: SipRequest, options: PipelineOptions, outgoing: Outgoing): void {
+/** The state that the attempts of one request share on all its trunks. */
+interface Journey {
+  readonly options: PipelineOptions;
+  readonly outgoing: Outgoing;
+  /** The last position in the request's route that it has reached. A slow gateway of an earlier trunk can take it back. */
+  trunkAt: number;
+}
+
+/** @param isDue whether the request is still to be sent when its targets are known */
+function resolveAndSend(request: SipRequest, journey: Journey, isDue: () => boolean): void {
+  const { options, outgoing } = journey;
+  const { message } = request;
+  const fail = (rejection: Rejection): void => {
+    if (!tryNextTrunk(request, journey)) outgoing.reject(request, rejection);
+  };
+  journey.trunkAt = request.route?.at ?? 0;
   const unusable = trunkRejection(request, options.trunks);
-  if (unusable !== undefined) return outgoing.reject(request, unusable);
+  if (unusable !== undefined) return fail(unusable);
   let isResolved = false;
   const isRoutable = findTargets(request, options, (found) => {
     isResolved = true;
-    const { message } = request;
-    // An earlier copy of the request may have waited for the same DNS lookup.
-    if (outgoing.table.request(request) === undefined) return;
+    if (!isDue()) return;
     const rejection = trunkDialogRejection(request, found, options);
     if (rejection !== undefined) return outgoing.reject(request, rejection);
-    const targets = outgoing.history.order(
-      onRegisteredPath(request, found, options),
-      message,
-      options.now(),
-    );
+    const targets = outgoing.history
+      .order(onRegisteredPath(request, found, options), message, options.now())
+      .toSorted((one, other) => Number(other.isRedirected ?? 0) - Number(one.isRedirected ?? 0));
     const hops = targets.flatMap((target) => hopTo(request, target, targets.length, options) ?? []);
-    if (hops.length === 0) outgoing.reject(request, unreachable);
-    else if (outgoing.table.isForLostInvite(message)) sendEverywhere(request, hops, options);
-    else beginNext(request, planOf(message, hops, options, outgoing));
+    if (hops.length === 0) return fail(unreachable);
+    if (!outgoing.table.isForLostInvite(message))
+      return void beginNext(request, planOf(request, hops, journey));
+    sendEverywhere(request, hops, options);
+    tryNextTrunk(request, journey);
   });
   if (!isRoutable) outgoing.reject(request, notRoutable);
   else renewUntil(() => isResolved, request, options);
+}
+
+/** Sends a request to the next trunk of its route, once that trunk's limits allow it. Returns false if none is left. */
+function tryNextTrunk(request: SipRequest, journey: Journey): boolean {
+  const { options, outgoing } = journey;
+  const { table } = outgoing;
+  const next = onNextTrunk(request, journey.trunkAt);
+  if (next === undefined) return false;
+  if (followsAnother(request.message)) {
+    resolveAndSend(next, journey, () => true);
+    return true;
+  }
+  // An attempt that sends nothing stands for the wait, so the table handles a CANCEL and the late responses meanwhile.
+  const wait = {
+    ...soleDestination(true, () => undefined),
+    id: `.w${journey.trunkAt}`,
+    isPinned: true,
+  };
+  table.track(request, wait);
+  const isTracked = table.destinationOf(request) === wait;
+  const isDue = (): boolean => {
+    if (isTracked && !table.isWaitingFor(request, wait)) return false;
+    const isCancelled = table.isCancelled(request);
+    if (isCancelled) outgoing.reject(request, terminated);
+    return !isCancelled;
+  };
+  outgoing.admit(next, (admitted) => {
+    if (!isDue()) return;
+    if ('status' in admitted) return outgoing.reject(request, admitted);
+    options.counters.count('sip_outgoing', 'next-trunk');
+    options.events.trunkUsed(dialledTrunk(admitted) ?? '', 'requestsOut');
+    resolveAndSend(admitted, journey, isDue);
+  });
+  return true;
 }
 
 /** Keeps a call's place on its trunk during a DNS lookup. The resolver bounds and orders such requests itself. */
@@ -112,7 +169,10 @@ function hopTo(
   options: PipelineOptions,
 ): Hop | undefined {
   const listener = listenerFor(target, options.names);
-  const id = targetCount === 1 ? '' : `.${hash64(keyOf(target)).slice(-6)}`;
+  // Two trunks of a route may have the same gateway.
+  const ofTrunk = (request.route?.trunks.length ?? 1) > 1 ? (target.trunk ?? '') : '';
+  const id =
+    targetCount === 1 && ofTrunk === '' ? '' : `.${hash64(keyOf(target) + ofTrunk).slice(-6)}`;
   const trunk = trunkOfTarget(request, target, options);
   return listener && { target, listener: advertising(listener, trunk), id, trunk };
 }
@@ -169,25 +229,19 @@ function isRepeatable({ method, toTag }: SipMessage): boolean {
   );
 }
 
-/** The state that all attempts of one request share. */
+/** The state that the attempts of one request share on one trunk. */
 interface Plan {
   /** The hops in the order in which they are tried. */
   readonly hops: readonly Hop[];
   readonly policy: FailoverPolicy;
-  readonly options: PipelineOptions;
-  readonly outgoing: Outgoing;
+  readonly journey: Journey;
   /** The number of hops that have got the request. A slow hop can become the running one again, after later ones. */
   triedCount: number;
 }
 
-function planOf(
-  message: SipMessage,
-  hops: readonly Hop[],
-  options: PipelineOptions,
-  outgoing: Outgoing,
-): Plan {
+function planOf({ message }: SipRequest, hops: readonly Hop[], journey: Journey): Plan {
   const policy = policyOf(message, hops[0]?.trunk);
-  return { hops: hops.slice(0, policy.attemptsMax), policy, options, outgoing, triedCount: 0 };
+  return { hops: hops.slice(0, policy.attemptsMax), policy, journey, triedCount: 0 };
 }
 
 /** A trunk's policy applies to initial requests, because only the machine that has a dialog can serve its requests. */
@@ -198,11 +252,14 @@ function policyOf({ method, toTag }: SipMessage, trunk: Trunk | undefined): Fail
   return { ...policy, responseMs, progressMs: 0 };
 }
 
-/** Sends a request to the next hop of its plan. Returns false if no hop is left. */
+/** Sends a request to the next hop of its plan, or else to the next trunk. Returns false if no hop is left. */
 function beginNext(request: SipRequest, plan: Plan): boolean {
   const hop = plan.hops[plan.triedCount];
-  if (hop === undefined) return false;
-  plan.options.counters.count('sip_outgoing', plan.triedCount++ === 0 ? 'resolved' : 'next-target');
+  if (hop === undefined) return tryNextTrunk(request, plan.journey);
+  plan.journey.options.counters.count(
+    'sip_outgoing',
+    plan.triedCount++ === 0 ? 'resolved' : 'next-target',
+  );
   new TargetDestination(hop, plan, request).begin(request);
   return true;
 }
@@ -226,22 +283,24 @@ class TargetDestination implements Destination {
   readonly #outgoing: Outgoing;
 
   constructor(hop: Hop, plan: Plan, request: SipRequest) {
-    const { hops, policy, triedCount } = plan;
+    const { hops, policy, triedCount, journey } = plan;
+    const hasNext = triedCount < hops.length || onNextTrunk(request, journey.trunkAt) !== undefined;
     this.id = hop.id;
     this.isReliable = hop.target.transport !== 'UDP';
     // The last target keeps the statuses too, because the table then tracks the responses of all attempts alike.
     const isRegister = request.message.method === 'REGISTER' && hop.trunk !== undefined;
-    const statuses = hops.length > 1 || isRegister ? policy.statuses : [];
+    const statuses =
+      hops.length > 1 || request.route !== undefined || isRegister ? policy.statuses : [];
     this.#isLoggingIn = answersChallenges(request, hop.trunk);
     this.failoverStatuses = this.#isLoggingIn ? [...challengeStatuses, ...statuses] : statuses;
     this.#register = isRegister ? detached(request) : undefined;
-    this.silenceMs = (triedCount < hops.length && policy.responseMs) || Infinity;
+    this.silenceMs = (hasNext && policy.responseMs) || Infinity;
     this.progressMs = policy.progressMs || Infinity;
-    this.isRelayLost = watchRelay(hop.target, plan.options);
+    this.isRelayLost = watchRelay(hop.target, journey.options);
     this.#hop = hop;
     this.#plan = plan;
-    this.#options = plan.options;
-    this.#outgoing = plan.outgoing;
+    this.#options = journey.options;
+    this.#outgoing = journey.outgoing;
   }
 
   /** Begins the attempt, over TCP if the request is too large for a datagram. */
@@ -303,7 +362,8 @@ class TargetDestination implements Destination {
       this.#hop.trunk,
       this.#options,
     );
-    if (challenges === undefined) return false;
+    // The other gateways of the trunk would reject the credentials too.
+    if (challenges === undefined) return tryNextTrunk(request, this.#plan.journey);
     const hop = { ...this.#hop, challenges, id: attemptId(this.id, challenges) };
     new TargetDestination(hop, this.#plan, request).begin(request);
     return true;

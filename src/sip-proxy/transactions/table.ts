@@ -566,7 +566,7 @@ export class TransactionTable {
     const request = transaction.request(this.#options);
     const hasMoved =
       wasMovedByOtherPeer(transaction) || running.destination.failOver(request, 'no-progress');
-    if (!hasMoved && isEmergencyCall(request.message)) return;
+    if (!hasMoved && isEmergencyCall(request)) return;
     running.hasTimedOut = true;
     this.#own.cancel(transaction, running);
     this.#options.counters.count('sip_progress_timeouts', hasMoved ? 'failed-over' : 'rejected');

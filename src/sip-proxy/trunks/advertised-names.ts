@@ -1,10 +1,3 @@
-import {
-  HeaderId,
-  readRouteUri,
-  readUri,
-  splitHostPort,
-  type SipMessage,
-} from '../../sip/index.ts';
 import type { ListenerNames, SipNames } from '../arrival.ts';
 
 /*
@@ -36,19 +29,4 @@ export function addOwnNames(names: SipNames, trunks: readonly Advertising[]): vo
       names.ofTrunks.add(name);
     }
   }
-}
-
-/** Selects, of the trunks that share a source, the one whose name is the host of the top Route or of the Request-URI. */
-export function addressedTrunk<Trunk extends Advertising>(
-  trunks: readonly Trunk[],
-  request: SipMessage,
-): Trunk | undefined {
-  const uris = [readRouteUri(request.first(HeaderId.route)), readUri(request.requestUri)];
-  const hosts = uris.map((uri) => hostOf(uri?.hostPort));
-  const named = trunks.find(({ advertise }) => advertise && hosts.includes(hostOf(advertise)));
-  return named ?? trunks.find(({ advertise }) => advertise === undefined);
-}
-
-function hostOf(hostPort = ''): string | undefined {
-  return splitHostPort(hostPort)?.host.toLowerCase();
 }

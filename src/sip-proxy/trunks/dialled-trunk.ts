@@ -17,12 +17,21 @@ import type { Trunks } from './trunks.ts';
 const trunkHost = /^([^:]*)\.trunk\.invalid\.?(?::\d+)?$/iu;
 
 /** The parts of a request that can name a trunk. */
-export type Dialling = Pick<SipRequest, 'message' | 'recognised' | 'sender'>;
+export type Dialling = Pick<SipRequest, 'message' | 'recognised' | 'sender' | 'route'>;
 
-/** Returns the name of the trunk through which a server sends a request, or undefined if it names none. */
+/** Returns the name of the trunk through which a server sends a request, or undefined if it names none and takes no route. */
 export function dialledTrunk(request: Dialling): string | undefined {
-  if (request.sender === undefined) return undefined;
+  const { route, sender } = request;
+  if (route !== undefined) return route.trunks[route.at];
+  return sender === undefined ? undefined : namedTrunk(request);
+}
+
+function namedTrunk(request: Dialling): string | undefined {
   return (nameInRoute(request) ?? nameInRequestUri(request))?.toLowerCase();
+}
+
+export function isTrunkHost(hostPort = ''): boolean {
+  return trunkHost.test(hostPort);
 }
 
 function nameInRoute({ message, recognised }: Dialling): string | undefined {
@@ -61,22 +70,26 @@ export function trunkRejection(
 }
 
 /**
- * Returns the edit that replaces a Request-URI host which means nothing to the carrier: `NAME.trunk.invalid`, or the
- * cluster itself. The parameters that described the hop to the peer are removed with it.
+ * Returns the edit that replaces a Request-URI host which means nothing to the carrier: `NAME.trunk.invalid`, the
+ * cluster itself, or a host that was meant for another trunk. The parameters that described the hop to the peer are removed with it.
  */
 export function carrierRequestUri(
-  { message, recognised }: SipRequest,
+  request: SipRequest,
+  trunk: string,
   hostPort: string,
   names: SipNames,
 ): Readdress | undefined {
+  const { message, recognised, route } = request;
   if (recognised.requestUri !== undefined) return undefined;
   const text = message.text.slice(message.uriStart, message.uriEnd);
   const uri = readUri(text);
-  if (uri === undefined || !(trunkHost.test(uri.hostPort) || isOwn(names, uri))) return undefined;
+  if (uri?.scheme.startsWith('sip') !== true) return undefined;
+  const isOfOther = route !== undefined && namedTrunk(request) !== trunk;
+  if (!isOfOther && !isTrunkHost(uri.hostPort) && !isOwn(names, uri)) return undefined;
   const hostStart = Math.max(text.lastIndexOf('@'), text.indexOf(':')) + 1;
   const parameters = text
     .slice(hostStart)
     .replace(/^[^;?]*/u, '')
-    .replaceAll(/;(?:transport|maddr)=[^;?]*/giu, '');
+    .replaceAll(/;(?:transport|maddr|rd)=[^;?]*/giu, '');
   return { start: message.uriStart + hostStart, end: message.uriEnd, text: hostPort + parameters };
 }

@@ -76,6 +76,11 @@ export function carrierHost({ domain }: Trunk, gateway: string): string {
   return uriHost(domain ?? gateway);
 }
 
+/** Returns the carrier's host for From, To and similar headers, which have no port (RFC 3261 section 19.1.1). */
+export function carrierDomain(trunk: Trunk): string {
+  return carrierHost(trunk, gatewayNames(trunk)[0] ?? '').replace(/:\d+$/u, '');
+}
+
 /** Puts a bare IPv6 address in brackets. */
 function uriHost(host: string): string {
   return !host.startsWith('[') && host.indexOf(':') !== host.lastIndexOf(':') ? `[${host}]` : host;
@@ -91,7 +96,7 @@ function destinationOf(gateway: string, { transport }: Trunk): SipDestination {
   };
 }
 
-function onTrunk(target: SipTarget, trunk: Trunk, { listeners }: SipNames): SipTarget {
+export function onTrunk(target: SipTarget, trunk: Trunk, { listeners }: SipNames): SipTarget {
   const named = listeners.filter(
     ({ name, transport }) =>
       name !== undefined && name === trunk.listener && transport === target.transport,

@@ -6,24 +6,28 @@ import type { SipRequest } from '../request.ts';
 import { handled, type SipStage, type Verdict } from '../stage.ts';
 import { carrierRequestUri, dialledTrunk } from './dialled-trunk.ts';
 import { carrierHost } from './gateways.ts';
+import { routeOf } from './outbound-routes.ts';
+import { markRedirections } from './redirections.ts';
 import { applyHeaderChanges } from './trunk-headers.ts';
 
 const notATrunk: Rejection = { status: 403, reason: 'Forbidden', cause: 'not-a-trunk' };
 
 /**
- * Counts the requests of trunks, keeps strangers off `trunksOnly` listeners, and applies the header changes of trunks.
+ * Chooses the route of a server's call, counts the requests of trunks, keeps strangers off `trunksOnly` listeners, and applies the header changes of trunks.
  * trunks.ts has the overview.
  */
 export function trunkStage(
   options: PipelineOptions,
   takesProbeResponse: StageServices['takesProbeResponse'],
 ): SipStage | undefined {
-  const { trunks, names, events } = options;
+  const { trunks, names, events, stamper } = options;
   const isUsed = (trunks?.all.length ?? 0) > 0 || names.listeners.some((it) => it.trunksOnly);
   if (!isUsed) return undefined;
   return {
     name: 'trunks',
-    request: (request) => {
+    request: (received) => {
+      const route = routeOf(received, options);
+      const request = route === undefined ? received : { ...received, route };
       const { trunk, sender, arrival } = request;
       const dialled = trunks?.named(dialledTrunk(request));
       if (dialled !== undefined) events.trunkUsed(dialled.name, 'requestsOut');
@@ -31,13 +35,20 @@ export function trunkStage(
       const isStranger = (trunk ?? sender) === undefined && arrival.listener.trunksOnly === true;
       return isStranger ? screenStranger(request, options) : request;
     },
-    response: (response) =>
-      takesProbeResponse?.(response.message, response.arrival) === true ? handled : response,
+    response: (response) => {
+      if (takesProbeResponse?.(response.message, response.arrival) === true) return handled;
+      return trunks === undefined ? response : markRedirections(response, trunks, stamper);
+    },
     edit: (edits, request, outside) => {
       const changes = outside ? outside.trunk?.outgoingHeaders : request.trunk?.incomingHeaders;
       if (changes !== undefined) applyHeaderChanges(edits, request.message, changes);
       if (outside?.trunk === undefined || outside.gateway === undefined) return;
-      const uri = carrierRequestUri(request, carrierHost(outside.trunk, outside.gateway), names);
+      const uri = carrierRequestUri(
+        request,
+        outside.trunk.name,
+        carrierHost(outside.trunk, outside.gateway),
+        names,
+      );
       if (uri !== undefined) edits.replace(uri.start, uri.end, uri.text);
     },
   };

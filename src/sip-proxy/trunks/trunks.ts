@@ -8,7 +8,7 @@ import type { Arrival } from '../arrival.ts';
 import { trunkLimits } from '../limits.ts';
 import type { GatewayPauses } from './gateway-pauses.ts';
 import type { TrunkLimitSettings } from './limits/settings.ts';
-import { addressedTrunk } from './advertised-names.ts';
+import { addressedTrunk } from './addressed-trunk.ts';
 
 /*
  * Named trunks: the carriers and PBXs of the `trunks` configuration section.
@@ -16,7 +16,7 @@ import { addressedTrunk } from './advertised-names.ts';
  * A request belongs to a trunk if it comes from one of the trunk's source networks (this file), or from an address of a
  * DNS name in its sources (source-names.ts). The server receives the
  * trunk's name in a header that the peer removes from all other requests (`../rewrite/trusted-headers.ts`). A server calls out by
- * naming a trunk (dialled-trunk.ts), and the request then goes to the trunk's gateways (gateways.ts). OPTIONS probes
+ * naming a trunk (dialled-trunk.ts) or by a route (outbound-routes.ts), and the request then goes to the trunk's gateways (gateways.ts). OPTIONS probes
  * (gateway-probes.ts) and Retry-After (gateway-pauses.ts) move a gateway to the end of that list (gateway-order.ts).
  * trunk-dialogs.ts keeps requests with an invented To tag away from the carrier.
  * `account/` logs in and registers for the servers, and `translation/` converts numbers.
@@ -46,6 +46,9 @@ export interface Trunk {
   readonly outgoingHeaders: HeaderChanges;
   readonly media?: MediaSetting;
   readonly mediaOptions?: MediaOptions;
+  readonly from?: { readonly user?: string; readonly host?: string };
+  readonly calledNumber?: 'request-uri' | 'to';
+  readonly fallback?: readonly string[];
   readonly advertise?: string;
   readonly credentials?: { readonly user: string; readonly password: Buffer } | undefined;
   readonly register?: {
@@ -88,6 +91,8 @@ export class Trunks {
   /** The trunks of recently seen addresses, which saves parsing the address of every request. */
   #byAddress = new BoundedCache<readonly Trunk[]>(trunkLimits.addressesCachedMax);
   #gateways = new Set<string>();
+  /** The accounts without `sources`, under each trunk with which they share a gateway. Their calls come from its sources. */
+  #furtherAccounts = new Map<Trunk, readonly Trunk[]>();
   readonly #health = new Map<string, readonly GatewayHealth[]>();
   /** The addresses in `#health`. They are collected on the first use after a change. */
   #resolved: ReadonlySet<string | undefined> | undefined;
@@ -111,6 +116,12 @@ export class Trunks {
     this.#bySource = indexOf(all, sourceNetworks);
     this.setResolvedSources(() => []);
     this.#gateways = new Set(all.flatMap(gatewayNames).map((name) => name.toLowerCase()));
+    const accounts = all.filter(({ register, sources }) => register && sources.length === 0);
+    const sharing = (trunk: Trunk): Trunk[] =>
+      accounts.filter((it) => gatewayNames(it).some((name) => gatewayNames(trunk).includes(name)));
+    this.#furtherAccounts = new Map(
+      accounts.length === 0 ? [] : all.map((it) => [it, sharing(it)]),
+    );
     for (const name of this.#health.keys()) {
       if ((this.named(name)?.probeIntervalMs ?? 0) === 0) this.#health.delete(name);
     }
@@ -144,12 +155,14 @@ export class Trunks {
   /** Returns the trunk from which a request has arrived, or undefined if its source belongs to no trunk. */
   from({ address, listener }: Arrival, request: SipMessage): Trunk | undefined {
     if (this.#all.length === 0 || listener.type === 'internal') return undefined;
-    const found = this.at(address).filter((it) => (it.listener ?? listener.name) === listener.name);
+    const found = this.at(address)
+      .flatMap((it) => [it, ...(this.#furtherAccounts.get(it) ?? [])])
+      .filter((it) => (it.listener ?? listener.name) === listener.name);
     return found.length > 1 ? addressedTrunk(found, request) : found[0];
   }
 
   /**
-   * Returns the trunks whose sources contain an IP address. There are several only if their listeners or names differ. DNS can
+   * Returns the trunks whose sources contain an IP address. There are several only if their listeners, names or accounts differ. DNS can
    * cause an overlap, and then a configured network takes precedence over a name, and an earlier trunk over a later one.
    */
   at(address: string): readonly Trunk[] {
@@ -158,9 +171,10 @@ export class Trunks {
     const groups = parseAddress(address) ?? [];
     const found = [...new Set(this.#bySource.containing(groups).flat())];
     for (const trunk of this.#byResolvedSource.containing(groups).flat()) {
-      const isApart = ({ listener, advertise }: Trunk): boolean =>
+      const isApart = ({ listener, advertise, register }: Trunk): boolean =>
         (listener !== undefined && (trunk.listener ?? listener) !== listener) ||
-        advertise !== trunk.advertise;
+        advertise !== trunk.advertise ||
+        register?.contactUser !== trunk.register?.contactUser;
       if (found.every(isApart)) found.push(trunk);
     }
     this.#byAddress.set(address, found);

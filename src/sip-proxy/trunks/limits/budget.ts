@@ -41,6 +41,12 @@ export class CallBudget {
     return start && Math.max(0, start.atMs - nowMs);
   }
 
+  /** Returns the number of admitted calls that the call tracker has not reported yet. */
+  reservedAt(nowMs: number): number {
+    this.#expire(nowMs);
+    return this.#reserved.size;
+  }
+
   /** @param calls the calls that the call tracker has reported */
   decide(
     { call, hasWaited }: { readonly call: string; readonly hasWaited: boolean },

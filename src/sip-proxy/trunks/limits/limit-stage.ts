@@ -1,16 +1,23 @@
 import { callName, inviteOf } from '../../../calls/call-names.ts';
 import { isNewCall } from '../../../calls/trunk-calls.ts';
 import type { TrunkDirection } from '../../../calls/trunk-legs.ts';
-import { hash64, type SipMessage } from '../../../sip/index.ts';
+import { hash64, type Rejection } from '../../../sip/index.ts';
 import { isEmergencyCall } from '../../emergency-call.ts';
 import { trunkCallLimits } from '../../limits.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { SipRequest } from '../../request.ts';
-import type { SipStage, Verdict } from '../../stage.ts';
+import type { SipStage } from '../../stage.ts';
 import type { WaitKind } from '../../waiting.ts';
 import { dialledTrunk, type Dialling } from '../dialled-trunk.ts';
+import { onNextTrunk } from '../outbound-routes.ts';
 import type { Trunk, Trunks } from '../trunks.ts';
-import { limitsOf, type LimitName, type NewCall, type TrunkAdmission } from './settings.ts';
+import {
+  limitsOf,
+  type ChannelLimits,
+  type LimitName,
+  type NewCall,
+  type TrunkAdmission,
+} from './settings.ts';
 
 /**
  * Neither default is 503. A carrier would take that for an outage of the cluster (RFC 3261 section 21.5.4), and a server
@@ -23,9 +30,6 @@ const reasons = {
   callsPerSecond: 'Trunk Rate Limit Reached',
 } as const;
 
-/** Few servers mark an emergency call. These are the numbers that mobile phones know (3GPP TS 22.101 section 10.1.1). */
-const emergencyNumber = /^(?:sips?|tel):(?:112|911|000|08|110|118|119|999)(?:[@;]|$)/iu;
-
 const trunkWait: WaitKind = {
   dropReason: 'retransmitted-while-asking',
   messagesMax: trunkCallLimits.waitingMax,
@@ -33,44 +37,89 @@ const trunkWait: WaitKind = {
 
 /** Holds each new call on a trunk with `limits` until the limits allow it, or rejects it. limiter.ts has the overview. */
 export function trunkLimitStage(
-  { trunks }: PipelineOptions,
+  options: PipelineOptions,
   admission?: TrunkAdmission,
 ): SipStage | undefined {
+  const { trunks } = options;
   if (admission === undefined || !trunks?.all.some(({ limits }) => limits)) return undefined;
   return {
     name: 'trunk-limits',
     waitsFor: trunkWait,
     request: (request) => {
-      const found = trunkOfNewCall(request, trunks);
-      if (found === undefined) return request;
-      const { trunk, direction } = found;
-      const {
-        callsMax,
-        callsPerSecond,
-        status = defaultStatuses[direction],
-      } = limitsOf(trunk, direction);
-      if ((callsMax ?? callsPerSecond) === undefined) return request;
-      const call = newCallOf(request.message, trunk, direction);
-      // A closure would keep the request's receive buffer alive as long as its transaction.
-      const renewReservation = admission.renew.bind(admission, call);
-      const admitted = callsMax === undefined ? request : { ...request, renewReservation };
-      if (call.isEmergency) {
-        admission.admit(call, () => undefined);
-        return admitted;
+      const limited = limitedCall(request, trunks);
+      if (limited === undefined) return request;
+      if (limited.call.isEmergency) {
+        admission.admit(limited.call, () => undefined);
+        return withReservation(request, limited, admission);
       }
-      const rejection = (limit: LimitName, cause: string): Verdict => ({
-        kind: 'answer',
-        answer: { status, reason: reasons[limit], cause },
-      });
       return {
         kind: 'wait',
         start: (resume) =>
-          admission.admit(call, (exceeded) =>
-            resume(exceeded === undefined ? admitted : rejection(exceeded, 'trunk-limit')),
+          admitToTrunk(request, options, admission, (result) =>
+            resume('status' in result ? { kind: 'answer', answer: result } : result),
           ),
-        otherwise: () => rejection('callsPerSecond', 'trunk-limit-queue'),
+        otherwise: () => ({
+          kind: 'answer',
+          answer: rejection(limited, 'callsPerSecond', 'trunk-limit-queue'),
+        }),
       };
     },
+  };
+}
+
+/** Applies the limits of a new call's trunk. A call that exceeds them passes on to the next trunk of its route. */
+export function admitToTrunk(
+  request: SipRequest,
+  options: PipelineOptions,
+  admission: TrunkAdmission | undefined,
+  done: (result: SipRequest | Rejection) => void,
+): void {
+  const limited = limitedCall(request, options.trunks);
+  if (limited === undefined || admission === undefined) return done(request);
+  admission.admit(limited.call, (exceeded) => {
+    if (exceeded === undefined) return done(withReservation(request, limited, admission));
+    const next = onNextTrunk(request);
+    if (next === undefined) done(rejection(limited, exceeded, 'trunk-limit'));
+    else admitToTrunk(next, options, admission, done);
+  });
+}
+
+interface LimitedCall {
+  readonly call: NewCall;
+  readonly limits: ChannelLimits;
+}
+
+function limitedCall(request: SipRequest, trunks: Trunks | undefined): LimitedCall | undefined {
+  const found = trunkOfNewCall(request, trunks);
+  if (found === undefined) return undefined;
+  const limits = limitsOf(found.trunk, found.direction);
+  if ((limits.callsMax ?? limits.callsPerSecond) === undefined) return undefined;
+  const { message } = request;
+  const invite = hash64(message.callId, ` ${message.cseqNumber} `, inviteOf(message));
+  const call = {
+    ...found,
+    call: callName(message.callId),
+    invite,
+    isEmergency: isEmergencyCall(request),
+  };
+  return { call, limits };
+}
+
+function withReservation(
+  request: SipRequest,
+  { call, limits }: LimitedCall,
+  admission: TrunkAdmission,
+): SipRequest {
+  if (limits.callsMax === undefined) return request;
+  // A closure would keep the request's receive buffer alive as long as its transaction.
+  return { ...request, renewReservation: admission.renew.bind(admission, call) };
+}
+
+function rejection({ call, limits }: LimitedCall, limit: LimitName, cause: string): Rejection {
+  return {
+    status: limits.status ?? defaultStatuses[call.direction],
+    reason: reasons[limit],
+    cause,
   };
 }
 
@@ -83,12 +132,4 @@ export function trunkOfNewCall(
   if (request.trunk !== undefined) return { trunk: request.trunk, direction: 'incoming' };
   const trunk = trunks?.named(dialledTrunk(request));
   return trunk && { trunk, direction: 'outgoing' };
-}
-
-function newCallOf(message: SipMessage, trunk: Trunk, direction: TrunkDirection): NewCall {
-  const { callId, cseqNumber, requestUri } = message;
-  const isEmergency =
-    isEmergencyCall(message) || (direction === 'outgoing' && emergencyNumber.test(requestUri));
-  const invite = hash64(callId, ` ${cseqNumber} `, inviteOf(message));
-  return { trunk, direction, call: callName(callId), invite, isEmergency };
 }

@@ -22,6 +22,7 @@ import type { Trunks } from '../trunks.ts';
 import { CallBudget } from './budget.ts';
 import {
   limitsOf,
+  otherDirection,
   type LimitedTrunk,
   type LimitName,
   type NewCall,
@@ -142,7 +143,11 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     if (delayMs !== undefined) return { delayMs };
     const [exceeded, untilMs = 0] = this.#rejected.peek(key + invite) ?? [];
     if (exceeded !== undefined && nowMs < untilMs) return exceeded;
-    const limits = limitsOf(trunks.named(trunk), direction);
+    const callsMax = this.callsMaxOf(channel);
+    const limits = {
+      ...limitsOf(trunks.named(trunk), direction),
+      ...(callsMax !== undefined && { callsMax }),
+    };
     const verdict = budget.decide(query, limits, calls.callsOn(channel), nowMs);
     if (typeof verdict === 'object' || verdict === 'recheck') return verdict;
     rejected[verdict]++;
@@ -161,9 +166,17 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     };
   }
 
+  /** With a limit for both directions, one of them gets the channels that the other one does not use. */
   callsMaxOf(channel: string): number | undefined {
-    const [trunk, direction] = splitChannel(channel);
-    return limitsOf(this.#parts.trunks.named(trunk), direction).callsMax;
+    const { trunks, calls, clock } = this.#parts;
+    const [name, direction] = splitChannel(channel);
+    const trunk = trunks.named(name);
+    const { callsMax } = limitsOf(trunk, direction);
+    const totalMax = trunk?.limits?.total?.callsMax;
+    if (totalMax === undefined || callsMax === undefined) return callsMax;
+    const other = channelOf(name, otherDirection[direction]);
+    const reserved = this.#channels.get(other)?.budget.reservedAt(clock.now()) ?? 0;
+    return Math.min(callsMax, totalMax - calls.callsOn(other) - reserved);
   }
 
   counted(channel: string, calls: readonly string[]): void {

@@ -9,19 +9,26 @@ export interface ChannelLimits extends Readonly<Partial<Record<LimitName, number
 
 /** The `limits` of a trunk. `config/sections/trunk-limits.ts` describes the keys. */
 export type TrunkLimitSettings = ChannelLimits &
-  Readonly<Partial<Record<TrunkDirection, ChannelLimits>>>;
+  Readonly<Partial<Record<TrunkDirection | 'total', ChannelLimits>>>;
 
 export interface LimitedTrunk {
   readonly name: string;
   readonly limits?: TrunkLimitSettings;
 }
 
+/** Returns the limits of one direction while the other one has no calls. */
 export function limitsOf(
   trunk: LimitedTrunk | undefined,
   direction: TrunkDirection,
 ): ChannelLimits {
-  return { ...trunk?.limits, ...trunk?.limits?.[direction] };
+  const limits = { ...trunk?.limits, ...trunk?.limits?.[direction] };
+  const totalMax = trunk?.limits?.total?.callsMax;
+  return totalMax === undefined
+    ? limits
+    : { ...limits, callsMax: Math.min(totalMax, limits.callsMax ?? Infinity) };
 }
+
+export const otherDirection = { incoming: 'outgoing', outgoing: 'incoming' } as const;
 
 /** The usage of one direction of a trunk, as `status`, the metrics and `explain` show it. */
 export interface TrunkUsage extends Readonly<Partial<Record<LimitName, number>>> {

@@ -6,9 +6,10 @@ import { hash64, type SipMessage } from '../../../sip/index.ts';
 import { forwardingLimits } from '../../limits.ts';
 import { accountLimits } from '../account/limits.ts';
 
-/** The number of challenges that each recent INVITE has answered. Unchallenged ones have no entry. */
+/** The number of challenges that each recent INVITE or REFER has answered, and the bases of sequences.ts. Most calls have no entry. */
 export class InviteRounds {
   readonly #table: SharedTable<number>;
+  readonly #bases: SharedTable<number>;
   readonly #responded = new BoundedCache<number>(forwardingLimits.callsRemembered);
 
   constructor(tables: SharedTables, counters: Counters) {
@@ -20,6 +21,23 @@ export class InviteRounds {
       lifeMs: () => accountLimits.reinviteMs,
       merge: Math.max,
     });
+    this.#bases = tables.define<number>({
+      name: 'trunk-sequences',
+      level: featureLevels.trunkSequences,
+      entriesMax: accountLimits.reinvitesMax,
+      onEvicted: () => counters.count('trunk_logins', 'reinvites-full'),
+      lifeMs: () => accountLimits.lifetimeMaxMs,
+      merge: Math.min,
+    });
+  }
+
+  baseOf(callId: string, serverTag = ''): number | undefined {
+    if (this.#bases.sizeOf(globalShard) === 0) return undefined;
+    return this.#bases.get(globalShard, hash64(`${callId} ${serverTag}`));
+  }
+
+  setBase(callId: string, serverTag = '', base: number): void {
+    this.#bases.merge(globalShard, hash64(`${callId} ${serverTag}`), base);
   }
 
   /** @param request any request of the server in the INVITE's dialog */
@@ -33,9 +51,9 @@ export class InviteRounds {
     this.#responded.set(keyOf(response, response.cseqNumber), round);
   }
 
-  /** Shares the round of a request that answers a challenge, if it is a re-INVITE. */
+  /** Shares the round of a request that answers a challenge, if a later request may name it. */
   record(request: SipMessage, round: number): void {
-    if (request.method === 'INVITE' && request.toTag !== undefined)
+    if ((request.method === 'INVITE' || request.method === 'REFER') && request.toTag !== undefined)
       this.#table.merge(globalShard, keyOf(request, request.cseqNumber), round);
   }
 }

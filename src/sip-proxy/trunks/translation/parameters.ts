@@ -7,6 +7,8 @@ import {
 } from '../../../sip/index.ts';
 import type { SipRequest } from '../../request.ts';
 import { addToOwnRecordRoutes } from '../../rewrite/record-route.ts';
+import type { Party } from './parties.ts';
+import type { Name } from './user-parts.ts';
 
 /*
  * The `tr` parameters carry a translation to whichever peer handles the next message. They are not signed, because they
@@ -17,14 +19,13 @@ import { addToOwnRecordRoutes } from '../../rewrite/record-route.ts';
 export interface SenderValues {
   /** The CSeq number, followed by a dot and the number of answered challenges if there are any. */
   readonly sequence: string;
-  readonly from: string;
-  readonly to: string;
+  readonly from: Name;
+  readonly to: Name;
   /** The address that replaces the one in the response's Contact; see `advertised-contact.ts`. */
   readonly contact: string;
+  /** The `channelOf` the request, if its trunk converts the numbers in the responses. */
+  readonly channel: string;
 }
-
-/** The user of one party as the servers and the carrier know it. Both are empty if they are the same. */
-export type Party = readonly [inside: string, outside: string];
 
 /** The parameter of our Record-Route: how the messages of one dialog differ on the carrier's side. */
 export interface DialogTranslation {
@@ -54,7 +55,8 @@ export function isToCarrier(dialog: DialogTranslation, request: SipMessage): boo
 
 /** Adds the parameter to our Via, which is the first header of a forwarded request. */
 export function addSenderValues(edits: Edits, message: SipMessage, values: SenderValues): void {
-  const text = pack([values.sequence, values.from, values.to, values.contact]);
+  const { sequence, from, to, contact, channel } = values;
+  const text = pack([sequence, from.user, to.user, contact, channel, to.host, from.host]);
   if (text !== '') edits.insert(message.valueEnd(0), `;tr=${text}`);
 }
 
@@ -67,8 +69,10 @@ export function readSenderValues({ topVia }: SipMessage): SenderValues | undefin
 function senderValuesIn(parameters: string): SenderValues | undefined {
   const fields = unpack(viaParameter(parameters, 'tr') ?? '');
   if (fields === undefined) return undefined;
-  const [sequence = '', from = '', to = '', contact = ''] = fields;
-  return /^(?:\d{1,10}(?:\.[12])?)?$/u.test(sequence) ? { sequence, from, to, contact } : undefined;
+  const field = (at: number): string => fields[at] ?? '';
+  if (!/^(?:\d{1,10}(?:\.[12])?)?$/u.test(field(0))) return undefined;
+  const [from, to] = [nameOf(field(1), field(6)), nameOf(field(2), field(5))];
+  return { sequence: field(0), from, to, contact: field(3), channel: field(4) };
 }
 
 /** @param received the request before the peer has added its headers */
@@ -121,7 +125,10 @@ function packDialog(dialog: DialogTranslation): string {
   const { callerTag, isCarrierCaller, isSpaced, firstSequence, firstRound } = dialog;
   const first = firstRound === 0 ? '' : `${firstRound}${firstSequence}`;
   const head = `${callerTag}${isCarrierCaller ? 'i' : 'o'}${isSpaced ? 's' : ''}${first}`;
-  return pack([head, ...dialog.caller, ...dialog.callee, dialog.contact]);
+  const { caller, callee, contact } = dialog;
+  const users = [...caller, ...callee].map(({ user }) => user);
+  // The hosts come last, where peers of 0.4.0 ignore them.
+  return pack([head, ...users, contact, ...[...callee, ...caller].map(({ host }) => host)]);
 }
 
 function unpackDialog(text: string): DialogTranslation | undefined {
@@ -136,10 +143,14 @@ function unpackDialog(text: string): DialogTranslation | undefined {
     isSpaced: spaced === 's',
     firstSequence: Number(sequence),
     firstRound: Number(round),
-    caller: [field(0), field(1)],
-    callee: [field(2), field(3)],
+    caller: [nameOf(field(0), field(7)), nameOf(field(1), field(8))],
+    callee: [nameOf(field(2), field(5)), nameOf(field(3), field(6))],
     contact: field(4),
   };
+}
+
+function nameOf(user: string, host: string): Name {
+  return { user, host: /^[\w.:[\]-]*$/u.test(host) ? host : '' };
 }
 
 /** Base64 keeps the value intact in SIP stacks that unescape and escape parameters. */

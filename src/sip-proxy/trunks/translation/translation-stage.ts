@@ -1,11 +1,14 @@
+import { splitChannel } from '../../../calls/trunk-legs.ts';
 import { featureLevels } from '../../../cluster/features.ts';
-import { Edits } from '../../../sip/index.ts';
+import { Edits, type SipMessage } from '../../../sip/index.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import { withMessage, type SipRequest } from '../../request.ts';
 import type { SipStage } from '../../stage.ts';
 import { advertising } from '../advertised-names.ts';
 import { contactAddress, restoreTarget } from './advertised-contact.ts';
-import { convertIdentities, convertNumbers } from './numbers.ts';
+import { convertFields } from './numbers.ts';
+import { translateIncoming } from './parties.ts';
+import { restoreReference } from './sequences.ts';
 import {
   isToCarrier,
   isUnrecorded,
@@ -14,15 +17,17 @@ import {
   tagHash,
 } from './parameters.ts';
 import {
+  channelIfConverted,
   fromCarrier,
   edited,
+  noSenderValues,
   Translation,
   withSenderValues,
   type Received,
 } from './translation.ts';
 
 /*
- * Lets a carrier and a server each see their own values in a call: the numbers (numbers.ts), the CSeq of a call whose
+ * Lets a carrier and a server each see their own values in a call: the parties (parties.ts, fields.ts), the CSeq of a call whose
  * challenges the peer answers (sequences.ts), and the Contact (advertised-contact.ts).
  *
  * The rest of the pipeline sees only the server's values. This stage therefore converts a carrier's message when it
@@ -48,7 +53,7 @@ export function translationStage(options: PipelineOptions): SipStage | undefined
       const edits = new Edits(message);
       const received = isUnrecorded(request)
         ? receiveUnrecorded(edits, { ...request, arrival }, options)
-        : receiveInDialog(edits, request);
+        : receiveInDialog(edits, request, options);
       if (received === undefined) return request;
       if (received.values.contact !== '' && message.toTag !== undefined)
         restoreTarget(edits, message);
@@ -59,7 +64,12 @@ export function translationStage(options: PipelineOptions): SipStage | undefined
     response: (response) => {
       const values = readSenderValues(response.message);
       if (values === undefined) return response;
-      const message = withSenderValues(response.message, values);
+      // Another peer that relays a response has converted its numbers already.
+      const isFirstPeer = (response.arrival ?? response.sender) !== undefined;
+      const restored = withSenderValues(response.message, values);
+      const message = isFirstPeer
+        ? withConvertedFields(restored, values.channel, options)
+        : restored;
       const [, round] = values.sequence.split('.');
       const mayBeAcknowledged = message.cseqMethod === 'INVITE' && message.status < 300;
       if (round !== undefined && mayBeAcknowledged)
@@ -69,31 +79,52 @@ export function translationStage(options: PipelineOptions): SipStage | undefined
   };
 }
 
+function withConvertedFields(
+  response: SipMessage,
+  channel: string,
+  { trunks }: PipelineOptions,
+): SipMessage {
+  const [name, direction] = splitChannel(channel);
+  const trunk = trunks?.named(name);
+  if (trunk === undefined || response.cseqMethod === 'REGISTER') return response;
+  const edits = new Edits(response);
+  convertFields(edits, response, trunk, direction === 'outgoing' ? 'in' : 'out');
+  return edited(response, edits);
+}
+
 function receiveUnrecorded(
   edits: Edits,
   { message, trunk, arrival }: SipRequest,
-  { view, events }: PipelineOptions,
+  { view, events, accounts }: PipelineOptions,
 ): Received | undefined {
   if (trunk === undefined) return undefined;
-  const { caller, callee } = convertNumbers(edits, message, trunk, 'in');
-  if (!edits.isEmpty) events.trunkUsed(trunk.name, 'numbersIn');
+  const { caller, callee } = translateIncoming(edits, message, trunk);
+  if (!edits.isEmpty && trunk.numbers) events.trunkUsed(trunk.name, 'numbersIn');
   const isSpaced = trunk.credentials !== undefined && view().level >= featureLevels.trunkAccounts;
   const contact = trunk.advertise === undefined ? '' : contactAddress(arrival.listener);
-  if (edits.isEmpty && !isSpaced && contact === '') return undefined;
+  if (isSpaced && message.toTag !== undefined) restoreReference(edits, message, accounts?.rounds);
+  const channel = channelIfConverted(trunk, 'incoming');
+  const values = { sequence: '', from: caller[1], to: callee[1], contact, channel };
+  if (edits.isEmpty && !isSpaced && contact === '') return channel === '' ? undefined : { values };
   const first = { callerTag: tagHash(message), firstSequence: 0, firstRound: 0 };
   return {
-    values: { sequence: '', from: caller[1], to: callee[1], contact },
+    values,
     dialog: { ...first, isCarrierCaller: true, isSpaced, caller, callee, contact },
   };
 }
 
-function receiveInDialog(edits: Edits, request: SipRequest): Received | undefined {
+function receiveInDialog(
+  edits: Edits,
+  request: SipRequest,
+  { accounts }: PipelineOptions,
+): Received | undefined {
   const { message, trunk } = request;
   const dialogs = readDialogTranslations(request);
-  if (dialogs.length === 0) return undefined;
+  const channel = channelIfConverted(trunk, 'incoming');
+  if (dialogs.length === 0 && channel === '') return undefined;
+  if (trunk !== undefined) convertFields(edits, message, trunk, 'in');
   const dialog = dialogs.find((each) => !isToCarrier(each, message));
-  const values = { sequence: '', from: '', to: '', contact: dialog?.contact ?? '' };
-  if (dialog === undefined) return { values };
-  if (trunk !== undefined) convertIdentities(edits, message, trunk, 'in');
-  return { values: { ...values, ...fromCarrier(edits, message, dialog) } };
+  if (dialog?.isSpaced === true) restoreReference(edits, message, accounts?.rounds);
+  const names = dialog && fromCarrier(edits, message, dialog);
+  return { values: { ...noSenderValues, ...names, contact: dialog?.contact ?? '', channel } };
 }

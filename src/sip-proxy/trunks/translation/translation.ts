@@ -1,10 +1,13 @@
+import { channelOf, type TrunkDirection } from '../../../calls/trunk-legs.ts';
 import { Edits, HeaderId, parseSipMessage, type SipMessage } from '../../../sip/index.ts';
 import type { SipEvents } from '../../events.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { OutsideReceiver, RequestTranslation, SipRequest } from '../../request.ts';
+import type { Trunk } from '../trunks.ts';
 import { withCredentials } from '../account/challenges.ts';
 import { advertiseContact, contactAddress, restoreTarget } from './advertised-contact.ts';
-import { convertIdentities, convertNumbers } from './numbers.ts';
+import { convertFields } from './numbers.ts';
+import { swapParty, translateOutgoing, type Party } from './parties.ts';
 import {
   addDialogTranslations,
   addSenderValues,
@@ -13,14 +16,19 @@ import {
   readDialogTranslations,
   tagHash,
   type DialogTranslation,
-  type Party,
   type SenderValues,
 } from './parameters.ts';
 import type { InviteRounds } from './invite-rounds.ts';
 import { sequenceFor, type Copy } from './sequences.ts';
-import { setSequence, setUser, userOf } from './user-parts.ts';
+import { hostIn, noName, rangeOf, rename, setSequence, type Name } from './user-parts.ts';
 
-export const noSenderValues: SenderValues = { sequence: '', from: '', to: '', contact: '' };
+export const noSenderValues: SenderValues = {
+  sequence: '',
+  from: noName,
+  to: noName,
+  contact: '',
+  channel: '',
+};
 
 /** What the stage has changed in a request from a carrier. */
 export interface Received {
@@ -51,7 +59,7 @@ export class Translation implements RequestTranslation {
   finish(bytes: Buffer, request: SipRequest, outside: OutsideReceiver | undefined): Buffer {
     const known = readDialogTranslations(request);
     const isPlain = known.length === 0 && this.#received.values === noSenderValues;
-    if (isPlain && !isTranslated(outside)) return bytes;
+    if (isPlain && !isTranslated(request, outside)) return bytes;
     const parsed = parseSipMessage(bytes);
     // Our headers have taken the request beyond the parser's limits.
     if (!parsed.ok) return bytes;
@@ -59,23 +67,28 @@ export class Translation implements RequestTranslation {
     const copy = { request, outside, message, edits: new Edits(message) };
     const begun = isUnrecorded(request) ? this.#begin(copy) : undefined;
     const dialogs = [...known, this.#received.dialog, begun].filter((each) => each !== undefined);
-    const dialog = begun ?? continueDialog(copy, known);
+    const dialog = begun ?? known.findLast((each) => isToCarrier(each, message));
+    const names = begun
+      ? { from: begun.caller[0], to: begun.callee[0] }
+      : continueDialog(copy, dialog);
     if (dialog === undefined) completeOwnRequest(copy, dialogs);
     else advertiseContact(copy.edits, message, dialog.contact);
     const sequence = sequenceFor(copy, dialog, this.#rounds);
     setSequence(copy.edits, message, sequence);
-    addSenderValues(copy.edits, message, this.#senderValues(copy, dialog, sequence));
+    addSenderValues(copy.edits, message, this.#senderValues(copy, names, sequence));
     addDialogTranslations(copy.edits, message, request.message, dialogs);
     return withCredentials(copy.edits.toBuffer(), outside);
   }
 
   /** Translates a request by the settings of the trunk that receives it. */
-  #begin({ edits, message, outside }: Copy): DialogTranslation | undefined {
-    if (outside?.trunk === undefined || !isTranslated(outside)) return undefined;
+  #begin({ edits, message, outside, request }: Copy): DialogTranslation | undefined {
+    if (outside?.trunk === undefined || !isTranslated(request, outside)) return undefined;
     const { trunk, listener, challenges = [] } = outside;
-    const parties = convertNumbers(edits, message, trunk, 'out');
+    const parties = translateOutgoing(edits, message, trunk, routedHost(request, message));
     const isFirstCopy = challenges.length === 0 && message.toTag === undefined;
-    if (isFirstCopy && !edits.isEmpty) this.#events.trunkUsed(trunk.name, 'numbersOut');
+    if (edits.isEmpty && !hasSettings(trunk)) return undefined;
+    if (isFirstCopy && !edits.isEmpty && trunk.numbers)
+      this.#events.trunkUsed(trunk.name, 'numbersOut');
     return {
       ...parties,
       callerTag: tagHash(message),
@@ -87,35 +100,45 @@ export class Translation implements RequestTranslation {
     };
   }
 
-  #senderValues(
-    { message, outside }: Copy,
-    dialog: DialogTranslation | undefined,
-    sequence: number,
-  ): SenderValues {
+  #senderValues({ message, outside }: Copy, { from, to }: Names, sequence: number): SenderValues {
     const { values } = this.#received;
-    const [from, to] = dialog === undefined ? [] : partiesOf(dialog, message);
     const round = outside?.challenges === undefined ? '' : `.${outside.challenges.length}`;
     return {
       sequence: sequence === message.cseqNumber ? '' : `${message.cseqNumber}${round}`,
-      from: values.from || changedUser(message, HeaderId.from, from),
-      to: values.to || changedUser(message, HeaderId.to, to),
+      from: { user: values.from.user || from.user, host: values.from.host || from.host },
+      to: { user: values.to.user || to.user, host: values.to.host || to.host },
       contact: values.contact,
+      channel: values.channel || channelIfConverted(outside?.trunk, 'outgoing'),
     };
   }
 }
 
-/** Translates an in-dialog request if it travels towards a carrier, and returns that translation. */
+/** The parts of From and To that the sender has written, and that the receiver gets in another form. */
+type Names = Pick<SenderValues, 'from' | 'to'>;
+
+export function channelIfConverted(trunk: Trunk | undefined, direction: TrunkDirection): string {
+  return trunk?.numbers === undefined ? '' : channelOf(trunk.name, direction);
+}
+
+/** Returns the host that a server has written into the Request-URI, if a route has replaced it in a copy. */
+function routedHost({ route, message }: SipRequest, copy: SipMessage): string | undefined {
+  const [written, sent] = [message, copy].map((it) => hostIn(it, it.uriStart, it.uriEnd)?.text);
+  return route === undefined || written === sent ? undefined : written;
+}
+
+/** Translates an in-dialog request that travels towards a carrier. */
 function continueDialog(
-  { edits, message, outside }: Copy,
-  known: readonly DialogTranslation[],
-): DialogTranslation | undefined {
-  const dialog = known.findLast((each) => isToCarrier(each, message));
-  if (dialog === undefined) return undefined;
+  { edits, message, outside, request }: Copy,
+  dialog: DialogTranslation | undefined,
+): Names {
+  if (outside?.trunk !== undefined && !isUnrecorded(request))
+    convertFields(edits, message, outside.trunk, 'out');
+  if (dialog === undefined) return noSenderValues;
   const [from, to] = partiesOf(dialog, message);
-  swapUser(edits, message, HeaderId.from, from);
-  swapUser(edits, message, HeaderId.to, to);
-  if (outside?.trunk !== undefined) convertIdentities(edits, message, outside.trunk, 'out');
-  return dialog;
+  return {
+    from: swapParty(edits, message, HeaderId.from, from),
+    to: swapParty(edits, message, HeaderId.to, to),
+  };
 }
 
 /** The peer builds its own ACK and BYE for a server from a response, which already has the carrier's values. */
@@ -134,23 +157,11 @@ function partiesOf(dialog: DialogTranslation, request: SipMessage): [Party, Part
   return tagHash(request) === callerTag ? [caller, callee] : [callee, caller];
 }
 
-/** Replaces a party's user. A party may have changed its identity during the call (RFC 4916), which then stays as it is. */
-function swapUser(edits: Edits, message: SipMessage, id: HeaderId, [old, text]: Party): void {
-  const user = userOf(message, id);
-  if (user?.text === old) setUser(edits, user, text);
-}
-
-/** Gives a request the server's From and To. Returns the users that it has replaced, or empty strings. */
-export function fromCarrier(
-  edits: Edits,
-  request: SipMessage,
-  dialog: DialogTranslation,
-): Pick<SenderValues, 'from' | 'to'> {
+/** Gives a request the server's From and To. */
+export function fromCarrier(edits: Edits, request: SipMessage, dialog: DialogTranslation): Names {
   const [from, to] = partiesOf(dialog, request);
-  const swap = (id: HeaderId, [inside, outside]: Party): string => {
-    swapUser(edits, request, id, [outside, inside]);
-    return changedUser(request, id, [outside, inside]);
-  };
+  const swap = (id: HeaderId, [inside, outside]: Party): Name =>
+    swapParty(edits, request, id, [outside, inside]);
   return { from: swap(HeaderId.from, from), to: swap(HeaderId.to, to) };
 }
 
@@ -158,8 +169,8 @@ export function fromCarrier(
 export function withSenderValues(message: SipMessage, values: SenderValues): SipMessage {
   const edits = new Edits(message);
   if (values.sequence !== '') setSequence(edits, message, parseInt(values.sequence, 10));
-  setUser(edits, userOf(message, HeaderId.from), values.from);
-  setUser(edits, userOf(message, HeaderId.to), values.to);
+  rename(edits, message, rangeOf(message, HeaderId.from), values.from);
+  rename(edits, message, rangeOf(message, HeaderId.to), values.to);
   advertiseContact(edits, message, values.contact);
   return edited(message, edits);
 }
@@ -170,12 +181,16 @@ export function edited(message: SipMessage, edits: Edits): SipMessage {
   return parsed?.ok === true ? parsed.message : message;
 }
 
-function isTranslated(outside: OutsideReceiver | undefined): boolean {
-  const { credentials, numbers, advertise } = outside?.trunk ?? {};
-  return (credentials ?? numbers ?? advertise) !== undefined;
+function isTranslated(
+  { route, message }: SipRequest,
+  outside: OutsideReceiver | undefined,
+): boolean {
+  if (outside?.trunk === undefined) return false;
+  return (
+    hasSettings(outside.trunk) || route !== undefined || /\.trunk\.invalid/iu.test(message.text)
+  );
 }
 
-/** Returns the user that the sender has written, if the receiver gets another one. */
-function changedUser(message: SipMessage, id: HeaderId, party: Party | undefined): string {
-  return party !== undefined && userOf(message, id)?.text === party[0] ? party[0] : '';
+function hasSettings({ credentials, numbers, advertise, from }: Trunk): boolean {
+  return (credentials ?? numbers ?? advertise ?? from) !== undefined;
 }

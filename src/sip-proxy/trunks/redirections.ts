@@ -1,0 +1,69 @@
+import { brief, type Stamper } from '../../routing/stamp.ts';
+import {
+  Edits,
+  HeaderId,
+  parseNameAddress,
+  readUri,
+  routeValues,
+  type SipMessage,
+} from '../../sip/index.ts';
+import { withUri } from '../flows/registered-contact.ts';
+import type { SipResponse } from '../stage.ts';
+import { edited } from './translation/translation.ts';
+import type { Trunks } from './trunks.ts';
+
+/*
+ * A server follows a carrier's 3xx with a request that still names the trunk in its Route, and the gateways would redirect
+ * it again. The peer therefore signs each new host in the Contact, which becomes that request's Request-URI (RFC 3261
+ * section 8.1.3.4). Such a request tries that host before the gateways.
+ */
+
+const parameterPattern = /;rd=([\w-]{11})/u;
+
+export function markRedirections(
+  response: SipResponse,
+  trunks: Trunks,
+  stamper: Stamper,
+): SipResponse {
+  const { message, arrival } = response;
+  if (message.status < 300 || message.status > 302 || message.cseqMethod !== 'INVITE')
+    return response;
+  if (arrival === undefined || response.sender !== undefined) return response;
+  const { address, port } = arrival;
+  const isCarrier = [address, `${address}:${port}`, `[${address}]:${port}`].some((it) =>
+    trunks.isGateway(it),
+  );
+  if (!isCarrier && trunks.at(address).length === 0) return response;
+  const edits = new Edits(message);
+  for (const value of routeValues(message, HeaderId.contact)) {
+    const uri = readUri(parseNameAddress(value.text)?.uri ?? '');
+    if (uri?.scheme.startsWith('sip') !== true || isKnown(uri.hostPort, trunks)) continue;
+    const signature = brief(stamper.sign('redirection', uri.hostPort.toLowerCase()));
+    const { start, end, text } = withUri(
+      value,
+      uri.uri,
+      uri.uri.replace(/(?=\?|$)/u, `;rd=${signature}`),
+    );
+    edits.replace(start, end, text);
+  }
+  return { ...response, message: edited(message, edits) };
+}
+
+/** Whether a carrier has named the host of a request's Request-URI in a redirection. */
+export function isRedirected({ requestUri }: SipMessage, stamper: Stamper): boolean {
+  const signature = parameterPattern.exec(requestUri)?.[1];
+  if (signature === undefined) return false;
+  return stamper.verifyBrief(
+    'redirection',
+    readUri(requestUri)?.hostPort.toLowerCase() ?? '',
+    signature,
+  );
+}
+
+/** A new number at the carrier's usual host takes the usual way. */
+function isKnown(hostPort: string, trunks: Trunks): boolean {
+  const host = hostPort.toLowerCase().replace(/:506[01]$/u, '');
+  return (
+    trunks.isGateway(hostPort) || trunks.all.some(({ domain }) => domain?.toLowerCase() === host)
+  );
+}
