@@ -28,6 +28,7 @@ export {
   type OnPluginFault,
   type PluginFault,
 } from './plugin.ts';
+export { nationalWarnings } from './prefix-national.ts';
 export { readPrefixes } from './prefix-reader.ts';
 export { withPrefixTable, type PrefixTable } from './prefix-table.ts';
 export { ErrorList } from './error-list.ts';

@@ -22,6 +22,10 @@ export const dcrLimits = {
   prefixFileBytesMax: 33_554_432,
   /** The maximum number of prefixes in that file. */
   prefixesMax: 500_000,
+  /** The most warnings about the cells of that file, and the most about its national numbers. */
+  prefixWarningsMax: 20,
+  /** The most prefixes of that file that are looked up in a numbering plan, which is slow. */
+  prefixLookupsMax: 2_000,
   /** A number without `+` that has fewer digits is an extension or a service number, to which no prefix applies. */
   numberDigitsMin: 7,
 } as const;

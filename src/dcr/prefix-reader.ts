@@ -5,28 +5,24 @@
 import { recordsOf, type TextRecord } from '../base/delimited.ts';
 import { isPoolName } from '../base/pool.ts';
 import { dcrLimits } from './limits.ts';
-import { prefixDigitsMax, PrefixMap } from './prefix-map.ts';
-import { comparedDigits, type PrefixRow, type PrefixTable } from './prefix-table.ts';
+import { hasPlus, readCell, readRange, shown } from './prefix-cell.ts';
+import { layoutOf, type Layout } from './prefix-layout.ts';
+import { PrefixMap } from './prefix-map.ts';
+import type { PrefixRow, PrefixTable } from './prefix-table.ts';
 import { didYouMean, fileError, type RuleError } from './rule-error.ts';
 
 export type ReadPrefixes =
-  | { readonly ok: true; readonly table: PrefixTable }
+  | {
+      readonly ok: true;
+      readonly table: PrefixTable;
+      readonly warnings: readonly RuleError[];
+      /** The input of `nationalWarnings`. */
+      readonly withoutPlus: readonly RuleError[];
+    }
   | { readonly ok: false; readonly errors: readonly RuleError[] };
-
-/** The positions of the two columns, counted from 0. */
-interface Columns {
-  readonly prefix: number;
-  readonly pool: number;
-}
 
 /** The separator and the header are searched in this many rows that are not empty. */
 const headRowsMax = 20;
-
-/** The usual titles of the prefix column, the most certain first. */
-const prefixTitles = [/^prefix(?:es)?$/iu, /prefix/iu, /number|\bcodes?\b|\bdids?\b|e\.?164/iu];
-const poolTitles = [/^pools?$/iu, /^(?:\w+[ _-])?pool(?:[ _-]\w+)?$/iu];
-
-const asText = 'format the column as text, and enter the prefix again';
 
 /**
  * Reads a table. The generator yields after each row, so that its caller can let other work run.
@@ -42,10 +38,10 @@ export function* readPrefixes(
   if (/^(?:PK\x03\x04|ÐÏ\x11)/u.test(text))
     return failure(file, 'the file is a workbook and not text; save it as CSV');
   const separator = separatorOf(text, pools);
-  const { columns, firstLine } = layoutOf(headOf(text, separator), pools);
-  const builder = new TableBuilder(file, columns, pools);
+  const layout = layoutOf(headOf(text, separator), pools);
+  const builder = new TableBuilder(file, layout, pools);
   for (const record of recordsOf(text, separator)) {
-    if (record.line >= firstLine && isFilled(record) && !builder.add(record)) break;
+    if (record.line > layout.headerLine && isFilled(record) && !builder.add(record)) break;
     yield;
   }
   return builder.result();
@@ -83,88 +79,45 @@ function separatorOf(text: string, pools: ReadonlySet<string>): string {
   return [',', ';', '\t', '|'].toSorted((one, other) => scoreOf(other) - scoreOf(one))[0]!;
 }
 
-/** Finds the columns by their titles, or else takes the first two. Titles and other text above the table are skipped. */
-function layoutOf(
-  head: readonly TextRecord[],
-  pools: ReadonlySet<string>,
-): { readonly columns: Columns; readonly firstLine: number } {
-  // A row with a known pool is never skipped, so that a mistake in the first prefix is reported.
-  const known = head.findIndex(({ cells }) => cells.some((cell) => pools.has(cell.toLowerCase())));
-  const above = known < 0 ? head : head.slice(0, known);
-  const hasNumber = ({ cells }: TextRecord): boolean =>
-    cells.some((it) => /^[+=']*\d/u.test(it) || digitsOf(it) !== undefined);
-  const header =
-    above.find((row) => !hasNumber(row) && row.cells.some((it) => poolTitles[1]!.test(it))) ??
-    above.slice(0, [...above.map(hasNumber), true].indexOf(true)).at(-1);
-  const titles = header?.cells ?? [];
-  const find = (patterns: readonly RegExp[]): number | undefined =>
-    patterns.map((it) => titles.findIndex((title) => it.test(title))).find((at) => at >= 0);
-  const start = Math.max(0, Math.min(...head.map(({ cells }) => cells.findIndex(Boolean))));
-  const pool = find(poolTitles);
-  const prefix =
-    find(prefixTitles) ?? (pool === undefined ? start : pool + (pool > start ? -1 : 1));
-  return { columns: { prefix, pool: pool ?? prefix + 1 }, firstLine: (header?.line ?? 0) + 1 };
-}
-
-/** Returns the {@link comparedDigits} of a cell, or undefined if it is not a prefix. */
-function digitsOf(cell: string): string | undefined {
-  const number = /^\+?\d+$/u.test(cell) ? cell : typedNumber(cell);
-  const digits = comparedDigits(number);
-  return /^\d+$/u.test(digits) && digits.length <= prefixDigitsMax ? digits : undefined;
-}
-
-/** Removes what keeps a cell text in a spreadsheet, as in `="+44"` and `'+44`, and the separators that people type. */
-function typedNumber(cell: string): string {
-  // `44.0` is a number with decimals, and its zeros are not digits of the prefix.
-  if (/^\d+\.0+$/u.test(cell)) return '';
-  return cell
-    .normalize('NFKC')
-    .replaceAll(/[\s\p{Cf}]/gu, '')
-    .replaceAll(/^=?["'‘’]?|["'’]$/gu, '')
-    .replace(/^((?:\+|00)\d+)\(0\)/u, '$1')
-    .replaceAll(/[\p{Pd}−.()]/gu, '');
-}
-
-/** Explains why a cell is not a prefix. */
-function prefixProblem(cell: string): string {
-  if (cell === '') return 'the prefix is missing; enter one, or delete the row';
-  if (/^[+-]?\d+(?:[.,]\d+)?E[+-]?\d+$/iu.test(cell))
-    return `the spreadsheet has rounded this prefix to ${cell} (scientific notation), so digits may be lost; ${asText}`;
-  if (/^#|^\d+[.,]\d+$/u.test(cell))
-    return `the spreadsheet has turned this prefix into ${cell}; ${asText}`;
-  return `${shown(cell)} is not a prefix; write up to ${prefixDigitsMax} digits with an optional "+", such as +4420, and give the columns the titles "prefix" and "pool" if they are not the first two`;
-}
-
-function shown(cell: string): string {
-  return JSON.stringify(cell.length > 40 ? `${cell.slice(0, 40)}…` : cell);
-}
-
 /** Collects the rows of a table, and the errors in them. */
 class TableBuilder {
   readonly #file: string;
-  readonly #columns: Columns;
+  readonly #layout: Layout;
   /** Maps each pool name to itself, so that all rows share one string and none retains the text of the file. */
   readonly #pools: ReadonlyMap<string, string>;
   readonly #unknownPools = new Set<string>();
   readonly #rows = new PrefixMap<PrefixRow>();
   readonly #errors: RuleError[] = [];
+  readonly #warnings: RuleError[] = [];
+  readonly #withoutPlus: RuleError[] = [];
 
-  constructor(file: string, columns: Columns, pools: ReadonlySet<string>) {
+  constructor(file: string, layout: Layout, pools: ReadonlySet<string>) {
     this.#file = file;
-    this.#columns = columns;
+    this.#layout = layout;
     this.#pools = new Map([...pools].map((name) => [name, name]));
+    this.#warn(layout.headerLine, layout.warning);
   }
 
   /** Adds a row, and returns whether the reader should continue. */
   add({ line, cells }: TextRecord): boolean {
-    const cell = cells[this.#columns.prefix] ?? '';
-    const name = (cells[this.#columns.pool] ?? '').toLowerCase();
-    const [digits, pool] = [digitsOf(cell), this.#pools.get(name)];
-    if (digits === undefined) return this.#reject(line, 'prefix', prefixProblem(cell));
+    const [from, to] = [cells[this.#layout.prefix] ?? '', cells[this.#layout.last ?? -1] ?? ''];
+    const name = (cells[this.#layout.pool] ?? '').toLowerCase();
+    const [read, pool] = [
+      from && to ? readRange(from, to) : readCell(from || to),
+      this.#pools.get(name),
+    ];
+    if (typeof read === 'string') return this.#reject(line, 'prefix', read);
     if (pool === undefined) return this.#rejectPool(line, name);
+    this.#warn(line, read.warning);
+    const bare = read.prefixes.find((it) => it.startsWith('0') || !hasPlus(from || to));
+    if (bare !== undefined) this.#withoutPlus.push(this.#at(line, 'prefix', bare));
+    return read.prefixes.every((digits) => this.#addPrefix(line, digits, pool));
+  }
+
+  #addPrefix(line: number, digits: string, pool: string): boolean {
     const earlier = this.#rows.get(digits);
     if (earlier !== undefined) {
-      const text = `the prefix ${cell} has the pool ${pool} here, but the pool ${earlier.pool} on line ${earlier.line}; delete one of the rows`;
+      const text = `the prefix ${digits} has the pool ${pool} here, but the pool ${earlier.pool} on line ${earlier.line}; remove it from one of the rows`;
       return earlier.pool === pool || this.#reject(line, 'prefix', text);
     }
     if (this.#rows.size === dcrLimits.prefixesMax) {
@@ -183,7 +136,12 @@ class TableBuilder {
         this.#file,
         'the file has no prefixes; add rows such as "+4420,london", or remove rules.prefixes',
       );
-    return { ok: true, table: { file: this.#file, rows: this.#rows } };
+    return {
+      ok: true,
+      table: { file: this.#file, rows: this.#rows },
+      warnings: this.#warnings,
+      withoutPlus: this.#withoutPlus,
+    };
   }
 
   /** Reports an unknown pool only in its first row, because thousands of rows may name it. */
@@ -203,15 +161,19 @@ class TableBuilder {
     return this.#reject(line, 'pool', `unknown pool ${shown(name)}${near || remedy}`);
   }
 
-  #reject(line: number, column: keyof Columns, text: string): boolean {
+  #reject(line: number, column: 'prefix' | 'pool', text: string): boolean {
     const isLast = this.#errors.length === dcrLimits.errorsMax;
-    this.#errors.push({
-      file: this.#file,
-      line,
-      column: this.#columns[column] + 1,
-      element: '',
-      text: isLast ? 'further errors from this line on are not shown' : text,
-    });
+    const shownText = isLast ? 'further errors from this line on are not shown' : text;
+    this.#errors.push(this.#at(line, column, shownText));
     return !isLast;
+  }
+
+  #warn(line: number, text: string | undefined): void {
+    if (text !== undefined && this.#warnings.length < dcrLimits.prefixWarningsMax)
+      this.#warnings.push(this.#at(line, 'prefix', text));
+  }
+
+  #at(line: number, column: 'prefix' | 'pool', text: string): RuleError {
+    return { file: this.#file, line, column: this.#layout[column] + 1, element: '', text };
   }
 }

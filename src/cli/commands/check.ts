@@ -6,6 +6,7 @@ import {
   loadConfig,
   processConfig,
 } from '../../config/index.ts';
+import { formatRuleWarning } from '../../dcr/index.ts';
 import { loadPrefixes } from '../../io/rules/index.ts';
 import { dcrCheck } from '../dcr/dcr-check.ts';
 import { checkGossipTags } from '../gossip-tags.ts';
@@ -87,6 +88,7 @@ export async function check(file: string, out: CliOutput): Promise<number> {
   const config = await readConfigWithTls(file, out);
   if (config === undefined || !supportsProcesses(processCount(config), config, file, out)) return 1;
   if (!namesProcesses(file, config, out)) return 1;
+  await loadPrefixes(config, (warning) => out.err(`${formatRuleWarning(warning)}\n`));
   for (const text of outdatedFiles(file, config)) out.err(`${file}: warning: ${text}\n`);
   out.out(`${file}: ok\n`);
   return 0;

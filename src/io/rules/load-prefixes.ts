@@ -3,7 +3,13 @@ import { setImmediate } from 'node:timers/promises';
 import { decodedText } from '../../base/unicode.ts';
 import { readBoundedFile } from '../../config/bounded-file.ts';
 import { declaredPools, type Config } from '../../config/index.ts';
-import { formatRuleError, readPrefixes, type PrefixTable } from '../../dcr/index.ts';
+import {
+  formatRuleError,
+  nationalWarnings,
+  readPrefixes,
+  type PrefixTable,
+  type RuleError,
+} from '../../dcr/index.ts';
 import { dcrLimits } from '../../dcr/limits.ts';
 
 export interface LoadedPrefixes {
@@ -15,8 +21,14 @@ export interface LoadedPrefixes {
 /** The event loop runs after this many rows, which take about a millisecond, so that a reload delays no call. */
 const rowsPerTurn = 250;
 
-/** Loads the table of `rules.prefixes`, if there is one. Rejects with one line for each error in the file. */
-export async function loadPrefixes(config: Config): Promise<LoadedPrefixes | undefined> {
+/**
+ * Loads the table of `rules.prefixes`, if there is one. Rejects with one line for each error in the file.
+ * @param warn receives the warnings. A running peer omits it, because the search for national numbers would delay calls.
+ */
+export async function loadPrefixes(
+  config: Config,
+  warn?: (warning: RuleError) => void,
+): Promise<LoadedPrefixes | undefined> {
   const { prefixes: file } = config.rules;
   if (file === undefined) return undefined;
   const bytes = await readBoundedFile(file, dcrLimits.prefixFileBytesMax).catch(
@@ -33,7 +45,11 @@ export async function loadPrefixes(config: Config): Promise<LoadedPrefixes | und
     if (rows % rowsPerTurn === 0) await setImmediate();
     const { done, value } = reader.next();
     if (done !== true) continue;
-    if (value.ok) return { table: value.table, digest };
-    throw new Error(value.errors.map(formatRuleError).join('\n'));
+    if (!value.ok) throw new Error(value.errors.map(formatRuleError).join('\n'));
+    if (warn !== undefined) {
+      const countries = new Set(config.trunks.flatMap(({ numbers }) => numbers?.country ?? []));
+      [...value.warnings, ...nationalWarnings(value.withoutPlus, [...countries])].forEach(warn);
+    }
+    return { table: value.table, digest };
   }
 }
