@@ -9,7 +9,7 @@ import { dcrLimits } from './limits.ts';
 import { canonicalNumber } from './number.ts';
 import type { PrefixMap } from './prefix-map.ts';
 import type { Rules, Trace, TraceStep } from './rules.ts';
-import type { UriReader } from './subject.ts';
+import type { SipSubject, UriReader } from './subject.ts';
 import { plainPart } from './uniform-text.ts';
 
 export interface PrefixRow {
@@ -51,8 +51,7 @@ export function withPrefixTable(
     selectsOnlyPools,
     sipKey: rules.sipKey.bind(rules),
     httpKey: rules.httpKey.bind(rules),
-    sipPool: (subject, trace) =>
-      sipPool?.(subject, trace) ?? poolOf(table, subject.requestUri, uris, trace),
+    sipPool: (subject, trace) => sipPool?.(subject, trace) ?? poolOf(table, subject, uris, trace),
     ...(rules.normalizedKey && { normalizedKey: rules.normalizedKey.bind(rules) }),
     ...(rules.offlineKey && { offlineKey: rules.offlineKey.bind(rules) }),
     ...(rules.inScheme && {
@@ -66,18 +65,19 @@ const plainNumberUri = /^sips?:\+\d+@/;
 
 function poolOf(
   table: PrefixTable,
-  requestUri: string,
+  { requestUri, prefixDigitsMin }: SipSubject,
   uris: UriReader,
   trace: Trace | undefined,
 ): string | null {
   const { file, rows } = table;
-  if (trace === undefined && plainNumberUri.test(requestUri))
+  if ((trace ?? prefixDigitsMin) === undefined && plainNumberUri.test(requestUri))
     return (
       rows.longest(requestUri, requestUri.indexOf('+') + 1, requestUri.indexOf('@'))?.pool ?? null
     );
   const number = calledNumber(requestUri, uris);
   const digits = comparedDigits(number);
-  const row = rows.longest(digits, 0, digits.length);
+  const found = rows.longest(digits, 0, digits.length);
+  const row = found && found.digitCount >= (prefixDigitsMin ?? 0) ? found : undefined;
   trace?.(stepOf(file, number, row));
   return row?.pool ?? null;
 }

@@ -31,6 +31,8 @@ export interface SipSubject {
   readonly clientHost?: string | undefined;
   readonly method: string;
   readonly requestUri: string;
+  /** If set, the prefix table selects a pool only by a prefix of at least this many digits. */
+  readonly prefixDigitsMin?: number;
   /**
    * The whole message body as UTF-8 text, in which invalid bytes appear as U+FFFD, or undefined if there is none. It is
    * decoded when it is first read.

@@ -23,7 +23,10 @@ describe('toE164', () => {
     ['+15550123', 'US', 'national', '+15550123'],
     // These digits are a number in Florida and one in Singapore.
     ['6562345678', 'US', 'national', '+16562345678'],
-    ['6562345678', 'US', 'digits', '+6562345678'],
+    ['6562345678', 'US', 'digits', '+16562345678'],
+    ['6562345678', 'US', 'e164', '+16562345678'],
+    // Without a 0, these digits are no German number as people dial it.
+    ['33123456789', 'DE', 'e164', '+33123456789'],
   ] as const)
     it(`reads ${text} in ${country}, where ${expected} is expected`, () => {
       assert.equal(toE164(text, country, expected), result);

@@ -1,6 +1,6 @@
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { coveringRows, includes } from './covering.ts';
-import { accountInvariants } from './invariants/account.ts';
+import { accountInFrom, accountInvariants, noTrunkHost } from './invariants/account.ts';
 import { requestHeaders, type Invariant } from './invariants/invariant.ts';
 import { accessLog, callRecords, noRecords } from './invariants/logs.ts';
 import { mediaInvariants } from './invariants/media.ts';
@@ -77,6 +77,7 @@ const trunk = {
   },
   excludes: [{ transport: 'ws' }],
   invariants: [
+    noTrunkHost,
     requestHeaders((from, to) => {
       if (to === 'gateway') return { 'X-Account': '4711', 'X-Internal': undefined };
       return from?.role === 'gateway' ? { 'X-Carrier': 'acme', 'X-Billing': undefined } : {};
@@ -203,6 +204,39 @@ const table = {
       },
       // These sites have no datagrams.
       excludes: ['tcp', 'tls', 'ws'].map((transport) => ({ instances: 'embedded', transport })),
+    },
+  },
+  outbound: {
+    named: {},
+    /** The route begins with a trunk whose gateway is dead. Only an account's users are telephone numbers. */
+    routed: {
+      plan: (plan) => {
+        const gateways = [`${plan.gatewayHosts[0]}:9`];
+        const spare = {
+          name: 'spare',
+          gateways,
+          probeIntervalMs: 0,
+          failover: { responseMs: 500 },
+        };
+        (plan.config['trunks'] as object[]).push({
+          ...spare,
+          transport: plan.transport.toLowerCase(),
+        });
+        plan.config['outbound'] = [{ prefixes: ['+44'], trunks: ['spare', plan.trunk] }];
+        plan.hasRoutes = true;
+      },
+      excludes: [{ caller: 'phone' }, { caller: 'trunk' }, { transport: 'ws' }],
+    },
+  },
+  from: {
+    own: {},
+    account: {
+      plan: ({ config }) => {
+        const from = { user: account.user, host: carrierDomain };
+        Object.assign((config['trunks'] as object[])[0]!, { from });
+      },
+      excludes: [{ caller: 'phone' }, { transport: 'ws' }],
+      invariants: [accountInFrom],
     },
   },
   logs: {

@@ -46,6 +46,8 @@ const sipOnly: readonly Partial<Row>[] = [
   ...(['rejected', 'stalled', 'lost'] as const).map((attempt) => ({ attempt })),
   ...(['trunk', 'account'] as const).map((caller) => ({ caller })),
   { media: 'anchored' },
+  { outbound: 'routed' },
+  { from: 'account' },
 ];
 /** To save time, a costly scenario lets TCP stand for TLS, `only-named` for `named`, and `account` for `trunk`. */
 const similar: readonly Partial<Row>[] = [
@@ -183,8 +185,24 @@ async function transfer(rig: Rig, transferee: 'caller' | 'callee'): Promise<void
     replacing.to === consulted.to,
     `the INVITE with Replaces reached ${replacing.to.name}, but its call is at ${consulted.to.name}`,
   );
-  const state = ['Event: refer', 'Subscription-State: terminated;reason=noresource'];
+  // RFC 3515 section 2.4.6: the NOTIFY names the REFER by its CSeq, which each party knows in its own form.
+  const all = (method: string) =>
+    rig.journal.exchanges.filter((it) => it.method === method && it.callId === held.call.callId);
+  const received = (method: string) =>
+    all(method)
+      .flatMap(({ copies }) => copies)
+      .at(-1)?.message;
+  const event = `Event: refer;id=${received('REFER')?.cseq}`;
+  const state = [event, 'Subscription-State: terminated;reason=noresource'];
   await rig.finish('a NOTIFY', [rig.sendInDialog(held[transferee], 'NOTIFY', state)], 200);
+  const [sent, named] = [
+    all('REFER').find((it) => it.sent)?.sent?.message.cseq,
+    received('NOTIFY')?.first('event'),
+  ];
+  rig.expect(
+    named === `refer;id=${sent}`,
+    `the NOTIFY for REFER ${sent} has arrived with ${named}`,
+  );
   await rig.hangUp([consulted], 'callee');
   await rig.hangUp([held], transferor);
   await rig.hangUp([replacing]);

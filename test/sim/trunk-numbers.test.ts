@@ -104,7 +104,7 @@ for (const [title, [trunk, options]] of Object.entries(variants))
   });
 
 describe('the numbers of a trunk', () => {
-  it('leave an emergency number, a name and the account without a prefix or any other change', () => {
+  it('give an emergency number only the prefix, and leave a name and the account as they are', () => {
     const rig = siteWith({ numbers, credentials: { ...account, user: '02079460999' } });
     rig.carrier.needsPassword = false;
     rig.servers[0]!.user = '02079460999';
@@ -112,7 +112,7 @@ describe('the numbers of a trunk', () => {
     const invites = rig.carrier.of('INVITE').map(({ message }) => message);
     assert.deepEqual(
       invites.map(({ uri }) => userOf(uri)),
-      ['999', 'alice'],
+      ['99%23999', 'alice'],
     );
     assert.equal(userOf(uriOf(invites[0]!.first('from'))), '02079460999');
   });

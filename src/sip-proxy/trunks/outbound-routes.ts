@@ -21,6 +21,8 @@ import type { Trunk, Trunks } from './trunks.ts';
 /** A shorter number is an extension or a room, unless it is an emergency number or a route lists it. */
 const fullNumber = /^(?:\+\d+|\d{7,})$/u;
 
+const ownDigitsMin = 9;
+
 /** Returns the route of a request, or undefined if it takes none, or only the trunk that it names. */
 export function routeOf(request: SipRequest, options: PipelineOptions): TrunkRoute | undefined {
   const { trunks } = options;
@@ -135,12 +137,12 @@ function forEmergency(
   ];
 }
 
-/** A number for which the rules or the prefix table select a pool is one of our own. */
+/** A call for which the rules select a pool is for our own servers. In the prefix table, that takes a block of numbers, not an area. */
 function selectsPool(request: SipRequest, options: PipelineOptions): boolean {
   const keys = options.keys();
-  return (
-    keys.hasSipPools && keys.sipPool(new RuleSubject(request, keys, options.view())) !== defaultPool
-  );
+  if (!keys.hasSipPools) return false;
+  const subject = new RuleSubject(request, keys, options.view());
+  return keys.sipPool(Object.assign(subject, { prefixDigitsMin: ownDigitsMin })) !== defaultPool;
 }
 
 /** A trunk whose gateways all fail their probes comes last, as such a gateway does. */

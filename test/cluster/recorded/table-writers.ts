@@ -75,6 +75,14 @@ function media(seed: number, watch: Watch): void {
   clock.run(1_000);
 }
 
+/** A dialog's CSeq numbers are about to pass a multiple of 2^29. */
+function largeSequences(seed: number, watch: Watch): void {
+  const rig = new TrunkSite({ seed });
+  watch(rig.site.cluster);
+  rig.servers[0]!.firstSequence = 2 ** 30 - 1;
+  rig.establish(rig.callOut());
+}
+
 function registrations(seed: number, watch: Watch): void {
   const site = siteOf(seed, { rules });
   watch(site.cluster);
@@ -197,7 +205,7 @@ export function formOf([table, shard, key, version, , value]: WireEntry): string
     .replace(/"call-[\w-]+"/gu, 'CALL-ID')
     .replace(/\bp\d\b/gu, 'PEER')
     .replace(/\bs\d\b/gu, 'SERVER');
-  if (table === 'media-sessions') return text.replace(key, 'HASH');
+  if (table === 'media-sessions' || table === 'trunk-sequences') return text.replace(key, 'HASH');
   if (!tablesOfCalls.includes(table)) return text;
   return text
     .replace(/-\d+"/gu, '-N"')
@@ -216,7 +224,17 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     };
     announceLevel(cluster, 'p1', level);
   };
-  for (const script of [calls, media, registrations, displacedKeys, bans, trunks, web, absence])
+  for (const script of [
+    calls,
+    media,
+    largeSequences,
+    registrations,
+    displacedKeys,
+    bans,
+    trunks,
+    web,
+    absence,
+  ])
     script(seed, watch);
   return entries;
 }

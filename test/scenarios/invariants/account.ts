@@ -152,6 +152,30 @@ export function* oneRegistration({ carrier, journal }: Traffic): Iterable<Findin
   }
 }
 
+/** No carrier sees the name by which a server has selected its trunk. */
+export function* noTrunkHost(traffic: Traffic): Iterable<string> {
+  for (const packet of delivered(traffic).filter(({ party }) => party.role === 'gateway')) {
+    const { uri } = packet.message;
+    const values = [uri, packet.message.first('from'), packet.message.first('to')];
+    if (values.some((it) => it.includes('.trunk.invalid')))
+      yield finding(packet, 'with trunk.invalid')[0];
+  }
+}
+
+/** With a trunk's `from`, the carrier sees the account as the caller of each outgoing call, and no server sees it. */
+export function* accountInFrom(traffic: Traffic): Iterable<string> {
+  for (const packet of delivered(traffic)) {
+    const { party, message } = packet;
+    const isCall =
+      message.method === 'INVITE' && message.status === 0 && message.tag('to') === undefined;
+    const users = [userIn(message, 'from'), userIn(message, 'to')];
+    if (party.role === 'gateway' && isCall && users[0] !== account.user)
+      yield finding(packet, `from ${users[0]}`)[0];
+    if (party.role === 'server' && users.includes(account.user))
+      yield finding(packet, 'with the account')[0];
+  }
+}
+
 export function* accountInvariants(evidence: Evidence): Iterable<string> {
   const all = [
     ...ownNumbers(evidence),

@@ -31,6 +31,8 @@ export interface Plan extends Premises {
   trunk?: string;
   /** Whether the carrier demands an account, national numbers and the advertised name. */
   hasAccount: boolean;
+  /** Whether servers may also call a number at the peer's address. */
+  hasRoutes?: boolean;
   /** The number of media engines. Only the simulator has them. */
   engineCount: number;
   /** The CSV text of `rules.prefixes`. It selects the pool of the users that are telephone numbers. */

@@ -129,6 +129,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   readonly #origins = new Map<string, ServerTransaction>();
   #busyUntilMs = 0;
   #serial = 0;
+  /** The CSeq number of each new call. */
+  firstSequence = 1;
   /** These replace the address and the protocol in each SDP. */
   mediaAddress: string | undefined;
   mediaProtocol: string | undefined;
@@ -206,7 +208,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const invite: Request = {
       method: 'INVITE',
       uri,
-      cseq: (challenge?.cseq ?? 0) + 1,
+      cseq: challenge === undefined ? this.firstSequence : challenge.cseq + 1,
       to: `<${to}>`,
       headers: [...headers, ...further],
       sdp: this.#newSdp(transport === 'WS' ? 'UDP/TLS/RTP/SAVPF' : undefined),

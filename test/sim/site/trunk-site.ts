@@ -8,6 +8,9 @@ export interface TrunkSiteOptions extends Partial<Omit<SiteOptions, 'config'>> {
   readonly transport?: 'UDP' | 'TCP';
   /** The keys of the trunk `acme` besides its addresses. */
   readonly trunk?: object;
+  /** Further trunks, and further keys of the file. */
+  readonly others?: readonly object[];
+  readonly keys?: ConfigKeys;
 }
 
 export const registering = { credentials: account, register: true };
@@ -23,7 +26,13 @@ export class TrunkSite {
   readonly atCarrier: TextMessage[] = [];
   #trunk: object | undefined;
 
-  constructor({ transport = 'UDP', trunk = registering, ...options }: TrunkSiteOptions = {}) {
+  constructor({
+    transport = 'UDP',
+    trunk = registering,
+    others = [],
+    keys,
+    ...options
+  }: TrunkSiteOptions = {}) {
     const hosts = ['203.0.113.1', '203.0.113.2'];
     const addresses = { sources: ['203.0.113.0/24'], gateways: hosts, domain: 'acme.example' };
     const common = { name: 'acme', ...addresses, transport: transport.toLowerCase() };
@@ -32,8 +41,9 @@ export class TrunkSite {
       ...{ seed: 1, peers: 3, remoteServers: 3, serverTransport: 'UDP' },
       ...{ publicSpread: 'random', serverSpread: 'random', sendsFromOwnAddress: true, ...options },
       config: (): ConfigKeys => ({
-        sip: { listeners },
-        trunks: this.#trunk === undefined ? [] : [{ ...common, ...this.#trunk }],
+        ...(this.#trunk && keys),
+        sip: { listeners, ...keys?.sip },
+        trunks: this.#trunk === undefined ? [] : [{ ...common, ...this.#trunk }, ...others],
       }),
     });
     this.gateways = this.site.carrier('acme.example', transport, ['gw1', 'gw2'], hosts);

@@ -2,13 +2,17 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { SipRequest } from '../../../src/sip-proxy/request.ts';
 import { advertiseContact } from '../../../src/sip-proxy/trunks/translation/advertised-contact.ts';
-import { convertNumbers } from '../../../src/sip-proxy/trunks/translation/numbers.ts';
 import type { DialogTranslation } from '../../../src/sip-proxy/trunks/translation/parameters.ts';
+import {
+  translateIncoming,
+  translateOutgoing,
+} from '../../../src/sip-proxy/trunks/translation/parties.ts';
 import { sequenceFor } from '../../../src/sip-proxy/trunks/translation/sequences.ts';
 import type { Trunk } from '../../../src/sip-proxy/trunks/trunks.ts';
 import { Edits, type SipMessage } from '../../../src/sip/index.ts';
 import { parsed } from '../../support/pipeline-parts.ts';
 import { request, sip } from '../../support/sip-text.ts';
+import { trunkWith } from '../../support/trunks.ts';
 
 function edited(bytes: Buffer, edit: (edits: Edits, message: SipMessage) => unknown): SipMessage {
   const message = parsed(bytes);
@@ -23,7 +27,7 @@ describe('the number conversion of a trunk', () => {
   } as Trunk;
   const uriAtCarrier = (method: string, user: string): string =>
     edited(request({ method, uri: `sip:${user}@acme.example` }), (edits, message) =>
-      convertNumbers(edits, message, trunk, 'out'),
+      translateOutgoing(edits, message, trunk),
     ).requestUri;
 
   it('leaves the name of a subscribed resource as it is', () => {
@@ -41,6 +45,66 @@ describe('the number conversion of a trunk', () => {
       'sip:116123;phone-context=+44@acme.example',
     );
   });
+});
+
+describe('the technical prefix', () => {
+  const cases = [
+    ['US', '12345678*', '911', '12345678*911'],
+    ['US', '1234', '12349110', '12349110'],
+    ['US', '1234', 'alice', 'alice'],
+    // In Brazil, `prefix` holds the carrier's international prefix.
+    ['BR', '0021', '190', '190'],
+  ] as const;
+  for (const [country, prefix, dialled, expected] of cases)
+    it(`${prefix} makes ${expected} of ${dialled}`, () => {
+      const trunk = { numbers: { country, format: 'digits', prefix } } as Trunk;
+      const sent = edited(request({ uri: `sip:${dialled}@a.example` }), (edits, message) =>
+        translateOutgoing(edits, message, trunk),
+      );
+      assert.equal(sent.requestUri, `sip:${expected}@a.example`);
+    });
+});
+
+describe("a trunk's from", () => {
+  const cases = [
+    [
+      '"Ann" <sip:+442079460001@10.0.0.1;user=phone>',
+      '"Ann" <sip:account@acme.example;user=phone>',
+      '<sip:+442079460001@acme.example>',
+    ],
+    ['<tel:+442079460001>', '<sip:account@acme.example>', '<sip:+442079460001@acme.example>'],
+    ['sip:10.0.0.1:5060', 'sip:account@acme.example', undefined],
+    ["<sip:o'brien@10.0.0.1>", '<sip:account@acme.example>', undefined],
+    ['<sip:anonymous@anonymous.invalid>', '<sip:account@acme.example>', 'id'],
+  ] as const;
+  for (const [written, expected, added] of cases)
+    it(`replaces ${written}`, () => {
+      const trunk = { ...trunkWith({}), from: { user: 'account', host: 'acme.example' } };
+      const bytes = sip(['INVITE sip:a@b SIP/2.0', `From: ${written};tag=1`, 'To: <sip:a@b>']);
+      const sent = edited(bytes, (edits, message) => translateOutgoing(edits, message, trunk));
+      assert.equal(sent.header('from'), `${expected};tag=1`);
+      assert.equal(sent.header('p-asserted-identity') ?? sent.header('privacy'), added);
+    });
+});
+
+it("an account's name is no number in an incoming call, whose number may come from To", () => {
+  const account = {
+    numbers: { country: 'GB', format: 'national' },
+    register: { user: '02079460999' },
+  };
+  const bytes = sip([
+    'INVITE sip:02079460999@b SIP/2.0',
+    'From: <sip:a@b>',
+    'To: <sip:02079460001@b>',
+  ]);
+  const uriWith = (keys: object): string =>
+    edited(bytes, (edits, message) =>
+      translateIncoming(edits, message, { ...account, ...keys } as Trunk),
+    ).requestUri;
+  assert.deepEqual(
+    [uriWith({}), uriWith({ calledNumber: 'to' })],
+    ['sip:02079460999@b', 'sip:+442079460001@b'],
+  );
 });
 
 it('the CSeq in a dialog with spare numbers stays below 2^31, and still rises', () => {

@@ -1,0 +1,273 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { ConfigKeys } from '../../src/testing/configs.ts';
+import { rulesOf, section } from '../dcr/request.ts';
+import { account } from './site/account-carrier.ts';
+import type { Call, StrictAgent } from './site/strict-agent.ts';
+import { uriOf, type TextMessage } from './site/text-message.ts';
+import { registering, TrunkSite, type TrunkSiteOptions } from './site/trunk-site.ts';
+
+/* Tests outbound routes, fallback trunks, and several accounts at one carrier. */
+
+const london = '+442079460123';
+const outbound = [{ prefixes: ['+44'], trunks: ['acme', 'globex'] }, { trunks: ['globex'] }];
+
+/** Adds the carrier `globex`, which wants American numbers and no account. */
+class TwoCarriers extends TrunkSite {
+  readonly globex: StrictAgent;
+  readonly atGlobex: TextMessage[] = [];
+
+  constructor(
+    acme = {},
+    globex = {},
+    keys: ConfigKeys = { outbound },
+    options: TrunkSiteOptions = {},
+  ) {
+    const addresses = {
+      sources: ['198.51.100.9'],
+      gateways: ['198.51.100.9'],
+      domain: 'globex.example',
+    };
+    const other = {
+      name: 'globex',
+      ...addresses,
+      probeIntervalMs: 0,
+      numbers: { country: 'US', format: 'national' },
+      ...globex,
+    };
+    const trunk = { ...registering, numbers: { country: 'GB', format: 'national' }, ...acme };
+    super({ trunk, others: [other], keys, ...options });
+    this.globex = this.site.carrier('globex.example', 'UDP', ['gw9'], ['198.51.100.9'])[0]!;
+    this.globex.behaviour = () => ({ ringMs: 500 });
+    this.globex.admits = (message) => this.atGlobex.push(message) > 0;
+  }
+
+  dial(user: string, host = this.servers[0]!.proxy, headers: string[] = []): Call {
+    const call = this.servers[0]!.call(`sip:${user}@${host}`, undefined, { headers });
+    this.run(9_000);
+    return call;
+  }
+
+  /** Returns who has answered a call, or else its status. */
+  fateOf({ callId, status }: Call): string | number | undefined {
+    const has = (agents: StrictAgent[]): boolean =>
+      agents.some(({ received }) => received.some((it) => it.callId === callId && it.wasAnswered));
+    if (has([this.globex])) return 'globex';
+    if (has(this.gateways)) return 'acme';
+    return has(this.servers) ? 'server' : status;
+  }
+
+  get outgoingCalls(): number[] {
+    return this.site.cluster
+      .peer('p2')
+      .core.sip.trunks.monitor.status.map((it) => it.outgoing!.calls);
+  }
+}
+
+describe("a server's call to the peer's address", () => {
+  const keys = {
+    outbound: [
+      ...outbound,
+      { prefixes: ['+44800', '150'], trunks: ['globex'] },
+      { prefixes: ['+44161', '110'], trunks: [] },
+    ],
+    sip: { emergencyNumbers: ['933'] },
+  };
+  const fates = {
+    ...{
+      [london]: 'acme',
+      '02079460123': 'acme',
+      '442079460123': 'acme',
+      '+12025550123': 'globex',
+    },
+    ...{ '+448001234567': 'globex', '+441614960000': 'server', alice: 'server', '4401': 'server' },
+    ...{ '150': 'globex', '999': 'acme', '911': 'globex', '933': 'globex', '110': 'server' },
+  };
+  it('takes the route with the longest prefix, unless it is for a name or an extension', () => {
+    const rig = new TwoCarriers({}, {}, keys);
+    const found = Object.keys(fates).map((user) => [user, rig.fateOf(rig.dial(user))]);
+    assert.deepEqual(Object.fromEntries(found), fates);
+  });
+
+  it('stays in the cluster if a rule selects its pool', () => {
+    const rule = '<header name="X-Pool" return="request.X-Pool"><exist/></header>';
+    const rules = rulesOf(`<sip-pools>${rule}</sip-pools>`, section('sip', ''));
+    const rig = new TwoCarriers(
+      {},
+      {},
+      { outbound, pools: { blue: { fallback: 'default' } } },
+      { rules },
+    );
+    assert.deepEqual(
+      [['X-Pool: blue'], []].map((it) => rig.fateOf(rig.dial(london, undefined, it))),
+      ['server', 'acme'],
+    );
+  });
+});
+
+it('no route takes a call to another server, or a call from outside', () => {
+  const rig = new TwoCarriers();
+  const incoming = [rig.site.client('phone', 'UDP'), rig.globex].map((it) =>
+    it.call(`sip:${london}@${it.proxy}`),
+  );
+  const calls = [rig.dial(london, rig.servers[1]!.address), ...incoming];
+  assert.deepEqual(
+    calls.map((call) => rig.fateOf(call)),
+    ['server', 'server', 'server'],
+  );
+});
+
+describe('a call goes to the second trunk, in its form and on its channel', () => {
+  const faults: Record<string, (rig: TwoCarriers) => void> = {
+    'responds 503': ({ gateways }) =>
+      gateways.forEach((it) => (it.behaviour = () => ({ rejection: 503 }))),
+    'is silent': ({ gateways }) => gateways.forEach((it) => (it.admits = () => false)),
+    'rejects the password': ({ carrier }) => void (carrier.password = 'changed'),
+  };
+  for (const [name, strike] of Object.entries(faults))
+    it(`if the first one ${name}`, () => {
+      const rig = new TwoCarriers({ limits: { callsMax: 5 } }, { limits: { callsMax: 5 } });
+      strike(rig);
+      const call = rig.dial(london);
+      assert.equal(rig.fateOf(call), 'globex');
+      const invite = rig.atGlobex[0]!;
+      const uri = 'sip:011442079460123@globex.example';
+      assert.deepEqual([invite.uri, uriOf(invite.first('to')), invite.cseq], [uri, uri, 1]);
+      assert.equal(invite.first('proxy-authorization'), '');
+      assert.deepEqual(rig.outgoingCalls, [0, 1]);
+      assert.equal(rig.send([...call.dialogs.values()][0]!, 'BYE')?.status, 200);
+      assert.deepEqual(rig.outgoingCalls, [0, 0]);
+    });
+
+  it('if the first one is at its limit, and is rejected if both are, unless it is an emergency call', () => {
+    const rig = new TwoCarriers({ limits: { callsMax: 1 } }, { limits: { callsMax: 1 } });
+    const calls = [london, london, london, '999'].map((user) => rig.dial(user));
+    assert.deepEqual(
+      calls.map((call) => rig.fateOf(call)),
+      ['acme', 'globex', 480, 'acme'],
+    );
+  });
+
+  it("but not beyond that trunk's limit", () => {
+    const rig = new TwoCarriers({}, { limits: { callsMax: 1 } });
+    faults['responds 503']!(rig);
+    assert.deepEqual(
+      [rig.dial(london), rig.dial(london)].map((call) => rig.fateOf(call)),
+      ['globex', 480],
+    );
+  });
+
+  it('but not if the callee is busy', () => {
+    const rig = new TwoCarriers();
+    for (const gateway of rig.gateways) gateway.behaviour = () => ({ rejection: 486 });
+    assert.deepEqual([rig.dial(london).status, rig.atGlobex.length], [486, 0]);
+  });
+
+  for (const [fallback, fate] of [
+    [['globex'], 'globex'],
+    [undefined, 503],
+  ] as const)
+    it(`${fallback ? 'also' : 'but not'} if it names a trunk ${fallback ? 'with' : 'without'} a fallback`, () => {
+      const rig = new TwoCarriers({ fallback });
+      faults['responds 503']!(rig);
+      const route = `Route: <sip:${rig.servers[0]!.proxy};lr;trunk=acme>`;
+      const calls = [
+        rig.dial(london, 'acme.trunk.invalid'),
+        rig.dial(london, 'acme.example', [route]),
+      ];
+      assert.deepEqual(
+        calls.map((call) => rig.fateOf(call)),
+        [fate, fate],
+      );
+      assert.ok(rig.atGlobex.every((it) => !`${it.uri}${it.first('to')}`.includes('acme')));
+    });
+});
+
+it('a CANCEL ends a routed call at any moment, through any peer', () => {
+  const rig = new TwoCarriers({}, { limits: { callsPerSecond: 2 } });
+  rig.globex.behaviour = () => ({});
+  for (const gateway of rig.gateways) gateway.behaviour = () => ({ delayMs: 100, rejection: 503 });
+  const calls = Array.from({ length: 30 }, (_, at) => {
+    const call = rig.servers[at % 3]!.call(`sip:${london}@${rig.servers[0]!.proxy}`);
+    rig.site.cluster.clock.after(at * 30, () => call.cancel());
+    rig.run(400);
+    return call;
+  });
+  rig.run(40_000);
+  assert.deepEqual(
+    calls.filter(({ status }) => ![480, 487, 503].includes(status!)),
+    [],
+  );
+  assert.ok(rig.globex.received.length > 5);
+  assert.deepEqual(
+    rig.globex.received.filter(({ state }) => state === 'ringing'),
+    [],
+  );
+  assert.deepEqual(rig.outgoingCalls, [0, 0]);
+});
+
+it('limits.total counts both directions together', () => {
+  const rig = new TrunkSite({ trunk: { ...registering, limits: { total: { callsMax: 4 } } } });
+  const burst = (): Call[] => {
+    const calls = [0, 1, 2].flatMap((at) => [
+      rig.callOut(at),
+      rig.gateways[0]!.call('sip:a@example.com'),
+    ]);
+    rig.run(9_000);
+    return calls.filter(({ status }) => status === 200);
+  };
+  const answered = burst();
+  assert.deepEqual([answered.length, burst().length], [4, 0]);
+  rig.send([...answered[0]!.dialogs.values()][0]!, 'BYE');
+  assert.equal(burst().length, 1);
+});
+
+for (const sources of [[], ['203.0.113.0/24']])
+  it(`an incoming call belongs to the account that it names, which has ${sources.length} sources`, () => {
+    const second = {
+      name: 'second',
+      sources,
+      gateways: ['203.0.113.1'],
+      credentials: account,
+      register: { user: 'b', contactUser: 'line-b' },
+    };
+    const rig = new TrunkSite({ others: [second] });
+    const trunkOf = (user: string, to = user): string[] => {
+      rig.atServers.length = 0;
+      const call = rig.gateways[0]!.call(`sip:${user}@example.com`, undefined, {
+        to: `sip:${to}@example.com`,
+      });
+      rig.send(rig.establish(call)[0], 'BYE');
+      return [...new Set(rig.atServers.map((it) => it.first('x-sailring-trunk')))];
+    };
+    assert.deepEqual(
+      [trunkOf('account'), trunkOf('line-b', '123'), trunkOf('123', 'b'), trunkOf('123')],
+      [['acme'], ['second'], ['second'], ['acme']],
+    );
+  });
+
+it("a redirected call reaches its new host, which gets no secret outside the trunk's sources", () => {
+  const rig = new TwoCarriers(
+    { outgoingHeaders: { set: { 'X-Secret': 'a' } } },
+    { sources: [] },
+    {},
+  );
+  const route = [`Route: <sip:${rig.servers[0]!.proxy};lr;trunk=acme>`];
+  const elsewhere = rig.site.carrier('other.example', 'UDP', ['gw7'], ['198.51.100.7'])[0]!;
+  const secrets: string[] = [];
+  elsewhere.behaviour = (_, request) => (secrets.push(request.first('x-secret')), { ringMs: 10 });
+  for (const gateway of rig.gateways)
+    gateway.intercepts = (message, channel) => {
+      if (message.method !== 'INVITE') return false;
+      const { transactions } = gateway;
+      transactions.respond(transactions.accept(message, channel), 302, 'gw', [
+        'Contact: <sip:02079460124@other.example>',
+      ]);
+      return true;
+    };
+  const contact = uriOf(rig.dial(london, 'acme.example', route).response!.first('contact'));
+  const [user, host] = contact.slice('sip:'.length).split('@') as [string, string];
+  assert.equal(user, '+442079460124');
+  assert.deepEqual([rig.dial(user, host, route).status, secrets], [200, ['']]);
+  assert.equal(rig.dial(user, 'other.example;rd=AAAAAAAAAAA', route).status, 302);
+});
