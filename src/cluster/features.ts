@@ -161,4 +161,6 @@ export const featureLevels = {
   pathProbes: 6,
   /** Peers share their media engines and the changes of anchored calls, and correct the SDP of browsers and of parties behind NAT. */
   mediaTables: 6,
+  /** Initial requests to a trunk get its Service-Route. An older peer would send their CANCEL without it. */
+  serviceRoutes: 6,
 } as const;

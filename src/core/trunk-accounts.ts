@@ -104,11 +104,12 @@ export class Accounts implements TrunkAccounts {
       .filter(
         ({ name, state }) => name === config.name || state === 'alive' || this.isLinked(name),
       );
+    const isLeaving = life.status === 'draining' || life.leftMs > 0;
     return livingPeers(members).map(({ name, announced: { status, floatingSince } }) => ({
       name,
       isHolder: floatingSince !== undefined,
       // A peer without an application always announces `disabled`, so only that peer knows of its drain.
-      isDraining: status === 'draining' || (name === config.name && life.status === 'draining'),
+      isDraining: status === 'draining' || (name === config.name && isLeaving),
     }));
   }
 }

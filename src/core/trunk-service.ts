@@ -126,6 +126,10 @@ export class TrunkService implements SipFeature {
     for (const each of [this.sources, this.accounts.registrant, this.#node.trunkCalls]) each.stop();
   }
 
+  get pending(): number {
+    return this.accounts.registrant.pending;
+  }
+
   get states(): FeatureStates {
     const known = this.monitor.status.flatMap(({ name, gateways }) =>
       gateways

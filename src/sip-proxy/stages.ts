@@ -16,6 +16,7 @@ import { sessionValueStage } from './session-values.ts';
 import { handled, type SipStage } from './stage.ts';
 import type { DivertedInvites } from './transactions/diverted-invites.ts';
 import type { TransactionTable } from './transactions/table.ts';
+import { serviceRouteStage } from './trunks/account/service-route.ts';
 import { trunkLimitStage } from './trunks/limits/limit-stage.ts';
 import { translationStage } from './trunks/translation/translation-stage.ts';
 import { trunkStage } from './trunks/trunk-stage.ts';
@@ -62,6 +63,7 @@ export function listStages(
     trustedHeaderStage,
     sourceHeaderStage(options),
     trunkStage(options, services.takesProbeResponse),
+    serviceRouteStage(options),
     translationStage(options),
     trunkLimitStage(options, services.trunkAdmission),
     // Responses are anchored on their return path, once it is certain that they are forwarded.

@@ -130,6 +130,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Challenges that a peer answers for one request', count(accountLimits.challengesMax), 'The server gets the next challenge.', 'trunk_logins{rejected}'],
     ['Challenged re-INVITEs that are remembered for their ACK', count(accountLimits.reinvitesMax), 'A late ACK for the oldest one has the wrong CSeq.', 'trunk_logins{reinvites-full}'],
     ['Registrations at trunks', count(accountLimits.bindingsMax), 'Calls no longer follow the oldest one.', 'trunk_logins{bindings-full}'],
+    ['Redirections of one attempt to register at a trunk', count(accountLimits.redirectsMax), 'The attempt counts as rejected.', 'trunk_logins{too-many-redirects}'],
+    ['Bytes in the Service-Route of a trunk', count(accountLimits.serviceRouteBytesMax), 'Requests leave without that route.', 'trunk_logins{route-too-long}'],
     ['Calls on a trunk', 'none by default', `A call waits for up to ${time(trunkCallLimits.pacingMsMax)} at \`callsPerSecond\` and ${time(trunkCallLimits.recheckMs)} at \`callsMax\`, and is then rejected.`, 'sip_refusals{trunk-limit}'],
     ['New calls that wait for the limits of their trunk, in one process', `${count(trunkCallLimits.waitingMax)}, shared`, 'Further calls are rejected, except emergency calls.', 'sip_refusals{trunk-limit-queue}'],
     ['Calls of the last 32 s on trunks with limits, at one peer', count(trunkCallLimits.rememberedMax), 'A repeated INVITE of the oldest call may count as a new call.', 'sip_trunk_limits{table-full}'],

@@ -106,8 +106,8 @@ export const sipCounters: CounterTexts = {
     bound closed limit unknown`,
   sip_upstream: `Health check events of upstream SIP servers: probes, failures (refused, silent, status) and recoveries (returned).
     probe refused silent silent-for-long status returned`,
-  trunk_logins: `Challenges of trunks that the peer answered or could not answer, and entries that did not fit into the tables of their state.
-    answered rejected unsupported reinvites-full bindings-full`,
+  trunk_logins: `Challenges of trunks that the peer answered or could not answer, and limits that logins and registrations have reached.
+    answered rejected unsupported reinvites-full bindings-full too-many-redirects route-too-long`,
   trunk_registrations: `Results of the attempts of this process to register at a trunk.
     registered rejected unreachable`,
   stamps_invalid: `Stamps with an invalid signature, which are forged or come from a peer with different stamps.keys.

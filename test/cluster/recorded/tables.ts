@@ -28,6 +28,7 @@ export const tables: Readonly<
 const atMs = 1_700_000_000_000;
 const failure = recorded['auth-failures'].entries[0]!.value;
 const ban = recorded.bans.entries[0]!.value;
+const binding = recorded['trunk-bindings'].entries[0]!.value;
 const attempt = recorded['trunk-registrants'].entries[0]!.value;
 
 /** Values with the words and members that the types declare, but that the scripts do not reach. */
@@ -39,7 +40,11 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
   'media-sessions': [{ outside: '0sim', fork: { party: '0a1b2c', isFinal: true } }],
   'registered-keys': [['p1', atMs, 600, '', 1_500]],
   'server-tests': ['confirms-all', 'denies-all'],
-  'trunk-registrants': [{ ...attempt, state: 'unreachable', isPassedOn: true }],
+  'trunk-bindings': [{ ...binding, serviceRoute: '<sip:edge.acme.example;lr>' }],
+  'trunk-registrants': [
+    { ...attempt, state: 'unreachable', isPassedOn: true },
+    { ...attempt, listed: 2 },
+  ],
 };
 
 /** The letters for the stages of a call's legs. Their order decides a merge. */

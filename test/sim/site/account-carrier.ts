@@ -31,6 +31,13 @@ export class AccountCarrier {
   needsRegistration = true;
   needsPassword = true;
   grantedSeconds = 120;
+  /** Whether every Contact is stored with the source address of its REGISTER, as for a client behind NAT. */
+  correctsContacts = false;
+  /** The number of bindings that the account may have, and the response to a REGISTER that would exceed it. */
+  contactsMax = Infinity;
+  excessStatus = 403;
+  /** Further header lines of each 200 to a REGISTER. */
+  registerHeaders: string[] = [];
   /** Changing the nonce makes the current one stale. */
   nonce = 'n1';
   /** Overrides the response to a REGISTER that has the right password. */
@@ -113,10 +120,17 @@ export class AccountCarrier {
     const untilMs = this.#clock.nowMs + this.grantedSeconds * 1_000;
     for (const contact of request.all('contact')) {
       const isRemoved = contact.endsWith(';expires=0') || request.first('expires') === '0';
-      if (isRemoved) this.registrations.delete(uriOf(contact));
-      else this.registrations.set(uriOf(contact), { gateway, source, untilMs });
+      const uri = uriOf(contact).replace(/@.*/u, (own) =>
+        this.correctsContacts ? `@${source}` : own,
+      );
+      if (isRemoved) this.registrations.delete(uri);
+      else if (!this.registrations.has(uri) && this.live.length >= this.contactsMax)
+        return [this.excessStatus];
+      else this.registrations.set(uri, { gateway, source, untilMs });
     }
-    const contacts = [...this.registrations.keys()];
-    return [200, ...contacts.map((uri) => `Contact: <${uri}>;expires=${this.grantedSeconds}`)];
+    const contacts = [...this.registrations.keys()].map(
+      (uri) => `Contact: <${uri}>;expires=${this.grantedSeconds}`,
+    );
+    return [200, ...contacts, ...this.registerHeaders];
   }
 }

@@ -14,6 +14,8 @@ export interface Binding {
   /** The registered URI. It is empty for a server's registration. */
   readonly contact: string;
   readonly lifetimeMs: number;
+  /** The values of Service-Route in the 2xx (RFC 3608), separated by commas. */
+  readonly serviceRoute?: string;
 }
 
 /** The owner of the registration that the cluster makes itself. No instance can have this name. */
@@ -27,8 +29,10 @@ export class Bindings {
   readonly #table: SharedTable<Binding>;
   /** The owners that have a registration, by trunk. */
   readonly #owners = new Map<string, Set<string>>();
+  readonly #counters: Counters;
 
   constructor(tables: SharedTables, counters: Counters) {
+    this.#counters = counters;
     this.#table = tables.define<Binding>({
       name: 'trunk-bindings',
       level: featureLevels.sharedTables,
@@ -70,11 +74,19 @@ export class Bindings {
     return other === undefined ? undefined : this.of(trunk, other);
   }
 
-  /** Records the result of a REGISTER. A lifetime of 0 removes the registration. */
-  set(trunk: string, owner: string, binding: Binding): void {
+  /**
+   * Records the result of a REGISTER. A lifetime of 0 removes the registration.
+   *
+   * @param response the 2xx, whose Service-Route replaces the stored one even if it is absent (RFC 3608 section 6.1)
+   */
+  set(trunk: string, owner: string, binding: Binding, response?: SipMessage): void {
     const { transport, address, port, serverName, gateway } = binding.target;
     const target = { transport, address, port, serverName, ...(gateway && { gateway }) };
-    const value = binding.lifetimeMs > 0 ? { ...binding, target } : null;
+    const serviceRoute = response?.headers('service-route').join(', ') ?? '';
+    const isTooLong = Buffer.byteLength(serviceRoute) > accountLimits.serviceRouteBytesMax;
+    if (isTooLong) this.#counters.count('trunk_logins', 'route-too-long');
+    const route = serviceRoute === '' || isTooLong ? {} : { serviceRoute };
+    const value = binding.lifetimeMs > 0 ? { ...binding, target, ...route } : null;
     this.#table.set(globalShard, `${trunk} ${owner}`, value);
   }
 }
@@ -99,6 +111,11 @@ export function grantedMs(request: SipMessage, response: SipMessage): number | u
   const others = listed.flatMap(({ seconds }) => seconds ?? []);
   const seconds = same?.seconds ?? common ?? Math.min(asked ?? 3_600, ...others);
   return Math.min(seconds * 1_000, accountLimits.lifetimeMaxMs);
+}
+
+/** Counts the bindings of all devices on the account that a 2xx lists (RFC 3261 section 10.3 step 8). */
+export function listedCount(response: SipMessage): number {
+  return contactsOf(response).filter(({ seconds }) => seconds !== 0).length;
 }
 
 function contactsOf(message: SipMessage): { address: string; seconds: number | undefined }[] {

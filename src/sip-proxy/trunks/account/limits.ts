@@ -14,6 +14,10 @@ export const accountLimits = {
   standInMs: 2_000,
   /** The time after which a REGISTER without a final response goes to the next gateway. */
   nextGatewayMs: 4_000,
+  /** The number of 3xx responses that one attempt to register follows, and of the Contacts that it tries for each. */
+  redirectsMax: 3,
+  /** The size of the longest Service-Route that is stored. Every peer keeps it, and it lengthens every initial request. */
+  serviceRouteBytesMax: 1_024,
   /** The first and the longest wait after no gateway has accepted or rejected a REGISTER. The wait doubles. */
   retryMinMs: 2_000,
   retryMaxMs: 60_000,

@@ -30,6 +30,8 @@ export interface RegisterTools {
 export interface RegisterOrder {
   readonly trunk: Trunk & Required<Pick<Trunk, 'register'>>;
   readonly target: SipTarget;
+  /** The Request-URI, if a redirection has named one. */
+  readonly uri?: string;
   /** The lifetime to request. 0 removes the registration. */
   readonly lifetimeMs: number;
   /** The Contact that another peer has registered, which is removed unless it equals ours. */
@@ -44,12 +46,15 @@ export type RegisterResult =
       readonly contact: string;
       readonly lifetimeMs: number;
       readonly connection: FlowId | undefined;
+      readonly response: SipMessage;
     }
   | {
       /** `rejected` is an answer about the account, which another gateway would repeat. */
       readonly state: 'rejected' | 'unreachable';
       readonly cause: string;
       readonly retryAfterMs?: number;
+      /** The Contact values of a redirection. */
+      readonly contacts?: readonly string[];
     };
 
 interface Exchange {
@@ -138,7 +143,8 @@ export class RegisterClient {
   ): void {
     const { status } = response;
     const { credentials } = order.trunk;
-    if (status < 300) return done(successOf(contact, arrival, grantedMs(request, response)));
+    if (status < 300)
+      return done(successOf(contact, response, arrival, grantedMs(request, response)));
     if (isChallenge(status)) {
       const next = credentials ? withChallenge(challenges, response, credentials) : 'missing';
       if (typeof next !== 'string') return this.register(order, done, next);
@@ -146,13 +152,14 @@ export class RegisterClient {
     }
     // RFC 3261 section 10.2.8: the registrar names the shortest lifetime that it accepts.
     const leastMs = (secondsOf(response.header('min-expires')) ?? 0) * 1_000;
-    if (status === 423 && leastMs > order.lifetimeMs && leastMs <= accountLimits.lifetimeMaxMs)
+    const isTooBrief = status === 423 && 0 < order.lifetimeMs && order.lifetimeMs < leastMs;
+    if (isTooBrief && leastMs <= accountLimits.lifetimeMaxMs)
       return this.register({ ...order, lifetimeMs: leastMs }, done);
     done(failureOf(response));
   }
 
   #build(
-    { trunk, target, lifetimeMs, formerContact }: RegisterOrder,
+    { trunk, target, uri: redirectedUri, lifetimeMs, formerContact }: RegisterOrder,
     listener: ListenerNames,
     contact: string,
     challenges: Challenges,
@@ -166,7 +173,7 @@ export class RegisterClient {
     const branch = `z9hG4bK${id}${digestOf(`${this.#secret} ${sequence}`)}`;
     // The address of record must be the same at every gateway.
     const domain = carrierHost(trunk, gatewayNames(trunk)[0] ?? '');
-    const uri = `sip:${domain}`;
+    const uri = redirectedUri ?? `sip:${domain}`;
     const record = `<sip:${register.user}@${domain.replace(/:\d+$/u, '')}>`;
     const answers = credentials
       ? answersOf(challenges, { method: 'REGISTER', uri }, credentials, branch)
@@ -190,15 +197,23 @@ export class RegisterClient {
   }
 }
 
-function successOf(contact: string, arrival: Arrival | undefined, lifetimeMs = 0): RegisterResult {
+function successOf(
+  contact: string,
+  response: SipMessage,
+  arrival: Arrival | undefined,
+  lifetimeMs = 0,
+): RegisterResult {
   const connection = arrival?.transport === 'UDP' ? undefined : arrival?.flow;
   return lifetimeMs > 0
-    ? { state: 'registered', contact, lifetimeMs, connection }
+    ? { state: 'registered', contact, lifetimeMs, connection, response }
     : { state: 'rejected', cause: '200 with expires=0' };
 }
 
 function failureOf(response: SipMessage): RegisterResult {
   const { status } = response;
+  // The Contact of a 305 is a proxy, and that of a 380 is another service (RFC 3261 section 21.3).
+  if (status < 400 && status !== 305 && status !== 380)
+    return { state: 'rejected', cause: String(status), contacts: response.headers('contact') };
   const isTemporary = status === 408 || status === 480 || (status >= 500 && status < 600);
   const retryAfterMs = (secondsOf(response.header('retry-after')) ?? 0) * 1_000;
   return { state: isTemporary ? 'unreachable' : 'rejected', cause: String(status), retryAfterMs };

@@ -76,7 +76,8 @@ export function registerAccepted(
   const { trunk, sendingPeer = names.self } = target;
   if (lifetimeMs === undefined || trunk === undefined || request.sender === undefined) return;
   const peer = accounts?.isLinked(sendingPeer) === true ? sendingPeer : names.self;
-  accounts?.bindings.set(trunk, request.sender, { peer, target, contact: '', lifetimeMs });
+  const binding = { peer, target, contact: '', lifetimeMs };
+  accounts?.bindings.set(trunk, request.sender, binding, response);
 }
 
 /** Returns ports that send a request through its target's `sendingPeer`, or directly if there is no link to that peer. */

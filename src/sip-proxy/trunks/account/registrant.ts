@@ -9,8 +9,9 @@ import type { FlowId } from '../../flows/flow-id.ts';
 import type { SipTarget } from '../../sip-target.ts';
 import { addressOf, resolveGateways, type GatewayTools } from '../gateways.ts';
 import type { Trunk, Trunks } from '../trunks.ts';
-import { clusterOwner, type Bindings } from './bindings.ts';
+import { clusterOwner, listedCount, type Bindings } from './bindings.ts';
 import { accountLimits } from './limits.ts';
+import { resolveRedirection, type Registrar } from './redirection.ts';
 import {
   RegisterClient,
   type RegisterOrder,
@@ -26,6 +27,10 @@ import {
  * the entry has gone. Each further one acts a little later, so a peer that lacks the trunk or has hung blocks nothing. If
  * two peers register during a partition, the later entry wins afterwards. The other side may have lost its entry in a
  * restart, so the winner then registers again.
+ *
+ * A successor registers first, which usually just refreshes the binding. A registrar that corrects Contacts for NAT has
+ * one binding for each source address instead, so it lists one more or rejects the successor. Only then does the former
+ * process remove its binding, and the successor registers again at once.
  */
 
 /** A live process that could register. */
@@ -48,6 +53,8 @@ export interface Attempt {
   readonly waitMs: number;
   /** Set once the peer drains, so that the next one takes the registration over. */
   readonly isPassedOn?: true;
+  /** The number of bindings that the registrar has listed, if there were several. */
+  readonly listed?: number;
 }
 
 export interface RegistrantParts {
@@ -73,9 +80,11 @@ interface OwnWork {
   isBusy: boolean;
   /** The time since which this process has seen that an attempt is due. */
   dueSinceMs: number;
-  /** The trunk's settings at the latest attempt of this process, and the machine that accepted them. */
+  /** The trunk's settings at the latest attempt of this process. */
   used?: Registering;
-  target?: SipTarget;
+  /** That attempt, for as long as the binding that it has made may be this process's to remove. */
+  accepted?: { readonly order: RegisterOrder; readonly listed: number };
+  isRemoving?: boolean;
   /** Whether the host had the floating addresses at that attempt, and the connection on which it was accepted. */
   wasHolder?: boolean;
   connection?: FlowId | undefined;
@@ -100,6 +109,10 @@ export class Registrant {
       entriesMax: accountLimits.bindingsMax,
       onEvicted: () => parts.counters.count('trunk_logins', 'bindings-full'),
       lifeMs: ({ waitMs }) => waitMs + accountLimits.rejectedMaxMs,
+      // The account may have no binding until this attempt is made.
+      onChange: ({ value }) => {
+        if (value?.waitMs === 0) this.#running?.timer.noLaterThan(this.#running.tools.clock.now());
+      },
     });
   }
 
@@ -109,7 +122,16 @@ export class Registrant {
     this.check();
   }
 
-  /** The registration stays at the carrier, because another peer takes it over. */
+  /** The number of bindings that a shutdown waits for, because this process may still have to remove them. */
+  get pending(): number {
+    return [...this.#work].filter(([trunk, { accepted, isRemoving }]) => {
+      const isRecent = this.#attempts.ageMs(globalShard, trunk) < accountLimits.nextGatewayMs;
+      const isTakenOver = isRecent && this.#successorAt(trunk) !== undefined;
+      return isRemoving === true || (accepted !== undefined && isTakenOver);
+    }).length;
+  }
+
+  /** A binding that no successor has taken over stays at the carrier, so that calls arrive during a restart. */
   stop(): void {
     this.#running?.timer.stop();
     this.#running?.client.stop();
@@ -131,7 +153,10 @@ export class Registrant {
     const registering = this.#parts.trunks.all.filter(registers);
     if (registering.length + this.#work.size === 0) return;
     timer.set(tools.clock.now() + accountLimits.checkMs);
-    for (const [name, work] of this.#work) if (!work.isBusy) this.#withdrawOutdated(name, work);
+    for (const [name, work] of this.#work) {
+      if (!work.isBusy) this.#withdrawOutdated(name, work);
+      if (!work.isBusy) this.#giveWay(name, work);
+    }
     const failedPeers = this.#parts.failedPeers();
     if (this.#failedPeers.some((peer) => !failedPeers.includes(peer)))
       this.#reunitedAtMs = tools.clock.now() + accountLimits.standInMs;
@@ -152,6 +177,44 @@ export class Registrant {
       Math.round(attempt.waitMs - this.#attempts.ageMs(globalShard, trunk)),
     );
     this.#attempts.set(globalShard, trunk, { ...attempt, waitMs, isPassedOn: true });
+  }
+
+  #successorAt(trunk: string): Attempt | undefined {
+    const attempt = this.attemptAt(trunk);
+    return attempt?.peer === this.#running?.tools.names.self ? undefined : attempt;
+  }
+
+  /** Removes the binding of this process if it blocks or shadows that of its successor (RFC 3261 section 10.2.2). */
+  #giveWay(trunk: string, work: OwnWork): void {
+    const { accepted } = work;
+    const successor = this.#successorAt(trunk);
+    if (accepted === undefined || successor === undefined) return;
+    const { state, cause, listed = 1 } = successor;
+    if (state === 'registered' && listed <= accepted.listed) delete work.accepted;
+    if (state === 'registering' || work.accepted === undefined) return;
+    // A full account gets 403 from Asterisk and 503 from Kamailio. No removal mends silence or a failed login.
+    if (state !== 'registered' && !/^\d+$/u.test(cause)) return;
+    this.#remove(accepted.order, work, () => {
+      // A successor that has its binding registers again too, in case the removal has hit that binding.
+      const latest = this.#successorAt(trunk);
+      if (latest !== undefined)
+        this.#attempts.set(globalShard, trunk, { ...latest, state: 'registering', waitMs: 0 });
+    });
+  }
+
+  #remove(accepted: RegisterOrder, work: OwnWork, done?: () => void): void {
+    const { bindings } = this.#parts;
+    const { name } = accepted.trunk;
+    const bound = bindings.of(name, clusterOwner);
+    if (bound !== undefined && bound.peer === this.#running?.tools.names.self)
+      bindings.set(name, clusterOwner, { ...bound, lifetimeMs: 0 });
+    delete work.accepted;
+    work.isBusy = work.isRemoving = true;
+    const order = { ...accepted, lifetimeMs: 0, formerContact: undefined, isLast: false };
+    this.#running?.client.register(order, () => {
+      work.isBusy = work.isRemoving = false;
+      done?.();
+    });
   }
 
   #checkTrunk(trunk: Registering, candidates: readonly Candidate[], tools: Tools): void {
@@ -202,7 +265,8 @@ export class Registrant {
     return connection !== undefined && this.#parts.isClosed(connection);
   }
 
-  #isAtDeadGateway(trunk: Trunk, { target }: OwnWork): boolean {
+  #isAtDeadGateway(trunk: Trunk, { accepted }: OwnWork): boolean {
+    const target = accepted?.order.target;
     const health = this.#parts.trunks.healthOf(trunk);
     const isDown = health.some(
       (it) => target && it.address === addressOf(target) && it.state === 'down',
@@ -211,7 +275,7 @@ export class Registrant {
   }
 
   #begin(trunk: Registering, work: OwnWork, tools: Tools): void {
-    const { trunks, bindings } = this.#parts;
+    const { trunks, bindings, counters } = this.#parts;
     const before = this.attemptAt(trunk.name);
     const { cause = '', failures = 0 } = before ?? {};
     const announce = (): void =>
@@ -226,15 +290,30 @@ export class Registrant {
     const bound = bindings.of(trunk.name, clusterOwner);
     // Some registrars reject a REGISTER with two Contacts, so the attempt after a failure has only ours.
     const formerContact = failures === 0 ? bound?.contact : undefined;
-    const tryTargets = ([target, ...others]: readonly SipTarget[]): void => {
-      if (target === undefined)
+    let redirects = 0;
+    const tryTargets = ([registrar, ...others]: readonly Registrar[]): void => {
+      if (registrar === undefined)
         return this.#end(trunk, work, before, {
           state: 'unreachable',
           cause: 'no gateway has an address in DNS',
         });
       const { expiresMs: lifetimeMs } = trunk.register;
-      const order = { trunk, target, lifetimeMs, formerContact, isLast: others.length === 0 };
+      const order = { trunk, ...registrar, lifetimeMs, formerContact, isLast: !others.length };
       this.#running?.client.register(order, (result) => {
+        if (result.state === 'rejected' && result.contacts !== undefined) {
+          const fail = (why: string): void =>
+            this.#end(trunk, work, before, { ...result, cause: `${result.cause}: ${why}` }, order);
+          if (++redirects > accountLimits.redirectsMax) {
+            counters.count('trunk_logins', 'too-many-redirects');
+            return fail('too many redirections');
+          }
+          return resolveRedirection(result.contacts, order, trunks, tools, (found) => {
+            if (found.length === 0)
+              return fail("no Contact has the trunk's transport and an address in its sources");
+            announce();
+            tryTargets([...found, ...others]);
+          });
+        }
         if (result.state !== 'unreachable' || order.isLast)
           return this.#end(trunk, work, before, result, order);
         announce();
@@ -244,7 +323,8 @@ export class Registrant {
     // The same seed gives the same machine for each refresh, whichever peer sends it.
     resolveGateways(trunk, trunk.name, tools, (targets) => {
       const isDown = (it: SipTarget): number => Number(trunks.isDown(trunk.name, addressOf(it)));
-      tryTargets(targets.toSorted((one, other) => isDown(one) - isDown(other)));
+      const ordered = targets.toSorted((one, other) => isDown(one) - isDown(other));
+      tryTargets(ordered.map((target) => ({ target })));
     });
   }
 
@@ -256,20 +336,22 @@ export class Registrant {
     order?: RegisterOrder,
   ): void {
     const { bindings, counters, log } = this.#parts;
-    const peer = this.#running?.tools.names.self;
-    if (peer === undefined) return;
+    if (this.#running === undefined) return;
+    const peer = this.#running.tools.names.self;
     const { state } = result;
     work.isBusy = false;
-    delete work.target;
+    delete work.accepted;
     counters.count('trunk_registrations', state);
     const gateway = order && addressOf(order.target);
     if (result.state === 'registered' && order !== undefined) {
-      const { contact, lifetimeMs } = result;
-      work.target = order.target;
+      const { contact, lifetimeMs, response } = result;
+      const listed = Math.max(1, listedCount(response));
+      work.accepted = { order, listed };
       work.connection = result.connection;
-      bindings.set(trunk, clusterOwner, { peer, target: order.target, contact, lifetimeMs });
-      const waitMs = refreshMs(lifetimeMs);
-      this.#attempts.set(globalShard, trunk, { peer, state, cause: '', failures: 0, waitMs });
+      const binding = { peer, target: order.target, contact, lifetimeMs };
+      bindings.set(trunk, clusterOwner, binding, response);
+      const attempt = { peer, state, cause: '', failures: 0, waitMs: refreshMs(lifetimeMs) };
+      this.#attempts.set(globalShard, trunk, { ...attempt, ...(listed > 1 && { listed }) });
       if (before?.state !== state || before.peer !== peer)
         log.info({ trunk, gateway, lifetimeMs }, 'registered at a trunk');
     } else if (result.state !== 'registered') {
@@ -285,18 +367,13 @@ export class Registrant {
   #withdrawOutdated(name: string, work: OwnWork): void {
     const { trunks, bindings } = this.#parts;
     const trunk = trunks.named(name);
-    const { used, target } = work;
+    const { used, accepted } = work;
     if (trunk?.register === undefined) this.#work.delete(name);
     else if (used === undefined || accountOf(used) === accountOf(trunk)) return;
     const bound = bindings.of(name, clusterOwner);
-    if (used === undefined || target === undefined) return;
-    if (bound === undefined || bound.peer !== this.#running?.tools.names.self) return;
-    delete work.target;
-    work.isBusy = true;
-    bindings.set(name, clusterOwner, { ...bound, lifetimeMs: 0 });
+    if (accepted === undefined || bound?.peer !== this.#running?.tools.names.self) return;
     this.#attempts.delete(globalShard, name);
-    const order = { trunk: used, target, lifetimeMs: 0, isLast: false };
-    this.#running.client.register(order, () => (work.isBusy = false));
+    this.#remove(accepted.order, work);
   }
 }
 
