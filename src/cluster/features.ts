@@ -163,4 +163,6 @@ export const featureLevels = {
   mediaTables: 6,
   /** Peers share the base from which a dialog's CSeq numbers at a carrier count, if those numbers are large. */
   trunkSequences: 6,
+  /** Initial requests to a trunk get its Service-Route. An older peer would send their CANCEL without it. */
+  serviceRoutes: 6,
 } as const;
