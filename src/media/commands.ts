@@ -1,5 +1,5 @@
 import type { MediaOptions } from '../base/media-profile.ts';
-import type { MediaSettings } from './engines.ts';
+import type { MediaSettings } from './settings.ts';
 import {
   combined,
   operatorFlags,

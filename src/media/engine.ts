@@ -1,5 +1,5 @@
 import type { Log } from '../base/log.ts';
-import type { MediaSettings } from './engines.ts';
+import type { MediaSettings } from './settings.ts';
 import { mediaLimits } from './limits.ts';
 import { NgClient, type NgClientParts, type NgResult } from './ng-client.ts';
 import { dictionaryOf, listOf, numberOf, textOf, type Dictionary } from './ng-codec.ts';

@@ -4,17 +4,7 @@ import { featureLevels } from '../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../cluster/tables/index.ts';
 import { Engine, type EngineParts } from './engine.ts';
 import { mediaLimits } from './limits.ts';
-
-/** The `media` section of the configuration. */
-export interface MediaSettings {
-  readonly engines: readonly {
-    readonly name: string;
-    readonly address: string;
-    readonly weight: number;
-  }[];
-  readonly interfaces?: { readonly outside: string; readonly inside: string };
-  readonly followSource?: boolean;
-}
+import type { MediaSettings } from './settings.ts';
 
 /** One engine as this process sees it. */
 export interface EngineStatus {

@@ -1,4 +1,4 @@
-import type { MediaSettings } from './engines.ts';
+import type { MediaSettings } from './settings.ts';
 import { mediaLimits } from './limits.ts';
 import type { NgResult } from './ng-client.ts';
 import { errorOf, textOf, type Dictionary } from './ng-codec.ts';

@@ -30,7 +30,7 @@ export interface SipTarget {
    * that has another transport or address family than the target.
    */
   readonly listener?: string | undefined;
-  /** Set if the carrier has named the target in a redirection. It may be any host. */
+  /** Set if the carrier has named the target in a redirection, so that it is tried first. */
   readonly isRedirected?: true;
   /** The process that must send the request, because the carrier accepts it only from the address that has registered. */
   readonly sendingPeer?: string;

@@ -136,7 +136,7 @@ describe('a redirected REGISTER', () => {
       assert.equal(last?.message.first(name), first?.message.first(name));
     for (const server of [0, 1, 2]) rig.establish(rig.callOut(server));
     assert.deepEqual(new Set(rig.carrier.of('INVITE').map((it) => it.gateway)), new Set(['gw2']));
-    rig.configure({ credentials: registering.credentials });
+    rig.configure(undefined);
     rig.run(3_000);
     assert.deepEqual(rig.carrier.live, []);
   });

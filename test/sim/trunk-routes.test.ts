@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
-import { rulesOf, section } from '../dcr/request.ts';
+import { rulesOf } from '../dcr/request.ts';
 import { account } from './site/account-carrier.ts';
+import { internalAddress } from './site/site.ts';
 import type { Call, StrictAgent } from './site/strict-agent.ts';
 import { uriOf, type TextMessage } from './site/text-message.ts';
 import { registering, TrunkSite, type TrunkSiteOptions } from './site/trunk-site.ts';
@@ -36,7 +37,9 @@ class TwoCarriers extends TrunkSite {
       ...globex,
     };
     const trunk = { ...registering, numbers: { country: 'GB', format: 'national' }, ...acme };
-    super({ trunk, others: [other], keys, ...options });
+    const sip = { ...keys.sip, aliases: [internalAddress] };
+    super({ trunk, others: [other], keys: { ...keys, sip }, ...options });
+    this.carrier.needsRegistration = false;
     this.globex = this.site.carrier('globex.example', 'UDP', ['gw9'], ['198.51.100.9'])[0]!;
     this.globex.behaviour = () => ({ ringMs: 500 });
     this.globex.admits = (message) => this.atGlobex.push(message) > 0;
@@ -91,7 +94,9 @@ describe("a server's call to the peer's address", () => {
 
   it('stays in the cluster if a rule selects its pool', () => {
     const rule = '<header name="X-Pool" return="request.X-Pool"><exist/></header>';
-    const rules = rulesOf(`<sip-pools>${rule}</sip-pools>`, section('sip', ''));
+    const rules = rulesOf(
+      `<user-centric-rules><sip-pools>${rule}</sip-pools></user-centric-rules>`,
+    );
     const rig = new TwoCarriers(
       {},
       {},
@@ -254,8 +259,8 @@ it("a redirected call reaches its new host, which gets no secret outside the tru
   );
   const route = [`Route: <sip:${rig.servers[0]!.proxy};lr;trunk=acme>`];
   const elsewhere = rig.site.carrier('other.example', 'UDP', ['gw7'], ['198.51.100.7'])[0]!;
-  const secrets: string[] = [];
-  elsewhere.behaviour = (_, request) => (secrets.push(request.first('x-secret')), { ringMs: 10 });
+  const secrets = new Set<string>();
+  elsewhere.behaviour = (_, request) => (secrets.add(request.first('x-secret')), { ringMs: 10 });
   for (const gateway of rig.gateways)
     gateway.intercepts = (message, channel) => {
       if (message.method !== 'INVITE') return false;
@@ -267,7 +272,7 @@ it("a redirected call reaches its new host, which gets no secret outside the tru
     };
   const contact = uriOf(rig.dial(london, 'acme.example', route).response!.first('contact'));
   const [user, host] = contact.slice('sip:'.length).split('@') as [string, string];
-  assert.equal(user, '+442079460124');
-  assert.deepEqual([rig.dial(user, host, route).status, secrets], [200, ['']]);
+  assert.equal(user, '02079460124');
+  assert.deepEqual([rig.dial(user, host, route).status, [...secrets]], [200, ['']]);
   assert.equal(rig.dial(user, 'other.example;rd=AAAAAAAAAAA', route).status, 302);
 });

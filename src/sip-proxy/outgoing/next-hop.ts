@@ -63,19 +63,24 @@ export function findTargets(
   return true;
 }
 
-/** Resolves the host to which a carrier has redirected a call. A trunk that uses TLS keeps it. */
+/**
+ * Resolves the host to which a carrier has redirected a call. A trunk that uses TLS keeps it. A callee may name any host, so
+ * only one in the trunk's sources gets the trunk's credentials and headers.
+ */
 function findRedirected(
   { message }: SipRequest,
   trunk: Trunk,
-  { ports, stamper, names }: PipelineOptions,
+  { ports, stamper, names, trunks }: PipelineOptions,
   found: (targets: readonly SipTarget[]) => void,
 ): void {
   const uri = isRedirected(message, stamper) ? readUri(message.requestUri) : undefined;
   const named = destinationOf(uri, trunk.transport === 'tls');
   if (named === undefined) return found([]);
   const transport = trunk.transport === 'tls' ? 'TLS' : named.transport;
+  const placed = (target: SipTarget): SipTarget =>
+    trunks?.at(target.address).includes(trunk) === true ? onTrunk(target, trunk, names) : target;
   ports.resolve({ ...named, transport }, message.callId, (targets) =>
-    found(targets.map((target) => ({ ...onTrunk(target, trunk, names), isRedirected: true }))),
+    found(targets.map((target) => ({ ...placed(target), isRedirected: true }))),
   );
 }
 

@@ -22,7 +22,7 @@ export function addressedTrunk(trunks: readonly Trunk[], request: SipMessage): T
   const found =
     named.length > 0 ? named : trunks.filter(({ advertise }) => advertise === undefined);
   if (found.length < 2) return found[0];
-  const recorded = unverifiedTrunkIn(route);
+  const recorded = request.headers('route').map(unverifiedTrunkIn).find(Boolean);
   const [user, toUser] = [target, readRouteUri(request.first(HeaderId.to))].map((uri) =>
     percentDecoded(uri?.user ?? ''),
   );

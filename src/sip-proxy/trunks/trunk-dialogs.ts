@@ -61,7 +61,7 @@ export function trunkOfTarget(
   const isTrusted =
     target.gateway !== undefined ||
     trunks.at(target.address).includes(trunk) ||
-    (!isRelayed(request) && target.isRedirected !== true) ||
+    !isRelayed(request) ||
     isGateway(target, trunks) ||
     farEndsOf(request, stamper).some(({ source }) => source?.address === target.address);
   if (isTrusted) return atLevel(trunk, view().level);

@@ -21,7 +21,8 @@ export function trunkStage(
   takesProbeResponse: StageServices['takesProbeResponse'],
 ): SipStage | undefined {
   const { trunks, names, events, stamper } = options;
-  const isUsed = (trunks?.all.length ?? 0) > 0 || names.listeners.some((it) => it.trunksOnly);
+  // The removal of the last trunk's registration needs its responses.
+  const isUsed = trunks?.hasBeenUsed === true || names.listeners.some((it) => it.trunksOnly);
   if (!isUsed) return undefined;
   return {
     name: 'trunks',

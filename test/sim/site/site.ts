@@ -51,7 +51,7 @@ export interface SiteOptions {
 }
 
 /** The address that the peers share towards the servers. */
-const internalAddress = '10.0.1.100:5070';
+export const internalAddress = '10.0.1.100:5070';
 /** The time until a shared address stops leading to a dead peer. */
 const takeoverMs = 1_000;
 /** The time until gossip declares a peer dead, and until the connections of a dead host are reset. */

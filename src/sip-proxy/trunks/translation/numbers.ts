@@ -36,6 +36,8 @@ export function convertFields(
       // A value that is folded over several lines does not occur as it is.
       if (start < 0 || start >= message.valueEnd(line)) break;
       end = start + value.length;
+      // The host of a redirection may be outside the trunk, and then gets the number as the carrier has written it.
+      if (value.includes(';rd=')) continue;
       const [user, host] = [userIn(message, start, end), hostIn(message, start, end)];
       setPart(edits, user, converted(user, trunk, direction, trunk.numbers?.[key]));
       if (direction === 'out' && isTrunkHost(host?.text))
