@@ -7,6 +7,7 @@ import {
   routeValues,
   type SipMessage,
 } from '../../sip/index.ts';
+import type { Arrival } from '../arrival.ts';
 import { withUri } from '../flows/registered-contact.ts';
 import type { SipResponse } from '../stage.ts';
 import { edited } from './translation/translation.ts';
@@ -26,14 +27,9 @@ export function markRedirections(
   stamper: Stamper,
 ): SipResponse {
   const { message, arrival } = response;
-  if (message.status < 300 || message.status > 302 || message.cseqMethod !== 'INVITE')
-    return response;
-  if (arrival === undefined || response.sender !== undefined) return response;
-  const { address, port } = arrival;
-  const isCarrier = [address, `${address}:${port}`, `[${address}]:${port}`].some((it) =>
-    trunks.isGateway(it),
-  );
-  if (!isCarrier && trunks.at(address).length === 0) return response;
+  const isRedirection =
+    message.status >= 300 && message.status <= 302 && message.cseqMethod === 'INVITE';
+  if (!isRedirection || arrival === undefined || !isCarrier(arrival, trunks)) return response;
   const edits = new Edits(message);
   for (const value of routeValues(message, HeaderId.contact)) {
     const uri = readUri(parseNameAddress(value.text)?.uri ?? '');
@@ -58,6 +54,11 @@ export function isRedirected({ requestUri }: SipMessage, stamper: Stamper): bool
     readUri(requestUri)?.hostPort.toLowerCase() ?? '',
     signature,
   );
+}
+
+function isCarrier({ address, port }: Arrival, trunks: Trunks): boolean {
+  const names = [address, `${address}:${port}`, `[${address}]:${port}`];
+  return trunks.at(address).length > 0 || names.some((it) => trunks.isGateway(it));
 }
 
 /** A new number at the carrier's usual host takes the usual way. */

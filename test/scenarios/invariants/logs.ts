@@ -1,6 +1,7 @@
 import { listenerPorts } from '../../sim/site/peer-sockets.ts';
 import { uriOf } from '../../sim/site/text-message.ts';
 import type { Exchange } from '../rig/journal.ts';
+import { domain } from '../rig/plan.ts';
 import type { Evidence } from './invariant.ts';
 
 /* The access log and the call records, as docs/reference/logs.md describes them. */
@@ -143,12 +144,15 @@ function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
   const drained = [...journal.replaced].flatMap((it) =>
     journal.deadServers.has(it) ? [] : it.name,
   );
-  // No party sees an attempt at a dead server.
-  const unseenMax = journal.deadServers.size;
+  // No party sees an attempt at a dead server, or at the dead gateway with which a route begins.
+  const isRouted =
+    isOutgoing && exchange.message.uri.endsWith(`@${domain}`) && plan.hasRoutes === true;
+  const unseenMax = journal.deadServers.size + Number(isRouted);
+  const lastTrunk = isRouted && to === undefined ? 'spare' : undefined;
   return {
     status: final?.message.status,
     direction: isIncoming ? 'incoming' : isOutgoing ? 'outgoing' : 'internal',
-    trunk: from.role === 'gateway' || to?.role === 'gateway' ? plan.trunk : undefined,
+    trunk: from.role === 'gateway' || to?.role === 'gateway' ? plan.trunk : lastTrunk,
     ...(instance !== undefined && {
       instance:
         drained.length === 0 ? instance : (it: string) => [instance, ...drained].includes(it),

@@ -79,10 +79,12 @@ function about(
   };
 }
 
-/** A party gets the same SDP in each copy of a message, whichever peer has forwarded it. */
+/** A party gets the same SDP in each copy of a message, whichever peer has forwarded it, until it has rejected the call and so released its ports. */
 function* sameCopies(invite: Exchange): Iterable<MediaViolation> {
+  const isInTime = ({ party, atMs }: Packet): boolean =>
+    !invite.replies.some((it) => it.party === party && it.message.status >= 300 && it.atMs < atMs);
   const byMessage = Map.groupBy(
-    delivered(invite),
+    delivered(invite).filter(isInTime),
     ({ party, message }) => `${party.name} ${message.status} ${message.tag('to')}`,
   );
   for (const [first, ...later] of byMessage.values()) {

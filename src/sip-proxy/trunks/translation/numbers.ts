@@ -30,19 +30,25 @@ export function convertFields(
       isHeaderNamed(message.text, message.lineStart(line), name),
     )?.[1];
     if (key === undefined) continue;
-    let end = message.valueStart(line);
-    for (const value of splitList(message.latin1(line))) {
-      const start = message.text.indexOf(value, end);
-      // A value that is folded over several lines does not occur as it is.
-      if (start < 0 || start >= message.valueEnd(line)) break;
-      end = start + value.length;
-      // The host of a redirection may be outside the trunk, and then gets the number as the carrier has written it.
-      if (value.includes(';rd=')) continue;
+    for (const [start, end] of valuesIn(message, line)) {
       const [user, host] = [userIn(message, start, end), hostIn(message, start, end)];
       setPart(edits, user, converted(user, trunk, direction, trunk.numbers?.[key]));
       if (direction === 'out' && isTrunkHost(host?.text))
         setPart(edits, host, carrierDomain(trunk));
     }
+  }
+}
+
+/** Lists the ranges of the values in a header line. */
+function* valuesIn(message: SipMessage, line: number): Iterable<[start: number, end: number]> {
+  let end = message.valueStart(line);
+  for (const value of splitList(message.latin1(line))) {
+    const start = message.text.indexOf(value, end);
+    // A value that is folded over several lines does not occur as it is.
+    if (start < 0 || start >= message.valueEnd(line)) return;
+    end = start + value.length;
+    // The host of a redirection may be outside the trunk, and then gets the number as the carrier has written it.
+    if (!value.includes(';rd=')) yield [start, end];
   }
 }
 
@@ -60,9 +66,14 @@ export function calledUser(user: UserPart | undefined, trunk: Trunk): string {
   // Where each carrier has its own international prefix, `prefix` holds that, and it must not precede a short number.
   const isInternational =
     prefix.startsWith('0') && internationalPrefix(numbers.country) === undefined;
-  const hasPrefix = user.text.startsWith(prefix) && user.text.length > prefix.length + 1;
-  const isShort = /^\d+(?:;|$)/u.test(user.text) && !isAccount(user, trunk);
-  return isShort && !hasPrefix && !isInternational ? prefix + user.text : '';
+  return !isInternational && lacksPrefix(user.text, prefix) && !isAccount(user, trunk)
+    ? prefix + user.text
+    : '';
+}
+
+/** Whether a user is a number to which the server has not added the prefix itself. */
+function lacksPrefix(user: string, prefix: string): boolean {
+  return /^\d+(?:;|$)/u.test(user) && !(user.startsWith(prefix) && user.length > prefix.length + 1);
 }
 
 /** Returns the new text of a user, or an empty string if the user is not a full telephone number. */

@@ -99,7 +99,7 @@ function receiveUnrecorded(
 ): Received | undefined {
   if (trunk === undefined) return undefined;
   const { caller, callee } = translateIncoming(edits, message, trunk);
-  if (!edits.isEmpty && trunk.numbers) events.trunkUsed(trunk.name, 'numbersIn');
+  if (!edits.isEmpty) events.trunkUsed(trunk.name, 'numbersIn');
   const isSpaced = trunk.credentials !== undefined && view().level >= featureLevels.trunkAccounts;
   const contact = trunk.advertise === undefined ? '' : contactAddress(arrival.listener);
   if (isSpaced && message.toTag !== undefined) restoreReference(edits, message, accounts?.rounds);

@@ -87,8 +87,7 @@ export class Translation implements RequestTranslation {
     const parties = translateOutgoing(edits, message, trunk, routedHost(request, message));
     const isFirstCopy = challenges.length === 0 && message.toTag === undefined;
     if (edits.isEmpty && !hasSettings(trunk)) return undefined;
-    if (isFirstCopy && !edits.isEmpty && trunk.numbers)
-      this.#events.trunkUsed(trunk.name, 'numbersOut');
+    if (isFirstCopy && !edits.isEmpty) this.#events.trunkUsed(trunk.name, 'numbersOut');
     return {
       ...parties,
       callerTag: tagHash(message),

@@ -72,15 +72,10 @@ export function rename(
 ): void {
   if (name.user === '' && name.host === '') return;
   const [user, host] = [userIn(message, from, to), hostIn(message, from, to)];
-  const isLacking =
-    (name.user !== '' && user === undefined) || (name.host !== '' && host === undefined);
-  const whole = { user: name.user || user?.text, host: name.host || host?.text };
-  if (isLacking && whole.user !== undefined && whole.host !== undefined)
-    return setPart(
-      edits,
-      partIn(namePattern, message, from, to),
-      `sip:${whole.user}@${whole.host}`,
-    );
+  const written = nameIn(message, [from, to]);
+  const whole = [name.user || written.user, name.host || written.host];
+  if ((user === undefined || host === undefined) && !whole.includes(''))
+    return setPart(edits, partIn(namePattern, message, from, to), `sip:${whole.join('@')}`);
   setPart(edits, user, name.user);
   setPart(edits, host, name.host);
 }
