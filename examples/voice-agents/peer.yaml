@@ -26,3 +26,6 @@ trunks:
     credentials: { user: account, password: { file: acme.password } }
     register: { contactUser: '+442079460000' } # your number
     numbers: { country: GB, format: national }
+    from: { host: sip.acme.example }
+outbound:
+  - { trunks: [acme] } # all numbers

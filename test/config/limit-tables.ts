@@ -128,7 +128,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Queries to other peers for an unknown call', `${count(transactionLimits.searchQueriesPerSecond)} per second, shared`, 'The request is routed by its routing key.', 'sip_directory{too-many-searches}'],
     ['Instances on the ring tried for one SIP request', count(pipelineLimits.candidatesMax), 'The request gets 500 No instance available.', 'sip_refusals{no-instance}'],
     ['Challenges that a peer answers for one request', count(accountLimits.challengesMax), 'The server gets the next challenge.', 'trunk_logins{rejected}'],
-    ['Challenged re-INVITEs that are remembered for their ACK', count(accountLimits.reinvitesMax), 'A late ACK for the oldest one has the wrong CSeq.', 'trunk_logins{reinvites-full}'],
+    ['Challenged re-INVITEs and REFERs, and dialogs with a large CSeq, that are remembered', count(accountLimits.reinvitesMax), 'A later request that names the oldest one has the wrong CSeq.', 'trunk_logins{reinvites-full}'],
     ['Registrations at trunks', count(accountLimits.bindingsMax), 'Calls no longer follow the oldest one.', 'trunk_logins{bindings-full}'],
     ['Redirections of one attempt to register at a trunk', count(accountLimits.redirectsMax), 'The attempt counts as rejected.', 'trunk_logins{too-many-redirects}'],
     ['Bytes in the Service-Route of a trunk', count(accountLimits.serviceRouteBytesMax), 'Requests leave without that route.', 'trunk_logins{route-too-long}'],
