@@ -43,6 +43,29 @@ describe('a trunk with an account', () => {
     rig.establish(rig.callOut());
   });
 
+  it('registers again if two REGISTERs have crossed during a partition that nobody has noticed', () => {
+    const rig = new TrunkSite();
+    const { registrant } = rig;
+    const { cluster } = rig.site;
+    const refreshAtMs = rig.carrier.of('REGISTER').at(-1)!.atMs + 60_000;
+    rig.run(refreshAtMs - 100 - cluster.clock.nowMs);
+    cluster.divide([registrant], 3_500, 60_000);
+    // The response to the refresh comes after that to the stand-in, although the carrier has stored the refresh first.
+    let delayMs = 3_200;
+    for (const { transactions } of rig.gateways) {
+      const respond = transactions.respond.bind(transactions);
+      transactions.respond = (...response) => {
+        if (response[1] !== 200 || response[2] !== 'carrier') return respond(...response);
+        cluster.clock.after(delayMs, () => respond(...response));
+        delayMs = 0;
+      };
+    }
+    rig.run(3_400);
+    assert.notEqual(rig.registrant, registrant);
+    rig.run(6_000);
+    rig.establish(rig.callOut());
+  });
+
   it("sends a server's BYE on a new connection if the host with the carrier's connection has lost power", () => {
     const rig = new TrunkSite({ transport: 'TCP', serverSpread: 'fixed', remoteServers: 0 });
     const calls = Array.from({ length: 6 }, () =>

@@ -83,7 +83,7 @@ interface OwnWork {
   /** The trunk's settings at the latest attempt of this process. */
   used?: Registering;
   /** That attempt, for as long as the binding that it has made may be this process's to remove. */
-  accepted?: { readonly order: RegisterOrder; readonly listed: number };
+  accepted?: { readonly order: RegisterOrder; readonly listed: number; readonly atMs: number };
   isRemoving?: boolean;
   /** Whether the host had the floating addresses at that attempt, and the connection on which it was accepted. */
   wasHolder?: boolean;
@@ -155,7 +155,7 @@ export class Registrant {
     timer.set(tools.clock.now() + accountLimits.checkMs);
     for (const [name, work] of this.#work) {
       if (!work.isBusy) this.#withdrawOutdated(name, work);
-      if (!work.isBusy) this.#giveWay(name, work);
+      if (!work.isBusy) this.#giveWay(name, work, tools.clock.now());
     }
     const failedPeers = this.#parts.failedPeers();
     if (this.#failedPeers.some((peer) => !failedPeers.includes(peer)))
@@ -185,21 +185,29 @@ export class Registrant {
   }
 
   /** Removes the binding of this process if it blocks or shadows that of its successor (RFC 3261 section 10.2.2). */
-  #giveWay(trunk: string, work: OwnWork): void {
+  #giveWay(trunk: string, work: OwnWork, nowMs: number): void {
     const { accepted } = work;
     const successor = this.#successorAt(trunk);
     if (accepted === undefined || successor === undefined) return;
     const { state, cause, listed = 1 } = successor;
-    if (state === 'registered' && listed <= accepted.listed) delete work.accepted;
+    if (state === 'registered' && listed <= accepted.listed) {
+      delete work.accepted;
+      // Only the registrar knows the order of two REGISTERs that have crossed.
+      const gapMs = nowMs - this.#attempts.ageMs(globalShard, trunk) - accepted.atMs;
+      if (gapMs < accountLimits.standInMs) this.#repeat(trunk);
+    }
     if (state === 'registering' || work.accepted === undefined) return;
     // A full account gets 403 from Asterisk and 503 from Kamailio. No removal mends silence or a failed login.
     if (state !== 'registered' && !/^\d+$/u.test(cause)) return;
-    this.#remove(accepted.order, work, () => {
-      // A successor that has its binding registers again too, in case the removal has hit that binding.
-      const latest = this.#successorAt(trunk);
-      if (latest !== undefined)
-        this.#attempts.set(globalShard, trunk, { ...latest, state: 'registering', waitMs: 0 });
-    });
+    // A successor that has its binding registers again too, in case the removal has hit that binding.
+    this.#remove(accepted.order, work, () => this.#repeat(trunk));
+  }
+
+  /** Makes the successor register again at once. */
+  #repeat(trunk: string): void {
+    const latest = this.#successorAt(trunk);
+    if (latest !== undefined)
+      this.#attempts.set(globalShard, trunk, { ...latest, state: 'registering', waitMs: 0 });
   }
 
   #remove(accepted: RegisterOrder, work: OwnWork, done?: () => void): void {
@@ -346,7 +354,7 @@ export class Registrant {
     if (result.state === 'registered' && order !== undefined) {
       const { contact, lifetimeMs, response } = result;
       const listed = Math.max(1, listedCount(response));
-      work.accepted = { order, listed };
+      work.accepted = { order, listed, atMs: this.#running.tools.clock.now() };
       work.connection = result.connection;
       const binding = { peer, target: order.target, contact, lifetimeMs };
       bindings.set(trunk, clusterOwner, binding, response);
