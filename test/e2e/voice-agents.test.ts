@@ -91,7 +91,7 @@ async function startSite(t: TestContext) {
     await phone.prints(/baresip is ready/);
     return phone;
   };
-  /** Starts one agent for each way to name the trunk. Each agent uses one of these peers as its outbound proxy. */
+  /** Starts an agent that names the trunk, and one that relies on `outbound`. Each agent uses one of these peers as its outbound proxy. */
   const startAgents = async ([first, second]: readonly Peer[]): Promise<Agent[]> => [
     {
       phone: await baresip(
@@ -103,7 +103,7 @@ async function startSite(t: TestContext) {
     },
     {
       phone: await baresip(e164(ownNumber), agentPorts[1], `${second!.host}:${internalPort}`),
-      uriOf: (number) => `sip:${number}@acme.trunk.invalid:${internalPort}`,
+      uriOf: (number) => `sip:${number}@${second!.host}:${internalPort}`,
     },
   ];
   const phones = await Promise.all(

@@ -196,7 +196,7 @@ export class Rig {
     const uri = `sip:${name}@${carrierDomain}`;
     if (trunk === undefined)
       return [from, { user: name, uri: `${uri};transport=${transport.toLowerCase()}` }];
-    if (this.plan.hasRoutes && this.#turn % 3 > 0)
+    if (this.plan.hasRoutes && name.startsWith(userPrefix) && this.#turn % 3 > 0)
       return [from, { user: name, uri: `sip:${name}@${domain}` }];
     // The two ways to name a trunk take turns.
     if (from.proxy === undefined || this.#turn % 2 === 0)
