@@ -51,11 +51,10 @@ function withoutPlus(
 ): PhoneNumber | undefined {
   const national = parse(digits, country);
   const international = parse(`+${digits}`);
-  // Carriers send domestic callers as they are dialled, whatever format they want. In North America, that is ten digits.
-  const isDomestic =
-    national?.isValid() === true && fromE164(national.number, country, 'national') === digits;
   const readings =
-    isInternational && !isDomestic ? [international, national] : [national, international];
+    isInternational && !isNorthAmerican(national, digits)
+      ? [international, national]
+      : [national, international];
   const valid = readings.find((number) => number?.isValid() === true && isFull(number));
   if (valid !== undefined) return valid;
   // The library does not know the ranges that were opened after its release, or those that are reserved for tests.
@@ -66,6 +65,11 @@ function withoutPlus(
     // Where area codes vary in length, a local number or a long extension may look like a number without its trunk prefix.
     return number !== national || digits.length >= 9 || isDialledAs(digits, number, country);
   }
+}
+
+/** North American carriers send domestic callers with ten digits, whatever format they want. */
+function isNorthAmerican(number: PhoneNumber | undefined, digits: string): boolean {
+  return number?.countryCallingCode === '1' && number.isValid() && number.nationalNumber === digits;
 }
 
 /** Writes an E.164 number in a format. A number in another country has no national form, and gets the international one. */

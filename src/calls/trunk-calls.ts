@@ -10,11 +10,11 @@ import {
   type TableChange,
 } from '../cluster/tables/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
-import type { SipMessage } from '../sip/index.ts';
+import { hash64, type SipMessage } from '../sip/index.ts';
 import { callName, inviteOf } from './call-names.ts';
 import { at, hasTrunk, isAnswered, type Call } from './call-state.ts';
 import type { CallTracker } from './call-tracker.ts';
-import { legOf, stages } from './legs.ts';
+import { legOf, stages, type Stage } from './legs.ts';
 import { callCountLimits, dialogLimits, probeLimits } from './limits.ts';
 import { channelOf, occupiedChannels } from './trunk-legs.ts';
 
@@ -64,8 +64,8 @@ export class TrunkCalls {
   readonly #due = new Map<string, string[]>();
   /** The instance to which this peer last delivered each recent INVITE from a trunk. */
   readonly #deliveredTo = new BoundedCache<string>(dialogLimits.ringingMax);
-  /** The trunk to which this peer last sent each recent INVITE with a route. */
-  readonly #sentTo = new BoundedCache<string>(dialogLimits.ringingMax);
+  /** The trunks to which this peer has sent each recent INVITE with a route, in their order. */
+  readonly #sentTo = new BoundedCache<readonly string[]>(dialogLimits.ringingMax);
   readonly #nearLimitUntilMs = new Map<string, number>();
   readonly #dueTimer: Timer;
   readonly #reviewTimer: Timer;
@@ -138,14 +138,20 @@ export class TrunkCalls {
   ): void {
     if (trunk === undefined || sender === undefined || !isNewCall(message)) return;
     const [name, invite] = [callName(message.callId), inviteOf(message)];
-    const add = (to: string, stage: typeof stages.trying | typeof stages.rejected): void => {
+    const add = (to: string, id: string, stage: Stage): void => {
       const isUrgent = this.#hasCallsMax(channelOf(to, 'outgoing'));
-      this.#parts.tracker.of(sender).addTrunkLeg(name, legOf('o', invite, stage) + to, isUrgent);
+      this.#parts.tracker.of(sender).addTrunkLeg(name, legOf('o', id, stage) + to, isUrgent);
     };
-    const former = route && this.#sentTo.peek(name + invite);
-    if (route !== undefined) this.#sentTo.set(name + invite, trunk);
-    if (former !== undefined && former !== trunk) add(former, stages.rejected);
-    add(trunk, stages.trying);
+    const earlier = (route && this.#sentTo.peek(name + invite)) ?? [];
+    // A leg that has ended cannot be opened again, so the return to a slow trunk begins a leg with another ID.
+    const idAt = (to: string, before: readonly string[]): string =>
+      before.includes(to) ? hash64(`${invite} ${before.length}`) : invite;
+    const former = earlier.at(-1);
+    const before = former === trunk ? earlier.slice(0, -1) : earlier;
+    if (route !== undefined) this.#sentTo.set(name + invite, [...before, trunk]);
+    if (former !== undefined && former !== trunk)
+      add(former, idAt(former, earlier.slice(0, -1)), stages.rejected);
+    add(trunk, idAt(trunk, before), stages.trying);
   }
 
   /** Updates the counts after a change in the call tracker. */

@@ -76,6 +76,12 @@ export class InstanceRouter {
     if (this.#awaitsLinks()) return this.#reject(request, waitForInstance);
     const decision = this.#decider.decide(request);
     if (decision.kind === 'handled') return;
+    if (request.leaveIfUnknown !== undefined && !hasKnownInvite(decision))
+      return request.leaveIfUnknown();
+    this.#carryOut(request, decision);
+  }
+
+  #carryOut(request: SipRequest, decision: SipRoute | Verdict): void {
     if (decision.kind !== 'route') {
       const isPostponed = this.strayCancels.postpones(request, decision);
       return this.#reject(request, isPostponed ? waitForInstance : decision);
@@ -178,6 +184,10 @@ export class InstanceRouter {
     if (mustHold) this.#held.hold(request);
     else this.#tools.reject(request, verdict);
   }
+}
+
+function hasKnownInvite(decision: SipRoute | Verdict): boolean {
+  return decision.kind === 'route' && decision.known !== undefined;
 }
 
 function rejectionOf(request: SipRequest, { known }: SipRoute): Rejection | undefined {

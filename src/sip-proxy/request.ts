@@ -1,3 +1,4 @@
+import type { NumberPlan } from '../base/number-formats.ts';
 import type { Assignment, Edits, Rejection, SipMessage } from '../sip/index.ts';
 import type { Arrival, ListenerNames, SipNames } from './arrival.ts';
 import type { Located } from '../routing/locate.ts';
@@ -37,6 +38,8 @@ export interface TrunkRoute {
   readonly at: number;
   /** What the route is for, such as `the prefix +44`. */
   readonly reason: string;
+  /** The country in which all trunks read the server's national numbers, so that they all call the same party. */
+  readonly country: NumberPlan['country'] | undefined;
 }
 
 /** See `media/anchoring.ts`. `received` is the request before the peer has added its headers. */
@@ -79,6 +82,8 @@ export interface SipRequest extends RequestContext {
   readonly renewReservation?: () => void;
   /** Set on a CANCEL or ACK from a former trunk. The request gets this response unless the cluster knows its INVITE. */
   readonly rejectionIfUnknown?: Rejection;
+  /** Set on a server's CANCEL or ACK whose INVITE may have taken a route. It takes over unless an instance has that INVITE. */
+  readonly leaveIfUnknown?: () => void;
   /** The replacement for a Route header that names an instance which is out of service. */
   readonly readdress?: Readdress;
 }

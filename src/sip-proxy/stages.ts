@@ -7,6 +7,7 @@ import type { MovedFlows } from './flows/moved-flows.ts';
 import type { RegisteredFlows } from './flows/registered-flows.ts';
 import type { InstanceRouter } from './instance-router.ts';
 import { mediaWait } from './media/anchoring.ts';
+import { followInvite } from './outgoing/follow-invite.ts';
 import { sendIfOutgoing } from './outgoing/outgoing.ts';
 import type { Outgoing } from './outgoing/to-target.ts';
 import type { PipelineOptions, StageServices } from './ports.ts';
@@ -119,7 +120,9 @@ export function listStages(
     },
     {
       name: 'outgoing',
-      request: (request) => (sendIfOutgoing(request, options, parts.outgoing) ? handled : request),
+      request: (request) =>
+        followInvite(request, options, parts.outgoing, router) ??
+        (sendIfOutgoing(request, options, parts.outgoing) ? handled : request),
     },
     {
       name: 'instances',

@@ -72,7 +72,7 @@ describe("a server's call to the peer's address", () => {
     outbound: [
       ...outbound,
       { prefixes: ['+44800', '150'], trunks: ['globex'] },
-      { prefixes: ['+44161', '110'], trunks: [] },
+      { prefixes: ['+44161', '110', '119'], trunks: [] },
     ],
     sip: { emergencyNumbers: ['933'] },
   };
@@ -85,6 +85,7 @@ describe("a server's call to the peer's address", () => {
     },
     ...{ '+448001234567': 'globex', '+441614960000': 'server', alice: 'server', '4401': 'server' },
     ...{ '150': 'globex', '999': 'acme', '911': 'globex', '933': 'globex', '110': 'server' },
+    '11987654321': 'globex',
   };
   it('takes the route with the longest prefix, unless it is for a name or an extension', () => {
     const rig = new TwoCarriers({}, {}, keys);
@@ -107,6 +108,39 @@ describe("a server's call to the peer's address", () => {
       [['X-Pool: blue'], []].map((it) => rig.fateOf(rig.dial(london, undefined, it))),
       ['server', 'acme'],
     );
+    assert.equal(rig.fateOf(rig.dial('911', undefined, ['X-Pool: blue'])), 'globex');
+    // The CANCEL and the ACK lack the header.
+    for (const agent of [...rig.servers, ...rig.gateways]) agent.behaviour = () => ({});
+    for (const headers of [['X-Pool: blue'], []]) {
+      rig.atCarrier.length = 0;
+      const calls = Array.from({ length: 6 }, () => rig.dial(london, undefined, headers));
+      for (const call of calls) call.cancel();
+      rig.run(9_000);
+      assert.deepEqual(new Set(calls.map(({ status }) => status)), new Set([487]));
+      const hasLeft = rig.atCarrier.some(({ method }) => method !== 'REGISTER');
+      assert.equal(hasLeft, headers.length === 0);
+    }
+  });
+
+  it('can be cancelled through any peer after a reload has removed its route', () => {
+    const routes = [...outbound];
+    const rig = new TwoCarriers({}, {}, { outbound: routes });
+    for (const gateway of rig.gateways) gateway.behaviour = () => ({});
+    const calls = Array.from({ length: 6 }, () => rig.dial(london));
+    routes.splice(0, 2, { prefixes: ['+1'], trunks: ['globex'] });
+    rig.configure(registering);
+    for (const call of calls) call.cancel();
+    rig.run(9_000);
+    assert.deepEqual(new Set(calls.map(({ status }) => status)), new Set([487]));
+  });
+
+  it("shows the carrier its own domain in To, although that lacks the peer's port", () => {
+    const rig = new TwoCarriers();
+    const { proxy } = rig.servers[0]!;
+    const to = `sip:+12025550123@${proxy.split(':')[0]}`;
+    rig.servers[0]!.call(`sip:+12025550123@${proxy}`, undefined, { to });
+    rig.run(1_000);
+    assert.equal(uriOf(rig.atGlobex[0]!.first('to')), 'sip:2025550123@globex.example');
   });
 });
 
@@ -151,6 +185,35 @@ describe('a call goes to the second trunk, in its form and on its channel', () =
       calls.map((call) => rig.fateOf(call)),
       ['acme', 'globex', 480, 'acme'],
     );
+  });
+
+  it('and calls the same party there, although its number is a national one in both countries', () => {
+    const rig = new TwoCarriers({}, {}, { outbound: [{ trunks: ['globex', 'acme'] }] });
+    rig.globex.behaviour = () => ({ rejection: 503 });
+    assert.equal(rig.fateOf(rig.dial('2079460123')), 'acme');
+    assert.equal(rig.carrier.of('INVITE')[0]!.message.uri, 'sip:0012079460123@acme.example');
+  });
+
+  it('if the first one rejects an emergency call', () => {
+    const rig = new TwoCarriers();
+    for (const gateway of rig.gateways) gateway.behaviour = () => ({ rejection: 403 });
+    assert.deepEqual(
+      ['999', london].map((it) => rig.fateOf(rig.dial(it))),
+      ['globex', 403],
+    );
+  });
+
+  it('and returns to the first one if that was only slow', () => {
+    const plain = { credentials: undefined, register: undefined, gateways: ['203.0.113.1'] };
+    const limits = { callsMax: 5 };
+    const rig = new TwoCarriers({ ...plain, limits }, { limits });
+    rig.carrier.needsPassword = false;
+    rig.gateways[0]!.behaviour = () => ({ omitsTrying: true, delayMs: 2_500, ringMs: 0 });
+    rig.globex.behaviour = () => ({ omitsTrying: true, delayMs: 3_000, ringMs: 3_000 });
+    const call = rig.dial(london);
+    assert.deepEqual([rig.fateOf(call), rig.outgoingCalls], ['acme', [1, 0]]);
+    rig.send([...call.dialogs.values()][0]!, 'BYE');
+    assert.deepEqual(rig.outgoingCalls, [0, 0]);
   });
 
   it("but not beyond that trunk's limit", () => {
@@ -209,6 +272,25 @@ it('a CANCEL ends a routed call at any moment, through any peer', () => {
     [],
   );
   assert.deepEqual(rig.outgoingCalls, [0, 0]);
+});
+
+it('with calledNumber, the ACK of a failure has the Request-URI of its INVITE', () => {
+  const rig = new TrunkSite({ trunk: { ...registering, calledNumber: 'to' } });
+  for (const server of rig.servers) server.behaviour = () => ({ rejection: 486 });
+  rig.gateways[0]!.call('sip:account@example.com', undefined, { to: 'sip:4711@acme.example' });
+  rig.run(9_000);
+  const seen = rig.atServers.map(({ method, uri }) => `${method} ${uri}`);
+  assert.deepEqual(seen, ['INVITE sip:4711@example.com', 'ACK sip:4711@example.com']);
+});
+
+it('with from, a server gets any user name back', () => {
+  const rig = new TrunkSite({ trunk: { ...registering, from: { user: 'account' } } });
+  for (const user of ["o'brien", 'user#1', 'a'.repeat(45)]) {
+    rig.servers[0]!.user = user;
+    const call = rig.callOut();
+    rig.establish(call);
+    assert.ok(call.response!.first('from').includes(`sip:${user}@`), user);
+  }
 });
 
 it('limits.total counts both directions together', () => {

@@ -2,6 +2,7 @@ import { targetFailover, type FailoverPolicy } from '../../base/failover-policy.
 import { hash64, isChallenge, type Rejection, type SipMessage } from '../../sip/index.ts';
 import type { SipNames } from '../arrival.ts';
 import { followsAnother } from '../classify.ts';
+import { dialsEmergency } from '../emergency-call.ts';
 import { forwardingLimits, pipelineLimits, waitLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
@@ -64,35 +65,35 @@ const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause
  * trunk of its route gets it.
  */
 export function sendOut(request: SipRequest, options: PipelineOptions, outgoing: Outgoing): void {
-  const journey = { options, outgoing, trunkAt: 0 };
+  const progress = { options, outgoing, trunkAt: 0 };
   // An earlier copy of the request may have waited for the same DNS lookup.
   const isDue = (): boolean => outgoing.table.request(request) !== undefined;
-  if (request.message.method !== 'CANCEL') return resolveAndSend(request, journey, isDue);
+  if (request.message.method !== 'CANCEL') return resolveAndSend(request, progress, isDue);
   // The table would have handled the CANCEL if this peer had forwarded its INVITE.
   outgoing.otherPeers.cancel(request.message, (isCancelled) => {
     if (isCancelled) return outgoing.reject(request, cancelAccepted);
     options.counters.count('sip_outgoing', 'cancel-unmatched');
     outgoing.table.cancelledWithoutState(request);
-    resolveAndSend(request, journey, isDue);
+    resolveAndSend(request, progress, isDue);
   });
 }
 
 /** The state that the attempts of one request share on all its trunks. */
-interface Journey {
+interface RouteProgress {
   readonly options: PipelineOptions;
   readonly outgoing: Outgoing;
-  /** The last position in the request's route that it has reached. A slow gateway of an earlier trunk can take it back. */
+  /** The furthest position in its route that the request has reached. The running attempt may be at an earlier trunk. */
   trunkAt: number;
 }
 
 /** @param isDue whether the request is still to be sent when its targets are known */
-function resolveAndSend(request: SipRequest, journey: Journey, isDue: () => boolean): void {
-  const { options, outgoing } = journey;
+function resolveAndSend(request: SipRequest, progress: RouteProgress, isDue: () => boolean): void {
+  const { options, outgoing } = progress;
   const { message } = request;
   const fail = (rejection: Rejection): void => {
-    if (!tryNextTrunk(request, journey)) outgoing.reject(request, rejection);
+    if (!tryNextTrunk(request, progress)) outgoing.reject(request, rejection);
   };
-  journey.trunkAt = request.route?.at ?? 0;
+  progress.trunkAt = request.route?.at ?? 0;
   const unusable = trunkRejection(request, options.trunks);
   if (unusable !== undefined) return fail(unusable);
   let isResolved = false;
@@ -107,28 +108,28 @@ function resolveAndSend(request: SipRequest, journey: Journey, isDue: () => bool
     const hops = targets.flatMap((target) => hopTo(request, target, targets.length, options) ?? []);
     if (hops.length === 0) return fail(unreachable);
     if (!outgoing.table.isForLostInvite(message))
-      return void beginNext(request, planOf(request, hops, journey));
+      return void beginNext(request, planOf(request, hops, progress));
     sendEverywhere(request, hops, options);
-    tryNextTrunk(request, journey);
+    tryNextTrunk(request, progress);
   });
   if (!isRoutable) outgoing.reject(request, notRoutable);
   else renewUntil(() => isResolved, request, options);
 }
 
 /** Sends a request to the next trunk of its route, once that trunk's limits allow it. Returns false if none is left. */
-function tryNextTrunk(request: SipRequest, journey: Journey): boolean {
-  const { options, outgoing } = journey;
+function tryNextTrunk(request: SipRequest, progress: RouteProgress): boolean {
+  const { options, outgoing } = progress;
   const { table } = outgoing;
-  const next = onNextTrunk(request, journey.trunkAt);
+  const next = onNextTrunk(request, progress.trunkAt);
   if (next === undefined) return false;
   if (followsAnother(request.message)) {
-    resolveAndSend(next, journey, () => true);
+    resolveAndSend(next, progress, () => true);
     return true;
   }
-  // An attempt that sends nothing stands for the wait, so the table handles a CANCEL and the late responses meanwhile.
+  // While the request waits for the trunk's limits, a placeholder attempt lets the table handle a CANCEL and late responses.
   const wait = {
     ...soleDestination(true, () => undefined),
-    id: `.w${journey.trunkAt}`,
+    id: `.w${progress.trunkAt}`,
     isPinned: true,
   };
   table.track(request, wait);
@@ -144,7 +145,7 @@ function tryNextTrunk(request: SipRequest, journey: Journey): boolean {
     if ('status' in admitted) return outgoing.reject(request, admitted);
     options.counters.count('sip_outgoing', 'next-trunk');
     options.events.trunkUsed(dialledTrunk(admitted) ?? '', 'requestsOut');
-    resolveAndSend(admitted, journey, isDue);
+    resolveAndSend(admitted, progress, isDue);
   });
   return true;
 }
@@ -234,14 +235,21 @@ interface Plan {
   /** The hops in the order in which they are tried. */
   readonly hops: readonly Hop[];
   readonly policy: FailoverPolicy;
-  readonly journey: Journey;
+  readonly progress: RouteProgress;
   /** The number of hops that have got the request. A slow hop can become the running one again, after later ones. */
   triedCount: number;
 }
 
-function planOf({ message }: SipRequest, hops: readonly Hop[], journey: Journey): Plan {
-  const policy = policyOf(message, hops[0]?.trunk);
-  return { hops: hops.slice(0, policy.attemptsMax), policy, journey, triedCount: 0 };
+/** With these responses, a carrier may say that the account has no credit or no emergency service. */
+const emergencyStatuses = [402, 403, 404, 408, 480, 484, 488, 500, 502, 503, 504, 603];
+
+function planOf(request: SipRequest, hops: readonly Hop[], progress: RouteProgress): Plan {
+  const usual = policyOf(request.message, hops[0]?.trunk);
+  const policy =
+    request.route !== undefined && dialsEmergency(request)
+      ? { ...usual, statuses: [...usual.statuses, ...emergencyStatuses] }
+      : usual;
+  return { hops: hops.slice(0, policy.attemptsMax), policy, progress, triedCount: 0 };
 }
 
 /** A trunk's policy applies to initial requests, because only the machine that has a dialog can serve its requests. */
@@ -255,8 +263,8 @@ function policyOf({ method, toTag }: SipMessage, trunk: Trunk | undefined): Fail
 /** Sends a request to the next hop of its plan, or else to the next trunk. Returns false if no hop is left. */
 function beginNext(request: SipRequest, plan: Plan): boolean {
   const hop = plan.hops[plan.triedCount];
-  if (hop === undefined) return tryNextTrunk(request, plan.journey);
-  plan.journey.options.counters.count(
+  if (hop === undefined) return tryNextTrunk(request, plan.progress);
+  plan.progress.options.counters.count(
     'sip_outgoing',
     plan.triedCount++ === 0 ? 'resolved' : 'next-target',
   );
@@ -283,8 +291,9 @@ class TargetDestination implements Destination {
   readonly #outgoing: Outgoing;
 
   constructor(hop: Hop, plan: Plan, request: SipRequest) {
-    const { hops, policy, triedCount, journey } = plan;
-    const hasNext = triedCount < hops.length || onNextTrunk(request, journey.trunkAt) !== undefined;
+    const { hops, policy, triedCount, progress } = plan;
+    const hasNext =
+      triedCount < hops.length || onNextTrunk(request, progress.trunkAt) !== undefined;
     this.id = hop.id;
     this.isReliable = hop.target.transport !== 'UDP';
     // The last target keeps the statuses too, because the table then tracks the responses of all attempts alike.
@@ -296,11 +305,11 @@ class TargetDestination implements Destination {
     this.#register = isRegister ? detached(request) : undefined;
     this.silenceMs = (hasNext && policy.responseMs) || Infinity;
     this.progressMs = policy.progressMs || Infinity;
-    this.isRelayLost = watchRelay(hop.target, journey.options);
+    this.isRelayLost = watchRelay(hop.target, progress.options);
     this.#hop = hop;
     this.#plan = plan;
-    this.#options = journey.options;
-    this.#outgoing = journey.outgoing;
+    this.#options = progress.options;
+    this.#outgoing = progress.outgoing;
   }
 
   /** Begins the attempt, over TCP if the request is too large for a datagram. */
@@ -363,7 +372,7 @@ class TargetDestination implements Destination {
       this.#options,
     );
     // The other gateways of the trunk would reject the credentials too.
-    if (challenges === undefined) return tryNextTrunk(request, this.#plan.journey);
+    if (challenges === undefined) return tryNextTrunk(request, this.#plan.progress);
     const hop = { ...this.#hop, challenges, id: attemptId(this.id, challenges) };
     new TargetDestination(hop, this.#plan, request).begin(request);
     return true;
@@ -374,6 +383,10 @@ class TargetDestination implements Destination {
       registerAccepted(this.#register, response, this.#hop.target, this.#options);
     // Only a request with several targets has attempt IDs.
     if (this.id !== '') this.#outgoing.history.responded(this.#hop.target, response);
+  }
+
+  revived(request: SipRequest): void {
+    if (request.route !== undefined) reportSent(request, this.#hop, this.#options);
   }
 
   /** @param failed called on a transport error, unless the transaction has moved on by then */

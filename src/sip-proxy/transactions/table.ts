@@ -454,7 +454,10 @@ export class TransactionTable {
       return attempt.isCancelled;
     }
     attempt.destination.responded?.(response);
-    if (isRevived(transaction, attempt, response)) transaction.running = attempt;
+    if (isRevived(transaction, attempt, response)) {
+      transaction.running = attempt;
+      attempt.destination.revived?.(transaction.request(this.#options));
+    }
     const isHandled =
       attempt === transaction.running && !attempt.hasTimedOut && !wasMovedByOtherPeer(transaction)
         ? this.#ofRunning(transaction, response)

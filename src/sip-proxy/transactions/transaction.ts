@@ -45,6 +45,8 @@ export interface Destination {
   hasMoved?(): boolean;
   /** Observes a response of the destination. */
   responded?(response: SipMessage): void;
+  /** Observes that the destination is the running one again, because it has responded before its successor. */
+  revived?(request: SipRequest): void;
 }
 
 export type FailoverCause = 'silence' | 'no-progress' | 'status' | 'transport';

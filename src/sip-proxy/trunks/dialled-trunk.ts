@@ -26,7 +26,7 @@ export function dialledTrunk(request: Dialling): string | undefined {
   return sender === undefined ? undefined : namedTrunk(request);
 }
 
-function namedTrunk(request: Dialling): string | undefined {
+export function namedTrunk(request: Dialling): string | undefined {
   return (nameInRoute(request) ?? nameInRequestUri(request))?.toLowerCase();
 }
 

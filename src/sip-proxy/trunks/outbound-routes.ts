@@ -1,5 +1,5 @@
 import { emergencyNumbersIn } from '../../base/emergency-numbers.ts';
-import { toE164 } from '../../base/number-formats.ts';
+import { toE164, type NumberPlan } from '../../base/number-formats.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { isOwn } from '../arrival.ts';
 import { followsAnother } from '../classify.ts';
@@ -9,18 +9,19 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, TrunkRoute } from '../request.ts';
 import { RuleSubject } from '../rule-subject.ts';
 import type { OutboundRoute } from '../settings.ts';
-import { dialledTrunk } from './dialled-trunk.ts';
+import { dialledTrunk, namedTrunk } from './dialled-trunk.ts';
 import type { Trunk, Trunks } from './trunks.ts';
 
 /*
  * Chooses the trunks for a server's call: those of the `outbound` route for its number, or the trunk that it names and
- * that trunk's `fallback`. The choice depends only on what a CANCEL repeats, so any peer can follow it. The limits
- * (limits/limit-stage.ts) and the failover (`../outgoing/to-target.ts`) move a request to the next trunk.
+ * that trunk's `fallback`. The limits (limits/limit-stage.ts) and the failover (`../outgoing/to-target.ts`) move a request
+ * to the next trunk. Any peer finds the same route for the CANCEL, with the exceptions in `../outgoing/follow-invite.ts`.
  */
 
 /** A shorter number is an extension or a room, unless it is an emergency number or a route lists it. */
 const fullNumber = /^(?:\+\d+|\d{7,})$/u;
 
+/** A prefix of this length is a block of the site's own numbers. A shorter one is a country or an area, where others live too. */
 const ownDigitsMin = 9;
 
 /** Returns the route of a request, or undefined if it takes none, or only the trunk that it names. */
@@ -28,17 +29,12 @@ export function routeOf(request: SipRequest, options: PipelineOptions): TrunkRou
   const { trunks } = options;
   if (trunks === undefined || request.sender === undefined || !beginsCall(request))
     return undefined;
-  const name = dialledTrunk(request);
-  const named = trunks.named(name);
-  if (name === undefined)
-    return isForCluster(request, options) ? byNumber(request, trunks, options) : undefined;
+  if (isRoutedByNumber(request, options)) return byNumber(request, trunks, options);
+  const named = trunks.named(dialledTrunk(request));
   if (named?.fallback === undefined || named.fallback.length === 0) return undefined;
-  // Several trunks may share one list, which then names each of them.
-  return routeThrough(
-    [...new Set([named.name, ...named.fallback])],
-    `calls to ${named.name}`,
-    trunks,
-  );
+  // A trunk may be in its own `fallback`, so that a YAML anchor can give several trunks the same list.
+  const names = [...new Set([named.name, ...named.fallback])];
+  return routeThrough(names, `calls to ${named.name}`, trunks, named.numbers?.country);
 }
 
 /** Returns a request as it goes to the trunk after a position in its route, or undefined if there is none. */
@@ -59,14 +55,11 @@ function beginsCall({ message, recognised }: SipRequest): boolean {
   );
 }
 
-/** A request for a server, for a phone's flow or for another host has a destination of its own. */
-function isForCluster(request: SipRequest, { config, names }: PipelineOptions): boolean {
+/** Whether `outbound` applies. A request for a trunk, a server, a phone's flow or another host has a destination of its own. */
+export function isRoutedByNumber(request: SipRequest, { config, names }: PipelineOptions): boolean {
+  if ((config.outbound?.length ?? 0) === 0 || request.sender === undefined) return false;
   const { stamp, flow, nextRoute, requestUri } = request.recognised;
-  if (
-    (config.outbound?.length ?? 0) === 0 ||
-    (stamp ?? flow ?? nextRoute ?? requestUri) !== undefined
-  )
-    return false;
+  if ((stamp ?? flow ?? nextRoute ?? requestUri ?? namedTrunk(request)) !== undefined) return false;
   const hop = nextHopOf(request);
   return (
     /^(?:tel|urn):/iu.test(request.message.requestUri) || (hop !== undefined && isOwn(names, hop))
@@ -81,40 +74,41 @@ function byNumber(
   const { outbound = [] } = options.config;
   const dialled = dialledNumber(request.message);
   const used = outbound.flatMap((it) => it.trunks).flatMap((name) => trunks.named(name) ?? []);
-  const isFull = fullNumber.test(dialled);
-  const [prefix, listed] = isFull
-    ? longestMatch(outbound, formsOf(dialled, used))
+  const country = used.find(({ numbers }) => numbers !== undefined)?.numbers?.country;
+  const [prefix, listed] = fullNumber.test(dialled)
+    ? longestMatch(outbound, formsOf(dialled, country), request)
     : [dialled, outbound.find((it) => it.prefixes?.includes(dialled))];
-  if (listed?.trunks.length === 0 || selectsPool(request, options)) return undefined;
+  if (listed?.trunks.length === 0) return undefined;
   if (dialsEmergency(request))
-    return routeThrough(forEmergency(dialled, listed, used, outbound), 'emergency calls', trunks);
-  return (
-    listed &&
-    routeThrough(
-      listed.trunks,
-      prefix === '' ? 'all other numbers' : `the prefix ${prefix}`,
+    return routeThrough(
+      forEmergency(dialled, listed, used, outbound),
+      'emergency calls',
       trunks,
-    )
-  );
+      country,
+    );
+  if (listed === undefined || selectsPool(request, options)) return undefined;
+  const reason = prefix === '' ? 'all other numbers' : `the prefix ${prefix}`;
+  return routeThrough(listed.trunks, reason, trunks, country);
 }
 
 /** A server may dial the national form of a number, and may leave the `+` out. */
-function formsOf(dialled: string, used: readonly Trunk[]): string[] {
-  const country = used.find(({ numbers }) => numbers !== undefined)?.numbers?.country;
+function formsOf(dialled: string, country: NumberPlan['country'] | undefined): string[] {
   const e164 = country && toE164(dialled, country, 'national');
   return [dialled, e164 ?? dialled.replace(/^(?:00|(?=[1-9]))/u, '+')];
 }
 
+/** An emergency number in `prefixes` stands only for itself. */
 function longestMatch(
   outbound: readonly OutboundRoute[],
   forms: readonly string[],
+  { emergencyNumbers }: SipRequest,
 ): readonly [prefix: string, route: OutboundRoute | undefined] {
   let best: readonly [string, OutboundRoute | undefined] = [
     '',
     outbound.find((it) => !it.prefixes),
   ];
   for (const route of outbound)
-    for (const prefix of route.prefixes ?? [])
+    for (const prefix of route.prefixes?.filter((it) => emergencyNumbers?.has(it) !== true) ?? [])
       if (prefix.length > best[0].length && forms.some((it) => it.startsWith(prefix)))
         best = [prefix, route];
   return best;
@@ -137,7 +131,7 @@ function forEmergency(
   ];
 }
 
-/** A call for which the rules select a pool is for our own servers. In the prefix table, that takes a block of numbers, not an area. */
+/** A call for which the rules select a pool is for our own servers. */
 function selectsPool(request: SipRequest, options: PipelineOptions): boolean {
   const keys = options.keys();
   if (!keys.hasSipPools) return false;
@@ -150,6 +144,7 @@ function routeThrough(
   names: readonly string[],
   reason: string,
   trunks: Trunks,
+  country: TrunkRoute['country'],
 ): TrunkRoute | undefined {
   const isDown = (name: string): number => {
     const trunk = trunks.named(name);
@@ -158,5 +153,10 @@ function routeThrough(
     );
   };
   if (names.length === 0) return undefined;
-  return { trunks: names.toSorted((one, other) => isDown(one) - isDown(other)), at: 0, reason };
+  return {
+    trunks: names.toSorted((one, other) => isDown(one) - isDown(other)),
+    at: 0,
+    reason,
+    country,
+  };
 }

@@ -11,7 +11,7 @@ import { addressOf, resolveGateways, type GatewayTools } from '../gateways.ts';
 import type { Trunk, Trunks } from '../trunks.ts';
 import { clusterOwner, listedCount, type Bindings } from './bindings.ts';
 import { accountLimits } from './limits.ts';
-import { resolveRedirection, type Registrar } from './redirection.ts';
+import { resolveRedirection, type Registrar } from './redirected-register.ts';
 import {
   RegisterClient,
   type RegisterOrder,
@@ -197,7 +197,7 @@ export class Registrant {
       if (gapMs < accountLimits.standInMs) this.#repeat(trunk);
     }
     if (state === 'registering' || work.accepted === undefined) return;
-    // A full account gets 403 from Asterisk and 503 from Kamailio. No removal mends silence or a failed login.
+    // A full account gets 403 from Asterisk and 503 from Kamailio. A removal would not help after a timeout or a failed login.
     if (state !== 'registered' && !/^\d+$/u.test(cause)) return;
     // A successor that has its binding registers again too, in case the removal has hit that binding.
     this.#remove(accepted.order, work, () => this.#repeat(trunk));

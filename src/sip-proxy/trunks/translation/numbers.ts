@@ -3,6 +3,7 @@ import {
   internationalPrefix,
   toE164,
   type NumberFormat,
+  type NumberPlan,
 } from '../../../base/number-formats.ts';
 import { percentDecoded } from '../../../base/unicode.ts';
 import { isHeaderNamed, splitList, type Edits, type SipMessage } from '../../../sip/index.ts';
@@ -14,6 +15,14 @@ import { hostIn, setPart, userIn, type UserPart } from './user-parts.ts';
 
 /** `in` converts a carrier's numbers to E.164, and `out` converts a server's numbers to the trunk's format. */
 export type NumberDirection = 'in' | 'out';
+
+/** A trunk as a route uses it. The server's national numbers are then those of the route's country. */
+export interface RoutedTrunk extends Trunk {
+  readonly serverCountry?: NumberPlan['country'] | undefined;
+}
+
+/** Other methods address an account or a resource, whose name must stay as it is. */
+export const dialling: ReadonlySet<string> = new Set(['INVITE', 'MESSAGE', 'CANCEL', 'ACK', 'BYE']);
 
 /** Converts the fields of fields.ts in a request or a response. None of them may show `NAME.trunk.invalid` to a carrier. */
 export function convertFields(
@@ -32,11 +41,17 @@ export function convertFields(
     if (key === undefined) continue;
     for (const [start, end] of valuesIn(message, line)) {
       const [user, host] = [userIn(message, start, end), hostIn(message, start, end)];
-      setPart(edits, user, converted(user, trunk, direction, trunk.numbers?.[key]));
+      if (hasNumbers(message))
+        setPart(edits, user, converted(user, trunk, direction, trunk.numbers?.[key]));
       if (direction === 'out' && isTrunkHost(host?.text))
         setPart(edits, host, carrierDomain(trunk));
     }
   }
+}
+
+/** The fields of a REGISTER or an initial SUBSCRIBE name an account. */
+function hasNumbers({ status, method, toTag }: SipMessage): boolean {
+  return status > 0 || dialling.has(method) || method === 'REFER' || toTag !== undefined;
 }
 
 /** Lists the ranges of the values in a header line. */
@@ -79,14 +94,14 @@ function lacksPrefix(user: string, prefix: string): boolean {
 /** Returns the new text of a user, or an empty string if the user is not a full telephone number. */
 export function converted(
   user: UserPart | undefined,
-  trunk: Trunk,
+  trunk: RoutedTrunk,
   direction: NumberDirection,
   format: NumberFormat = 'e164',
 ): string {
   const { numbers } = trunk;
   if (user === undefined || numbers === undefined || isAccount(user, trunk)) return '';
   if (direction === 'in') return toE164(numberIn(user), numbers.country, format) ?? '';
-  const e164 = toE164(numberIn(user), numbers.country, 'national');
+  const e164 = toE164(numberIn(user), trunk.serverCountry ?? numbers.country, 'national');
   // A tel URI without a context must have a global number (RFC 3966 section 5.1.5).
   return e164 === undefined || user.isTel ? (e164 ?? '') : fromE164(e164, numbers.country, format);
 }

@@ -42,7 +42,7 @@ export interface DialogTranslation {
   readonly contact: string;
 }
 
-const fieldPattern = /^[\w+%().*;=:[\]-]{0,300}$/u;
+const fieldPattern = /^[\w+%().*'#!~&$;=:[\]-]{0,300}$/u;
 
 export function tagHash({ fromTag = '' }: SipMessage): string {
   return hash64(fromTag).slice(-5);

@@ -2,7 +2,7 @@ import { HeaderId, type Edits, type SipMessage } from '../../../sip/index.ts';
 import { isTrunkHost } from '../dialled-trunk.ts';
 import { carrierDomain } from '../gateways.ts';
 import type { Trunk } from '../trunks.ts';
-import { calledUser, converted, convertFields } from './numbers.ts';
+import { calledUser, converted, convertFields, dialling } from './numbers.ts';
 import { nameIn, noName, rangeOf, rename, setPart, userIn, type Name } from './user-parts.ts';
 
 /* Translates the Request-URI, From and To of a request that begins a call, and of its CANCEL and ACK. */
@@ -15,9 +15,6 @@ export interface Parties {
   readonly callee: Party;
 }
 
-/** Other methods address an account or a resource, whose name must stay as it is. */
-const dialling: ReadonlySet<string> = new Set(['INVITE', 'MESSAGE', 'CANCEL', 'ACK', 'BYE']);
-
 export function translateIncoming(edits: Edits, message: SipMessage, trunk: Trunk): Parties {
   const isDialling = dialling.has(message.method);
   const { format, callerFormat } = trunk.numbers ?? {};
@@ -25,10 +22,13 @@ export function translateIncoming(edits: Edits, message: SipMessage, trunk: Trun
   const userOf = (range: Range, expected = format): string =>
     isDialling ? converted(userIn(message, ...range), trunk, 'in', expected) : '';
   // A carrier that sends every call to the registered Contact names the number only in To.
-  const usesTo = trunk.calledNumber === 'to' && isDialling && message.toTag === undefined;
+  const usesTo =
+    trunk.calledNumber === 'to' &&
+    isDialling &&
+    (message.toTag === undefined || message.method === 'ACK');
   const called = usesTo ? userOf(to) || nameIn(message, to).user : userOf(target);
   rename(edits, message, target, { user: called, host: '' });
-  if (hasParties(message)) convertFields(edits, message, trunk, 'in');
+  convertFields(edits, message, trunk, 'in');
   const partyOf = (range: Range, user: string): Party => {
     const [outside, inside] = change(edits, message, range, { user, host: '' });
     return [inside, outside];
@@ -50,12 +50,12 @@ export function translateOutgoing(
     const { host } = nameIn(message, range);
     return {
       user: isDialling ? converted(userIn(message, ...range), trunk, 'out', wanted) : '',
-      host: isTrunkHost(host) || host === formerHost ? carrierDomain(trunk) : '',
+      host: isTrunkHost(host) || isSameHost(host, formerHost) ? carrierDomain(trunk) : '',
     };
   };
   const called = userIn(message, ...target);
   if (isDialling) setPart(edits, called, calledUser(called, trunk));
-  if (hasParties(message)) convertFields(edits, message, trunk, 'out');
+  convertFields(edits, message, trunk, 'out');
   const own = nameOf(from, callerFormat);
   return {
     caller: change(edits, message, from, isDialling ? asAccount(edits, message, own, trunk) : own),
@@ -63,9 +63,9 @@ export function translateOutgoing(
   };
 }
 
-/** The fields of a REGISTER or an initial SUBSCRIBE name an account. */
-function hasParties({ method, toTag }: SipMessage): boolean {
-  return dialling.has(method) || method === 'REFER' || toTag !== undefined;
+/** Many servers leave the port of the Request-URI out of To. */
+function isSameHost(hostPort: string, other: string | undefined): boolean {
+  return hostPort.replace(/:\d+$/u, '') === other?.replace(/:\d+$/u, '');
 }
 
 /** Applies the trunk's `from` to the changes of From. The caller's number then goes into P-Asserted-Identity (RFC 3325). */

@@ -6,7 +6,7 @@ import type { OutsideReceiver, RequestTranslation, SipRequest } from '../../requ
 import type { Trunk } from '../trunks.ts';
 import { withCredentials } from '../account/challenges.ts';
 import { advertiseContact, contactAddress, restoreTarget } from './advertised-contact.ts';
-import { convertFields } from './numbers.ts';
+import { convertFields, type RoutedTrunk } from './numbers.ts';
 import { swapParty, translateOutgoing, type Party } from './parties.ts';
 import {
   addDialogTranslations,
@@ -84,7 +84,12 @@ export class Translation implements RequestTranslation {
   #begin({ edits, message, outside, request }: Copy): DialogTranslation | undefined {
     if (outside?.trunk === undefined || !isTranslated(request, outside)) return undefined;
     const { trunk, listener, challenges = [] } = outside;
-    const parties = translateOutgoing(edits, message, trunk, routedHost(request, message));
+    const parties = translateOutgoing(
+      edits,
+      message,
+      asRouted(trunk, request),
+      routedHost(request, message),
+    );
     const isFirstCopy = challenges.length === 0 && message.toTag === undefined;
     if (edits.isEmpty && !hasSettings(trunk)) return undefined;
     if (isFirstCopy && !edits.isEmpty) this.#events.trunkUsed(trunk.name, 'numbersOut');
@@ -117,6 +122,10 @@ type Names = Pick<SenderValues, 'from' | 'to'>;
 
 export function channelIfConverted(trunk: Trunk | undefined, direction: TrunkDirection): string {
   return trunk?.numbers === undefined ? '' : channelOf(trunk.name, direction);
+}
+
+function asRouted(trunk: Trunk, { route }: SipRequest): RoutedTrunk {
+  return route === undefined ? trunk : { ...trunk, serverCountry: route.country };
 }
 
 /** Returns the host that a server has written into the Request-URI, if a route has replaced it in a copy. */

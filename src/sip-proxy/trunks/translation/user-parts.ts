@@ -22,7 +22,7 @@ export const noName: Name = { user: '', host: '' };
 
 const beforeUri = String.raw`(?:(?:"(?:[^"\\]|\\.)*"|[^"<])*<)?\s*`;
 const userPattern = new RegExp(
-  String.raw`^(${beforeUri}(?:sips?:(?=[^>\s]*@)|(tel:)))([\w+%().*-]{1,40}(?:;phone-context=[\w+%.-]{1,64})?)(?=[;@>\s]|$)`,
+  String.raw`^(${beforeUri}(?:sips?:(?=[^>\s]*@)|(tel:)))([\w+%().*'#!~&$-]{1,128}(?:;phone-context=[\w+%.-]{1,64})?)(?=[;@>\s]|$)`,
   'isu',
 );
 const hostPattern = new RegExp(
