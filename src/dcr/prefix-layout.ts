@@ -20,6 +20,9 @@ const otherTitle =
 const rangeTitles = [/^(?:from|start|first|begin|von)$/iu, /^(?:to|end|last|bis)$/iu];
 const rangeNouns =
   /number|prefix|range|block|(?:tele)?phone|did|ddi|e\.?164|\b(?:no|of|in)\b|\W/giu;
+const plus = /^\W*\+/u;
+const fullNumber = /^\W*\+|(?:\d\D*){9}/u;
+const dateOrTime = /\d:\d\d|^(?:\d{4}([-./])\d\d?\1\d\d?|\d\d?([-./])\d\d?\2\d\d(?:\d\d)?)$/u;
 
 /** Finds the columns by their titles, or else takes the first two. Titles and other text above the table are skipped. */
 export function layoutOf(head: readonly TextRecord[], pools: ReadonlySet<string>): Layout {
@@ -60,12 +63,8 @@ function numberColumns(
     !holds(at, /^\W*\+|\d{10}/u);
   const numeric = [...titles.keys()].filter((at) => holds(at, /^[^a-z]*\d/iu) && !isOther(at));
   const named = numeric.filter((at) => numberTitle.test(title(at)));
-  const [first, last] = rangeTitles.map((it) =>
-    numeric.find((at) => it.test(title(at).replaceAll(rangeNouns, ''))),
-  );
-  const isRange = first !== undefined && last !== undefined;
-  if (isRange && (usual === first || usual === last || !named.includes(usual)))
-    return { prefix: first, last };
+  const range = rangeColumns({ holds, title, numeric, named }, usual);
+  if (range !== undefined) return range;
   if (/prefix/iu.test(title(usual))) return { prefix: usual };
   const prefix = numeric.includes(usual) ? usual : (named[0] ?? usual);
   const rival = numeric.find((at) => at !== prefix && (named.includes(at) || holds(at, /^\+/u)));
@@ -75,5 +74,34 @@ function numberColumns(
       ? 'its title suggests other numbers'
       : `${shown(title(rival))} may have the called numbers`;
   const warning = `the prefixes are read from the column ${shown(title(prefix))}, but ${cause}; give the right column the title "prefix"`;
+  return { prefix, warning };
+}
+
+/** What is known about the columns. `numeric` lists those with numbers, and `named` those whose title says so too. */
+interface Columns {
+  readonly holds: (at: number, text: RegExp) => boolean;
+  readonly title: (at: number) => string;
+  readonly numeric: readonly number[];
+  readonly named: readonly number[];
+}
+
+/** Decides whether columns such as "From" and "To" hold a range of numbers, or the dates or times of a row. */
+function rangeColumns(
+  { holds, title, numeric, named }: Columns,
+  usual: number,
+): Omit<Layout, 'pool' | 'headerLine'> | undefined {
+  const [first, last] = rangeTitles.map((it) =>
+    numeric.find((at) => it.test(title(at).replaceAll(rangeNouns, ''))),
+  );
+  if (first === undefined || last === undefined) return undefined;
+  const others = numeric.filter((at) => at !== first && at !== last);
+  const withPlus = others.find((at) => holds(at, plus) && !holds(first, plus));
+  const range =
+    withPlus === undefined && !holds(first, dateOrTime) ? { prefix: first, last } : undefined;
+  if (others.includes(usual))
+    return !named.includes(usual) && holds(first, fullNumber) ? range : undefined;
+  const prefix = withPlus ?? others[0];
+  if (range !== undefined || prefix === undefined) return range;
+  const warning = `the prefixes are read from the column ${shown(title(prefix))}, and ${shown(title(first))} and ${shown(title(last))} are ignored; give the right column the title "prefix"`;
   return { prefix, warning };
 }
