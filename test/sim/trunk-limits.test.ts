@@ -353,4 +353,29 @@ describe('the limits of a trunk', () => {
     assert.match(await explain('sip:1@example.com', hosts[0]!, 5060), /acme: 2 of 3.*goes to s/su);
     assert.deepEqual(tally(rig.place('incoming', 2)), { 200: 1, 486: 1 });
   });
+
+  it('make explain name the next trunk of a route when the first one is full', async () => {
+    const trunks = [
+      { name: 'acme', sources: hosts, gateways: hosts, limits: { callsMax: 1 } },
+      { name: 'globex', sources: ['203.0.113.9'], gateways: ['gw.globex.example'] },
+    ];
+    const outbound = [{ trunks: ['acme', 'globex'] }];
+    const rig = new Trunked(undefined, {
+      config: () => ({ health: { probeUp: true }, trunks, outbound }),
+    });
+    const { core } = rig.site.cluster.running.find(({ name }) => name === rig.coordinator)!;
+    const explain = async (): Promise<string> => {
+      const { sip: options, surroundings } = core.explainable()!;
+      const saved = { bytes: invite('tel:+442079460123', '10.0.2.1:5080') } as SavedRequest;
+      const scene = { options, surroundings, stampKeys: [] };
+      const source = { address: '10.0.2.1', port: 5080 };
+      return explainedText((await explainSip(saved, source, scene)) as Explanation);
+    };
+    assert.match(await explain(), /trunk acme, first to .*203\.0\.113.*\(acme, then globex\)/u);
+    rig.place('outgoing', 1);
+    assert.match(
+      await explain(),
+      /trunk globex, first to the gateway gw\.globex\.example, by the route/u,
+    );
+  });
 });

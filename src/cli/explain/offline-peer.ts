@@ -87,6 +87,8 @@ export async function createOfflinePeer(
     },
     sip: {
       isApplication: () => true,
+      // The timer of a trunk's registration starts with a lookup. It never completes, so no REGISTER is sent.
+      resolve: ignore,
       load: { isOverloaded: false, isCongested: false, waitMs: 0, isStale: () => false },
       stalls: { isResuming: () => false },
     },

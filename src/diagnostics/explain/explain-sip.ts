@@ -14,7 +14,9 @@ import { noEvents } from '../../sip-proxy/events.ts';
 import { Pipeline } from '../../sip-proxy/pipeline.ts';
 import type { PipelineOptions, StageServices } from '../../sip-proxy/ports.ts';
 import { recognise } from '../../sip-proxy/recognise.ts';
+import type { TrunkRoute } from '../../sip-proxy/request.ts';
 import { applicationOf } from '../../sip-proxy/sender.ts';
+import { routeOf } from '../../sip-proxy/trunks/outbound-routes.ts';
 import type { Stamper } from '../../routing/stamp.ts';
 import { readReturnPath } from '../../sip-proxy/rewrite/return-path.ts';
 import {
@@ -23,7 +25,6 @@ import {
   ReadOnlyMemory,
   readOnlyWindows,
 } from './read-only-overlays.ts';
-import type { SipRequest, TrunkRoute } from '../../sip-proxy/request.ts';
 import {
   dryAdmission,
   explainedAccount,
@@ -137,8 +138,9 @@ async function run(
   const keys = new TracedKeys(options.keys());
   const { memory, callCounts, callsAtServers, bans, flowRegistry, trunkAdmission } = options;
   let overloaded: string | undefined;
-  let route: TrunkRoute | undefined;
-  const seeRoute = (request: SipRequest): void => void (route = request.route);
+  // A call moves on in its route if a trunk is full or unusable.
+  const fullTrunks = new Set<string>();
+  let usedTrunk = '';
   const { engines } = surroundings;
   const media =
     engines &&
@@ -151,7 +153,7 @@ async function run(
     });
   const dryOptions: PipelineOptions = {
     ...options,
-    events: { ...noEvents, sent: seeRoute, rejected: seeRoute },
+    events: { ...noEvents, trunkUsed: (name) => void (usedTrunk = name) },
     schedule: () => () => undefined,
     media,
     ports,
@@ -165,10 +167,24 @@ async function run(
   const services = {
     bans,
     flowRegistry,
-    trunkAdmission: trunkAdmission && dryAdmission(trunkAdmission),
+    trunkAdmission: trunkAdmission && dryAdmission(trunkAdmission, (name) => fullTrunks.add(name)),
   };
-  new Pipeline(dryOptions, services).receive(message.bytes, arrival);
+  const pipeline = new Pipeline(dryOptions, services);
+  pipeline.receive(message.bytes, arrival);
   await ports.settle();
+  const route = routeOf(
+    {
+      message,
+      arrival,
+      recognised: recognise(message, options.names, options.stamper),
+      sender: applicationOf(message, arrival, options.view()),
+      trunk: undefined,
+      emergencyNumbers: pipeline.emergencyNumbers,
+      editors: [],
+      attempt: '',
+    },
+    { ...dryOptions, keys: () => new TracedKeys(options.keys()) },
+  );
   const [cause = 'unfinished'] = counters.entries().get('sip_drops')?.keys() ?? [];
   const isQueued = counters.get('sip_admission_queue', 'waited') > 0;
   const outcome = ports.outcome ?? { kind: 'drop', cause: isQueued ? 'queued' : cause };
@@ -177,9 +193,16 @@ async function run(
     ...traced,
     outcome: widenRoundRobin(traced, options.view()),
     overloaded,
-    route,
+    route: route && reached(route, usedTrunk, fullTrunks),
     anchoring: media?.seen && { media: media.seen },
   };
+}
+
+/** Advances a route to the first trunk with room, starting at the one that was used last, or else to its last trunk. */
+function reached(route: TrunkRoute, used: string, full: ReadonlySet<string>): TrunkRoute {
+  const { trunks } = route;
+  const at = trunks.findIndex((name, index) => index >= trunks.indexOf(used) && !full.has(name));
+  return { ...route, at: at < 0 ? trunks.length - 1 : at };
 }
 
 function isRemembered({ outcome }: TracedRun): boolean {

@@ -105,7 +105,10 @@ function titleOf(field: string): string {
 }
 
 /** Returns an admission that records nothing. It ignores `callsPerSecond`, whose verdict changes within a second. */
-export function dryAdmission(real: TrunkAdmission): TrunkAdmission {
+export function dryAdmission(
+  real: TrunkAdmission,
+  rejected: (trunk: string) => void,
+): TrunkAdmission {
   return {
     usageOf: (trunk, direction) => real.usageOf(trunk, direction),
     renew: () => undefined,
@@ -113,7 +116,9 @@ export function dryAdmission(real: TrunkAdmission): TrunkAdmission {
       const { calls, callsMax = Infinity } = real.usageOf(trunk, direction);
       const total = calls + real.usageOf(trunk, otherDirection[direction]).calls;
       const isFull = calls >= callsMax || total >= (trunk.limits?.total?.callsMax ?? Infinity);
-      done(isFull && !isEmergency ? 'callsMax' : undefined);
+      if (!isFull || isEmergency) return done(undefined);
+      rejected(trunk.name);
+      done('callsMax');
     },
   };
 }

@@ -41,13 +41,13 @@ function routeText(explained: Explained): string {
   return `${what}. The peer would first query ${asks.join(' and ')}, whose reply could change this result.`;
 }
 
-/** Describes an outcome as the predicate of a sentence whose subject is the request. */
 function trunkRouteText({ route }: Extract<Outcome, { kind: 'outside' }>): string {
   return route === undefined
     ? ''
     : `, by the route for ${route.reason} (${route.trunks.join(', then ')})`;
 }
 
+/** Describes an outcome as the predicate of a sentence whose subject is the request. */
 export function fateOf(outcome: Outcome): string {
   switch (outcome.kind) {
     case 'instance':

@@ -107,6 +107,54 @@ describe('sailring explain with a configuration file', () => {
   });
 });
 
+describe('sailring explain for an outgoing call', () => {
+  async function explained(t: TestContext, number: string, ...lines: string[]): Promise<string> {
+    const file = configFile(t);
+    const site = [
+      'name: peer-1',
+      'sip: { listeners: [{ transport: udp, address: 127.0.0.1 }], internal: { address: 127.0.0.1, port: 5070 } }',
+      'instances: { list: [{ name: agent-1, sip: "127.0.0.21:5060" }] }',
+      'outbound: [{ trunks: [acme] }]',
+    ];
+    writeFileSync(file, [...site, ...lines].join('\n'));
+    const call = request({ uri: `sip:${number}@127.0.0.1:5070` }).toString();
+    const args = ['explain', '-c', file, '--from', '127.0.0.21:5060'];
+    const { exitCode, out, err } = await run(args, call);
+    assert.deepEqual([exitCode, err], [0, '']);
+    return out;
+  }
+  const acme = (gateway: string, more = ''): string =>
+    `trunks: [{ name: acme, sources: [127.0.1.0/24], gateways: ["${gateway}"], numbers: { country: GB, format: national }, ${more} }]`;
+
+  for (const gateway of ['127.0.1.1:5060', 'gateway.invalid:5060'])
+    for (const [number, reason] of [
+      ['+442079460123', 'all other numbers'],
+      ['999', 'emergency calls'],
+    ] as const)
+      it(`prints the route for ${number} through ${gateway}`, async (t) => {
+        const out = await explained(t, number, acme(gateway));
+        const sentence = `goes through the trunk acme, first to the gateway ${gateway}, by the route for ${reason} (acme).`;
+        assert.ok(out.includes(sentence), out);
+        if (number !== '999')
+          assert.match(out, /^number +Request-URI .* becomes sip:02079460123@/mu);
+      });
+
+  const account = 'domain: acme.invalid, credentials: { user: me, password: secret }, register: {}';
+  for (const [feature, ...lines] of [
+    ['a registration', acme('127.0.1.1:5060', account)],
+    ['a registration at a name', acme('gateway.invalid', account)],
+    ['probes', acme('127.0.1.1:5060', 'probeIntervalMs: 1000')],
+    [
+      'media',
+      acme('127.0.1.1:5060'),
+      'media: { engines: [{ name: rtp-1, address: "127.0.0.41:2223" }] }',
+    ],
+  ])
+    it(`works offline with ${feature}`, async (t) => {
+      assert.match(await explained(t, '+442079460123', ...lines), /through the trunk acme/u);
+    });
+});
+
 describe('sailring locate with a configuration file', () => {
   it('tells digest, owner and successors', async (t) => {
     const { exitCode, out } = await run(['locate', '42', '-c', configFile(t), ...three]);
