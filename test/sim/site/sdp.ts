@@ -10,7 +10,9 @@ export function sdpAt(endpoint: string, protocol = 'RTP/AVP', version = 1): stri
     `c=IN IP4 ${address}`,
     't=0 0',
   ];
-  const keys = protocol.includes('TLS') ? ['a=fingerprint:sha-256 00', 'a=ice-ufrag:0000', 'a=rtcp-mux'] : [];
+  const keys = protocol.includes('TLS')
+    ? ['a=fingerprint:sha-256 00', 'a=ice-ufrag:0000', 'a=rtcp-mux']
+    : [];
   return [...session, `m=audio ${port} ${protocol} 0`, ...keys, ''].join('\r\n');
 }
 

@@ -185,7 +185,13 @@ function mediaEngine(): WaitingPeer {
   const sessions = {
     relay: (_offer, _attempts, done) => rig.wait(() => done(relayed)),
   } as Partial<Sessions> as Sessions;
-  const parts = { options, engines, sessions, releases: { release: ignore }, log: { warn: ignore } };
+  const parts = {
+    options,
+    engines,
+    sessions,
+    releases: { release: ignore },
+    log: { warn: ignore },
+  };
   options.media = new Anchoring(parts as unknown as AnchoringParts, pipeline.waiting);
   pipeline.reload();
   rig.inviteOptions = { extra: ['Content-Type: application/sdp'], body: sdp };
