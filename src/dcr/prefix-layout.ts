@@ -95,7 +95,7 @@ function rangeColumns(
   );
   if (first === undefined || last === undefined) return undefined;
   const others = numeric.filter((at) => at !== first && at !== last);
-  const withPlus = others.find((at) => holds(at, plus) && !holds(first, plus));
+  const withPlus = others.find((at) => holds(at, plus) && !holds(first, fullNumber));
   const range =
     withPlus === undefined && !holds(first, dateOrTime) ? { prefix: first, last } : undefined;
   if (others.includes(usual))

@@ -114,6 +114,7 @@ describe('the columns of a prefix table', () => {
     ['Start,End,Destination,Pool\n09:00,17:00,4420,a', '4420'],
     ['Pool,Destination,From,To\na,4420,2026-01-01,2026-12-31', '4420'],
     ['Main line,From,To,Pool\n+33,+4420,+4421,a', '4420 4421'],
+    ['From,To,Forward,Pool\n442079460100,442079460199,+442079460000,a', '4420794601'],
     ['From,To,Channels,Pool\n+4420,+4421,30,a', '4420 4421'],
     ['From,To,Pool\nanyone,4420,a', '4420'],
     ['Customer number,Phone number,Pool\n10045,+4420,a', '4420'],

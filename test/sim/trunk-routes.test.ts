@@ -274,6 +274,18 @@ it('a CANCEL ends a routed call at any moment, through any peer', () => {
   assert.deepEqual(rig.outgoingCalls, [0, 0]);
 });
 
+it('a CANCEL ends a routed call just after the death of the registering peer', () => {
+  const rig = new TwoCarriers();
+  for (const gateway of rig.gateways) gateway.behaviour = () => ({});
+  const calls = Array.from({ length: 9 }, () => rig.dial(london));
+  rig.site.killPeer(rig.registrant, 'host');
+  rig.run(500);
+  for (const call of calls) call.cancel();
+  rig.run(40_000);
+  const states = rig.gateways.flatMap(({ received }) => received.map(({ state }) => state));
+  assert.deepEqual(states, Array(9).fill('ended'));
+});
+
 it('with calledNumber, the ACK of a failure has the Request-URI of its INVITE', () => {
   const rig = new TrunkSite({ trunk: { ...registering, calledNumber: 'to' } });
   for (const server of rig.servers) server.behaviour = () => ({ rejection: 486 });

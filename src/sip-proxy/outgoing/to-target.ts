@@ -184,8 +184,13 @@ function hopTo(
  * takes the same ways, and those candidates ignore it.
  */
 function sendEverywhere(request: SipRequest, hops: readonly Hop[], options: PipelineOptions): void {
+  const { self } = options.names;
   const byTcp = hops.flatMap((hop) => overTcp(hop, options.names) ?? []);
-  for (const hop of [...hops, ...byTcp].flatMap((it) => withAnyAnswer(request, it))) {
+  // The peer with the registration may be the dead one, and another trunk's 481 stops the server's retransmissions.
+  const direct = hops
+    .filter(({ target }) => (target.sendingPeer ?? self) !== self)
+    .map((hop) => ({ ...hop, target: { ...hop.target, sendingPeer: self } }));
+  for (const hop of [...hops, ...byTcp, ...direct].flatMap((it) => withAnyAnswer(request, it))) {
     reportSent(request, hop, options);
     options.ports.send(hop.target, writeFor(hop, request, options), () => undefined);
   }
