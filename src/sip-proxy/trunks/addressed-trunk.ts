@@ -7,14 +7,23 @@ import {
   type SipMessage,
 } from '../../sip/index.ts';
 import { unverifiedTrunkIn } from '../flows/far-end.ts';
-import type { Trunk } from './trunks.ts';
+
+/** The settings of a trunk by which a carrier may name it. */
+interface Addressable {
+  readonly name: string;
+  readonly advertise?: string | undefined;
+  readonly register?: { readonly user: string; readonly contactUser: string } | undefined;
+}
 
 /**
  * Selects one of the trunks that share the source of a request. Its top Route or its Request-URI may have the name that a
  * trunk advertises. An account at a provider is named by its registered Contact or else by To, and during a call by our
  * Record-Route. All these values come from the carrier, which may speak for each of these trunks anyway.
  */
-export function addressedTrunk(trunks: readonly Trunk[], request: SipMessage): Trunk | undefined {
+export function addressedTrunk<Trunk extends Addressable>(
+  trunks: readonly Trunk[],
+  request: SipMessage,
+): Trunk | undefined {
   const route = request.first(HeaderId.route);
   const target = readUri(request.requestUri);
   const hosts = [readRouteUri(route), target].map((uri) => hostOf(uri?.hostPort));

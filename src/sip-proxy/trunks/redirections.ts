@@ -10,7 +10,7 @@ import {
 import type { Arrival } from '../arrival.ts';
 import { withUri } from '../flows/registered-contact.ts';
 import type { SipResponse } from '../stage.ts';
-import { edited } from './translation/translation.ts';
+import { edited } from './translation/edited.ts';
 import type { Trunks } from './trunks.ts';
 
 /*

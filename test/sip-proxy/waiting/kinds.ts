@@ -189,6 +189,7 @@ function mediaEngine(): WaitingPeer {
     options,
     engines,
     sessions,
+    changes: { of: ignore },
     releases: { release: ignore },
     log: { warn: ignore },
   };

@@ -6,6 +6,7 @@ import { withMessage, type SipRequest } from '../../request.ts';
 import type { SipStage } from '../../stage.ts';
 import { advertising } from '../advertised-names.ts';
 import { contactAddress, restoreTarget } from './advertised-contact.ts';
+import { edited } from './edited.ts';
 import { convertFields } from './numbers.ts';
 import { translateIncoming } from './parties.ts';
 import { restoreReference } from './sequences.ts';
@@ -19,7 +20,6 @@ import {
 import {
   channelIfConverted,
   fromCarrier,
-  edited,
   noSenderValues,
   Translation,
   withSenderValues,

@@ -6,6 +6,7 @@ import type { OutsideReceiver, RequestTranslation, SipRequest } from '../../requ
 import type { Trunk } from '../trunks.ts';
 import { withCredentials } from '../account/challenges.ts';
 import { advertiseContact, contactAddress, restoreTarget } from './advertised-contact.ts';
+import { edited } from './edited.ts';
 import { convertFields, type RoutedTrunk } from './numbers.ts';
 import { swapParty, translateOutgoing, type Party } from './parties.ts';
 import {
@@ -181,12 +182,6 @@ export function withSenderValues(message: SipMessage, values: SenderValues): Sip
   rename(edits, message, rangeOf(message, HeaderId.to), values.to);
   advertiseContact(edits, message, values.contact);
   return edited(message, edits);
-}
-
-/** Applies edits, unless they would take the message beyond the parser's limits. */
-export function edited(message: SipMessage, edits: Edits): SipMessage {
-  const parsed = edits.isEmpty ? undefined : parseSipMessage(edits.toBuffer());
-  return parsed?.ok === true ? parsed.message : message;
 }
 
 function isTranslated(
