@@ -68,6 +68,7 @@ function readDashed(text: string, digits: string | undefined): Cell | undefined 
 
 /** The end of a range replaces at most the last group of digits with a higher value, which `202-555-7150` does not. */
 function resemblesRange(left: string, first: string, last: string): boolean {
+  if (/[- ]0+$/u.test(left) && /^\d?9+$/u.test(last)) return true;
   const replaced =
     last.length === first.length ? first : left.split(/\D/u).at(-1)!.slice(-last.length);
   if (replaced.length !== last.length || replaced >= last) return false;
@@ -100,7 +101,9 @@ export function readRange(from: string, to: string): Cell {
     hasPlus(to) && (typed.startsWith('+') || end.length >= first.length)
       ? end
       : first.slice(0, -typed.length) + typed;
-  if (last.length !== first.length || last < first)
+  // In `12345-0 to 99`, the extensions differ in length, and the end must not replace a digit of the main number.
+  const hasLongerEnd = /[\p{Pd} ]\d$/u.test(from) && /^\d{2,4}$/u.test(typed);
+  if (last.length !== first.length || last < first || hasLongerEnd)
     return `${shown(from)} to ${shown(to)} is not a range; write the lower number first, and both with the same number of digits`;
   const cover = (prefix: string): string[] => {
     const [low, high] = [prefix.padEnd(first.length, '0'), prefix.padEnd(first.length, '9')];

@@ -67,7 +67,9 @@ function numberColumns(
   if (range !== undefined) return range;
   if (/prefix/iu.test(title(usual))) return { prefix: usual };
   const prefix = numeric.includes(usual) ? usual : (named[0] ?? usual);
-  const rival = numeric.find((at) => at !== prefix && (named.includes(at) || holds(at, /^\+/u)));
+  const rival = numeric.find(
+    (at) => at !== prefix && (named.includes(at) || holds(at, /^\+|^\d{10,15}$/u)),
+  );
   if (rival === undefined && !isOther(prefix)) return { prefix };
   const cause =
     rival === undefined

@@ -52,6 +52,7 @@ describe('a cell of a prefix table', () => {
     ['+442079460100-199, +4421', '4420794601 4421'],
     ['+49 30 1234500-599', '49301234500599', /^n\.csv:1:1: warning: .*one number.*"to"/],
     ['020 7946 0105-120', '02079460105120', /warning: .*one number/],
+    ['+49 30 123456 0-99', '4930123456099', /warning: .*one number/],
     ['4420-4423', '44204423', /warning: .*one number/],
     ['+44 20\n7946 0150', '442079460150', /warning: .*one number.*own row/],
   ] as const)
@@ -61,6 +62,7 @@ describe('a cell of a prefix table', () => {
     ['+44 20 7946 0199-100', /is not a range/],
     ['+4420 to +44211', /is not a range/],
     ['+442079460100 to +33', /is not a range/],
+    ['+49 30 12345-0 to 99', /is not a range/],
     ['+44X0', /wildcard/],
     ['*', /wildcard/],
     ['1XX', /extensions/],
@@ -165,4 +167,9 @@ describe('a national number in a prefix table', () => {
     const text = Array.from({ length: 50 }, (_, at) => `0207946${at},a`).join('\n');
     assert.equal(messages(text, 'GB').split('\n').length, dcrLimits.prefixWarningsMax);
   });
+});
+
+it('warns of a second column with full numbers, whatever its title', () => {
+  assert.match(messages('Customer number,Line,Pool\n1234567890,442079460150,a'), /"Line" may have/);
+  assert.match(messages('Low,High,Pool\n442079460100,442079460199,a'), /"Low" may have/);
 });

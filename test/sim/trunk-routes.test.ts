@@ -79,7 +79,8 @@ describe("a server's call to the peer's address", () => {
   const fates = {
     ...{
       [london]: 'acme',
-      '02079460123': 'acme',
+      '011442079460123': 'acme',
+      '7735550123': 'globex',
       '442079460123': 'acme',
       '+12025550123': 'globex',
     },
@@ -142,6 +143,36 @@ describe("a server's call to the peer's address", () => {
     rig.run(1_000);
     assert.equal(uriOf(rig.atGlobex[0]!.first('to')), 'sip:2025550123@globex.example');
   });
+});
+
+for (const [prefix, sent] of [
+  ['9', '9911'],
+  ['1', '911'],
+  ['011', '911'],
+])
+  it(`911 becomes ${sent} on an American trunk with the prefix ${prefix}`, () => {
+    const rig = new TwoCarriers({}, { numbers: { country: 'US', format: 'national', prefix } });
+    rig.dial('911');
+    assert.equal(rig.atGlobex[0]!.uri, `sip:${sent}@globex.example`);
+  });
+
+it("a transfer's target is converted only if the carrier is to call it", () => {
+  const rig = new TwoCarriers();
+  const [dialog] = rig.dial('+12025550123').dialogs.values();
+  const targets = [rig.servers[0]!.proxy, 'globex.example', 'meet.example'].map((host) => {
+    rig.send(dialog!, 'REFER', [`Refer-To: <sip:+12025550199@${host}>`]);
+    return uriOf(rig.atGlobex.at(-1)!.first('refer-to'));
+  });
+  const national = 'sip:2025550199@globex.example';
+  assert.deepEqual(targets, [national, national, 'sip:+12025550199@meet.example']);
+});
+
+it('a redirected call to an address of two accounts keeps the account that its To names', () => {
+  const rig = new TwoCarriers({ sources: ['203.0.113.0/24', '198.51.100.9'] });
+  const to = `sip:${london}@globex.trunk.invalid`;
+  rig.servers[0]!.call('sip:+12025550123@198.51.100.9', undefined, { to });
+  rig.run(1_000);
+  assert.equal(uriOf(rig.atGlobex[0]!.first('to')), 'sip:011442079460123@globex.example');
 });
 
 it('no route takes a call to another server, or a call from outside', () => {
@@ -214,6 +245,36 @@ describe('a call goes to the second trunk, in its form and on its channel', () =
     assert.deepEqual([rig.fateOf(call), rig.outgoingCalls], ['acme', [1, 0]]);
     rig.send([...call.dialogs.values()][0]!, 'BYE');
     assert.deepEqual(rig.outgoingCalls, [0, 0]);
+  });
+
+  it('unless that is full and the first one is only slow', () => {
+    const plain = { credentials: undefined, register: undefined, gateways: ['203.0.113.1'] };
+    const rig = new TwoCarriers(plain, { limits: { callsMax: 1 } });
+    rig.carrier.needsPassword = false;
+    rig.dial(london, 'globex.trunk.invalid');
+    rig.gateways[0]!.behaviour = () => ({ omitsTrying: true, delayMs: 2_500, ringMs: 1_000 });
+    assert.deepEqual([rig.dial(london).status, rig.outgoingCalls], [200, [1, 1]]);
+  });
+
+  it("and gets 408 if that is silent, because the first one has stopped the server's timer", () => {
+    const rig = new TwoCarriers();
+    faults['responds 503']!(rig);
+    rig.globex.admits = () => false;
+    const calls = [rig.dial(london), rig.dial('999')];
+    rig.run(30_000);
+    assert.deepEqual(
+      [calls.map((it) => it.status), rig.outgoingCalls],
+      [
+        [408, 408],
+        [0, 0],
+      ],
+    );
+  });
+
+  it("if that is the fallback of its route's trunk", () => {
+    const rig = new TwoCarriers({ fallback: ['globex'] }, {}, { outbound: [{ trunks: ['acme'] }] });
+    faults['responds 503']!(rig);
+    for (const user of [london, '999']) assert.equal(rig.fateOf(rig.dial(user)), 'globex');
   });
 
   it("but not beyond that trunk's limit", () => {

@@ -3,6 +3,7 @@ import type { Arrival } from '../../sip-proxy/arrival.ts';
 import type { PipelineOptions, StageServices } from '../../sip-proxy/ports.ts';
 import { dialledTrunk, type Dialling } from '../../sip-proxy/trunks/dialled-trunk.ts';
 import { orderGateways } from '../../sip-proxy/trunks/gateway-order.ts';
+import { carrierDomain } from '../../sip-proxy/trunks/gateways.ts';
 import { trunkOfNewCall } from '../../sip-proxy/trunks/limits/limit-stage.ts';
 import { otherDirection, type TrunkAdmission } from '../../sip-proxy/trunks/limits/settings.ts';
 import { messageOf } from '../../sip-proxy/transactions/transaction.ts';
@@ -11,7 +12,9 @@ import {
   translateIncoming,
   translateOutgoing,
 } from '../../sip-proxy/trunks/translation/parties.ts';
-import type { GatewayHealth, Trunks } from '../../sip-proxy/trunks/trunks.ts';
+import { asRouted } from '../../sip-proxy/trunks/translation/translation.ts';
+import { hostIn, setPart } from '../../sip-proxy/trunks/translation/user-parts.ts';
+import type { GatewayHealth, Trunk, Trunks } from '../../sip-proxy/trunks/trunks.ts';
 import type { Explanation, Outcome } from './explanation.ts';
 
 /** Returns the member of an explanation's source that names its trunk. */
@@ -86,9 +89,7 @@ export function explainedAccount(
     sender === undefined ? trunks?.from(arrival, message) : trunks?.named(dialledTrunk(request));
   if (trunk === undefined || message.toTag !== undefined) return {};
   const { registration } = accounts?.statusOf(trunk) ?? {};
-  const edits = new Edits(message);
-  (sender === undefined ? translateIncoming : translateOutgoing)(edits, message, trunk);
-  const converted = messageOf(edits.toBuffer());
+  const converted = translated(request, trunk);
   const valueOf = (each: SipMessage, field: string): string =>
     field === 'Request-URI' ? each.requestUri : each.headers(field).join(', ');
   const numbers = ['Request-URI', 'From', 'To', ...Object.keys(partyFields).map(titleOf)]
@@ -98,6 +99,16 @@ export function explainedAccount(
     ...(registration && { trunkRegistration: registration }),
     ...(numbers.length > 0 && { numbers }),
   };
+}
+
+function translated(request: Dialling, trunk: Trunk): SipMessage {
+  const { message, sender, route } = request;
+  const edits = new Edits(message);
+  const routedHost = route && hostIn(message, message.uriStart, message.uriEnd);
+  setPart(edits, routedHost, carrierDomain(trunk));
+  if (sender === undefined) translateIncoming(edits, message, trunk);
+  else translateOutgoing(edits, message, asRouted(trunk, request), routedHost?.text);
+  return messageOf(edits.toBuffer());
 }
 
 function titleOf(field: string): string {

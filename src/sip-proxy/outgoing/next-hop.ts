@@ -13,7 +13,7 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { isForSips } from '../rewrite/route-uri.ts';
 import type { SipDestination, SipTarget } from '../sip-target.ts';
-import { dialledTrunk } from '../trunks/dialled-trunk.ts';
+import { dialledTrunk, trunkInTo } from '../trunks/dialled-trunk.ts';
 import { orderGateways } from '../trunks/gateway-order.ts';
 import { onTrunk, resolveGateways, withTrunksOfAddresses } from '../trunks/gateways.ts';
 import { isRedirected } from '../trunks/redirections.ts';
@@ -58,7 +58,7 @@ export function findTargets(
   const farEnd = farEndOf(request, stamper);
   ports.resolve(destination, callId, (resolved) => {
     const targets = farEnd === undefined ? resolved : dialogTargets(farEnd, destination, resolved);
-    found(withTrunksOfAddresses(targets, trunks, names));
+    found(withTrunksOfAddresses(targets, trunks, names, trunkInTo(request)));
   });
   return true;
 }

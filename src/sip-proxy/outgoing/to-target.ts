@@ -84,6 +84,17 @@ interface RouteProgress {
   readonly outgoing: Outgoing;
   /** The furthest position in its route that the request has reached. The running attempt may be at an earlier trunk. */
   trunkAt: number;
+  /** The last target, if it was left for its silence. */
+  silent?: Destination | undefined;
+}
+
+/** Ends a request that no further trunk accepts. A silent target may only be slow, so the request keeps waiting for it. */
+function giveUp(
+  request: SipRequest,
+  rejection: Rejection,
+  { outgoing, silent }: RouteProgress,
+): void {
+  if (!outgoing.table.resume(request, silent)) outgoing.reject(request, rejection);
 }
 
 /** @param isDue whether the request is still to be sent when its targets are known */
@@ -91,7 +102,7 @@ function resolveAndSend(request: SipRequest, progress: RouteProgress, isDue: () 
   const { options, outgoing } = progress;
   const { message } = request;
   const fail = (rejection: Rejection): void => {
-    if (!tryNextTrunk(request, progress)) outgoing.reject(request, rejection);
+    if (!tryNextTrunk(request, progress)) giveUp(request, rejection, progress);
   };
   progress.trunkAt = request.route?.at ?? 0;
   const unusable = trunkRejection(request, options.trunks);
@@ -142,7 +153,7 @@ function tryNextTrunk(request: SipRequest, progress: RouteProgress): boolean {
   };
   outgoing.admit(next, (admitted) => {
     if (!isDue()) return;
-    if ('status' in admitted) return outgoing.reject(request, admitted);
+    if ('status' in admitted) return giveUp(request, admitted, progress);
     options.counters.count('sip_outgoing', 'next-trunk');
     options.events.trunkUsed(dialledTrunk(admitted) ?? '', 'requestsOut');
     resolveAndSend(admitted, progress, isDue);
@@ -353,6 +364,7 @@ class TargetDestination implements Destination {
   }
 
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
+    this.#plan.progress.silent = cause === 'silence' ? this : undefined;
     if (this.#isLoggingIn && rejection !== undefined && isChallenge(rejection.status))
       return this.#answer(request, rejection);
     this.#recordFailure(cause, rejection);

@@ -171,6 +171,17 @@ export class TransactionTable {
     }
   }
 
+  /** Makes a silent attempt the running one again, without a further failover. Returns false if it has responded since. */
+  resume(request: SipRequest, destination: Destination | undefined): boolean {
+    const transaction = this.#of(request, nameOf(request.message));
+    const attempt = transaction?.attempts.find((it) => it.destination === destination);
+    if (transaction === undefined || attempt?.hasResponded !== false) return false;
+    transaction.running = attempt;
+    this.#startTimers(transaction);
+    transaction.failOverAt = Infinity;
+    return true;
+  }
+
   /**
    * Handles a retransmission, a CANCEL or the ACK of a failure response, if the table has its transaction.
    * @returns the request if it is still to be routed, with the context of its transaction if there is one
@@ -379,9 +390,9 @@ export class TransactionTable {
     transaction.failOverAt = nowMs + silenceMs;
     transaction.endAt = nowMs + timeoutMs;
     // A provisional response of an earlier attempt has stopped the sender's Timer B, so the peer must end a silent one.
-    const isTimed = transaction.timeoutText !== '' && progressMs < Infinity;
+    const isTimed = transaction.timeoutText !== '';
     const waitMs = progressMs + (silenceMs < Infinity ? silenceMs : 0);
-    transaction.progressAt = isTimed ? nowMs + Math.min(waitMs, timeoutMs) : Infinity;
+    transaction.progressAt = isTimed ? nowMs + Math.min(waitMs, timeoutMs - t2Ms) : Infinity;
     this.#schedule(transaction);
   }
 
@@ -531,7 +542,8 @@ export class TransactionTable {
     if (response.status === 100 && hasResponded) return;
     transaction.running.hasProgressed = response.status > 100;
     transaction.progressAt = Infinity;
-    if (destination.progressMs === Infinity) return;
+    const mayFailOver = transaction.isInvite && hasNextTarget(destination);
+    if (destination.progressMs === Infinity && !mayFailOver) return;
     if (transaction.timeoutText === '') {
       const timeout = buildResponse(response, noProgress);
       if (!this.#grow(transaction, timeout)) return;
@@ -569,7 +581,7 @@ export class TransactionTable {
     const request = transaction.request(this.#options);
     const hasMoved =
       wasMovedByOtherPeer(transaction) || running.destination.failOver(request, 'no-progress');
-    if (!hasMoved && isEmergencyCall(request)) return;
+    if (!hasMoved && running.destination.progressMs < Infinity && isEmergencyCall(request)) return;
     running.hasTimedOut = true;
     this.#own.cancel(transaction, running);
     this.#options.counters.count('sip_progress_timeouts', hasMoved ? 'failed-over' : 'rejected');

@@ -30,6 +30,11 @@ export function namedTrunk(request: Dialling): string | undefined {
   return (nameInRoute(request) ?? nameInRequestUri(request))?.toLowerCase();
 }
 
+/** The To of a call still names its trunk after a redirection has replaced the Request-URI (RFC 3261 section 8.1.3.4). */
+export function trunkInTo({ message }: Dialling): string | undefined {
+  return /@([\w-]+)\.trunk\.invalid/iu.exec(message.header('to') ?? '')?.[1]?.toLowerCase();
+}
+
 export function isTrunkHost(hostPort = ''): boolean {
   return trunkHost.test(hostPort);
 }

@@ -36,17 +36,22 @@ export function resolveGateways(
 /**
  * Assigns each target that was not selected by a trunk's name, such as the Contact of a carrier, to the trunk whose sources
  * contain its address. The request then gets that trunk's headers, listener and TLS settings.
+ *
+ * @param preferred the trunk to choose if several accounts have that address
  */
 export function withTrunksOfAddresses(
   targets: readonly SipTarget[],
   trunks: Trunks | undefined,
   names: SipNames,
+  preferred?: string,
 ): readonly SipTarget[] {
   if (trunks === undefined || trunks.all.length === 0) return targets;
   return targets.map((target) => {
     // The target of an in-dialog request already names the trunk of its call.
-    const [trunk, other] =
+    const candidates =
       target.trunk === undefined ? trunks.at(target.address) : [trunks.named(target.trunk)];
+    const chosen = candidates.filter((it) => it?.name === preferred);
+    const [trunk, other] = chosen.length > 0 ? chosen : candidates;
     if (trunk !== undefined && other === undefined) return onTrunk(target, trunk, names);
     const isCarrier = trunk !== undefined || isGateway(target, trunks);
     return isCarrier ? { ...target, isCarrier } : target;

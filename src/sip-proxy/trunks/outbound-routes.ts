@@ -32,9 +32,7 @@ export function routeOf(request: SipRequest, options: PipelineOptions): TrunkRou
   if (isRoutedByNumber(request, options)) return byNumber(request, trunks, options);
   const named = trunks.named(dialledTrunk(request));
   if (named?.fallback === undefined || named.fallback.length === 0) return undefined;
-  // A trunk may be in its own `fallback`, so that a YAML anchor can give several trunks the same list.
-  const names = [...new Set([named.name, ...named.fallback])];
-  return routeThrough(names, `calls to ${named.name}`, trunks, named.numbers?.country);
+  return routeThrough([named.name], `calls to ${named.name}`, trunks, named.numbers?.country);
 }
 
 /** Returns a request as it goes to the trunk after a position in its route, or undefined if there is none. */
@@ -73,19 +71,18 @@ function byNumber(
 ): TrunkRoute | undefined {
   const { outbound = [] } = options.config;
   const dialled = dialledNumber(request.message);
-  const used = outbound.flatMap((it) => it.trunks).flatMap((name) => trunks.named(name) ?? []);
+  // The route for all other numbers comes first, because the servers are in its country.
+  const general = outbound.filter(({ prefixes }) => prefixes === undefined);
+  const used = [...general, ...outbound]
+    .flatMap((it) => it.trunks)
+    .flatMap((name) => trunks.named(name) ?? []);
   const country = used.find(({ numbers }) => numbers !== undefined)?.numbers?.country;
   const [prefix, listed] = fullNumber.test(dialled)
     ? longestMatch(outbound, formsOf(dialled, country), request)
     : [dialled, outbound.find((it) => it.prefixes?.includes(dialled))];
   if (listed?.trunks.length === 0) return undefined;
   if (dialsEmergency(request))
-    return routeThrough(
-      forEmergency(dialled, listed, used, outbound),
-      'emergency calls',
-      trunks,
-      country,
-    );
+    return routeThrough(forEmergency(dialled, listed, used), 'emergency calls', trunks, country);
   if (listed === undefined || selectsPool(request, options)) return undefined;
   const reason = prefix === '' ? 'all other numbers' : `the prefix ${prefix}`;
   return routeThrough(listed.trunks, reason, trunks, country);
@@ -119,16 +116,11 @@ function forEmergency(
   dialled: string,
   listed: OutboundRoute | undefined,
   used: readonly Trunk[],
-  outbound: readonly OutboundRoute[],
 ): string[] {
   const local = used.filter(({ numbers }) =>
     emergencyNumbersIn(numbers?.country).includes(dialled),
   );
-  const general = outbound.find(({ prefixes }) => prefixes === undefined)?.trunks ?? [];
-  const nameOf = ({ name }: Trunk): string => name;
-  return [
-    ...new Set([...(listed?.trunks ?? []), ...local.map(nameOf), ...general, ...used.map(nameOf)]),
-  ];
+  return [...(listed?.trunks ?? []), ...[...local, ...used].map(({ name }) => name)];
 }
 
 /** A call for which the rules select a pool is for our own servers. */
@@ -139,7 +131,7 @@ function selectsPool(request: SipRequest, options: PipelineOptions): boolean {
   return keys.sipPool(Object.assign(subject, { prefixDigitsMin: ownDigitsMin })) !== defaultPool;
 }
 
-/** A trunk whose gateways all fail their probes comes last, as such a gateway does. */
+/** Appends the `fallback` of each trunk. A trunk whose gateways all fail their probes comes last, as such a gateway does. */
 function routeThrough(
   names: readonly string[],
   reason: string,
@@ -153,8 +145,9 @@ function routeThrough(
     );
   };
   if (names.length === 0) return undefined;
+  const all = new Set([...names, ...names.flatMap((name) => trunks.named(name)?.fallback ?? [])]);
   return {
-    trunks: names.toSorted((one, other) => isDown(one) - isDown(other)),
+    trunks: [...all].sort((one, other) => isDown(one) - isDown(other)),
     at: 0,
     reason,
     country,

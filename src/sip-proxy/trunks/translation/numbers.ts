@@ -5,13 +5,20 @@ import {
   type NumberFormat,
   type NumberPlan,
 } from '../../../base/number-formats.ts';
+import { numberLibrary } from '../../../base/number-library.ts';
 import { percentDecoded } from '../../../base/unicode.ts';
-import { isHeaderNamed, splitList, type Edits, type SipMessage } from '../../../sip/index.ts';
+import {
+  HeaderId,
+  isHeaderNamed,
+  splitList,
+  type Edits,
+  type SipMessage,
+} from '../../../sip/index.ts';
 import { isTrunkHost } from '../dialled-trunk.ts';
 import { carrierDomain } from '../gateways.ts';
-import type { Trunk } from '../trunks.ts';
+import { gatewayNames, type Trunk } from '../trunks.ts';
 import { partyFields, redirectionFields } from './fields.ts';
-import { hostIn, setPart, userIn, type UserPart } from './user-parts.ts';
+import { hostIn, isSameHost, rangeOf, setPart, userIn, type UserPart } from './user-parts.ts';
 
 /** `in` converts a carrier's numbers to E.164, and `out` converts a server's numbers to the trunk's format. */
 export type NumberDirection = 'in' | 'out';
@@ -24,29 +31,53 @@ export interface RoutedTrunk extends Trunk {
 /** Other methods address an account or a resource, whose name must stay as it is. */
 export const dialling: ReadonlySet<string> = new Set(['INVITE', 'MESSAGE', 'CANCEL', 'ACK', 'BYE']);
 
-/** Converts the fields of fields.ts in a request or a response. None of them may show `NAME.trunk.invalid` to a carrier. */
+/**
+ * Converts the fields of fields.ts in a request or a response. None of them may show `NAME.trunk.invalid` to a carrier.
+ * @param routedHost the host under which the server knows the carrier of a routed call
+ */
 export function convertFields(
   edits: Edits,
   message: SipMessage,
   trunk: Trunk,
   direction: NumberDirection,
+  routedHost?: string,
 ): void {
-  const fields = Object.entries(
-    message.status >= 300 && message.status < 400 ? redirectionFields : partyFields,
-  );
-  for (let line = 0; line < message.lineCount; line++) {
-    const key = fields.find(([name]) =>
-      isHeaderNamed(message.text, message.lineStart(line), name),
-    )?.[1];
-    if (key === undefined) continue;
-    for (const [start, end] of valuesIn(message, line)) {
-      const [user, host] = [userIn(message, start, end), hostIn(message, start, end)];
-      if (hasNumbers(message))
-        setPart(edits, user, converted(user, trunk, direction, trunk.numbers?.[key]));
-      if (direction === 'out' && isTrunkHost(host?.text))
-        setPart(edits, host, carrierDomain(trunk));
-    }
+  for (const { field, formatKey, range } of partiesIn(message)) {
+    const [user, host] = [userIn(message, ...range), hostIn(message, ...range)];
+    const target = field === 'refer-to' ? host?.text : undefined;
+    if (isThirdParty(target, message, trunk)) continue;
+    if (hasNumbers(message))
+      setPart(edits, user, converted(user, trunk, direction, trunk.numbers?.[formatKey]));
+    if (direction === 'out' && (isTrunkHost(host?.text) || isSameHost(target, routedHost)))
+      setPart(edits, host, carrierDomain(trunk));
   }
+}
+
+interface PartyValue {
+  readonly field: string;
+  readonly formatKey: 'format' | 'callerFormat';
+  readonly range: [start: number, end: number];
+}
+
+function* partiesIn(message: SipMessage): Iterable<PartyValue> {
+  const isRedirection = message.status >= 300 && message.status < 400;
+  const fields = Object.entries(isRedirection ? redirectionFields : partyFields);
+  for (let line = 0; line < message.lineCount; line++)
+    for (const [field, formatKey] of fields)
+      if (isHeaderNamed(message.text, message.lineStart(line), field))
+        for (const range of valuesIn(message, line)) yield { field, formatKey, range };
+}
+
+/** Whether a transfer leads to a host outside the call, which does not share the trunk's number format. */
+function isThirdParty(host: string | undefined, message: SipMessage, trunk: Trunk): boolean {
+  if (host === undefined || isTrunkHost(host)) return false;
+  const parties = [HeaderId.from, HeaderId.to].map(
+    (id) => hostIn(message, ...rangeOf(message, id))?.text,
+  );
+  const receiver = hostIn(message, message.uriStart, message.uriEnd)?.text;
+  return ![...parties, receiver, trunk.domain, ...gatewayNames(trunk)].some((it) =>
+    isSameHost(host, it),
+  );
 }
 
 /** The fields of a REGISTER or an initial SUBSCRIBE name an account. */
@@ -78,17 +109,23 @@ export function calledUser(user: UserPart | undefined, trunk: Trunk): string {
   // RFC 3261 section 25.1: a user part cannot contain an unescaped "#".
   const prefix = numbers.prefix.replaceAll('#', '%23');
   if (number !== '') return prefix + number;
-  // Where each carrier has its own international prefix, `prefix` holds that, and it must not precede a short number.
-  const isInternational =
-    prefix.startsWith('0') && internationalPrefix(numbers.country) === undefined;
-  return !isInternational && lacksPrefix(user.text, prefix) && !isAccount(user, trunk)
-    ? prefix + user.text
-    : '';
+  if (beginsFullNumbers(prefix, numbers.country) || isAccount(user, trunk)) return '';
+  return lacksPrefix(user.text, prefix) ? prefix + user.text : '';
 }
 
-/** Whether a user is a number to which the server has not added the prefix itself. */
+/** Whether `prefix` is a country code or an international prefix, which must not precede a short number. */
+function beginsFullNumbers(prefix: string, country: NumberPlan['country']): boolean {
+  const international = internationalPrefix(country);
+  // Where each carrier has its own international prefix, `prefix` holds that.
+  if (international === undefined ? prefix.startsWith('0') : prefix === international) return true;
+  return prefix === numberLibrary().getCountryCallingCode(country);
+}
+
+/** Whether a user is a number to which the server has not added the prefix itself. The 9 of 911 is not a prefix. */
 function lacksPrefix(user: string, prefix: string): boolean {
-  return /^\d+(?:;|$)/u.test(user) && !(user.startsWith(prefix) && user.length > prefix.length + 1);
+  const digits = /^\d+(?=;|$)/u.exec(user)?.[0];
+  if (digits === undefined) return false;
+  return !digits.startsWith(prefix) || digits.length <= Math.max(3, prefix.length + 1);
 }
 
 /** Returns the new text of a user, or an empty string if the user is not a full telephone number. */

@@ -3,7 +3,16 @@ import { isTrunkHost } from '../dialled-trunk.ts';
 import { carrierDomain } from '../gateways.ts';
 import type { Trunk } from '../trunks.ts';
 import { calledUser, converted, convertFields, dialling } from './numbers.ts';
-import { nameIn, noName, rangeOf, rename, setPart, userIn, type Name } from './user-parts.ts';
+import {
+  isSameHost,
+  nameIn,
+  noName,
+  rangeOf,
+  rename,
+  setPart,
+  userIn,
+  type Name,
+} from './user-parts.ts';
 
 /* Translates the Request-URI, From and To of a request that begins a call, and of its CANCEL and ACK. */
 
@@ -61,11 +70,6 @@ export function translateOutgoing(
     caller: change(edits, message, from, isDialling ? asAccount(edits, message, own, trunk) : own),
     callee: change(edits, message, to, nameOf(to, format, routedHost)),
   };
-}
-
-/** Many servers leave the port of the Request-URI out of To. */
-function isSameHost(hostPort: string, other: string | undefined): boolean {
-  return hostPort.replace(/:\d+$/u, '') === other?.replace(/:\d+$/u, '');
 }
 
 /** Applies the trunk's `from` to the changes of From. The caller's number then goes into P-Asserted-Identity (RFC 3325). */

@@ -125,7 +125,7 @@ export function channelIfConverted(trunk: Trunk | undefined, direction: TrunkDir
   return trunk?.numbers === undefined ? '' : channelOf(trunk.name, direction);
 }
 
-function asRouted(trunk: Trunk, { route }: SipRequest): RoutedTrunk {
+export function asRouted(trunk: Trunk, { route }: Pick<SipRequest, 'route'>): RoutedTrunk {
   return route === undefined ? trunk : { ...trunk, serverCountry: route.country };
 }
 
@@ -141,7 +141,7 @@ function continueDialog(
   dialog: DialogTranslation | undefined,
 ): Names {
   if (outside?.trunk !== undefined && !isUnrecorded(request))
-    convertFields(edits, message, outside.trunk, 'out');
+    convertFields(edits, message, outside.trunk, 'out', dialog?.callee[0].host);
   if (dialog === undefined) return noSenderValues;
   const [from, to] = partiesOf(dialog, message);
   return {

@@ -44,6 +44,11 @@ export function hostIn(message: SipMessage, from: number, to: number): Part | un
   return partIn(hostPattern, message, from, to);
 }
 
+/** Ignores the ports, because many servers leave the port of the Request-URI out of other fields. */
+export function isSameHost(hostPort = '', other = ''): boolean {
+  return hostPort !== '' && hostPort.replace(/:\d+$/u, '') === other.replace(/:\d+$/u, '');
+}
+
 function partIn(pattern: RegExp, message: SipMessage, from: number, to: number): Part | undefined {
   const [, before, text] = pattern.exec(message.text.slice(from, to)) ?? [];
   if (before === undefined || text === undefined) return undefined;
