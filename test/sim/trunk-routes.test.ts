@@ -257,10 +257,14 @@ describe('a call goes to the second trunk, in its form and on its channel', () =
   });
 
   it("and gets 408 if that is silent, because the first one has stopped the server's timer", () => {
-    const rig = new TwoCarriers();
+    const rig = new TwoCarriers(
+      { failover: { responseMs: 0 } },
+      { failover: { progressMs: 12_000 } },
+    );
     faults['responds 503']!(rig);
     rig.globex.admits = () => false;
-    const calls = [rig.dial(london), rig.dial('999')];
+    const calls = [rig.dial('999'), rig.dial(london)];
+    calls[1]!.cancel();
     rig.run(30_000);
     assert.deepEqual(
       [calls.map((it) => it.status), rig.outgoingCalls],

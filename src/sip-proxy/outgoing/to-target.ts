@@ -84,17 +84,16 @@ interface RouteProgress {
   readonly outgoing: Outgoing;
   /** The furthest position in its route that the request has reached. The running attempt may be at an earlier trunk. */
   trunkAt: number;
-  /** The last target, if it was left for its silence. */
+  /** The latest target that was left for its silence, unless it fails its probes too. */
   silent?: Destination | undefined;
 }
 
 /** Ends a request that no further trunk accepts. A silent target may only be slow, so the request keeps waiting for it. */
-function giveUp(
-  request: SipRequest,
-  rejection: Rejection,
-  { outgoing, silent }: RouteProgress,
-): void {
-  if (!outgoing.table.resume(request, silent)) outgoing.reject(request, rejection);
+function giveUp(request: SipRequest, rejection: Rejection, progress: RouteProgress): void {
+  const { outgoing, silent } = progress;
+  progress.silent = undefined;
+  if (request.route === undefined || !outgoing.table.resume(request, silent))
+    outgoing.reject(request, rejection);
 }
 
 /** @param isDue whether the request is still to be sent when its targets are known */
@@ -364,12 +363,18 @@ class TargetDestination implements Destination {
   }
 
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
-    this.#plan.progress.silent = cause === 'silence' ? this : undefined;
+    if (cause === 'silence' && !this.#failsProbes()) this.#plan.progress.silent = this;
     if (this.#isLoggingIn && rejection !== undefined && isChallenge(rejection.status))
       return this.#answer(request, rejection);
     this.#recordFailure(cause, rejection);
     if (cause === 'silence' && !isRepeatable(request.message)) return false;
     return beginNext(request, this.#plan);
+  }
+
+  #failsProbes(): boolean {
+    const { trunk, target } = this.#hop;
+    const health = (trunk && this.#options.trunks?.healthOf(trunk)) ?? [];
+    return health.some(({ gateway, state }) => gateway === target.gateway && state === 'down');
   }
 
   #recordFailure(cause: FailoverCause, rejection: SipMessage | undefined): void {
@@ -418,7 +423,8 @@ class TargetDestination implements Destination {
 
   #unreachable(request: SipRequest): void {
     const isCancelled = this.#outgoing.table.isCancelled(request);
-    if (isCancelled || !this.failOver(request, 'transport'))
-      this.#outgoing.reject(request, unreachable);
+    if (isCancelled) this.#outgoing.reject(request, unreachable);
+    else if (!this.failOver(request, 'transport'))
+      giveUp(request, unreachable, this.#plan.progress);
   }
 }

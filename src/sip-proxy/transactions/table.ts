@@ -542,7 +542,7 @@ export class TransactionTable {
     if (response.status === 100 && hasResponded) return;
     transaction.running.hasProgressed = response.status > 100;
     transaction.progressAt = Infinity;
-    const mayFailOver = transaction.isInvite && hasNextTarget(destination);
+    const mayFailOver = transaction.isInvite && destination.isPinned && mayBeLeft(destination);
     if (destination.progressMs === Infinity && !mayFailOver) return;
     if (transaction.timeoutText === '') {
       const timeout = buildResponse(response, noProgress);
@@ -562,7 +562,7 @@ export class TransactionTable {
     transaction.progressAt = Infinity;
     this.#schedule(transaction);
     const wasPaused = nowMs - progressAt > t1Ms;
-    if (wasPaused || transaction.isCancelled) return;
+    if (wasPaused) return;
     this.#host.takeOver(name, (isOurs) => {
       const isUnchanged = this.#byName.get(name) === transaction && transaction.running === running;
       const isWaiting = transaction.status === 0 && transaction.progressAt === Infinity;
@@ -577,11 +577,12 @@ export class TransactionTable {
    */
   #leaveStalled(transaction: Transaction): void {
     const { running } = transaction;
-    if (transaction.isCancelled) return;
+    if (transaction.isCancelled && running.hasResponded) return;
     const request = transaction.request(this.#options);
     const hasMoved =
-      wasMovedByOtherPeer(transaction) || running.destination.failOver(request, 'no-progress');
-    if (!hasMoved && running.destination.progressMs < Infinity && isEmergencyCall(request)) return;
+      wasMovedByOtherPeer(transaction) ||
+      (!transaction.isCancelled && running.destination.failOver(request, 'no-progress'));
+    if (!hasMoved && isEmergencyCall(request) && this.#waitsToTheEnd(transaction)) return;
     running.hasTimedOut = true;
     this.#own.cancel(transaction, running);
     this.#options.counters.count('sip_progress_timeouts', hasMoved ? 'failed-over' : 'rejected');
@@ -592,6 +593,14 @@ export class TransactionTable {
     if (!transaction.isSenderReliable) this.#keepFinal(transaction, timeout);
     this.ringing.rejected(request.message);
     this.#host.respond(timeout);
+  }
+
+  /** Puts the 408 off until the transaction is about to expire. Returns false if that time has come. */
+  #waitsToTheEnd(transaction: Transaction): boolean {
+    if (this.#options.now() + t2Ms + t1Ms >= transaction.endAt) return false;
+    transaction.progressAt = transaction.endAt - t2Ms;
+    this.#schedule(transaction);
+    return true;
   }
 
   #finish(transaction: Transaction, response: SipMessage): void {

@@ -44,11 +44,11 @@ export function convertFields(
 ): void {
   for (const { field, formatKey, range } of partiesIn(message)) {
     const [user, host] = [userIn(message, ...range), hostIn(message, ...range)];
-    const target = field === 'refer-to' ? host?.text : undefined;
+    const target = field === 'refer-to' && direction === 'out' ? host?.text : undefined;
     if (isThirdParty(target, message, trunk)) continue;
     if (hasNumbers(message))
       setPart(edits, user, converted(user, trunk, direction, trunk.numbers?.[formatKey]));
-    if (direction === 'out' && (isTrunkHost(host?.text) || isSameHost(target, routedHost)))
+    if ((direction === 'out' && isTrunkHost(host?.text)) || isSameHost(target, routedHost))
       setPart(edits, host, carrierDomain(trunk));
   }
 }

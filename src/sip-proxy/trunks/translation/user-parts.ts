@@ -46,7 +46,8 @@ export function hostIn(message: SipMessage, from: number, to: number): Part | un
 
 /** Ignores the ports, because many servers leave the port of the Request-URI out of other fields. */
 export function isSameHost(hostPort = '', other = ''): boolean {
-  return hostPort !== '' && hostPort.replace(/:\d+$/u, '') === other.replace(/:\d+$/u, '');
+  const hostOf = (text: string): string => text.replace(/:\d+$/u, '').toLowerCase();
+  return hostPort !== '' && hostOf(hostPort) === hostOf(other);
 }
 
 function partIn(pattern: RegExp, message: SipMessage, from: number, to: number): Part | undefined {
