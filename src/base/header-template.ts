@@ -1,10 +1,11 @@
-/** The variables of a header template. They have the names and meanings that they have in nginx. */
+/** The variables of a header template. Except for `prefix`, they have the names and meanings that they have in nginx. */
 export const headerVariables = [
   'remote_addr',
   'host',
   'http_host',
   'scheme',
   'request_id',
+  'prefix',
 ] as const;
 
 export type HeaderVariable = (typeof headerVariables)[number];

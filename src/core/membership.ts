@@ -386,7 +386,8 @@ export class Membership {
 
   get #selectsPools(): boolean {
     const { hasSipPools, hasHttpPools } = this.#options.world.rules.keys;
-    return hasSipPools || hasHttpPools;
+    const { contextRoots } = this.#options.config.http;
+    return hasSipPools || hasHttpPools || contextRoots.some(({ pool }) => pool !== undefined);
   }
 
   get #handover(): Pick<Announcement, 'isHandingOver'> {

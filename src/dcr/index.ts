@@ -37,3 +37,4 @@ export { readXml, type XmlElement } from './xml.ts';
 export { fileError, formatRuleError, formatRuleWarning, type RuleError } from './rule-error.ts';
 export * from './rules.ts';
 export * from './subject.ts';
+export { hostOf } from './http-target.ts';

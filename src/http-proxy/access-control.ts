@@ -1,8 +1,9 @@
 import { NetworkSet } from '../base/network.ts';
 import type { ReceivedRequest } from '../http/index.ts';
 import { AccessRule } from './access-rule.ts';
-import { hasPrefix, lenientPath, longestFirst, withoutFinalSlash } from './context-root.ts';
+import { type ContextRoot, ContextRoots } from './context-root.ts';
 import { type HttpRemote, trustedClientAddress } from './forward.ts';
+import { RequestPath } from './request-path.ts';
 import type { HttpRouting } from './routing.ts';
 
 /*
@@ -20,7 +21,11 @@ export const denials = {
   address: { status: 403, cause: 'the client address is not allowed' },
   rate: { status: 429, cause: 'the client address is above its rate limit' },
   'body-size': { status: 413, cause: 'the request body is above the size limit' },
-  path: { status: 400, cause: 'the path has a .. segment, or an encoded slash after a semicolon' },
+  path: {
+    status: 400,
+    cause:
+      'servers read this path in different ways; avoid .. segments, and spell its prefix as it is configured',
+  },
 } as const;
 
 export interface HttpDenial {
@@ -29,29 +34,19 @@ export interface HttpDenial {
   readonly retryAfterSeconds?: number;
 }
 
-interface RootRule {
-  readonly path: string;
-  readonly lenientPath: string;
-  readonly rule: AccessRule;
-}
-
 /** Nested rules, the innermost first. */
 type Chain = readonly AccessRule[];
 
 export class AccessControl {
-  readonly #roots: readonly RootRule[];
+  readonly #roots: ContextRoots;
+  readonly #rules: ReadonlyMap<ContextRoot, AccessRule>;
   readonly #proxies: NetworkSet;
   readonly #now: () => number;
 
   constructor({ contextRoots, trustedProxies }: HttpRouting, now: () => number) {
-    this.#roots = longestFirst(contextRoots).flatMap(({ path, access }) =>
-      access === undefined
-        ? []
-        : {
-            path,
-            lenientPath: withoutFinalSlash(lenientPath(path) ?? path),
-            rule: new AccessRule(access),
-          },
+    this.#roots = new ContextRoots(contextRoots.filter(({ access }) => access !== undefined));
+    this.#rules = new Map(
+      this.#roots.all.map(({ chain, access }) => [chain[0]!, new AccessRule(access!)]),
     );
     this.#proxies = new NetworkSet(trustedProxies);
     this.#now = now;
@@ -59,20 +54,20 @@ export class AccessControl {
 
   /** Counts a request towards the rate limits. Returns a rejection, or else the size limit of its body if it has one. */
   admit(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number | undefined {
-    return this.#roots.length === 0 && remote.access === undefined
+    return this.#rules.size === 0 && remote.access === undefined
       ? undefined
       : this.#check(request, remote);
   }
 
   #check(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number {
-    const ofRoots = this.#chainsOf(request.target);
+    const ofRoots = this.#chainsOf(request);
     if (ofRoots === undefined) return { kind: 'denied', reason: 'path' };
     const ofListener = remote.access === undefined ? [] : [remote.access];
     const chains = [ofListener, ...ofRoots];
     const client = trustedClientAddress(request, remote, this.#proxies);
     if (chains.some((chain) => innermost(chain, (rule) => rule.allows(client)) === false))
       return { kind: 'denied', reason: 'address' };
-    const limiters = chains.flatMap(
+    const limiters = (isPreflight(request) ? [] : chains).flatMap(
       (chain) => chain.find((it) => it.requestsPerSecond !== undefined) ?? [],
     );
     const exceeded = [...new Set(limiters)].find((rule) => !rule.take(client, this.#now()));
@@ -91,20 +86,29 @@ export class AccessControl {
   }
 
   /** Returns a chain for each context root that a server may find in a target, or undefined if that could be any. */
-  #chainsOf(target: string): readonly Chain[] | undefined {
-    const written = this.#around(target === '*' ? '/' : target);
-    if (this.#roots.every(({ path }) => path === '')) return [written];
-    const path = lenientPath(target);
-    if (path === undefined) return undefined;
-    const others = this.#roots.filter(
-      (it) => hasPrefix(path, it.lenientPath) && !written.includes(it.rule),
+  #chainsOf({ host, target }: ReceivedRequest): readonly Chain[] | undefined {
+    const written = this.#roots.of({ host, target: target === '*' ? '/' : target });
+    const below = this.#roots.at(host).filter(({ path }) => path !== '');
+    const path = below.length === 0 ? undefined : new RequestPath(target);
+    if (path?.climbs === true) return undefined;
+    const others = below.filter(
+      (it) => path!.mayBeWithin(it.readings) && !written.chain.includes(it.chain[0]!),
     );
-    return [written, ...others.map((it) => this.#around(it.path))];
+    return [written, ...others].map(({ chain }) =>
+      chain.flatMap((it) => this.#rules.get(it) ?? []),
+    );
   }
+}
 
-  #around(target: string): Chain {
-    return this.#roots.filter(({ path }) => hasPrefix(target, path)).map(({ rule }) => rule);
-  }
+/** A browser reports a rejected CORS preflight as a network error, so its script would never see the 429. */
+function isPreflight({ method, headers, framing }: ReceivedRequest): boolean {
+  const isEmpty = framing.kind === 'none' || (framing.kind === 'length' && framing.bytes === 0);
+  return (
+    method === 'OPTIONS' &&
+    isEmpty &&
+    headers.has('origin') &&
+    headers.has('access-control-request-method')
+  );
 }
 
 function innermost<Value>(

@@ -13,7 +13,7 @@ import { digestOf, type KeyDeriver, type PendingKey } from '../routing/routing-k
 import { queryReader } from '../routing/query-string.ts';
 import { httpSubject } from '../routing/rule-subjects.ts';
 import { Candidates, servesItsSessions, type Turn } from '../routing/candidates.ts';
-import { type ContextRoot, ContextRoots } from './context-root.ts';
+import type { ContextRoot } from './context-root.ts';
 import { withinBound } from './bounded-load.ts';
 import type { KeyedRequest } from './exchange/body-key-search.ts';
 import { bodyKeyLimits } from './limits.ts';
@@ -200,7 +200,6 @@ export class HttpChooser {
   readonly #keys: () => KeyDeriver;
   readonly #turn: Turn;
   readonly #balancing: HttpBalancing;
-  readonly #roots: ContextRoots;
   readonly #candidates: Candidates;
   readonly #sessionIds: SessionIds;
   /** The names of the URL parameters whose value is a routing key. */
@@ -239,7 +238,6 @@ export class HttpChooser {
     this.#keys = keys;
     this.#turn = balancing.turn;
     this.#balancing = balancing;
-    this.#roots = new ContextRoots(routing.contextRoots);
     this.#candidates = new Candidates(routing.attemptsMax);
     this.#sessionIds = new SessionIds(counters, sessionNames);
     this.#proxies = new NetworkSet(routing.trustedProxies);
@@ -253,6 +251,7 @@ export class HttpChooser {
   choose(
     request: ReceivedRequest,
     remote: HttpRemote,
+    root: ContextRoot,
     brought: RequestCookies,
     view: ClusterView,
     hasAsked: boolean,
@@ -263,8 +262,9 @@ export class HttpChooser {
     const question = mayAsk ? this.#questionOf(issued, session, view) : undefined;
     if (question !== undefined)
       return { kind: 'asking', question, client: this.clientOf(request, remote) };
-    if (issued !== undefined) return this.#withIssuedId(issued, request, remote, session, view);
-    const choice = this.#decide(request, remote, session, view);
+    if (issued !== undefined)
+      return this.#withIssuedId(issued, request, remote, root, session, view);
+    const choice = this.#decide(request, remote, root, session, view);
     if ('kind' in choice || !choice.isStampForOwnKey || hasAsked) return choice;
     const activeAt = this.#keyLookups?.dueFor(choice.keyDigest, session.stamped!, view);
     if (activeAt === undefined) return choice;
@@ -279,16 +279,17 @@ export class HttpChooser {
     digest: KeyDigest,
     request: ReceivedRequest,
     remote: HttpRemote,
+    root: ContextRoot,
     session: RequestSession,
     view: ClusterView,
   ): HttpChoice | PendingKey {
     const instance = this.#issuedIds.use(digest);
     // This decision must not advance the round robin, or new sessions could all land on one instance.
     const { next } = this.#turn;
-    const other = this.#decide(request, remote, session, view);
+    const other = this.#decide(request, remote, root, session, view);
     this.#turn.next = next;
     if ('kind' in other) return other;
-    const isFree = this.isMovable(other.basis, request);
+    const isFree = this.isMovable(other.basis, root);
     if (instance === undefined || !servesItsSessions(view, instance)) {
       return isFree ? this.#sticky('session-id', view, undefined, digest, false) : other;
     }
@@ -301,19 +302,18 @@ export class HttpChooser {
    * Returns whether a request that starts a session may go to any instance. With `balance: client-address` it may not,
    * because the address is all that brings the client back to its session.
    */
-  isMovable(basis: HttpBasis, { target }: ReceivedRequest): boolean {
-    if (basis === 'fallback')
-      return this.#overridden(this.#roots.of(target).balance) !== 'client-address';
+  isMovable(basis: HttpBasis, root: ContextRoot): boolean {
+    if (basis === 'fallback') return this.#overridden(root.balance) !== 'client-address';
     return basis === 'round-robin' || basis === 'least-connections' || basis === 'bounded-load';
   }
 
   #decide(
     request: ReceivedRequest,
     remote: HttpRemote,
+    root: ContextRoot,
     session: RequestSession,
     view: ClusterView,
   ): HttpChoice | PendingKey {
-    const root = this.#roots.of(request.target);
     const isKeyFirst = view.level >= featureLevels.httpSessions && root.prefer !== 'cookie';
     const mayDecide = isKeyFirst || (session.stamped ?? session.bekey) === undefined;
     const key = mayDecide ? this.#keyOf(request, remote, root) : undefined;
@@ -525,14 +525,14 @@ export class HttpChooser {
     route: Pick<HttpChoice, 'keyDigest' | 'candidates'> & {
       readonly reason: RoutingReason;
       readonly head: { readonly target: string };
-      readonly prefix: { readonly target: string } | undefined;
+      readonly root: ContextRoot;
     },
     instance: string,
   ): ConnectionPlace {
-    const { reason, keyDigest, candidates, head, prefix } = route;
+    const { reason, keyDigest, candidates, head, root } = route;
     const failedOverFrom = candidates[0] === instance ? undefined : candidates[0];
     const isBySession = reason === 'stamp' || reason === 'stamp-key' || reason === 'addressed';
-    const source = isBySession ? this.#keySourceOf((prefix ?? head).target) : 'request';
+    const source = isBySession ? this.#keySourceOf(head.target, root) : 'request';
     // A session that has failed over returns to its instance, so its connection must not hold it elsewhere.
     const isHeld = source === 'request' || (source === 'stamp' && failedOverFrom === undefined);
     const digest = isHeld && reason !== 'fallback' ? keyDigest : noDigest;
@@ -542,7 +542,11 @@ export class HttpChooser {
   /** Returns the routing key of a request that also carries a session ID that `instance` has issued. */
   polledKeyOf(
     request: ReceivedRequest,
-    { remote, home }: Pick<HttpChoice, 'home'> & { readonly remote: HttpRemote },
+    {
+      remote,
+      home,
+      root,
+    }: Pick<HttpChoice, 'home'> & { readonly remote: HttpRemote; readonly root: ContextRoot },
     instance: string,
   ): KeyDigest | undefined {
     if (home?.by !== 'issuer' || home.instance !== instance) {
@@ -551,7 +555,6 @@ export class HttpChooser {
       if (id === undefined || this.#issuedIds.use(this.#digestOfId(id)) !== instance)
         return undefined;
     }
-    const root = this.#roots.of(request.target);
     const key = this.#holdsKeys(root) ? this.#keyOf(request, remote, root) : undefined;
     return key === undefined || 'kind' in key || key.basis === 'fallback' ? undefined : key.digest;
   }
@@ -562,8 +565,7 @@ export class HttpChooser {
   }
 
   /** Returns where the routing key comes from for a request that was routed by its session. */
-  #keySourceOf(target: string): 'request' | 'stamp' | 'none' {
-    const root = this.#roots.of(target);
+  #keySourceOf(target: string, root: ContextRoot): 'request' | 'stamp' | 'none' {
     if (!this.#holdsKeys(root)) return 'none';
     if (affinityKeyOf(target, this.#affinityKeys) !== undefined) return 'request';
     if (root.kind === 'converged' && this.#keys().hasRules) return 'request';
@@ -615,10 +617,6 @@ export class HttpChooser {
   #bodyKeyOf({ bodyKey }: KeyedRequest, root: ContextRoot): string | undefined {
     if (bodyKey === undefined || bodyKey === '') return undefined;
     return this.#factorOf(root) === 0 ? bodyKey : bodyKey.slice(0, bodyKeyLimits.prefixCharacters);
-  }
-
-  rootOf(target: string): ContextRoot {
-    return this.#roots.of(target);
   }
 
   /**

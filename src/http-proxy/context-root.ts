@@ -1,4 +1,7 @@
+import { hostOf } from '../dcr/index.ts';
+import type { HeaderChangeList, ReceivedRequest } from '../http/index.ts';
 import type { AccessSettings } from './access-rule.ts';
+import { hasPrefix, RequestPath, withoutFinalSlash } from './request-path.ts';
 
 /**
  * The kind of an application: `web` uses only HTTP, while `converged` shares sessions with SIP and is routed by the
@@ -16,6 +19,8 @@ export interface RootTimeouts {
 
 /** The path prefix of an application, with its routing settings. */
 export interface ContextRoot {
+  /** A host name, or `*.` and a domain. Without it, the context root applies to all hosts. */
+  readonly host?: string;
   /** The URL path prefix of the application. It starts with `/` and matches itself and every path below it. */
   readonly path: string;
   readonly kind: ContextKind;
@@ -37,37 +42,107 @@ export interface ContextRoot {
   /** The prefix that the backend receives instead of `path`. */
   readonly replacePrefix?: string;
   readonly access?: AccessSettings;
+  readonly pool?: string;
+  /** The URL or path that replaces `path` in a redirect. */
+  readonly redirect?: string;
+  readonly redirectToSlash?: boolean;
+  readonly requestHeaders?: HeaderChangeList;
+  readonly responseHeaders?: HeaderChangeList;
 }
 
-const noRoot: ContextRoot = { path: '', kind: 'web' };
+/** A public path prefix and the prefix that the backend receives instead. Neither has a final slash. */
+export interface PrefixRule {
+  readonly path: string;
+  readonly to: string;
+}
 
-/** Finds the context root of a request target. The longest match wins, and an unmatched target counts as `web`. */
+/** A context root with what it inherits. Its path has no final slash, and its host is empty if it has none. */
+export interface ResolvedRoot extends ContextRoot {
+  readonly host: string;
+  readonly readings: RequestPath;
+  /** This context root and those around it as they are configured, the innermost first. */
+  readonly chain: readonly ContextRoot[];
+  readonly prefix: PrefixRule | undefined;
+  /** Whether the pool or the header rules apply to a path that a `..` segment could leave. */
+  readonly isConfined: boolean;
+}
+
+/** The parts of a request that select its context root. */
+export type Addressed = Pick<ReceivedRequest, 'host' | 'target'>;
+
+const noRoot = resolved([{ path: '', kind: 'web' }]);
+
+/** Finds the context root of a request. The most specific host wins, and then the longest path. Any other request counts as `web`. */
 export class ContextRoots {
-  readonly #longestFirst: readonly ContextRoot[];
+  /** The context roots in the order of their precedence. */
+  readonly all: readonly ResolvedRoot[];
+  readonly #hasHosts: boolean;
 
   constructor(roots: readonly ContextRoot[]) {
-    this.#longestFirst = longestFirst(roots).map((root, at, all) =>
-      all
-        .slice(at + 1)
-        .filter(({ path }) => hasPrefix(root.path, path))
-        .reduce(inherit, root),
+    const rankOf = ({ host = '' }: ContextRoot): number =>
+      /^[^*]/.test(host) ? Number.MAX_SAFE_INTEGER : host.length;
+    const sorted = longestFirst(roots)
+      .map((root) => ({ ...root, host: hostOf(root.host ?? '') }))
+      .sort((one, other) => rankOf(other) - rankOf(one));
+    this.all = sorted.map(({ host, path }, at) =>
+      resolved(
+        sorted.slice(at).filter((it) => coversHost(it.host, host) && hasPrefix(path, it.path)),
+      ),
     );
+    this.#hasHosts = sorted.some(({ host }) => host !== '');
   }
 
-  /** @param target the request target in origin-form, including the query */
-  of(target: string): ContextRoot {
-    for (const root of this.#longestFirst) {
+  of({ host, target }: Addressed): ResolvedRoot {
+    for (const root of this.at(host)) {
       if (hasPrefix(target, root.path)) return root;
     }
     return noRoot;
   }
+
+  /** Returns the context roots that apply to the value of a Host header. */
+  at(authority: string): readonly ResolvedRoot[] {
+    return this.#hasHosts ? rootsAt(this.all, hostOf(authority)) : this.all;
+  }
 }
 
-/** Gives a context root the settings for routing keys that only an enclosing one has. */
-function inherit(root: ContextRoot, { hashBalanceFactor, jsonKey }: ContextRoot): ContextRoot {
+function rootsAt(roots: readonly ResolvedRoot[], host: string): ResolvedRoot[] {
+  return roots.filter((root) => coversHost(root.host, host));
+}
+
+function coversHost(pattern: string, host: string): boolean {
+  return pattern.startsWith('*')
+    ? host.endsWith(pattern.slice(1))
+    : pattern === '' || pattern === host;
+}
+
+export function hasHeaderRules({ requestHeaders, responseHeaders }: ContextRoot): boolean {
+  return (requestHeaders ?? responseHeaders) !== undefined;
+}
+
+function resolved(chain: readonly ContextRoot[]): ResolvedRoot {
+  const root = chain.reduce(inherit);
+  // The servers of another pool do not have the paths of the enclosing application.
+  const { path = '', replacePrefix: to } =
+    chain.find((it) => (it.replacePrefix ?? it.pool) !== undefined) ?? {};
+  return {
+    ...root,
+    host: root.host ?? '',
+    readings: new RequestPath(root.path),
+    chain,
+    prefix: to === undefined ? undefined : { path, to: withoutFinalSlash(to) },
+    isConfined: chain.some((it) => it.path !== '' && (it.pool !== undefined || hasHeaderRules(it))),
+  };
+}
+
+/** Gives a context root the routing settings that only an enclosing one has. */
+function inherit(
+  root: ContextRoot,
+  { hashBalanceFactor, jsonKey, pool }: ContextRoot,
+): ContextRoot {
   return {
     ...(hashBalanceFactor !== undefined && { hashBalanceFactor }),
     ...(jsonKey !== undefined && { jsonKey }),
+    ...(pool !== undefined && { pool }),
     ...root,
   };
 }
@@ -79,34 +154,4 @@ export function longestFirst<Entry extends { readonly path: string }>(
   return entries
     .map((entry) => ({ ...entry, path: withoutFinalSlash(entry.path) }))
     .sort((a, b) => b.path.length - a.path.length);
-}
-
-export function withoutFinalSlash(path: string): string {
-  return path.replace(/\/+$/, '');
-}
-
-/**
- * Whether a target begins with the whole segments of a prefix that has no final slash. `;` ends a segment, because it
- * starts a path parameter such as `;jsessionid=`.
- */
-export function hasPrefix(target: string, prefix: string): boolean {
-  if (!target.startsWith(prefix)) return false;
-  const next = target[prefix.length];
-  return next === undefined || next === '/' || next === '?' || next === ';' || next === '#';
-}
-
-/**
- * Returns a path as the most lenient server reads it: decoded, in lower case, with backslashes as slashes, and without
- * path parameters, empty segments and `.` segments. Returns undefined if it has a `..` segment, because servers resolve
- * those in too many ways.
- */
-export function lenientPath(target: string): string | undefined {
-  const path = target
-    .replace(/\?.*/s, '')
-    .replace(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
-    .toLowerCase();
-  const segments = path.split(/[/\\]/).map((segment) => segment.replace(/;.*/s, ''));
-  // Tomcat drops a path parameter before it decodes the path, so an encoded slash in one hides the segment's end.
-  if (segments.includes('..') || /^[^?;]*;[^?]*(?:%2f|%5c|\\)/i.test(target)) return undefined;
-  return `/${segments.filter((segment) => segment !== '' && segment !== '.').join('/')}`;
 }

@@ -9,6 +9,12 @@ import {
   type ReceivedRequest,
 } from '../http/index.ts';
 import { AccessRule, type AccessSettings } from './access-rule.ts';
+import {
+  type ContextRoot,
+  ContextRoots,
+  hasHeaderRules,
+  type ResolvedRoot,
+} from './context-root.ts';
 import { type HttpRemote, type ResponseRules, trustedClientAddress } from './forward.ts';
 import { hostOf } from './redirect.ts';
 
@@ -22,10 +28,10 @@ export interface ListenerRulesSettings {
   readonly access?: AccessSettings;
 }
 
-type Request = Pick<ReceivedRequest, 'headers' | 'host'>;
+type Request = Pick<ReceivedRequest, 'headers' | 'host' | 'target'>;
 
 /**
- * Returns a client connection with the rules of its listener, as they apply to one request. The connection itself does
+ * Returns a client connection with the rules of its listener, and the header rules of a request's context root. The connection itself does
  * not hold them, so a reload also reaches the connections that are open.
  *
  * @param request omitted if the request could not be parsed
@@ -37,40 +43,76 @@ export function listenerRulesOf(
   settings: ListenerRulesSettings,
   trustedProxies: readonly string[],
   newRequestId: () => string,
+  contextRoots: readonly ContextRoot[] = [],
 ): ListenerRules | undefined {
-  const { redirectToHttpsPort, requestHeaders, access } = settings;
-  const rules = {
-    redirectToHttpsPort,
-    access: access && new AccessRule(access),
-    stated: statedBy(requestHeaders),
-    requestChanges: requestHeaders && HeaderChanges.of(requestHeaders),
-    responseRules: responseRulesOf(settings),
-  };
-  if (Object.values(rules).every((rule) => rule === undefined)) return undefined;
-  const hasVariables = [rules.requestChanges, rules.responseRules?.changes].some(
-    (it) => it?.hasVariables,
+  const access = settings.access && new AccessRule(settings.access);
+  const general = compiled(settings, access, []);
+  const isPlain = Object.values(general.rules).every((rule) => rule === undefined);
+  if (isPlain && !contextRoots.some(hasHeaderRules)) return undefined;
+  const roots = new ContextRoots(contextRoots);
+  const withHeaders = roots.all.filter(({ chain }) => chain.some(hasHeaderRules));
+  const ofRoots = new Map(
+    withHeaders.map((root) => [root, compiled(settings, access, root.chain)]),
   );
   const proxies = new NetworkSet(trustedProxies);
-  const known = new WeakMap<HttpRemote, HttpRemote>();
-  return (connection, request = { headers: HeaderBlock.empty, host: '' }) => {
+  return (connection, request = { headers: HeaderBlock.empty, host: '', target: '*' }) => {
+    const root = roots.of(request);
+    const { rules, known, hasVariables } = ofRoots.get(root) ?? general;
     let remote = known.get(connection);
     if (remote === undefined) {
       const cachedHeaders = connection.cachedHeaders && { last: undefined };
       remote = { ...connection, ...rules, cachedHeaders, requestId: undefined };
       known.set(connection, remote);
     }
-    return hasVariables ? expanded(remote, request, proxies, newRequestId) : remote;
+    return hasVariables ? expanded(remote, request, root, proxies, newRequestId) : remote;
+  };
+}
+
+interface CompiledRules {
+  readonly rules: Pick<
+    HttpRemote,
+    'redirectToHttpsPort' | 'access' | 'stated' | 'requestChanges' | 'responseRules'
+  >;
+  readonly hasVariables: boolean;
+  /** The result for each open connection. */
+  readonly known: WeakMap<HttpRemote, HttpRemote>;
+}
+
+/** The listener's header changes apply first, and those of the innermost context root last. */
+function compiled(
+  settings: ListenerRulesSettings,
+  access: AccessRule | undefined,
+  chain: readonly ContextRoot[],
+): CompiledRules {
+  const layers = [settings, ...chain.toReversed()];
+  const ofRequests = layers.flatMap((it) => it.requestHeaders ?? []);
+  const ofResponses = layers.flatMap((it) => it.responseHeaders ?? []);
+  const [requestChanges, responseChanges] = [ofRequests, ofResponses].map((lists) =>
+    lists.length === 0 ? undefined : HeaderChanges.of(...lists),
+  );
+  return {
+    rules: {
+      redirectToHttpsPort: settings.redirectToHttpsPort,
+      access,
+      stated: statedBy(ofRequests),
+      requestChanges,
+      responseRules: responseRulesOf(settings, responseChanges),
+    },
+    hasVariables: [requestChanges, responseChanges].some((it) => it?.hasVariables),
+    known: new WeakMap(),
   };
 }
 
 function expanded(
   remote: HttpRemote,
   request: Request,
+  { prefix }: ResolvedRoot,
   proxies: NetworkSet,
   newRequestId: () => string,
 ): HttpRemote {
   let requestId: string | undefined;
   const valueOf = (name: HeaderVariable): string => {
+    if (name === 'prefix') return prefix?.path ?? '';
     if (name === 'request_id') return (requestId ??= newRequestId());
     if (name === 'remote_addr') return trustedClientAddress(request, remote, proxies);
     const { isTls, isTrusted, stated } = remote;
@@ -93,18 +135,22 @@ function expanded(
 }
 
 /** Returns literal headers such as X-Forwarded-Proto, which also determine the values in the other forwarding headers. */
-function statedBy({ set = {} }: HeaderChangeList = {}): HeaderBlock | undefined {
-  const stated = Object.entries(set).filter(
-    (entry): entry is [string, string] =>
-      /^(?:x-)?forwarded/i.test(entry[0]) && typeof entry[1] === 'string',
-  );
+function statedBy(lists: readonly HeaderChangeList[]): HeaderBlock | undefined {
+  const stated = lists
+    .flatMap(({ set = {} }) => Object.entries(set))
+    .filter(
+      (entry): entry is [string, string] =>
+        /^(?:x-)?forwarded/i.test(entry[0]) && typeof entry[1] === 'string',
+    );
   return stated.length === 0 ? undefined : HeaderBlock.checked(linesOf(Object.fromEntries(stated)));
 }
 
-function responseRulesOf(settings: ListenerRulesSettings): ResponseRules | undefined {
-  const { responseHeaders, locations = {}, httpsResponses = false } = settings;
+function responseRulesOf(
+  settings: ListenerRulesSettings,
+  changes: HeaderChanges | undefined,
+): ResponseRules | undefined {
+  const { locations = {}, httpsResponses = false } = settings;
   const pairs = Object.entries(locations).sort(([a], [b]) => b.length - a.length);
-  if (responseHeaders === undefined && pairs.length === 0 && !httpsResponses) return undefined;
-  const changes = responseHeaders && HeaderChanges.of(responseHeaders);
+  if (changes === undefined && pairs.length === 0 && !httpsResponses) return undefined;
   return { changes, locations: pairs, isForHttps: httpsResponses };
 }

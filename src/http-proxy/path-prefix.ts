@@ -1,11 +1,14 @@
 import { HeaderBlock, type ResponseHead } from '../http/index.ts';
-import { type ContextRoot, hasPrefix, longestFirst, withoutFinalSlash } from './context-root.ts';
-
-/** A public path prefix and the prefix that the backend receives instead. Neither has a final slash. */
-export interface PrefixRule {
-  readonly path: string;
-  readonly to: string;
-}
+import { defaultPool } from '../base/pool.ts';
+import {
+  type Addressed,
+  type ContextRoots,
+  hasHeaderRules,
+  longestFirst,
+  type PrefixRule,
+  type ResolvedRoot,
+} from './context-root.ts';
+import { hasPrefix, replacePrefix, RequestPath, withoutFinalSlash } from './request-path.ts';
 
 /** A rule that was applied to a request. */
 export interface ReplacedPrefix extends PrefixRule {
@@ -13,35 +16,60 @@ export interface ReplacedPrefix extends PrefixRule {
   readonly target: string;
 }
 
-/** Returns the rules for the requests of a pool, in the order in which to try them. */
-export function prefixRulesOf(
-  roots: readonly ContextRoot[],
-  ofPool: Readonly<Record<string, string>> = {},
-): readonly PrefixRule[] {
-  return [
-    Object.entries(ofPool).map(([path, to]) => ({ path, to })),
-    roots.flatMap(({ path, replacePrefix: to }) => (to === undefined ? [] : { path, to })),
-  ]
-    .flatMap(longestFirst)
-    .map(({ path, to }) => ({ path, to: withoutFinalSlash(to) }));
-}
+/** Finds the prefix to replace in the requests of one pool, and keeps other spellings of a path from evading its settings. */
+export class PoolPaths {
+  readonly #roots: ContextRoots;
+  readonly #ofPool: readonly (PrefixRule & Pick<ResolvedRoot, 'readings'>)[];
+  readonly #guarded: ReadonlySet<ResolvedRoot>;
+  /** Whether no setting depends on the path, so that requests need no check. */
+  readonly isPlain: boolean;
 
-export function findPrefix(
-  rules: readonly PrefixRule[],
-  target: string,
-): ReplacedPrefix | undefined {
-  const rule = rules.find(({ path }) => hasPrefix(target, path));
-  return rule && { path: rule.path, to: rule.to, target };
+  constructor(
+    roots: ContextRoots,
+    pool: string,
+    replacePrefixes: Readonly<Record<string, string>> = {},
+  ) {
+    this.#roots = roots;
+    this.#ofPool = longestFirst(
+      Object.entries(replacePrefixes).map(([path, to]) => ({
+        path,
+        to: withoutFinalSlash(to),
+        readings: new RequestPath(path),
+      })),
+    );
+    // A rule may select a pool for a spelling that the context root with its prefix does not match.
+    const mayBeOfPool = (root: ResolvedRoot): boolean =>
+      root.replacePrefix !== undefined && root.pool === undefined && pool !== defaultPool;
+    this.#guarded = new Set(
+      roots.all.filter((it) => it.path !== '' && (hasHeaderRules(it) || mayBeOfPool(it))),
+    );
+    this.isPlain =
+      this.#ofPool.length === 0 &&
+      roots.all.every((it) => it.prefix === undefined && !it.isConfined);
+  }
+
+  prefixOf({ target }: Addressed, root: ResolvedRoot): ReplacedPrefix | undefined {
+    const rule = this.#ofPool.find(({ path }) => hasPrefix(target, path)) ?? root.prefix;
+    return rule && { path: rule.path, to: rule.to, target };
+  }
+
+  /** Whether a server could read a path as one outside the prefixes that apply to it, or inside one that does not. */
+  isAmbiguous({ host, target }: Addressed, root: ResolvedRoot): boolean {
+    const path = new RequestPath(target);
+    if (path.climbs && (root.isConfined || root.prefix !== undefined || this.#ofPool.length > 0))
+      return true;
+    const guards = [...this.#ofPool, ...this.#roots.at(host).filter((it) => this.#guarded.has(it))];
+    const matched = guards.filter((it) => hasPrefix(target, it.path));
+    return guards.some(
+      ({ readings }) =>
+        path.mayBeWithin(readings) && !matched.some((it) => it.readings.mayBeWithin(readings)),
+    );
+  }
 }
 
 /** Returns the request target that the backend receives. */
 export function forwardedTarget({ target, path, to }: ReplacedPrefix): string {
   return replacePrefix(target, path, to);
-}
-
-/** The result begins with exactly one slash, because `//` and `/\` would introduce a host (RFC 3986 section 4.2). */
-function replacePrefix(target: string, from: string, to: string): string {
-  return (to + target.slice(from.length)).replace(/^[/\\]*/, '/');
 }
 
 /**

@@ -19,7 +19,7 @@ import type { Envelope } from '../routing/envelope.ts';
 import type { PendingKey } from '../routing/routing-key.ts';
 import { type HttpChoice, type PendingIssuer, routingReasonOf, startsSession } from './choice.ts';
 import { endsHere, forwardHead, hasPassed, type HttpRemote } from './forward.ts';
-import { type HttpRedirect, isHttps, toHttps, toOtherHost } from './redirect.ts';
+import { type HttpRedirect, isHttps, redirectOfRoot, toHttps, toOtherHost } from './redirect.ts';
 import { isSessionName } from './issuers/id-rules.ts';
 import type { IssuedIds } from './issuers/issued-ids.ts';
 import { type PoolRouterParts, PoolRouters } from './pool-routers.ts';
@@ -28,10 +28,12 @@ import { ExchangeObserver, type ObserverParts } from './exchange/observer.ts';
 import type { TraceIdSource } from './traceparent.ts';
 import { SourceQuota } from '../base/source-quota.ts';
 import { AccessControl, type HttpDenial } from './access-control.ts';
-import { lenientPath } from './context-root.ts';
+import type { ResolvedRoot } from './context-root.ts';
+import { climbsAmbiguously } from './request-path.ts';
+import { nameOfRoot } from './root-timeouts.ts';
 import { BodyKeySearch, type KeyedRequest } from './exchange/body-key-search.ts';
 import { bodyKeyLimits } from './limits.ts';
-import { findPrefix, forwardedTarget, type PrefixRule } from './path-prefix.ts';
+import { forwardedTarget, type ReplacedPrefix } from './path-prefix.ts';
 import type { HttpRouting } from './routing.ts';
 import type { HttpRoute } from './route.ts';
 import type { HttpWindows } from '../overload/http-windows.ts';
@@ -40,7 +42,7 @@ import type { HttpWindows } from '../overload/http-windows.ts';
  * Routes HTTP requests at their ingress peer. This code decides, and `exchange/` carries out each decision.
  *
  * 1. `admit` applies the address lists, the rate limits and the body size limit (access-control.ts).
- * 2. `decide` selects the pool and narrows the cluster view to it, so that no later step can leave the pool. It
+ * 2. `decide` selects the context root and the pool, and narrows the cluster view to it, so that no later step can leave the pool. It
  *    verifies the stamp cookies, lists the candidate instances (choice.ts) and builds the forwarded headers.
  *    A new session avoids a slow or overloaded instance (overload/http-windows.ts).
  * 3. The delivery tries the candidates in order, each with an `envelope`, as far as retry.ts allows. A request with
@@ -100,7 +102,7 @@ export type HttpDecision =
   | HttpDenial
   /** No instance is available for the request, so the response is 503. */
   | { readonly kind: 'unavailable'; readonly retryAfterSeconds: number; readonly isOptional?: true }
-  /** The client is redirected: to `http.unavailableHost` because no instance is available, or to HTTPS. */
+  /** The client is redirected: to `http.unavailableHost` because no instance is available, to HTTPS, or by its context root. */
   | HttpRedirect
   | HttpElsewhere
   /** The rules select a pool that does not exist, so the response is 404. */
@@ -111,6 +113,8 @@ export type HttpDecision =
   | { readonly kind: 'bad-request' }
   /** The request is an OPTIONS with `Max-Forwards: 0`, to which this peer responds. */
   | { readonly kind: 'options' };
+
+const ambiguousPath: HttpDenial = { kind: 'denied', reason: 'path' };
 
 /** Makes the HTTP routing decisions of one peer. */
 export class HttpPipeline {
@@ -183,17 +187,28 @@ export class HttpPipeline {
       return this.#toHttps(request, remote, remote.redirectToHttpsPort);
     }
     if (endsHere(request)) return { kind: 'options' };
-    const pool = this.#poolOf(request, remote);
+    const root = this.#routers.roots.of(request);
+    const redirect = redirectOfRoot(request, root);
+    if (redirect !== undefined) {
+      this.#parts.counters.count('http_redirects', 'context-root');
+      return redirect;
+    }
+    const pool = root.pool ?? this.#poolOf(request, remote);
     if (typeof pool !== 'string') return pool;
     const view = viewOfPool(this.#parts.view(), pool);
     if (view === undefined) return { kind: 'unknown-pool', pool };
-    const search = request.framing.kind === 'none' ? undefined : this.#bodySearch(request, remote);
-    return search ?? this.#decideIn(pool, view, request, remote, hasAsked);
+    const search =
+      request.framing.kind === 'none' ? undefined : this.#bodySearch(request, remote, root);
+    return search ?? this.#decideIn(pool, view, request, remote, root, hasAsked);
   }
 
-  #bodySearch(request: KeyedRequest, remote: HttpRemote): BodyKeySearch | undefined {
+  #bodySearch(
+    request: KeyedRequest,
+    remote: HttpRemote,
+    root: ResolvedRoot,
+  ): BodyKeySearch | undefined {
     const { chooser } = this.#routers.of(defaultPool);
-    const { jsonKey: member = '' } = chooser.rootOf(request.target);
+    const { jsonKey: member = '' } = root;
     if (member === '' || request.bodyKey !== undefined) return undefined;
     // A WebSocket or gRPC client may wait for the response before it sends anything.
     if (request.framing.kind === 'tunnel' || isGrpc(request)) return undefined;
@@ -211,25 +226,29 @@ export class HttpPipeline {
     view: ClusterView,
     request: KeyedRequest,
     remote: HttpRemote,
+    root: ResolvedRoot,
     hasAsked: boolean,
   ): HttpDecision {
     const { routing } = this.#parts;
     const cookies = request.headers.all('cookie');
     const held = this.#stampsIn(cookies, pool, view);
     if (held.isForged && routing.onInvalidStamp === 'reject') return { kind: 'forbidden' };
-    const { chooser, prefixes } = this.#routers.of(pool);
-    const routed = request.bodyKey === undefined ? request : this.#withKeyAsParameter(request);
-    const choice = chooser.choose(routed, remote, { cookies, held }, view, hasAsked);
+    const { chooser, paths } = this.#routers.of(pool);
+    if (!paths.isPlain && paths.isAmbiguous(request, root)) return ambiguousPath;
+    const routed =
+      request.bodyKey === undefined ? request : this.#withKeyAsParameter(request, root);
+    const choice = chooser.choose(routed, remote, root, { cookies, held }, view, hasAsked);
     if ('kind' in choice) return choice;
     if (choice.candidates.length === 0) return this.#withoutInstance(request, remote, pool);
-    const route = this.#route(request, remote, choice, held, view, pool);
-    return prefixes.length > 0 && route.kind === 'route' ? withPrefix(route, prefixes) : route;
+    const route = this.#route(request, remote, root, choice, held, view, pool);
+    return !paths.isPlain && route.kind === 'route'
+      ? withPrefix(route, paths.prefixOf(request, root))
+      : route;
   }
 
   /** Lets a JSON member such as `sid` lead to the issuer of that session ID, as the URL parameter of its name does. */
-  #withKeyAsParameter(request: KeyedRequest): KeyedRequest {
+  #withKeyAsParameter(request: KeyedRequest, { jsonKey = '' }: ResolvedRoot): KeyedRequest {
     const { target, bodyKey = '' } = request;
-    const { jsonKey = '' } = this.#routers.of(defaultPool).chooser.rootOf(target);
     const name = jsonKey.split('.').at(-1)!;
     if (!isSessionName(name) || !this.#parts.routing.affinityKeys.includes(name)) return request;
     const parameter = new URLSearchParams({ [name]: bodyKey }).toString();
@@ -240,11 +259,17 @@ export class HttpPipeline {
     };
   }
 
-  /** Returns the name of the pool that the rules select, whatever the request's context root is. */
-  #poolOf(request: ReceivedRequest, remote: HttpRemote): string | PendingKey {
+  /** Returns the name of the pool that the rules select, whatever the kind of the request's context root is. */
+  #poolOf(request: ReceivedRequest, remote: HttpRemote): string | PendingKey | HttpDenial {
     const keys = this.#parts.keys();
     if (!keys.hasHttpPools) return defaultPool;
-    return keys.httpPool(this.#routers.of(defaultPool).chooser.subjectOf(request, remote));
+    const { chooser } = this.#routers.of(defaultPool);
+    const pool = keys.httpPool(chooser.subjectOf(request, remote));
+    if (pool === defaultPool || typeof pool !== 'string' || !climbsAmbiguously(request.target))
+      return pool;
+    // The server may resolve the path to any other, so the pool must not depend on it.
+    const atTop = { ...request, target: request.target.replace(/^[^?]*/, '/') };
+    return keys.httpPool(chooser.subjectOf(atTop, remote)) === pool ? pool : ambiguousPath;
   }
 
   /**
@@ -262,6 +287,7 @@ export class HttpPipeline {
   #route(
     request: ReceivedRequest,
     remote: HttpRemote,
+    root: ResolvedRoot,
     choice: HttpChoice,
     held: HeldStamps,
     view: ClusterView,
@@ -271,7 +297,7 @@ export class HttpPipeline {
     const { basis, candidates, keyDigest, isRestamped, home } = choice;
     if (this.#sheds(choice))
       return { kind: 'unavailable', retryAfterSeconds: this.retryAfterSeconds };
-    const isMovable = this.#routers.of(pool).chooser.isMovable(basis, request);
+    const isMovable = this.#routers.of(pool).chooser.isMovable(basis, root);
     const first = isMovable ? this.#spill(choice, view) : undefined;
     counters.count('http_routed', basis);
     return {
@@ -288,6 +314,7 @@ export class HttpPipeline {
       prefix: undefined,
       held,
       remote,
+      root,
       pool,
       view,
     };
@@ -328,15 +355,13 @@ export class HttpPipeline {
 
   #withOptionalMembers(envelope: Envelope, route: HttpRoute): Envelope {
     const client = route.remote.login?.client;
-    const { prefix } = route;
-    if (client === undefined && route.pool === defaultPool && prefix === undefined) return envelope;
+    const namesRoot = route.prefix !== undefined || route.root.host !== '';
+    if (client === undefined && route.pool === defaultPool && !namesRoot) return envelope;
     return {
       ...envelope,
       ...(client === undefined ? {} : { client }),
       ...(route.pool === defaultPool ? {} : { pool: route.pool }),
-      ...(prefix && {
-        contextRoot: this.#routers.of(defaultPool).chooser.rootOf(prefix.target).path || '/',
-      }),
+      ...(namesRoot && { contextRoot: nameOfRoot(route.root) }),
     };
   }
 
@@ -451,10 +476,7 @@ export class HttpPipeline {
   }
 }
 
-/** Replaces the path prefix of a routed request. A `..` segment is rejected, because it could leave the new prefix. */
-function withPrefix(route: HttpRoute, rules: readonly PrefixRule[]): HttpRoute | HttpDenial {
-  const prefix = findPrefix(rules, route.head.target);
+function withPrefix(route: HttpRoute, prefix: ReplacedPrefix | undefined): HttpRoute {
   if (prefix === undefined) return route;
-  if (lenientPath(prefix.target) === undefined) return { kind: 'denied', reason: 'path' };
   return { ...route, prefix, head: { ...route.head, target: forwardedTarget(prefix) } };
 }

@@ -10,7 +10,8 @@ import type { Stamper } from '../routing/stamp.ts';
 import { type HttpBalancing, HttpChooser } from './choice.ts';
 import { idRulesOf, isSessionName } from './issuers/id-rules.ts';
 import { IssuedIds } from './issuers/issued-ids.ts';
-import { type PrefixRule, prefixRulesOf } from './path-prefix.ts';
+import { ContextRoots } from './context-root.ts';
+import { PoolPaths } from './path-prefix.ts';
 import type { HttpRouting } from './routing.ts';
 import { SessionStamps } from './session-stamps.ts';
 import { StampCookies } from './stamp-cookies.ts';
@@ -39,13 +40,14 @@ export interface PoolRouter {
   readonly chooser: HttpChooser;
   readonly cookies: StampCookies;
   readonly stamps: SessionStamps;
-  readonly prefixes: readonly PrefixRule[];
+  readonly paths: PoolPaths;
 }
 
 /** Creates a router for each pool that gets requests, so that each has its own round robin and its own cookies. */
 export class PoolRouters {
   /** One table serves all pools, because the digest of a session ID names its pool. */
   readonly issuedIds: IssuedIds;
+  readonly roots: ContextRoots;
   readonly #parts: PoolRouterParts;
   readonly #default: PoolRouter;
   readonly #others = new Map<string, PoolRouter>();
@@ -55,6 +57,7 @@ export class PoolRouters {
     const { routing, counters, turn } = parts;
     const rules = idRulesOf(routing.sessionIds, routing.affinityKeys.filter(isSessionName));
     this.#parts = parts;
+    this.roots = new ContextRoots(routing.contextRoots);
     this.issuedIds = issuedIds ?? new IssuedIds(rules, counters);
     this.#default = this.#create(defaultPool, turn);
   }
@@ -98,7 +101,7 @@ export class PoolRouters {
       }),
       cookies,
       stamps: new SessionStamps(routing, cookies),
-      prefixes: prefixRulesOf(routing.contextRoots, replacePrefixes),
+      paths: new PoolPaths(this.roots, pool, replacePrefixes),
     };
   }
 }

@@ -1,19 +1,20 @@
 import { httpLimits } from '../http/limits.ts';
 import { clientOrigin, type ClientOrigin, type ReceivedRequest } from '../http/index.ts';
+import type { ResolvedRoot } from './context-root.ts';
 import { hopOf, type HttpRemote } from './forward.ts';
+import { replacePrefix, withoutFinalSlash } from './request-path.ts';
 
 /** A decision to redirect the client to another URL. */
 export interface HttpRedirect {
   readonly kind: 'redirect';
   /** 301 and 308 are permanent and 307 is temporary. 307 and 308 preserve the method (RFC 9110 section 15.4). */
   readonly status: 301 | 307 | 308;
-  /** An absolute URL of visible ASCII characters only, which is safe to put into a header. */
+  /** A URL or an absolute path of visible ASCII characters only, which is safe to put into a header. */
   readonly location: string;
 }
 
 /**
- * Redirects a clear-text request permanently to the same URL over HTTPS. GET and HEAD get 301, which old clients
- * understand; other methods get 308, which preserves them. Returns undefined if the request names no valid host.
+ * Redirects a clear-text request permanently to the same URL over HTTPS. Returns undefined if the request names no valid host.
  */
 export function toHttps(
   request: ReceivedRequest,
@@ -22,10 +23,30 @@ export function toHttps(
 ): HttpRedirect | undefined {
   const host = hostOf(originOf(request, remote).authority);
   if (host === undefined) return undefined;
-  const isSafe = request.method === 'GET' || request.method === 'HEAD';
   const at = port === 443 ? host : `${host}:${port}`;
-  const location = `https://${at}${locationTarget(request.target)}`;
-  return { kind: 'redirect', status: isSafe ? 301 : 308, location };
+  return permanent(request, `https://${at}${locationTarget(request.target)}`);
+}
+
+/** GET and HEAD get 301, which old clients understand. Other methods get 308, which preserves them. */
+function permanent({ method }: ReceivedRequest, location: string): HttpRedirect {
+  return { kind: 'redirect', status: method === 'GET' || method === 'HEAD' ? 301 : 308, location };
+}
+
+/** Applies the `redirect` or `redirectToSlash` of a context root. The rest of the path and the query are kept. */
+export function redirectOfRoot(
+  request: ReceivedRequest,
+  root: ResolvedRoot,
+): HttpRedirect | undefined {
+  if (root.redirect === undefined && root.redirectToSlash !== true) return undefined;
+  const { path, redirect = `${path}/` } = root;
+  const isBelow = request.target[path.length] === '/';
+  // WebSocket clients do not follow redirects.
+  if (root.redirect === undefined && (isBelow || request.framing.kind === 'tunnel'))
+    return undefined;
+  const origin = /^https?:\/\/[^/]*/i.exec(redirect)?.[0] ?? '';
+  const to = redirect.slice(origin.length);
+  const target = replacePrefix(request.target, path, isBelow ? withoutFinalSlash(to) : to);
+  return permanent(request, origin + locationTarget(target));
 }
 
 /**

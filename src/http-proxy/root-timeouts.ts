@@ -1,7 +1,13 @@
-import { ContextRoots, type ContextRoot, type RootTimeouts } from './context-root.ts';
+import {
+  type Addressed,
+  ContextRoots,
+  type ContextRoot,
+  type ResolvedRoot,
+  type RootTimeouts,
+} from './context-root.ts';
 
-/** Returns the timeouts for a request target, or undefined if its context root overrides none. */
-export type TimeoutsOf<Timeouts> = (target: string) => Timeouts | undefined;
+/** Returns the timeouts for a request, or undefined if its context root overrides none. */
+export type TimeoutsOf<Timeouts> = (request: Addressed) => Timeouts | undefined;
 
 /**
  * Applies the `timeouts` of each context root to the timeouts of a listener or a pool. Returns undefined if no context
@@ -22,5 +28,16 @@ export function timeoutsByRoot<Timeouts extends RootTimeouts>(
   }
   if (merged.size === 0) return undefined;
   const index = new ContextRoots(roots);
-  return (target) => merged.get(index.of(target).timeouts);
+  return (request) => merged.get(index.of(request).timeouts);
+}
+
+/** Names a context root for the peer that delivers a request, which may see another path and Host than the client sent. */
+export function nameOfRoot({ host, path }: ResolvedRoot): string {
+  return host + (path || '/');
+}
+
+/** Reads the result of {@link nameOfRoot}, or a request target. */
+export function addressedBy(name: string): Addressed {
+  const slash = Math.max(0, name.indexOf('/'));
+  return { host: name.slice(0, slash), target: name.slice(slash) };
 }

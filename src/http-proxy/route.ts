@@ -3,6 +3,7 @@ import type { ClusterView } from '../cluster/view/index.ts';
 import type { RequestHead } from '../http/index.ts';
 import type { RoutingReason } from '../routing/envelope.ts';
 import type { SessionHome } from './choice.ts';
+import type { ResolvedRoot } from './context-root.ts';
 import type { HttpRemote } from './forward.ts';
 import type { ReplacedPrefix } from './path-prefix.ts';
 import type { HeldStamps } from './stamp-cookies.ts';
@@ -31,7 +32,8 @@ export interface HttpRoute {
   readonly prefix: ReplacedPrefix | undefined;
   readonly held: HeldStamps;
   readonly remote: HttpRemote;
-  /** The pool that the rules selected. */
+  readonly root: ResolvedRoot;
+  /** The pool that the context root or the rules selected. */
   readonly pool: string;
   /** The cluster view, narrowed to the pool and its fallbacks. */
   readonly view: ClusterView;

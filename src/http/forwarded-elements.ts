@@ -9,18 +9,30 @@ export interface ForwardedElement {
 }
 
 /** Matches the separators before a pair, and the pair's name and value. */
-const separatedPair = /([\s,;]*)([!#$%&'*+.^_`|~0-9a-z-]+)=("(?:[^"\\]|\\.)*"|[^\s,;"]*)/iy;
+const separatedPair = /[\s;]*([!#$%&'*+.^_`|~0-9a-z-]+)=("(?:[^"\\]|\\.)*"|[^\s,;"]*)/giy;
 
-/** Parses the elements of a Forwarded header in order. Parsing stops silently at the first malformed pair. */
+/**
+ * Parses the elements of a Forwarded header. The list is split from its end, which the trusted proxies have written, so
+ * nothing that a client puts before their elements can change these. An element ends at its first malformed pair.
+ */
 export function forwardedElements(text: string): ForwardedElement[] {
-  const elements: ForwardedElement[] = [];
-  separatedPair.lastIndex = 0;
-  for (let found = separatedPair.exec(text); found !== null; found = separatedPair.exec(text)) {
-    const [, separator, name, value] = found as unknown as [string, string, string, string];
-    if (elements.length === 0 || separator.includes(',')) elements.push({});
-    take(elements.at(-1)!, name.toLowerCase(), unquoted(value));
+  const texts: string[] = [];
+  let [end, isQuoted] = [text.length, false];
+  for (let at = end - 1; at >= 0; at--) {
+    // Read backwards, a quoted string ends at the first quote that follows no backslash.
+    if (text[at] === '"') isQuoted = !isQuoted || text[at - 1] === '\\';
+    if (text[at] !== ',' || isQuoted) continue;
+    texts.push(text.slice(at + 1, end));
+    end = at;
   }
-  return elements;
+  return [text.slice(0, end), ...texts.reverse()].filter((it) => it.trim() !== '').map(elementOf);
+}
+
+function elementOf(text: string): ForwardedElement {
+  const element = {};
+  for (const [, name, value] of text.matchAll(separatedPair))
+    take(element, name!.toLowerCase(), unquoted(value!));
+  return element;
 }
 
 function take(element: ForwardedElement, name: string, value: string): void {

@@ -26,18 +26,21 @@ export class HeaderChanges {
     this.#template = template;
   }
 
-  /** Throws a TypeError for an invalid header or a framing header. */
-  static of({ set = {}, add = {}, remove = [] }: HeaderChangeList): HeaderChanges {
+  /**
+   * Throws a TypeError for an invalid header or a framing header.
+   * @param lists the changes in the order in which they apply
+   */
+  static of(...lists: readonly HeaderChangeList[]): HeaderChanges {
     let [lines, template] = ['', ''];
-    for (const [name, value] of [...Object.entries(set), ...Object.entries(add)]) {
-      if (typeof value === 'string') lines += linesOf({ [name]: value });
-      else template += linesOf({ [name.split('$').join('$$')]: value.template });
+    for (const [at, { set = {}, add = {} }] of lists.entries()) {
+      const replaced = goneIn(lists.slice(at + 1));
+      for (const [name, value] of [...Object.entries(set), ...Object.entries(add)]) {
+        if (replaced.has(plainName(name))) continue;
+        if (typeof value === 'string') lines += linesOf({ [name]: value });
+        else template += linesOf({ [name.split('$').join('$$')]: value.template });
+      }
     }
-    return new HeaderChanges(
-      new Set([...remove, ...Object.keys(set)].map(plainName)),
-      lines,
-      template,
-    );
+    return new HeaderChanges(goneIn(lists), lines, template);
   }
 
   get hasVariables(): boolean {
@@ -56,6 +59,12 @@ export class HeaderChanges {
         : headers.filtered((lower) => !this.#gone.has(plainName(lower)));
     return kept.followedBy(this.#lines);
   }
+}
+
+function goneIn(lists: readonly HeaderChangeList[]): Set<string> {
+  return new Set(
+    lists.flatMap(({ set = {}, remove = [] }) => [...remove, ...Object.keys(set)]).map(plainName),
+  );
 }
 
 /** Serializes headers as CRLF-terminated lines. Throws a TypeError for an invalid header or a framing header. */

@@ -72,8 +72,11 @@ export function createHttpListeners(
 
 function reloadableOptions(http: HttpConfig, at: number): ReloadableOptions {
   const { listeners, connections, timeouts, contextRoots, trustedProxies } = http;
-  const rules = listenerRulesOf(listeners[at]!, trustedProxies, () =>
-    randomUUID().replaceAll('-', ''),
+  const rules = listenerRulesOf(
+    listeners[at]!,
+    trustedProxies,
+    () => randomUUID().replaceAll('-', ''),
+    contextRoots,
   );
   return {
     rules,

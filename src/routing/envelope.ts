@@ -63,8 +63,8 @@ export interface Envelope {
   /** HTTP only: the pool that the rules selected; omitted for the default pool. */
   readonly pool?: string;
   /**
-   * HTTP only: the path of the request's context root, or `/` if it has none. It is set only if the ingress peer has
-   * rewritten the path prefix, so that the request target no longer shows the context root.
+   * HTTP only: the host and path of the request's context root, or `/` if it has none. It is set only if the request
+   * target does not show the context root, because that has a host or the path prefix was replaced.
    */
   readonly contextRoot?: string;
   /** SIP only: the token of the client's new flow, if the client has reconnected during the call. */

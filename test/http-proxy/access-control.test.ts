@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import fc from 'fast-check';
 import { AccessControl } from '../../src/http-proxy/access-control.ts';
 import { AccessRule, type AccessSettings } from '../../src/http-proxy/access-rule.ts';
 import { defaultHttpRouting } from '../../src/http-proxy/routing.ts';
@@ -20,9 +21,9 @@ function control(roots: Record<string, AccessSettings>, listener?: AccessSetting
     () => clock.nowMs,
   );
   const access = listener && new AccessRule(listener);
-  return (target: string, address = outside, headers = '') => {
+  return (target: string, address = outside, headers = '', method = 'GET') => {
     const remote = { ...httpClient, address, access, isTrusted: address === proxy };
-    const result = all.admit(httpRequest(target, headers), remote);
+    const result = all.admit({ ...httpRequest(target, headers), method }, remote);
     return typeof result === 'object' ? result.reason : 'ok';
   };
 }
@@ -54,6 +55,29 @@ describe('address lists', () => {
     assert.equal(admit('/admin', proxy, `X-Forwarded-For: ${outside}, ${office}\r\n`), 'ok');
   });
 
+  it("read the proxy's element of Forwarded, whatever the client has written before it", () => {
+    const piece = fc.constantFrom(`for=${office}`, 'x', 'x="', '"', '\\', ';', ',', ' ');
+    const own = fc.constantFrom(
+      `for=${outside}`,
+      'for="[2001:db8::1]"',
+      `for=${outside};host="\\",for=${office}"`,
+    );
+    fc.assert(
+      fc.property(
+        fc.array(piece),
+        fc.constantFrom(', ', '\r\nForwarded: '),
+        own,
+        (forged, joint, element) => {
+          assert.equal(
+            admit('/admin', proxy, `Forwarded: ${forged.join('')}${joint}${element}\r\n`),
+            'address',
+          );
+        },
+      ),
+    );
+    assert.equal(admit('/admin', proxy, `Forwarded: x=", for=${office}\r\n`), 'ok');
+  });
+
   it('cover every spelling of the path', () => {
     for (const target of [
       '//admin',
@@ -62,21 +86,23 @@ describe('address lists', () => {
       '/./admin',
       '/;a/admin',
       '/admin;a/b',
+      '/;%2fx/admin',
       '/admin%2fx',
       '/%5cadmin',
       '//admin/PUBLIC',
       'http://a/admin?x',
     ])
       assert.equal(admit(target), 'address', target);
-    for (const target of [
-      '/x/../admin',
-      '/admin/public/..;/x',
-      '/x/%2e%2E/admin',
-      '/x/..%2fadmin',
-      '/;%2fx/admin',
-    ])
+    for (const target of ['/x/../admin', '/admin/public/..;/x', '/x/%2e%2E/admin', '/x/..%2fadmin'])
       assert.equal(admit(target), 'path', target);
-    for (const target of ['/administrator', '/x/admin', '/x?next=/../admin', '/a..b/%zz', '/a%2Fb'])
+    for (const target of [
+      '/administrator',
+      '/x/admin',
+      '/x?next=/../admin',
+      '/a..b/%zz',
+      '/a%2Fb',
+      '/login;next=%2Fadmin',
+    ])
       assert.equal(admit(target), 'ok', target);
   });
 });
@@ -95,6 +121,17 @@ describe('rate limits', () => {
     assert.deepEqual([admit('//LOGIN'), admit('/page')], ['rate', 'ok']);
     clock.nowMs += 2_000;
     assert.deepEqual([office, office].map(behind), ['ok', 'rate']);
+  });
+
+  it('let CORS preflights pass without counting them', () => {
+    const admit = control({ '/': { requestsPerSecond: 0.5, deny: [office] } });
+    const cors = 'Origin: https://a.example\r\nAccess-Control-Request-Method: PUT\r\n';
+    const results = ['OPTIONS', 'GET', 'OPTIONS', 'GET'].map((it) => admit('/', outside, cors, it));
+    assert.deepEqual(results, ['ok', 'ok', 'ok', 'rate']);
+    assert.deepEqual(
+      [admit('/', outside, '', 'OPTIONS'), admit('/', office, cors, 'OPTIONS')],
+      ['rate', 'address'],
+    );
   });
 
   it('count a request once, although its spelling matches two context roots', () => {

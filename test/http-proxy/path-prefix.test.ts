@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { HeaderBlock } from '../../src/http/index.ts';
 import { returnHead } from '../../src/http-proxy/return-head.ts';
-import { findPrefix, prefixRulesOf, withPublicPaths } from '../../src/http-proxy/path-prefix.ts';
+import { ContextRoots } from '../../src/http-proxy/context-root.ts';
+import { PoolPaths, withPublicPaths } from '../../src/http-proxy/path-prefix.ts';
 import {
   httpClient,
   httpRequest,
@@ -53,9 +54,12 @@ it('names the original context root in the envelope, for its timeouts', () => {
 });
 
 it("prefers a pool's rule to a context root's", () => {
-  const rules = prefixRulesOf(contextRoots, { '/api': '/pool' });
+  const roots = new ContextRoots(contextRoots);
+  const paths = new PoolPaths(roots, 'a', { '/api': '/pool' });
   assert.deepEqual(
-    ['/api/1', '/old/1'].map((it) => findPrefix(rules, it)!.to),
+    ['/api/1', '/old/1']
+      .map((it) => httpRequest(it))
+      .map((it) => paths.prefixOf(it, roots.of(it))!.to),
     ['/pool', '/v2'],
   );
 });

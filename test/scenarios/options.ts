@@ -267,9 +267,11 @@ const table = {
         const access = { deny: ['203.0.113.99'], requestsPerSecond: 1_000, bodyBytesMax: 100 };
         const contextRoots = [
           { path: '/', kind: 'converged', access },
+          { host: 'www.example.com', path: '/', redirect: 'https://example.com' },
           {
             path: '/shop',
-            kind: 'web',
+            pool: plan.pool,
+            redirectToSlash: true,
             replacePrefix: '/',
             jsonKey: 'prompt',
             hashBalanceFactor: 1.25,

@@ -1,7 +1,9 @@
 import { z } from 'zod';
 import { httpAlgorithms } from '../../base/algorithm.ts';
-import { dayMs, absolutePath, milliseconds } from '../values.ts';
+import { repeats, valueError, type ConfigError } from '../problem.ts';
+import { dayMs, absolutePath, milliseconds, pattern, poolName, type Parsed } from '../values.ts';
 import { access } from './http-access.ts';
+import { headerChanges, headerErrors } from './http-headers.ts';
 
 /* The settings of one web application, which a context root or a pool selects. */
 
@@ -38,14 +40,39 @@ const rootTimeouts = z.strictObject({
 export const contextRoots = z
   .array(
     z.strictObject({
+      host: pattern(
+        /^(?=.{1,254}$)(?:(?:\*\.)?[\w-]+(?:\.[\w-]+)*\.?|\[[\dA-Fa-f:.]+\])$/u,
+        "is not a host name; write for example app.example.com or '*.example.com', in Punycode and without a scheme or port",
+      )
+        .exactOptional()
+        .describe(
+          'Name in the Host header, or `*.example.com` for all subdomains. Defaults to all hosts.',
+        ),
       path: absolutePath
         .meta({ holds: 'path-prefix' })
         .describe('Prefix of the request path. The longest match wins.'),
       kind: z
         .enum(['web', 'converged'])
+        .default('web')
         .describe(
           '`web` uses round robin with sticky sessions. `converged` applies the routing rules, so that HTTP and SIP with the same routing key reach the same instance.',
         ),
+      pool: poolName
+        .exactOptional()
+        .describe('Pool that serves these requests. It takes precedence over the rules.'),
+      redirect: pattern(
+        /^(?:https?:\/\/[\w.:[\]-]+(?=\/|$)|(?=\/(?!\/)))[\w.~%!&'+,=:@/-]*$/u,
+        'is not a URL or a path; write for example https://example.com or /new, without variables or a query, because the rest of the request is appended',
+      )
+        .exactOptional()
+        .describe(
+          'URL or path to which these requests are redirected permanently. It replaces `path`, and the rest of the URL is kept.',
+        ),
+      redirectToSlash: z
+        .boolean()
+        .exactOptional()
+        .describe('Redirects `/app` to `/app/`, so that relative links work.')
+        .meta({ default: false }),
       prefer: z
         .enum(['key', 'cookie'])
         .exactOptional()
@@ -83,6 +110,12 @@ export const contextRoots = z
         .describe(
           'Prefix that the backend receives instead of `path`. `/` strips it. `Location` and cookie paths are changed back.',
         ),
+      requestHeaders: z
+        .exactOptional(headerChanges)
+        .describe("Changes to the request headers, after the listener's."),
+      responseHeaders: z
+        .exactOptional(headerChanges)
+        .describe("Changes to the response headers, after the listener's."),
       access: z
         .exactOptional(access)
         .describe("Access control for this path, in addition to the listener's."),
@@ -91,9 +124,62 @@ export const contextRoots = z
   .max(256)
   .default([{ path: '/', kind: 'converged' }])
   .describe(
-    'Settings by path prefix. A context root inherits `hashBalanceFactor`, `jsonKey`, `replacePrefix` and `access` from the enclosing one.',
+    'Routes by host and path prefix. A context root inherits `pool`, `hashBalanceFactor`, `jsonKey`, `replacePrefix`, `access` and the header changes from the enclosing one.',
   )
   .meta({ reloadable: true });
+
+type ContextRoots = Parsed<typeof contextRoots>;
+
+export function contextRootErrors(roots: ContextRoots): ConfigError[] {
+  // Only the first of `/a` and `/a/` applies. Released versions accept both, but these settings must not be ignored.
+  const isStrict = roots.some(
+    (it) => (it.access ?? it.host ?? it.pool ?? it.redirect) !== undefined,
+  );
+  const repeated = repeats(
+    roots.map(({ host = '', path }) => host.toLowerCase() + (isStrict ? asFolder(path) : path)),
+  );
+  return roots.flatMap((root, at) => {
+    const { host = '', path, redirect, pool, replacePrefix } = root;
+    const place = ['http', 'contextRoots', at];
+    const errors = headerErrors(root, place);
+    const add = (key: string, problem: string, remedy: string): number =>
+      errors.push(
+        valueError([...place, key], `the context root ${host}${path} ${problem}`, remedy),
+      );
+    if (repeated.includes(at)) add('path', 'is listed twice', 'remove the duplicate');
+    if (redirect !== undefined && (pool ?? replacePrefix) !== undefined)
+      add(
+        'redirect',
+        'both redirects and forwards its requests',
+        'remove redirect, or else pool and replacePrefix',
+      );
+    if (redirectsToItself(root, roots))
+      add(
+        'redirect',
+        'would redirect to itself for ever',
+        "add a context root for the new path, or use redirectToSlash or the listener's redirectToHttpsPort",
+      );
+    return errors;
+  });
+}
+
+function redirectsToItself(
+  { host, path, redirect }: ContextRoots[number],
+  roots: ContextRoots,
+): boolean {
+  const own = host?.toLowerCase() ?? 'any.invalid';
+  const url = redirect === undefined ? null : URL.parse(redirect, `http://${own}`);
+  if (url?.host !== own) return false;
+  const covers = (prefix: string): boolean => asFolder(url.pathname).startsWith(asFolder(prefix));
+  return (
+    covers(path) &&
+    !roots.some((it) => it.host === host && it.path.length > path.length && covers(it.path))
+  );
+}
+
+function asFolder(path: string): string {
+  return path.replace(/\/*$/u, '/');
+}
 
 export const poolHttp = z
   .strictObject({

@@ -50,7 +50,7 @@ const hopByHopHeaders: ReadonlySet<string> = new Set([
   'upgrade',
 ]);
 
-/** Checks the header and `Location` rewriting rules of an HTTP listener. */
+/** Checks the header and `Location` rewriting rules of an HTTP listener or a context root. */
 export function headerErrors(listener: HeaderRules, path: KeyPath): ConfigError[] {
   const { requestHeaders = {}, responseHeaders = {}, locations = {} } = listener;
   return [

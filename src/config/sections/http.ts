@@ -25,7 +25,7 @@ import {
   type Resolved,
 } from '../values.ts';
 import { access } from './http-access.ts';
-import { contextRoots, hashBalanceFactor } from './http-applications.ts';
+import { contextRootErrors, contextRoots, hashBalanceFactor } from './http-applications.ts';
 import { headerChanges, headerErrors, headerTexts } from './http-headers.ts';
 import { sessionIdErrors, sessionIds } from './http-session-ids.ts';
 import { resolveListeners, serverTls, serverTlsErrors } from './tls.ts';
@@ -275,6 +275,7 @@ export type CookieConfig = HttpConfig['cookies'];
 export function httpErrors(http: HttpConfig): ConfigError[] {
   return [
     ...http.listeners.flatMap((listener, at) => listenerErrors(listener, at)),
+    ...contextRootErrors(http.contextRoots),
     ...repeatErrors(http),
     ...sessionIdErrors(http.sessionIds),
     ...cookieErrors(http.cookies),
@@ -308,24 +309,13 @@ function listenerErrors(listener: HttpListenerConfig, at: number): ConfigError[]
 }
 
 function repeatErrors(http: HttpConfig): ConfigError[] {
-  // Only the first of `/a` and `/a/` applies. Released versions accept both, but `access` must not be ignored.
-  const isStrict = http.contextRoots.some((root) => root.access !== undefined);
-  const paths = http.contextRoots.map(({ path }) => (isStrict ? path.replace(/\/+$/u, '') : path));
-  const roots = repeats(paths).map((at) =>
-    valueError(
-      ['http', 'contextRoots', at, 'path'],
-      `the context root ${http.contextRoots[at]!.path} is listed twice`,
-      'remove the duplicate',
-    ),
-  );
-  const keys = repeats(http.affinityKeys).map((at) =>
+  return repeats(http.affinityKeys).map((at) =>
     valueError(
       ['http', 'affinityKeys', at],
       `the URL parameter ${http.affinityKeys[at]!} is listed twice`,
       'remove the duplicate',
     ),
   );
-  return [...roots, ...keys];
 }
 
 function cookieErrors(cookies: CookieConfig): ConfigError[] {

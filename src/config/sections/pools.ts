@@ -90,6 +90,7 @@ interface Related extends WithPools {
   readonly name?: string;
   readonly pool?: string;
   readonly heir?: string;
+  readonly http?: { readonly contextRoots: readonly { readonly pool?: string }[] };
   readonly application: { readonly kind: string };
   readonly instances?: InstancesConfig;
 }
@@ -99,7 +100,7 @@ interface Placed extends Pick<Server, 'name' | 'pool' | 'heir'> {
   readonly path: KeyPath;
 }
 
-/** Returns the names of the pools to which a fallback or a prefix may refer. */
+/** Returns the names of the pools to which a fallback, a prefix or a context root may refer. */
 export function declaredPools(settings: Related): ReadonlySet<string> {
   const placed = [settings, ...(settings.instances?.list ?? [])];
   return new Set([
@@ -125,6 +126,11 @@ export function poolErrors(settings: Related): ConfigError[] {
       // Each suggestion searches all pools, so only the errors that can be shown are built.
       .slice(0, configLimits.problemsMax)
       .map(([one, { fallback }]) => fallbackError(one, fallback!, known)),
+    ...(settings.http?.contextRoots ?? []).flatMap(({ pool: its = defaultPool }, at) =>
+      known.has(its)
+        ? []
+        : unknownPool(['http', 'contextRoots', at, 'pool'], 'this context root names', its, known),
+    ),
     ...heirErrors(settings, placed),
   ];
 }
@@ -139,11 +145,20 @@ function fallbackError(name: string, fallback: string, known: ReadonlySet<string
   const path = ['pools', name, 'fallback'];
   if (fallback === name)
     return valueError(path, `pool ${name} cannot be its own fallback`, 'name another pool');
-  const near = suggest(fallback, known);
-  const declare = `if only other peers or registrations name that pool, add "${fallback}: {}" to pools`;
+  return unknownPool(path, `the fallback of pool ${name} is`, fallback, known);
+}
+
+function unknownPool(
+  path: KeyPath,
+  subject: string,
+  name: string,
+  known: ReadonlySet<string>,
+): ConfigError {
+  const near = suggest(name, known);
+  const declare = `if only other peers or registrations name that pool, add "${name}: {}" to pools`;
   return valueError(
     path,
-    `the fallback of pool ${name} is the unknown pool "${fallback}"`,
+    `${subject} the unknown pool "${name}"`,
     near === undefined ? declare : `did you mean "${near}"? Otherwise, ${declare}`,
   );
 }

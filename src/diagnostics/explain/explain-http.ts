@@ -2,6 +2,7 @@ import { Counters } from '../../base/counters.ts';
 import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { NetworkSet, parseAddress } from '../../base/network.ts';
+import { ContextRoots } from '../../http-proxy/context-root.ts';
 import { listenerRulesOf, type ListenerRulesSettings } from '../../http-proxy/listener-rules.ts';
 import { denials } from '../../http-proxy/access-control.ts';
 import type { KeyedRequest } from '../../http-proxy/exchange/body-key-search.ts';
@@ -93,7 +94,10 @@ async function run(
 ): Promise<TracedRun> {
   const { parts, surroundings } = scene;
   const counters = new Counters();
-  const keys = new TracedKeys(parts.keys());
+  const keys = new TracedKeys(
+    parts.keys(),
+    new ContextRoots(parts.routing.contextRoots).of(request).pool,
+  );
   const pipeline = new HttpPipeline({
     ...parts,
     counters,

@@ -27,9 +27,10 @@ export class TracedKeys extends KeyDeriver {
   readonly #pool: PoolTrace;
   readonly #texts = new Map<KeyDigest, string>();
 
-  constructor({ rules }: KeyDeriver) {
+  /** @param fixedPool the pool of a context root, which takes the place of the pool rules */
+  constructor({ rules }: KeyDeriver, fixedPool?: string) {
     const steps: TraceStep[] = [];
-    const pool: PoolTrace = { steps: [] };
+    const pool: PoolTrace = { steps: [], ...(fixedPool !== undefined && { name: fixedPool }) };
     super(rules && traced(rules, steps, pool));
     this.#steps = steps;
     this.#pool = pool;

@@ -394,7 +394,7 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
     this.#body = createBodyReader(framing, httpLimits.requestBodyBytesMax);
     this.#isRouted = false;
     this.#writer = new ResponseWriter(this.output, request);
-    const timeouts = this.context.timeoutsOf?.(request.target);
+    const timeouts = this.context.timeoutsOf?.(request);
     this.#clock.rootTimeouts = timeouts;
     const exchange = new ClientExchange(request, this, this.#writer, timeouts);
     this.#exchange = exchange;

@@ -99,7 +99,7 @@ export class Http2Stream implements ExchangeHost, Http2WriterHost {
       if (isFault(request)) return this.#reject(request);
       this.context.counters.count('http_requests', 'received');
       this.#isGrpc = request.headers.get('content-type')?.startsWith('application/grpc') ?? false;
-      const timeouts = this.context.timeoutsOf?.(request.target);
+      const timeouts = this.context.timeoutsOf?.(request);
       this.#clock.rootTimeouts = timeouts;
       const exchange = new ClientExchange(request, this, this.#writer, timeouts);
       this.#exchange = exchange;

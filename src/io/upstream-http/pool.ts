@@ -21,7 +21,7 @@ import { Ejection, reportEjection } from '../../availability/ejection.ts';
 import { HttpHealth, type Verdict } from '../../availability/http-health.ts';
 import type { ContextRoot } from '../../http-proxy/context-root.ts';
 import { asksForConnection } from '../../http-proxy/long-connection.ts';
-import { timeoutsByRoot, type TimeoutsOf } from '../../http-proxy/root-timeouts.ts';
+import { addressedBy, timeoutsByRoot, type TimeoutsOf } from '../../http-proxy/root-timeouts.ts';
 import { serverNameOfHost } from '../upstream-tls/server-name.ts';
 import { type Judge, UpstreamExchange } from './exchange.ts';
 import { type Outcome, OverloadQueue } from './overload-queue.ts';
@@ -277,7 +277,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     }
     const exchange = new UpstreamExchange(request, envelope, response, admission, this.#judge);
     if (this.#timeoutsOf !== undefined)
-      exchange.timeouts = this.#timeoutsOf(envelope.contextRoot ?? request.target);
+      exchange.timeouts = this.#timeoutsOf(addressedBy(envelope.contextRoot ?? request.target));
     if (this.followsHost) exchange.serverName = this.#serverNameOf(request);
     const overload = this.#overload;
     const nowMs = (exchange.sentAtMs = performance.now());

@@ -1,0 +1,65 @@
+/*
+ * Reads the path of a request for everything that guards a path: access lists, pools, prefixes and header rules.
+ *
+ * The peer forwards a path as it is written, and selects its context root by that spelling. Servers differ: some decode
+ * `%2F`, merge slashes, ignore case or drop path parameters. A guard must therefore cover every reading, or reject the request.
+ */
+
+/** Everything that some server may take a path for. */
+export class RequestPath {
+  /** Whether any reading has a `..` segment, and so may lead anywhere. */
+  readonly climbs: boolean;
+  /** The path decoded, in lower case, and without path parameters, empty segments, `.` segments and a final slash. */
+  readonly #lenient: string;
+  /** Whether only the beginning of the path is certain. */
+  readonly #isOpenEnded: boolean;
+
+  constructor(target: string) {
+    const path = target.replace(/\?.*/s, '');
+    const segments = segmentsOf(path);
+    // Tomcat drops a path parameter before it decodes the path, so an encoded slash in one hides the segment's end.
+    this.#isOpenEnded = /^[^;]*;.*(?:%2f|%5c|\\)/is.test(path);
+    this.climbs = segments.includes('..');
+    const certain = this.#isOpenEnded ? segmentsOf(path.slice(0, path.indexOf(';'))) : segments;
+    this.#lenient = ['', ...certain].join('/');
+  }
+
+  /** Whether some server reads this path as the prefix, or as a path below it. */
+  mayBeWithin(prefix: RequestPath): boolean {
+    if (this.climbs || hasPrefix(this.#lenient, prefix.#lenient)) return true;
+    return this.#isOpenEnded && hasPrefix(prefix.#lenient, this.#lenient);
+  }
+}
+
+function segmentsOf(path: string): string[] {
+  return path
+    .replace(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
+    .toLowerCase()
+    .split(/[/\\]/)
+    .map((segment) => segment.replace(/;.*/s, ''))
+    .filter((segment) => segment !== '' && segment !== '.');
+}
+
+/** Whether a path has a `..` segment that servers resolve to different paths. The rules resolve it in only one way. */
+export function climbsAmbiguously(target: string): boolean {
+  return /^[^?]*(?:%2f|%5c|%3b|[\\;]|\/\/)/i.test(target) && new RequestPath(target).climbs;
+}
+
+/**
+ * Whether a target begins with the whole segments of a prefix that has no final slash. `;` ends a segment, because it
+ * starts a path parameter such as `;jsessionid=`.
+ */
+export function hasPrefix(target: string, prefix: string): boolean {
+  if (prefix !== '' && !target.startsWith(prefix)) return false;
+  const next = target[prefix.length];
+  return next === '/' || next === undefined || next === '?' || next === ';' || next === '#';
+}
+
+export function withoutFinalSlash(path: string): string {
+  return path.replace(/\/+$/, '');
+}
+
+/** The result begins with exactly one slash, because `//` and `/\` would introduce a host (RFC 3986 section 4.2). */
+export function replacePrefix(target: string, from: string, to: string): string {
+  return (to + target.slice(from.length)).replace(/^[/\\]*/, '/');
+}
