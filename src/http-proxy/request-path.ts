@@ -18,9 +18,10 @@ export class RequestPath {
     const path = target.replace(/\?.*/s, '');
     const segments = segmentsOf(path);
     // Tomcat drops a path parameter before it decodes the path, so an encoded slash in one hides the segment's end.
-    this.#isOpenEnded = /^[^;]*;.*(?:%2f|%5c|\\)/is.test(path);
+    const parameterAt = path.search(/;|%3b/i);
+    this.#isOpenEnded = parameterAt >= 0 && /%2f|%5c|\\/i.test(path.slice(parameterAt));
     this.climbs = segments.includes('..');
-    const certain = this.#isOpenEnded ? segmentsOf(path.slice(0, path.indexOf(';'))) : segments;
+    const certain = this.#isOpenEnded ? segmentsOf(path.slice(0, parameterAt)) : segments;
     this.#lenient = ['', ...certain].join('/');
   }
 

@@ -87,6 +87,7 @@ describe('address lists', () => {
       '/;a/admin',
       '/admin;a/b',
       '/;%2fx/admin',
+      '/%3b%5cx/admin',
       '/admin%2fx',
       '/%5cadmin',
       '//admin/PUBLIC',
