@@ -72,6 +72,11 @@ export interface ResponseReceiver {
 
 /** The handle through which the requester sends the request body to the serving component. */
 export interface RequestReceiver {
+  /**
+   * Whether the body may still be waiting for a connection to the server. The requester must then retain it for a
+   * retry. The receiver bounds that amount with `pause`.
+   */
+  readonly isBuffering?: boolean;
   data(chunk: Uint8Array): void;
   end(trailers: HeaderList): void;
   reset(code: ResetCode): void;

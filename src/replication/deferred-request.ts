@@ -12,6 +12,10 @@ export class DeferredRequest implements RequestReceiver {
     response.pause();
   }
 
+  get isBuffering(): boolean {
+    return this.#receiver === undefined || this.#receiver.isBuffering === true;
+  }
+
   /**
    * Opens the request, unless it has been reset, and passes on what has arrived. Returns false if `open` found no
    * receiver.

@@ -100,6 +100,9 @@ class WaitingResponse implements ResponseReceiver {
     this.#server = server;
     if (this.#isWaiting) this.#holdBack();
     return {
+      get isBuffering() {
+        return server.isBuffering === true;
+      },
       data: (chunk) => server.data(chunk),
       end: (trailers) => server.end(trailers),
       reset: (code) => {

@@ -81,7 +81,7 @@ export class Delivery {
   }
 
   requestData(chunk: Uint8Array): void {
-    this.body.data(chunk, this.serving !== undefined);
+    this.body.data(chunk, this.serving !== undefined, this.serving?.isBuffering);
     this.serving?.data(chunk);
   }
 

@@ -18,14 +18,18 @@ export class ReplayBody {
     return this.#chunks !== undefined;
   }
 
-  /** @param isSent whether an instance gets the chunk now. If none does, it is retained even above the limits. */
-  data(chunk: Uint8Array, isSent = true): void {
+  /**
+   * @param isSent whether an instance gets the chunk now. If none does, it is retained even above the limits.
+   * @param isBuffering see {@link RequestReceiver.isBuffering}. Backpressure then replaces the limit on bytes.
+   */
+  data(chunk: Uint8Array, isSent = true, isBuffering = false): void {
     this.hasBegun = true;
     if (this.#chunks === undefined) return;
     this.#bytes += chunk.length;
     this.#chunks.push(chunk);
     const isTooMuch =
-      this.#bytes > httpLimits.replayBytesMax || this.#chunks.length > httpLimits.replayPiecesMax;
+      (this.#bytes > httpLimits.replayBytesMax && !isBuffering) ||
+      this.#chunks.length > httpLimits.replayPiecesMax;
     if (isTooMuch && isSent) this.#chunks = undefined;
   }
 

@@ -278,6 +278,8 @@ export class ClientEnd extends ExchangeEnd {
   readonly #response: ResponseReceiver;
   #openTurn = -1;
   #hasHead = false;
+  /** Declared only, so that a request without a large body does not pay for the field. */
+  declare private hasGotCredit?: true;
 
   constructor(id: number, host: ExchangeHost, credit: number, response: ResponseReceiver) {
     super(id, host, credit, response);
@@ -291,6 +293,16 @@ export class ClientEnd extends ExchangeEnd {
    */
   isUnprocessed(isGraceful: boolean): boolean {
     return this.#openTurn === this.host.outbox.turn || (isGraceful && !this.#hasHead);
+  }
+
+  /** The remote peer pauses a body that has no connection before the first credit is due, and then grants none. */
+  get isBuffering(): boolean {
+    return this.hasGotCredit !== true;
+  }
+
+  override receiveCredit(bytes: number): void {
+    this.hasGotCredit = true;
+    super.receiveCredit(bytes);
   }
 
   open(frame: HttpBodyFrame): void {

@@ -107,6 +107,10 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
     return this.#hasEnded || (this.asksForTunnel && !this.#isTunnel);
   }
 
+  get isBuffering(): boolean {
+    return this.#carrier === undefined;
+  }
+
   /** Whether the request headers have been written to a connection. */
   get wasSent(): boolean {
     return this.#tries > 0;
