@@ -1,11 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { NetworkSet } from '../base/network.ts';
+import { SourceQuota } from '../base/source-quota.ts';
 import type { HttpConfig } from '../config/sections/http.ts';
 import type { Core } from '../core/core.ts';
 import { listenerRulesOf } from '../http-proxy/listener-rules.ts';
 import { SourceConnectionLimit } from '../io/accept/index.ts';
 import type { DescriptorBudget } from '../io/descriptor-budget.ts';
 import { HttpListener, openHttp2, type ServeElsewhere } from '../io/http/index.ts';
+import { http2Limits } from '../io/http/limits.ts';
 import type { ReloadableOptions } from '../io/http/listener.ts';
 import type { UpstreamHttpPool } from '../io/upstream-http/pool.ts';
 import { emptyEnvelope } from '../routing/envelope.ts';
@@ -38,6 +40,7 @@ export function createHttpListeners(
     connections.perSourceMax,
     new NetworkSet(trustedProxies),
   );
+  const unreadBodies = new SourceQuota(Infinity, http2Limits.unreadBytesMax);
   const serveElsewhere: ServeElsewhere | undefined =
     fallback && ((request, response) => fallback.serve(request, emptyEnvelope, response));
   const all = listeners.map((listen, at) => {
@@ -55,6 +58,7 @@ export function createHttpListeners(
       onBodyBytes,
       descriptors,
       sources,
+      unreadBodies,
       trustedProxies,
       trustsProxyCertificates,
     });

@@ -20,7 +20,7 @@ import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
 import { pathLimits } from '../../src/diagnostics/paths/limits.ts';
 import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
 import { gossipLimits } from '../../src/gossip/limits.ts';
-import { httpLimits } from '../../src/http/limits.ts';
+import { httpLimits, httpTimeouts } from '../../src/http/limits.ts';
 import {
   bodyKeyLimits,
   linkWaitLimits,
@@ -181,6 +181,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Pause in a request body', time(http.timeouts.bodyMs), `The request gets 408, as does a body slower than ${httpLimits.bodyBytesPerSecondMin} bytes per second.`, 'http.timeouts.bodyMs http_timeouts{body}'],
     ['Idle WebSocket or other tunnel', time(http.timeouts.tunnelIdleMs), 'The tunnel is closed.', 'http.timeouts.tunnelIdleMs http_timeouts{tunnel}'],
     ['Concurrent HTTP/2 streams per connection', count(http.connections.streamsMax), 'Further streams are rejected.', 'http.connections.streamsMax'],
+    [`Memory for HTTP/2 uploads with over ${bytes(http2Limits.uncountedBytesMax)} waiting for a server`, `${bytes(http2Limits.unreadBytesMax)}, shared`, `Further such streams are reset within ${time(httpTimeouts.sweepIntervalMs)}. From half of the limit, new connections get a window of ${bytes(http2Limits.smallWindowBytes + 1)}.`, 'http2_resets{memory} http2_windows{small}'],
     ['HTTP/2 stream resets by a client', `${count(http2Limits.resetsBurst)}, then ${http2Limits.resetsPerSecond} per second`, 'The connection is closed.', 'http2_goaways{resets}'],
   ],
   'http-backends': [

@@ -18,7 +18,9 @@ export const httpCounters: CounterTexts = {
   http2_goaways: `HTTP/2 connections that were closed because the client misbehaved.
     resets pings settings invalid-frames protocol`,
   http2_resets: `HTTP/2 streams that were reset.
-    malformed broken timeout pieces unread login`,
+    malformed broken timeout pieces memory unread login`,
+  http2_windows: `HTTP/2 connections that got a small upload window, because many uploads were waiting for slow servers.
+    small`,
   http_aborts: `HTTP requests whose client disconnected before the response was complete.
     client`,
   http_certificates: `Reloads of changed TLS files of HTTP listeners, by result.

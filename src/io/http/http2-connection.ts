@@ -49,7 +49,7 @@ export class Http2Connection implements HttpClient {
     this.context = context;
     this.#clock = new ConnectionClock(context);
     this.#budgets = budgets(context.nowMs);
-    this.#session = performServerHandshake(socket, sessionOptions(context.streamsMax));
+    this.#session = performServerHandshake(socket, sessionOptions(context));
     this.#session.setLocalWindowSize(http2Limits.connectionWindowBytes);
     this.#listen();
     // A client that half-closes the connection is treated as disconnected.
@@ -184,10 +184,17 @@ function budgets(nowMs: number): Readonly<Record<Excess, TokenBucket>> {
   };
 }
 
+function streamWindowBytes({ unreadBodies, counters }: ListenerContext): number {
+  if (unreadBodies.bytes < http2Limits.unreadBytesMax / 2) return http2Limits.streamWindowBytes;
+  counters.count('http2_windows', 'small');
+  return http2Limits.smallWindowBytes;
+}
+
 function sessionOptions(
-  streamsMax: number,
+  context: ListenerContext,
 ): NonNullable<Parameters<typeof performServerHandshake>[1]> {
   const limits = http2Limits;
+  const { streamsMax } = context;
   return {
     maxSessionMemory: Math.ceil(limits.sessionMegabytesMax + streamsMax * limits.streamMegabytes),
     maxSettings: limits.settingsPerFrameMax,
@@ -203,7 +210,7 @@ function sessionOptions(
       enablePush: false,
       enableConnectProtocol: false,
       maxConcurrentStreams: streamsMax,
-      initialWindowSize: limits.streamWindowBytes,
+      initialWindowSize: streamWindowBytes(context),
       maxHeaderListSize: limits.headerListBytesMax,
     },
   };

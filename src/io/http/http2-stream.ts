@@ -1,4 +1,5 @@
 import { constants, type ServerHttp2Stream } from 'node:http2';
+import type { Reservation } from '../../base/source-quota.ts';
 import { http2Limits } from './limits.ts';
 import { httpLimits } from '../../http/limits.ts';
 import {
@@ -19,13 +20,14 @@ import { Http2ResponseWriter, type Http2WriterHost } from './http2-response-writ
 import type { ListenerContext } from './listener-context.ts';
 
 /** The reasons for which the peer resets a stream. */
-type ResetReason = 'malformed' | 'broken' | 'timeout' | 'pieces' | 'unread' | 'login';
+type ResetReason = 'malformed' | 'broken' | 'timeout' | 'pieces' | 'memory' | 'unread' | 'login';
 
 const codeOf: Readonly<Record<ResetReason, number>> = {
   malformed: constants.NGHTTP2_PROTOCOL_ERROR,
   broken: constants.NGHTTP2_INTERNAL_ERROR,
   timeout: constants.NGHTTP2_CANCEL,
   pieces: constants.NGHTTP2_ENHANCE_YOUR_CALM,
+  memory: constants.NGHTTP2_ENHANCE_YOUR_CALM,
   // Reset with NO_ERROR when the response is complete and the rest of the request is not needed (RFC 9113 section 8.1).
   unread: constants.NGHTTP2_NO_ERROR,
   login: constants.NGHTTP2_HTTP_1_1_REQUIRED,
@@ -63,6 +65,7 @@ export class Http2Stream implements ExchangeHost, Http2WriterHost {
   /** Whether the request is a gRPC call, whose body is a message stream that may be idle for a long time. */
   #isGrpc = false;
   #resetFor: ResetReason | undefined;
+  #memory: Reservation | undefined;
 
   constructor(stream: ServerHttp2Stream, owner: StreamOwner) {
     this.#stream = stream;
@@ -139,9 +142,10 @@ export class Http2Stream implements ExchangeHost, Http2WriterHost {
   sweep(): void {
     this.#guarded(() => {
       if (this.#isTooMuch) this.#stopReading();
-      if (this.#isHeld && piecesOf(this.#stream) > http2Limits.heldPiecesMax) {
+      const exceeded = this.#accountForUnreadBody();
+      if (exceeded !== undefined) {
         this.#exchange?.abort();
-        this.#reset('pieces');
+        this.#reset(exceeded);
       }
       this.#exchange?.sweep();
       this.progressed();
@@ -199,6 +203,22 @@ export class Http2Stream implements ExchangeHost, Http2WriterHost {
   broken(): void {
     this.#exchange = undefined;
     this.#reset('broken');
+  }
+
+  /** Reserves the memory that the unread body now occupies. Returns the limit that it exceeds, if any. */
+  #accountForUnreadBody(): 'pieces' | 'memory' | undefined {
+    this.#releaseMemory();
+    const pieces = piecesOf(this.#stream);
+    if (this.#isHeld && pieces > http2Limits.heldPiecesMax) return 'pieces';
+    const bytes = this.#stream.readableLength + pieces * http2Limits.pieceOverheadBytes;
+    if (bytes <= http2Limits.uncountedBytesMax) return undefined;
+    this.#memory = this.context.unreadBodies.reserve(this.remote.address, bytes);
+    return this.#memory === undefined ? 'memory' : undefined;
+  }
+
+  #releaseMemory(): void {
+    if (this.#memory !== undefined) this.context.unreadBodies.release(this.#memory);
+    this.#memory = undefined;
   }
 
   #expire(activity: Activity): void {
@@ -327,6 +347,7 @@ export class Http2Stream implements ExchangeHost, Http2WriterHost {
   #closed(): void {
     this.#guarded(() => this.#exchange?.abort());
     this.#exchange = undefined;
+    this.#releaseMemory();
     this.#owner.left(this, this.#isFault());
   }
 

@@ -9,8 +9,22 @@ export const http2Limits = {
   fieldLinesMax: 512,
   /** The maximum worst-case encoded size of response headers. Larger headers reset the stream. */
   responseHeadBytesMax: 262_144,
-  /** The flow-control window of a stream: the bytes of one request body that the peer may buffer. */
-  streamWindowBytes: 65_535,
+  /**
+   * The flow-control window of a stream: the bytes of one request body that the peer may have to buffer. It never
+   * shrinks, because Node rejects data that a client has queued under the former window.
+   */
+  streamWindowBytes: 524_288,
+  /** The stream window of a connection that opens while half of `unreadBytesMax` is in use. */
+  smallWindowBytes: 65_535,
+  /**
+   * The memory for the request bodies that wait for slow servers at one peer. The periodic sweep resets the streams
+   * beyond it. The connection's window is no such bound, because Node renews it even for unread data.
+   */
+  unreadBytesMax: 268_435_456,
+  /** A stream counts towards `unreadBytesMax` above this size, which holds the small window and Node's own buffer. */
+  uncountedBytesMax: 163_840,
+  /** The estimated memory overhead of one buffered chunk. */
+  pieceOverheadBytes: 256,
   /** The flow-control window of a connection: the bytes of all its request bodies that may be in flight. */
   connectionWindowBytes: 1_048_576,
   /**
@@ -25,7 +39,7 @@ export const http2Limits = {
   streamMegabytes: 0.5,
   settingsPerFrameMax: 32,
   /** The maximum number of buffered chunks of one paused request body. Each chunk has its own memory overhead. */
-  heldPiecesMax: 4_096,
+  heldPiecesMax: 32_768,
   /** The number of invalid frames after which a connection is closed. */
   invalidFramesMax: 100,
   /** The number of streams beyond the concurrency limit that a client may open before its connection is closed. */

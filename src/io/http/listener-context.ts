@@ -1,3 +1,4 @@
+import type { SourceQuota } from '../../base/source-quota.ts';
 import type { ClientGone, ExchangeContext, HttpTimeouts } from '../../http-proxy/exchange/ports.ts';
 import type { TimeoutsOf } from '../../http-proxy/root-timeouts.ts';
 
@@ -8,6 +9,8 @@ export interface ListenerContext extends ExchangeContext {
   timeoutsOf?: TimeoutsOf<HttpTimeouts> | undefined;
   /** The maximum number of concurrent requests on one HTTP/2 connection. */
   streamsMax: number;
+  /** See `http2Limits.unreadBytesMax`. */
+  readonly unreadBodies: SourceQuota;
   /** Whether the listener is stopping. Connections then close after their current exchange. */
   isStopping: boolean;
 }

@@ -3,6 +3,7 @@ import { performance } from 'node:perf_hooks';
 import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
 import { NetworkSet, parseAddress } from '../../base/network.ts';
+import { SourceQuota } from '../../base/source-quota.ts';
 import type { ListenAddress, ServerTlsConfig } from '../../config/config.ts';
 import { acceptLimits } from '../accept/limits.ts';
 import { httpDefaults, httpLimits, httpTimeouts } from '../../http/limits.ts';
@@ -32,6 +33,7 @@ import type {
   ServeElsewhere,
   ServeHttp,
 } from '../../http-proxy/exchange/ports.ts';
+import { http2Limits } from './limits.ts';
 import type { ListenerContext } from './listener-context.ts';
 import { openByPreface } from './preface-client.ts';
 import type { X509Certificate } from 'node:crypto';
@@ -86,6 +88,8 @@ export interface HttpListenerOptions {
   readonly sources?: SourceConnectionLimit;
   /** The maximum concurrent requests on one HTTP/2 connection. Default `httpDefaults.streamsPerConnection`. */
   readonly streamsMax?: number;
+  /** The memory for unread HTTP/2 bodies, which listeners may share. Default: a separate `http2Limits.unreadBytesMax`. */
+  readonly unreadBodies?: SourceQuota;
   /** Overrides for the HTTP timeouts. Default `httpTimeouts`. */
   readonly timeouts?: Partial<HttpTimeouts>;
   /** The context roots, whose `timeouts` take precedence over those of the listener. */
@@ -357,6 +361,7 @@ function createContext(options: HttpListenerOptions): ListenerContext {
     rules,
     log: new LimitedLog(options.log, () => performance.now()),
     streamsMax,
+    unreadBodies: options.unreadBodies ?? new SourceQuota(Infinity, http2Limits.unreadBytesMax),
     nowMs: performance.now(),
     date: new Date().toUTCString(),
     isDraining: false,

@@ -450,7 +450,9 @@ describe('a request of HTTP/2 that cannot be served', () => {
     });
     const rig = await startHttp2(t, stub.serve);
     const client = new FrameClient(t, rig.port);
-    const pieces = Array.from({ length: 5 }, () => data(1, Buffer.alloc(16_384)));
+    await client.ping();
+    const length = http2Limits.streamWindowBytes / 16_384 + 1;
+    const pieces = Array.from({ length }, () => data(1, Buffer.alloc(16_384)));
     client.send(headers(1, post(), 0), ...pieces);
     const verdict = await verdictOn(client);
     assert.ok(verdict === 'stream' || verdict === 'connection');

@@ -323,8 +323,8 @@ describe('a client of HTTP/2 that takes nothing', () => {
     });
     const rig = await startHttp2(t, stub.serve, { timeouts: quick });
     const client = new FrameClient(t, rig.port);
-    const crumbs = Array.from({ length: 2 * http2Limits.heldPiecesMax }, () => data(1, 'a'));
-    client.send(headers(1, post(), 0), ...crumbs);
+    const crumbs = Array.from({ length: http2Limits.heldPiecesMax + 1 }, () => data(1, 'a'));
+    client.send(headers(1, post(), 0), Buffer.concat(crumbs));
     assert.equal(await client.ended(1), 'reset');
     assert.equal(codeOf(await client.first('reset', 1)), errorCodes.calm);
     assert.equal(rig.counters.get('http2_resets', 'pieces'), 1);

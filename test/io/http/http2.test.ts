@@ -352,7 +352,7 @@ describe('flow of an HTTP/2 stream', () => {
     // Window by window: what this client could send before it was held back is all there is.
     for (let at = 0; at < 20; at++) await ask(session, { ':path': `/${at}` });
     assert.ok(request.bodyBytes <= 65_535, `${request.bodyBytes}`);
-    assert.ok(rig.listener.bufferedBytes <= 65_535);
+    assert.ok(rig.listener.bufferedBytes <= http2Limits.streamWindowBytes);
     request.response.resume();
     await until(() => request.trailers !== undefined);
     assert.equal(request.bodyBytes, sent.length);
@@ -410,7 +410,7 @@ describe('flow of an HTTP/2 stream', () => {
     assert.equal(await client.ended(1), 'headers data.');
     const most = httpLimits.drainedBytesMax;
     // Only as much as the windows allow.
-    let allowed = 65_535;
+    let allowed: number = http2Limits.streamWindowBytes;
     let sent = 0;
     for (let seen = 0; sent <= most && !client.shape(1).endsWith('reset');) {
       const bytes = Math.min(16_384, allowed - sent);
