@@ -78,6 +78,11 @@ export class OpenConnections {
   readonly #closing = new Map<Connection, number>();
   /** The rooms that have failed over, with the time at which they may try their first choice again. */
   readonly #failedOver = new Map<Room, number>();
+  /** The rooms without a routing key whose session is at another instance, and whether that one was seen to fail. */
+  readonly #displaced = new Map<
+    Room,
+    { connection: Connection; home: string; hasFailed: boolean }
+  >();
   readonly #timer: Timer;
   #keyless = 0;
 
@@ -159,6 +164,8 @@ export class OpenConnections {
     const room = known.rooms.get(digest || connection) ?? this.#newRoom(connection, nowMs);
     known.rooms.set(digest || connection, room);
     room.connections.add(connection);
+    if (digest === '' && connection.isSessionBound && failedOverFrom !== undefined)
+      this.#displaced.set(room, { connection, home: failedOverFrom, hasFailed: false });
     if (digest === '') return;
     if (failedOverFrom !== undefined) {
       room.failedOverFrom = failedOverFrom;
@@ -194,9 +201,23 @@ export class OpenConnections {
     }
   }
 
+  /**
+   * Closes the connections whose session's requests have returned to a recovered instance. An instance that rejects
+   * connections while it counts as healthy never recovers, so its clients do not reconnect in a loop.
+   */
+  #returnToSessions(): void {
+    for (const [room, displaced] of this.#displaced) {
+      const home = this.#parts.view().instances.get(displaced.home);
+      if (home?.health !== undefined) displaced.hasFailed = true;
+      else if (displaced.hasFailed && home?.status === 'ready')
+        this.#close(room, displaced.connection, 'moved');
+    }
+  }
+
   #tick(): void {
     const nowMs = this.#parts.clock.now();
     this.#expire(nowMs);
+    this.#returnToSessions();
     for (const [instance, known] of this.#instances) {
       // The requests have all moved at once, so a room that waited for its turn would be split meanwhile.
       if (this.isFailingOver(instance))
@@ -282,6 +303,7 @@ export class OpenConnections {
     const { instance, digest } = room;
     this.#instances.get(instance)?.rooms.delete(id);
     this.#failedOver.delete(room);
+    this.#displaced.delete(room);
     if (digest !== '') this.#parts.roomChanged(instance, digest, undefined);
   }
 }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { followsHolds } from '../affinity/holds.ts';
 import { LimitedLog } from '../base/limited-log.ts';
 import { defaultPool } from '../base/pool.ts';
 import type { Server } from '../base/server.ts';
@@ -243,7 +244,11 @@ export class HttpIo implements HttpServers {
     const { contextRoots } = peer.http;
     const createPoolAt = (port: number, current: UpstreamHttpConfig): UpstreamHttpPool =>
       this.#createPool({ ...current, port }, instance);
-    const checks = { health, healthChanged, hasAlternative, createPoolAt };
+    const isKeyActive: UpstreamHttpOptions['isKeyActive'] = (digest) =>
+      followsHolds(membership.view)
+        ? this.#core.affinity.shared.stateAt(instance, digest) === 'active'
+        : undefined;
+    const checks = { health, healthChanged, hasAlternative, isKeyActive, createPoolAt };
     const limitsOverload = peer.http.overload.enabled;
     return createUpstreamHttp({ ...options, ...checks, contextRoots, limitsOverload });
   }

@@ -4,6 +4,7 @@ import { featureLevels } from '../../src/cluster/features.ts';
 import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { OpenConnections } from '../../src/affinity/open-connections.ts';
 import { Counters } from '../../src/base/counters.ts';
+import { noDigest } from '../../src/base/key-digest.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
 import { digestInPool, tagOfPool } from '../../src/ring/index.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
@@ -67,6 +68,37 @@ describe('A drain in a named pool', () => {
 });
 
 describe('A connection that has failed over', () => {
+  it("follows its session's requests back when their instance recovers", () => {
+    const up = clusterView('a', { a: 'ready', b: 'ready' });
+    let view = up;
+    const clock = new Clock();
+    const ignore = (): void => undefined;
+    const connections = new OpenConnections({
+      ...{ clock, keyOverrides: new KeyOverrides(), counters: new Counters(), view: () => view },
+      ...{ isShuttingDown: () => false, mayServeHttp: () => true },
+      ...{ roomChanged: ignore, roomEmptied: ignore, roomMoving: ignore },
+      config: { drainQuietMs: 0, drainTimeoutMs: 0 },
+    });
+    const closed: boolean[] = [];
+    const place = { instance: 'b', digest: noDigest, failedOverFrom: 'a', cut: ignore };
+    for (const isSessionBound of [true, false])
+      connections.opened({
+        ...place,
+        isSessionBound,
+        close: () => void closed.push(isSessionBound),
+      });
+    clock.run(10_000);
+    view = {
+      ...up,
+      instances: new Map(up.instances).set('a', { ...up.instances.get('a')!, health: 'avoided' }),
+    };
+    clock.run(20_000);
+    assert.equal(closed.length, 0);
+    view = up;
+    clock.run(30_000);
+    assert.deepEqual(closed, [true]);
+  });
+
   it('returns to the hold of another peer only when that server is no longer down', () => {
     const up = { ...clusterView('a', { a: 'ready', b: 'ready' }), level: featureLevels.holds };
     const down = { ...up.instances.get('a')!, isHttpDown: true } as const;

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { createServer } from 'node:http';
+import { createServer, get, type IncomingMessage } from 'node:http';
 import { createSecureServer } from 'node:http2';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -81,6 +82,50 @@ describe('the health check of a real HTTP server', { timeout: 60_000 }, () => {
       assert.deepEqual([...probes], [`${version} app.test shop.test/healthz`]);
     });
   }
+
+  it("keeps a session's requests with its WebSocket while only the check fails", async (t) => {
+    let unready = '';
+    const list: object[] = [];
+    for (const name of ['a', 'b']) {
+      const server = createServer(({ url }, response) => {
+        if (url === '/login') response.setHeader('Set-Cookie', `sid=${randomUUID()}`);
+        response.writeHead(url === '/healthz' && unready === name ? 503 : 200).end(name);
+      }).on('upgrade', (_, socket) =>
+        socket
+          .on('error', () => undefined)
+          .write(`HTTP/1.1 101 ${name}\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n`),
+      );
+      list.push({ name, http: `${host}:${await listen(t, server)}` });
+    }
+    const { peer, warns } = await start(t, () => ({
+      instances: { list },
+      health: { ...active, fall: 1 },
+    }));
+    const url = `http://${peer.addresses.http}`;
+    const loginAtA = async (): Promise<string> => {
+      const response = await fetch(`${url}/login`);
+      const cookies = response.headers.getSetCookie().map((line) => line.split(';')[0]);
+      return (await response.text()) === 'a' ? cookies.join('; ') : loginAtA();
+    };
+    const upload = async (cookie: string) =>
+      (await fetch(url, { method: 'POST', headers: { cookie }, body: 'file' })).text();
+    const open = async (cookie: string) => {
+      const request = get(url, {
+        headers: { cookie, connection: 'upgrade', upgrade: 'websocket' },
+      });
+      const [response, socket] = (await once(request, 'upgrade')) as [IncomingMessage, Socket];
+      socket.on('error', () => undefined);
+      return { name: response.statusMessage, socket };
+    };
+    const [connected, other] = [await loginAtA(), await loginAtA()];
+    const first = await open(connected);
+    unready = 'a';
+    await warns(/FAILING/);
+    const second = await open(other);
+    const places = [first.name, await upload(connected), second.name, await upload(other)];
+    for (const { socket } of [first, second]) socket.resetAndDestroy();
+    assert.deepEqual(places, ['a', 'a', 'b', 'b']);
+  });
 
   it('changes by a reload, and closes a stream only when its server is down', async (t) => {
     const hung = new Set<string>();

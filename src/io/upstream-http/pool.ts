@@ -4,6 +4,7 @@ import { performance } from 'node:perf_hooks';
 import { isDeepStrictEqual } from 'node:util';
 import type { Counters } from '../../base/counters.ts';
 import type { Health, HealthState, ProbeResult } from '../../base/health.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { LimitWarning } from '../../base/limit-warning.ts';
 import type { HealthConfig, UpstreamHttpConfig } from '../../config/config.ts';
 import { httpLimits, httpTimeouts } from '../../http/limits.ts';
@@ -69,6 +70,8 @@ export interface UpstreamHttpOptions {
   readonly createPoolAt?: (port: number, config: UpstreamHttpConfig) => UpstreamHttpPool;
   /** Returns whether another instance is available. The last one gets its requests whatever statuses it returns. */
   readonly hasAlternative?: () => boolean;
+  /** Returns whether a routing key has calls or connections at the server, or undefined if older peers hide that. */
+  readonly isKeyActive?: (digest: KeyDigest) => boolean | undefined;
   /** The context roots, whose `timeouts` take precedence over those of the server. */
   readonly contextRoots?: readonly ContextRoot[];
   /** Whether the concurrency is limited while the server is overloaded. Default false. */
@@ -509,12 +512,15 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /**
    * Returns whether a request goes to this server although a status has ejected it. The server is still running, so the
    * calls and connections of a routing key are still there, and a failover of single requests would split them.
+   * A session without either moves as a whole, including its next WebSocket.
    */
   #staysDespiteStatus({ framing }: RequestHead, envelope: Envelope): boolean {
     const { reason } = envelope;
     const isKeyed = reason === 'rule' || reason === 'plugin' || reason === 'claim';
-    const mayJoinRoom = framing.kind === 'tunnel' && lastingKey(envelope) !== '';
-    return isKeyed || mayJoinRoom || this.options.hasAlternative?.() !== true;
+    const digest = lastingKey(envelope);
+    const isActive =
+      digest !== '' && (this.options.isKeyActive?.(digest) ?? framing.kind === 'tunnel');
+    return isKeyed || isActive || this.options.hasAlternative?.() !== true;
   }
 
   /** Sends a probe even if the pool is full, as the pool of a hung server soon is. */
