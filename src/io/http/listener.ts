@@ -33,7 +33,7 @@ import type {
   ServeElsewhere,
   ServeHttp,
 } from '../../http-proxy/exchange/ports.ts';
-import { http2Limits } from './limits.ts';
+import { http2Limits, tcpKeepAlive } from './limits.ts';
 import type { ListenerContext } from './listener-context.ts';
 import { openByPreface } from './preface-client.ts';
 import type { X509Certificate } from 'node:crypto';
@@ -246,6 +246,7 @@ export class HttpListener {
 
   #accepted({ socket, address, port, protocol, handshake }: AcceptedConnection): void {
     handshake?.done();
+    socket.setKeepAlive(true, tcpKeepAlive.idleMs, tcpKeepAlive.intervalMs, tcpKeepAlive.probesMax);
     const { tls, openHttp2, trustsProxyCertificates } = this.#options;
     this.#context.counters.count('http_connections', 'accepted');
     const groups = parseAddress(address);
