@@ -13,10 +13,14 @@ export interface BodyReader {
   close(sink: BodySink): boolean;
 }
 
-/** @returns undefined if the message has no body or an empty one */
+/**
+ * @param allowsPadding see {@link ChunkedReader}
+ * @returns undefined if the message has no body or an empty one
+ */
 export function createBodyReader(
   framing: ReceivedFraming,
   bodyBytesMax: number = Number.MAX_SAFE_INTEGER,
+  allowsPadding = false,
 ): BodyReader | undefined {
   switch (framing.kind) {
     case 'none':
@@ -24,7 +28,7 @@ export function createBodyReader(
     case 'length':
       return framing.bytes === 0 ? undefined : new LengthReader(framing.bytes);
     case 'chunked':
-      return new ChunkedBody(bodyBytesMax);
+      return new ChunkedBody(bodyBytesMax, allowsPadding);
     case 'close':
     case 'tunnel':
       return new UntilCloseReader();

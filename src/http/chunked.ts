@@ -1,5 +1,5 @@
 import { httpLimits } from './limits.ts';
-import { isVisibleByte } from './characters.ts';
+import { isBlank, isVisibleByte } from './characters.ts';
 import { type HttpFault, httpFault } from './fault.ts';
 import { type Field, type HeaderList, parseField } from './field.ts';
 import { LineReader } from './line-reader.ts';
@@ -16,13 +16,14 @@ const sizeDigitsMax = 12;
 /**
  * Reads a chunked body (RFC 9112 section 7.1), however its bytes are divided. The reader is strict: lines must end in
  * CRLF, the size may have no surrounding white space, extensions may have no control characters, and every length is
- * bounded.
+ * bounded. With `allowsPadding`, which is for responses, any zeros may precede the size and blanks may follow it.
  */
 export class ChunkedReader {
   isDone = false;
   /** The parse error that stopped the reading of the chunked body, if any. */
   fault: HttpFault | undefined;
   readonly #bodyBytesMax: number;
+  readonly #allowsPadding: boolean;
   readonly #lines = new LineReader();
   #state: 'size' | 'data' | 'cr' | 'lf' | 'trailers' = 'size';
   #left = 0;
@@ -30,7 +31,8 @@ export class ChunkedReader {
   #trailerBytes = 0;
   #trailers: Field[] = [];
 
-  constructor(bodyBytesMax: number) {
+  constructor(bodyBytesMax: number, allowsPadding = false) {
+    this.#allowsPadding = allowsPadding;
     this.#bodyBytesMax = bodyBytesMax;
   }
 
@@ -85,7 +87,7 @@ export class ChunkedReader {
 
   #takeSize(): void {
     const { source, start, end, isClean } = this.#lines;
-    const size = isClean ? chunkSize(source, start, end - 2) : -1;
+    const size = isClean ? chunkSize(source, start, end - 2, this.#allowsPadding) : -1;
     if (size < 0) {
       this.fault = httpFault('HTTP_CHUNK_INVALID');
       return;
@@ -130,7 +132,7 @@ export class ChunkedReader {
 }
 
 /** Parses a chunk-size line without its CRLF. Returns -1 if it is invalid. */
-function chunkSize(bytes: Buffer, start: number, end: number): number {
+function chunkSize(bytes: Buffer, start: number, end: number, allowsPadding: boolean): number {
   let size = 0;
   let at = start;
   for (; at < end; at++) {
@@ -138,10 +140,15 @@ function chunkSize(bytes: Buffer, start: number, end: number): number {
     if (digit < 0) break;
     size = size * 16 + digit;
   }
-  if (at === start || at - start > sizeDigitsMax) return -1;
-  if (at < end && bytes[at] !== 0x3b) return -1;
-  for (; at < end; at++) if (!isVisibleByte(bytes[at]!)) return -1;
-  return size;
+  const isTooLong = at - start > sizeDigitsMax && (!allowsPadding || size >= 16 ** sizeDigitsMax);
+  if (at === start || isTooLong) return -1;
+  while (allowsPadding && at < end && isBlank(bytes[at]!)) at++;
+  return at === end || isExtension(bytes, at, end) ? size : -1;
+}
+
+function isExtension(bytes: Buffer, start: number, end: number): boolean {
+  for (let at = start; at < end; at++) if (!isVisibleByte(bytes[at]!)) return false;
+  return bytes[start] === 0x3b;
 }
 
 function hexDigit(byte: number): number {

@@ -39,16 +39,25 @@ export function responseFraming(
   status: number,
   requestMethod: string,
 ): ReceivedFraming | HttpFault {
-  const announced = announcedFraming(headers);
-  if (announced.kind === 'fault') return announced;
-  if (!mayHaveBody(status, requestMethod)) return noBody;
-  return announced;
+  return mayHaveBody(status, requestMethod) ? announcedFraming(headers) : noBody;
 }
 
-/** Returns the framing that a response's headers declare. Without either header, the body ends with the connection. */
+/**
+ * Returns the framing that a response's headers declare. Without either header, the body ends with the connection.
+ * Transfer-Encoding overrides Content-Length (RFC 9112 section 6.3), and a length may be repeated (RFC 9110 section 8.6).
+ */
 export function announcedFraming(headers: FramingHeaders): ReceivedFraming | HttpFault {
-  if (headers.codings.length > 0) return codingFraming(headers);
-  return headers.lengths.length === 0 ? untilClose : lengthFraming(headers.lengths);
+  const { minorVersion, lengths, codings } = headers;
+  if (codings.length === 0 && lengths.length === 0) return untilClose;
+  const strict = codings.length > 0 ? codingFraming(headers) : lengthFraming(lengths);
+  if (strict.kind !== 'fault') return strict;
+  if (codings.length === 0) return lengthFraming([...new Set(elementsOf(lengths))]);
+  const named = elementsOf(codings).filter((name) => name !== '');
+  return codingFraming({ minorVersion, lengths: [], codings: named });
+}
+
+function elementsOf(lines: readonly string[]): string[] {
+  return lines.flatMap((line) => line.split(',')).map((element) => withoutBlanks(element));
 }
 
 /** Whether a body can follow this response (RFC 9110 sections 6.4.1 and 9.3.2). */

@@ -168,6 +168,8 @@ export function receivedResponse(
   const found = noDirectives();
   const index = readFields(lines, from, found);
   if ('kind' in index) return index;
+  // The rest of a body with two framings could be mistaken for the next response.
+  const isAmbiguous = found.codings.length > 0 && found.lengths.length > 0;
   return {
     kind: 'response',
     status: line.status,
@@ -179,7 +181,7 @@ export function receivedResponse(
       lengths: found.lengths,
       codings: found.codings,
     },
-    isPersistent: isPersistent(line.minorVersion, found.connectionOptions),
+    isPersistent: !isAmbiguous && isPersistent(line.minorVersion, found.connectionOptions),
     connectionOptions: found.connectionOptions,
   };
 }

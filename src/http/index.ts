@@ -6,7 +6,7 @@
  * reads the body that follows. Checked headers stay as their wire text in a `HeaderBlock`, because most are forwarded
  * unchanged. `exchange.ts` defines how one request and its response stream between components.
  *
- * To prevent request smuggling, the parser rejects any message that two implementations could frame differently, and
+ * To prevent request smuggling, the parser rejects any request that two implementations could frame differently, and
  * Content-Length and Transfer-Encoding are regenerated on every hop instead of being copied.
  *
  * Malformed input never throws. It yields an error value with the status to send (`fault.ts`), after which the
@@ -34,6 +34,7 @@ export {
 export { GatheredOutput } from './gathered-output.ts';
 export { addressedTo, expectationOf, type ReceivedRequest, type ReceivedResponse } from './head.ts';
 export * from './head-parser.ts';
+export * from './lenient-response-parser.ts';
 export { fieldLines, HeaderBlock } from './header-block.ts';
 export * from './header-changes.ts';
 export * from './serialize.ts';

@@ -23,13 +23,9 @@ describe('where a response ends', () => {
     ['304 has no body', framingOf(304, length, 'GET'), 'none'],
     ['204 has no body', framingOf(204, length, 'GET'), 'none'],
     ['100 has no body', framingOf(100, '', 'GET'), 'none'],
-    ['both are refused', framingOf(200, length + coding, 'GET'), 'HTTP_LENGTH_AND_CODING'],
-    [
-      'both are refused for HEAD too',
-      framingOf(200, length + coding, 'HEAD'),
-      'HTTP_LENGTH_AND_CODING',
-    ],
-    ['two lengths are refused', framingOf(200, length + length, 'GET'), 'HTTP_LENGTH_INVALID'],
+    ['chunked overrides a length', framingOf(200, length + coding, 'GET'), 'chunked'],
+    ['HEAD with both has no body', framingOf(200, length + coding, 'HEAD'), 'none'],
+    ['two equal lengths count as one', framingOf(200, length + length, 'GET'), 'length 7'],
     [
       'another coding is refused',
       framingOf(200, 'Transfer-Encoding: gzip\r\n', 'GET'),

@@ -9,7 +9,6 @@ import {
   chunkedBody,
   chunkLine,
   createBodyReader,
-  createResponseHeadParser,
   endToEndResponseHeaders,
   endToEndTrailers,
   announcedFraming,
@@ -18,6 +17,7 @@ import {
   type HeaderList,
   isFault,
   lastChunk,
+  LenientResponseParser,
   noBody,
   type ReceivedFraming,
   type ReceivedResponse,
@@ -71,7 +71,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   readonly #pool: Http1Pool;
   readonly #clock: UpstreamHttpClock;
   readonly #output: GatheredOutput;
-  readonly #parser = createResponseHeadParser();
+  readonly #parser = new LenientResponseParser();
   #exchange: UpstreamExchange | undefined;
   #body: BodyReader | undefined;
   #head: ReceivedResponse | undefined;
@@ -315,7 +315,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
     const framing = responseFraming(framingHeaders, status, exchange.request.method);
     if (isFault(framing)) return this.#reject(framing.code);
     this.#head = received;
-    this.#body = createBodyReader(framing);
+    this.#body = createBodyReader(framing, Number.MAX_SAFE_INTEGER, true);
     this.#clock.wait('body');
     exchange.response.head({
       status,

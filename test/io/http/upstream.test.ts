@@ -341,13 +341,7 @@ describe('an upstream server that fails', () => {
 
   const broken: readonly (readonly [why: string, answer: string])[] = [
     ['no HTTP', 'SSH-2.0-x\r\n\r\n'],
-    [
-      'a length and a coding',
-      'HTTP/1.1 200 OK\r\nContent-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n',
-    ],
     ['two lengths', 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\nok'],
-    ['a bare line feed', 'HTTP/1.1 200 OK\nContent-Length: 2\r\n\r\nok'],
-    ['a folded header', 'HTTP/1.1 200 OK\r\nX: a\r\n b\r\n\r\n'],
     ['another protocol', 'HTTP/1.1 101 Switching Protocols\r\nUpgrade: x\r\n\r\n'],
     ['endless headers', `HTTP/1.1 200 OK\r\n${'X: a\r\n'.repeat(200)}\r\n`],
   ];
