@@ -182,7 +182,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Idle WebSocket or other tunnel', time(http.timeouts.tunnelIdleMs), 'The tunnel is closed.', 'http.timeouts.tunnelIdleMs http_timeouts{tunnel}'],
     ['Concurrent HTTP/2 streams per connection', count(http.connections.streamsMax), 'Further streams are rejected.', 'http.connections.streamsMax'],
     [`Memory for HTTP/2 uploads with over ${bytes(http2Limits.uncountedBytesMax)} waiting for a server`, `${bytes(http2Limits.unreadBytesMax)}, shared`, `Further such streams are reset within ${time(httpTimeouts.sweepIntervalMs)}. From half of the limit, new connections get a window of ${bytes(http2Limits.smallWindowBytes + 1)}.`, 'http2_resets{memory} http2_windows{small}'],
-    ['HTTP/2 stream resets by a client', `${count(http2Limits.resetsBurst)}, then ${http2Limits.resetsPerSecond} per second`, 'The connection is closed.', 'http2_goaways{resets}'],
+    ['HTTP/2 stream resets by a client', `${count(http2Limits.resetsBurst)}, then ${count(http2Limits.resetsPerSecond)} per second`, 'Running requests finish, and further ones need a new connection.', 'http2_goaways{resets}'],
   ],
   'http-backends': [
     ['Pools with stamp cookies in one browser, besides the default pool', count(poolCookieLimits.poolsMax), 'The oldest stamps are deleted.', 'http_overlooked{pool-stamps}'],

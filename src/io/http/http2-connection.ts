@@ -117,7 +117,7 @@ export class Http2Connection implements HttpClient {
    */
   left(stream: Http2Stream, isFault: boolean): void {
     this.#streams.delete(stream);
-    if (isFault) this.#spend('resets');
+    if (isFault) this.#spendReset();
     if (this.#streams.size > 0) return;
     if (this.#drainedMs !== undefined) this.#close();
     this.#clock.set(this.#isClosing ? 'linger' : 'idle');
@@ -143,7 +143,7 @@ export class Http2Connection implements HttpClient {
     // The client reset the stream before this event was delivered.
     if (inner.closed || inner.destroyed) {
       inner.on('error', () => undefined);
-      this.#spend('resets');
+      this.#spendReset();
       return;
     }
     const stream = new Http2Stream(inner, this);
@@ -160,8 +160,17 @@ export class Http2Connection implements HttpClient {
     if (this.#streams.size === 0) this.#clock.set('linger');
   }
 
-  #spend(excess: Excess): void {
-    if (this.#isClosing && excess !== 'resets') return;
+  /**
+   * Limits rapid resets (CVE-2023-44487). The GOAWAY is graceful, because an honest client may reach the limit too, and
+   * an attacker needs a new connection either way.
+   */
+  #spendReset(): void {
+    if (this.#isClosing || this.#budgets.resets.take(this.context.nowMs)) return;
+    this.context.counters.count('http2_goaways', 'resets');
+    this.#close();
+  }
+
+  #spend(excess: 'pings' | 'settings'): void {
     if (this.#session.destroyed || this.#budgets[excess].take(this.context.nowMs)) return;
     this.#isClosing = true;
     const { counters, log } = this.context;

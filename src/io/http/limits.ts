@@ -46,10 +46,11 @@ export const http2Limits = {
   rejectedStreamsMax: 100,
   /**
    * The number of stream resets that a client may cause in one burst. The allowance refills at `resetsPerSecond`, and
-   * the connection is closed when it runs out.
+   * the connection accepts no further streams when it runs out.
    */
   resetsBurst: 500,
-  resetsPerSecond: 50,
+  /** A browser that moves a map cancels hundreds of requests per second, and Chromium loses queued ones at a GOAWAY. */
+  resetsPerSecond: 1_000,
   /** The burst of stream resets at which Node itself closes the connection, even in the middle of a read. */
   nativeResetsBurst: 4_096,
   /**

@@ -46,7 +46,7 @@ describe('a client of HTTP/2 that floods its peer', () => {
       client.send(frame('headers', 0x5, stream, head), reset(stream));
     }
     await client.until(() => client.frames.some(({ type }) => type === 'goaway'));
-    assert.equal(codeOf(await client.first('goaway')), errorCodes.calm);
+    assert.equal(codeOf(await client.first('goaway')), errorCodes.none);
     assert.equal(rig.counters.get('http2_goaways', 'resets'), 1);
     assert.ok(stub.requests.length <= most);
     await assertCutOff(t, rig, client);
