@@ -49,7 +49,7 @@ export class Http2Connection implements HttpClient {
     this.context = context;
     this.#clock = new ConnectionClock(context);
     this.#budgets = budgets(context.nowMs);
-    this.#session = performServerHandshake(socket, sessionOptions(context.streamsMax));
+    this.#session = performServerHandshake(socket, sessionOptions(context));
     this.#session.setLocalWindowSize(http2Limits.connectionWindowBytes);
     this.#listen();
     // A client that half-closes the connection is treated as disconnected.
@@ -117,7 +117,7 @@ export class Http2Connection implements HttpClient {
    */
   left(stream: Http2Stream, isFault: boolean): void {
     this.#streams.delete(stream);
-    if (isFault) this.#spend('resets');
+    if (isFault) this.#spendReset();
     if (this.#streams.size > 0) return;
     if (this.#drainedMs !== undefined) this.#close();
     this.#clock.set(this.#isClosing ? 'linger' : 'idle');
@@ -143,7 +143,7 @@ export class Http2Connection implements HttpClient {
     // The client reset the stream before this event was delivered.
     if (inner.closed || inner.destroyed) {
       inner.on('error', () => undefined);
-      this.#spend('resets');
+      this.#spendReset();
       return;
     }
     const stream = new Http2Stream(inner, this);
@@ -160,8 +160,17 @@ export class Http2Connection implements HttpClient {
     if (this.#streams.size === 0) this.#clock.set('linger');
   }
 
-  #spend(excess: Excess): void {
-    if (this.#isClosing && excess !== 'resets') return;
+  /**
+   * Limits rapid resets (CVE-2023-44487). The GOAWAY is graceful, because an honest client may reach the limit too, and
+   * an attacker needs a new connection either way.
+   */
+  #spendReset(): void {
+    if (this.#isClosing || this.#budgets.resets.take(this.context.nowMs)) return;
+    this.context.counters.count('http2_goaways', 'resets');
+    this.#close();
+  }
+
+  #spend(excess: 'pings' | 'settings'): void {
     if (this.#session.destroyed || this.#budgets[excess].take(this.context.nowMs)) return;
     this.#isClosing = true;
     const { counters, log } = this.context;
@@ -184,10 +193,17 @@ function budgets(nowMs: number): Readonly<Record<Excess, TokenBucket>> {
   };
 }
 
+function streamWindowBytes({ unreadBodies, counters }: ListenerContext): number {
+  if (unreadBodies.bytes < http2Limits.unreadBytesMax / 2) return http2Limits.streamWindowBytes;
+  counters.count('http2_windows', 'small');
+  return http2Limits.smallWindowBytes;
+}
+
 function sessionOptions(
-  streamsMax: number,
+  context: ListenerContext,
 ): NonNullable<Parameters<typeof performServerHandshake>[1]> {
   const limits = http2Limits;
+  const { streamsMax } = context;
   return {
     maxSessionMemory: Math.ceil(limits.sessionMegabytesMax + streamsMax * limits.streamMegabytes),
     maxSettings: limits.settingsPerFrameMax,
@@ -203,7 +219,7 @@ function sessionOptions(
       enablePush: false,
       enableConnectProtocol: false,
       maxConcurrentStreams: streamsMax,
-      initialWindowSize: limits.streamWindowBytes,
+      initialWindowSize: streamWindowBytes(context),
       maxHeaderListSize: limits.headerListBytesMax,
     },
   };
