@@ -1,7 +1,7 @@
 import { NetworkSet } from '../base/network.ts';
 import type { ReceivedRequest } from '../http/index.ts';
-import { AccessRule } from './access-rule.ts';
-import { type ContextRoot, ContextRoots } from './context-root.ts';
+import { AccessRule, type AccessSettings } from './access-rule.ts';
+import { ContextRoots } from './context-root.ts';
 import { type HttpRemote, trustedClientAddress } from './forward.ts';
 import { RequestPath } from './request-path.ts';
 import type { HttpRouting } from './routing.ts';
@@ -39,15 +39,17 @@ type Chain = readonly AccessRule[];
 
 export class AccessControl {
   readonly #roots: ContextRoots;
-  readonly #rules: ReadonlyMap<ContextRoot, AccessRule>;
+  readonly #rules: ReadonlyMap<AccessSettings | undefined, AccessRule>;
   readonly #proxies: NetworkSet;
   readonly #now: () => number;
 
   constructor({ contextRoots, trustedProxies }: HttpRouting, now: () => number) {
-    this.#roots = new ContextRoots(contextRoots.filter(({ access }) => access !== undefined));
-    this.#rules = new Map(
-      this.#roots.all.map(({ chain, access }) => [chain[0]!, new AccessRule(access!)]),
+    // Without `pool` and `redirect`, no context root hides the rule of another.
+    const roots = contextRoots.flatMap(({ host = '', path, kind, access }) =>
+      access ? { host, path, kind, access: { ...access } } : [],
     );
+    this.#roots = new ContextRoots(roots);
+    this.#rules = new Map(roots.map(({ access }) => [access, new AccessRule(access)]));
     this.#proxies = new NetworkSet(trustedProxies);
     this.#now = now;
   }
@@ -95,7 +97,7 @@ export class AccessControl {
       (it) => path!.mayBeWithin(it.readings) && !written.chain.includes(it.chain[0]!),
     );
     return [written, ...others].map(({ chain }) =>
-      chain.flatMap((it) => this.#rules.get(it) ?? []),
+      chain.flatMap((it) => this.#rules.get(it.access) ?? []),
     );
   }
 }

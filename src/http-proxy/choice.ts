@@ -10,7 +10,7 @@ import { type KeyOverrides, ownerOf } from '../affinity/key-overrides.ts';
 import { digestInPool } from '../ring/index.ts';
 import type { RoutingReason } from '../routing/envelope.ts';
 import { digestOf, type KeyDeriver, type PendingKey } from '../routing/routing-key.ts';
-import { queryReader } from '../routing/query-string.ts';
+import { queryParameter } from '../routing/query-string.ts';
 import { httpSubject } from '../routing/rule-subjects.ts';
 import { Candidates, servesItsSessions, type Turn } from '../routing/candidates.ts';
 import type { ContextRoot } from './context-root.ts';
@@ -714,10 +714,8 @@ function firstUsable(ids: readonly SessionId[], view: ClusterView): SessionId | 
  * @param names case-sensitive names of unreserved characters (RFC 3986 section 2.3)
  */
 export function affinityKeyOf(target: string, names: readonly string[]): string | undefined {
-  const read = names.length === 0 ? undefined : queryReader(target);
-  if (read === undefined) return undefined;
   for (const name of names) {
-    const value = read(name);
+    const value = queryParameter(target, name);
     if (value !== undefined && value !== '') return value;
   }
   return undefined;

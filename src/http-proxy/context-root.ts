@@ -56,40 +56,38 @@ export interface PrefixRule {
   readonly to: string;
 }
 
-/** A context root with what it inherits. Its path has no final slash, and its host is empty if it has none. */
+/** A context root with what it inherits at one configured host, or at all others if that is empty. Its path has no final slash. */
 export interface ResolvedRoot extends ContextRoot {
   readonly host: string;
   readonly readings: RequestPath;
   /** This context root and those around it as they are configured, the innermost first. */
   readonly chain: readonly ContextRoot[];
   readonly prefix: PrefixRule | undefined;
-  /** Whether the pool or the header rules apply to a path that a `..` segment could leave. */
+  /** Whether the pool or the request headers apply to a path that a `..` segment could leave. */
   readonly isConfined: boolean;
 }
 
 /** The parts of a request that select its context root. */
 export type Addressed = Pick<ReceivedRequest, 'host' | 'target'>;
 
-const noRoot = resolved([{ path: '', kind: 'web' }]);
+const noRoot = resolved('', [{ path: '', kind: 'web' }]);
 
-/** Finds the context root of a request. The most specific host wins, and then the longest path. Any other request counts as `web`. */
+/** Finds the context root of a request among those of its host. The longest path wins, and any other request counts as `web`. */
 export class ContextRoots {
-  /** The context roots in the order of their precedence. */
+  /** A context root appears once for each configured host to which it applies. */
   readonly all: readonly ResolvedRoot[];
-  readonly #hasHosts: boolean;
+  readonly #general: readonly ResolvedRoot[];
+  /** The most specific host comes first. */
+  readonly #byHost: readonly (readonly ResolvedRoot[])[];
 
-  constructor(roots: readonly ContextRoot[]) {
-    const rankOf = ({ host = '' }: ContextRoot): number =>
-      /^[^*]/.test(host) ? Number.MAX_SAFE_INTEGER : host.length;
-    const sorted = longestFirst(roots)
+  constructor(configured: readonly ContextRoot[]) {
+    const roots = configured
       .map((root) => ({ ...root, host: hostOf(root.host ?? '') }))
       .sort((one, other) => rankOf(other) - rankOf(one));
-    this.all = sorted.map(({ host, path }, at) =>
-      resolved(
-        sorted.slice(at).filter((it) => coversHost(it.host, host) && hasPrefix(path, it.path)),
-      ),
-    );
-    this.#hasHosts = sorted.some(({ host }) => host !== '');
+    const hosts = new Set(roots.map(({ host }) => host).filter((host) => host !== ''));
+    this.#general = rootsOfHost('', roots);
+    this.#byHost = Array.from(hosts, (host) => rootsOfHost(host, roots));
+    this.all = [...this.#general, ...this.#byHost.flat()];
   }
 
   of({ host, target }: Addressed): ResolvedRoot {
@@ -99,14 +97,34 @@ export class ContextRoots {
     return noRoot;
   }
 
-  /** Returns the context roots that apply to the value of a Host header. */
+  /** Returns the context roots that apply to the value of a Host header, the longest first. */
   at(authority: string): readonly ResolvedRoot[] {
-    return this.#hasHosts ? rootsAt(this.all, hostOf(authority)) : this.all;
+    return this.#byHost.length === 0 ? this.#general : this.#ofHost(hostOf(authority));
+  }
+
+  #ofHost(host: string): readonly ResolvedRoot[] {
+    return this.#byHost.find(([root]) => coversHost(root!.host, host)) ?? this.#general;
   }
 }
 
-function rootsAt(roots: readonly ResolvedRoot[], host: string): ResolvedRoot[] {
-  return roots.filter((root) => coversHost(root.host, host));
+/** A host's own pool or redirect takes all paths below it, so the more general context roots do not apply there. */
+function rootsOfHost(host: string, all: readonly ContextRoot[]): ResolvedRoot[] {
+  const matching = longestFirst(all.filter((it) => coversHost(it.host ?? '', host)));
+  const routes = matching.filter((it) => (it.pool ?? it.redirect) !== undefined);
+  const isHidden = (root: ContextRoot): boolean =>
+    routes.some((it) => rankOf(it) > rankOf(root) && root.path.startsWith(`${it.path}/`));
+  const roots = matching.filter((it) => !isHidden(it));
+  return roots.map(({ path }, at) =>
+    resolved(
+      host,
+      roots.slice(at).filter((it) => hasPrefix(path, it.path)),
+    ),
+  );
+}
+
+/** An exact host is more specific than a wildcard, and a longer wildcard than a shorter one. */
+function rankOf({ host = '' }: ContextRoot): number {
+  return /^[^*]/.test(host) ? Number.MAX_SAFE_INTEGER : host.length;
 }
 
 function coversHost(pattern: string, host: string): boolean {
@@ -115,22 +133,21 @@ function coversHost(pattern: string, host: string): boolean {
     : pattern === '' || pattern === host;
 }
 
-export function hasHeaderRules({ requestHeaders, responseHeaders }: ContextRoot): boolean {
-  return (requestHeaders ?? responseHeaders) !== undefined;
-}
-
-function resolved(chain: readonly ContextRoot[]): ResolvedRoot {
+function resolved(host: string, chain: readonly ContextRoot[]): ResolvedRoot {
   const root = chain.reduce(inherit);
   // The servers of another pool do not have the paths of the enclosing application.
+  const changesPool = (at: number): boolean =>
+    chain[at]!.pool !== undefined &&
+    chain[at]!.pool !== chain.slice(at + 1).find((it) => it.pool)?.pool;
   const { path = '', replacePrefix: to } =
-    chain.find((it) => (it.replacePrefix ?? it.pool) !== undefined) ?? {};
+    chain.find((it, at) => it.replacePrefix !== undefined || changesPool(at)) ?? {};
   return {
     ...root,
-    host: root.host ?? '',
+    host,
     readings: new RequestPath(root.path),
     chain,
     prefix: to === undefined ? undefined : { path, to: withoutFinalSlash(to) },
-    isConfined: chain.some((it) => it.path !== '' && (it.pool !== undefined || hasHeaderRules(it))),
+    isConfined: chain.some((it) => it.path !== '' && (it.pool ?? it.requestHeaders) !== undefined),
   };
 }
 

@@ -5,16 +5,10 @@ import {
   HeaderBlock,
   type HeaderChangeList,
   HeaderChanges,
-  linesOf,
   type ReceivedRequest,
 } from '../http/index.ts';
 import { AccessRule, type AccessSettings } from './access-rule.ts';
-import {
-  type ContextRoot,
-  ContextRoots,
-  hasHeaderRules,
-  type ResolvedRoot,
-} from './context-root.ts';
+import { type ContextRoot, ContextRoots, type ResolvedRoot } from './context-root.ts';
 import { type HttpRemote, type ResponseRules, trustedClientAddress } from './forward.ts';
 import { hostOf } from './redirect.ts';
 
@@ -66,6 +60,10 @@ export function listenerRulesOf(
     }
     return hasVariables ? expanded(remote, request, root, proxies, newRequestId) : remote;
   };
+}
+
+function hasHeaderRules({ requestHeaders, responseHeaders }: ContextRoot): boolean {
+  return (requestHeaders ?? responseHeaders) !== undefined;
 }
 
 interface CompiledRules {
@@ -136,13 +134,10 @@ function expanded(
 
 /** Returns literal headers such as X-Forwarded-Proto, which also determine the values in the other forwarding headers. */
 function statedBy(lists: readonly HeaderChangeList[]): HeaderBlock | undefined {
-  const stated = lists
-    .flatMap(({ set = {} }) => Object.entries(set))
-    .filter(
-      (entry): entry is [string, string] =>
-        /^(?:x-)?forwarded/i.test(entry[0]) && typeof entry[1] === 'string',
-    );
-  return stated.length === 0 ? undefined : HeaderBlock.checked(linesOf(Object.fromEntries(stated)));
+  const stated = HeaderChanges.of(...lists.map((list) => ({ ...list, add: {} })))
+    .applyTo(HeaderBlock.empty)
+    .filtered((lower) => /^(?:x-)?forwarded/.test(lower));
+  return stated.text === '' ? undefined : stated;
 }
 
 function responseRulesOf(

@@ -1,9 +1,7 @@
 import { HeaderBlock, type ResponseHead } from '../http/index.ts';
-import { defaultPool } from '../base/pool.ts';
 import {
   type Addressed,
   type ContextRoots,
-  hasHeaderRules,
   longestFirst,
   type PrefixRule,
   type ResolvedRoot,
@@ -20,15 +18,10 @@ export interface ReplacedPrefix extends PrefixRule {
 export class PoolPaths {
   readonly #roots: ContextRoots;
   readonly #ofPool: readonly (PrefixRule & Pick<ResolvedRoot, 'readings'>)[];
-  readonly #guarded: ReadonlySet<ResolvedRoot>;
   /** Whether no setting depends on the path, so that requests need no check. */
   readonly isPlain: boolean;
 
-  constructor(
-    roots: ContextRoots,
-    pool: string,
-    replacePrefixes: Readonly<Record<string, string>> = {},
-  ) {
+  constructor(roots: ContextRoots, replacePrefixes: Readonly<Record<string, string>> = {}) {
     this.#roots = roots;
     this.#ofPool = longestFirst(
       Object.entries(replacePrefixes).map(([path, to]) => ({
@@ -36,12 +29,6 @@ export class PoolPaths {
         to: withoutFinalSlash(to),
         readings: new RequestPath(path),
       })),
-    );
-    // A rule may select a pool for a spelling that the context root with its prefix does not match.
-    const mayBeOfPool = (root: ResolvedRoot): boolean =>
-      root.replacePrefix !== undefined && root.pool === undefined && pool !== defaultPool;
-    this.#guarded = new Set(
-      roots.all.filter((it) => it.path !== '' && (hasHeaderRules(it) || mayBeOfPool(it))),
     );
     this.isPlain =
       this.#ofPool.length === 0 &&
@@ -53,18 +40,35 @@ export class PoolPaths {
     return rule && { path: rule.path, to: rule.to, target };
   }
 
-  /** Whether a server could read a path as one outside the prefixes that apply to it, or inside one that does not. */
-  isAmbiguous({ host, target }: Addressed, root: ResolvedRoot): boolean {
-    const path = new RequestPath(target);
-    if (path.climbs && (root.isConfined || root.prefix !== undefined || this.#ofPool.length > 0))
-      return true;
-    const guards = [...this.#ofPool, ...this.#roots.at(host).filter((it) => this.#guarded.has(it))];
-    const matched = guards.filter((it) => hasPrefix(target, it.path));
-    return guards.some(
-      ({ readings }) =>
-        path.mayBeWithin(readings) && !matched.some((it) => it.readings.mayBeWithin(readings)),
+  /** Whether a server could read a path as one outside the prefix that applies to it, or as one with other request headers. */
+  evadesRoot(request: Addressed, root: ResolvedRoot): boolean {
+    const path = new RequestPath(request.target);
+    if (path.climbs && (root.isConfined || this.prefixOf(request, root) !== undefined)) return true;
+    return evades(
+      request,
+      path,
+      this.#roots.at(request.host).filter((it) => it.requestHeaders),
     );
   }
+
+  /** Whether the rules may read a path as one with a prefix to replace, although it is spelled otherwise. */
+  evadesPrefix(request: Addressed): boolean {
+    const ofRoots = this.#roots.at(request.host).filter((it) => it.replacePrefix);
+    return evades(request, new RequestPath(request.target), [...this.#ofPool, ...ofRoots]);
+  }
+}
+
+function evades(
+  { target }: Addressed,
+  path: RequestPath,
+  guards: readonly Pick<ResolvedRoot, 'path' | 'readings'>[],
+): boolean {
+  if (target === '*') return false;
+  const matched = guards.filter((it) => hasPrefix(target, it.path));
+  return guards.some(
+    ({ readings }) =>
+      path.mayBeWithin(readings) && !matched.some((it) => it.readings.mayBeWithin(readings)),
+  );
 }
 
 /** Returns the request target that the backend receives. */

@@ -114,8 +114,6 @@ export type HttpDecision =
   /** The request is an OPTIONS with `Max-Forwards: 0`, to which this peer responds. */
   | { readonly kind: 'options' };
 
-const ambiguousPath: HttpDenial = { kind: 'denied', reason: 'path' };
-
 /** Makes the HTTP routing decisions of one peer. */
 export class HttpPipeline {
   #parts: HttpPipelineParts;
@@ -234,7 +232,7 @@ export class HttpPipeline {
     const held = this.#stampsIn(cookies, pool, view);
     if (held.isForged && routing.onInvalidStamp === 'reject') return { kind: 'forbidden' };
     const { chooser, paths } = this.#routers.of(pool);
-    if (!paths.isPlain && paths.isAmbiguous(request, root)) return ambiguousPath;
+    if (this.#isAmbiguous(request, remote, root, pool)) return { kind: 'denied', reason: 'path' };
     const routed =
       request.bodyKey === undefined ? request : this.#withKeyAsParameter(request, root);
     const choice = chooser.choose(routed, remote, root, { cookies, held }, view, hasAsked);
@@ -260,16 +258,33 @@ export class HttpPipeline {
   }
 
   /** Returns the name of the pool that the rules select, whatever the kind of the request's context root is. */
-  #poolOf(request: ReceivedRequest, remote: HttpRemote): string | PendingKey | HttpDenial {
+  #poolOf(request: ReceivedRequest, remote: HttpRemote): string | PendingKey {
     const keys = this.#parts.keys();
     if (!keys.hasHttpPools) return defaultPool;
-    const { chooser } = this.#routers.of(defaultPool);
-    const pool = keys.httpPool(chooser.subjectOf(request, remote));
-    if (pool === defaultPool || typeof pool !== 'string' || !climbsAmbiguously(request.target))
-      return pool;
-    // The server may resolve the path to any other, so the pool must not depend on it.
-    const atTop = { ...request, target: request.target.replace(/^[^?]*/, '/') };
-    return keys.httpPool(chooser.subjectOf(atTop, remote)) === pool ? pool : ambiguousPath;
+    return keys.httpPool(this.#routers.of(defaultPool).chooser.subjectOf(request, remote));
+  }
+
+  #isAmbiguous(
+    request: ReceivedRequest,
+    remote: HttpRemote,
+    root: ResolvedRoot,
+    pool: string,
+  ): boolean {
+    const { paths } = this.#routers.of(pool);
+    if (!paths.isPlain && paths.evadesRoot(request, root)) return true;
+    return (
+      pool !== defaultPool && root.pool === undefined && this.#misleadsRules(request, remote, pool)
+    );
+  }
+
+  /** Whether the rules have selected a pool by a path that its servers or its prefixes may read otherwise. */
+  #misleadsRules(request: ReceivedRequest, remote: HttpRemote, pool: string): boolean {
+    const { paths } = this.#routers.of(pool);
+    if (!climbsAmbiguously(request.target) && (paths.isPlain || !paths.evadesPrefix(request)))
+      return false;
+    return (
+      this.#poolOf({ ...request, target: request.target.replace(/^[^?]*/, '/') }, remote) !== pool
+    );
   }
 
   /**

@@ -101,7 +101,7 @@ export class PoolRouters {
       }),
       cookies,
       stamps: new SessionStamps(routing, cookies),
-      paths: new PoolPaths(this.roots, pool, replacePrefixes),
+      paths: new PoolPaths(this.roots, replacePrefixes),
     };
   }
 }

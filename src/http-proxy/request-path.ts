@@ -52,8 +52,9 @@ export function climbsAmbiguously(target: string): boolean {
  */
 export function hasPrefix(target: string, prefix: string): boolean {
   if (prefix !== '' && !target.startsWith(prefix)) return false;
-  const next = target[prefix.length];
-  return next === '/' || next === undefined || next === '?' || next === ';' || next === '#';
+  // A slash is the usual case, and comparing its code is much cheaper than comparing strings.
+  if (target.charCodeAt(prefix.length) === 0x2f) return true;
+  return target.length === prefix.length || '?;#'.includes(target[prefix.length]!);
 }
 
 export function withoutFinalSlash(path: string): string {

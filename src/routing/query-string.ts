@@ -1,15 +1,13 @@
-/** Returns the first query parameter of a name, decoded as in HTML forms, or undefined if there is none. */
-export type QueryReader = (name: string) => string | undefined;
-
 /**
- * Returns a reader for the query of a target, or undefined if it has no query.
+ * Returns the first query parameter of a name, decoded as in HTML forms, or undefined if there is none.
  * @param target ASCII, in origin-form
  */
-export function queryReader(target: string): QueryReader | undefined {
-  const question = target.indexOf('?');
-  if (question < 0) return undefined;
-  const from = question + 1;
-  return isPlain(target, from) ? plainReader(target, from) : decodingReader(target, from);
+export function queryParameter(target: string, name: string): string | undefined {
+  const from = target.indexOf('?') + 1;
+  if (from === 0) return undefined;
+  return isPlain(target, from) && isPlainName(name)
+    ? plainValue(target, from, name)
+    : decodedValue(target, from, name);
 }
 
 /** Matches encoded characters. A target from the network never has a fragment, so that case takes the slow path too. */
@@ -31,31 +29,27 @@ function isPlainName(name: string): boolean {
   return true;
 }
 
-function plainReader(target: string, from: number): QueryReader {
-  return (name) => {
-    if (!isPlainName(name)) return decodingReader(target, from)(name);
-    let at = target.indexOf(name, from);
-    while (at >= 0) {
-      const end = at + name.length;
-      const next = target.charCodeAt(end);
-      const isWhole = at === from || target.charCodeAt(at - 1) === 0x26;
-      if (isWhole && next === 0x3d) {
-        const ampersand = target.indexOf('&', end);
-        return target.slice(end + 1, ampersand < 0 ? target.length : ampersand);
-      }
-      // A parameter without `=` has an empty value.
-      if (isWhole && (next === 0x26 || end === target.length)) return '';
-      at = target.indexOf(name, at + 1);
+function plainValue(target: string, from: number, name: string): string | undefined {
+  let at = target.indexOf(name, from);
+  while (at >= 0) {
+    const end = at + name.length;
+    const next = target.charCodeAt(end);
+    const isWhole = at === from || target.charCodeAt(at - 1) === 0x26;
+    if (isWhole && next === 0x3d) {
+      const ampersand = target.indexOf('&', end);
+      return target.slice(end + 1, ampersand < 0 ? target.length : ampersand);
     }
-    return undefined;
-  };
+    // A parameter without `=` has an empty value.
+    if (isWhole && (next === 0x26 || end === target.length)) return '';
+    at = target.indexOf(name, at + 1);
+  }
+  return undefined;
 }
 
-function decodingReader(target: string, from: number): QueryReader {
+function decodedValue(target: string, from: number, name: string): string | undefined {
   const fragment = target.indexOf('#', from);
   // The `?` is included because URLSearchParams strips one, and would otherwise strip a second `?` that starts the
   // query.
   const query = target.slice(from - 1, fragment < 0 ? undefined : fragment);
-  const parameters = new URLSearchParams(query);
-  return (name) => parameters.get(name) ?? undefined;
+  return new URLSearchParams(query).get(name) ?? undefined;
 }

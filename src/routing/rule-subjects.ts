@@ -1,7 +1,7 @@
 import type { HttpSubject, SipSubject, UriReader } from '../dcr/index.ts';
 import type { HeaderBlock, RequestHead } from '../http/index.ts';
 import { parseNameAddress, parseUri, type SipMessage } from '../sip/index.ts';
-import { queryReader } from './query-string.ts';
+import { queryParameter } from './query-string.ts';
 
 /** The SIP URI parser, which the rules use for both SIP and HTTP requests. */
 export const uriReader: UriReader = { uri: parseUri, nameAddr: parseNameAddress };
@@ -79,11 +79,6 @@ function headerOf(headers: HeaderBlock, name: string): string | undefined {
 /** Decodes a header value, stored as one character per byte, as UTF-8, so that rules can compare it with SIP text. */
 function textOf(value: string): string {
   return Buffer.from(value, 'latin1').toString('utf8');
-}
-
-/** Returns the first query parameter of a name, or undefined if there is none. */
-function queryParameter(target: string, name: string): string | undefined {
-  return queryReader(target)?.(name);
 }
 
 /** Returns the raw value of a cookie without its quotes. Malformed pairs are skipped. */

@@ -3,6 +3,7 @@ import { posix } from 'node:path';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { parseConfig } from '../../src/config/index.ts';
+import { HeaderBlock } from '../../src/http/index.ts';
 import { listenerRulesOf } from '../../src/http-proxy/listener-rules.ts';
 import { returnHead } from '../../src/http-proxy/return-head.ts';
 import { addressedBy, timeoutsByRoot } from '../../src/http-proxy/root-timeouts.ts';
@@ -12,7 +13,8 @@ import { httpClient, httpRequest, httpResponse } from '../support/http-journeys.
 
 /** Starts a peer with some pools, and returns a function that routes `HOST/PATH` there. */
 function siteOf(contextRoots: object[], listener = {}) {
-  const ofRules = '<request-uri><match>^/(files|docs|media)(?:[/?]|$)</match></request-uri>';
+  const ofRules =
+    '<header name="Host" return="constant.b"><match>^wiki$</match></header><request-uri><match>^/(files|docs|media)(?:[/?]|$)</match></request-uri>';
   const rules = rulesOf(
     `<user-centric-rules><http-pools>${ofRules}</http-pools></user-centric-rules>`,
   );
@@ -30,9 +32,16 @@ function siteOf(contextRoots: object[], listener = {}) {
   const { pipeline } = core.http;
   const roots = core.config.http.contextRoots;
   const withRules = listenerRulesOf(listener, [], () => 'id', roots);
-  return (url: string, method = 'GET') => {
+  return (url: string) => {
     const { host, target } = addressedBy(url);
-    const request = { ...httpRequest(target, 'X-User: forged\r\n', method), host };
+    const request = {
+      ...httpRequest(target),
+      host,
+      headers: HeaderBlock.of([
+        ['Host', host],
+        ['X-User', 'forged'],
+      ]),
+    };
     const remote = withRules?.(httpClient, request) ?? httpClient;
     const admitted = pipeline.admit(request, remote);
     const decision = typeof admitted === 'object' ? admitted : pipeline.decide(request, remote);
@@ -64,13 +73,18 @@ describe('a context root', () => {
         { path: '/api', pool: 'a' },
         { host: '*.example', path: '/', pool: 'b' },
         { host: 'App.example', path: '/orders', pool: 'a', replacePrefix: '/' },
-        { host: 'app.example', path: '/orders/slow' },
+        { host: 'app.example', path: '/orders/slow', pool: 'a' },
+        { host: 'example', path: '/', responseHeaders: {} },
+        { host: 'app.example', path: '/api/slow' },
+        { path: '/grafana', replacePrefix: '/' },
         { host: 'app.example', path: '/orders/images', pool: 'b' },
       ],
       {
         'APP.example.:8080/orders/1?a': 'a /1?a',
         'app.example/orders/slow/1': 'a /slow/1',
         'app.example/orders/images/1': 'b /orders/images/1',
+        'app.example/api/slow': 'b /api/slow',
+        'wiki/Grafana/..%2f': 'b /Grafana/..%2f',
         'app.example/api': 'b /api',
         'x.y.example/media': 'b /media',
         'example/api': 'a /api',
@@ -109,13 +123,16 @@ describe('a context root', () => {
         { path: '/', access: { deny: ['all'] } },
         { path: '/admin', access: { deny: ['all'] } },
         { path: '/health', access: { allow: ['all'] } },
-        { host: 'open', path: '/', access: { allow: ['all'] } },
+        { host: 'open', path: '/admin/login', access: { requestsPerSecond: 5 } },
+        { host: 'open', pool: 'default', path: '/', access: { allow: ['all'] } },
         { host: 'closed', path: '/', access: { deny: ['all'] } },
       ],
       {
         'open/': 'default /',
         'open/admin': 'address',
-        'closed/health': 'address',
+        'closed/health': 'default /health',
+        'closed/': 'address',
+        'open/admin/login': 'address',
         'other/health': 'default /health',
       },
     ));
@@ -160,6 +177,7 @@ describe('a context root', () => {
     [[{ redirect: 'https://a.example$request_uri' }], /without variables/u],
     [[{ redirect: 'https://b', replacePrefix: '/' }], /both redirects and forwards/u],
     [[{ host: 'a', redirect: 'https://a' }], /to itself/u],
+    [[{ host: '*.a', redirect: 'https://www.a' }], /to itself/u],
     [[{ redirect: '/app/' }], /to itself/u],
     [[{ redirect: '/app/' }, { path: '/app' }], /^$/u],
     [[{ responseHeaders: { set: { Connection: 'close' } } }], /cannot be changed/u],

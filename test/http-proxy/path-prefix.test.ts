@@ -55,7 +55,7 @@ it('names the original context root in the envelope, for its timeouts', () => {
 
 it("prefers a pool's rule to a context root's", () => {
   const roots = new ContextRoots(contextRoots);
-  const paths = new PoolPaths(roots, 'a', { '/api': '/pool' });
+  const paths = new PoolPaths(roots, { '/api': '/pool' });
   assert.deepEqual(
     ['/api/1', '/old/1']
       .map((it) => httpRequest(it))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { queryReader } from '../../src/routing/query-string.ts';
+import { queryParameter } from '../../src/routing/query-string.ts';
 
 describe('parameters of a query', () => {
   it('are those that a form decoder finds', () => {
@@ -24,13 +24,13 @@ describe('parameters of a query', () => {
     fc.assert(
       fc.property(text, name, (query, wanted) => {
         const expected = new URLSearchParams(query.replace(/^\?/, '??')).get(wanted);
-        assert.equal(queryReader(`/x?${query}`)?.(wanted), expected ?? undefined);
+        assert.equal(queryParameter(`/x?${query}`, wanted), expected ?? undefined);
       }),
       { seed: 3, numRuns: 20_000 },
     );
   });
 
   it('are none without a query', () => {
-    assert.equal(queryReader('/a;b=c'), undefined);
+    assert.equal(queryParameter('/a;b=c', 'b'), undefined);
   });
 });

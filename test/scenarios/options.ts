@@ -11,6 +11,7 @@ import {
   basePlan,
   carrierDomain,
   forged,
+  hostPools,
   type Plan,
   type Premises,
 } from './rig/plan.ts';
@@ -264,6 +265,7 @@ const table = {
     rules: {
       plan: (plan) => {
         plan.webPrefix = '/shop';
+        plan.config['pools'] = Object.fromEntries(hostPools(plan).map((pool) => [pool, {}]));
         const access = { deny: ['203.0.113.99'], requestsPerSecond: 1_000, bodyBytesMax: 100 };
         const contextRoots = [
           { path: '/', kind: 'converged', access },

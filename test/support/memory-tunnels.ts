@@ -39,6 +39,10 @@ class MemorySocket extends Duplex {
     done();
   }
 
+  setKeepAlive(): this {
+    return this;
+  }
+
   resetAndDestroy(): void {
     this.destroy();
   }

@@ -157,7 +157,7 @@ export function contextRootErrors(roots: ContextRoots): ConfigError[] {
       add(
         'redirect',
         'would redirect to itself for ever',
-        "add a context root for the new path, or use redirectToSlash or the listener's redirectToHttpsPort",
+        "add a context root for the target, or use redirectToSlash or the listener's redirectToHttpsPort",
       );
     return errors;
   });
@@ -169,12 +169,12 @@ function redirectsToItself(
 ): boolean {
   const own = host?.toLowerCase() ?? 'any.invalid';
   const url = redirect === undefined ? null : URL.parse(redirect, `http://${own}`);
-  if (url?.host !== own) return false;
+  if (url === null) return false;
+  const isOwnHost = own.startsWith('*') ? url.host.endsWith(own.slice(1)) : url.host === own;
   const covers = (prefix: string): boolean => asFolder(url.pathname).startsWith(asFolder(prefix));
-  return (
-    covers(path) &&
-    !roots.some((it) => it.host === host && it.path.length > path.length && covers(it.path))
-  );
+  const isMoreSpecific = (it: ContextRoots[number]): boolean =>
+    it.host === host ? it.path.length > path.length : it.host === url.host;
+  return isOwnHost && covers(path) && !roots.some((it) => isMoreSpecific(it) && covers(it.path));
 }
 
 function asFolder(path: string): string {

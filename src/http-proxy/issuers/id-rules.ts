@@ -3,7 +3,7 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import { percentDecoded } from '../../base/unicode.ts';
 import type { HeaderBlock, ReceivedRequest } from '../../http/index.ts';
 import { httpLimits } from '../../http/limits.ts';
-import { queryReader } from '../../routing/query-string.ts';
+import { queryParameter } from '../../routing/query-string.ts';
 import { digestOf } from '../../routing/routing-key.ts';
 import { parseSessionId } from '../session-id.ts';
 import type { BodySearch } from './body-reader.ts';
@@ -101,7 +101,7 @@ function requestReader({
     const name = header.toLowerCase();
     return ({ headers }) => headers.get(name);
   }
-  if (path === undefined) return ({ target }) => queryReader(target)?.(parameter);
+  if (path === undefined) return ({ target }) => queryParameter(target, parameter);
   const pattern = RE2JS.compile(path);
   return ({ target }) => idIn(target.split('?', 1)[0]!, pattern);
 }
