@@ -40,6 +40,7 @@ type Chain = readonly AccessRule[];
 export class AccessControl {
   readonly #roots: ContextRoots;
   readonly #rules: ReadonlyMap<AccessSettings | undefined, AccessRule>;
+  readonly #ofHosts: ReadonlySet<AccessRule>;
   readonly #proxies: NetworkSet;
   readonly #now: () => number;
 
@@ -50,6 +51,9 @@ export class AccessControl {
     );
     this.#roots = new ContextRoots(roots);
     this.#rules = new Map(roots.map(({ access }) => [access, new AccessRule(access)]));
+    this.#ofHosts = new Set(
+      roots.filter(({ host }) => host !== '').map(({ access }) => this.#rules.get(access)!),
+    );
     this.#proxies = new NetworkSet(trustedProxies);
     this.#now = now;
   }
@@ -67,7 +71,13 @@ export class AccessControl {
     const ofListener = remote.access === undefined ? [] : [remote.access];
     const chains = [ofListener, ...ofRoots];
     const client = trustedClientAddress(request, remote, this.#proxies);
-    if (chains.some((chain) => innermost(chain, (rule) => rule.allows(client)) === false))
+    // A context root for all hosts does not open what a host's own context root closes.
+    const ofHosts = ofRoots.map((chain) => chain.filter((rule) => this.#ofHosts.has(rule)));
+    if (
+      [...chains, ...ofHosts].some(
+        (chain) => innermost(chain, (rule) => rule.allows(client)) === false,
+      )
+    )
       return { kind: 'denied', reason: 'address' };
     const limiters = (isPreflight(request) ? [] : chains).flatMap(
       (chain) => chain.find((it) => it.requestsPerSecond !== undefined) ?? [],

@@ -1,3 +1,4 @@
+import { defaultPool } from '../base/pool.ts';
 import { hostOf } from '../dcr/index.ts';
 import type { HeaderChangeList, ReceivedRequest } from '../http/index.ts';
 import type { AccessSettings } from './access-rule.ts';
@@ -110,9 +111,15 @@ export class ContextRoots {
 /** A host's own pool or redirect takes all paths below it, so the more general context roots do not apply there. */
 function rootsOfHost(host: string, all: readonly ContextRoot[]): ResolvedRoot[] {
   const matching = longestFirst(all.filter((it) => coversHost(it.host ?? '', host)));
-  const routes = matching.filter((it) => (it.pool ?? it.redirect) !== undefined);
-  const isHidden = (root: ContextRoot): boolean =>
-    routes.some((it) => rankOf(it) > rankOf(root) && root.path.startsWith(`${it.path}/`));
+  const isHidden = (root: ContextRoot): boolean => {
+    const around = matching.filter(
+      (it) => rankOf(it) > rankOf(root) && hasPrefix(root.path, it.path),
+    );
+    const route = around.find(
+      (it, at) => it.pool !== undefined || (at === 0 && it.redirect !== undefined),
+    );
+    return route !== undefined && (route.path !== root.path || root.pool !== undefined);
+  };
   const roots = matching.filter((it) => !isHidden(it));
   return roots.map(({ path }, at) =>
     resolved(
@@ -138,7 +145,7 @@ function resolved(host: string, chain: readonly ContextRoot[]): ResolvedRoot {
   // The servers of another pool do not have the paths of the enclosing application.
   const changesPool = (at: number): boolean =>
     chain[at]!.pool !== undefined &&
-    chain[at]!.pool !== chain.slice(at + 1).find((it) => it.pool)?.pool;
+    chain[at]!.pool !== (chain.slice(at + 1).find((it) => it.pool)?.pool ?? defaultPool);
   const { path = '', replacePrefix: to } =
     chain.find((it, at) => it.replacePrefix !== undefined || changesPool(at)) ?? {};
   return {

@@ -44,10 +44,11 @@ export class PoolPaths {
   evadesRoot(request: Addressed, root: ResolvedRoot): boolean {
     const path = new RequestPath(request.target);
     if (path.climbs && (root.isConfined || this.prefixOf(request, root) !== undefined)) return true;
+    const general = root.chain.some((it) => it.host && it.pool) ? [] : this.#roots.at('');
     return evades(
       request,
       path,
-      this.#roots.at(request.host).filter((it) => it.requestHeaders),
+      [...this.#roots.at(request.host), ...general].filter((it) => it.requestHeaders),
     );
   }
 

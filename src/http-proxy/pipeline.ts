@@ -114,6 +114,9 @@ export type HttpDecision =
   /** The request is an OPTIONS with `Max-Forwards: 0`, to which this peer responds. */
   | { readonly kind: 'options' };
 
+/** A pool that the rules also select for this path is taken to serve all paths. */
+const unnamedPath = '/~-/-~';
+
 /** Makes the HTTP routing decisions of one peer. */
 export class HttpPipeline {
   #parts: HttpPipelineParts;
@@ -283,7 +286,10 @@ export class HttpPipeline {
     if (!climbsAmbiguously(request.target) && (paths.isPlain || !paths.evadesPrefix(request)))
       return false;
     return (
-      this.#poolOf({ ...request, target: request.target.replace(/^[^?]*/, '/') }, remote) !== pool
+      this.#poolOf(
+        { ...request, target: request.target.replace(/^[^?]*/, unnamedPath) },
+        remote,
+      ) !== pool
     );
   }
 

@@ -100,6 +100,7 @@ describe('a context root', () => {
       [
         { host: 'www.example', path: '/', redirect: 'https://example' },
         { host: 'www.example', path: '/.well-known' },
+        { path: '/.well-known', replacePrefix: '/public' },
         { path: '/old', redirect: '/' },
         { path: '/blog', redirect: 'https://blog.example' },
         { path: '/v1', redirect: '/v2/' },
@@ -107,7 +108,7 @@ describe('a context root', () => {
       ],
       {
         'www.example/app?a=1': '301 https://example/app?a=1',
-        'www.example/.well-known/a': 'default /.well-known/a',
+        'www.example/.well-known/a': 'default /public/a',
         '/old//other.example': '301 /other.example',
         '/blog;@other.example': '301 https://blog.example/;@other.example',
         '/v1': '301 /v2/',
@@ -130,7 +131,7 @@ describe('a context root', () => {
       {
         'open/': 'default /',
         'open/admin': 'address',
-        'closed/health': 'default /health',
+        'closed/health': 'address',
         'closed/': 'address',
         'open/admin/login': 'address',
         'other/health': 'default /health',

@@ -173,7 +173,10 @@ function redirectsToItself(
   const isOwnHost = own.startsWith('*') ? url.host.endsWith(own.slice(1)) : url.host === own;
   const covers = (prefix: string): boolean => asFolder(url.pathname).startsWith(asFolder(prefix));
   const isMoreSpecific = (it: ContextRoots[number]): boolean =>
-    it.host === host ? it.path.length > path.length : it.host === url.host;
+    it.host === host
+      ? it.path.length > path.length
+      : it.host?.toLowerCase() === url.host &&
+        (it.pool !== undefined || it.path.length >= path.length);
   return isOwnHost && covers(path) && !roots.some((it) => isMoreSpecific(it) && covers(it.path));
 }
 
