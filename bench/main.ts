@@ -26,7 +26,7 @@ const usage = `Usage: npm run bench -- sip|ring|http [ROUNDS] [--only TEXT] [--s
   --markdown   a line on machine and versions above the tables
   --checkout DIR  measure DIR/src/main.ts instead of this checkout; DIR needs its node_modules
   --record     save the instruction counts; without it, a count more than 3 % above the saved one exits with 1
-The subjects of instructions are sip-local, sip-relayed, http-local and http-relayed.`;
+The subjects of instructions are sip-local, sip-remote, sip-relayed, http-local and http-relayed.`;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

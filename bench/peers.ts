@@ -76,10 +76,15 @@ export function sipPeer(
 }
 
 /** A peer without an application, which sends straight to both callees as remote servers. */
-export function remoteSipPeer(name: string, index: number, sipPorts: SipPorts): PeerFile {
+export function remoteSipPeer(
+  name: string,
+  index: number,
+  sipPorts: SipPorts,
+  serverNames: readonly string[] = ['server-0', 'server-1'],
+): PeerFile {
   const { settings, ...file } = sipPeer(name, index, sipPorts, 0);
   const list = sipPorts.callees.map((port, at) => ({
-    name: `server-${at}`,
+    name: serverNames[at],
     sip: `127.0.0.1:${port}`,
   }));
   return { ...file, settings: { ...settings, application: undefined, instances: { list } } };

@@ -4,8 +4,8 @@ import { table } from '../report.ts';
 export interface Figure {
   readonly name: string;
   readonly protocol: 'sip' | 'http';
-  /** Whether the load enters at a second peer, which relays every message to the owner of its routing key. */
-  readonly isRelayed: boolean;
+  /** A second peer relays every message to the owner of its routing key, or shares the calls of the remote servers. */
+  readonly layout: 'local' | 'relayed' | 'remote';
 }
 
 export interface Count {
@@ -16,10 +16,11 @@ export interface Count {
 }
 
 const figures: readonly Figure[] = [
-  { name: 'sip-local', protocol: 'sip', isRelayed: false },
-  { name: 'sip-relayed', protocol: 'sip', isRelayed: true },
-  { name: 'http-local', protocol: 'http', isRelayed: false },
-  { name: 'http-relayed', protocol: 'http', isRelayed: true },
+  { name: 'sip-local', protocol: 'sip', layout: 'local' },
+  { name: 'sip-remote', protocol: 'sip', layout: 'remote' },
+  { name: 'sip-relayed', protocol: 'sip', layout: 'relayed' },
+  { name: 'http-local', protocol: 'http', layout: 'local' },
+  { name: 'http-relayed', protocol: 'http', layout: 'relayed' },
 ];
 
 /** Returns the figures whose names contain one of the texts, or all figures if there is no text. */
@@ -50,9 +51,9 @@ export function instructionsTable(counts: readonly Count[]): string {
       figure.name,
       perMessage(instructions.reduce((sum, total) => sum + total, 0)),
       figure.protocol === 'sip' ? 'packet' : 'request',
-      figure.isRelayed ? instructions.map(perMessage).join(' + ') : '',
+      instructions.length > 1 ? instructions.map(perMessage).join(' + ') : '',
       messages.toLocaleString('en-GB'),
     ];
   });
-  return table(['figure', 'instructions', 'per', 'ingress + owner', 'messages'], rows);
+  return table(['figure', 'instructions', 'per', 'ingress + second peer', 'messages'], rows);
 }

@@ -81,7 +81,7 @@ export async function runInstructions(
 
 async function measure(figure: Figure, setup: Setup, progress: Progress): Promise<Count> {
   const cluster = new LockstepCluster();
-  const load = await (figure.protocol === 'sip' ? sipLoad : httpLoad)(cluster, figure.isRelayed);
+  const load = await (figure.protocol === 'sip' ? sipLoad : httpLoad)(cluster, figure.layout);
   const play = async (batches: number): Promise<void> => {
     for (let batch = 0; batch < batches; batch++) await load.playBatch();
   };

@@ -8,9 +8,10 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { Socket } from 'node:net';
 import { dialogIdentities, users } from '../keys.ts';
-import { httpPeer, portsOf, sipPeer } from '../peers.ts';
+import { httpPeer, portsOf, remoteSipPeer, sipPeer } from '../peers.ts';
 import type { PeerFile } from '../peers.ts';
 import { ports, sipPorts } from '../ports.ts';
+import type { Figure } from './figures.ts';
 import type { LockstepCluster } from './lockstep.ts';
 import {
   httpLabel,
@@ -26,7 +27,7 @@ import {
 import type { Dialog } from './messages.ts';
 
 export interface Load {
-  /** The peers to start, the ingress peer first. All routing keys belong to the peer `owner`. */
+  /** The peers to start, the ingress peer first. All routing keys belong to the instance `owner`. */
   readonly peers: readonly PeerFile[];
   readonly warmupBatches: number;
   readonly countedBatches: number;
@@ -83,11 +84,11 @@ class Inbox<Arrival extends { readonly label: string }> {
 }
 
 /** Each dialog is INVITE, 200, ACK, BYE, 200 over UDP. */
-export async function sipLoad(cluster: LockstepCluster, isRelayed: boolean): Promise<Load> {
+export async function sipLoad(cluster: LockstepCluster, layout: Figure['layout']): Promise<Load> {
   const [warmupBatches, countedBatches] = [100, 30];
   const own = sipPorts(1);
   const calleePort = own.callees[1];
-  const ownerPort = portsOf(own.peers, isRelayed ? 1 : 0).internal;
+  const ownerPort = portsOf(own.peers, layout === 'relayed' ? 1 : 0).internal;
   const identities = dialogIdentities((warmupBatches + countedBatches) * batchSize).split('\n');
   // Four steps of 2 ms for 240 packets make 30,000 packets a virtual second.
   const inbox = new Inbox<{ label: string; text: string }>(cluster, 2);
@@ -124,9 +125,13 @@ export async function sipLoad(cluster: LockstepCluster, isRelayed: boolean): Pro
   }
 
   return {
-    peers: isRelayed
-      ? [sipPeer('entry', 0, own, 0), sipPeer('owner', 1, own, 1)]
-      : [sipPeer('owner', 0, own, 1)],
+    peers: {
+      local: [sipPeer('owner', 0, own, 1)],
+      relayed: [sipPeer('entry', 0, own, 0), sipPeer('owner', 1, own, 1)],
+      remote: ['first', 'second'].map((name, at) =>
+        remoteSipPeer(name, at, own, ['entry', 'owner']),
+      ),
+    }[layout],
     warmupBatches,
     countedBatches,
     messagesPerBatch: 5 * batchSize,
@@ -161,7 +166,7 @@ export async function sipLoad(cluster: LockstepCluster, isRelayed: boolean): Pro
 }
 
 /** Each of the keep-alive connections carries one GET in a batch. */
-export async function httpLoad(cluster: LockstepCluster, isRelayed: boolean): Promise<Load> {
+export async function httpLoad(cluster: LockstepCluster, layout: Figure['layout']): Promise<Load> {
   const names = users().trimEnd().split('\n');
   // Two steps of 1 ms for 48 requests make 24,000 requests a virtual second.
   const inbox = new Inbox<{ label: string; socket: Socket }>(cluster, 1);
@@ -191,9 +196,10 @@ export async function httpLoad(cluster: LockstepCluster, isRelayed: boolean): Pr
   const clients: Socket[] = [];
   let sent = 0;
   return {
-    peers: isRelayed
-      ? [httpPeer('entry', 0, 0), httpPeer('owner', 1, 1)]
-      : [httpPeer('owner', 0, 1)],
+    peers:
+      layout === 'relayed'
+        ? [httpPeer('entry', 0, 0), httpPeer('owner', 1, 1)]
+        : [httpPeer('owner', 0, 1)],
     warmupBatches: 200,
     countedBatches: 100,
     messagesPerBatch: batchSize,

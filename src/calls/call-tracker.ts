@@ -1,5 +1,6 @@
 import type { KeysInUse } from '../affinity/keys-in-use.ts';
 import type { Counters } from '../base/counters.ts';
+import { TokenBucket } from '../base/token-bucket.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { SharedTable, SharedTables, TableChange } from '../cluster/tables/index.ts';
 import { at, hasTrunk, isAnswered, lifeMsOf, mergeCalls, type Call } from './call-state.ts';
@@ -30,6 +31,8 @@ export interface CallTrackerParts {
   readonly keysOf: (instance: string) => KeysInUse;
   readonly hasLeases: DialogsParts['hasLeases'];
   readonly hasRules: DialogsParts['hasRules'];
+  /** Whether any trunk has a limit. */
+  readonly hasLimits: () => boolean;
   readonly onAnswered: (instance: string, name: string) => void;
   readonly onRestart: (instance: string) => void;
   /** Called when {@link ServerHistory.returnedUnixMs} has changed for an instance. */
@@ -46,12 +49,18 @@ export class CallTracker {
   readonly #parts: CallTrackerParts;
   readonly #calls: SharedTable<Call>;
   readonly #dialogsParts: DialogsParts;
+  readonly #promptWrites: TokenBucket;
   readonly #dialogs = new Map<string, Dialogs>();
 
   constructor(parts: CallTrackerParts) {
     const { instance, coverage, tables, clock, counters, hasLeases, onReturn, onClosedReport } =
       parts;
     this.#parts = parts;
+    this.#promptWrites = new TokenBucket(
+      dialogLimits.promptWritesBurst,
+      dialogLimits.promptWritesPerSecond,
+      clock.now(),
+    );
     this.#calls = tables.define<Call>({
       name: 'calls',
       level: featureLevels.sharedTables,
@@ -73,7 +82,14 @@ export class CallTracker {
       },
     });
     const rung = new RecentNames(dialogLimits.ringingMax, dialogLimits.ringingRefreshMs);
-    this.#dialogsParts = { calls: this.#calls, clock, rung, hasLeases, hasRules: parts.hasRules };
+    this.#dialogsParts = {
+      calls: this.#calls,
+      clock,
+      rung,
+      hasLeases,
+      hasRules: parts.hasRules,
+      isUrgent: this.#isUrgent,
+    };
     this.#dialogs.set(instance, (this.own = new Dialogs(instance, coverage, this.#dialogsParts)));
   }
 
@@ -95,6 +111,17 @@ export class CallTracker {
     for (const [instance, dialogs] of this.#dialogs)
       if (dialogs !== this.own && !isPresent(instance)) this.#dialogs.delete(instance);
   }
+
+  /**
+   * A frame costs more than a SIP packet. A call without a routing key or a limit is recorded only for counts and drains,
+   * so at a busy peer it waits for the next batch.
+   */
+  readonly #isUrgent = (instance: string, name: string): boolean => {
+    const { hasRules, hasLimits, clock } = this.#parts;
+    if (hasLimits() || (hasRules() && this.#calls.get(instance, name)?.[at.digest] !== ''))
+      return true;
+    return this.#promptWrites.take(clock.now());
+  };
 
   #changed(change: TableChange<Call>): void {
     const { shard: instance, key, value, before } = change;

@@ -40,6 +40,8 @@ export interface DialogsParts {
   /** Whether the cluster has reached `featureLevels.callLeases`. */
   readonly hasLeases: () => boolean;
   readonly hasRules: () => boolean;
+  /** Whether to send the answer or the end of a call to the other keepers at once. */
+  readonly isUrgent: (instance: string, name: string) => boolean;
 }
 
 /** A 481 or 408 to these requests ends a call, whereas one to a NOTIFY ends only a subscription (RFC 5057 section 5). */
@@ -334,6 +336,7 @@ export class Dialogs {
   }
 
   #merge(name: string, call: Call, isUrgent = true): void {
-    this.#parts.calls.merge(this.instance, name, call, isUrgent);
+    const isDue = isUrgent && this.#parts.isUrgent(this.instance, name);
+    this.#parts.calls.merge(this.instance, name, call, isDue);
   }
 }

@@ -11,6 +11,9 @@ export const dialogLimits = {
   /** The time after a provisional response in which further ones are not recorded, and for how many INVITEs. */
   ringingRefreshMs: 10_000,
   ringingMax: 65_536,
+  /** The rate and the burst at which a peer shares changes of calls at once although they could wait for a batch. */
+  promptWritesPerSecond: 10,
+  promptWritesBurst: 100,
   /** The maximum number of entries about restarts and outages, of which each instance has three, and two for each host. */
   historyMax: 65_536,
   /** The longest time between two hosts' reports of a closed port that together prove a restart. */

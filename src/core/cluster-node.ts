@@ -254,6 +254,7 @@ export class ClusterNode {
       coverage: hasWorkers ? 'some' : 'all',
       keysOf: (name) => affinity.keysOf(name),
       hasRules,
+      hasLimits: () => config.trunks.some(({ limits }) => limits !== undefined),
       hasLeases: () => view().level >= featureLevels.callLeases,
       onAnswered: (name, call) => this.audit.answered(name, call),
       onRestart: (name) => this.audit.serverChanged(name),

@@ -20,8 +20,10 @@ const emptyHash: Hash64 = { low: 0x811c9dc5 | 0, high: 0x9e3779b9 | 0 };
 export function hashOfTexts(texts: readonly string[], before: Hash64 = emptyHash): Hash64 {
   let { low, high } = before;
   for (const text of texts) {
-    for (let at = 0; at < text.length; at++) {
-      const code = text.charCodeAt(at);
+    // V8 has many kinds of strings. Once this loop has seen five, each property of a string costs a slow lookup.
+    const { length } = text;
+    for (let at = 0; at < length; at++) {
+      const code = String.prototype.charCodeAt.call(text, at);
       low = Math.imul(low ^ code, 0x01000193);
       high = Math.imul(high ^ code, 0x5bd1e995) ^ (low >>> 15);
     }

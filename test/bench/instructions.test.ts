@@ -21,8 +21,19 @@ describe('the figures of the instruction count', () => {
   const names = (...only: string[]): string[] => selectFigures(only).map(({ name }) => name);
 
   it('are selected by parts of their names', () => {
-    assert.deepEqual(names(), ['sip-local', 'sip-relayed', 'http-local', 'http-relayed']);
-    assert.deepEqual(names('sip', 'local'), ['sip-local', 'sip-relayed', 'http-local']);
+    assert.deepEqual(names(), [
+      'sip-local',
+      'sip-remote',
+      'sip-relayed',
+      'http-local',
+      'http-relayed',
+    ]);
+    assert.deepEqual(names('sip', 'local'), [
+      'sip-local',
+      'sip-remote',
+      'sip-relayed',
+      'http-local',
+    ]);
     assert.throws(() => names('sip', 'htp'), /"htp" matches no figure; choose from sip-local/);
   });
 

@@ -14,8 +14,8 @@ import { libc, wouldBlock, type Libc } from './libc.ts';
 export type ReceiveDatagram = (message: Buffer, source: SocketEnd) => void;
 
 /**
- * Called with the error if a datagram could not be sent. On success it is called with null, except that it is not
- * called for a datagram that was sent in a batch.
+ * Called asynchronously with the error if a datagram could not be sent. On success it is called with null, except that it is not
+ * called for a datagram that was sent through the C library.
  */
 export type DatagramSent = (error: Error | null) => void;
 
@@ -54,6 +54,7 @@ const allTables = new WeakMap<Libc, Tables>();
  *
  * Node's socket still waits for the network and reports errors. When it delivers a datagram, the rest of the socket's
  * queue is read in one call. Under load, outgoing datagrams are collected and sent at the end of the event-loop turn.
+ * Otherwise each is sent at once by the same call, which runs much less code than Node's `send`.
  * Datagrams always leave in the order in which they were passed to `send`.
  *
  * Without `koffi`, on an unsupported platform or on an untested version of Node, each datagram goes through Node.
@@ -111,10 +112,11 @@ export class UdpTraffic {
   send(message: Buffer, sent: DatagramSent, port = 0, address = ''): void {
     if (this.#isClosed) return;
     if (this.#isFull) this.#isFull = this.#socket.getSendQueueCount() > 0;
-    const mayWait = this.#hasLeft || this.#tables?.isBusy === true || this.#outgoing.length > 0;
-    if (!mayWait || this.#isFull) return this.#sendAlone(message, sent, port, address);
-    if (this.#outgoing.push({ message, sent, port, address }) === 1) atTurnEnd(this.#flush);
-    else if (this.#outgoing.length >= datagramLimits.batchMax) this.#flush();
+    if (this.#tables === undefined || this.#isFull)
+      return this.#sendAlone(message, sent, port, address);
+    const count = this.#outgoing.push({ message, sent, port, address });
+    if (!this.#tables.isBusy || count >= datagramLimits.batchMax) this.#flush();
+    else if (count === 1) atTurnEnd(this.#flush);
   }
 
   /**
@@ -190,7 +192,7 @@ export class UdpTraffic {
       this.#sendAlone(first.message, first.sent, first.port, first.address);
       this.#isFull = this.#socket.getSendQueueCount() > 0;
     } else {
-      first.sent(errorOf('sendmmsg', sent));
+      process.nextTick(first.sent, errorOf('sendmmsg', sent));
     }
     return 1;
   }
