@@ -115,6 +115,20 @@ export default tseslint.config(
     rules: { 'no-restricted-syntax': ['error', ...restrictedSyntax, digestAssertion] },
   },
   {
+    files: ['src/**/*.ts'],
+    rules: {
+      'no-restricted-imports': [
+        'error',
+        {
+          name: 'node:http',
+          allowTypeImports: true,
+          message:
+            "Use `process.getBuiltinModule`. An import reads the export `WebSocket`, which loads 2 MiB of Node's fetch client.",
+        },
+      ],
+    },
+  },
+  {
     files: pure,
     rules: {
       'no-restricted-globals': ['error', ...impureGlobals],

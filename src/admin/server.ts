@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { type IncomingMessage, type Server, type ServerResponse, createServer } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { formatHostPort } from '../config/address.ts';
 import type { AdminConfig, OtherProcess } from '../config/config.ts';
@@ -17,6 +17,8 @@ import {
   type Route,
 } from './route.ts';
 import { type AdminSource, floatingUnreadyReasons, unreadyReasons } from './status.ts';
+
+const { createServer } = process.getBuiltinModule('node:http');
 
 /*
  * The admin server is the HTTP interface for operators, orchestrators and the `sailring` commands. It serves health

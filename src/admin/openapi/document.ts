@@ -1,7 +1,8 @@
-import { STATUS_CODES } from 'node:http';
 import { z } from 'zod';
 import { operations, type Operation } from './operations.ts';
 import { shapes } from './shapes.ts';
+
+const { STATUS_CODES } = process.getBuiltinModule('node:http');
 
 type Content = Operation['answers'][number];
 

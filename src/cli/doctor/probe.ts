@@ -1,7 +1,7 @@
 import { randomUUID, type X509Certificate } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { on, once, type EventEmitter } from 'node:events';
-import { request, type IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { connect, isIP, isIPv6, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { WebSocket } from 'ws';
@@ -10,6 +10,8 @@ import { formatHostPort } from '../../config/address.ts';
 import { viaTransports } from '../../io/sip/listener-names.ts';
 import { cliLimits } from '../limits.ts';
 import { certificateRestriction, type Target } from './targets.ts';
+
+const { request } = process.getBuiltinModule('node:http');
 
 /*
  * Every probe is an OPTIONS request with `Max-Forwards: 0`, to which the first peer responds itself (RFC 3261 section

@@ -1,4 +1,3 @@
-import { STATUS_CODES, validateHeaderName, validateHeaderValue } from 'node:http';
 import { continueHead } from '../../http-proxy/exchange/error-response.ts';
 import {
   type BodyFraming,
@@ -13,6 +12,9 @@ import { EmbeddedBody } from '../../module/embedded-body.ts';
 import type { EmbeddedHttpRequest, EmbeddedHttpResponse } from '../../module/interface.ts';
 import { kindOpenedBy } from '../../http-proxy/long-connection.ts';
 import { acceptingFields, webSocketKey, WebSocketTunnel } from './embedded-web-socket.ts';
+
+const { STATUS_CODES, validateHeaderName, validateHeaderValue } =
+  process.getBuiltinModule('node:http');
 
 /**
  * Passes an HTTP request to the embedded module and returns its response. The function adds the request's `session`

@@ -6,8 +6,10 @@ import { discoveryLimits } from './limits.ts';
 import type { EtcdDiscoveryConfig } from '../../config/index.ts';
 import { readAnswer, type EtcdError, type EtcdOutcome } from './etcd-response.ts';
 import type { Outcome } from './rendezvous.ts';
-import { request as requestHttp, type IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
+
+const { request: requestHttp } = process.getBuiltinModule('node:http');
 
 export type EtcdAccess = Pick<EtcdDiscoveryConfig, 'endpoints' | 'username' | 'password' | 'tls'>;
 

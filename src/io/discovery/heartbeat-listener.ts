@@ -1,9 +1,11 @@
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Counters } from '../../base/counters.ts';
 import { serverLimits } from '../../cluster/state/limits.ts';
 import type { ListenAddress } from '../../config/index.ts';
 import { plainAddress } from '../address.ts';
+
+const { createServer } = process.getBuiltinModule('node:http');
 
 export interface HeartbeatListenerOptions {
   readonly listen: ListenAddress;

@@ -1,4 +1,4 @@
-import { createServer, type IncomingMessage, type Server } from 'node:http';
+import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { WebSocketServer, type WebSocket } from 'ws';
@@ -6,6 +6,8 @@ import type { Counters } from '../../base/counters.ts';
 import { sipLimits } from '../../sip/limits.ts';
 import type { Handshake } from '../accept/index.ts';
 import type { SipSocketLimits } from './transport-context.ts';
+
+const { createServer } = process.getBuiltinModule('node:http');
 
 /** The maximum size of a WebSocket message, which equals that of a SIP message over TCP. */
 const messageBytesMax =
