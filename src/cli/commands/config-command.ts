@@ -29,7 +29,7 @@ export function addConfig(program: Command, out: CliOutput, done: Done): void {
         done(await client.show('/config', text));
         return;
       }
-      const { readConfig } = await import('./check.ts');
+      const { readConfig } = await import('../read-config.ts');
       const config = await readConfig(file, out);
       if (config !== undefined) {
         const { shownConfig } = await import('../../config/index.ts');

@@ -14,7 +14,7 @@ import {
 } from '../../diagnostics/explain/index.ts';
 import { AdminClient, type AdminOptions } from '../admin-client.ts';
 import { createOfflinePeer, type OfflineMember } from './offline-peer.ts';
-import { readConfig } from '../commands/check.ts';
+import { readConfig } from '../read-config.ts';
 import { explainedText, locatedText } from './explained-text.ts';
 import { printError, type CliOutput } from '../output.ts';
 

@@ -3,7 +3,7 @@ import type { Counters } from '../../base/counters.ts';
 import { readBoundedStream } from '../../config/bounded-file.ts';
 import { cliLimits, outputLimits } from '../limits.ts';
 import { BufferedOutput } from '../buffered-output.ts';
-import { printError, type CliOutput } from '../output.ts';
+import { printError, type CliOutput, type Done } from '../output.ts';
 
 /**
  * Returns the standard streams of this process. If the reader closes an output, as `| head` does, further output is
@@ -86,4 +86,10 @@ function abandonThreadPool(exitCode: number): void {
     .some((resource) => /^(?:FSReq|CloseReq|GetAddrInfoReq)/u.test(resource));
   if (!isBusy || process.platform === 'win32') return;
   process.execve?.(process.execPath, [process.execPath, '-e', `process.exit(${exitCode})`], {});
+}
+
+/** Ends the process after a command whose sockets and signal handlers would keep it alive. */
+export async function leave(exitCode: number, done: Done): Promise<void> {
+  done(exitCode);
+  await exitProcess(exitCode);
 }

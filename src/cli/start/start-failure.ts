@@ -1,5 +1,5 @@
 import type { Config, ListenAddress } from '../../config/index.ts';
-import type { ConfigSource } from '../commands/check.ts';
+import type { ConfigSource } from '../read-config.ts';
 
 const reasons: Readonly<Record<string, string>> = {
   EADDRINUSE: 'is in use; stop the program that uses it, or configure another port',

@@ -7,7 +7,7 @@ import { cliLimits } from '../limits.ts';
 import { processConfig, type Config } from '../../config/index.ts';
 import type { PeerAddresses, PeerOutputs, ReadConfig, RunningPeer } from '../../peer/peer.ts';
 import type { BufferedOutput } from '../buffered-output.ts';
-import { readConfig, readConfigWithTls, type ConfigSource } from '../commands/check.ts';
+import { readConfig, readConfigWithTls, type ConfigSource } from '../read-config.ts';
 import { createLog } from '../log.ts';
 import { tryPort } from '../local-cluster/free-ports.ts';
 import { printError, type CliOutput } from '../output.ts';
