@@ -10,11 +10,7 @@ import type { Application } from '../core/application.ts';
 import { Core } from '../core/core.ts';
 import { peerLimits } from '../core/limits.ts';
 import type { World } from '../core/world.ts';
-import { createApplication as createDemo } from '../demo/conference.ts';
 import type { Notice } from '../diagnostics/overview/notice.ts';
-import { EmbeddedApplicationHost } from '../io/application/embedded.ts';
-import { surviveUncaughtErrors } from '../io/application/uncaught-errors.ts';
-import { UpstreamApplication } from '../io/application/upstream.ts';
 import { DescriptorBudget } from '../io/descriptor-budget.ts';
 import { HeartbeatListener, ServerNames } from '../io/discovery/index.ts';
 import { randomTraceIds } from '../io/http/index.ts';
@@ -25,6 +21,7 @@ import { probePort } from '../io/port-probe.ts';
 import { LoginFile, StateFolder } from '../io/state/index.ts';
 import { sipSocketLimits } from '../sip/limits.ts';
 import { createAdmin, type NoticeSource } from './admin.ts';
+import { applicationFactory, type ApplicationFactory } from './application.ts';
 import { CertificateWatch } from './certificate-watch.ts';
 import { peerClock } from './clock.ts';
 import { GossipIo } from './gossip-io.ts';
@@ -98,7 +95,7 @@ export async function startPeer(
       `Node ${process.versions.node} is not tested, so batched UDP, destination addresses on wildcard UDP listeners and other optimisations are off, and SIP needs about twice the CPU time; use Node ${testedMajors.join(' or ')}`,
     );
   // A reload modifies the configuration object, so the peer gets a copy.
-  const peer = new Peer({ ...config }, log, read, outputs);
+  const peer = new Peer({ ...config }, log, read, outputs, await applicationFactory(config));
   try {
     await peer.start(signal);
   } catch (error) {
@@ -143,7 +140,13 @@ class Peer implements RunningPeer, World {
   readonly #outputs: PeerOutputs;
   #hasLinks = false;
 
-  constructor(config: Config, log: Logger, read: ReadConfig, outputs: PeerOutputs) {
+  constructor(
+    config: Config,
+    log: Logger,
+    read: ReadConfig,
+    outputs: PeerOutputs,
+    createApplication: ApplicationFactory,
+  ) {
     const { counters, records } = (this.#outputs = outputs);
     const { name, dataDir: folder, link } = config;
     const cluster = config.cluster.name;
@@ -191,7 +194,7 @@ class Peer implements RunningPeer, World {
     });
     const uses = { link: this.links, sip: this.#sipIo.listeners, http: this.httpServers };
     this.certificates = new CertificateWatch(uses, log, Date.now);
-    this.application = this.#createApplication();
+    this.application = createApplication(this);
     const captureChanged = (): void => this.#sipIo.mirror.configure(config.hep);
     const overridesChanged = (): void => this.sipServers?.settingsChanged();
     const { rules } = this;
@@ -341,28 +344,6 @@ class Peer implements RunningPeer, World {
     if (folder === undefined) return [];
     const isNeeded = (): boolean => bans.isAutomatic();
     return [new LoginFile({ folder, counters, log, isNeeded, logins: bans.logins })];
-  }
-
-  #createApplication(): Application {
-    const { log, counters, clock, sipServers: sip } = this;
-    const { config, instance, sessions, sip: outlet } = this.core;
-    const { application } = config;
-    if (application.kind !== 'embedded' || sessions === undefined) {
-      return new UpstreamApplication({ instance, sip, http: this.httpServers.upstream, counters });
-    }
-    surviveUncaughtErrors(log, counters);
-    return new EmbeddedApplicationHost({
-      instance: config.name,
-      pool: config.pool,
-      module: application.module === 'demo' ? createDemo : application.module,
-      outlet,
-      sessions: sessions.store,
-      stamper: this.core.stamper,
-      counters,
-      log: (level, message) => log[level](message),
-      clock,
-      schedule: clock.schedule,
-    });
   }
 
   /** Creates the configured ways to find remote servers: DNS names, and a port on which they register. */
