@@ -1,10 +1,12 @@
 import { durationText } from '../../base/time-text.ts';
 import type { InstanceOverview, Severity } from './shape.ts';
 
-/** Sorts `peer-2` before `peer-10`. */
-export const byName: (one: string, other: string) => number = new Intl.Collator('en', {
-  numeric: true,
-}).compare;
+let collator: Intl.Collator | undefined;
+
+/** Sorts `peer-2` before `peer-10`. The collator is created on first use, because it makes 2 MiB of ICU resident. */
+export function byName(one: string, other: string): number {
+  return (collator ??= new Intl.Collator('en', { numeric: true })).compare(one, other);
+}
 
 /** A state with the reason for it and its remedy. */
 export interface Finding<State extends string> {
