@@ -31,8 +31,8 @@ export interface CallTrackerParts {
   readonly keysOf: (instance: string) => KeysInUse;
   readonly hasLeases: DialogsParts['hasLeases'];
   readonly hasRules: DialogsParts['hasRules'];
-  /** Whether any trunk has a limit. */
-  readonly hasLimits: () => boolean;
+  /** False if any trunk has a limit, and during a shutdown, which would lose the last batch. */
+  readonly mayBatch: () => boolean;
   readonly onAnswered: (instance: string, name: string) => void;
   readonly onRestart: (instance: string) => void;
   /** Called when {@link ServerHistory.returnedUnixMs} has changed for an instance. */
@@ -117,8 +117,8 @@ export class CallTracker {
    * so at a busy peer it waits for the next batch.
    */
   readonly #isUrgent = (instance: string, name: string): boolean => {
-    const { hasRules, hasLimits, clock } = this.#parts;
-    if (hasLimits() || (hasRules() && this.#calls.get(instance, name)?.[at.digest] !== ''))
+    const { hasRules, mayBatch, clock } = this.#parts;
+    if (!mayBatch() || (hasRules() && this.#calls.get(instance, name)?.[at.digest] !== ''))
       return true;
     return this.#promptWrites.take(clock.now());
   };

@@ -254,7 +254,8 @@ export class ClusterNode {
       coverage: hasWorkers ? 'some' : 'all',
       keysOf: (name) => affinity.keysOf(name),
       hasRules,
-      hasLimits: () => config.trunks.some(({ limits }) => limits !== undefined),
+      mayBatch: () =>
+        !this.life.isStopping && config.trunks.every(({ limits }) => limits === undefined),
       hasLeases: () => view().level >= featureLevels.callLeases,
       onAnswered: (name, call) => this.audit.answered(name, call),
       onRestart: (name) => this.audit.serverChanged(name),

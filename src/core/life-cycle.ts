@@ -123,6 +123,11 @@ export class LifeCycle {
     return Math.max(0, Math.round((this.#drain?.endsAtMs ?? 0) - this.#options.clock.now()));
   }
 
+  /** Whether {@link drained} has been called. */
+  get isStopping(): boolean {
+    return this.#drain !== undefined;
+  }
+
   /** Whether the peer is shutting down and serves no more requests. */
   get isEnding(): boolean {
     return this.#isEnding;

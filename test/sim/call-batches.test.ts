@@ -9,7 +9,8 @@ const rule = '<header name="X-Room" return="request.X-Room"><exist/></header>';
 const rules = rulesOf(`<user-centric-rules><sip-rules>${rule}</sip-rules></user-centric-rules>`);
 const calls = 3 * dialogLimits.promptWritesBurst;
 
-for (const [kind, headers, isBatched] of [
+for (const [kind, headers, isBatched, isStopping] of [
+  ['at once while it shuts down', [], false, true],
   ['without a routing key in batches', [], true],
   ['with a routing key at once', ['X-Room: 42'], false],
 ] as const)
@@ -27,6 +28,7 @@ for (const [kind, headers, isBatched] of [
     const [server] = site.servers.values();
     server!.behaviour = () => ({ ringMs: 0 });
     const phone = site.client('phone', 'UDP');
+    if (isStopping) void running[0]!.core.life.drained();
     const mocks = running.map(({ core }) => t.mock.method(core.world.links, 'sendTables').mock);
     for (let at = 0; at < calls; at++) {
       phone.call('sip:room@example.com', undefined, { headers: [...headers] });
@@ -35,5 +37,5 @@ for (const [kind, headers, isBatched] of [
     clock.run(2 * tableLimits.batchMs);
     const frames = Math.max(...mocks.map((mock) => mock.callCount()));
     assert.equal(frames < calls / 2, isBatched, `${frames} frames`);
-    for (const { core } of running) assert.equal(core.tracker.of(server!.name).size, calls);
+    for (const { core } of running) assert.equal(core.tracker.of('s1').size, calls);
   });

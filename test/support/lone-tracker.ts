@@ -23,7 +23,7 @@ export function loneTracker(clock: Clock = new Clock(), keys = new KeysInUse('a'
     keysOf: () => keys,
     hasLeases: () => true,
     hasRules: () => true,
-    hasLimits: () => false,
+    mayBatch: () => false,
     onAnswered: ignore,
     onRestart: ignore,
     onReturn: ignore,
