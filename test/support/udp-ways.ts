@@ -27,8 +27,9 @@ if ((setting === 'half' || setting === 'all') && process.env['NODE_TEST_CONTEXT'
     const isNode = [options.file, ...options.args].some((text) => text.includes(process.execPath));
     if (!isNode || !isWithout(++started)) return;
     without.push(`process ${started} that it started`);
-    const others = options.envPairs.filter((pair) => !pair.startsWith('NODE_OPTIONS='));
-    options.envPairs = [...others, `NODE_OPTIONS=--import ${hook}`];
+    const given = options.envPairs.find((pair) => pair.startsWith('NODE_OPTIONS='));
+    const others = options.envPairs.filter((pair) => pair !== given);
+    options.envPairs = [...others, `${given ?? 'NODE_OPTIONS='} --import ${hook}`];
   });
   if (isWithout(0)) {
     without.push('its own process');
