@@ -55,7 +55,7 @@ export function emergencyNumbersIn(country: string | undefined): string[] {
 
 /** Returns the emergency numbers of a site: the universal ones, those of its trunks' countries, and the configured ones. */
 export function emergencyNumbersOf(
-  trunks: readonly { readonly numbers?: { readonly country: string } }[] = [],
+  trunks: readonly { readonly numbers?: { readonly country: string } | undefined }[] = [],
   configured: readonly string[] = [],
 ): ReadonlySet<string> {
   const ofCountries = trunks.flatMap(({ numbers }) => emergencyNumbersIn(numbers?.country));

@@ -54,6 +54,15 @@ describe('the routes and accounts of trunks', () => {
     ],
     [
       {
+        media,
+        sip: { listeners: [{ transport: 'udp' }, { transport: 'tcp', media: 'srtp' }] },
+        trunks: [a, { ...b, transport: 'tcp' }],
+        outbound: [{ trunks: ['a', 'b'] }],
+      },
+      /differ in their media/u,
+    ],
+    [
+      {
         trunks: [
           { ...a, ...account('one') },
           { ...b, ...account('two') },

@@ -12,6 +12,24 @@ import { registering, TrunkSite, type TrunkSiteOptions } from './site/trunk-site
 
 const london = '+442079460123';
 const outbound = [{ prefixes: ['+44'], trunks: ['acme', 'globex'] }, { trunks: ['globex'] }];
+const withoutAccount = { credentials: undefined, register: undefined, gateways: ['203.0.113.1'] };
+
+/** Lets gateways respond to the first INVITE with 302. */
+function redirectOnce(gateways: StrictAgent[], contact: string): void {
+  let callId: string | undefined;
+  for (const gateway of gateways)
+    gateway.intercepts = (message, channel) => {
+      if (
+        message.method !== 'INVITE' ||
+        message.first('call-id') !== (callId ??= message.first('call-id'))
+      )
+        return false;
+      const { transactions } = gateway;
+      const headers = [`Contact: <${contact}>`];
+      transactions.respond(transactions.accept(message, channel), 302, 'gw', headers);
+      return true;
+    };
+}
 
 /** Adds the carrier `globex`, which wants American numbers and no account. */
 class TwoCarriers extends TrunkSite {
@@ -145,6 +163,47 @@ describe("a server's call to the peer's address", () => {
   });
 });
 
+it('a foreign trunk takes neither national numbers nor 911 from a default trunk without numbers', () => {
+  const routes = [{ prefixes: ['+52'], trunks: ['acme'] }, { trunks: ['globex'] }];
+  const mexico = { numbers: { country: 'MX' } };
+  const rig = new TwoCarriers(mexico, { numbers: undefined }, { outbound: routes });
+  assert.deepEqual(
+    ['5595550123', '911', '+525595550123'].map((user) => rig.fateOf(rig.dial(user))),
+    ['globex', 'globex', 'acme'],
+  );
+});
+
+describe('an emergency call keeps waiting for a slow trunk', () => {
+  const slow = (acme: object, globex: object, behaviour: object): TwoCarriers => {
+    const rig = new TwoCarriers({ ...withoutAccount, ...acme }, globex);
+    rig.carrier.needsPassword = false;
+    rig.gateways[0]!.behaviour = () => behaviour;
+    for (const { core } of rig.site.cluster.running) core.sip.trunks.startProbes(core.sip.options!);
+    rig.run(30_000);
+    return rig;
+  };
+  const backups = {
+    'has no DNS record': { gateways: ['nowhere.example'] },
+    'rejects connections': { transport: 'tcp' },
+    'is dead': { gateways: ['198.51.100.77'] },
+  };
+  for (const [fault, globex] of Object.entries(backups))
+    it(`after progressMs, if the next one ${fault}`, () => {
+      const [acme, probed] = [{ failover: { progressMs: 3_000 } }, { probeIntervalMs: 5_000 }];
+      const rig = slow(acme, { ...globex, ...probed }, { delayMs: 5_000, ringMs: 10 });
+      assert.equal(rig.fateOf(rig.dial('999')), 'acme');
+    });
+
+  it('if the next one rejects it, unlike another call', () => {
+    const rig = slow({}, {}, { omitsTrying: true, delayMs: 2_500, ringMs: 1_000 });
+    rig.globex.behaviour = () => ({ rejection: 503 });
+    assert.deepEqual(
+      ['999', london].map((user) => rig.fateOf(rig.dial(user))),
+      ['acme', 503],
+    );
+  });
+});
+
 for (const [prefix, sent] of [
   ['9', '9911'],
   ['1', '911'],
@@ -165,6 +224,42 @@ it("a transfer's target is converted only if the carrier is to call it", () => {
   });
   const national = 'sip:2025550199@globex.example';
   assert.deepEqual(targets, [national, national, 'sip:+12025550199@meet.example']);
+  const own = `sip:alice@${rig.servers[0]!.proxy}`;
+  rig.send(dialog!, 'REFER', [`Refer-To: <${own}>`]);
+  assert.equal(uriOf(rig.atGlobex.at(-1)!.first('refer-to')), own);
+});
+
+describe('a server that follows a redirection', () => {
+  const follow = (rig: TwoCarriers, host: string, headers: string[] = []): Call => {
+    const contact = uriOf(rig.dial(london, host, headers).response!.first('contact'));
+    const call = rig.servers[0]!.call(contact, undefined, { to: `sip:${london}@${host}`, headers });
+    rig.run(5_000);
+    return call;
+  };
+
+  it('sends a trunk without sources the number in its format, and no trunk.invalid', () => {
+    const rig = new TwoCarriers({}, { sources: [] });
+    redirectOnce([rig.globex], 'sip:2025550124@globex.example');
+    const { callId, status } = follow(rig, 'globex.trunk.invalid');
+    const seen = rig.atGlobex.filter((it) => it.first('call-id') === callId);
+    assert.deepEqual([status, seen[0]!.uri], [200, 'sip:2025550124@globex.example']);
+    assert.deepEqual(
+      [...new Set(seen.map((it) => `${it.method} ${uriOf(it.first('to'))}`))],
+      ['INVITE', 'ACK'].map((method) => `${method} sip:${london}@globex.example`),
+    );
+  });
+
+  it("reaches the trunk's other gateway, with its account", () => {
+    const rig = new TwoCarriers();
+    redirectOnce([rig.gateways[0]!], 'sip:02079460123@203.0.113.2');
+    const call = follow(rig, 'acme.example', [
+      `Route: <sip:${rig.servers[0]!.proxy};lr;trunk=acme>`,
+    ]);
+    assert.deepEqual(
+      [call.status, ...rig.gateways.map(({ received }) => received.length)],
+      [200, 0, 1],
+    );
+  });
 });
 
 it('a redirected call to an address of two accounts keeps the account that its To names', () => {
@@ -235,9 +330,8 @@ describe('a call goes to the second trunk, in its form and on its channel', () =
   });
 
   it('and returns to the first one if that was only slow', () => {
-    const plain = { credentials: undefined, register: undefined, gateways: ['203.0.113.1'] };
     const limits = { callsMax: 5 };
-    const rig = new TwoCarriers({ ...plain, limits }, { limits });
+    const rig = new TwoCarriers({ ...withoutAccount, limits }, { limits });
     rig.carrier.needsPassword = false;
     rig.gateways[0]!.behaviour = () => ({ omitsTrying: true, delayMs: 2_500, ringMs: 0 });
     rig.globex.behaviour = () => ({ omitsTrying: true, delayMs: 3_000, ringMs: 3_000 });
@@ -248,8 +342,7 @@ describe('a call goes to the second trunk, in its form and on its channel', () =
   });
 
   it('unless that is full and the first one is only slow', () => {
-    const plain = { credentials: undefined, register: undefined, gateways: ['203.0.113.1'] };
-    const rig = new TwoCarriers(plain, { limits: { callsMax: 1 } });
+    const rig = new TwoCarriers(withoutAccount, { limits: { callsMax: 1 } });
     rig.carrier.needsPassword = false;
     rig.dial(london, 'globex.trunk.invalid');
     rig.gateways[0]!.behaviour = () => ({ omitsTrying: true, delayMs: 2_500, ringMs: 1_000 });

@@ -41,11 +41,20 @@ interface NamedTrunk extends MediaKeys {
   readonly name: string;
   readonly gateways: readonly unknown[];
   readonly fallback?: readonly string[];
+  readonly transport?: string;
+  readonly listener?: string;
+}
+
+interface Listener extends MediaKeys {
+  readonly name?: string | undefined;
+  readonly transport: string;
+  readonly advertisedTransport?: string | undefined;
 }
 
 interface Related {
   readonly outbound?: Parsed<typeof outbound>;
   readonly trunks: readonly NamedTrunk[];
+  readonly sip: { readonly listeners: readonly Listener[] };
   readonly media?: object | undefined;
 }
 
@@ -82,7 +91,7 @@ function listErrors(
   names: readonly string[],
   owner: string | undefined,
   path: KeyPath,
-  { trunks, media }: Related,
+  { trunks, media, sip }: Related,
 ): ConfigError[] {
   const named = (name: string | undefined): NamedTrunk | undefined =>
     trunks.find((it) => it.name === name);
@@ -101,15 +110,22 @@ function listErrors(
     if (names.indexOf(name) < at)
       return error(`a call would try the trunk ${name} twice`, 'remove it here');
     // The offer is written before the first attempt, so it must suit every trunk that the call may reach.
-    if (media !== undefined && first !== undefined && mediaOf(first) !== mediaOf(trunk))
+    if (media !== undefined && first !== undefined && mediaOf(first, sip) !== mediaOf(trunk, sip))
       return error(
         `the trunks ${first.name} and ${name} differ in their media`,
-        'give them the same media and mediaOptions',
+        'give them the same media and mediaOptions, including those of their listeners',
       );
     return [];
   });
 }
 
-function mediaOf({ media = 'rtp', mediaOptions = {} }: NamedTrunk): string {
+/** A trunk inherits the keys of the listener that sends to it. */
+function mediaOf(trunk: NamedTrunk, { listeners }: Related['sip']): string {
+  const usable = listeners.filter(
+    (it) => (it.advertisedTransport ?? it.transport) === (trunk.transport ?? 'udp'),
+  );
+  const listener = usable.find(({ name }) => name && name === trunk.listener) ?? usable[0];
+  const media = trunk.media ?? listener?.media ?? 'rtp';
+  const mediaOptions = { ...listener?.mediaOptions, ...trunk.mediaOptions };
   return JSON.stringify([media, Object.entries(mediaOptions).sort()]);
 }

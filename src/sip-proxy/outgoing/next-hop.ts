@@ -15,7 +15,12 @@ import { isForSips } from '../rewrite/route-uri.ts';
 import type { SipDestination, SipTarget } from '../sip-target.ts';
 import { dialledTrunk, trunkInTo } from '../trunks/dialled-trunk.ts';
 import { orderGateways } from '../trunks/gateway-order.ts';
-import { onTrunk, resolveGateways, withTrunksOfAddresses } from '../trunks/gateways.ts';
+import {
+  onTrunk,
+  resolveGateways,
+  withoutRepeats,
+  withTrunksOfAddresses,
+} from '../trunks/gateways.ts';
 import { isRedirected } from '../trunks/redirections.ts';
 import type { Trunk } from '../trunks/trunks.ts';
 import { dialogTargets, farEndOf } from './dialog-targets.ts';
@@ -47,9 +52,10 @@ export function findTargets(
   if (trunks !== undefined && trunk !== undefined) {
     const placeOf = (it: SipTarget) => ({ gateway: it.gateway, address: hostPortOf(it) });
     resolveGateways(trunk, callId, options, (targets) =>
-      findRedirected(request, trunk, options, (redirected) =>
-        found([...redirected, ...orderGateways(targets, placeOf, request.message, trunk, trunks)]),
-      ),
+      findRedirected(request, trunk, targets, options, (redirected) => {
+        const gateways = orderGateways(targets, placeOf, request.message, trunk, trunks);
+        found(withoutRepeats([...redirected, ...gateways]));
+      }),
     );
     return true;
   }
@@ -65,11 +71,12 @@ export function findTargets(
 
 /**
  * Resolves the host to which a carrier has redirected a call. A trunk that uses TLS keeps it. A callee may name any host, so
- * only one in the trunk's sources gets the trunk's credentials and headers.
+ * only one of the trunk's sources or gateways gets the trunk's credentials and headers.
  */
 function findRedirected(
   { message }: SipRequest,
   trunk: Trunk,
+  gateways: readonly SipTarget[],
   { ports, stamper, names, trunks }: PipelineOptions,
   found: (targets: readonly SipTarget[]) => void,
 ): void {
@@ -78,7 +85,8 @@ function findRedirected(
   if (named === undefined) return found([]);
   const transport = trunk.transport === 'tls' ? 'TLS' : named.transport;
   const placed = (target: SipTarget): SipTarget =>
-    trunks?.at(target.address).includes(trunk) === true ? onTrunk(target, trunk, names) : target;
+    gateways.find((it) => hostPortOf(it) === hostPortOf(target)) ??
+    (trunks?.at(target.address).includes(trunk) === true ? onTrunk(target, trunk, names) : target);
   ports.resolve({ ...named, transport }, message.callId, (targets) =>
     found(targets.map((target) => ({ ...placed(target), isRedirected: true }))),
   );

@@ -287,6 +287,13 @@ function beginNext(request: SipRequest, plan: Plan): boolean {
   return true;
 }
 
+/** Whether a plan has a further hop, or its route a further trunk that does not fail its probes. */
+function hasWorkingHop({ route }: SipRequest, { hops, triedCount, progress }: Plan): boolean {
+  const further = route?.trunks.slice(progress.trunkAt + 1) ?? [];
+  const works = (name: string): boolean => progress.options.trunks?.failsProbes(name) === false;
+  return triedCount < hops.length || further.some(works);
+}
+
 /** One of the resolved targets of a request. */
 class TargetDestination implements Destination {
   readonly id: string;
@@ -368,7 +375,15 @@ class TargetDestination implements Destination {
       return this.#answer(request, rejection);
     this.#recordFailure(cause, rejection);
     if (cause === 'silence' && !isRepeatable(request.message)) return false;
-    return beginNext(request, this.#plan);
+    const { progress } = this.#plan;
+    if (request.route === undefined || !dialsEmergency(request))
+      return beginNext(request, this.#plan);
+    // A slow carrier is a better chance for an emergency call than one that is down or has rejected it.
+    if (cause === 'no-progress' && !hasWorkingHop(request, this.#plan)) return false;
+    return (
+      beginNext(request, this.#plan) ||
+      (cause === 'status' && this.#outgoing.table.resume(request, progress.silent))
+    );
   }
 
   #failsProbes(): boolean {

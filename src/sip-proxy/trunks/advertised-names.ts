@@ -6,7 +6,7 @@ import type { ListenerNames, SipNames } from '../arrival.ts';
  */
 
 interface Advertising {
-  readonly advertise?: string;
+  readonly advertise?: string | undefined;
 }
 
 /** Returns a listener under the name that a trunk advertises. A name without a port gets the listener's. */

@@ -117,7 +117,7 @@ export function onTrunk(target: SipTarget, trunk: Trunk, { listeners }: SipNames
 }
 
 /** Two gateways may resolve to the same address, which must not get the same request twice. */
-function withoutRepeats(targets: readonly SipTarget[]): SipTarget[] {
+export function withoutRepeats(targets: readonly SipTarget[]): SipTarget[] {
   const addresses = targets.map(addressOf);
   return targets.filter((target, at) => addresses.indexOf(addressOf(target)) === at);
 }

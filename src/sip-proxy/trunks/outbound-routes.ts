@@ -9,7 +9,7 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, TrunkRoute } from '../request.ts';
 import { RuleSubject } from '../rule-subject.ts';
 import type { OutboundRoute } from '../settings.ts';
-import { dialledTrunk, namedTrunk } from './dialled-trunk.ts';
+import { dialledTrunk, fullNumber, namedTrunk } from './dialled-trunk.ts';
 import type { Trunk, Trunks } from './trunks.ts';
 
 /*
@@ -17,9 +17,6 @@ import type { Trunk, Trunks } from './trunks.ts';
  * that trunk's `fallback`. The limits (limits/limit-stage.ts) and the failover (`../outgoing/to-target.ts`) move a request
  * to the next trunk. Any peer finds the same route for the CANCEL, with the exceptions in `../outgoing/follow-invite.ts`.
  */
-
-/** A shorter number is an extension or a room, unless it is an emergency number or a route lists it. */
-const fullNumber = /^(?:\+\d+|\d{7,})$/u;
 
 /** A prefix of this length is a block of the site's own numbers. A shorter one is a country or an area, where others live too. */
 const ownDigitsMin = 9;
@@ -72,17 +69,23 @@ function byNumber(
   const { outbound = [] } = options.config;
   const dialled = dialledNumber(request.message);
   // The route for all other numbers comes first, because the servers are in its country.
-  const general = outbound.filter(({ prefixes }) => prefixes === undefined);
-  const used = [...general, ...outbound]
-    .flatMap((it) => it.trunks)
-    .flatMap((name) => trunks.named(name) ?? []);
-  const country = used.find(({ numbers }) => numbers !== undefined)?.numbers?.country;
+  const trunksOf = (routes: readonly OutboundRoute[]): Trunk[] =>
+    routes.flatMap((it) => it.trunks).flatMap((name) => trunks.named(name) ?? []);
+  const general = trunksOf(outbound.filter(({ prefixes }) => prefixes === undefined));
+  const used = [...general, ...trunksOf(outbound)];
+  const domestic = general.length > 0 ? general : used;
+  const country = domestic.find(({ numbers }) => numbers !== undefined)?.numbers?.country;
   const [prefix, listed] = fullNumber.test(dialled)
     ? longestMatch(outbound, formsOf(dialled, country), request)
     : [dialled, outbound.find((it) => it.prefixes?.includes(dialled))];
   if (listed?.trunks.length === 0) return undefined;
   if (dialsEmergency(request))
-    return routeThrough(forEmergency(dialled, listed, used), 'emergency calls', trunks, country);
+    return routeThrough(
+      forEmergency(dialled, listed, general, used),
+      'emergency calls',
+      trunks,
+      country,
+    );
   if (listed === undefined || selectsPool(request, options)) return undefined;
   const reason = prefix === '' ? 'all other numbers' : `the prefix ${prefix}`;
   return routeThrough(listed.trunks, reason, trunks, country);
@@ -111,14 +114,17 @@ function longestMatch(
   return best;
 }
 
-/** An emergency call may try every trunk of the routes. Those in a country that has its number come early. */
+/** An emergency call may try every trunk of the routes. Those that may be in a country with its number come early. */
 function forEmergency(
   dialled: string,
   listed: OutboundRoute | undefined,
+  general: readonly Trunk[],
   used: readonly Trunk[],
 ): string[] {
-  const local = used.filter(({ numbers }) =>
-    emergencyNumbersIn(numbers?.country).includes(dialled),
+  const local = used.filter((trunk) =>
+    trunk.numbers === undefined
+      ? general.includes(trunk)
+      : emergencyNumbersIn(trunk.numbers.country).includes(dialled),
   );
   return [...(listed?.trunks ?? []), ...[...local, ...used].map(({ name }) => name)];
 }
@@ -138,12 +144,7 @@ function routeThrough(
   trunks: Trunks,
   country: TrunkRoute['country'],
 ): TrunkRoute | undefined {
-  const isDown = (name: string): number => {
-    const trunk = trunks.named(name);
-    return Number(
-      trunk === undefined || trunks.healthOf(trunk).every(({ state }) => state === 'down'),
-    );
-  };
+  const isDown = (name: string): number => Number(trunks.failsProbes(name));
   if (names.length === 0) return undefined;
   const all = new Set([...names, ...names.flatMap((name) => trunks.named(name)?.fallback ?? [])]);
   return {

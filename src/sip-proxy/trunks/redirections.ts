@@ -33,7 +33,7 @@ export function markRedirections(
   const edits = new Edits(message);
   for (const value of routeValues(message, HeaderId.contact)) {
     const uri = readUri(parseNameAddress(value.text)?.uri ?? '');
-    if (uri?.scheme.startsWith('sip') !== true || isKnown(uri.hostPort, trunks)) continue;
+    if (uri?.scheme.startsWith('sip') !== true || isUsual(uri.hostPort, arrival, trunks)) continue;
     const signature = brief(stamper.sign('redirection', uri.hostPort.toLowerCase()));
     const { start, end, text } = withUri(
       value,
@@ -56,15 +56,21 @@ export function isRedirected({ requestUri }: SipMessage, stamper: Stamper): bool
   );
 }
 
-function isCarrier({ address, port }: Arrival, trunks: Trunks): boolean {
-  const names = [address, `${address}:${port}`, `[${address}]:${port}`];
-  return trunks.at(address).length > 0 || names.some((it) => trunks.isGateway(it));
+function isCarrier(arrival: Arrival, trunks: Trunks): boolean {
+  return (
+    trunks.at(arrival.address).length > 0 || namesOf(arrival).some((it) => trunks.isGateway(it))
+  );
 }
 
-/** A new number at the carrier's usual host takes the usual way. */
-function isKnown(hostPort: string, trunks: Trunks): boolean {
+function namesOf({ address, port }: Arrival): string[] {
+  return [address, `${address}:${port}`, `[${address}]:${port}`];
+}
+
+/** A new number at the carrier's domain, or at the gateway that has responded, takes the usual way. */
+function isUsual(hostPort: string, sender: Arrival, trunks: Trunks): boolean {
   const host = hostPort.toLowerCase().replace(/:506[01]$/u, '');
   return (
-    trunks.isGateway(hostPort) || trunks.all.some(({ domain }) => domain?.toLowerCase() === host)
+    namesOf(sender).includes(hostPort) ||
+    trunks.all.some(({ domain }) => domain?.toLowerCase() === host)
   );
 }

@@ -46,17 +46,17 @@ export interface Trunk {
   readonly outgoingHeaders: HeaderChanges;
   readonly media?: MediaSetting;
   readonly mediaOptions?: MediaOptions;
-  readonly from?: { readonly user?: string; readonly host?: string };
+  readonly from?: { readonly user?: string; readonly host?: string } | undefined;
   readonly calledNumber?: 'request-uri' | 'to';
   readonly fallback?: readonly string[];
-  readonly advertise?: string;
+  readonly advertise?: string | undefined;
   readonly credentials?: { readonly user: string; readonly password: Buffer } | undefined;
   readonly register?: {
     readonly user: string;
     readonly contactUser: string;
     readonly expiresMs: number;
   };
-  readonly numbers?: NumberPlan & { readonly prefix?: string };
+  readonly numbers?: (NumberPlan & { readonly prefix?: string }) | undefined;
 }
 
 /** Returns the `host` or `host:port` of each gateway. */
@@ -195,6 +195,12 @@ export class Trunks {
       const addresses = known.filter((one) => one.gateway === gateway);
       return addresses.length > 0 ? addresses : { gateway, state: 'unknown' };
     });
+  }
+
+  /** Whether all gateways of a trunk are down. So are those of an unknown trunk. */
+  failsProbes(name: string): boolean {
+    const trunk = this.named(name);
+    return trunk === undefined || this.healthOf(trunk).every(({ state }) => state === 'down');
   }
 
   isDown(trunk: string, address: string): boolean {

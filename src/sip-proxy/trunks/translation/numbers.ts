@@ -14,7 +14,7 @@ import {
   type Edits,
   type SipMessage,
 } from '../../../sip/index.ts';
-import { isTrunkHost } from '../dialled-trunk.ts';
+import { fullNumber, isTrunkHost } from '../dialled-trunk.ts';
 import { carrierDomain } from '../gateways.ts';
 import { gatewayNames, type Trunk } from '../trunks.ts';
 import { partyFields, redirectionFields } from './fields.ts';
@@ -42,13 +42,15 @@ export function convertFields(
   direction: NumberDirection,
   routedHost?: string,
 ): void {
-  for (const { field, formatKey, range } of partiesIn(message)) {
+  for (const { field, formatKey, range } of partiesIn(message, trunk)) {
     const [user, host] = [userIn(message, ...range), hostIn(message, ...range)];
     const target = field === 'refer-to' && direction === 'out' ? host?.text : undefined;
     if (isThirdParty(target, message, trunk)) continue;
     if (hasNumbers(message))
       setPart(edits, user, converted(user, trunk, direction, trunk.numbers?.[formatKey]));
-    if ((direction === 'out' && isTrunkHost(host?.text)) || isSameHost(target, routedHost))
+    // A name at the cluster's address is one of our users, whereas a number there would take a route.
+    const isRouted = isSameHost(target, routedHost) && fullNumber.test(user?.text ?? '');
+    if ((direction === 'out' && isTrunkHost(host?.text)) || isRouted)
       setPart(edits, host, carrierDomain(trunk));
   }
 }
@@ -59,8 +61,9 @@ interface PartyValue {
   readonly range: [start: number, end: number];
 }
 
-function* partiesIn(message: SipMessage): Iterable<PartyValue> {
-  const isRedirection = message.status >= 300 && message.status < 400;
+function* partiesIn(message: SipMessage, { sources }: Trunk): Iterable<PartyValue> {
+  // Without sources, the call to the new Contact would not belong to the trunk, and would keep a converted number.
+  const isRedirection = message.status >= 300 && message.status < 400 && sources.length > 0;
   const fields = Object.entries(isRedirection ? redirectionFields : partyFields);
   for (let line = 0; line < message.lineCount; line++)
     for (const [field, formatKey] of fields)

@@ -3,7 +3,8 @@ import { Edits, HeaderId, parseSipMessage, type SipMessage } from '../../../sip/
 import type { SipEvents } from '../../events.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { OutsideReceiver, RequestTranslation, SipRequest } from '../../request.ts';
-import type { Trunk } from '../trunks.ts';
+import { trunkInTo } from '../dialled-trunk.ts';
+import type { Trunk, Trunks } from '../trunks.ts';
 import { withCredentials } from '../account/challenges.ts';
 import { advertiseContact, contactAddress, restoreTarget } from './advertised-contact.ts';
 import { edited } from './edited.ts';
@@ -42,14 +43,16 @@ export interface Received {
 export class Translation implements RequestTranslation {
   readonly #rounds: InviteRounds | undefined;
   readonly #events: SipEvents;
+  readonly #trunks: Trunks | undefined;
   readonly #received: Received;
 
   constructor(
-    { accounts, events }: PipelineOptions,
+    { accounts, events, trunks }: PipelineOptions,
     received: Received = { values: noSenderValues },
   ) {
     this.#rounds = accounts?.rounds;
     this.#events = events;
+    this.#trunks = trunks;
     this.#received = received;
   }
 
@@ -83,8 +86,10 @@ export class Translation implements RequestTranslation {
 
   /** Translates a request by the settings of the trunk that receives it. */
   #begin({ edits, message, outside, request }: Copy): DialogTranslation | undefined {
-    if (outside?.trunk === undefined || !isTranslated(request, outside)) return undefined;
-    const { trunk, listener, challenges = [] } = outside;
+    if (outside === undefined || !isTranslated(request, outside)) return undefined;
+    const { listener, challenges = [] } = outside;
+    const trunk = outside.trunk ?? withDomainOnly(this.#trunks?.named(trunkInTo(request)));
+    if (trunk === undefined) return undefined;
     const parties = translateOutgoing(
       edits,
       message,
@@ -184,11 +189,21 @@ export function withSenderValues(message: SipMessage, values: SenderValues): Sip
   return edited(message, edits);
 }
 
-function isTranslated(
-  { route, message }: SipRequest,
-  outside: OutsideReceiver | undefined,
-): boolean {
-  if (outside?.trunk === undefined) return false;
+/** A host to which a carrier has redirected a call gets none of the trunk's settings, but must not see `NAME.trunk.invalid`. */
+function withDomainOnly(trunk: Trunk | undefined): Trunk | undefined {
+  const none = {
+    credentials: undefined,
+    numbers: undefined,
+    advertise: undefined,
+    from: undefined,
+  };
+  return trunk && { ...trunk, ...none };
+}
+
+function isTranslated(request: SipRequest, outside: OutsideReceiver | undefined): boolean {
+  const { route, message } = request;
+  if (outside?.trunk === undefined)
+    return outside !== undefined && trunkInTo(request) !== undefined;
   return (
     hasSettings(outside.trunk) || route !== undefined || /\.trunk\.invalid/iu.test(message.text)
   );
