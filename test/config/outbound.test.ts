@@ -55,7 +55,13 @@ describe('the routes and accounts of trunks', () => {
     [
       {
         media,
-        sip: { listeners: [{ transport: 'udp' }, { transport: 'tcp', media: 'srtp' }] },
+        sip: {
+          listeners: [
+            { transport: 'udp' },
+            { transport: 'tcp', type: 'internal', port: 5071 },
+            { transport: 'tcp', media: 'srtp' },
+          ],
+        },
         trunks: [a, { ...b, transport: 'tcp' }],
         outbound: [{ trunks: ['a', 'b'] }],
       },

@@ -173,36 +173,22 @@ it('a foreign trunk takes neither national numbers nor 911 from a default trunk 
   );
 });
 
-describe('an emergency call keeps waiting for a slow trunk', () => {
-  const slow = (acme: object, globex: object, behaviour: object): TwoCarriers => {
-    const rig = new TwoCarriers({ ...withoutAccount, ...acme }, globex);
+for (const [fault, globex] of Object.entries({
+  'has no DNS record': { gateways: ['nowhere.example'] },
+  'rejects connections': { transport: 'tcp' },
+  'is dead': { gateways: ['198.51.100.77'] },
+}))
+  it(`an emergency call keeps waiting after progressMs if the next trunk ${fault}`, () => {
+    const probed = { probeIntervalMs: 5_000 };
+    const gateways = ['203.0.113.1', '203.0.113.77'];
+    const acme = { ...withoutAccount, ...probed, gateways, failover: { progressMs: 3_000 } };
+    const rig = new TwoCarriers(acme, { ...globex, ...probed });
     rig.carrier.needsPassword = false;
-    rig.gateways[0]!.behaviour = () => behaviour;
+    rig.gateways[0]!.behaviour = () => ({ delayMs: 5_000, ringMs: 10 });
     for (const { core } of rig.site.cluster.running) core.sip.trunks.startProbes(core.sip.options!);
     rig.run(30_000);
-    return rig;
-  };
-  const backups = {
-    'has no DNS record': { gateways: ['nowhere.example'] },
-    'rejects connections': { transport: 'tcp' },
-    'is dead': { gateways: ['198.51.100.77'] },
-  };
-  for (const [fault, globex] of Object.entries(backups))
-    it(`after progressMs, if the next one ${fault}`, () => {
-      const [acme, probed] = [{ failover: { progressMs: 3_000 } }, { probeIntervalMs: 5_000 }];
-      const rig = slow(acme, { ...globex, ...probed }, { delayMs: 5_000, ringMs: 10 });
-      assert.equal(rig.fateOf(rig.dial('999')), 'acme');
-    });
-
-  it('if the next one rejects it, unlike another call', () => {
-    const rig = slow({}, {}, { omitsTrying: true, delayMs: 2_500, ringMs: 1_000 });
-    rig.globex.behaviour = () => ({ rejection: 503 });
-    assert.deepEqual(
-      ['999', london].map((user) => rig.fateOf(rig.dial(user))),
-      ['acme', 503],
-    );
+    assert.equal(rig.fateOf(rig.dial('999')), 'acme');
   });
-});
 
 for (const [prefix, sent] of [
   ['9', '9911'],
@@ -224,6 +210,8 @@ it("a transfer's target is converted only if the carrier is to call it", () => {
   });
   const national = 'sip:2025550199@globex.example';
   assert.deepEqual(targets, [national, national, 'sip:+12025550199@meet.example']);
+  rig.send(dialog!, 'REFER', [`Refer-To: <sip:%2B1-202-555-0199@${rig.servers[0]!.proxy}>`]);
+  assert.equal(uriOf(rig.atGlobex.at(-1)!.first('refer-to')), national);
   const own = `sip:alice@${rig.servers[0]!.proxy}`;
   rig.send(dialog!, 'REFER', [`Refer-To: <${own}>`]);
   assert.equal(uriOf(rig.atGlobex.at(-1)!.first('refer-to')), own);

@@ -48,6 +48,7 @@ interface NamedTrunk extends MediaKeys {
 interface Listener extends MediaKeys {
   readonly name?: string | undefined;
   readonly transport: string;
+  readonly type: string;
   readonly advertisedTransport?: string | undefined;
 }
 
@@ -122,7 +123,9 @@ function listErrors(
 /** A trunk inherits the keys of the listener that sends to it. */
 function mediaOf(trunk: NamedTrunk, { listeners }: Related['sip']): string {
   const usable = listeners.filter(
-    (it) => (it.advertisedTransport ?? it.transport) === (trunk.transport ?? 'udp'),
+    (it) =>
+      it.type !== 'internal' &&
+      (it.advertisedTransport ?? it.transport) === (trunk.transport ?? 'udp'),
   );
   const listener = usable.find(({ name }) => name && name === trunk.listener) ?? usable[0];
   const media = trunk.media ?? listener?.media ?? 'rtp';

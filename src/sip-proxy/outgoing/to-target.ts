@@ -287,11 +287,13 @@ function beginNext(request: SipRequest, plan: Plan): boolean {
   return true;
 }
 
-/** Whether a plan has a further hop, or its route a further trunk that does not fail its probes. */
+/** Whether a further hop of a plan, or a further trunk of its route, does not fail its probes. */
 function hasWorkingHop({ route }: SipRequest, { hops, triedCount, progress }: Plan): boolean {
+  const { trunks } = progress.options;
+  const isUp = ({ target }: Hop): boolean =>
+    !trunks?.isDown(target.trunk ?? '', hostPortOf(target));
   const further = route?.trunks.slice(progress.trunkAt + 1) ?? [];
-  const works = (name: string): boolean => progress.options.trunks?.failsProbes(name) === false;
-  return triedCount < hops.length || further.some(works);
+  return hops.slice(triedCount).some(isUp) || further.some((name) => !trunks?.failsProbes(name));
 }
 
 /** One of the resolved targets of a request. */
@@ -375,15 +377,11 @@ class TargetDestination implements Destination {
       return this.#answer(request, rejection);
     this.#recordFailure(cause, rejection);
     if (cause === 'silence' && !isRepeatable(request.message)) return false;
-    const { progress } = this.#plan;
-    if (request.route === undefined || !dialsEmergency(request))
-      return beginNext(request, this.#plan);
-    // A slow carrier is a better chance for an emergency call than one that is down or has rejected it.
-    if (cause === 'no-progress' && !hasWorkingHop(request, this.#plan)) return false;
-    return (
-      beginNext(request, this.#plan) ||
-      (cause === 'status' && this.#outgoing.table.resume(request, progress.silent))
-    );
+    // A slow carrier is a better chance for an emergency call than one that is down.
+    const isSlowEmergency =
+      cause === 'no-progress' && request.route !== undefined && dialsEmergency(request);
+    if (isSlowEmergency && !hasWorkingHop(request, this.#plan)) return false;
+    return beginNext(request, this.#plan);
   }
 
   #failsProbes(): boolean {

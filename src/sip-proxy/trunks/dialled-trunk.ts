@@ -16,9 +16,6 @@ import type { Trunks } from './trunks.ts';
 
 const trunkHost = /^([^:]*)\.trunk\.invalid\.?(?::\d+)?$/iu;
 
-/** A shorter number is an extension or a room, unless it is an emergency number or a route lists it. */
-export const fullNumber = /^(?:\+\d+|\d{7,})$/u;
-
 /** The parts of a request that can name a trunk. */
 export type Dialling = Pick<SipRequest, 'message' | 'recognised' | 'sender' | 'route'>;
 

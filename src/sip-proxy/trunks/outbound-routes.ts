@@ -9,7 +9,7 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, TrunkRoute } from '../request.ts';
 import { RuleSubject } from '../rule-subject.ts';
 import type { OutboundRoute } from '../settings.ts';
-import { dialledTrunk, fullNumber, namedTrunk } from './dialled-trunk.ts';
+import { dialledTrunk, namedTrunk } from './dialled-trunk.ts';
 import type { Trunk, Trunks } from './trunks.ts';
 
 /*
@@ -17,6 +17,9 @@ import type { Trunk, Trunks } from './trunks.ts';
  * that trunk's `fallback`. The limits (limits/limit-stage.ts) and the failover (`../outgoing/to-target.ts`) move a request
  * to the next trunk. Any peer finds the same route for the CANCEL, with the exceptions in `../outgoing/follow-invite.ts`.
  */
+
+/** A shorter number is an extension or a room, unless it is an emergency number or a route lists it. */
+const fullNumber = /^(?:\+\d+|\d{7,})$/u;
 
 /** A prefix of this length is a block of the site's own numbers. A shorter one is a country or an area, where others live too. */
 const ownDigitsMin = 9;

@@ -14,7 +14,7 @@ import {
   type Edits,
   type SipMessage,
 } from '../../../sip/index.ts';
-import { fullNumber, isTrunkHost } from '../dialled-trunk.ts';
+import { isTrunkHost } from '../dialled-trunk.ts';
 import { carrierDomain } from '../gateways.ts';
 import { gatewayNames, type Trunk } from '../trunks.ts';
 import { partyFields, redirectionFields } from './fields.ts';
@@ -48,8 +48,8 @@ export function convertFields(
     if (isThirdParty(target, message, trunk)) continue;
     if (hasNumbers(message))
       setPart(edits, user, converted(user, trunk, direction, trunk.numbers?.[formatKey]));
-    // A name at the cluster's address is one of our users, whereas a number there would take a route.
-    const isRouted = isSameHost(target, routedHost) && fullNumber.test(user?.text ?? '');
+    // A name at the cluster's address is one of our users, whereas a number there may take a route.
+    const isRouted = isSameHost(target, routedHost) && isNumber(user);
     if ((direction === 'out' && isTrunkHost(host?.text)) || isRouted)
       setPart(edits, host, carrierDomain(trunk));
   }
@@ -144,6 +144,10 @@ export function converted(
   const e164 = toE164(numberIn(user), trunk.serverCountry ?? numbers.country, 'national');
   // A tel URI without a context must have a global number (RFC 3966 section 5.1.5).
   return e164 === undefined || user.isTel ? (e164 ?? '') : fromE164(e164, numbers.country, format);
+}
+
+function isNumber(user: UserPart | undefined): boolean {
+  return user !== undefined && /^\+?[\d().-]+(?:;|$)/u.test(numberIn(user));
 }
 
 /** Many accounts have a name that consists of digits. */
