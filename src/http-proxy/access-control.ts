@@ -1,7 +1,7 @@
 import { NetworkSet } from '../base/network.ts';
 import type { ReceivedRequest } from '../http/index.ts';
 import { AccessRule, type AccessSettings } from './access-rule.ts';
-import { ContextRoots } from './context-root.ts';
+import { type ContextRoot, ContextRoots, rankOf } from './context-root.ts';
 import { type HttpRemote, trustedClientAddress } from './forward.ts';
 import { RequestPath } from './request-path.ts';
 import type { HttpRouting } from './routing.ts';
@@ -36,11 +36,11 @@ export interface HttpDenial {
 
 /** Nested rules, the innermost first. */
 type Chain = readonly AccessRule[];
+type NestedRoots = readonly ContextRoot[];
 
 export class AccessControl {
   readonly #roots: ContextRoots;
   readonly #rules: ReadonlyMap<AccessSettings | undefined, AccessRule>;
-  readonly #ofHosts: ReadonlySet<AccessRule>;
   readonly #proxies: NetworkSet;
   readonly #now: () => number;
 
@@ -51,9 +51,6 @@ export class AccessControl {
     );
     this.#roots = new ContextRoots(roots);
     this.#rules = new Map(roots.map(({ access }) => [access, new AccessRule(access)]));
-    this.#ofHosts = new Set(
-      roots.filter(({ host }) => host !== '').map(({ access }) => this.#rules.get(access)!),
-    );
     this.#proxies = new NetworkSet(trustedProxies);
     this.#now = now;
   }
@@ -66,18 +63,14 @@ export class AccessControl {
   }
 
   #check(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number {
-    const ofRoots = this.#chainsOf(request);
-    if (ofRoots === undefined) return { kind: 'denied', reason: 'path' };
+    const roots = this.#rootsOf(request);
+    if (roots === undefined) return { kind: 'denied', reason: 'path' };
+    const ofRoots = roots.map(this.#rulesOf);
+    const ofHosts = roots.flatMap(byHost).map(this.#rulesOf);
     const ofListener = remote.access === undefined ? [] : [remote.access];
-    const chains = [ofListener, ...ofRoots];
+    const chains = [ofListener, ...ofRoots, ...ofHosts];
     const client = trustedClientAddress(request, remote, this.#proxies);
-    // A context root for all hosts does not open what a host's own context root closes.
-    const ofHosts = ofRoots.map((chain) => chain.filter((rule) => this.#ofHosts.has(rule)));
-    if (
-      [...chains, ...ofHosts].some(
-        (chain) => innermost(chain, (rule) => rule.allows(client)) === false,
-      )
-    )
+    if (chains.some((chain) => innermost(chain, (rule) => rule.allows(client)) === false))
       return { kind: 'denied', reason: 'address' };
     const limiters = (isPreflight(request) ? [] : chains).flatMap(
       (chain) => chain.find((it) => it.requestsPerSecond !== undefined) ?? [],
@@ -88,8 +81,8 @@ export class AccessControl {
       return { kind: 'denied', reason: 'rate', retryAfterSeconds };
     }
     const bytesMax = Math.min(
-      ...ofRoots.map(
-        (chain) => innermost([...chain, ...ofListener], (it) => it.bodyBytesMax) ?? Infinity,
+      ...[...ofRoots.map((chain) => [...chain, ...ofListener]), ...ofHosts].map(
+        (chain) => innermost(chain, (it) => it.bodyBytesMax) ?? Infinity,
       ),
     );
     const { framing } = request;
@@ -97,8 +90,11 @@ export class AccessControl {
     return isTooLarge ? { kind: 'denied', reason: 'body-size' } : bytesMax;
   }
 
-  /** Returns a chain for each context root that a server may find in a target, or undefined if that could be any. */
-  #chainsOf({ host, target }: ReceivedRequest): readonly Chain[] | undefined {
+  readonly #rulesOf = (roots: NestedRoots): Chain =>
+    roots.flatMap((it) => this.#rules.get(it.access) ?? []);
+
+  /** Returns each context root that a server may find in a target with those around it, or undefined if that could be any. */
+  #rootsOf({ host, target }: ReceivedRequest): readonly NestedRoots[] | undefined {
     const written = this.#roots.of({ host, target: target === '*' ? '/' : target });
     const below = this.#roots.at(host).filter(({ path }) => path !== '');
     const path = below.length === 0 ? undefined : new RequestPath(target);
@@ -106,10 +102,14 @@ export class AccessControl {
     const others = below.filter(
       (it) => path!.mayBeWithin(it.readings) && !written.chain.includes(it.chain[0]!),
     );
-    return [written, ...others].map(({ chain }) =>
-      chain.flatMap((it) => this.#rules.get(it.access) ?? []),
-    );
+    return [written, ...others].map(({ chain }) => chain);
   }
+}
+
+/** Lists the nested roots again for each `host` among them, without the more general ones, which must not open what it closes. */
+function byHost(roots: NestedRoots): NestedRoots[] {
+  const ranks = new Set(roots.map(rankOf).filter((rank) => rank > 0));
+  return Array.from(ranks, (rank) => roots.filter((it) => rankOf(it) >= rank));
 }
 
 /** A browser reports a rejected CORS preflight as a network error, so its script would never see the 429. */

@@ -75,6 +75,7 @@ const noRoot = resolved('', [{ path: '', kind: 'web' }]);
 
 /** Finds the context root of a request among those of its host. The longest path wins, and any other request counts as `web`. */
 export class ContextRoots {
+  readonly configured: readonly ContextRoot[];
   /** A context root appears once for each configured host to which it applies. */
   readonly all: readonly ResolvedRoot[];
   readonly #general: readonly ResolvedRoot[];
@@ -86,6 +87,7 @@ export class ContextRoots {
       .map((root) => ({ ...root, host: hostOf(root.host ?? '') }))
       .sort((one, other) => rankOf(other) - rankOf(one));
     const hosts = new Set(roots.map(({ host }) => host).filter((host) => host !== ''));
+    this.configured = configured;
     this.#general = rootsOfHost('', roots);
     this.#byHost = Array.from(hosts, (host) => rootsOfHost(host, roots));
     this.all = [...this.#general, ...this.#byHost.flat()];
@@ -118,7 +120,7 @@ function rootsOfHost(host: string, all: readonly ContextRoot[]): ResolvedRoot[] 
     const route = around.find(
       (it, at) => it.pool !== undefined || (at === 0 && it.redirect !== undefined),
     );
-    return route !== undefined && (route.path !== root.path || root.pool !== undefined);
+    return route !== undefined && route.path !== root.path;
   };
   const roots = matching.filter((it) => !isHidden(it));
   return roots.map(({ path }, at) =>
@@ -130,7 +132,7 @@ function rootsOfHost(host: string, all: readonly ContextRoot[]): ResolvedRoot[] 
 }
 
 /** An exact host is more specific than a wildcard, and a longer wildcard than a shorter one. */
-function rankOf({ host = '' }: ContextRoot): number {
+export function rankOf({ host = '' }: ContextRoot): number {
   return /^[^*]/.test(host) ? Number.MAX_SAFE_INTEGER : host.length;
 }
 

@@ -1,7 +1,7 @@
 import { HeaderBlock, type ResponseHead } from '../http/index.ts';
 import {
   type Addressed,
-  type ContextRoots,
+  ContextRoots,
   longestFirst,
   type PrefixRule,
   type ResolvedRoot,
@@ -17,12 +17,19 @@ export interface ReplacedPrefix extends PrefixRule {
 /** Finds the prefix to replace in the requests of one pool, and keeps other spellings of a path from evading its settings. */
 export class PoolPaths {
   readonly #roots: ContextRoots;
+  /** The roots with `requestHeaders`. They have no `pool` or `redirect` here, so that none hides another. */
+  readonly #withHeaders: ContextRoots;
   readonly #ofPool: readonly (PrefixRule & Pick<ResolvedRoot, 'readings'>)[];
   /** Whether no setting depends on the path, so that requests need no check. */
   readonly isPlain: boolean;
 
   constructor(roots: ContextRoots, replacePrefixes: Readonly<Record<string, string>> = {}) {
     this.#roots = roots;
+    this.#withHeaders = new ContextRoots(
+      roots.configured.flatMap(({ host = '', path, kind, requestHeaders }) =>
+        requestHeaders ? { host, path, kind, requestHeaders } : [],
+      ),
+    );
     this.#ofPool = longestFirst(
       Object.entries(replacePrefixes).map(([path, to]) => ({
         path,
@@ -44,12 +51,10 @@ export class PoolPaths {
   evadesRoot(request: Addressed, root: ResolvedRoot): boolean {
     const path = new RequestPath(request.target);
     if (path.climbs && (root.isConfined || this.prefixOf(request, root) !== undefined)) return true;
-    const general = root.chain.some((it) => it.host && it.pool) ? [] : this.#roots.at('');
-    return evades(
-      request,
-      path,
-      [...this.#roots.at(request.host), ...general].filter((it) => it.requestHeaders),
-    );
+    // Outside a host's own pool, a request may reach the servers that a hidden root protects.
+    const roots = root.chain.some((it) => it.host && it.pool) ? this.#roots : this.#withHeaders;
+    const guards = roots.at(request.host).filter((it) => it.requestHeaders);
+    return evades(request, path, guards);
   }
 
   /** Whether the rules may read a path as one with a prefix to replace, although it is spelled otherwise. */

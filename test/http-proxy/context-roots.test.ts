@@ -138,6 +138,46 @@ describe('a context root', () => {
       },
     ));
 
+  it("does not lift the limits of a more specific host's root", () => {
+    const closed = { deny: ['all'] };
+    const limited = { requestsPerSecond: 0.01, burst: 1 };
+    assertFates(
+      [
+        { host: 'admin.example', path: '/', access: closed },
+        { host: 'login.example', path: '/', access: limited },
+        { host: '*.example', path: '/api', access: { allow: ['all'], requestsPerSecond: 1_000 } },
+      ],
+      {
+        'admin.example/api': 'address',
+        'login.example/api/1': 'default /api/1',
+        'login.example/api/2': 'rate',
+        'other.example/api': 'default /api',
+      },
+    );
+  });
+
+  it("keeps its header rules and its pool for a host's root with the same path", () => {
+    const requestHeaders = { remove: ['X-User'] };
+    const visit = siteOf([
+      { path: '/', pool: 'b', requestHeaders },
+      { host: 'a', path: '/', pool: 'a' },
+      { host: 'www', path: '/', redirect: 'https://a' },
+      { host: 'www', path: '/login' },
+    ]);
+    const { fate, route } = visit('a/');
+    assert.deepEqual([fate, route!.head.headers.get('x-user')], ['a /', undefined]);
+    assert.equal(visit('www/login').fate, 'b /login');
+  });
+
+  it("guards a wildcard's header rule, which a host's pool hides only for the usual spelling", () =>
+    assertFates(
+      [
+        { host: '*.example', path: '/api/v1', requestHeaders: { remove: ['X-User'] } },
+        { host: 'a.example', path: '/api', pool: 'a' },
+      ],
+      { 'a.example//api/v1/x': 'path', 'a.example/api/v1/x': 'a /api/v1/x' },
+    ));
+
   it('changes headers after the listener and the enclosing root, and passes its timeouts on', () => {
     const visit = siteOf(
       [

@@ -16,4 +16,14 @@ describe('the beginning of a body kept for another try', () => {
     many.data(Buffer.alloc(1));
     assert.equal(many.canReplay, false);
   });
+
+  it('is kept in any number of pieces while the connection opens', () => {
+    const body = new ReplayBody();
+    const lines = Array.from({ length: 3 * httpLimits.replayPiecesMax }, (_, at) => `${at}\n`);
+    for (const line of lines) body.data(Buffer.from(line), true, true);
+    const replayed: Uint8Array[] = [];
+    body.replayTo({ data: (chunk: Uint8Array) => replayed.push(chunk) } as never);
+    assert.equal(Buffer.concat(replayed).toString(), lines.join(''));
+    assert.ok(replayed.length <= httpLimits.replayPiecesMax);
+  });
 });

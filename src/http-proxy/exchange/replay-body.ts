@@ -20,17 +20,17 @@ export class ReplayBody {
 
   /**
    * @param isSent whether an instance gets the chunk now. If none does, it is retained even above the limits.
-   * @param isBuffering see {@link RequestReceiver.isBuffering}. Backpressure then replaces the limit on bytes.
+   * @param isBuffering see {@link RequestReceiver.isBuffering}. Backpressure then replaces the limits.
    */
   data(chunk: Uint8Array, isSent = true, isBuffering = false): void {
     this.hasBegun = true;
     if (this.#chunks === undefined) return;
     this.#bytes += chunk.length;
     this.#chunks.push(chunk);
-    const isTooMuch =
-      (this.#bytes > httpLimits.replayBytesMax && !isBuffering) ||
-      this.#chunks.length > httpLimits.replayPiecesMax;
-    if (isTooMuch && isSent) this.#chunks = undefined;
+    const isScattered = this.#chunks.length > httpLimits.replayPiecesMax;
+    if (isSent && !isBuffering && (isScattered || this.#bytes > httpLimits.replayBytesMax))
+      this.#chunks = undefined;
+    else if (isScattered) this.#chunks = [Buffer.concat(this.#chunks)];
   }
 
   end(trailers: HeaderList): void {
