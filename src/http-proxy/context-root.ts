@@ -113,22 +113,35 @@ export class ContextRoots {
 /** A host's own pool or redirect takes all paths below it, so the more general context roots do not apply there. */
 function rootsOfHost(host: string, all: readonly ContextRoot[]): ResolvedRoot[] {
   const matching = longestFirst(all.filter((it) => coversHost(it.host ?? '', host)));
+  const around = (root: ContextRoot): ContextRoot[] =>
+    matching.filter((it) => rankOf(it) > rankOf(root) && hasPrefix(root.path, it.path));
   const isHidden = (root: ContextRoot): boolean => {
-    const around = matching.filter(
-      (it) => rankOf(it) > rankOf(root) && hasPrefix(root.path, it.path),
-    );
-    const route = around.find(
+    const route = around(root).find(
       (it, at) => it.pool !== undefined || (at === 0 && it.redirect !== undefined),
     );
     return route !== undefined && route.path !== root.path;
   };
-  const roots = matching.filter((it) => !isHidden(it));
+  const isOverruled = (root: ContextRoot): boolean =>
+    root.pool !== undefined && around(root).some((it) => it.pool !== undefined);
+  const roots = matching
+    .filter((it) => !isHidden(it))
+    .map((it) => (isOverruled(it) ? withHeadersOnly(it) : it));
   return roots.map(({ path }, at) =>
     resolved(
       host,
       roots.slice(at).filter((it) => hasPrefix(path, it.path)),
     ),
   );
+}
+
+/** Returns a context root without the settings that select or describe its servers. */
+export function withHeadersOnly(root: ContextRoot): ContextRoot {
+  const { host = '', path, kind, requestHeaders, responseHeaders } = root;
+  return {
+    ...{ host, path, kind },
+    ...(requestHeaders && { requestHeaders }),
+    ...(responseHeaders && { responseHeaders }),
+  };
 }
 
 /** An exact host is more specific than a wildcard, and a longer wildcard than a shorter one. */

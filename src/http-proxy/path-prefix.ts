@@ -5,6 +5,7 @@ import {
   longestFirst,
   type PrefixRule,
   type ResolvedRoot,
+  withHeadersOnly,
 } from './context-root.ts';
 import { hasPrefix, replacePrefix, RequestPath, withoutFinalSlash } from './request-path.ts';
 
@@ -26,9 +27,7 @@ export class PoolPaths {
   constructor(roots: ContextRoots, replacePrefixes: Readonly<Record<string, string>> = {}) {
     this.#roots = roots;
     this.#withHeaders = new ContextRoots(
-      roots.configured.flatMap(({ host = '', path, kind, requestHeaders }) =>
-        requestHeaders ? { host, path, kind, requestHeaders } : [],
-      ),
+      roots.configured.filter((it) => it.requestHeaders).map(withHeadersOnly),
     );
     this.#ofPool = longestFirst(
       Object.entries(replacePrefixes).map(([path, to]) => ({
@@ -51,9 +50,13 @@ export class PoolPaths {
   evadesRoot(request: Addressed, root: ResolvedRoot): boolean {
     const path = new RequestPath(request.target);
     if (path.climbs && (root.isConfined || this.prefixOf(request, root) !== undefined)) return true;
-    // Outside a host's own pool, a request may reach the servers that a hidden root protects.
-    const roots = root.chain.some((it) => it.host && it.pool) ? this.#roots : this.#withHeaders;
-    const guards = roots.at(request.host).filter((it) => it.requestHeaders);
+    // A root that is hidden at this host still protects the servers of a wildcard's pool, or of the general pools.
+    const owner = root.chain.find((it) => it.host && it.pool)?.host;
+    const roots =
+      owner === undefined
+        ? this.#withHeaders.at(request.host)
+        : [...this.#roots.at(request.host), ...this.#roots.at(owner)];
+    const guards = roots.filter((it) => it.requestHeaders);
     return evades(request, path, guards);
   }
 

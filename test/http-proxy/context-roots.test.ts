@@ -163,20 +163,23 @@ describe('a context root', () => {
       { host: 'a', path: '/', pool: 'a' },
       { host: 'www', path: '/', redirect: 'https://a' },
       { host: 'www', path: '/login' },
+      { host: 'a', path: '/api', pool: 'a' },
+      { path: '/api', pool: 'a', replacePrefix: '/' },
     ]);
     const { fate, route } = visit('a/');
     assert.deepEqual([fate, route!.head.headers.get('x-user')], ['a /', undefined]);
-    assert.equal(visit('www/login').fate, 'b /login');
+    assert.deepEqual([visit('www/login').fate, visit('a/api/x').fate], ['b /login', 'a /api/x']);
   });
 
-  it("guards a wildcard's header rule, which a host's pool hides only for the usual spelling", () =>
-    assertFates(
-      [
-        { host: '*.example', path: '/api/v1', requestHeaders: { remove: ['X-User'] } },
-        { host: 'a.example', path: '/api', pool: 'a' },
-      ],
-      { 'a.example//api/v1/x': 'path', 'a.example/api/v1/x': 'a /api/v1/x' },
-    ));
+  it("guards a wildcard's header rule, which a host's pool hides only for the usual spelling", () => {
+    const roots = [
+      { host: '*.example', path: '/api/v1', requestHeaders: { remove: ['X-User'] } },
+      { host: 'a.example', path: '/api', pool: 'a' },
+    ];
+    const fates = { 'a.example//api/v1/x': 'path', 'a.example/api/v1/x': 'a /api/v1/x' };
+    assertFates(roots, fates);
+    assertFates([...roots, { host: '*.example', path: '/', pool: 'b' }], fates);
+  });
 
   it('changes headers after the listener and the enclosing root, and passes its timeouts on', () => {
     const visit = siteOf(
