@@ -48,9 +48,7 @@ export function convertFields(
     if (isThirdParty(target, message, trunk)) continue;
     if (hasNumbers(message))
       setPart(edits, user, converted(user, trunk, direction, trunk.numbers?.[formatKey]));
-    // A name at the cluster's address is one of our users, whereas a number there may take a route.
-    const isRouted = isSameHost(target, routedHost) && isNumber(user);
-    if ((direction === 'out' && isTrunkHost(host?.text)) || isRouted)
+    if ((direction === 'out' && isTrunkHost(host?.text)) || isRouted(user, target, routedHost))
       setPart(edits, host, carrierDomain(trunk));
   }
 }
@@ -146,8 +144,10 @@ export function converted(
   return e164 === undefined || user.isTel ? (e164 ?? '') : fromE164(e164, numbers.country, format);
 }
 
-function isNumber(user: UserPart | undefined): boolean {
-  return user !== undefined && /^\+?[\d().-]+(?:;|$)/u.test(numberIn(user));
+/** A name at the cluster's address is one of our users, whereas a number there may take a route. */
+function isRouted(user: UserPart | undefined, host?: string, routedHost?: string): boolean {
+  if (user === undefined || !isSameHost(host, routedHost)) return false;
+  return /^\+?[\d().-]+(?:;|$)/u.test(numberIn(user));
 }
 
 /** Many accounts have a name that consists of digits. */

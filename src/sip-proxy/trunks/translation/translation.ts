@@ -86,10 +86,9 @@ export class Translation implements RequestTranslation {
 
   /** Translates a request by the settings of the trunk that receives it. */
   #begin({ edits, message, outside, request }: Copy): DialogTranslation | undefined {
-    if (outside === undefined || !isTranslated(request, outside)) return undefined;
+    const trunk = this.#trunkOf(request, outside);
+    if (outside === undefined || trunk === undefined) return undefined;
     const { listener, challenges = [] } = outside;
-    const trunk = outside.trunk ?? withDomainOnly(this.#trunks?.named(trunkInTo(request)));
-    if (trunk === undefined) return undefined;
     const parties = translateOutgoing(
       edits,
       message,
@@ -108,6 +107,12 @@ export class Translation implements RequestTranslation {
       firstRound: challenges.length,
       contact: trunk.advertise !== undefined && listener ? contactAddress(listener) : '',
     };
+  }
+
+  /** Returns the trunk by whose settings a request is translated, or undefined if it needs no translation. */
+  #trunkOf(request: SipRequest, outside: OutsideReceiver | undefined): Trunk | undefined {
+    if (!isTranslated(request, outside)) return undefined;
+    return outside?.trunk ?? withDomainOnly(this.#trunks?.named(trunkInTo(request)));
   }
 
   #senderValues({ message, outside }: Copy, { from, to }: Names, sequence: number): SenderValues {
