@@ -12,6 +12,7 @@ const features = [
   'http-proxy',
   'calls',
   'media',
+  'recovery',
   'affinity',
   'legacy',
   'replication',

@@ -16,6 +16,7 @@ const pure = [
   'http-proxy',
   'calls',
   'media',
+  'recovery',
   'affinity',
   'legacy',
   'replication',

@@ -165,4 +165,6 @@ export const featureLevels = {
   trunkSequences: 6,
   /** Initial requests to a trunk get its Service-Route. An older peer would send their CANCEL without it. */
   serviceRoutes: 6,
+  /** Peers save calls, and hang up or recover those of a dead server. An older peer would not translate a recovered call. */
+  lostCalls: 6,
 } as const;

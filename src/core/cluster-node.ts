@@ -84,6 +84,8 @@ export class ClusterNode {
   /** The other living peers by name. */
   #peers: ReadonlyMap<string, LivingPeer> = new Map();
   #hasLostAllPeers = false;
+  /** The peers whose link has shown their exit. The links forget that when gossip declares a peer dead. */
+  readonly #exited = new Set<string>();
 
   readonly view = (): ClusterView => this.membership.view;
 
@@ -353,8 +355,15 @@ export class ClusterNode {
     return this.#hasLostAllPeers || this.membership.awayPeers().length > 0;
   }
 
+  /** Whether the process of a peer is known to have exited or left, so that it is not just out of reach. */
+  hasEnded(peer: string): boolean {
+    if (this.#exited.has(peer) || this.world.links.hasEnded(peer)) return true;
+    return this.membership.members().some(({ name, state }) => name === peer && state === 'left');
+  }
+
   /** Must be called when a link to a peer has come up. */
   peerUp(peer: string): void {
+    this.#exited.delete(peer);
     if (this.upstreams.takeKept(peer))
       this.messenger.notify(peer, { kind: 'server-adopted', instance: peer });
     this.membership.peerUp();
@@ -408,6 +417,14 @@ export class ClusterNode {
     return !isJoining && this.view().unavailable.get(peer)?.cause !== 'suspected';
   }
 
+  #rememberExits(): void {
+    for (const name of this.#peers.keys())
+      if (this.world.links.hasEnded(name)) this.#exited.add(name);
+    for (const exited of this.#exited)
+      if (!this.membership.members().some(({ name }) => name === exited))
+        this.#exited.delete(exited);
+  }
+
   #peersChanged(living: readonly LivingPeer[]): void {
     this.overload.peersChanged(living);
     this.sipLogs?.peersChanged(living);
@@ -417,6 +434,7 @@ export class ClusterNode {
     this.tables.setLevel(level);
     const before = this.#peers;
     this.#peers = new Map(others.map((peer) => [peer.name, peer]));
+    this.#rememberExits();
     const isOtherHost = (name: string): boolean => hostOf(name) !== hostOf(this.config.name);
     this.#hasLostAllPeers =
       !others.some(({ name }) => isOtherHost(name)) &&

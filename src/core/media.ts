@@ -23,10 +23,10 @@ export interface MediaStatus {
 /** Connects media anchoring to the rest of the peer. */
 export class MediaService implements SipFeature {
   readonly engines: Engines;
+  readonly changes: SessionChanges;
   readonly observers: readonly Partial<SipEvents>[];
   readonly #node: ClusterNode;
   readonly #log: LimitedLog;
-  readonly #changes: SessionChanges;
   #pipeline: Pipeline | undefined;
   /** Undefined until a peer has engines. It outlasts their removal, because their calls go on. */
   #anchoring: Anchoring | undefined;
@@ -44,7 +44,7 @@ export class MediaService implements SipFeature {
       newCookie: () => this.#newCookie(),
       published: () => this.#startAnchoring(),
     });
-    this.#changes = new SessionChanges(tables, counters);
+    this.changes = new SessionChanges(tables, counters);
     this.observers = [
       { mediaEnded: (_bye, found) => countSilence(found, clock.unixMs(), counters) },
     ];
@@ -101,7 +101,7 @@ export class MediaService implements SipFeature {
   }
 
   #startAnchoring(): void {
-    const [{ engines }, pipeline, changes, log] = [this, this.#pipeline, this.#changes, this.#log];
+    const [{ engines, changes }, pipeline, log] = [this, this.#pipeline, this.#log];
     if (pipeline === undefined || this.#anchoring !== undefined || !engines.isInUse) return;
     const { options, waiting } = pipeline;
     const { counters, clock } = this.#node.world;

@@ -47,6 +47,7 @@ import type { ClusterNode } from './cluster-node.ts';
 import { Detours } from './detours.ts';
 import { throughHolder } from './floating.ts';
 import { MediaService } from './media.ts';
+import { Recovery } from './recovery.ts';
 import type { SipFeature } from './sip-feature.ts';
 import { TrunkService } from './trunk-service.ts';
 import type { World } from './world.ts';
@@ -65,6 +66,7 @@ export class SipProxy implements ApplicationOutlet {
   readonly trunks: TrunkService;
   readonly media: MediaService;
   readonly bans: Bans;
+  readonly recovery: Recovery;
   readonly features: readonly SipFeature[];
   readonly services: StageServices;
   readonly detours: Detours;
@@ -85,8 +87,10 @@ export class SipProxy implements ApplicationOutlet {
     this.trunks = new TrunkService(node);
     this.media = new MediaService(node);
     this.bans = new Bans(node, this.trunks.table);
+    this.recovery = new Recovery(node, this.media);
     const { counters, clock } = world;
-    this.features = [this.trunks, this.media, this.bans, new HopLog(clock.now, counters)];
+    const hops = new HopLog(clock.now, counters);
+    this.features = [this.trunks, this.media, this.bans, this.recovery, hops];
     const { messenger, view } = node;
     this.detours = new Detours({
       // A real peer builds its links after the core.
@@ -386,6 +390,7 @@ export class SipProxy implements ApplicationOutlet {
   #ports(): PipelinePorts {
     const { view, instance: own, messenger, upstreams, tracking } = this.#node;
     const { links, sip: sockets, sipServers, rules, log } = this.#world;
+    const [{ recovery }, self] = [this, this.#node.config.name];
     const peersOf = (instance: string): readonly string[] =>
       view()
         .instances.get(instance)
@@ -395,7 +400,9 @@ export class SipProxy implements ApplicationOutlet {
       deliver: (message, envelope, request, peer) => {
         if (request.method === 'REGISTER')
           this.#node.affinity.registrations.sent(request, envelope);
-        return this.#deliver(message, envelope, request, peer);
+        const edge = envelope.ingressPeer === self ? recovery.running?.edge : undefined;
+        const changed = edge?.requestToServer(message, request, envelope);
+        return this.#deliver(changed?.bytes ?? message, envelope, changed ?? request, peer);
       },
       returnRequest: (peer, message) =>
         links.sendSipRequest(peer, message, returnedEnvelope(own, peer)),
@@ -412,7 +419,9 @@ export class SipProxy implements ApplicationOutlet {
       isExpected: (instance) => upstreams.isExpected(instance),
       relayResponse: (peer, message) =>
         links.sendSipResponse(peer, message) || this.detours.sendResponse(peer, message),
-      deliverResponse: (instance, message, response, isFailedOver = false) => {
+      deliverResponse: (instance, shown, received, isFailedOver = false) => {
+        const changed = recovery.running?.edge.responseToServer(shown);
+        const [message, response] = [changed?.bytes ?? shown, changed ?? received];
         if (instance === view().instance)
           return this.#respondLocally(message, response, !isFailedOver);
         if (!isFailedOver) tracking.observe(instance, response, 'to');
@@ -422,8 +431,12 @@ export class SipProxy implements ApplicationOutlet {
         return sipServers?.deliverResponse(instance, this.#sanitized(message, response)) === true;
       },
       answer: (flow, target, response) => {
-        if (isApplicationFlow(flow)) this.#respondOnFlow(flow, target, response);
-        else sockets.answer(flow, target);
+        const { running } = recovery;
+        if (flow === moduleFlow && running?.standIn.take(target.message) === true) return;
+        const changed = running?.edge.responseToServer(target.message);
+        const final = changed === undefined ? target : { ...target, message: changed.bytes };
+        if (isApplicationFlow(flow)) this.#respondOnFlow(flow, final, changed ?? response);
+        else sockets.answer(flow, final);
       },
       sendOnFlow: (flow, target, message) => sockets.sendOnFlow(flow, target, message),
       relayToFlow: (peer, flow, target, message) => links.sendToFlow(peer, flow, target, message),

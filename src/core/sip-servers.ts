@@ -142,6 +142,11 @@ export class MonitoredSipServers implements SipServers {
     this.#monitors.get(instance)?.sender.keepAlive();
   }
 
+  declareDown(instance: string): void {
+    const monitor = this.#monitors.get(instance);
+    if (monitor?.health !== 'gone') monitor?.refused('its host does not respond');
+  }
+
   sendProbe(instance: string, build: (viaStart: string) => Buffer): void {
     const monitor = this.#isStopped ? undefined : this.#monitors.get(instance);
     monitor?.sender.probe(build(`SIP/2.0/${monitor.transport} ${this.localAddress}`));

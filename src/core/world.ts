@@ -157,6 +157,8 @@ export interface SipServers {
   closedPortOf(instance: string): 'was-open' | 'never-open' | undefined;
   /** Sends a keep-alive to a server now, which fails if its port is closed. */
   testPort(instance: string): void;
+  /** Takes a server for down until it responds again, because its host does not respond. */
+  declareDown(instance: string): void;
   /** Sends a request that the health checks do not count. `build` gets the protocol and sent-by of this peer's Via. */
   sendProbe(instance: string, build: (viaStart: string) => Buffer): void;
   /** Whether the responses of a UDP server are known to reach this peer if our Via has this sent-by address. */

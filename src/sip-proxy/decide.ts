@@ -490,11 +490,7 @@ export class Decider {
       return this.#withKey(locateFailover(recognised.stamp, view, follows));
     }
     const { toTag } = message;
-    const fallback = fallbackKey(message, this.#options.config.sip.fallbackKey, view.level, callId);
-    const keys = this.#options.keys();
-    const subject = new RuleSubject(request, keys, view);
-    const plain = keys.sip(subject, fallback);
-    const key = plain.kind === 'key' ? keyInPool(subject, plain, keys, view) : plain;
+    const key = request.routingKey ?? this.#keyOf(request, view, callId);
     if (key.kind === 'pending') return key;
     // Requests of an existing transaction or dialog are routed by their routing key. `sip.algorithm` and the
     // availability of instances apply only to new sessions.
@@ -503,6 +499,15 @@ export class Decider {
     if (chosen !== undefined) return chosen;
     const home = this.#homeOf(key.digest, message) ?? request.lookedUp?.holder;
     return locateLeased(key, home, view) ?? locateNew(key, view);
+  }
+
+  #keyOf(request: SipRequest, view: ClusterView, callId: string | undefined): Key | PendingKey {
+    const { config, keys: currentKeys } = this.#options;
+    const fallback = fallbackKey(request.message, config.sip.fallbackKey, view.level, callId);
+    const keys = currentKeys();
+    const subject = new RuleSubject(request, keys, view);
+    const plain = keys.sip(subject, fallback);
+    return plain.kind === 'key' ? keyInPool(subject, plain, keys, view) : plain;
   }
 
   /** Chooses an instance for a request that no rule matches, or returns undefined if the routing key decides. */

@@ -27,7 +27,7 @@ export function moduleArrival(publicAddress: string): Arrival {
 export function sessionKeyOf({
   message,
   arrival,
-}: Pick<SipRequest, 'message' | 'arrival'>): KeyDigest | undefined {
+}: Pick<SipRequest, 'message'> & { arrival: Pick<Arrival, 'flow'> }): KeyDigest | undefined {
   if (arrival.flow !== moduleFlow) return undefined;
   return viaParameter(message.topVia?.parameters ?? '', sessionParameter) as KeyDigest | undefined;
 }

@@ -10,12 +10,13 @@ import { MovedFlows } from './flows/moved-flows.ts';
 import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
 import { sendOwnResponse } from './local-response.ts';
+import { moduleArrival } from './module-flow.ts';
 import { TargetHistory } from './outgoing/target-history.ts';
 import { isResuming } from './pause.ts';
 import type { PipelineOptions, StageServices } from './ports.ts';
 import { noRoutes } from './recognise.ts';
 import { RelayedRequests } from './relayed-requests.ts';
-import type { RequestEditor, SipRequest } from './request.ts';
+import { withMessage, type RequestEditor, type SipRequest } from './request.ts';
 import { returnResponse } from './return-response.ts';
 import { applicationOf } from './sender.ts';
 import type { SipTarget } from './sip-target.ts';
@@ -46,6 +47,9 @@ interface Assembled {
   readonly editors: readonly RequestEditor[];
   readonly emergencyNumbers: ReadonlySet<string>;
 }
+
+type StandInContext = Pick<SipRequest, 'sender'> &
+  Partial<Pick<SipRequest, 'trunk' | 'routingKey'>>;
 
 const duplicate: Verdict = { kind: 'drop', reason: 'duplicate-invite' };
 
@@ -196,6 +200,23 @@ export class Pipeline {
       if (isOld && message.topVia?.transport === 'UDP') return this.#drop('stood-still');
       if (instance !== undefined) this.options.events.sentBy(instance, message);
       this.#stages.responses.run({ message, arrival: undefined, sender: instance });
+    });
+  }
+
+  /**
+   * Handles a request that this peer sends in the name of a server, or else of that server's party. The latter is written as
+   * the server must get it, so it skips the stages that check and convert a request from outside.
+   */
+  standIn(message: SipMessage, context: StandInContext): void {
+    this.#guard(() => {
+      const { options } = this;
+      const { requests } = this.#stages;
+      const created = this.#createRequest(message, moduleArrival(options.names.publicAddress));
+      const request = { ...created, ...context, isStandIn: true } as const;
+      if (request.sender !== undefined) return requests.runFrom('validation', request);
+      if (message.method === 'INVITE') options.events.received(request);
+      const first = options.media === undefined ? 'duplicates' : 'media';
+      requests.runFrom(first, withMessage({ ...request, editors: [] }, message, options));
     });
   }
 

@@ -14,7 +14,7 @@ import type { BoundedCache } from '../base/bounded-cache.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { ResponseTarget, SipDestination, SipTarget } from './sip-target.ts';
 import type { SipRequest } from './request.ts';
-import type { Outcome, SipResponse } from './stage.ts';
+import type { Outcome, SipResponse, SipStage } from './stage.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import type { Shedding } from '../overload/shedding.ts';
 import type { SipEvents } from './events.ts';
@@ -160,7 +160,11 @@ export interface StageServices {
   readonly takesProbeResponse?: (response: SipMessage, arrival: Arrival | undefined) => boolean;
   readonly trunkAdmission?: TrunkAdmission | undefined;
   readonly flowRegistry?: FlowRegistry | undefined;
+  readonly recovery?: (options: PipelineOptions) => RecoveryStages | undefined;
 }
+
+/** See `recovery/stages.ts`. */
+export type RecoveryStages = Readonly<Record<'edge' | 'wait' | 'route', SipStage>>;
 
 /** The pipeline's queries for the tracked calls, and for the routing keys that they use. */
 export interface TrackedCalls {

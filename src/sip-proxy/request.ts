@@ -2,6 +2,7 @@ import type { NumberPlan } from '../base/number-formats.ts';
 import type { Assignment, Edits, Rejection, SipMessage } from '../sip/index.ts';
 import type { Arrival, ListenerNames, SipNames } from './arrival.ts';
 import type { Located } from '../routing/locate.ts';
+import type { Key } from '../routing/routing-key.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import { recognise, type Recognised } from './recognise.ts';
 import type { Trunk } from './trunks/trunks.ts';
@@ -29,6 +30,10 @@ export interface RequestContext {
   readonly translation?: RequestTranslation | undefined;
   /** Set if the request negotiates media that an engine relays. */
   readonly media?: RequestMedia | undefined;
+  /** Set if the peer sends the request in the name of a server or of its party, to hang up or repair their call. */
+  readonly isStandIn?: true;
+  /** The routing key of a lost call that is offered again. The rules could no longer derive it. */
+  readonly routingKey?: Key;
 }
 
 /** See `trunks/outbound-routes.ts`. */

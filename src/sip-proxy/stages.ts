@@ -50,7 +50,11 @@ export function listStages(
 ): (SipStage | undefined)[] {
   const { directory, transactions, divertedInvites, movedFlows, registeredFlows, router } = parts;
   const { windows, events, media } = options;
+  const recovery = services.recovery?.(options);
   return [
+    // All later stages see a recovered call as its party does.
+    recovery?.edge,
+
     // These stages check a message, and read our values in it.
     scannerStage(options),
     validationStage(options),
@@ -67,6 +71,7 @@ export function listStages(
     serviceRouteStage(options),
     translationStage(options),
     trunkLimitStage(options, services.trunkAdmission),
+    recovery?.wait,
     // Responses are anchored on their return path, once it is certain that they are forwarded.
     media && {
       name: 'media',
@@ -118,6 +123,7 @@ export function listStages(
       name: forwardingStage,
       request: (request) => registeredFlows.follow(movedFlows.follow(request, options)),
     },
+    recovery?.route,
     {
       name: 'outgoing',
       request: (request) =>

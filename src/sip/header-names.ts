@@ -23,6 +23,7 @@ export const HeaderId = {
   trunk: 20,
   authorization: 21,
   proxyAuthorization: 22,
+  recovered: 23,
 } as const;
 
 export type HeaderId = (typeof HeaderId)[keyof typeof HeaderId];
@@ -55,6 +56,10 @@ const known: readonly (readonly [name: string, id: HeaderId])[] = [
   ['x_sailring-trunk', HeaderId.trunk],
   ['x-sailring_trunk', HeaderId.trunk],
   ['x_sailring_trunk', HeaderId.trunk],
+  ['x-sailring-recovered', HeaderId.recovered],
+  ['x_sailring-recovered', HeaderId.recovered],
+  ['x-sailring_recovered', HeaderId.recovered],
+  ['x_sailring_recovered', HeaderId.recovered],
 ];
 
 /** Compact forms of RFC 3261 section 7.3.3 and of the extensions that registered one. */

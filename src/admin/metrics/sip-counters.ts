@@ -83,7 +83,7 @@ export const sipCounters: CounterTexts = {
   sip_received: `SIP messages received by transport, and keep-alives.
     udp tcp tls ws wss keep-alive pong stun`,
   sip_refusals: `SIP requests to which the peer responded itself, by cause.
-    options options-not-ready shutting-down heartbeat cancel trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
+    options options-not-ready shutting-down heartbeat cancel call-recovered call-recovering trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
   sip_resends: `Requests on a broken outgoing connection that were resent or failed again, or were not kept for resending.
     resent failed limit`,
   sip_requests: `SIP requests routed to an instance, by routing reason.
@@ -120,6 +120,10 @@ export const sipCounters: CounterTexts = {
     sent confirmed denied unreachable unanswered`,
   calls_corrected: `Calls that stopped counting without a BYE, by the evidence that they were over.
     denied session-expired unreachable port-closed operator`,
+  lost_calls: `Calls whose server or media engine has died, by what the peer has done about it. A call that was declined or unreachable is hung up.
+    recovered hung-up declined unreachable moved not-moved`,
+  recovery_limits: `Limits of lostCalls and media.recover that were reached, so that a call cannot be repaired.
+    calls-full recovered-full headers sdp dialog requests`,
   dialogs_forgotten: `Calls that were not tracked because the call table was full.
     calls-full`,
   enum_lookups: `ENUM lookups of telephone numbers, by result.

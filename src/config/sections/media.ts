@@ -51,6 +51,13 @@ export const media = z
         "Whether the engines follow a party whose media comes from a new address or port. Anybody who finds a call's port can then take its stream over.",
       )
       .meta({ reloadable: true }),
+    recover: z
+      .boolean()
+      .default(false)
+      .describe(
+        'Whether the audio of a dead engine moves to another one, by a re-INVITE to both parties of each call. It must be the same on all peers.',
+      )
+      .meta({ reloadable: true }),
   })
   .exactOptional()
   .describe('Media anchoring: relays the audio and video of calls through rtpengine.');

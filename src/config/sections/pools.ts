@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { algorithms } from '../../base/algorithm.ts';
+import { lostCallModes } from '../../base/lost-calls.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Server } from '../../base/server.ts';
 import { suggest } from '../../base/suggest.ts';
@@ -33,6 +34,7 @@ const pool = z.strictObject({
     })
     .exactOptional()
     .describe('SIP settings of the pool.'),
+  lostCalls: z.enum(lostCallModes).exactOptional().describe('Replaces `sip.lostCalls`.'),
   media: mediaSetting("the pool's servers", '`rtp`'),
   http: poolHttp,
   health: layerOf(health)

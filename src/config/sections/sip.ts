@@ -1,5 +1,6 @@
 import { isIP, isIPv6 } from 'node:net';
 import { z } from 'zod';
+import { lostCallModes } from '../../base/lost-calls.ts';
 import { algorithms } from '../../base/algorithm.ts';
 import { fallbackKeys } from '../../base/fallback-key.ts';
 import { banDefaults } from '../../sip-proxy/bans/limits.ts';
@@ -255,6 +256,13 @@ export const sip = z.strictObject({
     .describe(
       'Adds Path, and `path` in Supported, to every REGISTER. With `false`, Path is added only if the client lists it in Supported.',
     ),
+  lostCalls: z
+    .enum(lostCallModes)
+    .default('ignore')
+    .describe(
+      'What happens to the answered calls of a server that has died: nothing, a BYE to the other party, or a new INVITE to another server. It must be the same on all peers.',
+    )
+    .meta({ reloadable: true }),
   emergencyNumbers: z
     .array(pattern(/^\+?\d{2,15}$/u, "is not a number; write digits in quotes, such as '933'"))
     .max(trunkConfigLimits.emergencyNumbersMax)

@@ -44,6 +44,7 @@ export class MovedFlows {
   follow(request: SipRequest, options: PipelineOptions): SipRequest {
     const { message, recognised, sender } = request;
     if (sender === undefined) {
+      if (request.isStandIn) return request;
       const token = movedTo(request, options);
       this.learn(message, token);
       return token === undefined ? request : { ...request, movedTo: token };

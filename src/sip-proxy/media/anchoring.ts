@@ -118,7 +118,7 @@ export class Anchoring implements MediaAnchoring {
     const { method, toTag } = request.message;
     if (!negotiating.has(method)) return undefined;
     const sdp = sdpOf(request.message);
-    if (toTag === undefined)
+    if (toTag === undefined && !request.isStandIn)
       return method === 'INVITE' && this.#takesNewCalls()
         ? (done) => anchorCall(request, sdp, this.#parts, done)
         : undefined;
@@ -167,8 +167,9 @@ export class Anchoring implements MediaAnchoring {
     const parts = this.#parts;
     const { stamper } = parts.options;
     const { callId, method, toTag } = request.message;
-    const recorded =
-      toTag === undefined ? [{ engine, session }] : anchorsOfRoutes(request, stamper);
+    // A lost call that is offered again keeps the session that its Route names.
+    const isNew = toTag === undefined && !request.isStandIn;
+    const recorded = isNew ? [{ engine, session }] : anchorsOfRoutes(request, stamper);
     const inVia = anchorParameter(anchors, callId, stamper);
     const inRecordRoute = anchorParameter(recorded, callId, stamper);
     return {

@@ -71,7 +71,7 @@ export function searchesOf(request: SipRequest, { options, sessions }: Anchoring
   const { message, recognised, sender } = request;
   const { callId } = message;
   const anchors = anchorsOfRoutes(request, options.stamper);
-  if (anchors.length > 0 || recognised.stamp !== undefined)
+  if (anchors.length > 0 || recognised.stamp !== undefined || request.isStandIn)
     return anchors.map(({ engine, session }) => ({
       callId,
       session,
@@ -116,7 +116,9 @@ export function anchorInDialog(
   const pass = (anchor: Anchor | undefined, found?: Found): void => {
     if (anchor === undefined || sdp === undefined)
       return next({ sdp, anchors: anchor === undefined ? [] : [anchor] });
-    const reachable = withSource(sdp, message, request.arrival, anchor.session, options);
+    const reachable = request.isStandIn
+      ? sdp
+      : withSource(sdp, message, request.arrival, anchor.session, options);
     const carried = carriedBy(message, reachable, scope, options.stamper);
     (isAnswer(message, anchor, found) ? answer : offer)(carried, anchor, parts, next);
   };

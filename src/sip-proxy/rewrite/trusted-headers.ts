@@ -12,6 +12,9 @@ import type { SipStage } from '../stage.ts';
 /** The header that gives servers and rules the name of the trunk from which a request has come. */
 export const trunkHeader = 'X-Sailring-Trunk';
 
+/** The header that marks the INVITE with which a peer offers a lost call again. That INVITE does not pass this stage. */
+export const recoveredHeader = 'X-Sailring-Recovered';
+
 /** Writes the headers for the client certificate and the trunk. It runs even if neither is configured. */
 export const trustedHeaderStage: SipStage = {
   name: 'trusted-headers',
@@ -22,6 +25,8 @@ export const trustedHeaderStage: SipStage = {
     const name = outside ? undefined : trunk?.name;
     if (name !== undefined || message.line(HeaderId.trunk) >= 0)
       setHeader(edits, message, trunkHeader, name);
+    if (message.line(HeaderId.recovered) >= 0)
+      setHeader(edits, message, recoveredHeader, undefined);
   },
 };
 

@@ -85,7 +85,7 @@ function baseOf(message: SipMessage, rounds: InviteRounds | undefined): number {
   return base;
 }
 
-function changeReference(
+export function changeReference(
   edits: Edits,
   message: SipMessage,
   change: (sequence: number) => number,

@@ -1,0 +1,210 @@
+import { LimitedLog } from '../base/limited-log.ts';
+import type { LostCallMode } from '../base/lost-calls.ts';
+import { Timer } from '../base/timer.ts';
+import { TokenBucket } from '../base/token-bucket.ts';
+import { featureLevels } from '../cluster/features.ts';
+import { parseHostPort } from '../config/address.ts';
+import { poolHealth, poolSettings } from '../config/index.ts';
+import { InstanceWatch, type InstanceWatchParts } from '../recovery/instance-watch.ts';
+import { recoveryLimits } from '../recovery/limits.ts';
+import type { RecoveryParts } from '../recovery/parts.ts';
+import { Repairs, type Loss } from '../recovery/repairs.ts';
+import { SavedCalls, type Call } from '../recovery/saved-calls.ts';
+import { Saving } from '../recovery/saving.ts';
+import { ServerEdge } from '../recovery/server-edge.ts';
+import { recoveryStages } from '../recovery/stages.ts';
+import { StandIn } from '../recovery/stand-in.ts';
+import { Translations } from '../recovery/translations.ts';
+import { testimonyRequest, Witness, type Senses } from '../recovery/witness.ts';
+import type { SipEvents } from '../sip-proxy/events.ts';
+import type { Pipeline } from '../sip-proxy/pipeline.ts';
+import type { StageServices } from '../sip-proxy/ports.ts';
+import { hash64 } from '../sip/index.ts';
+import type { ClusterNode } from './cluster-node.ts';
+import type { MediaService } from './media.ts';
+import type { SipFeature } from './sip-feature.ts';
+
+/** The parts that exist only once a peer has had a use for them. */
+interface Running {
+  readonly edge: ServerEdge;
+  readonly saving: Saving;
+  readonly standIn: StandIn;
+}
+
+const lossMessages: Readonly<Record<Loss, string>> = {
+  crashed: 'a server has lost its calls, because it has stopped or restarted; see its log',
+  silent: 'a server has lost its calls, because its host does not respond; check the host',
+  ended: 'a server has ended a call whose BYE has reached no peer, so the peer sends that BYE',
+};
+
+/** The results of a host probe that show that nothing is there. */
+const silences: readonly (string | undefined)[] = ['no response', 'no route to host'];
+
+/** Connects `lostCalls` and `media.recover` to the rest of the peer. `recovery/parts.ts` has the overview. */
+export class Recovery implements SipFeature {
+  readonly services: StageServices;
+  readonly observers: readonly Partial<SipEvents>[];
+  /** Undefined while no call can need a repair, so that the feature costs nothing. It outlasts a reload, as its calls do. */
+  running: Running | undefined;
+  readonly #node: ClusterNode;
+  readonly #media: MediaService;
+  readonly #parts: RecoveryParts;
+  readonly #senses: Senses;
+  readonly #witness: Witness;
+  readonly #timer: Timer;
+  /** The watches of the instances whose shard this peer owns. */
+  readonly #watches = new Map<string, InstanceWatch>();
+  #watchParts: InstanceWatchParts | undefined;
+  #pipeline: Pipeline | undefined;
+  #tokenCount = 0;
+
+  constructor(node: ClusterNode, media: MediaService) {
+    const { config, world, tables, view, dispatcher } = node;
+    const { clock, counters } = world;
+    this.#node = node;
+    this.#media = media;
+    this.#parts = {
+      ...{ clock, counters, view },
+      calls: new SavedCalls(tables, counters, clock.unixMs, (call) => this.#changed(call)),
+      translations: new Translations(tables, counters, () => this.#run()),
+      modeOf: (pool) => poolSettings(config, pool)?.lostCalls ?? config.sip.lostCalls,
+      movesMedia: () => config.media?.recover === true,
+    };
+    this.#senses = this.#createSenses();
+    this.#witness = new Witness(this.#senses, clock, node.instance);
+    this.#timer = new Timer(clock, () => this.#step());
+    this.services = {
+      recovery: (options) =>
+        this.running && recoveryStages(options, { ...this.#parts, ...this.running }),
+    };
+    this.observers = [
+      { missedBye: (instance, bye) => this.running?.saving.missedBye(instance, bye) },
+    ];
+    dispatcher.serve(testimonyRequest, this.#witness.testify);
+  }
+
+  start(pipeline: Pipeline): void {
+    this.#pipeline = pipeline;
+    this.reload();
+  }
+
+  reload(): void {
+    const { sip, pools = {} } = this.#node.config;
+    const modes: LostCallMode[] = Object.values(pools).flatMap((it) => it.lostCalls ?? []);
+    const isSet = [sip.lostCalls, ...modes].some((mode) => mode !== 'ignore');
+    if (isSet || this.#parts.movesMedia() || !this.#parts.translations.isEmpty) this.#run();
+  }
+
+  stop(): void {
+    this.#timer.stop();
+    this.running?.standIn.stop();
+  }
+
+  #run(): void {
+    const pipeline = this.#pipeline;
+    if (pipeline === undefined || this.running !== undefined) return;
+    const { config, world, stamper } = this.#node;
+    const seed = stamper.sign('nonce', `${config.name} ${world.epoch} ${world.random()}`);
+    const saving = new Saving(this.#parts);
+    const standIn = new StandIn(this.#parts, pipeline, () =>
+      hash64(seed, ` ${++this.#tokenCount}`),
+    );
+    this.running = { saving, standIn, edge: new ServerEdge(this.#parts, saving) };
+    this.#watchParts = this.#createWatchParts(standIn);
+    this.#timer.set(world.clock.now() + recoveryLimits.checkMs);
+    pipeline.reload();
+  }
+
+  #changed(call: Call): void {
+    if (call.byes === undefined && !call.task) return;
+    this.#run();
+    // The table is in the middle of a change, so the repair waits for the next step.
+    this.#watchOf(call.instance)?.queue.add(call);
+    this.#wake();
+  }
+
+  readonly #wake = (): void => this.#timer.noLaterThan(this.#node.world.clock.now());
+
+  #watchOf(instance: string): InstanceWatch | undefined {
+    const { tables, view } = this.#node;
+    const isOwner = view().level >= featureLevels.lostCalls && tables.owns(instance);
+    if (!isOwner || this.#watchParts === undefined) return undefined;
+    const watch = this.#watches.get(instance) ?? new InstanceWatch(instance, this.#watchParts);
+    this.#watches.set(instance, watch);
+    return watch;
+  }
+
+  #step(): void {
+    const { world, tables, life } = this.#node;
+    const nowMs = world.clock.now();
+    this.#timer.set(nowMs + recoveryLimits.checkMs);
+    // The tables may be out of date after a pause.
+    if (world.sip.stalls.isResuming() || life.isEnding) return;
+    for (const instance of new Set([...tables.keptInstances(), ...this.#watches.keys()])) {
+      const watch = this.#parts.calls.has(instance) ? this.#watchOf(instance) : undefined;
+      if (watch === undefined) this.#watches.delete(instance);
+      else if (tables.isCaughtUp(instance)) this.#timer.noLaterThan(watch.step());
+      else this.#timer.noLaterThan(nowMs + recoveryLimits.stepMs);
+    }
+  }
+
+  #createWatchParts(standIn: StandIn): InstanceWatchParts {
+    const node = this.#node;
+    const { config, world, tracker, audit, stamper, membership, view } = node;
+    const { callsBurst, callsPerSecond } = recoveryLimits;
+    const log = new LimitedLog(world.log, world.clock.now);
+    const loggedAtMs = new Map<Loss, number>();
+    return {
+      ...{ ...this.#parts, tracker, stamper, probes: audit.probes, wake: this.#wake },
+      ...{ senses: this.#senses, witness: this.#witness },
+      ...{ engines: this.#media.engines, changes: this.#media.changes },
+      repairs: new Repairs({ ...this.#parts, standIn, tracker, log, onOutcome: () => undefined }),
+      pace: new TokenBucket(callsBurst, callsPerSecond, world.clock.now()),
+      links: () => world.links,
+      awayPeers: () => membership.awayPeers(),
+      hasEnded: (peer) => node.hasEnded(peer),
+      testOf: (instance) => {
+        const isAllowed = poolHealth(config, view().instances.get(instance)?.pool).probeCalls;
+        const isReached = world.sipServers?.healthOf(instance) !== undefined;
+        return isAllowed && isReached ? audit.of(instance)?.test : undefined;
+      },
+      onLoss: (instance, loss) => {
+        const nowMs = world.clock.now();
+        if (nowMs - (loggedAtMs.get(loss) ?? -Infinity) < recoveryLimits.giveUpMs) return;
+        loggedAtMs.set(loss, nowMs);
+        log.warn({ instance }, lossMessages[loss]);
+      },
+    };
+  }
+
+  #createSenses(): Senses {
+    const { instance: own, world, tables, audit, membership, view } = this.#node;
+    const linkOf = (instance: string): string | undefined =>
+      membership.members().find(({ name }) => name === instance)?.announced?.link;
+    return {
+      probes: audit.probes,
+      testPort: (instance) => world.sipServers?.testPort(instance),
+      isPortClosed: (instance) => world.sipServers?.closedPortOf(instance) !== undefined,
+      isSidecar: (instance) => linkOf(instance) !== undefined,
+      isSuspect: (instance) => {
+        const health = world.sipServers?.healthOf(instance);
+        const hasNoPeer =
+          instance !== own && linkOf(instance) !== undefined && !world.links.isUp(instance);
+        return health === 'gone' || (health !== 'up' && hasNoPeer);
+      },
+      probeHost: (instance, done) => {
+        const written = linkOf(instance) ?? view().instances.get(instance)?.applications[0];
+        const { host: address, port = 0 } = parseHostPort(written ?? '') ?? {};
+        if (address === undefined || world.probePort === undefined) return done(undefined);
+        const flags = { isFloating: false, isRequired: false };
+        world.probePort({ ...flags, role: 'server', transport: 'tcp', address, port }, (cause) =>
+          done(!silences.includes(cause)),
+        );
+      },
+      declareDown: (instance) => world.sipServers?.declareDown(instance),
+      ownerOf: (instance) => tables.ownersOf(instance)[0],
+      downEngines: () =>
+        this.#media.engines.all.flatMap(({ name, state }) => (state === 'down' ? name : [])),
+    };
+  }
+}

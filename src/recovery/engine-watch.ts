@@ -1,0 +1,118 @@
+import type { Engine } from '../media/engine.ts';
+import type { Engines } from '../media/engines.ts';
+import { findAt } from '../media/queries.ts';
+import type { Session } from '../media/session.ts';
+import type { SessionChanges } from '../media/session-changes.ts';
+import type { Stamper } from '../routing/stamp.ts';
+import { readAnchors } from '../sip-proxy/media/anchor.ts';
+import { recoveryLimits } from './limits.ts';
+import type { RecoveryParts } from './parts.ts';
+import type { Poll } from './poll.ts';
+import type { Call } from './saved-calls.ts';
+
+export interface EngineWatchParts extends RecoveryParts {
+  readonly engines: Pick<Engines, 'named' | 'ranked' | 'all'>;
+  readonly changes: Pick<SessionChanges, 'of'>;
+  readonly stamper: Stamper;
+}
+
+interface Anchored {
+  readonly engine: Engine;
+  readonly callId: string;
+  readonly session: Session;
+}
+
+/**
+ * Finds the calls of one instance whose media engine has lost their session. It queries each engine about one call, which
+ * also reveals a quick restart. If that fails, it queries the engine about all the others.
+ */
+export class EngineWatch {
+  readonly #instance: string;
+  readonly #parts: EngineWatchParts;
+  readonly #poll: Poll;
+  /** The key of one call at each engine. */
+  readonly #samples = new Map<Engine, string>();
+  readonly #rounds = new Map<Engine, Iterator<Call, undefined>>();
+  readonly #queried = new Set<string>();
+  readonly #movedAtMs = new Map<string, number>();
+
+  constructor(instance: string, parts: EngineWatchParts, poll: Poll) {
+    this.#instance = instance;
+    this.#parts = parts;
+    this.#poll = poll;
+  }
+
+  /** Whether the peers must be polled, and the watch needs its steps. */
+  get isBusy(): boolean {
+    return this.#rounds.size > 0 || [...this.#samples.keys()].some(({ state }) => state === 'down');
+  }
+
+  /** Takes a call as the sample of its engine, if that has none. */
+  consider(call: Call): void {
+    if (this.#samples.size >= this.#parts.engines.all.length) return;
+    const engine = this.#anchoredOf(call)?.engine;
+    if (engine !== undefined && !this.#samples.has(engine)) this.#samples.set(engine, call.key);
+  }
+
+  check(): void {
+    const { calls, clock } = this.#parts;
+    for (const [key, atMs] of this.#movedAtMs)
+      if (clock.now() - atMs > recoveryLimits.moveAgainMs) this.#movedAtMs.delete(key);
+    for (const [engine, key] of this.#samples) {
+      const call = calls.get(this.#instance, key);
+      const anchored = call && this.#anchoredOf(call);
+      if (call === undefined || anchored?.engine !== engine) this.#samples.delete(engine);
+      else this.#query(call, anchored, true);
+    }
+  }
+
+  step(): void {
+    for (const [engine, round] of this.#rounds) {
+      for (let sent = 0, seen = 0; sent < recoveryLimits.probesPerStep; seen++) {
+        const call = seen < recoveryLimits.callsPerCheck ? round.next().value : null;
+        if (call === undefined) this.#rounds.delete(engine);
+        if (!call) break;
+        const anchored = this.#anchoredOf(call);
+        if (anchored?.engine === engine && this.#query(call, anchored, false)) sent++;
+      }
+    }
+  }
+
+  /** Returns the session of a call whose audio can be moved now. */
+  #anchoredOf({ key, answer, byes, task, partySdp }: Call): Anchored | undefined {
+    const { engines, changes, stamper } = this.#parts;
+    if (byes !== undefined || task || !partySdp) return undefined;
+    const callId = Buffer.from(answer.callId).toString('latin1');
+    const [anchor] = readAnchors(answer.routes.slice(0, 1), callId, stamper);
+    if (anchor === undefined) return undefined;
+    const { session } = anchor;
+    const engine = engines.named(changes.of({ callId, session })?.engine ?? anchor.engine);
+    const hasFailedHere = this.#movedAtMs.has(`${key} ${engine?.name}`);
+    return engine === undefined || hasFailedHere ? undefined : { engine, callId, session };
+  }
+
+  /** Returns whether it has sent a query. */
+  #query({ key }: Call, anchored: Anchored, isSample: boolean): boolean {
+    const { calls, clock, engines } = this.#parts;
+    const { engine, callId, session } = anchored;
+    if (this.#queried.has(key)) return false;
+    this.#queried.add(key);
+    findAt(engine, { callId, session }, recoveryLimits.queryMs, (found) => {
+      this.#queried.delete(key);
+      // A silent engine may only be out of this peer's reach.
+      const isDown = engine.state === 'down' && this.#poll.isEngineDown(engine.name);
+      if (found !== 'absent' && (typeof found !== 'string' || !isDown)) return;
+      if (engines.ranked(callId).every(({ state }) => state === 'down')) return;
+      // The session of a call that has just ended is absent too.
+      clock.schedule(clock.now() + recoveryLimits.deniedMs, () => {
+        const call = calls.get(this.#instance, key);
+        if (call === undefined || this.#anchoredOf(call)?.engine !== engine) return;
+        if (isSample && !this.#rounds.has(engine))
+          this.#rounds.set(engine, calls.of(this.#instance));
+        this.#movedAtMs.set(`${key} ${engine.name}`, clock.now());
+        calls.update(this.#instance, key, { task: { cause: 'engine', step: 0 } });
+      });
+    });
+    return true;
+  }
+}

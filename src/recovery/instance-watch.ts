@@ -1,0 +1,189 @@
+import type { CallTracker } from '../calls/call-tracker.ts';
+import type { DialogProbes } from '../calls/dialog-probes.ts';
+import type { ServerTest } from '../calls/server-test.ts';
+import { Denials, type DenialsParts } from './denials.ts';
+import { EngineWatch, type EngineWatchParts } from './engine-watch.ts';
+import { recoveryLimits } from './limits.ts';
+import { Poll, type PollParts } from './poll.ts';
+import { RepairQueue, type RepairQueueParts, type Standing } from './repair-queue.ts';
+import type { Loss } from './repairs.ts';
+import { readKey, type Call } from './saved-calls.ts';
+import { inventedDialog } from './witness.ts';
+
+export interface InstanceWatchParts
+  extends PollParts, RepairQueueParts, DenialsParts, EngineWatchParts {
+  readonly probes: Pick<DialogProbes, 'ask' | 'askAboutInvented'>;
+  readonly tracker: Pick<CallTracker, 'of' | 'history'>;
+  /** Returns the test of a server if this peer may send it dialog probes. */
+  readonly testOf: (instance: string) => Pick<ServerTest, 'mayAsk' | 'result'> | undefined;
+  /** Called when calls of an instance have been found lost. */
+  readonly onLoss: (instance: string, loss: Loss) => void;
+}
+
+/**
+ * Watches the saved calls of one instance at the owner of its shard. Hanging up a live call is far worse than leaving a
+ * dead one silent, so a call counts as lost only if its server denies it, if the server's port is closed, or if even the
+ * server's host has gone silent.
+ */
+export class InstanceWatch {
+  readonly queue: RepairQueue;
+  readonly #instance: string;
+  readonly #parts: InstanceWatchParts;
+  readonly #poll: Poll;
+  readonly #denials: Denials;
+  readonly #engines: EngineWatch;
+  #sweep: Iterator<Call, undefined> | undefined;
+  #checkedAtMs = -Infinity;
+  #searchedAtMs = -Infinity;
+  /** The time of the first probe since the server's latest response, and that of the first sign of a closed port. */
+  #probedSinceMs = Infinity;
+  #closedSinceMs = Infinity;
+  #hasLiveCalls = true;
+
+  constructor(instance: string, parts: InstanceWatchParts) {
+    this.#instance = instance;
+    this.#parts = parts;
+    this.#poll = new Poll(instance, parts);
+    this.queue = new RepairQueue(instance, parts, () => this.#standing);
+    const isHandled = (key: string): boolean => this.queue.has(key);
+    this.#denials = new Denials(instance, parts, (call, loss) => this.#lose(call, loss), isHandled);
+    this.#engines = new EngineWatch(instance, parts, this.#poll);
+  }
+
+  /** Does what is due, and returns the time of the next step. */
+  step(): number {
+    const { clock, movesMedia } = this.#parts;
+    if (clock.now() >= this.#checkedAtMs + recoveryLimits.checkMs) this.#check();
+    const isInDoubt = this.#isInDoubt;
+    const needsPoll = isInDoubt || this.queue.size > 0 || this.#engines.isBusy;
+    if (needsPoll) this.#poll.run({ isInDoubt, mayProbe: this.#mayProbe });
+    this.#judge(isInDoubt);
+    this.#denials.step();
+    if (movesMedia()) this.#engines.step();
+    this.queue.step();
+    // The response to the latest probe, or the error of a closed port, is due within moments.
+    const hasJustProbed = clock.now() - this.#checkedAtMs < recoveryLimits.stepMs;
+    const isBusy = needsPoll || hasJustProbed || this.#denials.isBusy || this.queue.size > 0;
+    return isBusy
+      ? clock.now() + recoveryLimits.stepMs
+      : this.#checkedAtMs + recoveryLimits.checkMs;
+  }
+
+  get #mayProbe(): boolean {
+    const test = this.#parts.testOf(this.#instance);
+    return test !== undefined && (test.mayAsk || test.result !== undefined);
+  }
+
+  get #isResponding(): boolean {
+    return this.#parts.clock.now() - this.#denials.respondedAtMs <= recoveryLimits.freshMs;
+  }
+
+  get #isInDoubt(): boolean {
+    const { clock, senses } = this.#parts;
+    if (!this.#hasLiveCalls) return false;
+    if (senses.isPortClosed(this.#instance)) return true;
+    if (this.#denials.respondedAtMs >= this.#probedSinceMs) this.#probedSinceMs = Infinity;
+    const isLate = clock.now() - this.#probedSinceMs >= recoveryLimits.checkMs;
+    return isLate || (senses.isSuspect(this.#instance) && !this.#isResponding);
+  }
+
+  get #standing(): Standing {
+    const { hasConsent, isSilent } = this.#poll;
+    const isResponding = this.#isResponding;
+    return {
+      hasConsent,
+      isSilent: isSilent && !isResponding,
+      isResponding: this.#mayProbe ? isResponding : !this.#parts.senses.isSuspect(this.#instance),
+    };
+  }
+
+  #check(): void {
+    const { clock, senses, probes, testOf, movesMedia } = this.#parts;
+    const instance = this.#instance;
+    // The probes from before a pause of this peer have had no chance.
+    if (clock.now() - this.#checkedAtMs > 2 * recoveryLimits.checkMs)
+      this.#probedSinceMs = Infinity;
+    this.#checkedAtMs = clock.now();
+    this.#sweepOn();
+    if (movesMedia()) this.#engines.check();
+    if (!this.#isWatched) return;
+    senses.testPort(instance);
+    if (!this.#mayProbe) return;
+    this.#probedSinceMs = Math.min(this.#probedSinceMs, clock.now());
+    if (testOf(instance)?.mayAsk === true && this.#denials.askAboutOldest()) return;
+    probes.askAboutInvented(instance, inventedDialog, () => {
+      this.#denials.respondedAtMs = clock.now();
+    });
+  }
+
+  /** Whether `lostCalls` applies to the server. Its calls may be saved only for `media.recover`. */
+  get #isWatched(): boolean {
+    const { calls, modeOf } = this.#parts;
+    const call = calls.of(this.#instance).next().value;
+    return call !== undefined && (modeOf(call.answer.pool) !== 'ignore' || call.byes !== undefined);
+  }
+
+  /** Goes on through the saved calls, for the steps that a former owner has left and for the calls that have ended unseen. */
+  #sweepOn(): void {
+    const { calls, movesMedia } = this.#parts;
+    this.#sweep ??= calls.of(this.#instance);
+    this.#hasLiveCalls = this.#isWatched && hasLive(calls.of(this.#instance));
+    for (let seen = 0, sent = 0; seen < recoveryLimits.callsPerCheck; seen++) {
+      const call = sent < recoveryLimits.probesPerStep ? this.#sweep.next().value : null;
+      if (call === null) return;
+      if (call === undefined) {
+        this.#sweep = undefined;
+        return this.#denials.prune();
+      }
+      this.queue.add(call);
+      if (movesMedia()) this.#engines.consider(call);
+      if (call.byes === undefined && this.#compare(call)) sent++;
+    }
+  }
+
+  /** Handles a call that the call table no longer has. Returns whether it has sent a probe. */
+  #compare(call: Call): boolean {
+    const { calls, tracker, testOf, modeOf } = this.#parts;
+    const [instance, ageMs] = [this.#instance, calls.ageMs(call)];
+    const isCounted = tracker.of(instance).get(readKey(call.key).name) !== undefined;
+    if (isCounted || ageMs < recoveryLimits.settledMs || this.queue.has(call.key)) return false;
+    const isWatched = modeOf(call.answer.pool) !== 'ignore';
+    if (isWatched && testOf(instance)?.mayAsk === true)
+      return this.#denials.askAboutUncounted(call);
+    if (isWatched && tracker.history.precedesRestart(instance, ageMs, call.answer.unixMs))
+      this.#lose(call, 'crashed');
+    else if (!this.#isInDoubt) calls.end(instance, call.key);
+    return false;
+  }
+
+  /** Takes the calls of a dead server for lost, those of one routing key together. */
+  #judge(isInDoubt: boolean): void {
+    const { clock, calls, senses } = this.#parts;
+    const nowMs = clock.now();
+    const isClosed = senses.isPortClosed(this.#instance);
+    this.#closedSinceMs = isClosed ? Math.min(this.#closedSinceMs, nowMs) : Infinity;
+    if (!isInDoubt || nowMs - this.#searchedAtMs < recoveryLimits.checkMs) return;
+    const silence = this.#standing.isSilent ? 'silent' : undefined;
+    const loss = this.#poll.isClosed ? 'crashed' : silence;
+    if (loss === undefined) return;
+    this.#searchedAtMs = nowMs;
+    const ageMsMin = Math.min(recoveryLimits.settledMs, Math.abs(nowMs - this.#closedSinceMs));
+    const lost = [...calls.of(this.#instance)].filter(
+      (call) => call.byes === undefined && calls.ageMs(call) > ageMsMin,
+    );
+    for (const call of [...Map.groupBy(lost, ({ invite }) => invite?.digest).values()].flat())
+      this.#lose(call, loss);
+  }
+
+  #lose(call: Call, loss: Loss): void {
+    const { modeOf, onLoss } = this.#parts;
+    if (modeOf(call.answer.pool) === 'ignore') return;
+    this.queue.add(call, loss);
+    onLoss(this.#instance, loss);
+  }
+}
+
+function hasLive(calls: Iterable<Call>): boolean {
+  for (const { byes } of calls) if (byes === undefined) return true;
+  return false;
+}

@@ -1,0 +1,52 @@
+/** Limits of the recovery of calls whose server or media engine has died. */
+export const recoveryLimits = {
+  /** The number of calls that one peer saves, and of recovered calls in the cluster. Above it, the oldest is evicted. */
+  callsMax: 65_536,
+  /** The size of the saved headers of an INVITE, and of a saved SDP. A call with larger ones is hung up and not recovered. */
+  headerBytesMax: 8_192,
+  sdpBytesMax: 16_384,
+  /** The size of the addresses and the route set of a call. A call with larger ones is not saved. */
+  dialogBytesMax: 4_096,
+  /** The time after its last change for which a call stays saved: while it rings, and once it is answered. */
+  ringingMs: 600_000,
+  answeredMs: 7 * 86_400_000,
+  /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls. */
+  returnMs: 3_600_000,
+  /** The interval at which a server or an engine with saved calls is checked. */
+  checkMs: 1_000,
+  /** The interval of the steps while a server is in doubt, or while its calls are being repaired. */
+  stepMs: 100,
+  /** The number of probes or queries about the calls of one instance in each step. */
+  probesPerStep: 8,
+  /** The number of saved calls of one instance that each check compares with the call table. */
+  callsPerCheck: 200,
+  /** The pause between two probes for a call that its server has confirmed, but that is missing from the call table. */
+  uncountedMs: 60_000,
+  /** The interval at which the peers are polled about a server, and the time for which a reply or a response counts. */
+  pollMs: 300,
+  freshMs: 1_500,
+  pollBytesMax: 16_384,
+  /** The time for which a host must not respond before its server counts as dead. A longer silence is no new evidence. */
+  silentMs: 8_000,
+  silentMsMax: 600_000,
+  /** The time after a 481 in which the call's BYE may still arrive, or another call may show that the server has not restarted. */
+  deniedMs: 500,
+  /** A call that has changed within this time may belong to a server that has just restarted. */
+  settledMs: 3_000,
+  /** The wait for an engine's reply about a call. */
+  queryMs: 2_000,
+  /** The rate at which one peer hangs up, recovers or moves calls, and its burst. */
+  callsPerSecond: 50,
+  callsBurst: 10,
+  /** The pause after an attempt that may succeed later, and the time after which the last attempt begins. */
+  retryMs: 1_000,
+  giveUpMs: 30_000,
+  /** The time after which an INVITE without a final response is cancelled. */
+  answerMs: 30_000,
+  /** The pause before the audio of a call is moved again. */
+  moveAgainMs: 60_000,
+  /** The number of offers in one recovery. Each party may change its SDP in its answer, and so cause a further one. */
+  offersMax: 4,
+  /** The distance of the peer's own CSeq number from the last one that it has saved, which may not be the latest. */
+  sequenceGap: 100_000,
+} as const;

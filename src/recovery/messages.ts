@@ -1,0 +1,88 @@
+import { own } from '../base/own-text.ts';
+import { sdpOf } from '../media/sdp-body.ts';
+import { moduleFlow } from '../sip-proxy/module-flow.ts';
+import { readUnverified } from '../sip-proxy/rewrite/return-path.ts';
+import {
+  parseNameAddress,
+  type Edits,
+  type HeaderId,
+  type SipMessage,
+  type Via,
+} from '../sip/index.ts';
+import { recoveryLimits } from './limits.ts';
+import type { Facts, Side } from './saved-calls.ts';
+
+/* Reads and changes the parts of a message that several files of this folder need. */
+
+/** The host in the Via of the requests that a peer sends in the name of one side. It is never resolved. */
+export const standInHosts = {
+  server: 'server.recovery.invalid',
+  party: 'party.recovery.invalid',
+} as const;
+
+export const otherSide = { server: 'party', party: 'server' } as const;
+
+export function standInOf(via: Via | undefined): Side | undefined {
+  if (via?.host === standInHosts.server) return 'server';
+  return via?.host === standInHosts.party ? 'party' : undefined;
+}
+
+/** Whether a message with our Via on top belongs to a peer's own request. A client could copy the host, but not the flow. */
+export function isOfStandIn({ topVia, secondVia }: SipMessage): boolean {
+  return standInOf(secondVia) !== undefined && readUnverified(topVia!).flow === moduleFlow;
+}
+
+/** The methods that carry offers and answers (RFC 6337 section 2.2). */
+const negotiating: ReadonlySet<string> = new Set(['INVITE', 'ACK', 'PRACK', 'UPDATE']);
+
+/** Returns the offer or the answer in a message. */
+export function negotiatedSdp(message: SipMessage): string | undefined {
+  return negotiating.has(message.cseqMethod) && message.status < 300 ? sdpOf(message) : undefined;
+}
+
+/** Returns an SDP as it is saved. */
+export function savedSdp(sdp: string): string {
+  return sdp.length > recoveryLimits.sdpBytesMax ? '' : sdp;
+}
+
+export function contactOf(message: SipMessage): string | undefined {
+  const contact = message.header('contact') ?? '';
+  const isUsable = /^sips?:\S+$/iu.test(uriIn(contact));
+  return isUsable && contact.length <= recoveryLimits.dialogBytesMax ? own(contact) : undefined;
+}
+
+export function uriIn(address: string): string {
+  return parseNameAddress(address)?.uri ?? '';
+}
+
+/** Reads the session timer that a 2xx has set (RFC 4028 section 7.2). */
+export function timerOf(response: SipMessage, responder: Side): Facts['timer'] {
+  const value = response.header('session-expires') ?? '';
+  const seconds = Number.parseInt(value, 10);
+  const refresher = /;\s*refresher\s*=\s*uas/iu.test(value) ? responder : otherSide[responder];
+  return seconds > 0 ? { seconds, refresher } : null;
+}
+
+/** Returns a From or To value with another tag, or without one. The last match is not inside the display name or the URI. */
+export function withTag(address: string, tag?: string): string {
+  const parameter = tag === undefined ? '' : `;tag=${tag}`;
+  return address.replace(/\s*;\s*tag\s*=\s*[^;\s>"]+(?=[^>]*$)/iu, () => parameter);
+}
+
+export function setTag(edits: Edits, message: SipMessage, id: HeaderId, tag: string): void {
+  const line = message.line(id);
+  if (line >= 0)
+    edits.replace(
+      message.valueStart(line),
+      message.valueEnd(line),
+      withTag(message.first(id), tag),
+    );
+}
+
+/** The parameter in which the top Via of a translated request keeps the sender's CSeq number for the responses. */
+export const sequencePattern = /\s*;\s*rv\s*=\s*(\d{1,10})(?=\s*(?:;|$))/u;
+
+/** Returns the CSeq number that a server has given its request, which may have been translated since. */
+export function writtenSequence({ topVia, cseqNumber }: SipMessage): number {
+  return Number(sequencePattern.exec(topVia?.parameters ?? '')?.[1] ?? cseqNumber);
+}

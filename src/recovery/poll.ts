@@ -1,0 +1,127 @@
+import type { RequestLinks } from '../cluster/messages/index.ts';
+import { hostOf } from '../cluster/tables/index.ts';
+import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
+import { recoveryLimits } from './limits.ts';
+import type { RecoveryParts } from './parts.ts';
+import {
+  testimonyRequest,
+  type Question,
+  type Senses,
+  type Testimony,
+  type Witness,
+} from './witness.ts';
+
+export interface PollParts extends RecoveryParts {
+  readonly witness: Witness;
+  readonly senses: Senses;
+  readonly links: () => RequestLinks;
+  /** Returns the peers that have failed or have no link. */
+  readonly awayPeers: () => readonly string[];
+  /** Whether the process of a peer is known to have exited, so that it is not just out of reach. */
+  readonly hasEnded: (peer: string) => boolean;
+  readonly wake: () => void;
+}
+
+/** Polls all peers about one instance, and draws conclusions from their recent replies. Each host has one vote. */
+export class Poll {
+  readonly #instance: string;
+  readonly #parts: PollParts;
+  readonly #replies = new Map<
+    string,
+    { readonly askedAtMs: number; readonly testimony: Testimony }
+  >();
+  /** The requests without a reply. */
+  readonly #open = new Map<string, { readonly askedAtMs: number; readonly cancel: () => void }>();
+  #polledAtMs = -Infinity;
+
+  constructor(instance: string, parts: PollParts) {
+    this.#instance = instance;
+    this.#parts = parts;
+  }
+
+  /** Polls the peers if that is due. */
+  run(doubt: Omit<Question, 'instance'>): void {
+    const { clock, view, witness } = this.#parts;
+    const askedAtMs = clock.now();
+    if (askedAtMs - this.#polledAtMs < recoveryLimits.pollMs) return;
+    this.#polledAtMs = askedAtMs;
+    const question = { ...doubt, instance: this.#instance };
+    this.#replies.set(view().self, { askedAtMs, testimony: witness.testify(question) });
+    for (const peer of peersOf(view())) if (peer !== view().self) this.#ask(peer, question);
+  }
+
+  /** Whether at least half of the hosts that may be running take this peer for the owner. Two keepers without a link both claim that role. */
+  get hasConsent(): boolean {
+    const { view, hasEnded } = this.#parts;
+    const running = hostCount(this.#peers.filter((peer) => !hasEnded(peer)));
+    return 2 * this.#votes(({ owner }) => owner === view().self) >= running;
+  }
+
+  /** Whether a peer has just had a response from the server. */
+  get isAlive(): boolean {
+    return this.#votes(({ server }) => server === 'alive') > 0;
+  }
+
+  /** Whether the server's port is closed. A firewall looks the same, so other hosts need a majority or the exit of its peer. */
+  get isClosed(): boolean {
+    const { senses, hasEnded } = this.#parts;
+    if (this.#votes(({ server }) => server === 'own-closed') > 0) return true;
+    if (this.isAlive || (senses.isSidecar(this.#instance) && !hasEnded(this.#instance)))
+      return false;
+    return this.#isAgreed(({ server }) => server === 'closed');
+  }
+
+  /** Whether the server's host is silent for a majority. If no server at all is within reach, the peers may be the ones that are cut off. */
+  get isSilent(): boolean {
+    const others = [...this.#parts.view().instances.values()].filter(
+      ({ name, applications }) => name !== this.#instance && applications.length > 0,
+    );
+    const total = hostCount(this.#peers);
+    const isConnected = others.length === 0 ? total > 1 : others.some((it) => it.health !== 'gone');
+    if (this.isAlive || !isConnected) return false;
+    return 2 * this.#votes(({ server }) => server === 'silent') > total;
+  }
+
+  isEngineDown(engine: string): boolean {
+    return this.#isAgreed(({ downEngines }) => downEngines.includes(engine));
+  }
+
+  /** Half of the hosts suffice if the others have exited. */
+  #isAgreed(says: (testimony: Testimony) => boolean): boolean {
+    const [votes, peers] = [this.#votes(says), this.#peers];
+    const running = hostCount(peers.filter((peer) => !this.#parts.hasEnded(peer)));
+    return 2 * votes > hostCount(peers) || (2 * votes === hostCount(peers) && votes === running);
+  }
+
+  get #peers(): string[] {
+    const { view, awayPeers } = this.#parts;
+    return [view().self, ...peersOf(view()), ...awayPeers()];
+  }
+
+  #votes(says: (testimony: Testimony) => boolean): number {
+    const oldestMs = this.#parts.clock.now() - recoveryLimits.freshMs;
+    for (const [peer, { askedAtMs }] of this.#replies)
+      if (askedAtMs < oldestMs) this.#replies.delete(peer);
+    return hostCount([...this.#replies].flatMap(([peer, it]) => (says(it.testimony) ? peer : [])));
+  }
+
+  #ask(peer: string, question: Question): void {
+    const { clock, links, wake } = this.#parts;
+    const [askedAtMs, open] = [clock.now(), this.#open.get(peer)];
+    if (open !== undefined && askedAtMs - open.askedAtMs < recoveryLimits.freshMs) return;
+    open?.cancel();
+    this.#open.delete(peer);
+    const exchange = testimonyRequest.send(links(), peer, question, (testimony) => {
+      if (this.#open.get(peer)?.askedAtMs === askedAtMs) this.#open.delete(peer);
+      if (testimony === undefined) return;
+      this.#replies.set(peer, { askedAtMs, testimony });
+      wake();
+    });
+    if (exchange !== undefined)
+      this.#open.set(peer, { askedAtMs, cancel: () => exchange.reset('timeout') });
+  }
+}
+
+function hostCount(peers: readonly string[]): number {
+  return new Set(peers.map(hostOf)).size;
+}

@@ -1,0 +1,120 @@
+import type { TokenBucket } from '../base/token-bucket.ts';
+import { locateStamped } from '../routing/locate.ts';
+import { noDigest } from '../base/key-digest.ts';
+import { recoveryLimits } from './limits.ts';
+import type { RecoveryParts } from './parts.ts';
+import type { Attempt, Loss, Repairs } from './repairs.ts';
+import type { Call } from './saved-calls.ts';
+
+export interface RepairQueueParts extends RecoveryParts {
+  readonly repairs: Repairs;
+  /** Paces the repairs of all instances at this peer. */
+  readonly pace: TokenBucket;
+  /** Asks for a step, because a repair can go on. */
+  readonly wake: () => void;
+}
+
+/** What the queue must know about its server at each step. */
+export interface Standing {
+  /** Whether the other peers agree that this one acts on the instance. */
+  readonly hasConsent: boolean;
+  readonly isSilent: boolean;
+  readonly isResponding: boolean;
+}
+
+interface Entry {
+  loss: Loss | undefined;
+  dueMs: number;
+  /** The time of the first attempt of the present step. */
+  firstAtMs: number | undefined;
+}
+
+type Step = (attempt: Attempt) => void;
+
+/** The calls of one instance that need a repair. It selects the next step of each, and repeats a step that has failed. */
+export class RepairQueue {
+  readonly #instance: string;
+  readonly #parts: RepairQueueParts;
+  readonly #standing: () => Standing;
+  readonly #entries = new Map<string, Entry>();
+
+  constructor(instance: string, parts: RepairQueueParts, standing: () => Standing) {
+    this.#instance = instance;
+    this.#parts = parts;
+    this.#standing = standing;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  has(key: string): boolean {
+    return this.#entries.has(key);
+  }
+
+  /** Adds a call that is lost, or whose saved state may ask for a step. */
+  add(call: Call, loss?: Loss): void {
+    const entry = this.#entries.get(call.key);
+    if (entry !== undefined) entry.loss ??= loss;
+    else if (this.#stepOf(call, loss) !== undefined)
+      this.#entries.set(call.key, { loss, dueMs: 0, firstAtMs: undefined });
+  }
+
+  step(): void {
+    const { calls, clock, pace } = this.#parts;
+    if (!this.#standing().hasConsent) return;
+    let hasRoom = true;
+    for (const [key, entry] of this.#entries) {
+      if (entry.dueMs > clock.now() || (!hasRoom && entry.loss !== undefined)) continue;
+      if (entry.loss === 'silent' && !this.#standing().isSilent) entry.loss = undefined;
+      const call = calls.get(this.#instance, key);
+      const step = call && this.#stepOf(call, entry.loss);
+      if (call === undefined || step === undefined) this.#entries.delete(key);
+      else if (!isPaced(call, entry.loss) || (hasRoom &&= pace.take(clock.now())))
+        this.#attempt(entry, step);
+    }
+  }
+
+  #stepOf(call: Call, loss: Loss | undefined): Step | undefined {
+    const { repairs, calls, view } = this.#parts;
+    const { instance, key, byes, task } = call;
+    if (byes !== undefined) {
+      const isRouted = locateStamped({ bekey: noDigest, beroute: instance }, view()) !== undefined;
+      const isReached = isRouted && this.#standing().isResponding;
+      const receiver = byes.findLast((side) => side === 'party' || isReached);
+      return receiver && ((attempt) => repairs.sendBye(call, receiver, attempt));
+    }
+    if (repairs.isReplaced(call))
+      return (attempt) => {
+        calls.update(instance, key, { byes: ['server'] });
+        attempt.end('done');
+      };
+    if (loss !== undefined) return (attempt) => repairs.lost(call, loss, attempt);
+    return task ? (attempt) => repairs.offer(call, task, attempt) : undefined;
+  }
+
+  #attempt(entry: Entry, step: Step): void {
+    const { clock, wake } = this.#parts;
+    entry.dueMs = Infinity;
+    entry.firstAtMs ??= clock.now();
+    step({
+      isLast: clock.now() - entry.firstAtMs >= recoveryLimits.giveUpMs,
+      mayAct: () => {
+        const { hasConsent, isSilent } = this.#standing();
+        return hasConsent && (isSilent || entry.loss !== 'silent');
+      },
+      end: (result) => {
+        entry.dueMs = result === 'retry' ? clock.now() + recoveryLimits.retryMs : 0;
+        if (result === 'retry') return;
+        entry.firstAtMs = undefined;
+        wake();
+      },
+    });
+  }
+}
+
+/** Only the first step of a repair waits for its turn, and so does each BYE for a server that has returned. */
+function isPaced({ byes, task }: Call, loss: Loss | undefined): boolean {
+  if (byes !== undefined) return !byes.includes('party');
+  return loss !== undefined || task?.step === 0;
+}

@@ -1,0 +1,259 @@
+import type { Log } from '../base/log.ts';
+import { dialogOf } from '../calls/call-names.ts';
+import type { CallTracker } from '../calls/call-tracker.ts';
+import { sdpOf } from '../media/sdp-body.ts';
+import { readRouteUri, tagOf, type SipMessage } from '../sip/index.ts';
+import { recoveryLimits } from './limits.ts';
+import { contactOf, otherSide, savedSdp, timerOf } from './messages.ts';
+import type { RecoveryParts } from './parts.ts';
+import { readKey, type Call, type Facts, type Side, type Task } from './saved-calls.ts';
+import type { StandIn } from './stand-in.ts';
+import {
+  afterOwnRequest,
+  originAfter,
+  restartedAt,
+  withOrigin,
+  type Translation,
+} from './translations.ts';
+
+/**
+ * The evidence that a call is lost: its server has `crashed` or restarted, the server's host is `silent`, or the server
+ * runs and has `ended` the call with a BYE that no peer has received.
+ */
+export type Loss = 'crashed' | 'silent' | 'ended';
+
+/** The results that are counted and shown. A call that is `declined` or `unreachable` is hung up. */
+export type Outcome = 'recovered' | 'hung-up' | 'declined' | 'unreachable' | 'moved' | 'not-moved';
+
+/** One try of one step of a repair. */
+export interface Attempt {
+  readonly isLast: boolean;
+  /** Whether this peer is still the only one that repairs the call, and the evidence still holds. */
+  mayAct(): boolean;
+  /** Must be called once. After `retry`, the same step is tried again. */
+  end(result: 'done' | 'retry'): void;
+}
+
+export interface RepairParts extends RecoveryParts {
+  readonly standIn: StandIn;
+  readonly tracker: Pick<CallTracker, 'of'>;
+  readonly log: Log<'info' | 'warn'>;
+  readonly onOutcome: (instance: string, outcome: Outcome) => void;
+}
+
+/** The responses after which a request may succeed later, such as those for a party that has yet to reconnect. */
+const passingStatuses: readonly number[] = [408, 430, 480, 482, 491, 500, 503, 504];
+
+/** The steps that repair one call. Each saves its result, so that the next step can run at any peer. */
+export class Repairs {
+  readonly #parts: RepairParts;
+
+  constructor(parts: RepairParts) {
+    this.#parts = parts;
+  }
+
+  /** Offers a lost call to another server, or else decides to hang it up. */
+  lost(call: Call, loss: Loss, attempt: Attempt): void {
+    const { modeOf, standIn, clock } = this.#parts;
+    const { invite, answer } = call;
+    const isWanted = loss !== 'ended' && modeOf(answer.pool) === 'recover';
+    if (!isWanted || invite?.offer?.proof !== answer.proof || !hasSdp(call)) {
+      this.#drop(call, 'hung-up', loss === 'silent');
+      return attempt.end('done');
+    }
+    // Each attempt needs another number, even at another peer, or the server would merge them (RFC 3261 section 8.2.2.2).
+    const first = 1 + (Math.floor(clock.unixMs() / 100) % (recoveryLimits.sequenceGap / 2));
+    standIn.offerAgain(call, { ...invite, offer: invite.offer }, first, (response, sequence) => {
+      const latest = this.#unchanged(call);
+      const mayAct = latest !== undefined && attempt.mayAct();
+      const isAnswered = response !== undefined && response.status < 300;
+      if (isAnswered && mayAct && this.#takeOver(latest, response, sequence, loss))
+        return attempt.end('done');
+      if (isAnswered) standIn.endUnwanted(response);
+      if (!mayAct || (!attempt.isLast && isPassing(response))) return attempt.end('retry');
+      this.#drop(latest, 'declined', loss === 'silent', response);
+      attempt.end('done');
+    });
+  }
+
+  /** Makes the offer that a call's task asks for. */
+  offer(call: Call, task: Task, attempt: Attempt): void {
+    const { translations, standIn } = this.#parts;
+    const sender: Side = task.step % 2 === 0 ? 'party' : 'server';
+    const translation = this.#translationOf(call);
+    // The entries of a recovery may arrive in any order.
+    if (translation === undefined) return attempt.end('retry');
+    const numbering = afterOwnRequest(translation[sender], call[`${sender}Sequence`]);
+    translations.set(readKey(call.key).party, { ...translation, [sender]: numbering });
+    standIn.reinvite(call, sender, numbering.own, (response) => {
+      const latest = this.#unchanged(call);
+      if (latest === undefined) return attempt.end('done');
+      if (response !== undefined && response.status < 300)
+        this.#accepted(latest, task, response, otherSide[sender]);
+      else if (!attempt.isLast && isPassing(response)) return attempt.end('retry');
+      else this.#rejected(latest, task, response);
+      attempt.end('done');
+    });
+  }
+
+  /** Sends one of the BYEs that a call's end still needs. */
+  sendBye(call: Call, receiver: Side, attempt: Attempt): void {
+    const { calls, translations, standIn } = this.#parts;
+    const { instance, key } = call;
+    standIn.hangUp(call, otherSide[receiver], (response) => {
+      if (!attempt.isLast && isPassing(response)) return attempt.end('retry');
+      const byes = (calls.get(instance, key)?.byes ?? []).filter((side) => side !== receiver);
+      if (byes.length > 0) calls.update(instance, key, { byes });
+      else calls.end(instance, key);
+      if (receiver === 'party') translations.end(readKey(key).party);
+      attempt.end('done');
+    });
+  }
+
+  /** Whether another server has the call now. That happens if two sides of a partition have both recovered it. */
+  isReplaced({ key, answer }: Call): boolean {
+    const { party, generation } = readKey(key);
+    const translation = this.#parts.translations.get(party);
+    if (translation === undefined || translation.generation < generation) return false;
+    return translation.generation > generation || translation.serverTag !== answer.serverTag;
+  }
+
+  /** Returns the latest state of a call, unless it has ended meanwhile. */
+  #unchanged({ instance, key }: Call): Call | undefined {
+    const call = this.#parts.calls.get(instance, key);
+    return call === undefined || call.byes !== undefined || this.isReplaced(call)
+      ? undefined
+      : call;
+  }
+
+  #translationOf({ instance, key, answer }: Call): Translation | undefined {
+    const { party, generation } = readKey(key);
+    const known = this.#parts.translations.get(party);
+    if (known !== undefined || generation > 0)
+      return known?.generation === generation ? known : undefined;
+    const { serverTag, routes } = answer;
+    const stamp = { bekey: readRouteUri(routes[0]!)!.bekey!, beroute: instance };
+    return { generation, stamp, shownTag: serverTag, serverTag, formerTags: [] };
+  }
+
+  /** Hands a call over to the server that has answered it again. Returns false if the 2xx cannot serve for that. */
+  #takeOver(call: Call, response: SipMessage, sequence: number, loss: Loss): boolean {
+    const { calls, translations, clock } = this.#parts;
+    const routes = response.headers('record-route');
+    const { beroute, bekey } = readRouteUri(routes[0] ?? '') ?? {};
+    const [before, contact, sdp] = [
+      this.#translationOf(call),
+      contactOf(response),
+      sdpOf(response),
+    ];
+    const serverTag = response.toTag;
+    const isUsable = routes.length === call.answer.routes.length && isLike(sdp, call.partySdp);
+    if (!isUsable || !before || !beroute || !bekey || !contact || !serverTag) return false;
+    const origin = originAfter(call.serverSdp, sdp);
+    const generation = before.generation + 1;
+    const { party } = readKey(call.key);
+    translations.set(party, {
+      ...{ generation, stamp: { bekey, beroute }, shownTag: before.shownTag, serverTag },
+      formerTags: [...before.formerTags.slice(-3), before.serverTag],
+      ...{ contact, ...origin, party: restartedAt(sequence) },
+      server: restartedAt(afterOwnRequest(before.server, call.serverSequence).own),
+    });
+    const { unixMs, firstUnixMs = unixMs } = call.answer;
+    const times = { unixMs: Math.round(clock.unixMs()), firstUnixMs };
+    calls.update(beroute, `${party}${generation}`, {
+      ...inherited(call),
+      answerSent: { ...call.answer, ...times, serverTag, routes },
+      serverContact: contact,
+      ...(sdp !== undefined && { serverSdp: savedSdp(withOrigin(sdp, origin)) }),
+      timer: timerOf(response, 'server'),
+      task: { cause: 'server', step: 1 },
+    });
+    this.#stopCounting(call);
+    if (loss === 'silent') calls.update(call.instance, call.key, { byes: ['server'] });
+    else calls.end(call.instance, call.key);
+    return true;
+  }
+
+  /** An answer that differs from its sender's former SDP must reach the other side too. */
+  #accepted(call: Call, { cause, step }: Task, response: SipMessage, responder: Side): void {
+    const [written, contact] = [sdpOf(response), contactOf(response)];
+    const translation = responder === 'server' ? this.#translationOf(call) : undefined;
+    const sdp = written && savedSdp(withOrigin(written, translation ?? {}));
+    const hasChanged =
+      Boolean(sdp) && withoutOrigin(sdp) !== withoutOrigin(call[`${responder}Sdp`]);
+    const goesOn = step === 0 || (hasChanged && step + 1 < recoveryLimits.offersMax);
+    this.#parts.calls.update(call.instance, call.key, {
+      ...(sdp !== undefined && { [`${responder}Sdp`]: sdp }),
+      ...(contact !== undefined && { [`${responder}Contact`]: contact }),
+      task: goesOn ? { cause, step: step + 1 } : null,
+    });
+    if (step === 1) this.#report(call, cause === 'server' ? 'recovered' : 'moved');
+  }
+
+  /** A call whose server runs is hung up only if one side says that it no longer has the dialog. */
+  #rejected(call: Call, { cause, step }: Task, response: SipMessage | undefined): void {
+    if (response?.status === 481 || (cause === 'server' && step === 1))
+      return this.#drop(call, 'unreachable', true, response);
+    this.#parts.calls.update(call.instance, call.key, { task: null });
+    if (step <= 1) this.#report(call, 'not-moved', response);
+  }
+
+  #drop(call: Call, outcome: Outcome, mayServerHaveIt: boolean, response?: SipMessage): void {
+    const byes: Side[] = mayServerHaveIt ? ['party', 'server'] : ['party'];
+    this.#parts.calls.update(call.instance, call.key, { byes });
+    this.#stopCounting(call);
+    this.#report(call, outcome, response);
+  }
+
+  #stopCounting({ instance, key, answer }: Call): void {
+    const dialog = dialogOf({ fromTag: tagOf(answer.remote), toTag: answer.serverTag });
+    this.#parts.tracker.of(instance).ended(readKey(key).name, dialog);
+  }
+
+  #report({ instance, answer }: Call, outcome: Outcome, response?: SipMessage): void {
+    const { counters, log, onOutcome } = this.#parts;
+    counters.count('lost_calls', outcome);
+    onOutcome(instance, outcome);
+    const message = warnings[outcome];
+    if (message !== undefined)
+      log.warn({ instance, callId: answer.callId, status: response?.status }, message);
+  }
+}
+
+const warnings: Partial<Record<Outcome, string>> = {
+  declined:
+    'a lost call is hung up, because no server has accepted it again; if that is not intended, let your servers admit INVITEs with X-Sailring-Recovered',
+  unreachable:
+    'a call is hung up, because one of its parties has not accepted the re-INVITE that would have repaired it',
+  'not-moved':
+    'a call has no audio, because one of its parties has not accepted the re-INVITE with the new media engine',
+};
+
+function isPassing(response: SipMessage | undefined): boolean {
+  return passingStatuses.includes(response?.status ?? 408);
+}
+
+/** Whether the party's SDP is known, or the call has none at all. */
+function hasSdp({ partySdp, serverSdp }: Call): boolean {
+  return partySdp !== '' && (partySdp !== undefined || serverSdp === undefined);
+}
+
+/** Whether an answer is there if an offer was, and can be saved. */
+function isLike(answer: string | undefined, offer: string | undefined): boolean {
+  return answer === undefined
+    ? offer === undefined
+    : offer !== undefined && savedSdp(answer) !== '';
+}
+
+function withoutOrigin(sdp = ''): string {
+  return sdp.replace(/^o=.*/mu, '');
+}
+
+/** Returns the facts that stay true when a call changes its server. Its flow is part of the new route set. */
+function inherited({ invite, partyContact, partySdp }: Call): Partial<Facts> {
+  return {
+    ...(invite && { invite }),
+    ...(partyContact !== undefined && { partyContact }),
+    ...(partySdp !== undefined && { partySdp }),
+  };
+}

@@ -1,0 +1,205 @@
+import type { Counters } from '../base/counters.ts';
+import type { KeyDigest } from '../base/key-digest.ts';
+import { featureLevels } from '../cluster/features.ts';
+import type { SharedTable, SharedTables } from '../cluster/tables/index.ts';
+import { hash64, hashName, type SipMessage } from '../sip/index.ts';
+import { transactionLimits } from '../sip/limits.ts';
+import { recoveryLimits } from './limits.ts';
+
+/** The two sides of a server's call. */
+export type Side = 'server' | 'party';
+
+export type Field = readonly [name: string, value: string];
+
+/** The initial INVITE of an incoming call, as its server has received it. */
+export interface Invite {
+  readonly digest: KeyDigest;
+  /** The number of Record-Route values. If the 2xx has more, the server is a proxy and the call does not end with it. */
+  readonly routeCount: number;
+  /** What is needed to offer the call again. The 2xx repeats `proof`, so a rejected INVITE cannot pass as the answered one. */
+  readonly offer?: {
+    readonly uri: string;
+    readonly headers: readonly Field[];
+    readonly proof: string;
+  };
+}
+
+/** The dialog that a 2xx has created, as the server sees it. */
+export interface Answer {
+  readonly callId: string;
+  /** The From and To of the server's requests. `local` has the tag that the party knows. */
+  readonly local: string;
+  readonly remote: string;
+  readonly serverTag: string;
+  readonly routes: readonly string[];
+  readonly pool: string;
+  readonly proof: string;
+  readonly unixMs: number;
+  /** The time of the first server's answer, if the call has been recovered. */
+  readonly firstUnixMs?: number;
+}
+
+/** An offer that the peers still have to make. Those with an even step go to the server. */
+export interface Task {
+  readonly cause: 'server' | 'engine';
+  readonly step: number;
+}
+
+export interface Facts {
+  readonly invite: Invite;
+  readonly isRejected: true;
+  /** The first 2xx that the server has sent, and the first one that it has received. */
+  readonly answerSent: Answer;
+  readonly answerReceived: Answer;
+  readonly serverContact: string;
+  readonly partyContact: string;
+  /** The latest SDP of each side before any media engine, or an empty string if it was too large. */
+  readonly serverSdp: string;
+  readonly partySdp: string;
+  /** The CSeq number of the latest request of each side, before any translation. */
+  readonly serverSequence: number;
+  readonly partySequence: number;
+  /** The flow token of a party that has reconnected. */
+  readonly flow: string;
+  readonly timer: { readonly seconds: number; readonly refresher: Side } | null;
+  readonly task: Task | null;
+  /** The sides that still have to get a BYE. A server that was silent gets it when it returns. */
+  readonly byes: readonly Side[];
+  readonly isOver: true;
+}
+
+/** Of two values of a fact, the one with the higher rank wins. If the ranks are equal, the later one does. */
+type Ranked<Value> = readonly [rank: number, unixMs: number, value: Value];
+
+/** Different peers see different messages of a call, in any order, so each fact is merged by itself. */
+export type SavedCall = { readonly [Name in keyof Facts]?: Ranked<Facts[Name]> };
+
+/** An answered call that a peer can act on. */
+export interface Call extends Partial<Facts> {
+  readonly instance: string;
+  readonly key: string;
+  readonly answer: Answer;
+  readonly isIncoming: boolean;
+}
+
+const hashLength = 13;
+
+/** Names a call by its Call-ID and the party's tag, which stay the same when its server changes. */
+export function partyKey({ callIdHash64 }: SipMessage, partyTag = ''): string {
+  return hashName(callIdHash64) + hash64(partyTag);
+}
+
+/** The key of a saved call is its {@link partyKey} and its generation, which is the number of its recoveries. */
+export function readKey(key: string): { name: string; party: string; generation: number } {
+  const [name, party] = [key.slice(0, hashLength), key.slice(0, 2 * hashLength)];
+  return { name, party, generation: Number(key.slice(party.length)) };
+}
+
+/**
+ * The calls that may have to be hung up or recovered, in the shard of their instance. They are not part of the call
+ * table, because that forgets the calls of a dead server just when they are needed.
+ */
+export class SavedCalls {
+  readonly #table: SharedTable<SavedCall>;
+  readonly #unixMs: () => number;
+
+  /** @param onChange called when an answered call has changed, in a shard that this peer keeps */
+  constructor(
+    tables: Pick<SharedTables, 'define'>,
+    counters: Counters,
+    unixMs: () => number,
+    onChange: (call: Call) => void,
+  ) {
+    this.#unixMs = unixMs;
+    this.#table = tables.define<SavedCall>({
+      name: 'saved-calls',
+      level: featureLevels.lostCalls,
+      entriesMax: recoveryLimits.callsMax,
+      onEvicted: () => counters.count('recovery_limits', 'calls-full'),
+      lifeMs: lifeMsOf,
+      merge: mergeSaved,
+      onChange: ({ shard, key, value }) => {
+        const call = value && callOf(shard, key, value);
+        if (call !== undefined) onChange(call);
+      },
+    });
+  }
+
+  get(instance: string, key: string): Call | undefined {
+    const saved = this.#table.get(instance, key);
+    return saved && callOf(instance, key, saved);
+  }
+
+  has(instance: string): boolean {
+    return this.#table.sizeOf(instance) > 0;
+  }
+
+  /** Lists the answered calls of an instance in the order of their arrival. The table may change meanwhile. */
+  *of(instance: string): Generator<Call, undefined> {
+    for (const [key, saved] of this.#table.entriesOf(instance)) {
+      const call = callOf(instance, key, saved);
+      if (call !== undefined) yield call;
+    }
+  }
+
+  /** Returns the time since a call last changed. */
+  ageMs({ instance, key }: Call): number {
+    return this.#table.ageMs(instance, key);
+  }
+
+  /** Adds facts to a call. Each replaces the known one, even if that came from a peer whose clock is ahead. */
+  update(instance: string, key: string, facts: Partial<Facts>): void {
+    const known = this.#table.get(instance, key) ?? {};
+    const ranked = Object.entries(facts).map(([name, value]) => {
+      const [rank = 0, unixMs = 0] = known[name as keyof Facts] ?? [];
+      return [name, [rank, Math.max(unixMs + 1, Math.round(this.#unixMs())), value]];
+    });
+    this.merge(instance, key, Object.fromEntries(ranked) as SavedCall);
+  }
+
+  end(instance: string, key: string): void {
+    this.merge(instance, key, { isOver: [0, 0, true] });
+  }
+
+  merge(instance: string, key: string, saved: SavedCall, isUrgent = true): void {
+    this.#table.merge(instance, key, saved, isUrgent);
+  }
+}
+
+function callOf(instance: string, key: string, saved: SavedCall): Call | undefined {
+  const isIncoming = saved.invite !== undefined;
+  const answer = (isIncoming ? saved.answerSent : saved.answerReceived)?.[2];
+  if (answer === undefined) return undefined;
+  if (isIncoming && saved.invite[2].routeCount !== answer.routes.length) return undefined;
+  const values = Object.entries(saved).map(([name, [, , value]]) => [name, value]);
+  return { ...(Object.fromEntries(values) as Partial<Facts>), instance, key, answer, isIncoming };
+}
+
+function lifeMsOf(saved: SavedCall): number {
+  const { invite, isRejected, answerSent, answerReceived, byes, isOver } = saved;
+  if (isOver !== undefined) return 0;
+  if (byes !== undefined) return recoveryLimits.returnMs;
+  if ((answerSent ?? answerReceived) !== undefined) return recoveryLimits.answeredMs;
+  // The INVITE and its rejection have their CSeq number as their rank.
+  if (isRejected !== undefined && isRejected[0] >= (invite?.[0] ?? 0)) return 0;
+  return invite === undefined ? transactionLimits.timeoutMs : recoveryLimits.ringingMs;
+}
+
+/** Returns `known` itself if `other` adds nothing. The tombstone of a call keeps no other fact. */
+export function mergeSaved(known: SavedCall, other: SavedCall): SavedCall {
+  if (known.isOver !== undefined) return known;
+  if (other.isOver !== undefined) return other;
+  const names = Object.keys({ ...known, ...other }).sort() as (keyof Facts)[];
+  const merged = names.map((name) => [name, laterOf(known[name], other[name])] as const);
+  return merged.every(([name, fact]) => fact === known[name]) ? known : Object.fromEntries(merged);
+}
+
+function laterOf(
+  known: Ranked<unknown> | undefined,
+  other: Ranked<unknown> | undefined,
+): Ranked<unknown> | undefined {
+  if (known === undefined || other === undefined) return known ?? other;
+  const lead = other[0] - known[0] || other[1] - known[1];
+  const isLater = lead === 0 ? JSON.stringify(other[2]) > JSON.stringify(known[2]) : lead > 0;
+  return isLater ? other : known;
+}

@@ -1,0 +1,218 @@
+import { hash } from 'node:crypto';
+import { own } from '../base/own-text.ts';
+import { defaultPool } from '../base/pool.ts';
+import { featureLevels } from '../cluster/features.ts';
+import { versionOf } from '../media/sdp-edits.ts';
+import type { Envelope } from '../routing/envelope.ts';
+import {
+  canonicalName,
+  isDialogProbe,
+  readRouteUri,
+  viaParameter,
+  type SipMessage,
+} from '../sip/index.ts';
+import { recoveryLimits } from './limits.ts';
+import {
+  contactOf,
+  negotiatedSdp,
+  savedSdp,
+  standInOf,
+  timerOf,
+  writtenSequence,
+} from './messages.ts';
+import type { RecoveryParts } from './parts.ts';
+import {
+  partyKey,
+  type Answer,
+  type Field,
+  type Invite,
+  type SavedCall,
+  type Side,
+} from './saved-calls.ts';
+
+/** The parameter of our Via in which a 2xx returns the proof of its INVITE. */
+export const proofParameter = 'rp';
+
+/** The headers that belong to one hop, one transaction or one moment, and those that the new INVITE gets from the dialog. */
+const unsavedHeaders =
+  /^(?:via|route|record-route|max-forwards|from|to|call-id|cseq|contact|content-.*|mime-version|(?:proxy-)?authorization|identity|date|expires|timestamp|session-expires|proxy[-_]keep)$/u;
+
+/** The extensions that need a user agent's help before the answer (RFC 3262, RFC 3312). */
+const earlyExtensions = /^(?:100rel|precondition)$/iu;
+
+/** Saves what the messages of a call show. They have the values of the party's dialog; see `server-edge.ts`. */
+export class Saving {
+  readonly #parts: RecoveryParts;
+
+  constructor(parts: RecoveryParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether the calls of an instance are saved. An embedded module has replicas, so only its audio may need repair. */
+  appliesTo(instance: string): boolean {
+    const { view, movesMedia } = this.#parts;
+    if (view().level < featureLevels.lostCalls) return false;
+    return movesMedia() || this.#modeAt(instance) !== 'ignore';
+  }
+
+  /**
+   * Saves an initial INVITE, and returns the proof for our Via if it can be offered again.
+   *
+   * @param delivered the INVITE as the server gets it
+   * @param received the INVITE before a media engine has changed its SDP
+   */
+  invite(delivered: SipMessage, received: SipMessage, envelope: Envelope): string | undefined {
+    const { instance, keyDigest: digest } = envelope;
+    const routeCount = delivered.headers('record-route').length;
+    const offer = this.#modeAt(instance) === 'recover' ? this.#offerOf(delivered) : undefined;
+    const invite: Invite = { digest: own(digest), routeCount, ...(offer && { offer }) };
+    // The first response follows within moments, and then shares the frame.
+    this.#save(instance, received, 'party', { invite: [received.cseqNumber, 0, invite] }, false);
+    return offer?.proof;
+  }
+
+  /** @param flow the token of the flow on which a party has reconnected */
+  requestInDialog(instance: string, request: SipMessage, sender: Side, flow?: string): void {
+    const { method } = request;
+    if (isDialogProbe(request) || method === 'CANCEL') return;
+    if (method === 'BYE') return this.#end(instance, request, sender);
+    if (method === 'ACK' && sender === 'party' && negotiatedSdp(request) === undefined) return;
+    const unixMs = Math.round(this.#parts.clock.unixMs());
+    this.#save(instance, request, sender, flow === undefined ? {} : { flow: [0, unixMs, flow] });
+  }
+
+  /** Ends a call although the party's BYE has not reached its server. */
+  missedBye(instance: string, bye: SipMessage): void {
+    if (standInOf(bye.topVia) === undefined) this.#end(instance, bye, 'party');
+  }
+
+  response(instance: string, response: SipMessage, sender: Side): void {
+    const { status, cseqMethod, cseqNumber } = response;
+    if (status >= 300) {
+      if (cseqMethod === 'INVITE' && sender === 'server')
+        this.#save(instance, response, sender, { isRejected: [cseqNumber, 0, true] }, false);
+    } else if (status >= 200 && (cseqMethod === 'INVITE' || cseqMethod === 'UPDATE'))
+      this.#save(instance, response, sender, this.#acceptance(instance, response, sender));
+    else if (negotiatedSdp(response) !== undefined) this.#save(instance, response, sender, {});
+  }
+
+  #modeAt(instance: string): ReturnType<RecoveryParts['modeOf']> {
+    const { applications = [], pool } = this.#parts.view().instances.get(instance) ?? {};
+    return applications.length === 0 ? 'ignore' : this.#parts.modeOf(pool);
+  }
+
+  #offerOf(invite: SipMessage): Invite['offer'] {
+    const [uri, headers] = [own(invite.requestUri), savedHeadersOf(invite)];
+    const text = JSON.stringify([uri, headers]);
+    if (text.length <= recoveryLimits.headerBytesMax)
+      return { uri, headers, proof: hash('sha256', text, 'hex').slice(0, 20) };
+    this.#parts.counters.count('recovery_limits', 'headers');
+    return undefined;
+  }
+
+  /** The 2xx with the lowest CSeq number is that of the initial INVITE. */
+  #acceptance(instance: string, response: SipMessage, sender: Side): SavedCall {
+    const unixMs = Math.round(this.#parts.clock.unixMs());
+    const timer = [0, unixMs, timerOf(response, sender)] as const;
+    const isInvite = response.cseqMethod === 'INVITE';
+    const answer = isInvite ? this.#answerOf(instance, response, sender) : undefined;
+    if (answer === undefined) return { timer };
+    const ranked = [-response.cseqNumber, -unixMs, answer] as const;
+    return sender === 'server' ? { timer, answerSent: ranked } : { timer, answerReceived: ranked };
+  }
+
+  /** Returns undefined unless the server is a user agent whose requests pass the cluster first. */
+  #answerOf(instance: string, response: SipMessage, sender: Side): Answer | undefined {
+    const { view, clock, counters } = this.#parts;
+    const isSent = sender === 'server';
+    const recorded = response.headers('record-route').map(own);
+    const routes = isSent ? recorded : recorded.toReversed();
+    const [callId = '', from = '', to = ''] = ['call-id', 'from', 'to'].map((name) =>
+      own(response.header(name) ?? ''),
+    );
+    const isProxy = !isSent && response.headers('via').length > 2;
+    if (isProxy || readRouteUri(routes[0] ?? '')?.besig === undefined) return undefined;
+    if ([callId, from, to, ...routes].join('').length > recoveryLimits.dialogBytesMax)
+      return void counters.count('recovery_limits', 'dialog');
+    const [local, remote] = isSent ? [to, from] : [from, to];
+    return {
+      ...{ callId, local, remote, routes, unixMs: Math.round(clock.unixMs()) },
+      serverTag: own(tagsOf(response, sender).server),
+      pool: view().instances.get(instance)?.pool ?? defaultPool,
+      proof: own(viaParameter(response.topVia?.parameters ?? '', proofParameter) ?? ''),
+    };
+  }
+
+  #save(
+    instance: string,
+    message: SipMessage,
+    sender: Side,
+    more: SavedCall,
+    isUrgent = true,
+  ): void {
+    const place = this.#placeOf(instance, message, sender);
+    if (place === undefined) return;
+    const saved = { ...this.#factsOfSender(instance, message, sender), ...more };
+    this.#parts.calls.merge(...place, saved, isUrgent);
+  }
+
+  #factsOfSender(instance: string, message: SipMessage, sender: Side): SavedCall {
+    const { clock, counters, movesMedia } = this.#parts;
+    const { isRequest, status, cseqMethod } = message;
+    const sequence = sender === 'server' ? writtenSequence(message) : message.cseqNumber;
+    const unixMs = Math.round(clock.unixMs());
+    const isRefresh = status < 300 && (cseqMethod === 'INVITE' || cseqMethod === 'UPDATE');
+    const contact = isRefresh ? contactOf(message) : undefined;
+    const needsSdp = movesMedia() || this.#modeAt(instance) !== 'hang-up';
+    const sdp = needsSdp ? negotiatedSdp(message) : undefined;
+    if (sdp !== undefined && savedSdp(sdp) === '') counters.count('recovery_limits', 'sdp');
+    return {
+      ...(isRequest && { [`${sender}Sequence`]: [sequence, 0, sequence] }),
+      ...(contact !== undefined && { [`${sender}Contact`]: [0, unixMs, contact] }),
+      ...(sdp !== undefined && { [`${sender}Sdp`]: [rankOf(sdp), unixMs, savedSdp(sdp)] }),
+    };
+  }
+
+  #end(instance: string, bye: SipMessage, sender: Side): void {
+    const place = this.#placeOf(instance, bye, sender);
+    if (place === undefined) return;
+    this.#parts.calls.end(...place);
+    this.#parts.translations.end(partyKey(bye, tagsOf(bye, sender).party));
+  }
+
+  /** Returns the shard and the key of a message's call, or undefined for another dialog of a repaired call. */
+  #placeOf(instance: string, message: SipMessage, sender: Side): [string, string] | undefined {
+    const tags = tagsOf(message, sender);
+    const party = partyKey(message, tags.party);
+    const translation = this.#parts.translations.get(party);
+    if (translation === undefined) return [instance, `${party}0`];
+    const { shownTag, stamp, generation } = translation;
+    return tags.server === shownTag ? [stamp.beroute, `${party}${generation}`] : undefined;
+  }
+}
+
+function tagsOf(message: SipMessage, sender: Side): Record<Side, string> {
+  const { isRequest, fromTag = '', toTag = '' } = message;
+  const isOfParty = (sender === 'party') === isRequest;
+  return isOfParty ? { party: fromTag, server: toTag } : { party: toTag, server: fromTag };
+}
+
+/** The versions order the SDPs of one side, so that the clocks of the peers need not agree (RFC 3264 section 8). */
+function rankOf(sdp: string): number {
+  return Number(versionOf(sdp)?.slice(-15) ?? 0);
+}
+
+function savedHeadersOf(invite: SipMessage): Field[] {
+  const written = Array.from({ length: invite.lineCount }, (_, line) => {
+    const start = invite.lineStart(line);
+    const name = invite.text.slice(start, invite.text.indexOf(':', start)).trim();
+    const value = Buffer.from(invite.latin1(line), 'latin1').toString();
+    return [own(name), value.replaceAll(/\s*[\r\n]\s*/gu, ' ')] as const;
+  });
+  return written.flatMap(([name, value]): Field[] => {
+    if (unsavedHeaders.test(canonicalName(name))) return [];
+    if (!/^(?:supported|require)$/u.test(canonicalName(name))) return [[name, value]];
+    const tags = value.split(/\s*,\s*/u).filter((tag) => !earlyExtensions.test(tag));
+    return tags.length === 0 ? [] : [[name, tags.join(', ')]];
+  });
+}

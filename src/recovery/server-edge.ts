@@ -1,0 +1,189 @@
+import { noDigest } from '../base/key-digest.ts';
+import { withSdp } from '../media/sdp-body.ts';
+import type { Envelope } from '../routing/envelope.ts';
+import { stampParameters } from '../routing/stamp.ts';
+import { anchorParameterIn } from '../sip-proxy/media/anchor.ts';
+import { farEndParameterIn } from '../sip-proxy/flows/far-end.ts';
+import { translationParameterIn } from '../sip-proxy/trunks/translation/parameters.ts';
+import { changeReference } from '../sip-proxy/trunks/translation/sequences.ts';
+import { setSequence } from '../sip-proxy/trunks/translation/user-parts.ts';
+import {
+  Edits,
+  HeaderId,
+  isDialogProbe,
+  parseSipMessage,
+  readRouteUri,
+  readUri,
+  routeValues,
+  type SipMessage,
+} from '../sip/index.ts';
+import {
+  isOfStandIn,
+  negotiatedSdp,
+  otherSide,
+  sequencePattern,
+  setTag,
+  uriIn,
+} from './messages.ts';
+import type { RecoveryParts } from './parts.ts';
+import { partyKey, type Side } from './saved-calls.ts';
+import { proofParameter, type Saving } from './saving.ts';
+import { baseOf, shifted, unshifted, withOrigin, type Translation } from './translations.ts';
+
+/** Translates the messages of a repaired call between the server's dialog and the party's, where they meet the server. */
+export class ServerEdge {
+  readonly #parts: RecoveryParts;
+  readonly #saving: Saving;
+
+  constructor(parts: RecoveryParts, saving: Saving) {
+    this.#parts = parts;
+    this.#saving = saving;
+  }
+
+  /** Returns a server's request as the party must get it, or undefined if that server has lost the call to another one. */
+  requestFromServer(request: SipMessage): SipMessage | undefined {
+    const { toTag, fromTag = '', topVia } = request;
+    const translation = this.#parts.translations.of(request, toTag);
+    // A request that an instance has returned undelivered enters the pipeline again.
+    if (translation === undefined || topVia === undefined || hasSequence(request)) return request;
+    if (fromTag !== translation.serverTag)
+      return translation.formerTags.includes(fromTag) ? undefined : request;
+    if (isDialogProbe(request)) return request;
+    const edits = new Edits(request);
+    setTag(edits, request, HeaderId.from, translation.shownTag);
+    this.#renumber(edits, request, 'server', translation);
+    return parsed(fromServer(request, edits, translation)) ?? request;
+  }
+
+  responseFromServer(response: SipMessage): SipMessage {
+    const translation = hasSequence(response)
+      ? this.#parts.translations.of(response, response.fromTag)
+      : undefined;
+    if (translation === undefined) return response;
+    const edits = restoredSequence(response);
+    setTag(edits, response, HeaderId.to, translation.shownTag);
+    return parsed(fromServer(response, edits, translation)) ?? response;
+  }
+
+  /** @returns undefined if the bytes need no change */
+  responseToServer(bytes: Buffer): SipMessage | undefined {
+    const { translations } = this.#parts;
+    const response = translations.isEmpty || !bytes.includes('rv=') ? undefined : parsed(bytes);
+    const translation = response && translations.of(response, response.toTag);
+    if (response === undefined || translation === undefined || !hasSequence(response))
+      return undefined;
+    const edits = restoredSequence(response);
+    setTag(edits, response, HeaderId.from, translation.serverTag);
+    return parsed(edits.toBuffer());
+  }
+
+  /**
+   * Saves and translates a request that the ingress peer is about to deliver.
+   *
+   * @param received the request before the peer has rewritten it
+   * @returns undefined if the bytes need no change
+   */
+  requestToServer(bytes: Buffer, received: SipMessage, envelope: Envelope): SipMessage | undefined {
+    const { method, toTag, fromTag } = received;
+    const translation = this.#parts.translations.of(received, fromTag);
+    const isSaved = this.#saving.appliesTo(envelope.instance);
+    if (translation === undefined && !isSaved && method !== 'INVITE') return undefined;
+    const request = toTag !== undefined || method === 'INVITE' ? parsed(bytes) : undefined;
+    if (request === undefined || isDialogProbe(request)) return undefined;
+    if (isOfStandIn(request)) return withSavedRoutes(request, received);
+    if (toTag === undefined)
+      return isSaved
+        ? withProof(request, this.#saving.invite(request, received, envelope))
+        : undefined;
+    if (isSaved || translation !== undefined)
+      this.#saving.requestInDialog(envelope.instance, received, 'party', envelope.flow);
+    return translation?.shownTag === toTag ? this.#toServer(request, translation) : undefined;
+  }
+
+  #toServer(request: SipMessage, translation: Translation): SipMessage | undefined {
+    const edits = new Edits(request);
+    const target = readUri(uriIn(translation.contact ?? ''));
+    // The party may not have taken the Contact of the new server.
+    if (target !== undefined && request.target?.hostPort !== target.hostPort)
+      edits.replace(request.uriStart, request.uriEnd, target.uri);
+    setTag(edits, request, HeaderId.to, translation.serverTag);
+    this.#renumber(edits, request, 'party', translation);
+    return parsed(edits.toBuffer());
+  }
+
+  #renumber(edits: Edits, request: SipMessage, sender: Side, translation: Translation): void {
+    const { method, cseqNumber, fromTag, toTag } = request;
+    const numbering = translation[sender];
+    edits.insert(request.topVia!.end, `;rv=${cseqNumber}`);
+    setSequence(edits, request, shifted(numbering, cseqNumber));
+    // A NOTIFY names a REFER of its receiver, whereas a PRACK or a SUBSCRIBE names a request of its sender.
+    changeReference(edits, request, (sequence) =>
+      method === 'NOTIFY'
+        ? unshifted(translation[otherSide[sender]], sequence)
+        : shifted(numbering, sequence),
+    );
+    const base = baseOf(cseqNumber);
+    if (method !== 'REFER' || numbering === undefined || base === (numbering.base ?? 0)) return;
+    const party = partyKey(request, sender === 'party' ? fromTag : toTag);
+    this.#parts.translations.set(party, { ...translation, [sender]: { ...numbering, base } });
+  }
+}
+
+function parsed(bytes: Buffer): SipMessage | undefined {
+  const result = parseSipMessage(bytes);
+  return result.ok ? result.message : undefined;
+}
+
+function hasSequence({ topVia }: SipMessage): boolean {
+  return sequencePattern.test(topVia?.parameters ?? '');
+}
+
+function restoredSequence(response: SipMessage): Edits {
+  const { parameters, parametersStart } = response.topVia!;
+  const { 0: text, 1: sequence, index } = sequencePattern.exec(parameters)!;
+  const edits = new Edits(response);
+  edits.remove(parametersStart + index, parametersStart + index + text.length);
+  setSequence(edits, response, Number(sequence));
+  return edits;
+}
+
+function fromServer(message: SipMessage, edits: Edits, translation: Translation): Buffer {
+  const sdp = translation.origin && negotiatedSdp(message);
+  return sdp === undefined
+    ? edits.toBuffer()
+    : withSdp(message, withOrigin(sdp, translation), edits);
+}
+
+function withProof(invite: SipMessage, proof: string | undefined): SipMessage | undefined {
+  if (proof === undefined) return undefined;
+  const edits = new Edits(invite);
+  edits.insert(invite.topVia!.end, `;${proofParameter}=${proof}`);
+  return parsed(edits.toBuffer());
+}
+
+/**
+ * A peer's own INVITE carries the route set of the former server, which leads to the party with its flow, its trunk and its
+ * media session. Of the Record-Routes that the pipeline has added, only the address and the stamp of the first are needed.
+ */
+function withSavedRoutes(invite: SipMessage, received: SipMessage): SipMessage | undefined {
+  const values = routeValues(invite, HeaderId.recordRoute);
+  const first = values[values.length - routeValues(received, HeaderId.recordRoute).length];
+  const [added, saved] = [values[0], first].map((value) => readRouteUri(value?.text ?? ''));
+  if (first === undefined || added?.besig === undefined || saved === undefined) return undefined;
+  const { scheme, hostPort, parameters, bekey = noDigest, beroute = '', besig } = added;
+  const user = saved.user === '' ? '' : `${saved.user}@`;
+  const transport = /;transport=\w+/u.exec(parameters)?.[0] ?? '';
+  const stamp = stampParameters({ bekey, beroute }, besig);
+  const kept = [farEndParameterIn, anchorParameterIn, translationParameterIn]
+    .map((read) => read(saved.parameters))
+    .join('');
+  const edits = new Edits(invite);
+  for (const { line } of values.slice(0, values.indexOf(first)))
+    edits.remove(invite.lineStart(line), invite.lineEnd(line));
+  edits.replace(
+    first.start,
+    first.end,
+    `<${scheme}:${user}${hostPort}${transport};lr${stamp}${kept}>`,
+  );
+  return parsed(edits.toBuffer());
+}

@@ -1,0 +1,278 @@
+import { ruleKeyOf } from '../affinity/keys-in-use.ts';
+import { noDigest, type KeyDigest } from '../base/key-digest.ts';
+import { ClientRequests, type UnsentRequest } from '../module/client-requests.ts';
+import { stampParameters } from '../routing/stamp.ts';
+import { anchorParameterIn } from '../sip-proxy/media/anchor.ts';
+import { moduleFlow, sessionKeyOf } from '../sip-proxy/module-flow.ts';
+import type { Pipeline } from '../sip-proxy/pipeline.ts';
+import { recoveredHeader, trunkHeader } from '../sip-proxy/rewrite/trusted-headers.ts';
+import { messageOf } from '../sip-proxy/transactions/transaction.ts';
+import {
+  Edits,
+  HeaderId,
+  readRouteUri,
+  requestIn,
+  tagOf,
+  type DialogState,
+  type SipMessage,
+} from '../sip/index.ts';
+import { recoveryLimits } from './limits.ts';
+import { contactOf, setTag, standInHosts, standInOf, uriIn, withTag } from './messages.ts';
+import type { RecoveryParts } from './parts.ts';
+import type { Call, Field, Invite, Side } from './saved-calls.ts';
+
+/** Q.850 cause 41 is "temporary failure". Carriers copy it into their call records (RFC 3326). */
+const reason: Field = ['Reason', 'Q.850;cause=41;text="Server lost"'];
+
+/** A CSeq number above those of any user agent, which leaves room for the answers to a trunk's challenges. */
+const highSequence = 2 ** 31 - 100;
+
+/**
+ * Receives the final response, or undefined after a timeout. The SDP of a 2xx is its sender's own.
+ *
+ * @param sequence the CSeq number of the request as it was last sent
+ */
+type Responded = (response: SipMessage | undefined, sequence: number) => void;
+
+/** Sends requests in the name of a server or of its party, through the SIP pipeline of this peer. */
+export class StandIn {
+  readonly #parts: RecoveryParts;
+  readonly #pipeline: Pipeline;
+  /** The requests by the side in whose name they are sent. */
+  readonly #requests: Readonly<Record<Side, ClientRequests>>;
+  /** For each open INVITE, by its Call-ID and From, the To tag that the media engine knows. */
+  readonly #knownTags = new Map<string, string>();
+
+  constructor(parts: RecoveryParts, pipeline: Pipeline, newToken: () => string) {
+    const { clock, counters } = parts;
+    const requestsOf = (name: Side): ClientRequests =>
+      new ClientRequests({
+        ...{ sentBy: standInHosts[name], now: clock.now, schedule: clock.schedule, newToken },
+        send: (bytes) => this.#inject(messageOf(bytes), name),
+        credentialsOf: () => undefined,
+        unknown: (response) => this.#acknowledgeStray(response, name),
+        count: (cause) => {
+          if (cause !== 'response-unknown') counters.count('recovery_limits', 'requests');
+        },
+      });
+    this.#parts = parts;
+    this.#pipeline = pipeline;
+    this.#requests = { server: requestsOf('server'), party: requestsOf('party') };
+  }
+
+  stop(): void {
+    for (const requests of Object.values(this.#requests)) requests.stop();
+  }
+
+  /** Offers an incoming call to the instance that now has its routing key. The callback may end the new dialog at once. */
+  offerAgain(call: Call, invite: Required<Invite>, sequence: number, responded: Responded): void {
+    const { instance, answer } = call;
+    const { uri, headers } = invite.offer;
+    const ageMs = this.#parts.clock.unixMs() - (answer.firstUnixMs ?? answer.unixMs);
+    const mark: Field = [
+      recoveredHeader,
+      `${instance};age=${Math.max(0, Math.floor(ageMs / 1_000))}`,
+    ];
+    const parts = {
+      ...{ method: 'INVITE', uri, callId: answer.callId, sequence },
+      ...{ from: answer.remote, to: withTag(answer.local) },
+      routes: [this.#ownRoute(anchorParameterIn(answer.routes[0]!))],
+    };
+    this.#invite(call, 'party', invite.digest, parts, [...headers, mark], responded);
+  }
+
+  /** Sends a re-INVITE in the name of one side, with that side's latest SDP. */
+  reinvite(call: Call, name: Side, sequence: number, responded: Responded): void {
+    const { parts } = requestIn(this.#dialogOf(call, name, sequence), 'INVITE');
+    this.#invite(call, name, digestOf(call), parts, [], responded);
+  }
+
+  /** Sends a BYE in the name of one side. Only that of the server releases the media session. */
+  hangUp(call: Call, name: Side, responded: Responded): void {
+    const sequence = Math.max(highSequence, (call[`${name}Sequence`] ?? 0) + 1);
+    const { parts } = requestIn(this.#dialogOf(call, name, sequence), 'BYE');
+    const routes = name === 'party' ? [this.#routeTo(call.instance, digestOf(call), parts)] : [];
+    this.#requests[name].send({
+      key: digestOf(call),
+      parts: { ...parts, headers: [reason], ...(name === 'party' && { routes }) },
+      answered: (response) => responded(response, sequence),
+    });
+  }
+
+  /** Ends the dialog that a new server has accepted in vain. The ACK must have been sent (RFC 3261 section 15). */
+  endUnwanted(answer: SipMessage): void {
+    const parts = this.#requestAfter(answer, 'BYE', answer.cseqNumber + 1);
+    if (parts !== undefined)
+      this.#requests.party.send({ key: noDigest, parts, answered: () => undefined });
+  }
+
+  /** Takes a verified response that still has our Via. A media engine gets its SDP first. */
+  receive(response: SipMessage): void {
+    const { options, transactions } = this.#pipeline;
+    const via = response.secondVia!;
+    const edits = new Edits(response);
+    const line = response.line(HeaderId.via);
+    if (via.start < response.valueEnd(line)) edits.remove(response.topVia!.start, via.start);
+    else edits.remove(response.lineStart(line), response.lineEnd(line));
+    const deliver = (): void => {
+      transactions.ringing.responded(via, response);
+      options.events.responded(response, via, moduleFlow);
+      this.take(edits.toBuffer());
+    };
+    const tag = this.#knownTags.get(nameOf(response.header('call-id'), response.fromTag));
+    if (options.media === undefined || tag === undefined) return deliver();
+    const known = new Edits(response);
+    setTag(known, response, HeaderId.to, tag);
+    options.media.response(messageOf(known.toBuffer()), deliver);
+  }
+
+  /** Takes a response without our Via if it belongs to one of these requests, and returns whether it does. */
+  take(bytes: Buffer): boolean {
+    const response = bytes.includes('.recovery.invalid') ? messageOf(bytes) : undefined;
+    const name = standInOf(response?.topVia);
+    if (response !== undefined && name !== undefined) this.#requests[name].receive(response);
+    return name !== undefined;
+  }
+
+  #invite(
+    call: Call,
+    name: Side,
+    key: KeyDigest,
+    start: UnsentRequest,
+    further: readonly Field[],
+    responded: Responded,
+  ): void {
+    const { clock } = this.#parts;
+    const requests = this.#requests[name];
+    const sdp = call[`${name}Sdp`];
+    const headers: Field[] = [
+      ...(name === 'party' ? routesOf(call).map((it): Field => ['Record-Route', it]) : []),
+      ['Contact', call[`${name}Contact`] ?? `<${this.#dialogOf(call, 'party', 1).target}>`],
+      ...further,
+      ...timerFields(call, name),
+      ...(sdp === undefined ? [] : [['Content-Type', 'application/sdp'] as const]),
+    ];
+    const open = nameOf(start.callId, tagOf(start.from));
+    this.#knownTags.set(open, tagOf(call.answer[name === 'party' ? 'local' : 'remote']) ?? '');
+    let acknowledge = (_answer: SipMessage): void => undefined;
+    const stopTimer = clock.schedule(clock.now() + recoveryLimits.answerMs, () => cancel());
+    const cancel = requests.send({
+      key,
+      parts: { ...start, headers, body: Buffer.from(sdp ?? '', 'latin1') },
+      further: (answer) => acknowledge(answer),
+      answered: (response, { sequence }) => {
+        stopTimer();
+        this.#knownTags.delete(open);
+        const isInitial = tagOf(start.to) === undefined;
+        acknowledge = (answer) => {
+          const uri = uriIn(contactOf(answer) ?? '');
+          const target = uri === '' || start.uri.includes(';lr') ? start.uri : uri;
+          const inDialog = { ...start, method: 'ACK', sequence, uri: target };
+          const ack = isInitial ? this.#requestAfter(answer, 'ACK', sequence) : inDialog;
+          if (ack !== undefined) requests.sendOnce(ack, key);
+        };
+        if (response !== undefined && response.status < 300) acknowledge(response);
+        responded(response, sequence);
+      },
+    });
+  }
+
+  /** A new server has answered the INVITE of a peer that has died since, and the next owner has offered the call again. */
+  #acknowledgeStray(answer: SipMessage, name: Side): void {
+    const ack = name === 'party' && this.#requestAfter(answer, 'ACK', answer.cseqNumber);
+    if (!ack) return;
+    this.#requests.party.sendOnce(ack, noDigest);
+    const translation = this.#parts.translations.of(answer, answer.fromTag);
+    const isInitial = answer.cseqNumber < recoveryLimits.sequenceGap;
+    if (isInitial && translation?.serverTag !== answer.toTag) this.endUnwanted(answer);
+  }
+
+  /** Builds a request of the party for the dialog of a server's 2xx. */
+  #requestAfter(answer: SipMessage, method: string, sequence: number): UnsentRequest | undefined {
+    const { beroute, bekey = noDigest } = readRouteUri(answer.header('record-route') ?? '') ?? {};
+    const uri = uriIn(contactOf(answer) ?? '');
+    if (beroute === undefined || uri === '') return undefined;
+    const [from = '', to = '', callId = ''] = ['from', 'to', 'call-id'].map((it) =>
+      answer.header(it),
+    );
+    const routes = [this.#routeTo(beroute, bekey, { callId })];
+    return { method, uri, from, to, callId, sequence, routes };
+  }
+
+  /** Returns the dialog in which one side would send its next request with the given number. */
+  #dialogOf(call: Call, name: Side, next: number): DialogState {
+    const { instance, answer, partyContact, serverContact } = call;
+    const { callId, local, remote, serverTag } = answer;
+    const unused = { localTag: '', remoteTag: '', remoteSequence: -1 };
+    const common = { ...unused, callId, sequence: next - 1 };
+    if (name === 'server')
+      return {
+        ...common,
+        local,
+        remote,
+        target: uriIn(partyContact ?? remote),
+        routes: routesOf(call),
+      };
+    const [address = 'sailring.invalid'] =
+      this.#parts.view().instances.get(instance)?.applications ?? [];
+    const anchor = anchorParameterIn(answer.routes[0]!);
+    return {
+      ...{ ...common, local: remote, remote: withTag(local, serverTag) },
+      target: uriIn(serverContact ?? `<sip:${address}>`),
+      routes: [this.#routeTo(instance, digestOf(call), answer, anchor)],
+    };
+  }
+
+  #routeTo(beroute: string, bekey: KeyDigest, { callId }: { callId: string }, anchor = ''): string {
+    const stamp = { bekey, beroute };
+    const raw = Buffer.from(callId).toString('latin1');
+    const signature = this.#pipeline.options.stamper.signDialog(stamp, raw);
+    return this.#ownRoute(stampParameters(stamp, signature) + anchor);
+  }
+
+  #ownRoute(parameters: string): string {
+    return `<sip:${this.#pipeline.options.names.publicAddress};lr${parameters}>`;
+  }
+
+  /** Everything that the pipeline must know is in the request, because its retransmissions, CANCEL and ACK come this way too. */
+  #inject(message: SipMessage, name: Side): void {
+    const pipeline = this.#pipeline;
+    if (name === 'server') {
+      const own = [message.header('route') ?? '', `<${message.requestUri}>`].map(readRouteUri);
+      const sender = own.find((uri) => uri?.beroute !== undefined)?.beroute;
+      return pipeline.standIn(message, { sender: sender ?? pipeline.options.view().instance });
+    }
+    const keyDigest = sessionKeyOf({ message, arrival: { flow: moduleFlow } }) ?? noDigest;
+    const isOfRule = ruleKeyOf({ keyDigest, reason: 'stamp' }, message) !== noDigest;
+    pipeline.standIn(message, {
+      sender: undefined,
+      trunk: pipeline.options.trunks?.named(message.header(trunkHeader)),
+      routingKey: { kind: 'key', digest: keyDigest, reason: isOfRule ? 'rule' : 'fallback' },
+    });
+  }
+}
+
+function nameOf(callId = '', fromTag = ''): string {
+  return `${callId} ${fromTag}`;
+}
+
+function digestOf({ answer }: Call): KeyDigest {
+  return readRouteUri(answer.routes[0]!)?.bekey ?? noDigest;
+}
+
+/** Returns the server's route set, with the latest flow of a party that has reconnected. */
+function routesOf({ answer: { routes }, flow }: Call): readonly string[] {
+  const former = readRouteUri(routes[0]!)?.user ?? '';
+  if (flow === undefined || former === '') return routes;
+  return routes.map((route) => route.replace(`:${former}@`, () => `:${flow}@`));
+}
+
+/** A re-INVITE without these headers would turn the session timer off at its receiver only (RFC 4028 section 7.2). */
+function timerFields({ timer }: Call, sender: Side): Field[] {
+  if (!timer) return [];
+  const refresher = timer.refresher === sender ? 'uac' : 'uas';
+  return [
+    ['Supported', 'timer'],
+    ['Session-Expires', `${timer.seconds};refresher=${refresher}`],
+  ];
+}
