@@ -64,6 +64,15 @@ export function countSilence(state: SessionState, unixMs: number, counters: Coun
   if (side !== undefined) counters.count('media_silent', further === undefined ? side : 'both');
 }
 
+/** Returns the number of audio packets that the engine has received from one side. */
+export function packetsFrom(state: SessionState, side: Side): number {
+  const streams = audioOf(state, side).flatMap(streamsOf);
+  return streams.reduce(
+    (sum, it) => sum + (numberOf(dictionaryOf(it['stats'])['packets']) ?? 0),
+    0,
+  );
+}
+
 /** Lists the sides whose audio has not passed the engine, although both have agreed to send and have had the time. */
 function silentSides(state: SessionState, unixMs: number): Side[] {
   const audio = sides.flatMap((side) => audioOf(state, side));

@@ -76,13 +76,7 @@ export class Denials {
   /** Continues the round, and reports the denials that nothing has refuted. */
   step(): void {
     const { clock, calls } = this.#parts;
-    const isDue = clock.now() >= this.#roundDueMs;
-    if (isDue) this.#roundDueMs = clock.now() + recoveryLimits.stepMs;
-    for (let sent = 0; isDue && this.#round && sent < recoveryLimits.probesPerStep;) {
-      const call = this.#round.next().value;
-      if (call === undefined) this.#round = undefined;
-      else if (this.#isAskable(call) && this.#ask(call)) sent++;
-    }
+    if (clock.now() >= this.#roundDueMs) this.#continueRound();
     for (const [key, { call, atMs, loss }] of this.#denials) {
       if (clock.now() - atMs < recoveryLimits.deniedMs) break;
       this.#denials.delete(key);
@@ -95,6 +89,15 @@ export class Denials {
     for (const key of this.#confirmedUnixMs.keys())
       if (this.#parts.calls.get(this.#instance, key) === undefined)
         this.#confirmedUnixMs.delete(key);
+  }
+
+  #continueRound(): void {
+    this.#roundDueMs = this.#parts.clock.now() + recoveryLimits.stepMs;
+    for (let sent = 0; this.#round !== undefined && sent < recoveryLimits.probesPerStep;) {
+      const call = this.#round.next().value;
+      if (call === undefined) this.#round = undefined;
+      else if (this.#isAskable(call)) sent += Number(this.#ask(call));
+    }
   }
 
   /** A caller has no dialog until the 2xx reaches it, which may take all retransmissions (RFC 3261 section 13.3.1.4). */

@@ -1,6 +1,7 @@
 import type { Engine } from '../media/engine.ts';
 import type { Engines } from '../media/engines.ts';
-import { findAt } from '../media/queries.ts';
+import { packetsFrom } from '../media/quality.ts';
+import { findAt, type Found } from '../media/queries.ts';
 import type { Session } from '../media/session.ts';
 import type { SessionChanges } from '../media/session-changes.ts';
 import type { Stamper } from '../routing/stamp.ts';
@@ -27,11 +28,13 @@ interface Anchored {
  * also reveals a quick restart. If that fails, it queries the engine about all the others.
  */
 export class EngineWatch {
+  /** The latest time at which an engine was still receiving audio from the server, which is then alive whatever the peers find. */
+  flowingAtMs = -Infinity;
   readonly #instance: string;
   readonly #parts: EngineWatchParts;
   readonly #poll: Poll;
-  /** The key of one call at each engine. */
-  readonly #samples = new Map<Engine, string>();
+  /** One call at each engine, and the number of packets that its server had sent at the latest query. */
+  readonly #samples = new Map<Engine, { readonly key: string; serverPackets?: number }>();
   readonly #rounds = new Map<Engine, Iterator<Call, undefined>>();
   readonly #queried = new Set<string>();
   readonly #movedAtMs = new Map<string, number>();
@@ -51,14 +54,15 @@ export class EngineWatch {
   consider(call: Call): void {
     if (this.#samples.size >= this.#parts.engines.all.length) return;
     const engine = this.#anchoredOf(call)?.engine;
-    if (engine !== undefined && !this.#samples.has(engine)) this.#samples.set(engine, call.key);
+    if (engine !== undefined && !this.#samples.has(engine))
+      this.#samples.set(engine, { key: call.key });
   }
 
   check(): void {
     const { calls, clock } = this.#parts;
     for (const [key, atMs] of this.#movedAtMs)
       if (clock.now() - atMs > recoveryLimits.moveAgainMs) this.#movedAtMs.delete(key);
-    for (const [engine, key] of this.#samples) {
+    for (const [engine, { key }] of this.#samples) {
       const call = calls.get(this.#instance, key);
       const anchored = call && this.#anchoredOf(call);
       if (call === undefined || anchored?.engine !== engine) this.#samples.delete(engine);
@@ -78,10 +82,10 @@ export class EngineWatch {
     }
   }
 
-  /** Returns the session of a call whose audio can be moved now. */
-  #anchoredOf({ key, answer, byes, task, partySdp }: Call): Anchored | undefined {
+  /** Returns the session of a call, unless a repair is under way or has just failed. */
+  #anchoredOf({ key, answer, byes, task }: Call): Anchored | undefined {
     const { engines, changes, stamper } = this.#parts;
-    if (byes !== undefined || task || !partySdp) return undefined;
+    if (byes !== undefined || task) return undefined;
     const callId = Buffer.from(answer.callId).toString('latin1');
     const [anchor] = readAnchors(answer.routes.slice(0, 1), callId, stamper);
     if (anchor === undefined) return undefined;
@@ -93,15 +97,16 @@ export class EngineWatch {
 
   /** Returns whether it has sent a query. */
   #query({ key }: Call, anchored: Anchored, isSample: boolean): boolean {
-    const { calls, clock, engines } = this.#parts;
+    const { calls, clock, engines, movesMedia } = this.#parts;
     const { engine, callId, session } = anchored;
     if (this.#queried.has(key)) return false;
     this.#queried.add(key);
     findAt(engine, { callId, session }, recoveryLimits.queryMs, (found) => {
       this.#queried.delete(key);
+      if (typeof found !== 'string') return this.#countPackets(key, found);
       // A silent engine may only be out of this peer's reach.
       const isDown = engine.state === 'down' && this.#poll.isEngineDown(engine.name);
-      if (found !== 'absent' && (typeof found !== 'string' || !isDown)) return;
+      if (!movesMedia() || (found !== 'absent' && !isDown)) return;
       if (engines.ranked(callId).every(({ state }) => state === 'down')) return;
       // The session of a call that has just ended is absent too.
       clock.schedule(clock.now() + recoveryLimits.deniedMs, () => {
@@ -110,9 +115,17 @@ export class EngineWatch {
         if (isSample && !this.#rounds.has(engine))
           this.#rounds.set(engine, calls.of(this.#instance));
         this.#movedAtMs.set(`${key} ${engine.name}`, clock.now());
-        calls.update(this.#instance, key, { task: { cause: 'engine', step: 0 } });
+        if (call.partySdp)
+          calls.update(this.#instance, key, { task: { cause: 'engine', step: 0 } });
       });
     });
     return true;
+  }
+
+  #countPackets(key: string, found: Found): void {
+    const [sample, packets] = [this.#samples.get(found.engine), packetsFrom(found, 'inside')];
+    if (sample?.key !== key) return;
+    if (packets > (sample.serverPackets ?? Infinity)) this.flowingAtMs = this.#parts.clock.now();
+    sample.serverPackets = packets;
   }
 }

@@ -52,14 +52,14 @@ export class InstanceWatch {
 
   /** Does what is due, and returns the time of the next step. */
   step(): number {
-    const { clock, movesMedia } = this.#parts;
+    const { clock } = this.#parts;
     if (clock.now() >= this.#checkedAtMs + recoveryLimits.checkMs) this.#check();
     const isInDoubt = this.#isInDoubt;
     const needsPoll = isInDoubt || this.queue.size > 0 || this.#engines.isBusy;
     if (needsPoll) this.#poll.run({ isInDoubt, mayProbe: this.#mayProbe });
     this.#judge(isInDoubt);
     this.#denials.step();
-    if (movesMedia()) this.#engines.step();
+    this.#engines.step();
     this.queue.step();
     // The response to the latest probe, or the error of a closed port, is due within moments.
     const hasJustProbed = clock.now() - this.#checkedAtMs < recoveryLimits.stepMs;
@@ -90,9 +90,10 @@ export class InstanceWatch {
   get #standing(): Standing {
     const { hasConsent, isSilent } = this.#poll;
     const isResponding = this.#isResponding;
+    const flowingMs = this.#parts.clock.now() - this.#engines.flowingAtMs;
     return {
       hasConsent,
-      isSilent: isSilent && !isResponding,
+      isSilent: isSilent && !isResponding && flowingMs > recoveryLimits.settledMs,
       isResponding: this.#mayProbe ? isResponding : !this.#parts.senses.isSuspect(this.#instance),
     };
   }
@@ -105,7 +106,7 @@ export class InstanceWatch {
       this.#probedSinceMs = Infinity;
     this.#checkedAtMs = clock.now();
     this.#sweepOn();
-    if (movesMedia()) this.#engines.check();
+    if (movesMedia() || this.#isInDoubt) this.#engines.check();
     if (!this.#isWatched) return;
     senses.testPort(instance);
     if (!this.#mayProbe) return;
@@ -125,7 +126,7 @@ export class InstanceWatch {
 
   /** Goes on through the saved calls, for the steps that a former owner has left and for the calls that have ended unseen. */
   #sweepOn(): void {
-    const { calls, movesMedia } = this.#parts;
+    const { calls } = this.#parts;
     this.#sweep ??= calls.of(this.#instance);
     this.#hasLiveCalls = this.#isWatched && hasLive(calls.of(this.#instance));
     for (let seen = 0, sent = 0; seen < recoveryLimits.callsPerCheck; seen++) {
@@ -136,7 +137,7 @@ export class InstanceWatch {
         return this.#denials.prune();
       }
       this.queue.add(call);
-      if (movesMedia()) this.#engines.consider(call);
+      this.#engines.consider(call);
       if (call.byes === undefined && this.#compare(call)) sent++;
     }
   }

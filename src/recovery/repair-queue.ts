@@ -61,18 +61,24 @@ export class RepairQueue {
   }
 
   step(): void {
-    const { calls, clock, pace } = this.#parts;
-    if (!this.#standing().hasConsent) return;
+    const { hasConsent, isSilent } = this.#standing();
     let hasRoom = true;
-    for (const [key, entry] of this.#entries) {
-      if (entry.dueMs > clock.now() || (!hasRoom && entry.loss !== undefined)) continue;
-      if (entry.loss === 'silent' && !this.#standing().isSilent) entry.loss = undefined;
-      const call = calls.get(this.#instance, key);
-      const step = call && this.#stepOf(call, entry.loss);
-      if (call === undefined || step === undefined) this.#entries.delete(key);
-      else if (!isPaced(call, entry.loss) || (hasRoom &&= pace.take(clock.now())))
-        this.#attempt(entry, step);
+    for (const [key, entry] of hasConsent ? this.#entries : []) {
+      if (entry.loss === 'silent' && !isSilent && entry.dueMs < Infinity) entry.loss = undefined;
+      const isDue = entry.dueMs <= this.#parts.clock.now() && (hasRoom || entry.loss === undefined);
+      if (isDue && !this.#advance(key, entry)) hasRoom = false;
     }
+  }
+
+  /** Begins the next step of a call. Returns false if the step must wait for its turn. */
+  #advance(key: string, entry: Entry): boolean {
+    const { calls, clock, pace } = this.#parts;
+    const call = calls.get(this.#instance, key);
+    const step = call && this.#stepOf(call, entry.loss);
+    if (call === undefined || step === undefined) return this.#entries.delete(key);
+    if (isPaced(call, entry.loss) && !pace.take(clock.now())) return false;
+    this.#attempt(entry, step);
+    return true;
   }
 
   #stepOf(call: Call, loss: Loss | undefined): Step | undefined {
@@ -96,8 +102,10 @@ export class RepairQueue {
   #attempt(entry: Entry, step: Step): void {
     const { clock, wake } = this.#parts;
     entry.dueMs = Infinity;
+    const isFirst = entry.firstAtMs === undefined;
     entry.firstAtMs ??= clock.now();
     step({
+      isFirst,
       isLast: clock.now() - entry.firstAtMs >= recoveryLimits.giveUpMs,
       mayAct: () => {
         const { hasConsent, isSilent } = this.#standing();
@@ -106,7 +114,7 @@ export class RepairQueue {
       end: (result) => {
         entry.dueMs = result === 'retry' ? clock.now() + recoveryLimits.retryMs : 0;
         if (result === 'retry') return;
-        entry.firstAtMs = undefined;
+        entry.firstAtMs = entry.loss = undefined;
         wake();
       },
     });

@@ -1,12 +1,21 @@
+import { noDigest } from '../base/key-digest.ts';
 import type { Log } from '../base/log.ts';
 import { dialogOf } from '../calls/call-names.ts';
 import type { CallTracker } from '../calls/call-tracker.ts';
 import { sdpOf } from '../media/sdp-body.ts';
+import type { Stamp } from '../routing/stamp.ts';
 import { readRouteUri, tagOf, type SipMessage } from '../sip/index.ts';
 import { recoveryLimits } from './limits.ts';
 import { contactOf, otherSide, savedSdp, timerOf } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
-import { readKey, type Call, type Facts, type Side, type Task } from './saved-calls.ts';
+import {
+  readKey,
+  type Answer,
+  type Call,
+  type Facts,
+  type Side,
+  type Task,
+} from './saved-calls.ts';
 import type { StandIn } from './stand-in.ts';
 import {
   afterOwnRequest,
@@ -27,6 +36,7 @@ export type Outcome = 'recovered' | 'hung-up' | 'declined' | 'unreachable' | 'mo
 
 /** One try of one step of a repair. */
 export interface Attempt {
+  readonly isFirst: boolean;
   readonly isLast: boolean;
   /** Whether this peer is still the only one that repairs the call, and the evidence still holds. */
   mayAct(): boolean;
@@ -78,13 +88,17 @@ export class Repairs {
 
   /** Makes the offer that a call's task asks for. */
   offer(call: Call, task: Task, attempt: Attempt): void {
-    const { translations, standIn } = this.#parts;
+    const { calls, translations, standIn } = this.#parts;
     const sender: Side = task.step % 2 === 0 ? 'party' : 'server';
     const translation = this.#translationOf(call);
     // The entries of a recovery may arrive in any order.
     if (translation === undefined) return attempt.end('retry');
     const numbering = afterOwnRequest(translation[sender], call[`${sender}Sequence`]);
     translations.set(readKey(call.key).party, { ...translation, [sender]: numbering });
+    // A former owner may have died before the 2xx, whose sender would end the call without an ACK (RFC 3261 section 13.3.1.4).
+    if (attempt.isFirst && task.sequence !== undefined)
+      standIn.acknowledge(call, sender, task.sequence);
+    calls.update(call.instance, call.key, { task: { ...task, sequence: numbering.own } });
     standIn.reinvite(call, sender, numbering.own, (response) => {
       const latest = this.#unchanged(call);
       if (latest === undefined) return attempt.end('done');
@@ -139,28 +153,21 @@ export class Repairs {
   /** Hands a call over to the server that has answered it again. Returns false if the 2xx cannot serve for that. */
   #takeOver(call: Call, response: SipMessage, sequence: number, loss: Loss): boolean {
     const { calls, translations, clock } = this.#parts;
-    const routes = response.headers('record-route');
-    const { beroute, bekey } = readRouteUri(routes[0] ?? '') ?? {};
-    const [before, contact, sdp] = [
-      this.#translationOf(call),
-      contactOf(response),
-      sdpOf(response),
-    ];
-    const serverTag = response.toTag;
-    const isUsable = routes.length === call.answer.routes.length && isLike(sdp, call.partySdp);
-    if (!isUsable || !before || !beroute || !bekey || !contact || !serverTag) return false;
+    const [before, accepted] = [this.#translationOf(call), readAnswer(response, call)];
+    if (before === undefined || accepted === undefined) return false;
+    const { stamp, routes, serverTag, contact, sdp } = accepted;
     const origin = originAfter(call.serverSdp, sdp);
     const generation = before.generation + 1;
     const { party } = readKey(call.key);
     translations.set(party, {
-      ...{ generation, stamp: { bekey, beroute }, shownTag: before.shownTag, serverTag },
+      ...{ generation, stamp, shownTag: before.shownTag, serverTag },
       formerTags: [...before.formerTags.slice(-3), before.serverTag],
       ...{ contact, ...origin, party: restartedAt(sequence) },
       server: restartedAt(afterOwnRequest(before.server, call.serverSequence).own),
     });
     const { unixMs, firstUnixMs = unixMs } = call.answer;
     const times = { unixMs: Math.round(clock.unixMs()), firstUnixMs };
-    calls.update(beroute, `${party}${generation}`, {
+    calls.update(stamp.beroute, `${party}${generation}`, {
       ...inherited(call),
       answerSent: { ...call.answer, ...times, serverTag, routes },
       serverContact: contact,
@@ -238,11 +245,21 @@ function hasSdp({ partySdp, serverSdp }: Call): boolean {
   return partySdp !== '' && (partySdp !== undefined || serverSdp === undefined);
 }
 
-/** Whether an answer is there if an offer was, and can be saved. */
-function isLike(answer: string | undefined, offer: string | undefined): boolean {
-  return answer === undefined
-    ? offer === undefined
-    : offer !== undefined && savedSdp(answer) !== '';
+interface NewAnswer extends Pick<Answer, 'routes' | 'serverTag'> {
+  readonly stamp: Stamp;
+  readonly contact: string;
+  readonly sdp: string | undefined;
+}
+
+/** Reads the 2xx of a new server. Returns undefined if that is a proxy, or has not answered the offer. */
+function readAnswer(response: SipMessage, { answer, partySdp }: Call): NewAnswer | undefined {
+  const routes = response.headers('record-route');
+  const { beroute, bekey = noDigest } = readRouteUri(routes[0] ?? '') ?? {};
+  const [serverTag, contact, sdp] = [response.toTag, contactOf(response), sdpOf(response)];
+  const isAnswered = Boolean(savedSdp(sdp ?? '')) === Boolean(partySdp);
+  if (routes.length !== answer.routes.length || !isAnswered) return undefined;
+  if (beroute === undefined || contact === undefined || serverTag === undefined) return undefined;
+  return { stamp: { bekey, beroute }, routes, serverTag, contact, sdp };
 }
 
 function withoutOrigin(sdp = ''): string {

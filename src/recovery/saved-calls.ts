@@ -43,6 +43,8 @@ export interface Answer {
 export interface Task {
   readonly cause: 'server' | 'engine';
   readonly step: number;
+  /** The CSeq number with which the offer has been sent. */
+  readonly sequence?: number;
 }
 
 export interface Facts {

@@ -4,13 +4,7 @@ import { defaultPool } from '../base/pool.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { versionOf } from '../media/sdp-edits.ts';
 import type { Envelope } from '../routing/envelope.ts';
-import {
-  canonicalName,
-  isDialogProbe,
-  readRouteUri,
-  viaParameter,
-  type SipMessage,
-} from '../sip/index.ts';
+import { canonicalName, isDialogProbe, viaParameter, type SipMessage } from '../sip/index.ts';
 import { recoveryLimits } from './limits.ts';
 import {
   contactOf,
@@ -88,6 +82,7 @@ export class Saving {
 
   response(instance: string, response: SipMessage, sender: Side): void {
     const { status, cseqMethod, cseqNumber } = response;
+    if (!this.appliesTo(instance)) return;
     if (status >= 300) {
       if (cseqMethod === 'INVITE' && sender === 'server')
         this.#save(instance, response, sender, { isRejected: [cseqNumber, 0, true] }, false);
@@ -124,17 +119,13 @@ export class Saving {
   /** Returns undefined unless the server is a user agent whose requests pass the cluster first. */
   #answerOf(instance: string, response: SipMessage, sender: Side): Answer | undefined {
     const { view, clock, counters } = this.#parts;
-    const isSent = sender === 'server';
-    const recorded = response.headers('record-route').map(own);
-    const routes = isSent ? recorded : recorded.toReversed();
-    const [callId = '', from = '', to = ''] = ['call-id', 'from', 'to'].map((name) =>
-      own(response.header(name) ?? ''),
-    );
-    const isProxy = !isSent && response.headers('via').length > 2;
-    if (isProxy || readRouteUri(routes[0] ?? '')?.besig === undefined) return undefined;
-    if ([callId, from, to, ...routes].join('').length > recoveryLimits.dialogBytesMax)
-      return void counters.count('recovery_limits', 'dialog');
-    const [local, remote] = isSent ? [to, from] : [from, to];
+    const { callId, local, remote, routes } = dialogIn(response, sender);
+    const isProxy = sender === 'party' && response.headers('via').length > 2;
+    if (isProxy || routes[0]?.includes(';besig=') !== true) return undefined;
+    if ([callId, local, remote, ...routes].join('').length > recoveryLimits.dialogBytesMax) {
+      counters.count('recovery_limits', 'dialog');
+      return undefined;
+    }
     return {
       ...{ callId, local, remote, routes, unixMs: Math.round(clock.unixMs()) },
       serverTag: own(tagsOf(response, sender).server),
@@ -189,6 +180,17 @@ export class Saving {
     const { shownTag, stamp, generation } = translation;
     return tags.server === shownTag ? [stamp.beroute, `${party}${generation}`] : undefined;
   }
+}
+
+function dialogIn(
+  answer: SipMessage,
+  sender: Side,
+): Pick<Answer, 'callId' | 'local' | 'remote' | 'routes'> {
+  const valueOf = (name: string): string => own(answer.header(name) ?? '');
+  const [callId, from, to] = [valueOf('call-id'), valueOf('from'), valueOf('to')];
+  const routes = answer.headers('record-route').map(own);
+  if (sender === 'server') return { callId, local: to, remote: from, routes };
+  return { callId, local: from, remote: to, routes: routes.reverse() };
 }
 
 function tagsOf(message: SipMessage, sender: Side): Record<Side, string> {

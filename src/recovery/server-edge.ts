@@ -2,6 +2,7 @@ import { noDigest } from '../base/key-digest.ts';
 import { withSdp } from '../media/sdp-body.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { stampParameters } from '../routing/stamp.ts';
+import { messageOf } from '../sip-proxy/transactions/transaction.ts';
 import { anchorParameterIn } from '../sip-proxy/media/anchor.ts';
 import { farEndParameterIn } from '../sip-proxy/flows/far-end.ts';
 import { translationParameterIn } from '../sip-proxy/trunks/translation/parameters.ts';
@@ -23,6 +24,7 @@ import {
   otherSide,
   sequencePattern,
   setTag,
+  standInOf,
   uriIn,
 } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
@@ -85,19 +87,27 @@ export class ServerEdge {
    */
   requestToServer(bytes: Buffer, received: SipMessage, envelope: Envelope): SipMessage | undefined {
     const { method, toTag, fromTag } = received;
-    const translation = this.#parts.translations.of(received, fromTag);
     const isSaved = this.#saving.appliesTo(envelope.instance);
-    if (translation === undefined && !isSaved && method !== 'INVITE') return undefined;
-    const request = toTag !== undefined || method === 'INVITE' ? parsed(bytes) : undefined;
-    if (request === undefined || isDialogProbe(request)) return undefined;
-    if (isOfStandIn(request)) return withSavedRoutes(request, received);
+    if (standInOf(received.topVia) !== undefined && isOfStandIn(messageOf(bytes)))
+      return withSavedRoutes(messageOf(bytes), received);
     if (toTag === undefined)
-      return isSaved
-        ? withProof(request, this.#saving.invite(request, received, envelope))
+      return isSaved && method === 'INVITE'
+        ? this.#saveInvite(bytes, received, envelope)
         : undefined;
+    const translation = this.#parts.translations.of(received, fromTag);
     if (isSaved || translation !== undefined)
       this.#saving.requestInDialog(envelope.instance, received, 'party', envelope.flow);
-    return translation?.shownTag === toTag ? this.#toServer(request, translation) : undefined;
+    const isTranslated = translation?.shownTag === toTag && !isDialogProbe(received);
+    return isTranslated ? this.#toServer(messageOf(bytes), translation) : undefined;
+  }
+
+  #saveInvite(bytes: Buffer, received: SipMessage, envelope: Envelope): SipMessage | undefined {
+    const invite = parsed(bytes);
+    const proof = invite && this.#saving.invite(invite, received, envelope);
+    if (invite === undefined || proof === undefined) return undefined;
+    const edits = new Edits(invite);
+    edits.insert(invite.topVia!.end, `;${proofParameter}=${proof}`);
+    return parsed(edits.toBuffer());
   }
 
   #toServer(request: SipMessage, translation: Translation): SipMessage | undefined {
@@ -152,13 +162,6 @@ function fromServer(message: SipMessage, edits: Edits, translation: Translation)
   return sdp === undefined
     ? edits.toBuffer()
     : withSdp(message, withOrigin(sdp, translation), edits);
-}
-
-function withProof(invite: SipMessage, proof: string | undefined): SipMessage | undefined {
-  if (proof === undefined) return undefined;
-  const edits = new Edits(invite);
-  edits.insert(invite.topVia!.end, `;${proofParameter}=${proof}`);
-  return parsed(edits.toBuffer());
 }
 
 /**

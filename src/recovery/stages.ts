@@ -1,4 +1,3 @@
-import type { ClusterView } from '../cluster/view/index.ts';
 import { tagOfDigest } from '../ring/index.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { waitForInstance } from '../sip-proxy/deliver.ts';
@@ -9,7 +8,7 @@ import type { SipRequest } from '../sip-proxy/request.ts';
 import { readCallingServer } from '../sip-proxy/rewrite/calling-server.ts';
 import { readReturnPath } from '../sip-proxy/rewrite/return-path.ts';
 import { handled, type Outcome, type SipResponse, type Verdict } from '../sip-proxy/stage.ts';
-import { isDialogProbe, type SipMessage } from '../sip/index.ts';
+import type { SipMessage } from '../sip/index.ts';
 import { isOfStandIn, standInOf } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
 import type { Saving } from './saving.ts';
@@ -36,8 +35,14 @@ const tryLater: Verdict = {
   },
 };
 
-/** These requests do no harm at a server that lacks the call. */
-const endingMethods: ReadonlySet<string> = new Set(['ACK', 'BYE', 'CANCEL']);
+/** The requests of a call that a party may send during the silence. A 481 to most of them ends it (RFC 5057 section 5). */
+const waitingMethods: ReadonlySet<string> = new Set([
+  'INVITE',
+  'UPDATE',
+  'INFO',
+  'OPTIONS',
+  'REFER',
+]);
 
 export function recoveryStages(options: PipelineOptions, parts: StageParts): RecoveryStages {
   return {
@@ -53,7 +58,8 @@ export function recoveryStages(options: PipelineOptions, parts: StageParts): Rec
     route: {
       name: 'recovery',
       request: (request) => toPresentServer(request, parts),
-      response: (response) => takeOrSave(response, options, parts),
+      response: (response) =>
+        (isOfStandIn(response.message) ? take : save)(response, options, parts),
     },
   };
 }
@@ -75,19 +81,20 @@ function waitForRecovery(request: SipRequest, parts: StageParts): Outcome<SipReq
   const { message, sender, arrival, recognised } = request;
   const { stamp, nextRoute, isFlowOnward } = recognised;
   if (stamp === undefined || sender !== undefined || message.toTag === undefined) return request;
-  if (endingMethods.has(message.method) || nextRoute !== undefined || isFlowOnward) return request;
-  const view = parts.view();
-  const present = presentStamp(message, parts) ?? stamp;
-  if (!isServerDown(present, view) || message.method === 'SUBSCRIBE') return request;
-  const pool = view.pools?.get(tagOfDigest(present.bekey))?.name;
-  if (parts.modeOf(pool) !== 'recover') return request;
+  if (!waitingMethods.has(message.method) || nextRoute !== undefined || isFlowOnward)
+    return request;
+  if (!awaitsRecovery(presentStamp(message, parts) ?? stamp, parts)) return request;
   return arrival.transport === 'UDP' ? waitForInstance : tryLater;
 }
 
-function isServerDown({ beroute }: Stamp, { instances, departed }: ClusterView): boolean {
+function awaitsRecovery({ beroute, bekey }: Stamp, { view, modeOf }: StageParts): boolean {
+  const { instances, departed, pools } = view();
   const instance = instances.get(beroute);
-  if (instance === undefined) return [...departed.values()].includes(beroute);
-  return instance.health === 'gone' && instance.applications.length > 0;
+  const isDown =
+    instance === undefined
+      ? [...departed.values()].includes(beroute)
+      : instance.health === 'gone' && instance.applications.length > 0;
+  return isDown && modeOf(pools?.get(tagOfDigest(bekey))?.name) === 'recover';
 }
 
 function presentStamp(request: SipMessage, { translations }: StageParts): Stamp | undefined {
@@ -103,26 +110,37 @@ function toPresentServer(request: SipRequest, parts: StageParts): SipRequest {
     : { ...request, recognised: { ...request.recognised, stamp } };
 }
 
-function takeOrSave(
+/** Takes a response to a peer's own request. If that peer has died, this one ends what the request has begun. */
+function take(
   response: SipResponse,
   { stamper, names, ports }: PipelineOptions,
-  { standIn, saving }: StageParts,
+  { standIn }: StageParts,
 ): Outcome<SipResponse> {
+  const { message } = response;
+  const peer = readReturnPath(message, stamper)?.ingressPeer;
+  if (peer === undefined) return response;
+  if (peer === names.self || !ports.relayResponse(peer, message.bytes)) standIn.receive(message);
+  return handled;
+}
+
+/** Saves a response at the first peer that it passes. A call between two servers is saved for both. */
+function save(
+  response: SipResponse,
+  { stamper }: PipelineOptions,
+  { saving }: StageParts,
+): SipResponse {
   const { message, arrival, sender } = response;
-  const isOwn = isOfStandIn(message);
-  const isSaved = (arrival ?? sender) !== undefined && message.status > 100;
-  const path = isOwn || isSaved ? readReturnPath(message, stamper) : undefined;
-  if (path === undefined || isDialogProbe(message)) return response;
+  const isNew = (arrival ?? sender) !== undefined && isSignificant(message);
+  const path = isNew ? readReturnPath(message, stamper) : undefined;
+  if (path === undefined) return response;
   const { ingressPeer, flow, stamp } = path;
-  if (isOwn) {
-    if (ingressPeer !== names.self && ports.relayResponse(ingressPeer, message.bytes))
-      return handled;
-    standIn.receive(message);
-    return handled;
-  }
-  if (sender !== undefined && saving.appliesTo(sender)) saving.response(sender, message, 'server');
   const ofModule = isApplicationFlow(flow) ? stamp.beroute : undefined;
   const caller = readCallingServer(stamp.beroute, ingressPeer)?.instance ?? ofModule;
-  if (caller !== undefined && saving.appliesTo(caller)) saving.response(caller, message, 'party');
+  if (sender !== undefined) saving.response(sender, message, 'server');
+  if (caller !== undefined) saving.response(caller, message, 'party');
   return response;
+}
+
+function isSignificant({ status, cseqMethod }: SipMessage): boolean {
+  return status > 100 && ['INVITE', 'UPDATE', 'PRACK'].includes(cseqMethod);
 }

@@ -17,7 +17,15 @@ import {
   type SipMessage,
 } from '../sip/index.ts';
 import { recoveryLimits } from './limits.ts';
-import { contactOf, setTag, standInHosts, standInOf, uriIn, withTag } from './messages.ts';
+import {
+  contactOf,
+  otherSide,
+  setTag,
+  standInHosts,
+  standInOf,
+  uriIn,
+  withTag,
+} from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
 import type { Call, Field, Invite, Side } from './saved-calls.ts';
 
@@ -50,7 +58,7 @@ export class StandIn {
         ...{ sentBy: standInHosts[name], now: clock.now, schedule: clock.schedule, newToken },
         send: (bytes) => this.#inject(messageOf(bytes), name),
         credentialsOf: () => undefined,
-        unknown: (response) => this.#acknowledgeStray(response, name),
+        unknown: (response) => this.#endStray(response),
         count: (cause) => {
           if (cause !== 'response-unknown') counters.count('recovery_limits', 'requests');
         },
@@ -87,6 +95,11 @@ export class StandIn {
     this.#invite(call, name, digestOf(call), parts, [], responded);
   }
 
+  acknowledge(call: Call, name: Side, sequence: number): void {
+    const { parts } = requestIn(this.#dialogOf(call, name, sequence + 1), 'ACK');
+    this.#requests[name].sendOnce(parts, digestOf(call));
+  }
+
   /** Sends a BYE in the name of one side. Only that of the server releases the media session. */
   hangUp(call: Call, name: Side, responded: Responded): void {
     const sequence = Math.max(highSequence, (call[`${name}Sequence`] ?? 0) + 1);
@@ -101,9 +114,7 @@ export class StandIn {
 
   /** Ends the dialog that a new server has accepted in vain. The ACK must have been sent (RFC 3261 section 15). */
   endUnwanted(answer: SipMessage): void {
-    const parts = this.#requestAfter(answer, 'BYE', answer.cseqNumber + 1);
-    if (parts !== undefined)
-      this.#requests.party.send({ key: noDigest, parts, answered: () => undefined });
+    this.#sendAfter(answer, 'BYE', answer.cseqNumber + 1);
   }
 
   /** Takes a verified response that still has our Via. A media engine gets its SDP first. */
@@ -143,60 +154,59 @@ export class StandIn {
     responded: Responded,
   ): void {
     const { clock } = this.#parts;
-    const requests = this.#requests[name];
-    const sdp = call[`${name}Sdp`];
+    const [sdp, ownContact] = [call[`${name}Sdp`], call[`${name}Contact`]];
     const headers: Field[] = [
       ...(name === 'party' ? routesOf(call).map((it): Field => ['Record-Route', it]) : []),
-      ['Contact', call[`${name}Contact`] ?? `<${this.#dialogOf(call, 'party', 1).target}>`],
+      ...(ownContact === undefined ? [] : [['Contact', ownContact] as const]),
       ...further,
       ...timerFields(call, name),
       ...(sdp === undefined ? [] : [['Content-Type', 'application/sdp'] as const]),
     ];
     const open = nameOf(start.callId, tagOf(start.from));
     this.#knownTags.set(open, tagOf(call.answer[name === 'party' ? 'local' : 'remote']) ?? '');
-    let acknowledge = (_answer: SipMessage): void => undefined;
+    const acknowledge = (answer: SipMessage): void => {
+      const { cseqNumber } = answer;
+      if (tagOf(start.to) === undefined) return this.#sendAfter(answer, 'ACK', cseqNumber);
+      const contact = contactOf(answer);
+      const refreshed =
+        contact === undefined ? call : { ...call, [`${otherSide[name]}Contact`]: contact };
+      this.acknowledge(refreshed, name, cseqNumber);
+    };
     const stopTimer = clock.schedule(clock.now() + recoveryLimits.answerMs, () => cancel());
-    const cancel = requests.send({
+    const cancel = this.#requests[name].send({
       key,
       parts: { ...start, headers, body: Buffer.from(sdp ?? '', 'latin1') },
-      further: (answer) => acknowledge(answer),
+      further: acknowledge,
       answered: (response, { sequence }) => {
         stopTimer();
         this.#knownTags.delete(open);
-        const isInitial = tagOf(start.to) === undefined;
-        acknowledge = (answer) => {
-          const uri = uriIn(contactOf(answer) ?? '');
-          const target = uri === '' || start.uri.includes(';lr') ? start.uri : uri;
-          const inDialog = { ...start, method: 'ACK', sequence, uri: target };
-          const ack = isInitial ? this.#requestAfter(answer, 'ACK', sequence) : inDialog;
-          if (ack !== undefined) requests.sendOnce(ack, key);
-        };
         if (response !== undefined && response.status < 300) acknowledge(response);
         responded(response, sequence);
       },
     });
   }
 
-  /** A new server has answered the INVITE of a peer that has died since, and the next owner has offered the call again. */
-  #acknowledgeStray(answer: SipMessage, name: Side): void {
-    const ack = name === 'party' && this.#requestAfter(answer, 'ACK', answer.cseqNumber);
-    if (!ack) return;
-    this.#requests.party.sendOnce(ack, noDigest);
+  /** Ends the call that a new server has accepted from a peer which has died since, because the next owner offers it again. */
+  #endStray(answer: SipMessage): void {
+    // Only the INVITE that offers a call again has such a low number.
+    if (answer.cseqNumber >= recoveryLimits.sequenceGap) return;
+    this.#sendAfter(answer, 'ACK', answer.cseqNumber);
     const translation = this.#parts.translations.of(answer, answer.fromTag);
-    const isInitial = answer.cseqNumber < recoveryLimits.sequenceGap;
-    if (isInitial && translation?.serverTag !== answer.toTag) this.endUnwanted(answer);
+    if (translation?.serverTag !== answer.toTag) this.endUnwanted(answer);
   }
 
-  /** Builds a request of the party for the dialog of a server's 2xx. */
-  #requestAfter(answer: SipMessage, method: string, sequence: number): UnsentRequest | undefined {
+  /** Sends a request of the party in the dialog of a server's 2xx. */
+  #sendAfter(answer: SipMessage, method: 'ACK' | 'BYE', sequence: number): void {
     const { beroute, bekey = noDigest } = readRouteUri(answer.header('record-route') ?? '') ?? {};
     const uri = uriIn(contactOf(answer) ?? '');
-    if (beroute === undefined || uri === '') return undefined;
+    if (beroute === undefined || uri === '') return;
     const [from = '', to = '', callId = ''] = ['from', 'to', 'call-id'].map((it) =>
       answer.header(it),
     );
     const routes = [this.#routeTo(beroute, bekey, { callId })];
-    return { method, uri, from, to, callId, sequence, routes };
+    const parts = { method, uri, from, to, callId, sequence, routes };
+    if (method === 'ACK') this.#requests.party.sendOnce(parts, bekey);
+    else this.#requests.party.send({ key: bekey, parts, answered: () => undefined });
   }
 
   /** Returns the dialog in which one side would send its next request with the given number. */

@@ -90,12 +90,12 @@ export class Witness {
       this.#probe(instance, findings, mayProbe);
     const isClosed = senses.isPortClosed(instance);
     if (instance === this.#ownInstance) return isClosed ? 'own-closed' : 'alive';
-    if (isClosed) return 'closed';
-    if (nowMs - findings.respondedAtMs <= recoveryLimits.freshMs) return 'alive';
     const silentMs = findings.failedUntilMs - findings.failedSinceMs;
     // A firewall may drop the host probe of a healthy server, so its silence must show in another way too.
-    if (silentMs < recoveryLimits.silentMs || !(mayProbe || senses.isSuspect(instance)))
-      return 'unknown';
+    if (silentMs < recoveryLimits.silentMs || !(mayProbe || senses.isSuspect(instance))) {
+      if (isClosed) return 'closed';
+      return nowMs - findings.respondedAtMs <= recoveryLimits.freshMs ? 'alive' : 'unknown';
+    }
     senses.declareDown(instance);
     // Gossip forgets the other side of a long partition, after which a minority could pass as a majority.
     return silentMs > recoveryLimits.silentMsMax ? 'unknown' : 'silent';

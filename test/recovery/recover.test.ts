@@ -1,12 +1,18 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { recoveryLimits } from '../../src/recovery/limits.ts';
+import { isFullSize } from '../support/sizes.ts';
 import { RecoverySite, type RecoverySiteOptions } from './recovery-site.ts';
 
 const layouts: Record<string, RecoverySiteOptions> = {
   'remote servers': {},
   sidecars: { remoteServers: 0 },
   'remote servers and anchored media': { isAnchored: true },
-  'sidecars over TCP with anchored media': { remoteServers: 0, isAnchored: true, serverTransport: 'TCP' },
+  'sidecars over TCP with anchored media': {
+    remoteServers: 0,
+    isAnchored: true,
+    serverTransport: 'TCP',
+  },
 };
 
 const versionIn = (sdp = '') => Number(/^o=\S+ \S+ (\d+)/mu.exec(sdp)![1]);
@@ -39,6 +45,8 @@ for (const [layout, options] of Object.entries(layouts))
           assert.equal(rig.dialogOf(call).state, 'ended');
           assert.deepEqual(rig.legsOf(call.callId), []);
         }
+        rig.restart(name);
+        rig.run(5_000);
         rig.finish();
       });
 
@@ -102,6 +110,191 @@ describe('a recovered call', () => {
       rig.request(sender, 'INVITE');
       assert.equal(sessionIn(caller.remoteSdp), sessionIn(before));
       assert.equal(versionIn(caller.remoteSdp), versionIn(before) + 2 + step);
+    }
+  });
+});
+
+describe('a lost call', () => {
+  it('is offered again without credentials, 100rel or a forged mark', () => {
+    const rig = new RecoverySite({ keys: { sip: { sourceHeader: 'X-Real-IP' } } });
+    const headers = ['X-Sailring-Recovered: s9', 'x_sailring_recovered: s9', 'X-Pin: 12'];
+    headers.push('Authorization: Digest x=1', 'Supported: 100rel, replaces');
+    const call = rig
+      .phone('a', 'UDP', '198.51.100.9:5060')
+      .call('sip:room1@x', undefined, { headers });
+    rig.run(2_000);
+    const [first] = rig.requestsAt('server', call.callId, 'INVITE');
+    assert.equal(first!.first('x-sailring-recovered') + first!.first('x_sailring_recovered'), '');
+    rig.crash(rig.legOf(call).name);
+    rig.untilAudio([call], 5_000);
+    const [offer] = rig.offersOf(call);
+    const names = ['x-pin', 'x-real-ip', 'supported', 'authorization'];
+    assert.deepEqual(
+      names.map((name) => offer!.all(name).join()),
+      ['12', '198.51.100.9', 'replaces', ''],
+    );
+    assert.equal(offer!.uri, first!.uri);
+  });
+
+  it('is not offered with the target of an INVITE that was rejected', () => {
+    const rig = new RecoverySite({ remoteServers: 1 });
+    const phone = rig.phone('a');
+    const call = phone.call('sip:room1@x');
+    rig.run(2_000);
+    rig.behaviour = ({ uri }) => (uri.includes('room2') ? { rejection: 403 } : { ringMs: 10 });
+    phone.call('sip:room2@x', call.response);
+    rig.run(2_000);
+    rig.crash('s1');
+    rig.restart('s1');
+    rig.run(5_000);
+    assert.deepEqual(rig.offersOf(call), []);
+    assert.equal(rig.dialogOf(call).endedBy, 'remote-bye');
+  });
+
+  it('is hung up if the new server declines it', () => {
+    const rig = new RecoverySite({ isAnchored: true });
+    const [call] = rig.conference(1);
+    rig.behaviour = () => ({ rejection: 403 });
+    rig.crash(rig.legOf(call!).name);
+    rig.run(5_000);
+    assert.equal(rig.dialogOf(call!).endedBy, 'remote-bye');
+    assert.deepEqual([rig.offersOf(call!).length, rig.count('lost_calls', 'declined')], [1, 1]);
+    rig.finish();
+  });
+
+  it('waits for a server, and is hung up if none returns', () => {
+    for (const returns of [true, false]) {
+      const rig = new RecoverySite({ remoteServers: 1 });
+      const [call] = rig.conference(1);
+      rig.crash('s1');
+      rig.run(recoveryLimits.giveUpMs - 5_000);
+      if (returns) rig.restart('s1');
+      rig.run(10_000);
+      assert.equal(rig.hasAudio(call!), returns);
+      assert.equal(rig.dialogOf(call!).state, returns ? 'established' : 'ended');
+    }
+  });
+
+  it('is cancelled at a server that only rings', () => {
+    const rig = new RecoverySite();
+    const [call] = rig.conference(1);
+    rig.behaviour = () => ({});
+    rig.crash(rig.legOf(call!).name);
+    rig.run(recoveryLimits.answerMs + 3_000);
+    assert.equal(rig.requestsAt('server', call!.callId, 'CANCEL').length, 1);
+    assert.equal(rig.dialogOf(call!).endedBy, 'remote-bye');
+    rig.finish();
+  });
+
+  it('ends at the new server whenever its BYE crosses the recovery', () => {
+    for (const delayMs of [0, 500, 900, 1_000, 1_100, 1_200, 1_300, 1_400, 1_500]) {
+      const rig = new RecoverySite({ isAnchored: true });
+      const [call] = rig.conference(1);
+      rig.behaviour = () => ({ ringMs: 300 });
+      rig.crash(rig.legOf(call!).name);
+      rig.run(delayMs);
+      rig.dialogOf(call!).hangUp();
+      rig.run(5_000);
+      assert.deepEqual(rig.legsOf(call!.callId), [], `after ${delayMs} ms`);
+      rig.finish();
+    }
+  });
+
+  it('survives a re-INVITE that its caller sends during the silence', () => {
+    const rig = new RecoverySite();
+    const [call] = rig.conference(1);
+    rig.behaviour = () => ({ ringMs: 2_000 });
+    rig.crash(rig.legOf(call!).name);
+    rig.run(1_500);
+    assert.equal(rig.request(rig.dialogOf(call!), 'INVITE').status, 200);
+    rig.untilAudio([call!], 5_000);
+  });
+
+  it('is hung up if its caller has lost its connection for good', () => {
+    const rig = new RecoverySite({ remoteServers: 0, publicSpread: 'floating' });
+    const rooms = ['room1', 'room2', 'room3', 'room4'].flatMap((room) =>
+      rig.conference(1, room, 'WS'),
+    );
+    const lost = rooms.filter((it) => rig.legOf(it).name === 'p1');
+    const call = lost[0]!;
+    rig.cutPower('p1');
+    rig.run(15_000);
+    assert.equal(rig.legsOf(call.callId).length, 1);
+    rig.run(recoveryLimits.giveUpMs + 5_000);
+    assert.deepEqual(rig.legsOf(call.callId), []);
+    assert.equal(rig.count('lost_calls', 'unreachable'), lost.length);
+  });
+
+  it('ends up with one leg whenever the recovering peer dies', () => {
+    for (const delayMs of [900, 1_050, 1_150, 1_205, 1_210, 1_215, 1_300]) {
+      const rig = new RecoverySite({ isAnchored: true });
+      const calls = rig.conference();
+      const { name } = rig.legOf(calls[0]!);
+      const [owner, others] = [
+        rig.ownerOf(name),
+        [...rig.servers.keys()].filter((it) => it !== name),
+      ];
+      rig.behaviour = () => ({ ringMs: 200 });
+      rig.crash(name);
+      rig.run(delayMs);
+      rig.site.killPeer(delayMs < 1_210 ? owner : rig.ownerOf(others[0]!), 'process');
+      rig.untilAudio(calls, 10_000);
+      rig.run(40_000);
+      for (const call of calls) assert.ok(rig.hasAudio(call), `after ${delayMs} ms`);
+    }
+  });
+
+  it("gets the ACK of a re-INVITE whose peer has died before the caller's 2xx", () => {
+    const rig = new RecoverySite();
+    const phone = rig.phone('a');
+    const call = phone.call('sip:room1@x');
+    rig.run(2_000);
+    const observe = phone.admits;
+    phone.admits = (message, transport) => {
+      phone.admits = observe;
+      rig.site.killPeer(rig.ownerOf(rig.legOf(call).name), 'process');
+      return observe(message, transport);
+    };
+    rig.crash(rig.legOf(call).name);
+    rig.run(10_000);
+    const numbersOf = (method: string) =>
+      rig.requestsAt('party', call.callId, method).map(({ cseq }) => cseq);
+    assert.equal(numbersOf('INVITE').length, 2);
+    assert.deepEqual([...new Set(numbersOf('ACK'))], numbersOf('INVITE'));
+    assert.ok(rig.hasAudio(call));
+  });
+
+  it('waits for its turn among many', () => {
+    const rig = new RecoverySite();
+    const calls = Array.from({ length: isFullSize ? 1_000 : 150 }, (_, at) => {
+      if (at % 50 === 0) rig.run(500);
+      return rig.phone(`many${at}`).call('sip:room1@x');
+    });
+    rig.run(4_000);
+    const timesMs: number[] = [];
+    rig.behaviour = ({ method }) => {
+      if (method === 'INVITE') timesMs.push(rig.site.cluster.clock.nowMs);
+      return { ringMs: 10 };
+    };
+    rig.crash(rig.legOf(calls[0]!).name);
+    rig.run(3_000 + (1_000 * calls.length) / recoveryLimits.callsPerSecond);
+    assert.equal(rig.count('lost_calls', 'recovered'), calls.length);
+    assert.ok(calls.every((call) => rig.hasAudio(call)));
+    const spanMs = timesMs.at(-1)! - timesMs[0]!;
+    assert.ok(spanMs >= (1_000 * (calls.length - 20)) / recoveryLimits.callsPerSecond);
+  });
+
+  it('meets the rest of its conference if the old server returns in the middle', () => {
+    for (const remoteServers of [3, 0]) {
+      const rig = new RecoverySite({ remoteServers });
+      const calls = rig.conference(80);
+      const { name } = rig.legOf(calls[0]!);
+      rig.crash(name);
+      rig.run(1_300);
+      rig.restart(name);
+      rig.untilAudio(calls, 10_000);
+      calls.push(...rig.conference(1));
+      assert.equal(new Set(calls.map((call) => rig.legOf(call).name)).size, 1);
     }
   });
 });

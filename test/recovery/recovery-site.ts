@@ -25,7 +25,7 @@ export class RecoverySite {
   readonly servers: ReadonlyMap<string, StrictAgent>;
   /** The messages that each user agent has received, except probes. */
   readonly received = new Map<StrictAgent, TextMessage[]>();
-  /** The IP addresses of the hosts that are off. */
+  /** The names and IP addresses of the hosts that are off. */
   readonly offHosts = new Set<string>();
   behaviour: (request: TextMessage) => Behaviour = () => ({ ringMs: 10 });
   keys: ConfigKeys;
@@ -114,15 +114,29 @@ export class RecoverySite {
   crash(instance: string): void {
     const server = this.servers.get(instance)!;
     server.crash();
-    this.site.wire.close('UDP', server.address);
+    for (const transport of ['UDP', 'TCP'] as const)
+      this.site.wire.close(transport, server.address);
     this.site.wire.resetConnections();
   }
 
   cutPower(instance: string): void {
     const server = this.servers.get(instance)!;
     server.crash();
-    this.offHosts.add(server.address.split(':')[0]!);
+    this.offHosts.add(server.address.split(':')[0]!).add(instance);
     if (instance.startsWith('p')) this.site.killPeer(instance, 'host');
+  }
+
+  /** Starts a server that has ended, and its host. */
+  restart(instance: string): void {
+    const wasOff = this.offHosts.has(instance);
+    this.offHosts.clear();
+    this.servers.get(instance)!.start();
+    if (wasOff && instance.startsWith('p')) this.startPeer(instance);
+  }
+
+  /** Returns the peer that repairs the calls of an instance. */
+  ownerOf(instance: string): string {
+    return this.site.cluster.running.find(({ core }) => core.tables.owns(instance))!.name;
   }
 
   startPeer(name: string): void {
@@ -182,12 +196,18 @@ export class RecoverySite {
       }
     }
     assert.equal(this.count('sip_drops', 'defect'), 0);
-    assert.deepEqual(this.site.engines.flatMap(({ sessions }) => sessions), []);
+    assert.deepEqual(
+      this.site.engines.flatMap(({ sessions }) => sessions),
+      [],
+    );
     for (const { core } of this.site.cluster.running)
       for (const name of this.servers.keys()) {
         assert.equal(core.tracker.of(name).size, 0, `${name} has no call`);
         const keys = [...(core.tables.snapshot().get(name)?.keys() ?? [])];
-        assert.deepEqual(keys.filter((key) => key.startsWith('saved-calls')), []);
+        assert.deepEqual(
+          keys.filter((key) => key.startsWith('saved-calls')),
+          [],
+        );
       }
   }
 
@@ -203,7 +223,9 @@ export class RecoverySite {
     const { world } = this.site.cluster.peer(peer).core;
     const probePort: ProbePort = ({ address }, done) => {
       const isOff = this.offHosts.has(address);
-      world.clock.after(isOff ? 2_000 : 1, () => done(isOff ? 'no response' : 'connection refused'));
+      world.clock.after(isOff ? 2_000 : 1, () =>
+        done(isOff ? 'no response' : 'connection refused'),
+      );
     };
     Object.assign(world, { probePort });
   }

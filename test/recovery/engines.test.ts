@@ -1,0 +1,97 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { endpointOf } from '../sim/site/sdp.ts';
+import { relayedTo } from '../sim/site/simulated-engine.ts';
+import type { Call } from '../sim/site/strict-agent.ts';
+import { RecoverySite } from './recovery-site.ts';
+
+function anchoredSite(movesMedia = true, lostCalls = 'ignore') {
+  const rig = new RecoverySite({ lostCalls, isAnchored: true, movesMedia });
+  const calls = rig.conference(6);
+  const engine = rig.site.engines.find(({ sessions }) => sessions.length > 1)!;
+  const isAt = ({ callId }: Call) => engine.sessions.some((it) => it.callId === callId);
+  return {
+    rig,
+    calls,
+    engine,
+    struck: calls.filter(isAt),
+    spared: calls.filter((it) => !isAt(it)),
+  };
+}
+
+describe('media.recover', () => {
+  for (const [fault, limitMs] of [
+    ['process', 5_000],
+    ['host', 10_000],
+    ['restart', 5_000],
+  ] as const)
+    it(`moves the audio after the end of an engine's ${fault}`, (t) => {
+      const { rig, calls, engine, struck, spared } = anchoredSite();
+      rig.request(rig.legOf(struck[0]!).dialog, 'INFO');
+      engine.crash(fault === 'host' ? 'host' : 'process');
+      if (fault === 'restart') engine.start();
+      assert.ok(!rig.hasAudio(struck[0]!));
+      t.diagnostic(`${rig.untilAudio(calls, limitMs)} ms`);
+      rig.run(10_000);
+      assert.equal(rig.count('lost_calls', 'moved'), struck.length);
+      for (const call of spared) assert.deepEqual(rig.requestsAt('party', call.callId), []);
+      for (const call of struck)
+        for (const method of ['INVITE', 'INFO'])
+          for (const dialog of [rig.dialogOf(call), rig.legOf(call).dialog])
+            assert.equal(rig.request(dialog, method).status, 200);
+      assert.ok(calls.every((call) => rig.hasAudio(call)));
+      calls.forEach((call, at) => (at % 2 ? rig.dialogOf(call) : rig.legOf(call).dialog).hangUp());
+      rig.finish();
+    });
+
+  it('moves the audio of an outgoing call', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: true });
+    const gateway = rig.phone('gateway', 'UDP', '203.0.113.1:5060');
+    const server = rig.servers.get('s1')!;
+    server.firstSequence = 2 ** 30;
+    const call = server.call('sip:+15550100@203.0.113.1');
+    rig.run(2_000);
+    const [caller, callee] = [rig.dialogOf(call), gateway.received[0]!];
+    const [dead, living] = rig.site.engines.toSorted(
+      (a, b) => b.sessions.length - a.sessions.length,
+    );
+    dead!.crash();
+    rig.run(5_000);
+    assert.equal(relayedTo([living!], caller.remoteSdp), endpointOf(callee.localSdp));
+    assert.equal(relayedTo([living!], callee.remoteSdp), endpointOf(caller.localSdp));
+    for (const dialog of [caller, callee]) assert.equal(rig.request(dialog, 'INVITE').status, 200);
+    caller.hangUp();
+    rig.finish();
+  });
+
+  it('is off by default', () => {
+    const { rig, engine, struck } = anchoredSite(false, 'recover');
+    engine.crash();
+    rig.run(10_000);
+    for (const call of struck) assert.deepEqual(rig.requestsAt('party', call.callId), []);
+  });
+
+  it('leaves the calls of a slow engine alone', () => {
+    const { rig, engine, calls } = anchoredSite();
+    engine.delayMs = 1_200;
+    rig.run(20_000);
+    for (const call of calls) assert.deepEqual(rig.requestsAt('party', call.callId), []);
+  });
+
+  it('waits until an engine is there', () => {
+    const { rig, calls } = anchoredSite();
+    for (const engine of rig.site.engines) engine.crash();
+    rig.run(60_000);
+    rig.site.engines[0]!.start();
+    rig.untilAudio(calls, 5_000);
+  });
+
+  it('recovers a call whose server and engine die together', () => {
+    const { rig, engine, calls } = anchoredSite(true, 'recover');
+    engine.crash();
+    rig.crash(rig.legOf(calls[0]!).name);
+    rig.untilAudio(calls, 5_000);
+    for (const call of calls) rig.dialogOf(call).hangUp();
+    rig.finish();
+  });
+});

@@ -1,0 +1,107 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { RecoverySite } from './recovery-site.ts';
+
+describe('lostCalls: hang-up', () => {
+  for (const transport of ['UDP', 'TCP', 'TLS', 'WS'] as const)
+    it(`sends a caller on ${transport} a BYE with a Reason, and releases its ports`, () => {
+      const rig = new RecoverySite({ lostCalls: 'hang-up', isAnchored: true });
+      const [call] = rig.conference(1, 'room1', transport);
+      const { name, dialog } = rig.legOf(call!);
+      rig.request(dialog, 'INFO');
+      rig.site.wire.close('UDP', rig.servers.get(name)!.address);
+      rig.servers.get(name)!.crash();
+      rig.run(5_000);
+      const [bye, ...others] = rig.requestsAt('party', call!.callId, 'BYE');
+      assert.match(bye!.first('reason'), /^Q\.850;cause=41;/u);
+      assert.deepEqual([others, rig.offersOf(call!)], [[], []]);
+      assert.equal(rig.dialogOf(call!).endedBy, 'remote-bye');
+      assert.equal(rig.count('lost_calls', 'hung-up'), 1);
+      rig.finish();
+    });
+
+  for (const lostCalls of ['hang-up', 'recover'])
+    for (const isRestarted of [false, true])
+      it(`ends an outgoing call under ${lostCalls}${isRestarted ? ' after a quick restart' : ''}`, () => {
+        const rig = new RecoverySite({ lostCalls, isAnchored: true });
+        const gateway = rig.phone('gateway', 'UDP', '203.0.113.1:5060');
+        const call = rig.servers.get('s1')!.call('sip:+15550100@203.0.113.1');
+        rig.run(2_000);
+        rig.crash('s1');
+        if (isRestarted) rig.restart('s1');
+        rig.run(5_000);
+        assert.deepEqual(
+          gateway.received.map(({ endedBy }) => endedBy),
+          ['remote-bye'],
+        );
+        assert.deepEqual(rig.offersOf(call), []);
+        rig.finish();
+      });
+
+  it('ends only the call that a running server has dropped without a BYE', () => {
+    const rig = new RecoverySite();
+    const [dropped, kept] = rig.conference(2);
+    rig.legOf(dropped!).server.forget(dropped!.callId);
+    rig.run(310_000);
+    assert.equal(rig.dialogOf(dropped!).endedBy, 'remote-bye');
+    assert.deepEqual(rig.offersOf(dropped!), []);
+    assert.deepEqual(rig.requestsAt('party', kept!.callId), []);
+  });
+
+  it('applies to a pool that sets it, and to no other', () => {
+    for (const [pool, state] of [
+      ['default', 'ended'],
+      ['other', 'established'],
+    ] as const) {
+      const keys = { pools: { [pool]: { lostCalls: 'hang-up' } } };
+      const rig = new RecoverySite({ lostCalls: 'ignore', keys });
+      const [call] = rig.conference(1);
+      rig.crash(rig.legOf(call!).name);
+      rig.run(10_000);
+      assert.equal(rig.dialogOf(call!).state, state);
+    }
+  });
+
+  it('works without dialog probes', () => {
+    const rig = new RecoverySite({ lostCalls: 'hang-up', keys: { health: { probeCalls: false } } });
+    const [call] = rig.conference(1);
+    rig.crash(rig.legOf(call!).name);
+    rig.run(5_000);
+    assert.equal(rig.dialogOf(call!).state, 'ended');
+    assert.equal(rig.count('call_probes', 'sent'), 0);
+  });
+});
+
+describe('lostCalls: ignore', () => {
+  it('has no stage, and saves nothing', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore' });
+    const [call] = rig.conference(1);
+    rig.crash(rig.legOf(call!).name);
+    rig.run(10_000);
+    assert.equal(rig.dialogOf(call!).state, 'established');
+    for (const { core } of rig.site.cluster.running) {
+      assert.doesNotMatch(core.sip.pipeline!.stageNames.join(), /recovery/u);
+      const keys = [...core.tables.snapshot().values()].flatMap((shard) => [...shard.keys()]);
+      assert.doesNotMatch(keys.join(), /saved-calls/u);
+    }
+  });
+
+  it('leaves a recovered call working after a reload has set it', () => {
+    const rig = new RecoverySite();
+    const [call] = rig.conference(1);
+    rig.crash(rig.legOf(call!).name);
+    rig.untilAudio([call!], 5_000);
+    rig.keys = {};
+    rig.site.killPeer('p2', 'process');
+    rig.run(4_000);
+    rig.startPeer('p2');
+    for (const name of ['p1', 'p3']) rig.site.cluster.reload(name);
+    rig.run(10_000);
+    rig.site.checkHealth();
+    for (let round = 0; round < 6; round++)
+      for (const dialog of [rig.dialogOf(call!), rig.legOf(call!).dialog])
+        assert.equal(rig.request(dialog, 'INFO').status, 200);
+    rig.dialogOf(call!).hangUp();
+    rig.finish();
+  });
+});

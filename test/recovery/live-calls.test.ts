@@ -1,0 +1,121 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { recoveryLimits } from '../../src/recovery/limits.ts';
+import type { Barrier } from '../sim/site/wire.ts';
+import { RecoverySite, type RecoverySiteOptions } from './recovery-site.ts';
+
+type Fault = (rig: RecoverySite, instance: string) => void;
+
+const outageMs = 30_000;
+
+function block(rig: RecoverySite, barrier: Barrier): void {
+  rig.site.wire.barriers.add(barrier);
+  rig.site.cluster.clock.after(outageMs, () => rig.site.wire.barriers.delete(barrier));
+}
+
+/** Cuts a peer off from the other hosts of the site. */
+function isolate(rig: RecoverySite, peer: string, how: 'lost' | 'refused'): void {
+  rig.site.cluster.divide([peer], outageMs, 3_000);
+  block(rig, (...ends) => {
+    const hosts = ends.map((end) => end.replace('-app', ''));
+    const isInside = hosts.every((host) => /^[ps]\d$/u.test(host));
+    return isInside && hosts.includes(peer) && hosts[0] !== hosts[1] ? how : undefined;
+  });
+}
+
+const faults: Record<string, Fault> = {
+  'a pause of its server': (rig, instance) => {
+    const server = rig.servers.get(instance)!;
+    server.standStill();
+    rig.site.cluster.clock.after(outageMs, () => server.goOn());
+  },
+  'a pause of the peer that watches it': (rig, it) => rig.site.pause(rig.ownerOf(it), outageMs),
+  'the crash of that peer': (rig, it) => rig.site.killPeer(rig.ownerOf(it), 'process'),
+  'a partition of the peers': (rig, it) =>
+    rig.site.cluster.divide([rig.ownerOf(it)], outageMs, 3_000),
+  'a firewall that rejects that peer': (rig, it) => isolate(rig, rig.ownerOf(it), 'refused'),
+  'the loss of all SIP packets': (rig) => block(rig, () => 'lost'),
+};
+
+const layouts: Record<string, RecoverySiteOptions> = {
+  'remote servers': {},
+  sidecars: { remoteServers: 0 },
+  'two peers and remote servers': { peers: 2 },
+  'two sidecars': { peers: 2, remoteServers: 0 },
+};
+
+for (const [layout, options] of Object.entries(layouts))
+  describe(`a live call at ${layout}`, () => {
+    for (const [name, fault] of Object.entries(faults))
+      it(`is left alone after ${name}`, () => {
+        const rig = new RecoverySite(options);
+        const [call] = rig.conference(1);
+        fault(rig, rig.legOf(call!).name);
+        rig.run(outageMs + 15_000);
+        assert.deepEqual(rig.requestsAt('party', call!.callId), []);
+        assert.deepEqual(rig.offersOf(call!), []);
+        assert.ok(rig.hasAudio(call!));
+      });
+  });
+
+describe('a host that has gone silent', () => {
+  it('is not judged by a minority', () => {
+    const rig = new RecoverySite();
+    const [call] = rig.conference(1);
+    const { name } = rig.legOf(call!);
+    const owner = rig.ownerOf(name);
+    const probePort = (_: unknown, done: (cause: string) => void) => done('no response');
+    Object.assign(rig.site.cluster.peer(owner).core.world, { probePort });
+    isolate(rig, owner, 'lost');
+    rig.run(outageMs + 15_000);
+    assert.deepEqual(rig.requestsAt('party', call!.callId), []);
+  });
+
+  it('keeps its calls while an engine still receives its audio', () => {
+    const rig = new RecoverySite({ isAnchored: true, lostCalls: 'hang-up' });
+    const [call] = rig.conference(1);
+    const { server } = rig.legOf(call!);
+    let packets = 0;
+    const flowing = { stream: () => ({ stats: { packets: ++packets } }) };
+    for (const engine of rig.site.engines) engine.report = flowing;
+    rig.offHosts.add(server.address.split(':')[0]!);
+    block(rig, (...ends) => (ends.includes(server.name) ? 'lost' : undefined));
+    rig.run(outageMs - 10_000);
+    assert.equal(rig.dialogOf(call!).state, 'established');
+    for (const engine of rig.site.engines) engine.report = {};
+    rig.run(6_000);
+    assert.equal(rig.dialogOf(call!).state, 'ended');
+  });
+
+  it('is not judged by the lone survivor of two, until it returns without the call', () => {
+    const rig = new RecoverySite({ peers: 2, remoteServers: 0 });
+    const [call] = rig.conference(1);
+    const { name } = rig.legOf(call!);
+    rig.cutPower(name);
+    rig.run(outageMs);
+    assert.deepEqual(rig.offersOf(call!), []);
+    rig.restart(name);
+    rig.untilAudio([call!], 15_000);
+  });
+
+  for (const lostCalls of ['recover', 'hang-up'])
+    it(`gets a BYE for each call when it returns after ${lostCalls}`, () => {
+      const rig = new RecoverySite({ lostCalls, isAnchored: true });
+      const calls = rig.conference(2);
+      const [first, second] = calls.map((call) => rig.legOf(call));
+      rig.offHosts.add(first!.server.address.split(':')[0]!);
+      block(rig, (...ends) => (ends.includes(first!.server.name) ? 'lost' : undefined));
+      rig.run(outageMs - 1_000);
+      // The server misses the audio of one call, and its BYE must not end the recovered call.
+      if (lostCalls === 'recover') first!.dialog.hangUp();
+      rig.run(1_000);
+      rig.offHosts.clear();
+      rig.run(recoveryLimits.giveUpMs);
+      assert.equal(second!.dialog.endedBy, 'remote-bye');
+      for (const call of calls) {
+        assert.equal(rig.hasAudio(call), lostCalls === 'recover');
+        rig.dialogOf(call).hangUp();
+      }
+      rig.finish();
+    });
+});
