@@ -22,6 +22,7 @@ const sharedKeys = [
   ],
   ...['http.contextRoots', 'http.sessionIds', 'http.affinityKeys', 'http.overload.enabled'],
   ...['http.hashBalanceFactor', 'media.interfaces', 'media.followSource'],
+  ...['sip.lostCalls', 'media.recover'],
 ];
 
 /** The shared parts of lists. Neither the order of the engines nor the addresses of the listeners affect a call. */
@@ -31,6 +32,10 @@ const sharedParts: Readonly<Record<string, (shown: Shown) => string[]>> = {
   'pools.*.media': ({ pools = {} }) =>
     Object.entries(pools).flatMap(([name, { media = 'rtp' }]) =>
       media === 'rtp' ? [] : `${name} ${media}`,
+    ),
+  'pools.*.lostCalls': ({ pools = {} }) =>
+    Object.entries(pools).flatMap(([name, { lostCalls }]) =>
+      lostCalls === undefined ? [] : `${name} ${lostCalls}`,
     ),
   'sip.listeners[].media': ({ sip }) =>
     sip.listeners.flatMap(({ transport, media }) =>

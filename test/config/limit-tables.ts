@@ -34,6 +34,7 @@ import { http2Limits } from '../../src/io/http/limits.ts';
 import { descriptorLimits } from '../../src/io/limits.ts';
 import { softLimits } from '../../src/io/upstream-http/limits.ts';
 import { mediaLimits } from '../../src/media/limits.ts';
+import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { applicationLimits } from '../../src/module/limits.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import { banLimits } from '../../src/sip-proxy/bans/limits.ts';
@@ -148,6 +149,10 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Answered call that no request or probe renews', time(dialogLimits.confirmedMs), 'The call is no longer counted.'],
     ['Probes about calls, for one server', `${count((1_000 * probeLimits.probesPerStep) / probeLimits.stepMs)} per second`, 'The other calls are asked about later.', 'call_probes{sent}'],
     ['Tags, Contact and route set of a call', bytes(dialogLimits.pathCharactersMax), 'The call gets no probes, and `sailring calls` says so.'],
+    ['Calls saved for `lostCalls` or `media.recover` at one peer, and repaired calls in the cluster', `${count(recoveryLimits.callsMax)}, for ${time(recoveryLimits.answeredMs)}`, 'The oldest saved call is not repaired, and the requests of the oldest repaired one fail.', 'recovery_limits{calls-full} recovery_limits{recovered-full}'],
+    ['Saved headers of an INVITE, and saved SDP', `${bytes(recoveryLimits.headerBytesMax)} and ${bytes(recoveryLimits.sdpBytesMax)}`, 'A lost call is hung up and not recovered.', 'recovery_limits{headers} recovery_limits{sdp}'],
+    ['From, To, Call-ID and route set of a saved call', bytes(recoveryLimits.dialogBytesMax), 'The call is not saved.', 'recovery_limits{dialog}'],
+    ['Calls that one peer hangs up, recovers or moves', `${count(recoveryLimits.callsPerSecond)} per second`, 'The others wait.'],
     ['Routing keys in use at an instance', count(leaseLimits.keysMax), 'The oldest key without calls loses its affinity lease, so its sessions may be split when the ring changes.', 'claims{keys-full}'],
     ['Routing keys that keep their spelling after an upgrade', count(formerKeyLimits.keysMax), 'Further keys change their spelling at once, and may start a new session.', 'claims{former-keys-full}'],
     ['Affinity lease of an unused routing key', `${time(leaseLimits.emptyMs)} after a call, ${time(leaseLimits.sessionMs)} after HTTP`, 'The routing key follows the ring again.'],

@@ -4,6 +4,7 @@ import type { logReportsRequest } from '../../../src/diagnostics/logs/sip-logs.t
 import type { PeerReport, reportRequest } from '../../../src/diagnostics/overview/report.ts';
 import type { pathRequest } from '../../../src/diagnostics/paths/ports.ts';
 import type { traceRequest } from '../../../src/diagnostics/trace/index.ts';
+import type { testimonyRequest } from '../../../src/recovery/witness.ts';
 import type { replicationRequest } from '../../../src/replication/index.ts';
 import recorded from './requests.json' with { type: 'json' };
 
@@ -98,7 +99,12 @@ export const requests = {
     reply: [['p2', 1, [{ ...call, instance: 'p2', canBeAsked: true, trunks: ['acme'] }]]],
   })),
   'POST /paths': [{ content: { from: 'p2', ports: [port, port] }, reply: [pathResult, null] }],
+  'GET /testimony': ['alive', 'own-closed', 'closed', 'silent', 'unknown'].map((server) => ({
+    content: { instance: 'p2', isInDoubt: true, mayProbe: true },
+    reply: { owner: 'p1', server, downEngines: ['rtp-1'] },
+  })),
 } as unknown as {
+  readonly 'GET /testimony': Exchanges<typeof testimonyRequest>;
   readonly 'POST /paths': Exchanges<typeof pathRequest>;
   readonly 'POST /sessions': Exchanges<typeof replicationRequest>;
   readonly 'GET /trace': Exchanges<typeof traceRequest>;

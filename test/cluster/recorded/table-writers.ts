@@ -3,6 +3,7 @@ import type { WireEntry } from '../../../src/cluster/tables/table-sync.ts';
 import { HeaderBlock } from '../../../src/http/index.ts';
 import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { rulesOf, section } from '../../dcr/request.ts';
+import { RecoverySite } from '../../recovery/recovery-site.ts';
 import { announceLevel } from '../../sim/announce-level.ts';
 import { logIn, PasswordCheck } from '../../sim/site/passwords.ts';
 import { Site, type SiteOptions } from '../../sim/site/site.ts';
@@ -73,6 +74,17 @@ function media(seed: number, watch: Watch): void {
   site.engines[1]!.portsMax = 100;
   for (const dialog of call.dialogs.values()) dialog.send('INVITE', [], () => undefined);
   clock.run(1_000);
+}
+
+/** A call loses its server, is recovered and ends. */
+function recovery(seed: number, watch: Watch): void {
+  const rig = new RecoverySite({ seed });
+  watch(rig.site.cluster);
+  const [call] = rig.conference(1);
+  rig.crash(rig.legOf(call!).name);
+  rig.run(3_000);
+  rig.dialogOf(call!).hangUp();
+  rig.run(1_000);
 }
 
 /** A dialog's CSeq numbers are about to pass a multiple of 2^29. */
@@ -206,6 +218,11 @@ export function formOf([table, shard, key, version, , value]: WireEntry): string
     .replace(/\bp\d\b/gu, 'PEER')
     .replace(/\bs\d\b/gu, 'SERVER');
   if (table === 'media-sessions' || table === 'trunk-sequences') return text.replace(key, 'HASH');
+  // Nearly all values of these tables are times, tags and addresses, so only the names and the structure count.
+  if (table === 'saved-calls' || table === 'recovered-calls')
+    return (
+      table + JSON.stringify(value, (_, it: unknown) => (typeof it === 'object' ? it : typeof it))
+    );
   if (!tablesOfCalls.includes(table)) return text;
   return text
     .replace(/-\d+"/gu, '-N"')
@@ -227,6 +244,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
   for (const script of [
     calls,
     media,
+    recovery,
     largeSequences,
     registrations,
     displacedKeys,

@@ -30,6 +30,10 @@ const failure = recorded['auth-failures'].entries[0]!.value;
 const ban = recorded.bans.entries[0]!.value;
 const binding = recorded['trunk-bindings'].entries[0]!.value;
 const attempt = recorded['trunk-registrants'].entries[0]!.value;
+const saved = recorded['saved-calls'].entries[0]!.value;
+const translation = recorded['recovered-calls'].entries[0]!.value;
+const offer = { uri: 'sip:42@example.com', headers: [['X-Pin', '12']], proof: '0a1b' };
+const numbering = { own: 200_000, after: 7, offset: 199_993, formerOffset: 100_001, base: 2 ** 24 };
 
 /** Values with the words and members that the types declare, but that the scripts do not reach. */
 export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
@@ -38,6 +42,16 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
   'auth-failures': ['forbidden', 'register-forbidden'].map((kind) => ({ ...failure, kind })),
   bans: [{ ...ban, account: undefined, spared: ['2a9n7cln8s8lg'] }],
   'media-sessions': [{ outside: '0sim', fork: { party: '0a1b2c', isFinal: true } }],
+  'recovered-calls': [{ ...translation, server: numbering, party: numbering }],
+  'saved-calls': [
+    {
+      ...{ answerReceived: saved.answerSent, isRejected: [1, 0, true], flow: [0, atMs, 'fl~p1'] },
+      ...{ partySequence: [1, 0, 1], serverSequence: [1, 0, 1], byes: [0, atMs, ['party']] },
+      timer: [0, atMs, { seconds: 1_800, refresher: 'server' }],
+      invite: [1, 0, { digest: '', routeCount: 2, offer }],
+    },
+    { isOver: [0, 0, true] },
+  ],
   'registered-keys': [['p1', atMs, 600, '', 1_500]],
   'server-tests': ['confirms-all', 'denies-all'],
   'trunk-bindings': [{ ...binding, serviceRoute: '<sip:edge.acme.example;lr>' }],
