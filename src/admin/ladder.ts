@@ -206,10 +206,11 @@ function whyOf(hop: ShownHop, step: LadderLine['step']): string {
 }
 
 function requestText(hop: ShownHop): string {
-  const { protocol, name, repeats } = hop;
+  const { protocol, name, repeats, repair } = hop;
+  const purpose = repair === undefined ? '' : `${repair}: `;
   const path = protocol === 'http' ? `${name}: ` : '';
   const again = repeats === 0 ? '' : `; received ${repeats + 1} times`;
-  return `${path}${fateText(hop)}${again}`;
+  return `${path}${purpose}${fateText(hop)}${again}`;
 }
 
 function fateText(hop: ShownHop): string {

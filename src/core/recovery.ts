@@ -5,11 +5,12 @@ import { TokenBucket } from '../base/token-bucket.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { parseHostPort } from '../config/address.ts';
 import { poolHealth, poolSettings } from '../config/index.ts';
+import { RepairLog } from '../diagnostics/overview/repair-log.ts';
 import { InstanceWatch, type InstanceWatchParts } from '../recovery/instance-watch.ts';
 import { recoveryLimits } from '../recovery/limits.ts';
 import type { RecoveryParts } from '../recovery/parts.ts';
-import { Repairs, type Loss } from '../recovery/repairs.ts';
-import { SavedCalls, type Call } from '../recovery/saved-calls.ts';
+import { Repairs, type Loss, type RepairParts } from '../recovery/repairs.ts';
+import { partyKey, readKey, SavedCalls, type Call } from '../recovery/saved-calls.ts';
 import { Saving } from '../recovery/saving.ts';
 import { ServerEdge } from '../recovery/server-edge.ts';
 import { recoveryStages } from '../recovery/stages.ts';
@@ -19,6 +20,8 @@ import { testimonyRequest, Witness, type Senses } from '../recovery/witness.ts';
 import type { SipEvents } from '../sip-proxy/events.ts';
 import type { Pipeline } from '../sip-proxy/pipeline.ts';
 import type { StageServices } from '../sip-proxy/ports.ts';
+import type { SipRequest } from '../sip-proxy/request.ts';
+import { recoveredHeader } from '../sip-proxy/rewrite/trusted-headers.ts';
 import { hash64 } from '../sip/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import type { MediaService } from './media.ts';
@@ -44,6 +47,7 @@ const silences: readonly (string | undefined)[] = ['no response', 'no route to h
 export class Recovery implements SipFeature {
   readonly services: StageServices;
   readonly observers: readonly Partial<SipEvents>[];
+  readonly repairLog: RepairLog = new RepairLog();
   /** Undefined while no call can need a repair, so that the feature costs nothing. It outlasts a reload, as its calls do. */
   running: Running | undefined;
   readonly #node: ClusterNode;
@@ -99,6 +103,26 @@ export class Recovery implements SipFeature {
     this.#timer.stop();
     this.running?.standIn.stop();
   }
+
+  /** Describes one of the peer's own requests for the trace. */
+  readonly purposeOf = ({ message, sender }: SipRequest): string => {
+    const lostBy = message.header(recoveredHeader)?.split(';')[0];
+    if (lostBy !== undefined) return `recovery of a call that ${lostBy} has lost`;
+    const side = `in the name of ${sender ?? 'the other party'}`;
+    if (message.method === 'BYE') return `hang-up ${side}`;
+    const party = partyKey(message, sender === undefined ? message.fromTag : message.toTag);
+    const { stamp, generation } = this.#parts.translations.get(party) ?? {};
+    const call = stamp && this.#parts.calls.get(stamp.beroute, `${party}${generation}`);
+    return `${call?.task?.cause === 'engine' ? 'audio move' : 'recovery'} ${side}`;
+  };
+
+  readonly #onOutcome: RepairParts['onOutcome'] = (call, outcome, status, newInstance) => {
+    const { instance, key } = call;
+    const { clock } = this.#parts;
+    this.repairLog.add(instance, outcome, clock.now());
+    const repair = { atMs: clock.unixMs(), outcome, instance, newInstance, status };
+    this.#node.sipLogs?.observer.repaired(readKey(key).name, repair);
+  };
 
   #run(): void {
     const pipeline = this.#pipeline;
@@ -158,7 +182,7 @@ export class Recovery implements SipFeature {
       ...{ ...this.#parts, tracker, stamper, probes: audit.probes, wake: this.#wake },
       ...{ senses: this.#senses, witness: this.#witness },
       ...{ engines: this.#media.engines, changes: this.#media.changes },
-      repairs: new Repairs({ ...this.#parts, standIn, tracker, log, onOutcome: () => undefined }),
+      repairs: new Repairs({ ...this.#parts, standIn, tracker, log, onOutcome: this.#onOutcome }),
       pace: new TokenBucket(callsBurst, callsPerSecond, world.clock.now()),
       links: () => world.links,
       awayPeers: () => membership.awayPeers(),

@@ -88,9 +88,17 @@ export class SipProxy implements ApplicationOutlet {
     this.media = new MediaService(node);
     this.bans = new Bans(node, this.trunks.table);
     this.recovery = new Recovery(node, this.media);
+    if (this.traceBuffer !== undefined) this.traceBuffer.purposeOf = this.recovery.purposeOf;
     const { counters, clock } = world;
     const hops = new HopLog(clock.now, counters);
-    this.features = [this.trunks, this.media, this.bans, this.recovery, hops];
+    this.features = [
+      this.trunks,
+      this.media,
+      this.bans,
+      this.recovery,
+      this.recovery.repairLog,
+      hops,
+    ];
     const { messenger, view } = node;
     this.detours = new Detours({
       // A real peer builds its links after the core.

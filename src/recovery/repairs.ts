@@ -48,7 +48,8 @@ export interface RepairParts extends RecoveryParts {
   readonly standIn: StandIn;
   readonly tracker: Pick<CallTracker, 'of'>;
   readonly log: Log<'info' | 'warn'>;
-  readonly onOutcome: (instance: string, outcome: Outcome) => void;
+  /** For `recovered`, it runs when a server has answered, because only that peer knows both instances. */
+  readonly onOutcome: (call: Call, outcome: Outcome, status?: number, newInstance?: string) => void;
 }
 
 /** The responses after which a request may succeed later, such as those for a party that has yet to reconnect. */
@@ -175,6 +176,7 @@ export class Repairs {
       timer: timerOf(response, 'server'),
       task: { cause: 'server', step: 1 },
     });
+    this.#parts.onOutcome(call, 'recovered', undefined, stamp.beroute);
     this.#stopCounting(call);
     if (loss === 'silent') calls.update(call.instance, call.key, { byes: ['server'] });
     else calls.end(call.instance, call.key);
@@ -217,10 +219,11 @@ export class Repairs {
     this.#parts.tracker.of(instance).ended(readKey(key).name, dialog);
   }
 
-  #report({ instance, answer }: Call, outcome: Outcome, response?: SipMessage): void {
+  #report(call: Call, outcome: Outcome, response?: SipMessage): void {
+    const { instance, answer } = call;
     const { counters, log, onOutcome } = this.#parts;
     counters.count('lost_calls', outcome);
-    onOutcome(instance, outcome);
+    if (outcome !== 'recovered') onOutcome(call, outcome, response?.status);
     const message = warnings[outcome];
     if (message !== undefined)
       log.warn({ instance, callId: answer.callId, status: response?.status }, message);

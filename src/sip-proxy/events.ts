@@ -73,17 +73,20 @@ export const noEvents: SipEvents = {
   loopDetectedAt: ignore,
 };
 
-/** Returns the observer that feeds the request metrics of each instance. */
+/**
+ * Returns the observer that feeds the request metrics of each instance. The requests that repair a call are left out,
+ * because a server that declines lost calls is not failing.
+ */
 export function requestMetrics(counts: RequestCounts, now: () => number): Partial<SipEvents> {
   return {
-    delivering: ({ message, isOwn }, _, instance) => {
-      if (isOwn === true || isDialogProbe(message)) return;
+    delivering: ({ message, isOwn, isStandIn }, _, instance) => {
+      if (isOwn === true || isStandIn || isDialogProbe(message)) return;
       counts.delivering(message, instance, now());
       if (message.method === 'REGISTER')
         counts.of(instance).registering(hash64(message.first(HeaderId.to)), now());
     },
-    sent: ({ message }, _, trunk) => {
-      if (trunk !== undefined && message.method === 'INVITE')
+    sent: ({ message, isStandIn }, _, trunk) => {
+      if (trunk !== undefined && message.method === 'INVITE' && !isStandIn)
         counts.ofTrunks.delivering(message, trunk, now());
     },
     responded: (response, sender) => {
@@ -92,11 +95,11 @@ export function requestMetrics(counts: RequestCounts, now: () => number): Partia
       if (!counts.answered(sender, response, now(), cause))
         counts.ofTrunks.answered(sender, response, now(), cause);
     },
-    rejected: ({ message }, { status, cause }) => {
+    rejected: ({ message, isStandIn }, { status, cause }) => {
       // Servers keep notifying and probing phones that are switched off, which is no failure of the cluster.
       if (cause === 'outgoing-unreachable' && message.method !== 'INVITE') return;
       // A rejection by a limit that the operator has set is no failure either.
-      if (cause === 'trunk-limit' || isDialogProbe(message)) return;
+      if (cause === 'trunk-limit' || isStandIn || isDialogProbe(message)) return;
       counts.rejected(message, status, cause, now());
     },
   };

@@ -106,10 +106,10 @@ describe('the wait for the drain of an engine', () => {
 it('does not trace the engine of an earlier request in the same slot', () => {
   const table = new HopTable(1);
   table.begin(0, 1, 1);
-  table.setEngine(0, 'e0');
-  assert.equal(table.engine(0), 'e0');
+  table.setMark(0, 'engine', 'e0');
+  assert.equal(table.mark(0, 'engine'), 'e0');
   table.begin(0, 1, 2);
-  assert.equal(table.engine(0), undefined);
+  assert.equal(table.mark(0, 'engine'), undefined);
 });
 
 it('drains an engine at all peers through one of them', { timeout: 60_000 }, async (t) => {

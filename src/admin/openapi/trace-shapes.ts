@@ -34,6 +34,9 @@ const hop: z.ZodType<ShownHop> = z.object({
   engine: text
     .exactOptional()
     .describe('the media engine, if the request negotiates anchored media'),
+  repair: text
+    .exactOptional()
+    .describe('the purpose of a request that the peer has sent itself; `source` is then empty'),
   instead: text.describe(
     'the instance that it failed over or spilled over from, or the reason why it was not forwarded',
   ),

@@ -16,6 +16,7 @@ import { judgePaths } from './paths.ts';
 import { judgePeers } from './peers.ts';
 import { callsOf, isServing, judgePools } from './pools.ts';
 import { rejectionProblems } from './rejections.ts';
+import { repairNotes } from './repairs.ts';
 import { Load, type Reports } from './reports.ts';
 import { withSenders } from './senders.ts';
 import { judgeSettings } from './settings.ts';
@@ -37,7 +38,11 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
   const paths = judgePaths(peers);
   const { floating, problems: ofFloating } = judgeFloating(peers, paths.rows);
   const { settings, problems: ofSettings } = judgeSettings(peers);
-  const notes = [...guesserNotes(known.bans()), ...probeNotes(instances, reports)];
+  const notes = [
+    ...repairNotes(reports),
+    ...guesserNotes(known.bans()),
+    ...probeNotes(instances, reports),
+  ];
   const found = [
     ...gossipProblems(reports),
     ...ofFloating,

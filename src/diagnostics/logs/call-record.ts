@@ -10,6 +10,7 @@ import {
   isSuccess,
   routingOf,
   type Report,
+  type SeenRepair,
   type SeenRequest,
   type SeenResponse,
   type SeenSession,
@@ -71,7 +72,8 @@ export const callRecord: RecordKind = {
     const { first, invite, final } = call;
     const { atMs, callId, from, to, uri } = first.request;
     const answeredMs = final !== undefined && isSuccess(final) ? final.atMs : undefined;
-    const { end, endedMs, endedBy } = answeredMs === undefined ? failureOf(call) : hangUpOf(call);
+    const { end, endedMs, endedBy } =
+      answeredMs === undefined ? failureOf(call) : hangUpOf(call, reports);
     return {
       type: 'call',
       time: isoTime(atMs),
@@ -90,6 +92,7 @@ export const callRecord: RecordKind = {
       end: endedMs === undefined ? (cutShort ?? end) : end,
       endedBy,
       ...mediaOf(call, reports),
+      repairs: repairMembers(reports),
     };
   },
 
@@ -129,15 +132,30 @@ function mediaOf({ invite, bye }: Call, reports: readonly Report[]): object | un
   );
 }
 
+function repairsOf(reports: readonly Report[]): readonly SeenRepair[] | undefined {
+  return reports.find(({ repairs }) => repairs !== undefined)?.repairs;
+}
+
+function repairMembers(reports: readonly Report[]): object[] | undefined {
+  return repairsOf(reports)?.map(({ atMs, ...repair }) => ({ time: isoTime(atMs), ...repair }));
+}
+
 interface Ending {
   readonly end: string;
   readonly endedMs?: number;
   readonly endedBy?: 'caller' | 'callee' | 'peer';
 }
 
-function hangUpOf({ first, bye }: Call): Ending {
+/** Names the cause of a BYE that a peer has sent itself. */
+function peersEndOf(reports: readonly Report[]): Ending {
+  const isUnreachable = repairsOf(reports)?.at(-1)?.outcome === 'unreachable';
+  return { end: isUnreachable ? 'reinvite-failed' : 'server-lost', endedBy: 'peer' };
+}
+
+function hangUpOf({ first, bye }: Call, reports: readonly Report[]): Ending {
   if (bye === undefined) return { end: 'no-bye' };
-  const { atMs, party } = bye.request;
+  const { atMs, party, isStandIn } = bye.request;
+  if (isStandIn) return { ...peersEndOf(reports), endedMs: atMs };
   return {
     end: 'bye',
     endedMs: atMs,
@@ -194,12 +212,12 @@ function lastBye(
 /**
  * Whether a BYE has ended its call. After a rejection the other party is still in the call, and the sender could use it
  * without a record. A BYE therefore counts only if it was accepted, or if that party or its dialog is gone (RFC 3261
- * section 15.1.1).
+ * section 15.1.1). A peer's own BYE always counts, because the call has no server any more.
  */
 function endsDialog(report: Report): boolean {
   const final = finalOf(report);
   if (report.method !== 'BYE') return false;
-  if (final === undefined || isSuccess(final)) return true;
+  if (final === undefined || isSuccess(final) || report.request?.isStandIn) return true;
   return goneStatuses.includes(final.status) || goneCauses.includes(final.cause ?? '');
 }
 
@@ -225,8 +243,10 @@ function partialRecord(reports: readonly Report[]): object | undefined {
     instance,
     endTime: time,
     end: 'bye',
+    ...(bye.request.isStandIn && peersEndOf(reports)),
     partial: true,
     ...sessionMembers(sessionsOf(bye, reports)),
+    repairs: repairMembers(reports),
   };
 }
 
@@ -234,8 +254,10 @@ function isRequested(report: Report): report is Requested {
   return report.request !== undefined;
 }
 
+/** The INVITE with which a peer offers a lost call to another server does not begin a call. */
 function isInitialInvite({ method, request }: Report): boolean {
-  return method === 'INVITE' && request !== undefined && request.dialog === undefined;
+  if (request === undefined || request.isStandIn) return false;
+  return method === 'INVITE' && request.dialog === undefined;
 }
 
 function isChallenge({ status }: SeenResponse): boolean {

@@ -132,14 +132,14 @@ export class RecordTable {
   }
 }
 
-/** Adds a transaction. At the limit it replaces a re-INVITE or a failed one, but never the call's first or its answer. */
+/** Adds a transaction. At the limit it replaces a re-INVITE or a failed one, but never the call's first, its answer or its repairs. */
 function withReport(reports: readonly Report[], report: Report): Report[] {
   const added = [...reports, { ...report }];
   if (added.length <= recordLimits.transactionsPerCallMax) return added;
   const isAnswer = ({ request, responses }: Report): boolean =>
     request !== undefined && request.dialog === undefined && responses?.some(isSuccess) === true;
   return added.toSpliced(
-    added.findIndex((each, at) => at > 0 && !isAnswer(each)),
+    added.findIndex((each, at) => at > 0 && !isAnswer(each) && each.repairs === undefined),
     1,
   );
 }

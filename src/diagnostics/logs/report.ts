@@ -1,4 +1,5 @@
 import type { Quality } from '../../media/quality.ts';
+import type { Outcome } from '../../recovery/repairs.ts';
 import { recordLimits } from './limits.ts';
 
 /** A request as it entered the cluster. */
@@ -12,6 +13,8 @@ export interface SeenRequest {
   readonly uri: string;
   readonly source: string;
   readonly transport: string;
+  /** Set if the peer has sent the request itself, to repair or hang up a call. Its source and transport are then made up. */
+  readonly isStandIn?: true | undefined;
   readonly trunk: string | undefined;
   /** The instance that sent the request; undefined for a request from outside. */
   readonly sender: string | undefined;
@@ -49,6 +52,17 @@ export interface SeenSession extends Quality {
   readonly engine: string;
 }
 
+/** The result of a peer's attempt to recover a call, to move its audio or to hang it up. */
+export interface SeenRepair {
+  readonly atMs: number;
+  readonly outcome: Outcome;
+  /** The instance that had the call, and the one that has recovered it. */
+  readonly instance: string;
+  readonly newInstance: string | undefined;
+  /** The response that has made the repair fail. */
+  readonly status: number | undefined;
+}
+
 /** The facts about a transaction, each of which a different peer may see. */
 export interface Facts {
   request?: SeenRequest | undefined;
@@ -64,6 +78,8 @@ export interface Facts {
   /** Why a peer dropped the request. */
   dropCause?: string | undefined;
   sessions?: readonly SeenSession[] | undefined;
+  /** The repairs of a call are all in one report, which has no request. */
+  repairs?: readonly SeenRepair[] | undefined;
 }
 
 /** What is known about one SIP transaction. Reports can be merged in any order and any number of times. */
@@ -95,6 +111,8 @@ function mergeMarks(known: Facts, added: Facts): void {
   known.dropCause ??= added.dropCause;
   if (added.sessions !== undefined)
     known.sessions = union(known.sessions, added.sessions, (one, other) => one.id === other.id);
+  if (added.repairs !== undefined)
+    known.repairs = union(known.repairs, added.repairs, isSameRepair);
 }
 
 function union<Seen extends { readonly atMs: number }>(
@@ -117,6 +135,10 @@ function isSameResponse(one: SeenResponse, other: SeenResponse): boolean {
   return one.status === other.status && one.dialog === other.dialog;
 }
 
+function isSameRepair(one: SeenRepair, other: SeenRepair): boolean {
+  return one.atMs === other.atMs && one.outcome === other.outcome;
+}
+
 export function isSuccess({ status }: SeenResponse): boolean {
   return status < 300;
 }
@@ -136,8 +158,7 @@ export function routingOf(facts: Facts): Record<string, string | number | undefi
   const { source, transport, sender, peer, trunk: origin }: Partial<SeenRequest> = request ?? {};
   return {
     direction: request && directionOf(sender, instance),
-    source,
-    transport,
+    ...(request?.isStandIn ? { sentBy: 'peer' } : { source, transport }),
     peer,
     trunk: origin ?? trunk,
     instance: instance ?? sender,

@@ -13,7 +13,7 @@ import type { SipEvents } from '../../sip-proxy/events.ts';
 import type { SipRequest } from '../../sip-proxy/request.ts';
 import { concernsCall } from './call-record.ts';
 import { clipped } from './line.ts';
-import type { Facts, Report } from './report.ts';
+import type { Facts, Report, SeenRepair } from './report.ts';
 
 export interface SipObserverParts {
   /** The name of this peer. */
@@ -33,7 +33,7 @@ export class SipObserver implements Partial<SipEvents> {
     this.#parts = parts;
   }
 
-  received({ message, arrival, sender, trunk }: SipRequest): void {
+  received({ message, arrival, sender, trunk, isStandIn }: SipRequest): void {
     if (!this.#isWanted(message)) return;
     const { address, port, transport } = arrival;
     const request = {
@@ -45,6 +45,7 @@ export class SipObserver implements Partial<SipEvents> {
       uri: shownUri(message.requestUri),
       source: address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`,
       transport,
+      isStandIn,
       trunk: trunk?.name,
       sender,
       party: hash64(message.fromTag ?? ''),
@@ -72,6 +73,11 @@ export class SipObserver implements Partial<SipEvents> {
     const atMs = this.#parts.unixMs();
     const session = { atMs, id: found.session.id, engine: found.engine.name };
     this.#report(bye, { sessions: [{ ...session, ...qualityOf(found, atMs) }] });
+  }
+
+  /** @param call the {@link callName} of the Call-ID */
+  repaired(call: string, repair: SeenRepair): void {
+    this.#parts.calls?.({ call, id: 'repairs', method: '', cseq: 0, repairs: [repair] });
   }
 
   dropped({ message }: SipRequest, dropCause: string): void {

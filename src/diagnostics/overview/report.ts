@@ -17,6 +17,7 @@ import { overviewLimits } from './limits.ts';
 import type { Notice } from './notice.ts';
 import type { RegisterReport } from './register-log.ts';
 import type { Rejections } from './rejection-log.ts';
+import type { RepairReport } from './repair-log.ts';
 import type { AbsentSeed } from './seed-watch.ts';
 import type { Split } from './split-keys.ts';
 import type { OwnErrors, RequestKind, TallyRow } from './tally.ts';
@@ -134,6 +135,8 @@ export interface PeerReport {
   readonly trunkTraffic?: readonly TrafficRow[];
   /** The results of recent calls between servers that had credentials. Peers of 0.4.0 omit it. */
   readonly hops?: readonly HopReport[];
+  /** The results of `lostCalls` and `media.recover`. Older peers omit it. */
+  readonly repairs?: readonly RepairReport[];
   /** The time for which the requests to an instance have been failing or slow. */
   readonly failingForMs: readonly (readonly [instance: string, ms: number])[];
   readonly slowForMs: readonly (readonly [instance: string, ms: number])[];

@@ -105,7 +105,7 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
   const kind = kinds[table.kind[slot]!]!;
   const [ringing, status] = [table.ringing[slot]!, table.status[slot]!];
   const failure = failures[table.failure[slot]! - 1];
-  const engine = table.engine(slot);
+  const [engine, repair] = [table.mark(slot, 'engine'), table.mark(slot, 'repair')];
   return {
     id: `${protocol}-${slot}-${table.at[slot]!}`,
     atMs: table.at[slot]!,
@@ -122,6 +122,7 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
     ...(kind === 'given' ? { reason: reasons[table.reason[slot]!]! } : {}),
     keyDigest: text('keyDigest') as KeyDigest,
     ...(engine === undefined ? {} : { engine }),
+    ...(repair === undefined ? {} : { repair }),
     instead: text('instead'),
     repeats: table.repeats[slot]!,
     ...(ringing === 0 ? {} : { ringing: { status: ringing, afterMs: table.ringingMs[slot]! } }),

@@ -10,6 +10,9 @@ const lengthBits = 0x7f;
 /** The bit in which upper and lower case differ in ASCII. */
 const caseBit = 0x20;
 
+type Mark = readonly [text: string, atMs: number, identity: number];
+type MarkName = 'engine' | 'repair';
+
 /**
  * A table of traced requests, with one typed array for each numeric column. The texts of a slot are stored in sequence,
  * each after a length byte. All arrays are preallocated, so that recording a request creates no garbage. The OS commits
@@ -44,8 +47,8 @@ export class HopTable {
   readonly status: Uint16Array;
   readonly statusMs: Uint32Array;
   readonly #texts: Uint8Array;
-  /** The media engines by slot. An entry names its request, so that requests without an engine need not clear it. */
-  readonly #engines = new Map<number, readonly [engine: string, atMs: number, identity: number]>();
+  /** The texts that few requests have, by slot. An entry names its request, so that other requests need not clear it. */
+  readonly #marks = { engine: new Map<number, Mark>(), repair: new Map<number, Mark>() };
   /**
    * The offset at which the next text field is written (`#next`), and the offset at which the text space of the current
    * slot ends (`#end`).
@@ -102,13 +105,13 @@ export class HopTable {
     }
   }
 
-  setEngine(slot: number, engine: string): void {
-    this.#engines.set(slot, [own(engine), this.at[slot]!, this.identity[slot]!]);
+  setMark(slot: number, name: MarkName, text: string): void {
+    this.#marks[name].set(slot, [own(text), this.at[slot]!, this.identity[slot]!]);
   }
 
-  engine(slot: number): string | undefined {
-    const [engine, atMs, identity] = this.#engines.get(slot) ?? [];
-    return atMs === this.at[slot] && identity === this.identity[slot] ? engine : undefined;
+  mark(slot: number, name: MarkName): string | undefined {
+    const [text, atMs, identity] = this.#marks[name].get(slot) ?? [];
+    return atMs === this.at[slot] && identity === this.identity[slot] ? text : undefined;
   }
 
   /** Appends a text of Latin-1 characters to the current slot. */

@@ -52,6 +52,8 @@ export interface Hop {
   readonly pool?: string;
   /** The media engine of a request that negotiates anchored media. */
   readonly engine?: string;
+  /** The purpose of a request that the peer has sent itself, to repair or hang up a call. Its `source` is empty. */
+  readonly repair?: string;
   /**
    * If the request failed over, the instance that was the first choice. If the request was not forwarded, the cause.
    */

@@ -26,6 +26,8 @@ export type SipTraceLimits = Readonly<Record<'callsKept' | 'requestsKept', numbe
  */
 export class SipTraceBuffer implements Partial<SipEvents> {
   readonly table: HopTable;
+  /** Describes a request that the peer sends itself, to repair or hang up a call. */
+  purposeOf: (request: SipRequest) => string = () => '';
   /** Returns the Unix time in ms. */
   readonly #now: () => number;
   readonly #startedAt: number;
@@ -50,7 +52,8 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     return this.table.at[this.#calls % this.#callsKept]! || this.#startedAt;
   }
 
-  delivering({ message, arrival, media }: SipRequest, located: Located, receiver: string): void {
+  delivering(request: SipRequest, located: Located, receiver: string): void {
+    const { message, arrival, media } = request;
     const { keyDigest, reason } = located;
     const instance = located.spilledFrom ?? located.instance ?? '';
     // The routing reason `memory` marks a possible retransmission, because a retransmission without a stamp is routed
@@ -59,8 +62,8 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     const slot = (this.#delivering = this.#begin(message, arrival, 'given', receiver, mayRepeat));
     if (slot < 0) return;
     this.table.reason[slot] = reasons.indexOf(reason);
-    if (media !== undefined) this.table.setEngine(slot, media.engine);
-    this.#describe(message, arrival, keyDigest, instance === receiver ? '' : instance);
+    if (media !== undefined) this.table.setMark(slot, 'engine', media.engine);
+    this.#describe(slot, request, keyDigest, instance === receiver ? '' : instance);
   }
 
   unreached(): void {
@@ -68,23 +71,24 @@ export class SipTraceBuffer implements Partial<SipEvents> {
       this.table.failure[this.#delivering] = failures.indexOf('unreached') + 1;
   }
 
-  rejected({ message, arrival }: SipRequest, { status, cause }: Rejection): void {
-    const slot = this.#begin(message, arrival, 'answered', '', true);
+  rejected(request: SipRequest, { status, cause }: Rejection): void {
+    const slot = this.#begin(request.message, request.arrival, 'answered', '', true);
     if (slot < 0) return;
     this.table.answer(slot, status, this.table.at[slot]!);
-    this.#describe(message, arrival, noDigest, cause);
+    this.#describe(slot, request, noDigest, cause);
   }
 
-  dropped({ message, arrival }: SipRequest, cause: string): void {
-    const slot = this.#begin(message, arrival, 'dropped', '', true);
-    if (slot >= 0) this.#describe(message, arrival, noDigest, cause);
+  dropped(request: SipRequest, cause: string): void {
+    const slot = this.#begin(request.message, request.arrival, 'dropped', '', true);
+    if (slot >= 0) this.#describe(slot, request, noDigest, cause);
   }
 
-  sent({ message, arrival, media }: SipRequest, to: string): void {
+  sent(request: SipRequest, to: string): void {
+    const { message, arrival, media } = request;
     const slot = this.#begin(message, arrival, 'sent', to, true);
     if (slot < 0) return;
-    if (media !== undefined) this.table.setEngine(slot, media.engine);
-    this.#describe(message, arrival, noDigest, '');
+    if (media !== undefined) this.table.setMark(slot, 'engine', media.engine);
+    this.#describe(slot, request, noDigest, '');
   }
 
   responded(response: SipMessage, _sender: unknown, flow: string): void {
@@ -137,8 +141,9 @@ export class SipTraceBuffer implements Partial<SipEvents> {
   }
 
   /** Writes the remaining text fields, in the order of {@link fields}. */
-  #describe(message: SipMessage, arrival: Arrival, keyDigest: KeyDigest, instead: string): void {
+  #describe(slot: number, request: SipRequest, keyDigest: KeyDigest, instead: string): void {
     const { table } = this;
+    const { message, arrival, isStandIn } = request;
     const { bytes } = message;
     const line = message.line(HeaderId.callId);
     if (line < 0) table.write('');
@@ -147,8 +152,9 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     this.#describeUser(message, HeaderId.from);
     this.#describeUser(message, HeaderId.to);
     table.write(message.method, userBytesMax);
-    table.write(arrival.address);
+    table.write(isStandIn ? '' : arrival.address);
     table.write(instead);
+    if (isStandIn) table.setMark(slot, 'repair', this.purposeOf(request));
   }
 
   /** Writes only the user part of a From or To: `alice` for `"Alice" <sip:alice:password@host>`. */
