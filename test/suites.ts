@@ -14,6 +14,7 @@ const longComputations = [
   'bench/growth',
   'dcr/released-pairs',
   'gossip/swim',
+  'recovery/{engines,live-calls,recover}',
   'scenarios/suite',
   'sip/torture-mutations',
   'sim/{gossip,overload}/*',
@@ -52,7 +53,7 @@ const underLoad = [
 /** The quick suite runs the files of each entry in one process, which saves loading the source for each of them. */
 const sharedProcesses = [
   'sim',
-  '{sip-proxy,overload,media,availability}',
+  '{sip-proxy,overload,media,availability,recovery}',
   '{sip,http,http-proxy,routing,ring,base,dcr}',
   '{cluster,gossip,calls,affinity,legacy,core,diagnostics}',
   '{config,bench,releases,docs}',

@@ -77,7 +77,7 @@ export class Saving {
 
   /** Ends a call although the party's BYE has not reached its server. */
   missedBye(instance: string, bye: SipMessage): void {
-    if (standInOf(bye.topVia) === undefined) this.#end(instance, bye, 'party');
+    if (standInOf(bye.topVia) !== 'party') this.#end(instance, bye, 'party');
   }
 
   response(instance: string, response: SipMessage, sender: Side): void {

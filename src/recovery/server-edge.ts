@@ -88,7 +88,8 @@ export class ServerEdge {
   requestToServer(bytes: Buffer, received: SipMessage, envelope: Envelope): SipMessage | undefined {
     const { method, toTag, fromTag } = received;
     const isSaved = this.#saving.appliesTo(envelope.instance);
-    if (standInOf(received.topVia) !== undefined && isOfStandIn(messageOf(bytes)))
+    // A request in a server's name comes here if the party is a server too, and is then like any other.
+    if (standInOf(received.topVia) === 'party' && isOfStandIn(messageOf(bytes)))
       return withSavedRoutes(messageOf(bytes), received);
     if (toTag === undefined)
       return isSaved && method === 'INVITE'

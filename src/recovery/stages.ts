@@ -104,7 +104,8 @@ function presentStamp(request: SipMessage, { translations }: StageParts): Stamp 
 
 /** The party's route set still names the first server. */
 function toPresentServer(request: SipRequest, parts: StageParts): SipRequest {
-  const stamp = request.isStandIn ? undefined : presentStamp(request.message, parts);
+  const isForKnownServer = request.isStandIn && request.sender === undefined;
+  const stamp = isForKnownServer ? undefined : presentStamp(request.message, parts);
   return stamp === undefined
     ? request
     : { ...request, recognised: { ...request.recognised, stamp } };

@@ -9,7 +9,7 @@ import { Searcher } from './directory/search.ts';
 import { MovedFlows } from './flows/moved-flows.ts';
 import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
-import { sendOwnResponse } from './local-response.ts';
+import { acknowledgesOwnAnswer, sendOwnResponse } from './local-response.ts';
 import { moduleArrival } from './module-flow.ts';
 import { TargetHistory } from './outgoing/target-history.ts';
 import { isResuming } from './pause.ts';
@@ -214,6 +214,7 @@ export class Pipeline {
       const created = this.#createRequest(message, moduleArrival(options.names.publicAddress));
       const request = { ...created, ...context, isStandIn: true } as const;
       if (request.sender !== undefined) return requests.runFrom('validation', request);
+      if (message.method === 'ACK' && acknowledgesOwnAnswer(message)) return;
       if (message.method === 'INVITE') options.events.received(request);
       const first = options.media === undefined ? 'duplicates' : 'media';
       requests.runFrom(first, withMessage({ ...request, editors: [] }, message, options));

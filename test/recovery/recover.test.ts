@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { recoveryLimits } from '../../src/recovery/limits.ts';
+import { publicAddressOf } from '../sim/site/peer-sockets.ts';
 import { isFullSize } from '../support/sizes.ts';
 import { RecoverySite, type RecoverySiteOptions } from './recovery-site.ts';
 
@@ -168,6 +169,7 @@ describe('a lost call', () => {
       const [call] = rig.conference(1);
       rig.crash('s1');
       rig.run(recoveryLimits.giveUpMs - 5_000);
+      assert.equal(rig.count('sip_drops', 'ack-no-instance'), 0);
       if (returns) rig.restart('s1');
       rig.run(10_000);
       assert.equal(rig.hasAudio(call!), returns);
@@ -263,6 +265,63 @@ describe('a lost call', () => {
     assert.deepEqual([...new Set(numbersOf('ACK'))], numbersOf('INVITE'));
     assert.ok(rig.hasAudio(call));
   });
+
+  it('is recovered for another server that has made it, and ends with that one', () => {
+    for (const remoteServers of [3, 0]) {
+      const rig = new RecoverySite({ remoteServers });
+      const [first] = rig.conference(1);
+      const host = rig.legOf(first!).name;
+      const others = [...rig.servers].filter(([name]) => name !== host);
+      const calls = others.map(([, server]) => server.call(`sip:room1@${publicAddressOf('UDP')}`));
+      rig.run(2_000);
+      rig.crash(host);
+      rig.untilAudio(calls, 5_000);
+      const at = others.findIndex(([name]) => name !== rig.legOf(first!).name);
+      const { dialog } = rig.legOf(calls[at]!);
+      for (const sender of [dialog, rig.dialogOf(calls[at]!)])
+        assert.equal(rig.request(sender, 'INVITE').status, 200);
+      rig.crash(others[at]![0]);
+      rig.run(5_000);
+      assert.equal(dialog.endedBy, 'remote-bye');
+    }
+  });
+
+  it('keeps its session timer, whose refresher stays the same party', () => {
+    const rig = new RecoverySite();
+    const [call] = rig.conference(1);
+    const caller = rig.dialogOf(call!);
+    for (const server of rig.servers.values()) {
+      const respond = server.transactions.respond.bind(server.transactions);
+      server.transactions.respond = (transaction, status, tag, headers = [], sdp) =>
+        respond(transaction, status, tag, [...headers, 'Session-Expires: 90;refresher=uac'], sdp);
+    }
+    rig.request(caller, 'INVITE');
+    rig.crash(rig.legOf(call!).name);
+    rig.untilAudio([call!], 5_000);
+    const [reinvite] = rig.requestsAt('party', call!.callId, 'INVITE');
+    assert.equal(rig.offersOf(call!)[0]!.first('session-expires'), '90;refresher=uac');
+    assert.equal(reinvite!.first('session-expires'), '90;refresher=uas');
+  });
+
+  for (const [limit, state, headers, line] of [
+    ['headers', 'ended', [1, 2].map((at) => `X-${at}: ${'x'.repeat(4_200)}`), ''],
+    ['sdp', 'ended', [], `a=x:${'x'.repeat(recoveryLimits.sdpBytesMax)}`],
+    ['dialog', 'established', [`Record-Route: <sip:a;lr;x=${'x'.repeat(4_000)}>`], ''],
+  ] as const)
+    it(`is not offered again above the limit for its ${limit}`, () => {
+      const rig = new RecoverySite();
+      const call = rig.phone('a').call('sip:room1@x', undefined, { headers });
+      rig.run(2_000);
+      const [name, server] = [...rig.servers].find(([, it]) => it.received.length > 0)!;
+      if (line !== '') {
+        rig.changeSdp(rig.dialogOf(call), line);
+        rig.request(rig.dialogOf(call), 'INVITE');
+      }
+      assert.ok(server.received[0]!.wasAnswered && rig.count('recovery_limits', limit) > 0);
+      rig.crash(name);
+      rig.run(5_000);
+      assert.deepEqual([rig.offersOf(call), rig.dialogOf(call).state], [[], state]);
+    });
 
   it('waits for its turn among many', () => {
     const rig = new RecoverySite();
