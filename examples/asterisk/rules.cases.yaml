@@ -35,6 +35,13 @@ cases:
       From: <sip:alice@sip.example.com>;tag=1
       To: <sip:642@sip.example.com>
     key: room-642
+  - name: a dial-in number leads to the Asterisk of its room
+    sip: |
+      INVITE sip:+15550642@sip.example.com SIP/2.0
+      From: <sip:+15550199@sip.acme.example>;tag=1
+      To: <sip:+15550642@sip.example.com>
+      X-Sailring-Trunk: acme
+    key: room-642
   - name: a queue does not depend on the caller
     sip: |
       INVITE sip:400@sip.example.com SIP/2.0

@@ -1,7 +1,7 @@
 <user-centric-rules>
   <sip-rules>
-    <!-- A conference room, 600 to 699, lives on one Asterisk. -->
-    <request-uri><match prefix="room-">^sips?:(6[0-9][0-9])@</match></request-uri>
+    <!-- A conference room, 600 to 699, lives on one Asterisk. Its dial-in is +155506XX. -->
+    <request-uri><match prefix="room-">^sips?:(?:\+15550)?(6[0-9][0-9])@</match></request-uri>
     <!-- So does a queue, 400 to 499. -->
     <request-uri><match prefix="queue-">^sips?:(4[0-9][0-9])@</match></request-uri>
     <!-- A request for alice goes to the Asterisk where she registers. So does one for her mailbox

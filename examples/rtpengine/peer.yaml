@@ -13,6 +13,7 @@ sip:
   publicAddress: sip.example.com:5060
   floating: { internal: '192.0.2.20:5070' }
   sourceHeader: X-Real-IP # marks each request from outside, and gives its source address
+  lostCalls: recover # offers the calls of a dead Asterisk to another one
   protection:
     ban: { failures: 10, withinMs: 10m, forMs: 1h } # stops password guessing, in place of fail2ban
   listeners:
@@ -30,6 +31,7 @@ media:
     - { name: rtp-1, address: '192.0.2.41:2223' }
     - { name: rtp-2, address: '192.0.2.42:2223' }
   interfaces: { outside: public, inside: private }
+  recover: true # moves the audio of a dead engine to the other one
 trunks:
   - name: acme
     sources: [198.51.100.0/24]
