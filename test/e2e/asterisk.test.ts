@@ -3,8 +3,14 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { requireAsterisk } from '../support/asterisk.ts';
-import { hosts, startAsteriskSite, type AsteriskSite } from '../support/asterisk-site.ts';
+import {
+  hosts,
+  secondGateway,
+  startAsteriskSite,
+  type AsteriskSite,
+} from '../support/asterisk-site.ts';
 import type { Baresip } from '../support/baresip.ts';
+import { hearEachOther, measureGap, serverRunning } from '../support/conference.ts';
 import { untilConfirmed } from '../support/counted-calls.ts';
 import { requireNamespaces } from '../support/namespaces.ts';
 import { suite } from '../support/suite.ts';
@@ -222,6 +228,21 @@ const features: Record<string, (office: Office, t: TestContext) => Promise<void>
       assert.equal(Number([...phone.output().matchAll(/SIP\/2\.0 (\d+)/g)].at(-1)?.[1]), status);
       phone.unplug();
     }
+  },
+
+  'a conference with a dial-in caller outlives kill -9 of its Asterisk': async (office, t) => {
+    const { site, servers, phones, plugIn } = office;
+    const trunk = { transport: 'udp', gateway: secondGateway, registerSeconds: 0 } as const;
+    const guest = await plugIn({ user: '+15550199', ...trunk });
+    const members = [phones.alice, phones.bob, guest];
+    for (const phone of members) phone.dial(phone === guest ? '+15550642' : '642');
+    await hearEachOther(members);
+    const [host, server] = await serverRunning(servers, 'ConfBridge');
+    await measureGap(t, members, () => server.signal('SIGKILL'));
+    await server.restart();
+    await hangUp(office, members);
+    guest.unplug();
+    await site.peersReady([host]);
   },
 
   'draining a host loses no call': async (office, t) => {

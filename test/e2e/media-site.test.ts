@@ -223,10 +223,14 @@ async function hangUp(office: Office, parties: readonly Party[]): Promise<void> 
   for (const phone of [office.alice, office.bob, office.carrier]) await phone.reaches('idle');
 }
 
-/** Reloads both peers with `weight: 0` for this engine and the default weight for the other. */
+/**
+ * Reloads both peers with `weight: 0` for this engine and the default weight for the other. It also turns `media.recover`
+ * off, so that the parties' own re-INVITEs must repair the audio. `lost-calls.test.ts` tests that setting.
+ */
 async function drainOnly({ site }: Office, engine: string | undefined): Promise<void> {
   for (const host of balancers) {
-    site.write(host, 'peer.yaml', peerConfig(host).replace(`name: ${engine},`, '$& weight: 0,'));
+    const config = peerConfig(host).replace('recover: true', 'recover: false');
+    site.write(host, 'peer.yaml', config.replace(`name: ${engine},`, '$& weight: 0,'));
     assert.notEqual(await site.admin(host, '/reload', 'POST'), undefined);
   }
 }

@@ -5,12 +5,16 @@ import { Asterisk } from './asterisk.ts';
 import { asteriskPeerYaml } from './asterisk-peer.ts';
 import { Baresip, type BaresipOptions } from './baresip.ts';
 import { makeCertificate } from './certificate.ts';
-import { forHost, NamespaceSite, shippedFile } from './namespace-site.ts';
+import { forHost, NamespaceSite, shippedFile, type SiteProcess } from './namespace-site.ts';
 
 export const hosts = [11, 12, 13];
 
+/** A free address of the carrier, for a phone that calls through the trunk. */
+export const secondGateway = '198.51.100.2';
+
 export interface AsteriskSite {
   readonly site: NamespaceSite;
+  readonly peers: Map<number, SiteProcess>;
   readonly servers: ReadonlyMap<number, Asterisk>;
   /** Another Asterisk, which requires the account's password and answers every call with an echo. */
   readonly carrier: Asterisk;
@@ -53,7 +57,8 @@ export async function startAsteriskSite(t: TestContext): Promise<AsteriskSite> {
   const site = new NamespaceSite(t, hosts);
   const tls = await makeCertificate(site.folder, 'public', 'DNS:sip.example.com');
   site.start('outside', process.execPath, [join(import.meta.dirname, 'site-dns-main.ts')]);
-  await site.run('outside', 'ip', ['address', 'add', '198.51.100.1/24', 'dev', 'eth0']);
+  for (const address of ['198.51.100.1', secondGateway])
+    await site.run('outside', 'ip', ['address', 'add', `${address}/24`, 'dev', 'eth0']);
   await site.run('router', 'ip', ['route', 'add', '198.51.100.0/24', 'via', '203.0.113.2']);
   const carrier = new Asterisk(site, 'outside', {
     'modules.conf': shippedFile('examples/asterisk/asterisk/modules.conf'),
@@ -62,6 +67,7 @@ export async function startAsteriskSite(t: TestContext): Promise<AsteriskSite> {
   });
   const servers = new Map(hosts.map((host) => [host, new Asterisk(site, host, filesOf(host))]));
   await Promise.all([carrier, ...servers.values()].map((server) => server.ready()));
+  const peers = new Map<number, SiteProcess>();
   for (const host of hosts) {
     await site.run(host, 'cp', [tls.certificate, 'cert.pem']);
     await site.run(host, 'cp', [tls.key, 'key.pem']);
@@ -70,7 +76,7 @@ export async function startAsteriskSite(t: TestContext): Promise<AsteriskSite> {
       '/var/lib/sailring',
       join(site.folderOf(host), 'data'),
     );
-    site.startPeer(host, config);
+    peers.set(host, site.startPeer(host, config));
     site.startKeepalived(host);
   }
   await site.peersReady();
@@ -80,7 +86,7 @@ export async function startAsteriskSite(t: TestContext): Promise<AsteriskSite> {
     await phone.prints(options.registerSeconds === 0 ? /baresip is ready/ : /\[1 binding\]/);
     return phone;
   };
-  return { site, servers, carrier, plugIn };
+  return { site, peers, servers, carrier, plugIn };
 }
 
 /** Returns the files of `examples/asterisk/asterisk/` for a host. */

@@ -24,7 +24,7 @@ export class Asterisk {
   readonly folder: string;
   readonly #site: NamespaceSite;
   readonly #machine: Machine;
-  readonly #process: SiteProcess;
+  #process: SiteProcess;
 
   constructor(site: NamespaceSite, machine: Machine, files: Readonly<Record<string, string>>) {
     this.#site = site;
@@ -36,7 +36,23 @@ export class Asterisk {
     cpSync(join(root, 'etc/asterisk'), settings, { recursive: true });
     for (const [name, text] of Object.entries(files)) writeFileSync(join(settings, name), text);
     writeFileSync(join(this.folder, 'etc/resolv.conf'), 'nameserver 203.0.113.2\n');
-    this.#process = site.start(machine, 'sh', this.#shellArguments(['-f', '-n', '-vvv']));
+    this.#process = this.#start();
+  }
+
+  signal(name: NodeJS.Signals): void {
+    this.#process.child.kill(name);
+  }
+
+  get isRunning(): boolean {
+    const { exitCode, signalCode } = this.#process.child;
+    return exitCode === null && signalCode === null;
+  }
+
+  /** Starts a killed Asterisk again, with its files and a new log. */
+  async restart(): Promise<void> {
+    await this.#site.until('Asterisk has ended', () => !this.isRunning);
+    this.#process = this.#start();
+    await this.ready();
   }
 
   /** Returns the log, which includes each step of the dial plan. */
@@ -57,6 +73,10 @@ export class Asterisk {
   async channels(): Promise<string[]> {
     const lines = (await this.command('core show channels concise')).split('\n');
     return lines.filter((line) => line.startsWith('PJSIP/'));
+  }
+
+  #start(): SiteProcess {
+    return this.#site.start(this.#machine, 'sh', this.#shellArguments(['-f', '-n', '-vvv']));
   }
 
   /** `ip netns exec` gives each program its own mount namespace, so these mounts end with the program. */

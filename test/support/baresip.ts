@@ -113,7 +113,7 @@ export class Baresip extends Softphone {
   }
 
   /** Waits until the tones of all these phones arrive in audio that is received from now on. */
-  async hears(...others: readonly Baresip[]): Promise<void> {
+  async hears(...others: readonly ToneSource[]): Promise<void> {
     await this.#records('dec.wav', others);
   }
 

@@ -9,12 +9,12 @@ import { SiteEngine } from './site-engine.ts';
 import { SiteSockets } from './site-sockets.ts';
 
 export const balancers = [11, 12];
-const serverHosts = [21, 22];
+export const serverHosts = [21, 22];
 const engineHosts = [41, 42];
 
 export interface MediaSite {
   readonly site: NamespaceSite;
-  readonly peers: ReadonlyMap<number, SiteProcess>;
+  readonly peers: Map<number, SiteProcess>;
   readonly servers: readonly Asterisk[];
   readonly engines: ReadonlyMap<string, SiteEngine>;
   readonly certificate: string;
@@ -72,7 +72,8 @@ export function peerConfig(host: number): string {
  */
 export function spray(site: NamespaceSite, hosts: readonly number[]): void {
   const next = `numgen inc mod ${hosts.length} map { ${hosts.map((host, at) => `${at} : 192.0.2.${host}`).join()} }`;
-  const challenged = ['REGISTER', 'SUBSCRIBE', 'INVITE sip:+'].map((start) => {
+  const invites = ['+', '4', '6', '7', 'bob'].map((start) => `INVITE sip:${start}`);
+  const challenged = ['REGISTER', 'SUBSCRIBE', ...invites].map((start) => {
     const payload = `@th,64,${8 * start.length} 0x${Buffer.from(start).toString('hex')}`;
     return `ip saddr 203.0.113.50 udp dport 5060 ${payload} notrack ip daddr set 192.0.2.${hosts[0]}`;
   });
