@@ -37,7 +37,7 @@ const slowInRealTime = [
 
 /** These files would take the full suite beyond its time limit, and smaller tests in it cover the same code. */
 const beforeRelease = [
-  'e2e/{faults-crowd,http-identity,many-tunnels,outages,runbook}',
+  'e2e/{faults-crowd,http-identity,lost-calls,many-tunnels,outages,runbook}',
   'e2e/comparison/comparison',
   'sim/overload/{fifty-peers,healthy-servers,three-peers}',
   'sim/gossip/faults',
