@@ -73,10 +73,15 @@ export function peerConfig(host: number): string {
 export function spray(site: NamespaceSite, hosts: readonly number[]): void {
   const next = `numgen inc mod ${hosts.length} map { ${hosts.map((host, at) => `${at} : 192.0.2.${host}`).join()} }`;
   const invites = ['+', '4', '6', '7', 'bob'].map((start) => `INVITE sip:${start}`);
-  const challenged = ['REGISTER', 'SUBSCRIBE', ...invites].map((start) => {
-    const payload = `@th,64,${8 * start.length} 0x${Buffer.from(start).toString('hex')}`;
-    return `ip saddr 203.0.113.50 udp dport 5060 ${payload} notrack ip daddr set 192.0.2.${hosts[0]}`;
-  });
+  const pinned = (source: string, start: string): string => {
+    // nftables compares at most 16 bytes at once.
+    const bytes = Buffer.from(start).subarray(-16);
+    const payload = `@th,${64 + 8 * (start.length - bytes.length)},${8 * bytes.length} 0x${bytes.toString('hex')}`;
+    return `ip saddr ${source} udp dport 5060 ${payload} notrack ip daddr set 192.0.2.${hosts[0]}`;
+  };
+  const challenged = ['REGISTER', 'SUBSCRIBE', ...invites].map((it) => pinned('203.0.113.50', it));
+  // A room answers at once. Asterisk takes a retransmission that the other balancer delivers after that for a second call.
+  const dialIn = pinned('198.51.100.1', 'INVITE sip:+155506');
   site.nft(
     'router',
     `table ip sprayer
@@ -84,7 +89,7 @@ export function spray(site: NamespaceSite, hosts: readonly number[]): void {
     table ip sprayer {
       chain packets {
         type filter hook prerouting priority raw;
-        ${challenged.join('\n')}
+        ${[...challenged, dialIn].join('\n')}
         ip daddr 192.0.2.10 udp dport 5060 notrack ip daddr set ${next}
         iifname "lan" udp sport 5060 notrack ip saddr set 192.0.2.10
       }
