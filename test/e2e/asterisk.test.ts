@@ -238,7 +238,9 @@ const features: Record<string, (office: Office, t: TestContext) => Promise<void>
     for (const phone of members) phone.dial(phone === guest ? '+15550642' : '642');
     await hearEachOther(members);
     const [host, server] = await serverRunning(servers, 'ConfBridge');
-    await measureGap(t, members, () => server.signal('SIGKILL'));
+    await measureGap(t, members, () => {
+      server.signal('SIGKILL');
+    });
     await server.restart();
     await hangUp(office, members);
     guest.unplug();

@@ -254,7 +254,7 @@ const withAnchoring: Checks = {
   },
 };
 
-const browserHertz = 430;
+const browserHertz = 1_500;
 const guestOptions = { user: '+15550199', transport: 'udp', registerSeconds: 0 } as const;
 
 it('Lost calls on the site of examples/asterisk/', async (t) => {
@@ -360,7 +360,10 @@ async function enterRoom(
 async function browserInRoom(office: Office, other: Baresip): Promise<SiteProcess> {
   const { site } = office;
   const program = join(import.meta.dirname, '../support/browser-phone-main.ts');
-  const erin = site.start('outside', process.execPath, [program, String(browserHertz)]);
+  const erin = site.start(office.engines.length > 0 ? 'home' : 'outside', process.execPath, [
+    program,
+    String(browserHertz),
+  ]);
   await site.until('erin is registered', () => erin.output().includes('registered'));
   await isCalm(office);
   erin.child.stdin?.write('645\n');
@@ -381,7 +384,9 @@ async function crash(
   phones: readonly Baresip[],
 ): Promise<Asterisk> {
   const [, server] = await serverRunning(office.servers, application);
-  await measureGap(t, phones, () => server.signal('SIGKILL'));
+  await measureGap(t, phones, () => {
+    server.signal('SIGKILL');
+  });
   await server.restart();
   await isComplete(office);
   return (await serverRunning(office.servers, application))[1];
@@ -397,7 +402,9 @@ async function cutPower(
   await office.bob.hangUp();
   const members = await confer(office, room);
   const [host] = await serverRunning(office.servers, 'ConfBridge');
-  await measureGap(t, members, () => office.site.killHost(host));
+  await measureGap(t, members, () => {
+    office.site.killHost(host);
+  });
   await hangUp(office, members);
   return host;
 }
