@@ -133,7 +133,7 @@ export class Recovery implements SipFeature {
     const standIn = new StandIn(this.#parts, pipeline, () =>
       hash64(seed, ` ${++this.#tokenCount}`),
     );
-    this.running = { saving, standIn, edge: new ServerEdge(this.#parts, saving) };
+    this.running = { saving, standIn, edge: new ServerEdge(this.#parts, saving, pipeline.options) };
     this.#watchParts = this.#createWatchParts(standIn);
     this.#timer.set(world.clock.now() + recoveryLimits.checkMs);
     pipeline.reload();

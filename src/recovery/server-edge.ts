@@ -3,6 +3,9 @@ import { withSdp } from '../media/sdp-body.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { stampParameters } from '../routing/stamp.ts';
 import { messageOf } from '../sip-proxy/transactions/transaction.ts';
+import { withoutBrackets } from '../sip-proxy/flows/client-address.ts';
+import { messageWithSource } from '../sip-proxy/media/behind-nat.ts';
+import type { PipelineOptions } from '../sip-proxy/ports.ts';
 import { anchorParameterIn } from '../sip-proxy/media/anchor.ts';
 import { farEndParameterIn } from '../sip-proxy/flows/far-end.ts';
 import { translationParameterIn } from '../sip-proxy/trunks/translation/parameters.ts';
@@ -36,8 +39,10 @@ import { baseOf, shifted, unshifted, withOrigin, type Translation } from './tran
 export class ServerEdge {
   readonly #parts: RecoveryParts;
   readonly #saving: Saving;
+  readonly #options: PipelineOptions;
 
-  constructor(parts: RecoveryParts, saving: Saving) {
+  constructor(parts: RecoveryParts, saving: Saving, options: PipelineOptions) {
+    this.#options = options;
     this.#parts = parts;
     this.#saving = saving;
   }
@@ -97,18 +102,33 @@ export class ServerEdge {
         : undefined;
     const translation = this.#parts.translations.of(received, fromTag);
     if (isSaved || translation !== undefined)
-      this.#saving.requestInDialog(envelope.instance, received, 'party', envelope.flow);
+      this.#saving.requestInDialog(
+        envelope.instance,
+        this.#withSource(received, bytes),
+        'party',
+        envelope.flow,
+      );
     const isTranslated = translation?.shownTag === toTag && !isDialogProbe(received);
     return isTranslated ? this.#toServer(messageOf(bytes), translation) : undefined;
   }
 
   #saveInvite(bytes: Buffer, received: SipMessage, envelope: Envelope): SipMessage | undefined {
     const invite = parsed(bytes);
-    const proof = invite && this.#saving.invite(invite, received, envelope);
+    const proof =
+      invite && this.#saving.invite(invite, this.#withSource(received, bytes), envelope);
     if (invite === undefined || proof === undefined) return undefined;
     const edits = new Edits(invite);
     edits.insert(invite.topVia!.end, `;${proofParameter}=${proof}`);
     return parsed(edits.toBuffer());
+  }
+
+  /** An engine that gets another address for a party than before ignores the source of its audio for 3 s. */
+  #withSource(received: SipMessage, delivered: Buffer): SipMessage {
+    const isAnchored = this.#options.media !== undefined && received.body.length > 0;
+    const { topVia, secondVia } = (isAnchored ? parsed(delivered) : undefined) ?? {};
+    if (secondVia === undefined) return received;
+    const address = withoutBrackets(secondVia.received ?? secondVia.host);
+    return messageWithSource(received, topVia, { address }, this.#options);
   }
 
   #toServer(request: SipMessage, translation: Translation): SipMessage | undefined {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { textOf } from '../../src/media/ng-codec.ts';
 import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { publicAddressOf } from '../sim/site/peer-sockets.ts';
 import { isFullSize } from '../support/sizes.ts';
@@ -284,6 +285,20 @@ describe('a lost call', () => {
       rig.run(5_000);
       assert.equal(dialog.endedBy, 'remote-bye');
     }
+  });
+
+  it('shows the engine the same address as before for a caller behind NAT', () => {
+    const rig = new RecoverySite({ isAnchored: true });
+    const phone = rig.phone('a', 'UDP', '198.51.100.9:5060');
+    phone.mediaAddress = '192.168.7.20';
+    const call = phone.call('sip:room1@x');
+    rig.run(2_000);
+    rig.crash(rig.legOf(call).name);
+    rig.run(3_000);
+    const sdps = rig.site.engines.flatMap(({ commands }) => commands.map(({ sdp }) => textOf(sdp)));
+    assert.equal(rig.count('lost_calls', 'recovered'), 1);
+    assert.match(sdps.join(), /c=IN IP4 198\.51\.100\.9/u);
+    assert.doesNotMatch(sdps.join(), /c=IN IP4 192\.168/u);
   });
 
   it('keeps its session timer, whose refresher stays the same party', () => {

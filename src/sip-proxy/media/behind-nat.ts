@@ -1,6 +1,6 @@
 import { sdpOf, withSdp } from '../../media/sdp-body.ts';
 import { isSharedWithOlderPeers, type Session } from '../../media/session.ts';
-import { parseSipMessage, type SipMessage } from '../../sip/index.ts';
+import { parseSipMessage, type SipMessage, type Via } from '../../sip/index.ts';
 import type { Arrival } from '../arrival.ts';
 import { mayBeSprayer, scopeOf } from '../flows/hidden-client.ts';
 import type { PipelineOptions } from '../ports.ts';
@@ -18,7 +18,7 @@ import { keysOf } from './plan.ts';
 export function withSource(
   sdp: string,
   message: SipMessage,
-  { address }: Arrival,
+  { address }: Pick<Arrival, 'address'>,
   session: Session,
   options: PipelineOptions,
 ): string {
@@ -35,12 +35,22 @@ export function withSource(
 /** Changes a response at the peer that has received it, because the peer that anchors it does not know its source. */
 export function responseWithSource(response: SipResponse, options: PipelineOptions): SipResponse {
   const { message, arrival, sender } = response;
-  const sdp = arrival === undefined || sender !== undefined ? undefined : sdpOf(message);
-  if (arrival === undefined || sdp === undefined) return response;
-  const via = message.topVia?.parameters ?? '';
-  const anchor = readAnchors([via], message.callId, options.stamper).at(-1);
-  const changed = anchor ? withSource(sdp, message, arrival, anchor.session, options) : sdp;
-  if (changed === sdp) return response;
-  const parsed = parseSipMessage(withSdp(message, changed));
-  return parsed.ok ? { ...response, message: parsed.message } : response;
+  if (arrival === undefined || sender !== undefined) return response;
+  const changed = messageWithSource(message, message.topVia, arrival, options);
+  return changed === message ? response : { ...response, message: changed };
+}
+
+/** Returns a message with the SDP that the engine in our Via gets. */
+export function messageWithSource(
+  message: SipMessage,
+  ourVia: Via | undefined,
+  source: Pick<Arrival, 'address'>,
+  options: PipelineOptions,
+): SipMessage {
+  const sdp = sdpOf(message);
+  if (sdp === undefined) return message;
+  const anchor = readAnchors([ourVia?.parameters ?? ''], message.callId, options.stamper).at(-1);
+  const changed = anchor ? withSource(sdp, message, source, anchor.session, options) : sdp;
+  const parsed = changed === sdp ? undefined : parseSipMessage(withSdp(message, changed));
+  return parsed?.ok === true ? parsed.message : message;
 }
