@@ -137,7 +137,7 @@ function save(
   const { ingressPeer, flow, stamp } = path;
   const ofModule = isApplicationFlow(flow) ? stamp.beroute : undefined;
   const caller = readCallingServer(stamp.beroute, ingressPeer)?.instance ?? ofModule;
-  if (sender !== undefined) saving.response(sender, message, 'server');
+  if (sender !== undefined) saving.response(sender, response.untranslated ?? message, 'server');
   if (caller !== undefined) saving.response(caller, message, 'party');
   return response;
 }

@@ -32,6 +32,8 @@ export interface SipResponse {
   readonly arrival: Arrival | undefined;
   /** The instance whose application sent the response, if this peer serves that application. */
   readonly sender: string | undefined;
+  /** The message before the values of a trunk's call were converted in it. */
+  readonly untranslated?: SipMessage;
 }
 
 /** The result of a stage. To pass a message on, a stage returns the message or a changed copy of it. */

@@ -74,7 +74,7 @@ export function translationStage(options: PipelineOptions): SipStage | undefined
       const mayBeAcknowledged = message.cseqMethod === 'INVITE' && message.status < 300;
       if (round !== undefined && mayBeAcknowledged)
         options.accounts?.rounds.responded(message, Number(round));
-      return { ...response, message };
+      return { ...response, message, untranslated: response.message };
     },
   };
 }
