@@ -15,7 +15,7 @@ export interface InstanceWatchParts
   readonly probes: Pick<DialogProbes, 'ask' | 'askAboutInvented'>;
   readonly tracker: Pick<CallTracker, 'of' | 'history'>;
   /** Returns the test of a server if this peer may send it dialog probes. */
-  readonly testOf: (instance: string) => Pick<ServerTest, 'mayAsk' | 'result'> | undefined;
+  readonly testOf: (instance: string) => ServerTest | undefined;
   /** Called when calls of an instance have been found lost. */
   readonly onLoss: (instance: string, loss: Loss) => void;
 }
@@ -109,9 +109,12 @@ export class InstanceWatch {
     if (movesMedia() || this.#isInDoubt) this.#engines.check();
     if (!this.#isWatched) return;
     senses.testPort(instance);
+    // The test at the start of a call may have been lost, and no further call may come.
+    const test = testOf(instance);
+    if (test?.isWorthRepeating === true && !test.mayAsk) test.run(inventedDialog);
     if (!this.#mayProbe) return;
     this.#probedSinceMs = Math.min(this.#probedSinceMs, clock.now());
-    if (testOf(instance)?.mayAsk === true && this.#denials.askAboutOldest()) return;
+    if (test?.mayAsk === true && this.#denials.askAboutOldest()) return;
     probes.askAboutInvented(instance, inventedDialog, () => {
       this.#denials.respondedAtMs = clock.now();
     });
