@@ -105,7 +105,7 @@ export class Repairs {
       if (latest === undefined) return attempt.end('done');
       if (response !== undefined && response.status < 300)
         this.#accepted(latest, task, response, otherSide[sender]);
-      else if (!attempt.isLast && isPassing(response)) return attempt.end('retry');
+      else if (!attempt.isLast && mayPass(task, response)) return attempt.end('retry');
       else this.#rejected(latest, task, response);
       attempt.end('done');
     });
@@ -199,12 +199,10 @@ export class Repairs {
     if (step === 1) this.#report(call, cause === 'server' ? 'recovered' : 'moved');
   }
 
-  /** A call whose server runs is hung up only if one side says that it no longer has the dialog. */
-  #rejected(call: Call, { cause, step }: Task, response: SipMessage | undefined): void {
-    if (response?.status === 481 || (cause === 'server' && step === 1))
-      return this.#drop(call, 'unreachable', true, response);
+  #rejected(call: Call, task: Task, response: SipMessage | undefined): void {
+    if (joinsNewServer(task)) return this.#drop(call, 'unreachable', true, response);
     this.#parts.calls.update(call.instance, call.key, { task: null });
-    if (step <= 1) this.#report(call, 'not-moved', response);
+    if (task.step <= 1) this.#report(call, 'not-moved', response);
   }
 
   #drop(call: Call, outcome: Outcome, mayServerHaveIt: boolean, response?: SipMessage): void {
@@ -241,6 +239,16 @@ const warnings: Partial<Record<Outcome, string>> = {
 
 function isPassing(response: SipMessage | undefined): boolean {
   return passingStatuses.includes(response?.status ?? 408);
+}
+
+/** Whether an offer is the one that connects the party to a new server. Every other offer is made in a live call. */
+function joinsNewServer({ cause, step }: Task): boolean {
+  return cause === 'server' && step === 1;
+}
+
+/** In a live call, a 481 may come from a caller that still awaits the 2xx, or from another server after a failover. */
+function mayPass(task: Task, response: SipMessage | undefined): boolean {
+  return isPassing(response) || (response?.status === 481 && !joinsNewServer(task));
 }
 
 /** Whether the party's SDP is known, or the call has none at all. */
