@@ -36,6 +36,8 @@ interface Running {
 
 const lossMessages: Readonly<Record<Loss, string>> = {
   crashed: 'a server has lost its calls, because it has stopped or restarted; see its log',
+  closed:
+    'a server has lost its calls, because its port and that of its peer are closed; check the host',
   silent: 'a server has lost its calls, because its host does not respond; check the host',
   ended: 'a server has ended a call whose BYE has reached no peer, so the peer sends that BYE',
 };

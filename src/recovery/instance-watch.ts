@@ -168,7 +168,7 @@ export class InstanceWatch {
     this.#closedSinceMs = isClosed ? Math.min(this.#closedSinceMs, nowMs) : Infinity;
     if (!isInDoubt || nowMs - this.#searchedAtMs < recoveryLimits.checkMs) return;
     const silence = this.#standing.isSilent ? 'silent' : undefined;
-    const loss = this.#poll.isClosed ? 'crashed' : silence;
+    const loss = this.#poll.closure ?? silence;
     if (loss === undefined) return;
     this.#searchedAtMs = nowMs;
     const ageMsMin = Math.min(recoveryLimits.settledMs, Math.abs(nowMs - this.#closedSinceMs));

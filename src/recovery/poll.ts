@@ -3,6 +3,7 @@ import { hostOf } from '../cluster/tables/index.ts';
 import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import { recoveryLimits } from './limits.ts';
 import type { RecoveryParts } from './parts.ts';
+import type { Loss } from './repairs.ts';
 import {
   testimonyRequest,
   type Question,
@@ -62,13 +63,13 @@ export class Poll {
     return this.#votes(({ server }) => server === 'alive') > 0;
   }
 
-  /** Whether the server's port is closed. A firewall looks the same, so other hosts need a majority or the exit of its peer. */
-  get isClosed(): boolean {
+  /** The loss that a closed port of the server shows. A firewall looks the same, so other hosts need a majority or the exit of its peer. */
+  get closure(): Loss | undefined {
     const { senses, hasEnded } = this.#parts;
-    if (this.#votes(({ server }) => server === 'own-closed') > 0) return true;
-    if (this.isAlive || (senses.isSidecar(this.#instance) && !hasEnded(this.#instance)))
-      return false;
-    return this.#isAgreed(({ server }) => server === 'closed');
+    if (this.#votes(({ server }) => server === 'own-closed') > 0) return 'crashed';
+    if (this.isAlive || !this.#isAgreed(({ server }) => server === 'closed')) return undefined;
+    if (!senses.isSidecar(this.#instance)) return 'crashed';
+    return hasEnded(this.#instance) ? 'closed' : undefined;
   }
 
   /** Whether the server's host is silent for a majority. If no server at all is within reach, the peers may be the ones that are cut off. */

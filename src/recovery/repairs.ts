@@ -27,9 +27,10 @@ import {
 
 /**
  * The evidence that a call is lost: its server has `crashed` or restarted, the server's host is `silent`, or the server
- * runs and has `ended` the call with a BYE that no peer has received.
+ * runs and has `ended` the call with a BYE that no peer has received. If the ports of a sidecar server and of its peer are
+ * both `closed` to the other hosts, a firewall may be rejecting their packets.
  */
-export type Loss = 'crashed' | 'silent' | 'ended';
+export type Loss = 'crashed' | 'closed' | 'silent' | 'ended';
 
 /** The results that are counted and shown. A call that is `declined` or `unreachable` is hung up. */
 export type Outcome = 'recovered' | 'hung-up' | 'declined' | 'unreachable' | 'moved' | 'not-moved';
@@ -69,7 +70,7 @@ export class Repairs {
     const { invite, answer } = call;
     const isWanted = loss !== 'ended' && modeOf(answer.pool) === 'recover';
     if (!isWanted || invite?.offer?.proof !== answer.proof || !hasSdp(call)) {
-      this.#drop(call, 'hung-up', loss === 'silent');
+      this.#drop(call, 'hung-up', mayReturn(loss));
       return attempt.end('done');
     }
     // Each attempt needs another number, even at another peer, or the server would merge them (RFC 3261 section 8.2.2.2).
@@ -82,7 +83,7 @@ export class Repairs {
         return attempt.end('done');
       if (isAnswered) standIn.endUnwanted(response);
       if (!mayAct || (!attempt.isLast && isPassing(response))) return attempt.end('retry');
-      this.#drop(latest, 'declined', loss === 'silent', response);
+      this.#drop(latest, 'declined', mayReturn(loss), response);
       attempt.end('done');
     });
   }
@@ -178,7 +179,7 @@ export class Repairs {
     });
     this.#parts.onOutcome(call, 'recovered', undefined, stamp.beroute);
     this.#stopCounting(call);
-    if (loss === 'silent') calls.update(call.instance, call.key, { byes: ['server'] });
+    if (mayReturn(loss)) calls.update(call.instance, call.key, { byes: ['server'] });
     else calls.end(call.instance, call.key);
     return true;
   }
@@ -236,6 +237,11 @@ const warnings: Partial<Record<Outcome, string>> = {
   'not-moved':
     'a call has no audio, because one of its parties has not accepted the re-INVITE with the new media engine',
 };
+
+/** Whether a server may still have the calls that it has lost, so that it needs a BYE for each if it returns. */
+function mayReturn(loss: Loss): boolean {
+  return loss === 'silent' || loss === 'closed';
+}
 
 function isPassing(response: SipMessage | undefined): boolean {
   return passingStatuses.includes(response?.status ?? 408);
