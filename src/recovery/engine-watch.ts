@@ -109,7 +109,7 @@ export class EngineWatch {
       if (!movesMedia() || (found !== 'absent' && !isDown)) return;
       if (engines.ranked(callId).every(({ state }) => state === 'down')) return;
       // The session of a call that has just ended is absent too.
-      clock.schedule(clock.now() + recoveryLimits.deniedMs, () => {
+      clock.schedule(clock.now() + (isDown ? 0 : recoveryLimits.deniedMs), () => {
         const call = calls.get(this.#instance, key);
         if (call === undefined || this.#anchoredOf(call)?.engine !== engine) return;
         if (isSample && !this.#rounds.has(engine))
