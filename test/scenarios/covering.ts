@@ -3,7 +3,9 @@ export type Choice = Readonly<Record<string, string>>;
 
 /** Returns whether a row has all values of a combination. */
 export function includes(row: Partial<Choice>, combination: Partial<Choice>): boolean {
-  return Object.entries(combination).every(([name, value]) => row[name] === value);
+  // The search for rows calls this millions of times, so it creates no array.
+  for (const name in combination) if (row[name] !== combination[name]) return false;
+  return true;
 }
 
 /**
