@@ -4,6 +4,7 @@ import { accountInFrom, accountInvariants, noTrunkHost } from './invariants/acco
 import { requestHeaders, type Invariant } from './invariants/invariant.ts';
 import { accessLog, callRecords, noRecords } from './invariants/logs.ts';
 import { mediaInvariants } from './invariants/media.ts';
+import { risingSequences } from './invariants/sip.ts';
 import type { Party } from './rig/deployment.ts';
 import { dialPrefix, userPrefix } from './rig/numbers.ts';
 import {
@@ -18,6 +19,7 @@ import {
 import type { Rig } from './rig/rig.ts';
 import { account } from '../sim/site/account-carrier.ts';
 import { listenerPorts } from '../sim/site/peer-sockets.ts';
+import { mediaKeys } from '../sim/site/simulated-engine.ts';
 
 /** The effects of one value of an option. */
 interface Value {
@@ -44,6 +46,15 @@ const namedPool = (otherPool: string, prefixes?: string): Value => ({
     plan.headers.initial['X-Tenant'] = 'blue';
   },
   behavesLike: 'default',
+});
+
+const repairing = (lostCalls: Plan['lostCalls']): Value => ({
+  plan: (plan) => {
+    plan.lostCalls = plan.config.sip['lostCalls'] = lostCalls;
+    if (plan.engineCount > 0)
+      plan.config['media'] = { ...mediaKeys(plan.engineCount), recover: true };
+  },
+  invariants: [risingSequences],
 });
 
 const accountKeys = {
@@ -260,6 +271,7 @@ const table = {
       invariants: [mediaInvariants],
     },
   },
+  lostCalls: { ignore: {}, 'hang-up': repairing('hang-up'), recover: repairing('recover') },
   web: {
     plain: {},
     rules: {

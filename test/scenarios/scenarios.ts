@@ -1,6 +1,8 @@
 import { callCountLimits, probeLimits } from '../../src/calls/limits.ts';
 import { banDefaults, banLimits } from '../../src/sip-proxy/bans/limits.ts';
 import { transactionLimits } from '../../src/sip/limits.ts';
+import { hasAudio } from '../sim/site/simulated-engine.ts';
+import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { TextMessage } from '../sim/site/text-message.ts';
 import type { Row } from './options.ts';
 import type { Member, Party } from './rig/deployment.ts';
@@ -19,11 +21,14 @@ export interface Scenario {
 
 export const scenarios: Scenario[] = [];
 
+/** In all other scenarios no call is lost, so to save time `lostCalls=recover` stands for `hang-up`, which does less. */
+const withLostCalls = ['lost-bye', 'server-dies', 'peer-dies', 'lost-calls'];
+
 function scenario(
   name: string,
   play: Scenario['play'],
 ): { without(...values: Partial<Row>[]): void } {
-  const without: Partial<Row>[] = [];
+  const without: Partial<Row>[] = withLostCalls.includes(name) ? [] : [{ lostCalls: 'hang-up' }];
   scenarios.push({ name, play, without });
   return { without: (...values) => void without.push(...values) };
 }
@@ -48,6 +53,7 @@ const sipOnly: readonly Partial<Row>[] = [
   { media: 'anchored' },
   { outbound: 'routed' },
   { from: 'account' },
+  { lostCalls: 'recover' },
 ];
 /** To save time, a costly scenario lets TCP stand for TLS, `only-named` for `named`, and `account` for `trunk`. */
 const similar: readonly Partial<Row>[] = [
@@ -166,6 +172,27 @@ scenario('re-invite', async (rig) => {
   await rig.hangUp(conversations);
 });
 
+/** RFC 3515 section 2.4.6: a NOTIFY names the latest REFER by its CSeq, which each party knows in its own form. */
+async function notify(rig: Rig, dialog: Dialog): Promise<void> {
+  const all = (method: string) =>
+    rig.journal.exchanges.filter((it) => it.method === method && it.callId === dialog.callId);
+  const received = (method: string) =>
+    all(method)
+      .flatMap(({ copies }) => copies)
+      .at(-1)?.message;
+  const event = `Event: refer;id=${received('REFER')?.cseq}`;
+  const state = [event, 'Subscription-State: terminated;reason=noresource'];
+  await rig.finish('a NOTIFY', [rig.sendInDialog(dialog, 'NOTIFY', state)], 200);
+  const [sent, named] = [
+    all('REFER').findLast((it) => it.sent)?.sent?.message.cseq,
+    received('NOTIFY')?.first('event'),
+  ];
+  rig.expect(
+    named === `refer;id=${sent}`,
+    `the NOTIFY for REFER ${sent} has arrived with ${named}`,
+  );
+}
+
 /** Plays an attended transfer (RFC 5589 section 7), in which the `transferee` of one call replaces another call. */
 async function transfer(rig: Rig, transferee: 'caller' | 'callee'): Promise<void> {
   const [held, consulted] = (await rig.establish(rig.dialIn(2))) as [Conversation, Conversation];
@@ -185,24 +212,7 @@ async function transfer(rig: Rig, transferee: 'caller' | 'callee'): Promise<void
     replacing.to === consulted.to,
     `the INVITE with Replaces reached ${replacing.to.name}, but its call is at ${consulted.to.name}`,
   );
-  // RFC 3515 section 2.4.6: the NOTIFY names the REFER by its CSeq, which each party knows in its own form.
-  const all = (method: string) =>
-    rig.journal.exchanges.filter((it) => it.method === method && it.callId === held.call.callId);
-  const received = (method: string) =>
-    all(method)
-      .flatMap(({ copies }) => copies)
-      .at(-1)?.message;
-  const event = `Event: refer;id=${received('REFER')?.cseq}`;
-  const state = [event, 'Subscription-State: terminated;reason=noresource'];
-  await rig.finish('a NOTIFY', [rig.sendInDialog(held[transferee], 'NOTIFY', state)], 200);
-  const [sent, named] = [
-    all('REFER').find((it) => it.sent)?.sent?.message.cseq,
-    received('NOTIFY')?.first('event'),
-  ];
-  rig.expect(
-    named === `refer;id=${sent}`,
-    `the NOTIFY for REFER ${sent} has arrived with ${named}`,
-  );
+  await notify(rig, held[transferee]);
   await rig.hangUp([consulted], 'callee');
   await rig.hangUp([held], transferor);
   await rig.hangUp([replacing]);
@@ -309,12 +319,15 @@ async function failOver(rig: Rig, kill: (server: Party) => void): Promise<void> 
   }
   await rig.hangUp(await rig.establish(rig.dialIn(several / 2)), 'caller');
   if (rig.plan.hasAccount) await callOutAfterDeath(rig);
-  for (const { caller } of conversations) caller.hangUp();
-  await rig.until('the BYEs have a response', () =>
-    conversations.every((it) => it.caller.byeStatus),
-  );
-  for (const { to, caller } of conversations) {
-    const expected = dead.includes(to.name) && rig.plan.instances !== 'embedded' ? 481 : 200;
+  const { instances, lostCalls } = rig.plan;
+  const isLost = ({ to }: Conversation): boolean =>
+    dead.includes(to.name) && instances !== 'embedded';
+  const left = conversations.filter((it) => !isLost(it) || it.caller.bye?.standIn === undefined);
+  for (const { caller } of left) caller.hangUp();
+  await rig.until('the BYEs have a response', () => left.every((it) => it.caller.byeStatus));
+  for (const conversation of left) {
+    const { to, caller } = conversation;
+    const expected = isLost(conversation) && lostCalls !== 'recover' ? 481 : 200;
     rig.expect(
       caller.byeStatus === expected,
       `the BYE of a call at ${to.name} got ${caller.byeStatus} instead of ${expected}`,
@@ -328,6 +341,112 @@ scenario('server-dies', (rig) => failOver(rig, (server) => rig.killServer(server
 
 scenario('peer-dies', (rig) =>
   failOver(rig, ({ peer }) => rig.killPeer(peer ?? rig.deployment.peers[0]!)),
+);
+
+/** Sends each kind of request in both directions of each call. The audio must still flow afterwards. */
+async function converse(rig: Rig, conversations: readonly Conversation[]): Promise<void> {
+  for (const [side, other] of [
+    ['caller', 'callee'],
+    ['callee', 'caller'],
+  ] as const) {
+    for (const method of ['INVITE', 'INFO', 'REFER']) {
+      const headers = method === 'REFER' ? [`Refer-To: <${rig.inside().uri}>`] : [];
+      const requests = conversations.map((it) => rig.sendInDialog(it[side], method, headers));
+      await rig.finish(`the ${method} of a ${side}`, requests, 200);
+      await rig.pass(50);
+    }
+    for (const conversation of conversations) await notify(rig, conversation[other]);
+  }
+  await untilAudio(rig, conversations, 0);
+}
+
+function untilAudio(rig: Rig, all: readonly Conversation[], atMostMs: number): Promise<void> {
+  const flows = ({ caller, callee }: Conversation): boolean =>
+    hasAudio(rig.deployment.engines, caller, callee);
+  return rig.until('all calls have audio', () => all.every(flows), atMostMs);
+}
+
+/** Waits until the calls of a dead server have been hung up or recovered, and returns the calls that go on. */
+async function outlive(
+  rig: Rig,
+  dead: Party,
+  conversations: readonly Conversation[],
+  atMostMs: number,
+): Promise<Conversation[]> {
+  const spared = conversations.filter(({ from, to }) => from !== dead && to !== dead);
+  const recovered = conversations.filter(
+    ({ to }) => to === dead && rig.plan.lostCalls === 'recover',
+  );
+  const hungUp = conversations
+    .filter((it) => !spared.includes(it) && !recovered.includes(it))
+    .map(({ from, caller, callee }) => (from === dead ? callee : caller));
+  const legsOf = (one: Conversation): Conversation[] =>
+    rig.servers.flatMap((to) =>
+      to.agent.received
+        .filter(({ callId, state }) => callId === one.call.callId && state === 'established')
+        .map((callee) => ({ ...one, to, callee })),
+    );
+  const isRepaired = (): boolean =>
+    hungUp.every(({ state }) => state === 'ended') &&
+    recovered
+      .map(legsOf)
+      .every(
+        ([leg, second]) =>
+          leg && !second && hasAudio(rig.deployment.engines, leg.caller, leg.callee),
+      );
+  await rig.until(`the calls of ${dead.name} are hung up or recovered`, isRepaired, atMostMs);
+  for (const { bye, callId } of hungUp)
+    rig.expect(bye!.first('reason').startsWith('Q.850;'), `the BYE of ${callId} has no Reason`);
+  await rig.pass(1_000);
+  const left = [...spared, ...recovered.flatMap(legsOf)];
+  await rig.expectCallCounts(left);
+  return left;
+}
+
+// The power cut strikes calls that have been recovered once, if there are any.
+scenario('lost-calls', async (rig) => {
+  let conversations = await rig.establish(rig.dialIn(several));
+  const { to: first, call } = conversations.at(-1)!;
+  for (let count = 0; count < 2 * several && conversations.at(-1)!.from !== first; count++)
+    conversations.push(...(await rig.establish(await rig.dialOut(1))));
+  await rig.pass(2_000);
+  rig.killServer(first);
+  conversations = await outlive(rig, first, conversations, 5_000);
+  await converse(rig, conversations);
+  // A party whose connection has ended with a sidecar's host is out of reach.
+  if (rig.plan.instances === 'remote' || rig.plan.transport === 'UDP') {
+    await rig.deployment.startServer(first.name);
+    await rig.pass(spreadMs);
+    const { from, to } = conversations.find((it) => it.call === call) ?? conversations[0]!;
+    const second = to.role === 'server' ? to : from;
+    if (second.peer === undefined) rig.killServer(second, 'host');
+    else rig.killPeer(second.peer, 'host');
+    conversations = await outlive(rig, second, conversations, 15_000);
+    await rig.untilRegistered();
+    await converse(rig, conversations);
+  }
+  await rig.hangUp(conversations);
+}).without(...similar, { instances: 'embedded' }, { lostCalls: 'ignore' });
+
+scenario('engine-dies', async (rig) => {
+  const conversations = await rig.establish([
+    ...rig.dialIn(several / 2),
+    ...(await rig.dialOut(several / 2)),
+  ]);
+  await rig.pass(2_000);
+  const { engines } = rig.deployment;
+  rig.killEngine(engines.toSorted((a, b) => b.sessions.length - a.sessions.length)[0]!);
+  await untilAudio(rig, conversations, 5_000);
+  await rig.pass(1_000);
+  await converse(rig, conversations);
+  await rig.expectCallCounts(conversations);
+  await rig.hangUp(conversations);
+}).without(
+  ...similar,
+  { media: 'direct' },
+  { lostCalls: 'ignore' },
+  { attempt: 'rejected' },
+  { attempt: 'stalled' },
 );
 
 scenario('frozen-server', async (rig) => {

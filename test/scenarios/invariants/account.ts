@@ -50,11 +50,11 @@ export function* ownNumbers(traffic: Traffic): Iterable<Finding> {
 /** Each response and each request at a server has the CSeq that its sender wrote, and the carrier's numbers fit together. */
 export function* ownSequences(traffic: Traffic): Iterable<Finding> {
   const { journal, carrier } = traffic;
-  for (const { sent, method, copies, responses } of journal.exchanges) {
+  for (const { sent, method, message, copies, responses } of journal.exchanges) {
     // The peers write probes, registrations, CANCEL, ACK and BYE themselves, and keep the responses to them.
     // If such a peer is out of reach, a server may get the response to its CANCEL, and ignores it.
     if (method === 'CANCEL') continue;
-    const isForwarded = method === 'INVITE' || method === 'MESSAGE';
+    const isForwarded = (method === 'INVITE' && !message.standIn) || method === 'MESSAGE';
     const atServers = copies.filter(({ party }) => isForwarded && party.role === 'server');
     for (const packet of sent === undefined ? [...responses, ...atServers] : [])
       yield finding(packet, 'with a CSeq that no party has sent');

@@ -56,7 +56,15 @@ export function requestHeaders(
         // The ACK to a rejection is hop by hop, so a peer may write it alone (RFC 3261 section 17.1.1.3).
         const status = journal.sibling(exchange, 'INVITE')?.replyOf(party)?.status ?? 0;
         const isHopByHop = exchange.method === 'ACK' && status >= 300;
-        yield* compare(exchange, party.role, `${party.role} ${party.name}`, message, isHopByHop);
+        // A peer has received nothing from the party in whose name it writes a request in a dialog.
+        const isMadeUp = message.standIn === 'party' && !exchange.isRecovery;
+        yield* compare(
+          exchange,
+          party.role,
+          `${party.role} ${party.name}`,
+          message,
+          isHopByHop || isMadeUp,
+        );
       }
     }
     for (const input of journal.ruleInputs)

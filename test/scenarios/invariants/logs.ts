@@ -25,14 +25,15 @@ export function* callRecords(evidence: Evidence): Iterable<string> {
   for (const [callId, exchanges] of calls) {
     const invite = exchanges.findLast((it) => it.method === 'INVITE' && !it.message.tag('to'));
     if (invite === undefined) continue;
-    const bye = exchanges.find(({ method }) => method === 'BYE');
+    const ofPeers = journal.exchanges.filter((it) => it.callId === callId && it.message.standIn);
+    const bye = [...exchanges, ...ofPeers].find(({ method }) => method === 'BYE');
     const found = lines.get(callId) ?? [];
     const name = `the call record of ${callId}`;
     lines.delete(callId);
     // The recorder of the call may have died, and the next one knows only the BYE, if that was accepted.
     if (isBeforeDeath(evidence, invite) && found.every(({ partial }) => partial)) {
       if (found.length > 0 || bye?.final?.message.status === 200)
-        yield* compare(name, found, { end: 'bye' });
+        yield* compare(name, found, { end: bye?.message.standIn ? 'server-lost' : 'bye' });
       continue;
     }
     yield* compare(name, found, {
@@ -41,10 +42,31 @@ export function* callRecords(evidence: Evidence): Iterable<string> {
       caller: shortUri(invite.message.first('from')),
       callee: shortUri(invite.message.first('to')),
       partial: undefined,
+      repairs: (it: unknown) => outcomesIn(it) === repairsOf(ofPeers),
     });
   }
   for (const callId of lines.keys())
     yield `there is a call record of ${String(callId)}, which is not a call`;
+}
+
+function outcomesIn(repairs: unknown = []): string {
+  return (repairs as Line[]).map(({ outcome }) => outcome).join();
+}
+
+/** Returns the outcomes that the peers' own requests in a call amount to. Each repair ends with a request to the party. */
+function repairsOf(ofPeers: readonly Exchange[]): string {
+  const isRecovered = ofPeers.some(({ isRecovery }) => isRecovery);
+  const outcomes: Readonly<Record<string, string>> = {
+    INVITE: isRecovered ? 'recovered' : 'moved',
+    BYE: 'hung-up',
+  };
+  return ofPeers
+    .filter(
+      ({ message, replies }) =>
+        message.standIn === 'server' && replies.some((it) => it.message.status === 200),
+    )
+    .flatMap(({ method }) => outcomes[method] ?? [])
+    .join();
 }
 
 export function* accessLog(evidence: Evidence): Iterable<string> {
@@ -55,11 +77,11 @@ export function* accessLog(evidence: Evidence): Iterable<string> {
 function* sipLines(evidence: Evidence): Iterable<string> {
   const keyOf = (...parts: unknown[]): string => parts.join(' ');
   const lines = Map.groupBy(
-    evidence.records.filter(({ type }) => type === 'sip'),
+    evidence.records.filter(({ type, sentBy }) => type === 'sip' && sentBy !== 'peer'),
     ({ method, cseq, callId, from }) => keyOf(method, cseq, callId, from),
   );
-  const takeLines = ({ method, sent, sequence, callId }: Exchange): Line[] => {
-    const key = keyOf(method, sequence, callId, shortUri(sent!.message.first('from')));
+  const takeLines = ({ method, sent, outerSequence, callId }: Exchange): Line[] => {
+    const key = keyOf(method, outerSequence, callId, shortUri(sent!.message.first('from')));
     const found = lines.get(key) ?? [];
     lines.delete(key);
     return found;
@@ -85,6 +107,10 @@ function* sipLines(evidence: Evidence): Iterable<string> {
       end: final === undefined ? 'timeout' : 'completed',
     });
   }
+  const repaired = evidence.journal.exchanges.filter(({ message }) => message.standIn);
+  for (const { sentBy, callId } of evidence.records)
+    if (sentBy === 'peer' && repaired.every((it) => it.callId !== callId))
+      yield `the access log has a peer's request in ${String(callId)}, which no party has got`;
   for (const key of lines.keys())
     yield `the access log has a line for ${key}, which no party has sent`;
 }
@@ -178,6 +204,7 @@ function endOf({ plan }: Evidence, invite: Exchange, bye: Exchange | undefined):
   if (final.message.status === 487) return { end: 'cancelled', endedBy: 'caller', durationMs: 0 };
   if (bye === undefined)
     return { end: 'rejected', endedBy: receivers.length === 0 ? 'peer' : 'callee', durationMs: 0 };
+  if (bye.message.standIn !== undefined) return { end: 'server-lost', endedBy: 'peer' };
   const answeredMs = invite.replies.find(({ message }) => message.status === 200)!.atMs;
   return {
     end: 'bye',

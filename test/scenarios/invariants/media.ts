@@ -18,6 +18,9 @@ export interface MediaViolation {
   readonly engine?: string | undefined;
 }
 
+/** The longest time from an engine's reply to a peer until the message reaches a party. */
+const transitMs = 50;
+
 type Engines = readonly SimulatedEngine[];
 
 export const mediaInvariants: Invariant = ({ journal, engines }) =>
@@ -31,7 +34,7 @@ export function* mediaViolations(journal: Journal, engines: Engines): Iterable<M
       const isInternal = [sent, ...copies].every((packet) => packet?.party.role === 'server');
       const violations = isInternal
         ? unchanged(invite)
-        : [...ownSideOnly(invite, engines), ...audio(invite, ofCall, engines)];
+        : [...ownSideOnly(invite, engines), ...audio(invite, ofCall, engines, journal)];
       for (const violation of [...sameCopies(invite), ...violations])
         yield { ...violation, engine: engineOf(invite, engines) };
     }
@@ -122,19 +125,39 @@ function* audio(
   invite: Exchange,
   ofCall: readonly Exchange[],
   engines: Engines,
+  { deadEngines, callLosses }: Journal,
 ): Iterable<MediaViolation> {
   const { sent, copies, replies, final, callId } = invite;
   if (sent === undefined || final?.message.status !== 200 || final.party !== sent.party) return;
+  const recovered = ofCall
+    .flatMap((it) => (it.isRecovery ? it.replies : []))
+    .flatMap(({ message }) => (message.status === 200 ? dialogOf(message) : []));
+  // The dialog of a new server continues the party's dialog.
   const isInDialog = (message: TextMessage): boolean =>
-    dialogOf(message) === dialogOf(final.message);
+    dialogOf(message) === dialogOf(final.message) ||
+    (sent.message.tag('to') !== undefined &&
+      [message, final.message].some((it) => recovered.includes(dialogOf(it))));
   const answer = replies.find(({ message }) => message.status === 200 && isInDialog(message))!;
   const offer = copies.find(({ party, isLost }) => party === answer.party && !isLost)!;
   const endMs = Math.min(
-    ...ofCall.flatMap(({ method, message, sent: { atMs } = { atMs: Infinity } }) =>
-      isInDialog(message) && (method === 'BYE' || (method === 'INVITE' && atMs > sent.atMs))
+    // The scenario that has killed an engine checks the audio that replaces its sessions.
+    ...[...deadEngines].flatMap(([name, atMs]) =>
+      name === engineOf(invite, engines) ? atMs - 1 : [],
+    ),
+    // The peers may release the session of a lost call long before their BYE gets through.
+    ...callLosses.flatMap(({ instance, atMs, callId: lost = callId }) =>
+      lost === callId &&
+      atMs > sent.atMs &&
+      [sent, answer].some(({ party }) => party.name === instance)
         ? atMs
         : [],
     ),
+    ...ofCall.flatMap(({ method, message, sent: written, atMs }) => {
+      const isNext = method === 'BYE' || (method === 'INVITE' && atMs > sent.atMs);
+      // A peer's own request has passed the engine when a party gets it.
+      if (message.standIn !== undefined) return isNext ? atMs - transitMs : [];
+      return isNext && written !== undefined && isInDialog(message) ? atMs : [];
+    }),
   );
   if (endMs <= final.atMs) return;
   for (const [held, written] of [

@@ -20,6 +20,45 @@ const trustedHeaders = requestHeaders((from, to, { trunk }) => ({
   'X-Client-Certificate': undefined,
 }));
 
+/** Only the INVITE with which a peer offers a lost call again names the server that has lost it. */
+function* recoveryHeader({ journal }: Evidence): Iterable<string> {
+  const hasAnswered = (server: string, { callId, atMs }: Exchange): boolean =>
+    journal.exchanges
+      .filter((it) => it.callId === callId && it.method === 'INVITE' && it.atMs < atMs)
+      .some(({ replies }) =>
+        replies.some((it) => it.party.name === server && it.message.status === 200),
+      );
+  for (const exchange of journal.exchanges) {
+    for (const { party, message } of exchange.copies) {
+      const value = message.all('x-sailring-recovered').join();
+      const [, server = ''] = /^(\w+);age=\d+$/u.exec(value) ?? [];
+      if (exchange.isRecovery ? !hasAnswered(server, exchange) : value !== '')
+        yield `${party.name} got ${exchange.toString()} with X-Sailring-Recovered "${value}"`;
+    }
+  }
+}
+
+/** RFC 3261 sections 8.1.1.5 and 12.2.2: each request in a dialog has a higher CSeq, whether a party or a peer wrote it. */
+export function* risingSequences({ journal }: Pick<Evidence, 'journal'>): Iterable<string> {
+  const latest = new Map<string, number>();
+  const arrivals = journal.exchanges
+    .filter(({ method }) => method !== 'ACK' && method !== 'CANCEL')
+    .flatMap((exchange) =>
+      exchange.receivers.map((party) => ({
+        exchange,
+        ...exchange.copies.find((it) => it.party === party)!,
+      })),
+    );
+  for (const { exchange, party, message } of arrivals.toSorted((a, b) => a.atMs - b.atMs)) {
+    const tag = message.tag('to') ?? exchange.replyOf(party)?.tag('to');
+    const dialog = `${party.name} ${exchange.callId} ${message.tag('from')} ${tag}`;
+    const before = latest.get(dialog) ?? -1;
+    if (message.tag('to') !== undefined && (message.cseq <= before || message.cseq >= 2 ** 31))
+      yield `${party.name} got ${exchange.toString()} with CSeq ${message.cseq} after ${before}`;
+    latest.set(dialog, Math.max(before, message.cseq));
+  }
+}
+
 /** RFC 3261 section 16.7: the sender gets one final response, which is that of the last receiver if there is one. */
 function* oneFinalResponse({ journal }: Evidence): Iterable<string> {
   for (const exchange of journal.exchanges) {
@@ -75,8 +114,9 @@ function* deliveredOnce({ journal }: Evidence): Iterable<string> {
 function* dialogsStay({ journal }: Evidence): Iterable<string> {
   const owners = new Map<string, Party>();
   for (const { method, message, callId, sent, replies } of journal.exchanges) {
-    if (method !== 'INVITE' || message.tag('to') !== undefined || sent === undefined) continue;
-    owners.set(`${callId} ${message.tag('from')}`, sent.party);
+    if (method !== 'INVITE' || message.tag('to') !== undefined) continue;
+    if (sent !== undefined) owners.set(`${callId} ${message.tag('from')}`, sent.party);
+    else if (message.standIn === undefined) continue;
     for (const reply of replies) owners.set(`${callId} ${reply.message.tag('to')}`, reply.party);
   }
   for (const exchange of journal.exchanges) {
@@ -120,6 +160,7 @@ function* acknowledged({ journal }: Evidence): Iterable<string> {
 export const sipInvariants: readonly Invariant[] = [
   rightPool,
   trustedHeaders,
+  recoveryHeader,
   oneFinalResponse,
   deliveredOnce,
   dialogsStay,

@@ -54,6 +54,8 @@ export interface Member {
 export interface Observer {
   webRequest(instance: string, target: string, header: (name: string) => string | undefined): void;
   ruleEvaluated(subject: SipSubject): void;
+  /** Called when a server dies whose calls the peers are to hang up or recover. */
+  callsLost(instance: string, atMs: number): void;
 }
 
 /** A running site, either simulated or made of real processes. */

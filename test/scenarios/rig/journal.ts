@@ -13,7 +13,7 @@ export interface Packet {
 
 /** One request from end to end, with all its retransmissions and attempts. */
 export class Exchange {
-  /** The first copy that a party sent. It is undefined for a probe, CANCEL, ACK or BYE that only a peer has sent. */
+  /** The first copy that a party sent. It is undefined for a request that only a peer has sent. */
   sent: Packet | undefined;
   /** The copies that the peers delivered. */
   readonly copies: Packet[] = [];
@@ -21,13 +21,15 @@ export class Exchange {
   readonly replies: Packet[] = [];
   /** The responses that the peers delivered. */
   readonly responses: Packet[] = [];
-  /** The first message that was seen. All others have the same Call-ID, From tag and CSeq. */
+  /** The first message that was seen. The others have its Call-ID, and also its From tag and CSeq unless the call has been repaired. */
   readonly message: TextMessage;
   /** The CSeq number as the sender wrote it. */
   readonly sequence: string;
+  /** The CSeq number in the dialog of the phone or gateway, which differs for a server's request in a repaired call. */
+  outerSequence: string;
 
   constructor(message: TextMessage, sequence: string) {
-    this.sequence = sequence;
+    this.sequence = this.outerSequence = sequence;
     this.message = message;
   }
 
@@ -37,6 +39,17 @@ export class Exchange {
 
   get callId(): string {
     return this.message.first('call-id');
+  }
+
+  /** Whether this is the INVITE with which a peer offers a lost call to a server again. */
+  get isRecovery(): boolean {
+    const { message } = this;
+    return message.standIn === 'party' && this.method === 'INVITE' && !message.tag('to');
+  }
+
+  /** The time at which the request was first seen. */
+  get atMs(): number {
+    return (this.sent ?? this.copies[0] ?? this.replies[0] ?? this.responses[0])!.atMs;
   }
 
   /** The first final response that the sender received. */
@@ -81,6 +94,10 @@ export class Journal implements Observer {
   /** The time at which each dead peer was killed. */
   readonly deadPeers = new Map<string, number>();
   readonly deadServers = new Set<Party>();
+  /** The time at which each dead media engine was killed. */
+  readonly deadEngines = new Map<string, number>();
+  /** The moments at which a server has lost one call or all of them, if the peers then hang up or recover those calls. */
+  readonly callLosses: { instance: string; atMs: number; callId?: string }[] = [];
   /** The servers whose dialogs may continue at another server, because they died or handed their sessions over. */
   readonly replaced = new Set<Party>();
   /** The servers that were made to fail or were overloaded. */
@@ -94,6 +111,8 @@ export class Journal implements Observer {
   /** The time since which the cluster's registration at the carrier is expected to stay where it is. */
   registeredAtMs = 0;
   readonly #exchanges = new Map<string, Exchange>();
+  /** The requests in dialogs as their senders wrote them: by branch, and by what a receiver has seen in their place. */
+  readonly #written = new Map<string, TextMessage>();
   readonly #hasAccount: boolean;
 
   constructor(hasAccount: boolean) {
@@ -113,8 +132,10 @@ export class Journal implements Observer {
   sent(packet: Packet): void {
     if (isDialogProbe(packet)) return;
     const exchange = this.#exchangeOf(packet, packet.message.status > 0);
-    if (packet.message.status === 0) exchange.sent ??= packet;
-    else exchange.replies.push(packet);
+    const { message } = packet;
+    if (message.status > 0) return void exchange.replies.push(packet);
+    exchange.sent ??= packet;
+    if (message.tag('to') !== undefined) this.#written.set(message.firstBranch, message);
   }
 
   received(packet: Packet): void {
@@ -130,7 +151,8 @@ export class Journal implements Observer {
 
   /** Returns the party on whose behalf a request was sent, or undefined for a probe. */
   originOf(exchange: Exchange): Party | undefined {
-    const { sent, method, callId } = exchange;
+    const { sent, method, callId, message } = exchange;
+    if (message.standIn !== undefined) return this.#sideOf(callId, message.standIn);
     const isInvite = (it: Exchange): boolean => it.method === 'INVITE' && it.callId === callId;
     const invite =
       method === 'BYE' ? this.exchanges.find(isInvite) : this.sibling(exchange, 'INVITE');
@@ -170,6 +192,10 @@ export class Journal implements Observer {
     this.webRequests.push({ instance, target, header });
   }
 
+  callsLost(instance: string, atMs: number): void {
+    this.callLosses.push({ instance, atMs });
+  }
+
   ruleEvaluated(subject: SipSubject): void {
     const first = (name: string): string => subject.header(name) ?? '';
     const exchange = this.#exchanges.get(
@@ -177,6 +203,30 @@ export class Journal implements Observer {
     );
     if (exchange !== undefined)
       this.ruleInputs.push({ exchange, all: (it) => subject.headers(it) });
+  }
+
+  /** Returns the first server of a call, or its other party. */
+  #sideOf(callId: string, side: 'server' | 'party'): Party | undefined {
+    const { sent, receivers } = this.exchanges.findLast(
+      (it) => it.callId === callId && it.method === 'INVITE' && it.sent && !it.message.tag('to'),
+    )!;
+    return [sent!.party, receivers.at(-1)].find(
+      (it) => (it?.role === 'server') === (side === 'server'),
+    );
+  }
+
+  /**
+   * Returns a request as its sender wrote it. In a repaired call, the receiver sees another CSeq and perhaps another tag,
+   * and so does the ACK that a peer writes for a rejection. Only the sender's branch stays the same.
+   */
+  #asWritten({ party, message }: Packet, sequence: string): TextMessage | undefined {
+    const seen = `${party.name} ${keyOf((name) => message.first(name), sequence, '')}`;
+    const isRenumbered = message.all('via').some((via) => via.includes(';rv='));
+    const written =
+      this.#written.get(seen) ??
+      (isRenumbered ? this.#written.get(message.firstBranch) : undefined);
+    if (written !== undefined) this.#written.set(seen, written);
+    return written;
   }
 
   #isDropped({ sent, copies, responses }: Exchange): boolean {
@@ -189,15 +239,20 @@ export class Journal implements Observer {
    * A carrier with an account sees the server's CSeq n as 3n, and always challenges that request, which is an exchange of
    * its own between the peers and the carrier. The answer to the challenge belongs to the server's exchange.
    */
-  #exchangeOf({ party, message }: Packet, isAtReceiver: boolean): Exchange {
+  #exchangeOf(packet: Packet, isAtReceiver: boolean): Exchange {
+    const { party, message } = packet;
     const { cseq, method } = message;
     const isOwn = method === 'OPTIONS' || method === 'REGISTER';
     const isSpaced = this.#hasAccount && party.role === 'gateway' && isAtReceiver && !isOwn;
-    const spaced = `${Math.floor(cseq / 3)}${cseq % 3 === 0 ? ' without credentials' : ''}`;
-    const sequence = isSpaced ? spaced : String(cseq);
-    const key = keyOf((name) => message.first(name), sequence, method);
+    const isChallenged = isSpaced && cseq % 3 === 0;
+    const spaced = `${Math.floor(cseq / 3)}${isChallenged ? ' without credentials' : ''}`;
+    const seen = isSpaced ? spaced : String(cseq);
+    const written = isAtReceiver && !isChallenged ? this.#asWritten(packet, seen) : undefined;
+    const sequence = written === undefined ? seen : String(written.cseq);
+    const key = keyOf((name) => (written ?? message).first(name), sequence, method);
     const exchange = this.#exchanges.get(key) ?? new Exchange(message, sequence);
     this.#exchanges.set(key, exchange);
+    if (written !== undefined && party.role !== 'server') exchange.outerSequence = seen;
     return exchange;
   }
 }

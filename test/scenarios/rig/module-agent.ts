@@ -33,6 +33,8 @@ export class ModuleAgent implements Agent {
   readonly #observer: () => Observer | undefined;
   /** The latest request of each Call-ID and CSeq, because a module's handler does not get the bytes. */
   readonly #requests = new Map<string, TextMessage>();
+  /** The latest SDP that the module has sent, and that it has received, by Call-ID. */
+  readonly #sdps = { local: new Map<string, string>(), remote: new Map<string, string>() };
   readonly #hasSdp: boolean;
   #mediaPort = 10_000;
   #context: embedded.ApplicationContext | undefined;
@@ -76,8 +78,16 @@ export class ModuleAgent implements Agent {
     const message = new TextMessage(bytes);
     // The message does not cross a network, so it counts as one on a reliable transport.
     this.admits(message, 'TCP');
+    if (message.body !== '') this.#sdps.remote.set(message.first('call-id'), message.body);
     if (message.status === 0)
       this.#requests.set(`${message.first('call-id')} ${message.first('cseq')}`, message);
+  }
+
+  /** Must be called for each message that the module sends. */
+  sent(bytes: Buffer): void {
+    const message = new TextMessage(bytes);
+    if (message.body !== '') this.#sdps.local.set(message.first('call-id'), message.body);
+    this.transactions.onSend?.(bytes);
   }
 
   call(uri: string, _challenge?: TextMessage, { to = uri, headers }: RequestOptions = {}): Call {
@@ -134,6 +144,12 @@ export class ModuleAgent implements Agent {
       callId: handle.callId,
       state: 'established',
       wasAnswered: true,
+      get localSdp() {
+        return leg.agent.#sdps.local.get(handle.callId);
+      },
+      get remoteSdp() {
+        return leg.agent.#sdps.remote.get(handle.callId) ?? '';
+      },
       hangUp: () => {
         if (dialog.state === 'ended') return;
         leg.agent.#peer.run(() => void leg.handle.end({ headers: this.#pairs() }));

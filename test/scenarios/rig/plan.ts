@@ -1,3 +1,4 @@
+import type { LostCallMode } from '../../../src/base/lost-calls.ts';
 import type { ClientTransport } from '../../sim/site/peer-sockets.ts';
 
 /** The SIP domain of the site, and the DNS name of the two gateways. */
@@ -35,6 +36,8 @@ export interface Plan extends Premises {
   hasRoutes?: boolean;
   /** The number of media engines. Only the simulator has them. */
   engineCount: number;
+  /** Unless this is `ignore`, the simulated parties send SDP, and `media.recover` is set if there are engines. */
+  lostCalls: LostCallMode;
   /** The CSV text of `rules.prefixes`. It selects the pool of the users that are telephone numbers. */
   prefixes?: string;
   /** Whether a rule makes the user in To, and the room of a web request, the routing key. */
@@ -66,6 +69,7 @@ export function basePlan(premises: Premises): Plan {
     'X-Real-IP': forged,
     'X-Client-Certificate': forged,
     'X-Sailring-Trunk': forged,
+    'X-Sailring-Recovered': forged,
   };
   return {
     ...premises,
@@ -76,6 +80,7 @@ export function basePlan(premises: Premises): Plan {
     pool: 'default',
     hasAccount: false,
     engineCount: 0,
+    lostCalls: 'ignore',
     hasKeyRule: false,
     webPrefix: '',
     config: { sip: { aliases: [domain], sourceHeader: 'X-Real-IP', protection: { ban: {} } } },

@@ -1,4 +1,6 @@
 import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import type { Death } from '../../../src/testing/simulated-cluster.ts';
+import type { SimulatedEngine } from '../../sim/site/simulated-engine.ts';
 import type {
   Behaviour,
   Call,
@@ -337,18 +339,23 @@ export class Rig {
   }
 
   /** Kills a peer and its instance. */
-  killPeer(peer: string): void {
+  killPeer(peer: string, death: Death = 'process'): void {
     this.journal.deadPeers.set(peer, this.deployment.nowMs);
-    this.deployment.killPeer(peer, 'process');
+    this.deployment.killPeer(peer, death);
     for (const server of this.deployment.servers.filter((it) => it.peer === peer)) {
       if (this.plan.instances === 'embedded') this.#noteDeath(server);
-      else this.killServer(server);
+      else this.killServer(server, death);
     }
   }
 
-  killServer(server: Party): void {
+  killServer(server: Party, death: Death = 'process'): void {
     this.#noteDeath(server);
-    this.deployment.killServer(server.name);
+    this.deployment.killServer(server.name, death);
+  }
+
+  killEngine(engine: SimulatedEngine): void {
+    this.journal.deadEngines.set(engine.name, this.deployment.nowMs);
+    engine.crash();
   }
 
   /** Makes a server serve nothing for a while, and then its backlog. The journal still records when requests arrive. */

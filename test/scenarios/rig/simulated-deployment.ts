@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { pathLimits } from '../../../src/diagnostics/paths/limits.ts';
 import type { ProbePort } from '../../../src/diagnostics/paths/ports.ts';
 import { inspect } from 'node:util';
 import { requestMetrics, windowMetrics } from '../../../src/admin/metrics/request-metrics.ts';
@@ -76,6 +77,8 @@ export class SimulatedDeployment implements Deployment {
   readonly #modules = new Map<string, ModuleAgent>();
   readonly #legs: Legs = new Map();
   readonly #deadServers = new Set<string>();
+  /** The hosts without power, by the name of their peer or remote server. */
+  readonly #offHosts = new Set<string>();
   readonly #moduleErrors: string[] = [];
   readonly #logs: string[] = [];
 
@@ -91,6 +94,7 @@ export class SimulatedDeployment implements Deployment {
       remoteServers: isRemote ? pools.length : 0,
       isEmbedded: plan.instances === 'embedded',
       engines: plan.engineCount,
+      hasSdp: plan.lostCalls !== 'ignore',
       workers: plan.workers,
       serverTransport: 'UDP',
       publicSpread: plan.sprayer === 'per-packet' ? 'random' : 'by-source',
@@ -117,7 +121,7 @@ export class SimulatedDeployment implements Deployment {
     this.gateways = gateways.map((agent) => partyOf(agent, 'gateway'));
     this.carrier = plan.hasAccount ? new AccountCarrier(gateways, cluster.clock) : undefined;
     cluster.trace.onHop = (hop) => this.#passToModule(hop);
-    for (const process of cluster.running) startMonitors(process, plan, cluster);
+    for (const process of cluster.running) this.#startMonitors(process);
   }
 
   get nowMs(): number {
@@ -190,6 +194,7 @@ export class SimulatedDeployment implements Deployment {
 
   killPeer(peer: string, death: Death): void {
     this.site.killPeer(peer, death);
+    if (death === 'host') this.#offHosts.add(peer);
     this.#reconnectMembers();
   }
 
@@ -204,9 +209,10 @@ export class SimulatedDeployment implements Deployment {
 
   async startPeer(peer: string): Promise<void> {
     const { site } = this;
+    this.#offHosts.delete(peer);
     site.start(peer);
     const processes = site.processesOf(peer).map((name) => site.cluster.peer(name));
-    for (const process of processes) startMonitors(process, this.plan, this.site.cluster);
+    for (const process of processes) this.#startMonitors(process);
     const hasJoined = (): boolean => processes.every(({ core }) => core.life.hasJoined);
     assert.ok(await this.until(hasJoined, 60_000), `${peer} did not become ready`);
     site.checkHealth();
@@ -225,7 +231,9 @@ export class SimulatedDeployment implements Deployment {
   killServer(instance: string, death: Death = 'process'): void {
     const server = this.site.servers.get(instance)!;
     server.crash();
+    if (this.plan.lostCalls !== 'ignore') this.observer?.callsLost(instance, this.nowMs);
     if (death === 'process') this.site.wire.close('UDP', server.address);
+    else this.#offHosts.add(instance);
     this.#deadServers.add(instance);
     this.#rooms.stopHttp(instance);
   }
@@ -233,6 +241,7 @@ export class SimulatedDeployment implements Deployment {
   startServer(instance: string): Promise<void> {
     this.site.servers.get(instance)!.start();
     this.#deadServers.delete(instance);
+    this.#offHosts.delete(instance);
     this.#rooms.startHttp(instance);
     return Promise.resolve();
   }
@@ -314,6 +323,37 @@ export class SimulatedDeployment implements Deployment {
     return running.find(({ isStill, core }) => !isStill && core.life.hasJoined) ?? running[0]!;
   }
 
+  #startMonitors({ name, core }: SimulatedPeer<unknown>): void {
+    const probePort: ProbePort = ({ role, transport, address }, done) => {
+      const { clock } = core.world;
+      const host = address.replace('10.0.1.', 'p').replace('10.0.2.', 's');
+      // The servers use UDP, so only the probe of a server's host connects to them.
+      if (role === 'server' && transport === 'tcp') {
+        if (this.#reachesKernel(peerOf(name), peerOf(host)))
+          clock.after(1, () => done('connection refused'));
+        else clock.after(pathLimits.timeoutMs, () => done('no response'));
+        return;
+      }
+      const { isRunning, isStill } = this.site.cluster.peer(host);
+      clock.after(1, () => done(isRunning && !isStill ? undefined : 'no response'));
+    };
+    Object.assign(core.world, { probePort });
+    core.sip.trunks.sources.start(
+      (_, found) => found({ addresses: this.plan.gatewayHosts }),
+      () => undefined,
+    );
+    core.membership.start();
+    core.monitor.start({ version: 'simulated', notices: () => [] });
+    core.sip.trunks.startProbes(core.sip.options!);
+  }
+
+  /** A kernel responds whatever its processes do, and so does a firewall that rejects. It needs power and a network. */
+  #reachesKernel(from: string, to: string): boolean {
+    assert.match(to, /^[ps]\d+$/u, 'the probe goes to a host of the site');
+    const { unplugged } = this.site;
+    return !this.#offHosts.has(to) && (from === to || !(unplugged.has(from) || unplugged.has(to)));
+  }
+
   #reconnectMembers(): void {
     for (const member of this.#members) if (member.ingress?.isRunning === false) member.reconnect();
   }
@@ -348,7 +388,7 @@ export class SimulatedDeployment implements Deployment {
     if (leg !== 'application') return;
     const sender = this.#modules.get(to);
     if (sender === undefined) this.#modules.get(from)!.delivered(message!.bytes);
-    else sender.transactions.onSend?.(message!.bytes);
+    else sender.sent(message!.bytes);
   }
 
   #webServers(peer: SimulatedPeer<unknown>): Application['serveHttp'] {
@@ -396,25 +436,6 @@ export class SimulatedDeployment implements Deployment {
         this.#observed(rules.inScheme!(scheme)),
     });
   }
-}
-
-function startMonitors(
-  { core }: SimulatedPeer<unknown>,
-  { gatewayHosts }: Plan,
-  cluster: Site['cluster'],
-): void {
-  const probePort: ProbePort = ({ address }, done) => {
-    const { isRunning, isStill } = cluster.peer(address.replace('10.0.1.', 'p'));
-    core.world.clock.after(1, () => done(isRunning && !isStill ? undefined : 'no response'));
-  };
-  Object.assign(core.world, { probePort });
-  core.sip.trunks.sources.start(
-    (_, found) => found({ addresses: gatewayHosts }),
-    () => undefined,
-  );
-  core.membership.start();
-  core.monitor.start({ version: 'simulated', notices: () => [] });
-  core.sip.trunks.startProbes(core.sip.options!);
 }
 
 function partyOf(agent: StrictAgent, role: Party['role']): Party {

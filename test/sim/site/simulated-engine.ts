@@ -13,6 +13,7 @@ import type { Environment } from '../../../src/testing/peer.ts';
 import type { Death } from '../../../src/testing/simulated-cluster.ts';
 import { SimulatedProcess } from '../../../src/testing/simulated-process.ts';
 import { endpointOf, protocolOf, sdpAt } from './sdp.ts';
+import type { Dialog } from './strict-agent.ts';
 
 /** One party of a session. */
 interface Leg {
@@ -282,4 +283,12 @@ export function relayedTo(
     return target && (follow(target) ?? target);
   };
   return follow(endpointOf(sdp));
+}
+
+/** Whether the two ends of a call send their media to each other, through an engine if there are any. */
+export function hasAudio(engines: readonly SimulatedEngine[], one: Dialog, other: Dialog): boolean {
+  const reaches = ({ remoteSdp }: Dialog, { localSdp }: Dialog): boolean =>
+    (engines.length > 0 ? relayedTo(engines, remoteSdp) : endpointOf(remoteSdp)) ===
+    endpointOf(localSdp);
+  return reaches(one, other) && reaches(other, one);
 }

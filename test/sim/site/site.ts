@@ -40,6 +40,8 @@ export interface SiteOptions {
   readonly config?: ConfigKeys | ((peer: string) => ConfigKeys);
   /** The number of media engines, which the peers use unless `config` has `media`. With engines, all user agents send SDP. */
   readonly engines?: number;
+  /** Whether the user agents send SDP although there is no engine. */
+  readonly hasSdp?: boolean;
   readonly rules?: Rules;
   /** The number of worker processes of each peer. Default: 1. */
   readonly workers?: number;
@@ -259,7 +261,7 @@ export class Site {
   }
 
   get #hasSdp(): boolean {
-    return this.engines.length > 0;
+    return this.engines.length > 0 || this.#options.hasSdp === true;
   }
 
   get #peers(): string[] {

@@ -73,6 +73,13 @@ export interface Dialog {
   wasAnswered: boolean;
   endedBy?:
     'rejection' | 'cancel' | 'own-bye' | 'remote-bye' | 'missing-ack' | 'crash' | 'forgotten';
+  endedAtMs?: number;
+  /** The INVITE that a callee has received, with the time of that and the tag of its responses. */
+  invite?: { readonly message: TextMessage; readonly atMs: number; readonly tag: string };
+  /** The flow on which the peers last saw this side refresh its target. */
+  channel?: Channel;
+  /** The BYE that has ended the dialog at its receiver. */
+  bye?: TextMessage;
   /** The final status of this side's BYE. */
   byeStatus?: number;
   /** The SDP that this side sends, and the latest one that it has received. */
@@ -159,7 +166,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     this.isRunning = false;
     this.goOn();
     this.transactions.crash();
-    for (const { dialog } of this.#dialogs.values()) end(dialog, 'crash');
+    for (const { dialog } of this.#dialogs.values()) this.#end(dialog, 'crash');
     this.#dialogs.clear();
   }
 
@@ -167,7 +174,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   forget(callId: string): void {
     for (const [key, { dialog }] of this.#dialogs) {
       if (dialog.callId !== callId) continue;
-      end(dialog, 'forgotten');
+      this.#end(dialog, 'forgotten');
       this.#dialogs.delete(key);
     }
   }
@@ -301,6 +308,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       wasAnswered: true,
       localSdp,
       remoteSdp: response.body,
+      channel: transactions.pool.to(...request.destination),
     });
     call.dialogs.set(remoteTag, dialog);
     this.#dialogs.set(`${call.callId} ${response.tag('from')} ${remoteTag}`, { dialog });
@@ -317,6 +325,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       transactions.request(request, transactions.newBranch(), (status, response) => {
         if (method === 'INVITE' && status >= 200 && status < 300) {
           dialog.remoteSdp = response!.body;
+          dialog.channel = transactions.pool.to(...bye.destination);
           const ack = { ...bye, method: 'ACK', cseq: request.cseq };
           transactions.transmit(ack, transactions.newBranch());
         }
@@ -325,7 +334,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     };
     const hangUp = (): void => {
       if (dialog.state === 'ended' || !this.isRunning) return;
-      end(dialog, dialog.state === 'established' ? 'own-bye' : 'missing-ack');
+      this.#end(dialog, dialog.state === 'established' ? 'own-bye' : 'missing-ack');
       send('BYE', [], (status) => {
         if (status >= 200) dialog.byeStatus = status;
       });
@@ -367,7 +376,15 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       this.transactions.respond(transaction, status, this.#newTag(), headers);
     if (delayMs === undefined) respond();
     else this.transactions.after(delayMs, respond);
-    if (request.method === 'BYE' && dialog !== undefined) end(dialog, 'remote-bye');
+    if (request.method !== 'BYE' || dialog === undefined) return;
+    if (dialog.state !== 'ended') dialog.bye = request;
+    this.#end(dialog, 'remote-bye');
+  }
+
+  #end(dialog: Dialog, cause: NonNullable<Dialog['endedBy']>): void {
+    dialog.state = 'ended';
+    dialog.endedBy ??= cause;
+    dialog.endedAtMs ??= this.#options.clock.nowMs;
   }
 
   #acknowledged(ack: TextMessage, known?: { dialog: Dialog; invite?: ServerTransaction }): void {
@@ -384,7 +401,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const { dialog, tag = this.#newTag() } = (invite && this.#invites.get(invite)) ?? {};
     this.transactions.respond(cancel, invite === undefined ? 481 : 200, tag);
     if (dialog?.state !== 'ringing') return;
-    end(dialog, 'cancel');
+    this.#end(dialog, 'cancel');
     this.transactions.respond(invite!, 487, tag);
   }
 
@@ -405,6 +422,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const dialog = this.#createDialog(callId, bye);
     dialog.localSdp = this.#newSdp(protocolOf(request.body));
     dialog.remoteSdp = request.body;
+    dialog.invite = { message: request, atMs: this.#options.clock.nowMs, tag };
+    dialog.channel = invite.channel;
     this.received.push(dialog);
     this.#invites.set(invite, { dialog, tag });
     this.#dialogs.set(`${callId} ${tag} ${request.tag('from')}`, { dialog, invite });
@@ -419,7 +438,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const { dialog, tag } = this.#invites.get(invite)!;
     if (dialog.state !== 'ringing') return;
     if (rejection !== undefined) {
-      end(dialog, 'rejection');
+      this.#end(dialog, 'rejection');
       return transactions.respond(
         invite,
         rejection,
@@ -441,11 +460,6 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       });
     });
   }
-}
-
-function end(dialog: Dialog, cause: NonNullable<Dialog['endedBy']>): void {
-  dialog.state = 'ended';
-  dialog.endedBy ??= cause;
 }
 
 /** Builds the BYE of a dialog from the message that the other side sent to create it (RFC 3261 section 12.2.1.1). */

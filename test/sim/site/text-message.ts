@@ -42,6 +42,17 @@ export class TextMessage {
     return parseInt(this.first('cseq'), 10);
   }
 
+  /** The branch that the first sender of a request has chosen. */
+  get firstBranch(): string {
+    return parameterOf(this.all('via').at(-1) ?? '', 'branch') ?? '';
+  }
+
+  /** The side in whose name a peer has written the request, to repair or end a lost call. */
+  get standIn(): 'server' | 'party' | undefined {
+    const [, side] = / (server|party)\.recovery\.invalid/u.exec(this.all('via').at(-1) ?? '') ?? [];
+    return side as 'server' | 'party' | undefined;
+  }
+
   get via(): { transport: SipTransport; sentBy: string; branch: string; hasRport: boolean } {
     const value = this.first('via');
     const [, transport, sentBy = ''] = /^SIP\/2\.0\/(\w+) ([^;]+)/.exec(value) ?? [];
