@@ -9,6 +9,7 @@ import {
 } from '../scenarios/invariants/account.ts';
 import type { Evidence, Violation, ViolationKind } from './evidence.ts';
 import { serverEnds, sipBlocks } from './faults.ts';
+import { wasTaken } from './lost-call-checks.ts';
 
 /* The guarantees for a trunk at which the cluster logs in and registers. `checks.ts` runs them. */
 
@@ -65,7 +66,8 @@ export async function* accountTraffic(evidence: Evidence): AsyncIterable<Violati
 }
 
 /** The BYE of a server ends the call at the carrier, unless the server crashes before it has a response. */
-function* byesToCarrier({ rig, workload, nemesis }: Evidence): Iterable<Violation> {
+function* byesToCarrier(evidence: Evidence): Iterable<Violation> {
+  const { rig, workload, nemesis } = evidence;
   const exchanges = Map.groupBy(rig.journal.exchanges, ({ callId }) => callId);
   for (const call of workload.calls) {
     const { callId, from } = call;
@@ -78,7 +80,10 @@ function* byesToCarrier({ rig, workload, nemesis }: Evidence): Iterable<Violatio
       // A gateway that has called may have missed the answer, or may have forgotten the call.
       const dialogs = [...call.call.dialogs.values()];
       if (gateway === from && dialogs.every(({ endedBy }) => endedBy === 'forgotten')) continue;
-      if (replies.some((it) => it.party === gateway && it.message.status === 200)) continue;
+      // A peer sends the BYE itself if the server denies the call before its own BYE has passed.
+      const ofPeers = all.filter((it) => it.method === 'BYE' && it.message.standIn === 'server');
+      const endings = [...replies, ...ofPeers.flatMap((it) => it.replies)];
+      if (endings.some((it) => it.party === gateway && it.message.status === 200)) continue;
       const [fromMs, toMs] = [sent.atMs, final?.atMs ?? Infinity];
       if (nemesis.during(serverEnds, fromMs, toMs).some((it) => it.server === sent.party)) continue;
       // The two parties may have hung up at the same time.
@@ -86,7 +91,7 @@ function* byesToCarrier({ rig, workload, nemesis }: Evidence): Iterable<Violatio
         (it) =>
           it.method === 'BYE' && it.sent?.party === gateway && it.sent.atMs <= (final ?? sent).atMs,
       );
-      if (isCrossed) continue;
+      if (isCrossed || wasTaken(evidence, call, sent.party)) continue;
       const text = `the BYE of ${callId} got ${final?.message.status} and did not end it at ${gateway.name}`;
       const suspects = [{ instance: sent.party.name, fromMs, toMs, call, method }];
       yield { kind: 'bye-misses-carrier', text, suspects, callId };

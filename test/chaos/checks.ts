@@ -4,9 +4,10 @@ import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { accountTraffic, registeredCalls } from './account-checks.ts';
 import type { Evidence, Suspect, Violation } from './evidence.ts';
 import { peerEnds, serverEnds } from './faults.ts';
+import { liveCalls, lostCalls, wasTaken } from './lost-call-checks.ts';
 import { anchoredMedia, refreshMedia } from './media-checks.ts';
 import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
-import type { TrackedCall } from './workload.ts';
+import { isRecovered, type TrackedCall } from './workload.ts';
 
 /*
  * The guarantees of docs/reference/guarantees.md, checked against what the parties saw. The checks make no excuses; those
@@ -26,6 +27,7 @@ const newCallersPerKey = 2;
 /** Runs all checks on a cluster that has been whole for ten seconds. It drains instances and ends all traffic. */
 export async function* check(evidence: Evidence): Violations {
   const { rig, workload, insight } = evidence;
+  yield* lostCalls(evidence);
   yield* sameTables(evidence);
   yield* rightCounts(evidence, []);
   yield* rightTrunkCounts(evidence);
@@ -58,6 +60,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* drainsEnd(evidence, all);
   yield* sameTables(evidence, longestDelayMs(evidence));
   for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
+  yield* liveCalls(evidence);
   yield* bannedRequests(evidence);
   yield* accountTraffic(evidence);
   yield* anchoredMedia(evidence);
@@ -116,11 +119,16 @@ function* splitConferences(evidence: Evidence): Iterable<Violation> {
     });
     const stray = strays.toSorted((a, b) => a.fromMs - b.fromMs).at(-1)!;
     const { call, fromMs: toMs } = stray;
+    const fromMs = stray.isRecovered === true ? toMs - transactionMs : call.atMs;
     yield {
       kind: 'split-conference',
       text: `${key} has calls at ${instances.join(' and ')}, since ${call.callId} reached ${stray.instance}`,
       // The INVITE may have waited at its own server, while that was declared down and the other calls began.
-      suspects: [...earlierThan(stray), stray].map((it) => ({ ...it, fromMs: call.atMs, toMs })),
+      suspects: [...earlierThan(stray), stray].map((it) => ({
+        ...it,
+        fromMs: Math.max(fromMs, call.atMs),
+        toMs,
+      })),
       callId: call.callId,
     };
   }
@@ -466,7 +474,7 @@ function* oneAnswer({ rig, workload }: Evidence, tracked: TrackedCall): Iterable
   const exchanges = rig.journal.exchanges.filter((it) => it.callId === callId);
   if (call.dialogs.size > 1) {
     const toMs = Math.max(...exchanges[0]!.copies.map(({ atMs }) => atMs));
-    const suspects = legs.map(({ party }) => ({
+    const suspects = workload.attemptsOf(tracked).map(({ party }) => ({
       instance: party.name,
       fromMs,
       toMs,
@@ -487,16 +495,25 @@ function* oneAnswer({ rig, workload }: Evidence, tracked: TrackedCall): Iterable
 }
 
 /** A BYE reaches the server of its dialog, unless that server has lost the dialog. */
-function* byes({ rig, nemesis }: Evidence, call: TrackedCall): Iterable<Violation> {
+function* byes(evidence: Evidence, call: TrackedCall): Iterable<Violation> {
+  const { rig, nemesis, workload } = evidence;
   const { callId, from } = call;
   const exchanges = rig.journal.exchanges.filter((it) => it.callId === callId);
   for (const { method, message, sent, copies, final } of exchanges) {
     if (method !== 'BYE' || sent === undefined || sent.party.role === 'server') continue;
     const answer = exchanges[0]!.replies.find((it) => it.message.tag('to') === message.tag('to'));
-    const server = answer?.party ?? from;
+    const recovered = workload
+      .legsOf(call)
+      .filter((leg) => isRecovered(leg) && leg.dialog.wasAnswered)
+      .filter(({ dialog }) => (dialog.endedAtMs ?? Infinity) >= sent.atMs)
+      .toSorted((a, b) => a.dialog.invite!.atMs - b.dialog.invite!.atMs)
+      .at(-1);
+    const server = recovered?.party ?? answer?.party ?? from;
     if (copies.some(({ party, isLost }) => party === server && !isLost)) continue;
+    // A peer ends the leg of a recovery that the BYE has crossed, and that of a server that has returned.
+    if (recovered ? recovered.dialog.bye !== undefined : wasTaken(evidence, call, server)) continue;
     const [fromMs, toMs] = [sent.atMs, final?.atMs ?? Infinity];
-    const crashes = nemesis.during(serverEnds, call.atMs, toMs);
+    const crashes = nemesis.during(serverEnds, recovered?.dialog.invite!.atMs ?? call.atMs, toMs);
     if (crashes.some((it) => it.server === server)) continue;
     // The two parties may have hung up at the same time.
     if (

@@ -216,7 +216,7 @@ export const exceptions: readonly Exception[] = [
     name: 'first-copy-not-cancelled',
     kinds: ['answered-twice', 'left-ringing'],
     covers: ({ instance, call }, { nemesis, insight, workload }) =>
-      workload.legsOf(call!).length > 1 &&
+      workload.attemptsOf(call!).length > 1 &&
       nemesis
         .during(['server-pause'], call!.atMs)
         .filter(({ server }) => server?.name === instance)
@@ -242,7 +242,7 @@ export const exceptions: readonly Exception[] = [
       const isDivided =
         nemesis.during(divisions, ...period).length > 0 ||
         nemesis.during(['cut', 'one-way-cut'], ...period).length > 1;
-      return call!.from.role === 'server' && workload.legsOf(call!).length > 1 && isDivided;
+      return call!.from.role === 'server' && workload.attemptsOf(call!).length > 1 && isDivided;
     },
   },
   {

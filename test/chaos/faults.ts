@@ -113,8 +113,12 @@ async function vanish({ rig, forMs, outage }: Stage): Promise<void> {
   for (const { callId } of dialogs) forget(callers, callId);
   await rig.pass(forMs);
   for (const [at, dialog] of dialogs.entries()) {
-    if (at % 2 === 0) forget(rig.servers, dialog.callId);
-    else dialog.hangUp();
+    const { callId } = dialog;
+    if (at % 2 === 1) dialog.hangUp();
+    else forget(rig.servers, callId);
+    if (at % 2 === 1 || rig.plan.lostCalls === 'ignore') continue;
+    for (const { name: instance } of rig.servers)
+      rig.journal.callLosses.push({ instance, callId, atMs: rig.deployment.nowMs });
   }
 }
 

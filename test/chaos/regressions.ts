@@ -269,6 +269,28 @@ const table: readonly Regression[] = [
       ['power-cut', 9239, 10761, 1, 2],
     ],
   },
+  {
+    name: 'the audio of a call moves before its caller has the answer',
+    seed: 103,
+    row: 'instances=remote,key=rule,caller=account,outbound=routed,logs=on,media=anchored,lostCalls=hang-up,web=rules',
+    hostCount: 5,
+    shutdown: 'drain',
+    faults: [
+      ['engine-pause', 3241, 3633, 1, 4],
+      ['kill', 5708, 5307, 1, 2],
+    ],
+  },
+  {
+    name: 'a peer exits behind a firewall, and its server keeps the calls',
+    seed: 205,
+    row: 'key=rule,lostCalls=recover',
+    hostCount: 3,
+    shutdown: 'drain',
+    faults: [
+      ['firewall', 4049, 15951, 1, 2],
+      ['kill', 12678, 4107, 1, 0],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */

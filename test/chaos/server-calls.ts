@@ -2,7 +2,7 @@ import type { Party } from '../scenarios/rig/deployment.ts';
 import type { Exchange } from '../scenarios/rig/journal.ts';
 import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { Evidence, Suspect } from './evidence.ts';
-import type { TrackedCall } from './workload.ts';
+import { isRecovered, type Leg, type TrackedCall } from './workload.ts';
 
 /** A call as one server has it. */
 export interface ServerCall extends Suspect {
@@ -12,6 +12,8 @@ export interface ServerCall extends Suspect {
    * begins or ends it has no response. The peers may then count it or not.
    */
   readonly state: 'running' | 'unclear' | 'over';
+  /** Whether the server has got the call from a peer, after another one had lost it. */
+  readonly isRecovered?: boolean;
 }
 
 /** Returns all calls that the servers have received or placed. Each has the period from its first to its last message. */
@@ -31,8 +33,19 @@ export function serverCalls({ rig, workload }: Evidence): ServerCall[] {
       instance: server.name,
       state: isRunning ? 'running' : isOver ? 'over' : 'unclear',
     });
-    if (call.from.role !== 'server')
-      return legs.map(({ party, dialog }) => at(party, isShared(dialog), hasEnded(dialog)));
+    const ofLeg = (leg: Leg): ServerCall => {
+      const { party, dialog } = leg;
+      const whole = at(party, isShared(dialog), hasEnded(dialog));
+      // A server that has restarted may get its own call again.
+      const isLast = legs.findLast((it) => it.party === party && isRecovered(it)) === leg;
+      const hasNext = !isLast && legs.some((it) => it.party === party && isRecovered(it));
+      return {
+        ...whole,
+        ...(hasNext && { toMs: dialog.endedAtMs ?? whole.toMs }),
+        ...(isRecovered(leg) && { fromMs: dialog.invite!.atMs, isRecovered: true }),
+      };
+    };
+    if (call.from.role !== 'server') return legs.map(ofLeg);
     // The call of a server that has crashed goes on until its callee stops ringing.
     if (workload.isOrphan(call))
       return at(

@@ -29,6 +29,11 @@ export interface Leg {
   readonly dialog: Dialog;
 }
 
+/** Whether a peer has created a leg, by offering a lost call again. */
+export function isRecovered({ dialog }: Leg): boolean {
+  return dialog.invite?.message.standIn !== undefined;
+}
+
 /** A phone that keeps registering. */
 export interface Subscriber {
   readonly address: Target;
@@ -183,6 +188,11 @@ export class Workload {
         if (dialog.callId === callId) legs.push({ party, dialog });
     }
     return legs;
+  }
+
+  /** Returns the legs that the caller's own INVITE has created. */
+  attemptsOf(call: TrackedCall): Leg[] {
+    return this.legsOf(call).filter((leg) => !isRecovered(leg));
   }
 
   /** Whether the server that placed a call has crashed since. */
