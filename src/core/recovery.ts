@@ -10,7 +10,7 @@ import { InstanceWatch, type InstanceWatchParts } from '../recovery/instance-wat
 import { recoveryLimits } from '../recovery/limits.ts';
 import type { RecoveryParts } from '../recovery/parts.ts';
 import { Repairs, type Loss, type RepairParts } from '../recovery/repairs.ts';
-import { partyKey, readKey, SavedCalls, type Call } from '../recovery/saved-calls.ts';
+import { keyOf, partyKey, readKey, SavedCalls, type Call } from '../recovery/saved-calls.ts';
 import { Saving } from '../recovery/saving.ts';
 import { ServerEdge } from '../recovery/server-edge.ts';
 import { recoveryStages } from '../recovery/stages.ts';
@@ -113,8 +113,8 @@ export class Recovery implements SipFeature {
     const side = `in the name of ${sender ?? 'the other party'}`;
     if (message.method === 'BYE') return `hang-up ${side}`;
     const party = partyKey(message, sender === undefined ? message.fromTag : message.toTag);
-    const { stamp, generation } = this.#parts.translations.get(party) ?? {};
-    const call = stamp && this.#parts.calls.get(stamp.beroute, `${party}${generation}`);
+    const known = this.#parts.translations.get(party);
+    const call = known && this.#parts.calls.get(known.stamp.beroute, keyOf(party, known));
     return `${call?.task?.cause === 'engine' ? 'audio move' : 'recovery'} ${side}`;
   };
 

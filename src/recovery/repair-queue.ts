@@ -82,19 +82,15 @@ export class RepairQueue {
   }
 
   #stepOf(call: Call, loss: Loss | undefined): Step | undefined {
-    const { repairs, calls, view } = this.#parts;
-    const { instance, key, byes, task } = call;
+    const { repairs, view } = this.#parts;
+    const { instance, byes, task } = call;
     if (byes !== undefined) {
       const isRouted = locateStamped({ bekey: noDigest, beroute: instance }, view()) !== undefined;
       const isReached = isRouted && this.#standing().isResponding;
       const receiver = byes.findLast((side) => side === 'party' || isReached);
       return receiver && ((attempt) => repairs.sendBye(call, receiver, attempt));
     }
-    if (repairs.isReplaced(call))
-      return (attempt) => {
-        calls.update(instance, key, { byes: ['server'] });
-        attempt.end('done');
-      };
+    if (repairs.isReplaced(call)) return (attempt) => repairs.giveWay(call, attempt);
     if (loss !== undefined) return (attempt) => repairs.lost(call, loss, attempt);
     return task ? (attempt) => repairs.offer(call, task, attempt) : undefined;
   }

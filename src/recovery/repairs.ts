@@ -9,6 +9,7 @@ import { recoveryLimits } from './limits.ts';
 import { contactOf, otherSide, savedSdp, timerOf } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
 import {
+  keyOf,
   readKey,
   type Answer,
   type Call,
@@ -134,6 +135,18 @@ export class Repairs {
     return translation.generation > generation || translation.serverTag !== answer.serverTag;
   }
 
+  /** Ends a leg that {@link isReplaced}. The party may have got its SDP last, and so gets that of the other leg again. */
+  giveWay({ instance, key }: Call, attempt: Attempt): void {
+    const { calls, translations } = this.#parts;
+    const { party, generation } = readKey(key);
+    const winner = translations.get(party)!;
+    const task = { cause: 'server', step: recoveryLimits.offersMax - 1 } as const;
+    if (winner.generation === generation)
+      calls.update(winner.stamp.beroute, keyOf(party, winner), { task });
+    calls.update(instance, key, { byes: ['server'] });
+    attempt.end('done');
+  }
+
   /** Returns the latest state of a call, unless it has ended meanwhile. */
   #unchanged({ instance, key }: Call): Call | undefined {
     const call = this.#parts.calls.get(instance, key);
@@ -169,7 +182,7 @@ export class Repairs {
     });
     const { unixMs, firstUnixMs = unixMs } = call.answer;
     const times = { unixMs: Math.round(clock.unixMs()), firstUnixMs };
-    calls.update(stamp.beroute, `${party}${generation}`, {
+    calls.update(stamp.beroute, keyOf(party, { generation, serverTag }), {
       ...inherited(call),
       answerSent: { ...call.answer, ...times, serverTag, routes },
       serverContact: contact,

@@ -91,10 +91,17 @@ export function partyKey({ callIdHash64 }: SipMessage, partyTag = ''): string {
   return hashName(callIdHash64) + hash64(partyTag);
 }
 
-/** The key of a saved call is its {@link partyKey} and its generation, which is the number of its recoveries. */
+/**
+ * Returns the key of a saved call. Its generation is the number of its recoveries. The tag keeps two legs apart that both
+ * sides of a partition have made at the same server.
+ */
+export function keyOf(party: string, { generation = 0, serverTag = '' } = {}): string {
+  return generation === 0 ? `${party}0` : `${party}${generation}-${hash64(serverTag)}`;
+}
+
 export function readKey(key: string): { name: string; party: string; generation: number } {
   const [name, party] = [key.slice(0, hashLength), key.slice(0, 2 * hashLength)];
-  return { name, party, generation: Number(key.slice(party.length)) };
+  return { name, party, generation: Number.parseInt(key.slice(party.length), 10) };
 }
 
 /**

@@ -16,6 +16,7 @@ import {
 } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
 import {
+  keyOf,
   partyKey,
   type Answer,
   type Field,
@@ -176,9 +177,9 @@ export class Saving {
     const tags = tagsOf(message, sender);
     const party = partyKey(message, tags.party);
     const translation = this.#parts.translations.get(party);
-    if (translation === undefined) return [instance, `${party}0`];
-    const { shownTag, stamp, generation } = translation;
-    return tags.server === shownTag ? [stamp.beroute, `${party}${generation}`] : undefined;
+    if (translation === undefined) return [instance, keyOf(party)];
+    const { shownTag, stamp } = translation;
+    return tags.server === shownTag ? [stamp.beroute, keyOf(party, translation)] : undefined;
   }
 }
 

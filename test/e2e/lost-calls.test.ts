@@ -183,6 +183,25 @@ const common: Checks = {
 };
 
 const withoutAnchoring: Checks = {
+  'a firewall that rejects the other hosts harms no call': async (office) => {
+    const { site, peers } = office;
+    await survives(office, async (host) => {
+      const others = [...peers.keys()].filter((it) => it !== host).map((it) => `192.0.2.${it}`);
+      const rule = (address: string): string =>
+        `ip ${address} { ${others.join()} } meta l4proto { tcp, udp } reject`;
+      site.nft(
+        host,
+        `table ip cut {
+          chain in { type filter hook input priority 0; ${rule('saddr')}; }
+          chain out { type filter hook output priority 0; ${rule('daddr')}; }
+        }`,
+      );
+      await pause(outageMs);
+      site.nft(host, 'delete table ip cut');
+      await isComplete(office);
+    });
+  },
+
   'a browser gets a BYE, because the endpoint for recovered calls has no WebRTC': async (
     office,
   ) => {
