@@ -3,6 +3,7 @@ import {
   HeaderId,
   parseNameAddress,
   probeUri,
+  isTagOfSipp,
   routeValues,
   type ProbedDialog,
   type SipMessage,
@@ -123,7 +124,7 @@ function recordRoutesOf(message: SipMessage): string[] {
   return routeValues(message, HeaderId.recordRoute).map(({ text }) => text);
 }
 
-/** Returns no path if it would be too large to share, or if the server is SIPp, which counts any probe as a failed call. */
+/** Returns no path if it would be too large to share, or if the server is SIPp. */
 function pathsOf(
   { callId }: SipMessage,
   serverTag = '',
@@ -134,7 +135,7 @@ function pathsOf(
   const longCallId = callId.length > dialogLimits.callIdCharactersMax ? callId : '';
   const size = serverTag.length + otherTag.length + contact.length + routes.length;
   if (size + longCallId.length > dialogLimits.pathCharactersMax) return [];
-  if (serverTag.includes('SIPpTag')) return [];
+  if (isTagOfSipp(serverTag)) return [];
   return [[own(serverTag), own(otherTag), own(contact), own(routes), own(longCallId)]];
 }
 

@@ -91,6 +91,11 @@ export class ServerTest {
     return nowMs - this.#respondedAtMs <= 2 * probeLimits.retryMs;
   }
 
+  /** Completes a test without a result, because the server has confirmed a real call after it has rejected the invented one. */
+  confirmed(): void {
+    if (this.result === undefined && this.mayAsk) this.#record('reliable');
+  }
+
   /** Makes the next test due now, because an outage may have made the last ones fail. */
   reset(): void {
     if (this.#failures > 0) this.#failures = this.#dueAtMs = 0;

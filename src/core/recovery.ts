@@ -131,7 +131,7 @@ export class Recovery implements SipFeature {
     if (pipeline === undefined || this.running !== undefined) return;
     const { config, world, stamper } = this.#node;
     const seed = stamper.sign('nonce', `${config.name} ${world.epoch} ${world.random()}`);
-    const saving = new Saving(this.#parts);
+    const saving = new Saving(this.#parts, stamper);
     const standIn = new StandIn(this.#parts, pipeline, () =>
       hash64(seed, ` ${++this.#tokenCount}`),
     );
@@ -193,6 +193,10 @@ export class Recovery implements SipFeature {
         const isAllowed = poolHealth(config, view().instances.get(instance)?.pool).probeCalls;
         const isReached = world.sipServers?.healthOf(instance) !== undefined;
         return isAllowed && isReached ? audit.of(instance)?.test : undefined;
+      },
+      onDefect: (err) => {
+        world.counters.count('sip_drops', 'defect');
+        log.error({ err }, 'internal error while repairing a lost call; the call is left as it is');
       },
       onLoss: (instance, loss) => {
         const nowMs = world.clock.now();

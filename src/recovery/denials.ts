@@ -1,4 +1,5 @@
 import { outcomeOf, type DialogProbes } from '../calls/dialog-probes.ts';
+import type { ServerTest } from '../calls/server-test.ts';
 import { probeUri, tagOf } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { recoveryLimits } from './limits.ts';
@@ -9,6 +10,8 @@ import type { Call } from './saved-calls.ts';
 
 export interface DenialsParts extends RecoveryParts {
   readonly probes: Pick<DialogProbes, 'ask'>;
+  /** Returns the test of a server if this peer may send it dialog probes. */
+  readonly testOf: (instance: string) => ServerTest | undefined;
 }
 
 interface Denial {
@@ -116,6 +119,10 @@ export class Denials {
     this.#parts.probes.ask(this.#instance, dialog, (status) => {
       this.respondedAtMs = this.#parts.clock.now();
       const outcome = outcomeOf(status);
+      const test = this.#parts.testOf(this.#instance);
+      if (outcome === 'confirmed') test?.confirmed();
+      // Some servers deny every call.
+      if (test?.hasPassed !== true) return;
       if (outcome === 'confirmed') this.#confirmed(call);
       else if (outcome === 'denied') this.#denied(call);
     });

@@ -1,6 +1,6 @@
 import type { CallTracker } from '../calls/call-tracker.ts';
 import type { DialogProbes } from '../calls/dialog-probes.ts';
-import type { ServerTest } from '../calls/server-test.ts';
+import { isTagOfSipp } from '../sip/index.ts';
 import { Denials, type DenialsParts } from './denials.ts';
 import { EngineWatch, type EngineWatchParts } from './engine-watch.ts';
 import { recoveryLimits } from './limits.ts';
@@ -14,8 +14,6 @@ export interface InstanceWatchParts
   extends PollParts, RepairQueueParts, DenialsParts, EngineWatchParts {
   readonly probes: Pick<DialogProbes, 'ask' | 'askAboutInvented'>;
   readonly tracker: Pick<CallTracker, 'of' | 'history'>;
-  /** Returns the test of a server if this peer may send it dialog probes. */
-  readonly testOf: (instance: string) => ServerTest | undefined;
   /** Called when calls of an instance have been found lost. */
   readonly onLoss: (instance: string, loss: Loss) => void;
 }
@@ -99,7 +97,7 @@ export class InstanceWatch {
   }
 
   #check(): void {
-    const { clock, senses, probes, testOf, movesMedia } = this.#parts;
+    const { clock, senses, movesMedia } = this.#parts;
     const instance = this.#instance;
     // The probes from before a pause of this peer have had no chance.
     if (clock.now() - this.#checkedAtMs > 2 * recoveryLimits.checkMs)
@@ -107,8 +105,15 @@ export class InstanceWatch {
     this.#checkedAtMs = clock.now();
     this.#sweepOn();
     if (movesMedia() || this.#isInDoubt) this.#engines.check();
-    if (!this.#isWatched) return;
+    const oldest = this.#oldestWatched;
+    if (oldest === undefined) return;
     senses.testPort(instance);
+    if (!isTagOfSipp(oldest.answer.serverTag)) this.#probe();
+  }
+
+  #probe(): void {
+    const { clock, probes, testOf } = this.#parts;
+    const instance = this.#instance;
     // The test at the start of a call may have been lost, and no further call may come.
     const test = testOf(instance);
     if (test?.isWorthRepeating === true && !test.mayAsk) test.run(inventedDialog);
@@ -120,18 +125,18 @@ export class InstanceWatch {
     });
   }
 
-  /** Whether `lostCalls` applies to the server. Its calls may be saved only for `media.recover`. */
-  get #isWatched(): boolean {
+  /** The oldest call, if `lostCalls` applies to the server. Its calls may be saved only for `media.recover`. */
+  get #oldestWatched(): Call | undefined {
     const { calls, modeOf } = this.#parts;
     const call = calls.of(this.#instance).next().value;
-    return call !== undefined && (modeOf(call.answer.pool) !== 'ignore' || call.byes !== undefined);
+    return call?.byes !== undefined || modeOf(call?.answer.pool) !== 'ignore' ? call : undefined;
   }
 
   /** Goes on through the saved calls, for the steps that a former owner has left and for the calls that have ended unseen. */
   #sweepOn(): void {
     const { calls } = this.#parts;
     this.#sweep ??= calls.of(this.#instance);
-    this.#hasLiveCalls = this.#isWatched && hasLive(calls.of(this.#instance));
+    this.#hasLiveCalls = this.#oldestWatched !== undefined && hasLive(calls.of(this.#instance));
     for (let seen = 0, sent = 0; seen < recoveryLimits.callsPerCheck; seen++) {
       const call = sent < recoveryLimits.probesPerStep ? this.#sweep.next().value : null;
       if (call === null) return;
@@ -152,7 +157,7 @@ export class InstanceWatch {
     const isCounted = tracker.of(instance).get(readKey(call.key).name) !== undefined;
     if (isCounted || ageMs < recoveryLimits.settledMs || this.queue.has(call.key)) return false;
     const isWatched = modeOf(call.answer.pool) !== 'ignore';
-    if (isWatched && testOf(instance)?.mayAsk === true)
+    if (isWatched && testOf(instance)?.hasPassed === true)
       return this.#denials.askAboutUncounted(call);
     if (isWatched && tracker.history.precedesRestart(instance, ageMs, call.answer.unixMs))
       this.#lose(call, 'crashed');

@@ -7,6 +7,8 @@ export const recoveryLimits = {
   sdpBytesMax: 16_384,
   /** The size of the addresses and the route set of a call. A call with larger ones is not saved. */
   dialogBytesMax: 4_096,
+  /** The number of requests with an offer or a Contact that await their server's final response at one peer. */
+  openOffersMax: 2_048,
   /** The time after its last change for which a call stays saved: while it rings, and once it is answered. */
   ringingMs: 600_000,
   answeredMs: 7 * 86_400_000,
@@ -41,6 +43,9 @@ export const recoveryLimits = {
   /** The pause after an attempt that may succeed later, and the time after which the last attempt begins. */
   retryMs: 1_000,
   giveUpMs: 30_000,
+  /** The number of successive recoveries after which a call is hung up, if none of them has lasted for `stableMs`. */
+  recoveriesMax: 3,
+  stableMs: 60_000,
   /** The time after which an INVITE without a final response is cancelled. */
   answerMs: 30_000,
   /** The pause before the audio of a call is moved again. */

@@ -4,6 +4,7 @@ import { moduleFlow } from '../sip-proxy/module-flow.ts';
 import { readUnverified } from '../sip-proxy/rewrite/return-path.ts';
 import {
   parseNameAddress,
+  readRouteUri,
   type Edits,
   type HeaderId,
   type SipMessage,
@@ -49,6 +50,18 @@ export function contactOf(message: SipMessage): string | undefined {
   const contact = message.header('contact') ?? '';
   const isUsable = /^sips?:\S+$/iu.test(uriIn(contact));
   return isUsable && contact.length <= recoveryLimits.dialogBytesMax ? own(contact) : undefined;
+}
+
+export function nameOfLine(message: SipMessage, line: number): string {
+  const start = message.lineStart(line);
+  return message.text.slice(start, message.text.indexOf(':', start)).trim();
+}
+
+/** Returns one of our Routes with another flow token, if it has the token of the first one. */
+export function withFlow(route: string, first: string, flow: string | undefined): string {
+  const former = readRouteUri(first)?.user ?? '';
+  if (flow === undefined || former === '') return route;
+  return route.replace(`:${former}@`, () => `:${flow}@`);
 }
 
 export function uriIn(address: string): string {

@@ -8,7 +8,7 @@ import type { Translations } from './translations.ts';
 /*
  * Hangs up or recovers the calls of a dead server, and moves the audio of a dead media engine.
  *
- * 1. Each peer saves the dialog, the INVITE and the SDP of the calls that pass it (saving.ts, saved-calls.ts).
+ * 1. Each peer saves the dialog, the INVITE and the SDP of the calls that pass it (saving.ts, open-offers.ts, saved-calls.ts).
  * 2. The owner of an instance's shard looks for proof that calls are lost (instance-watch.ts, denials.ts, engine-watch.ts). It polls
  *    the other peers, which probe the server themselves and confirm that it is the only owner (poll.ts, witness.ts).
  * 3. That peer repairs each call at a limited rate (repair-queue.ts, repairs.ts). It sends the requests in the name of

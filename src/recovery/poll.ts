@@ -1,5 +1,5 @@
 import type { RequestLinks } from '../cluster/messages/index.ts';
-import { hostOf } from '../cluster/tables/index.ts';
+import { hostOf, tableLimits } from '../cluster/tables/index.ts';
 import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import { recoveryLimits } from './limits.ts';
 import type { RecoveryParts } from './parts.ts';
@@ -15,7 +15,7 @@ import {
 export interface PollParts extends RecoveryParts {
   readonly witness: Witness;
   readonly senses: Senses;
-  readonly links: () => RequestLinks;
+  readonly links: () => RequestLinks & { isUp(peer: string): boolean };
   /** Returns the peers that have failed or have no link. */
   readonly awayPeers: () => readonly string[];
   /** Whether the process of a peer is known to have exited, so that it is not just out of reach. */
@@ -34,6 +34,9 @@ export class Poll {
   /** The requests without a reply. */
   readonly #open = new Map<string, { readonly askedAtMs: number; readonly cancel: () => void }>();
   #polledAtMs = -Infinity;
+  /** The start of the present series of polls without consent, and the latest time at which such a series was long. */
+  #outvotedSinceMs = Infinity;
+  #cutOffAtMs = -Infinity;
 
   constructor(instance: string, parts: PollParts) {
     this.#instance = instance;
@@ -45,14 +48,22 @@ export class Poll {
     const { clock, view, witness } = this.#parts;
     const askedAtMs = clock.now();
     if (askedAtMs - this.#polledAtMs < recoveryLimits.pollMs) return;
+    const isNewSeries = askedAtMs - this.#polledAtMs > recoveryLimits.freshMs;
+    if (isNewSeries || this.#isAccepted) this.#outvotedSinceMs = askedAtMs;
+    if (askedAtMs - this.#outvotedSinceMs > recoveryLimits.freshMs) this.#cutOffAtMs = askedAtMs;
     this.#polledAtMs = askedAtMs;
     const question = { ...doubt, instance: this.#instance };
     this.#replies.set(view().self, { askedAtMs, testimony: witness.testify(question) });
     for (const peer of peersOf(view())) if (peer !== view().self) this.#ask(peer, question);
   }
 
-  /** Whether at least half of the hosts that may be running take this peer for the owner. Two keepers without a link both claim that role. */
+  /** Whether this peer may act. After a partition, its tables must first show what another owner has done meanwhile. */
   get hasConsent(): boolean {
+    return this.#isAccepted && this.#parts.clock.now() - this.#cutOffAtMs >= tableLimits.catchUpMs;
+  }
+
+  /** Whether at least half of the hosts that may be running take this peer for the owner. Two keepers without a link both claim that role. */
+  get #isAccepted(): boolean {
     const { view, hasEnded } = this.#parts;
     const running = hostCount(this.#peers.filter((peer) => !hasEnded(peer)));
     return 2 * this.#votes(({ owner }) => owner === view().self) >= running;
@@ -100,9 +111,12 @@ export class Poll {
   }
 
   #votes(says: (testimony: Testimony) => boolean): number {
-    const oldestMs = this.#parts.clock.now() - recoveryLimits.freshMs;
+    const { clock, view, links } = this.#parts;
+    const oldestMs = clock.now() - recoveryLimits.freshMs;
+    // A peer that has lost its link to this one may already follow another owner.
     for (const [peer, { askedAtMs }] of this.#replies)
-      if (askedAtMs < oldestMs) this.#replies.delete(peer);
+      if (askedAtMs < oldestMs || (peer !== view().self && !links().isUp(peer)))
+        this.#replies.delete(peer);
     return hostCount([...this.#replies].flatMap(([peer, it]) => (says(it.testimony) ? peer : [])));
   }
 

@@ -12,6 +12,7 @@ export interface RepairQueueParts extends RecoveryParts {
   readonly pace: TokenBucket;
   /** Asks for a step, because a repair can go on. */
   readonly wake: () => void;
+  readonly onDefect: (error: unknown) => void;
 }
 
 /** What the queue must know about its server at each step. */
@@ -77,7 +78,14 @@ export class RepairQueue {
     const step = call && this.#stepOf(call, entry.loss);
     if (call === undefined || step === undefined) return this.#entries.delete(key);
     if (isPaced(call, entry.loss) && !pace.take(clock.now())) return false;
-    this.#attempt(entry, step);
+    try {
+      this.#attempt(entry, step);
+    } catch (error) {
+      // The saved call would otherwise end this peer, and then each next owner.
+      calls.end(this.#instance, key);
+      this.#entries.delete(key);
+      this.#parts.onDefect(error);
+    }
     return true;
   }
 

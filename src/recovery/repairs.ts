@@ -69,14 +69,21 @@ export class Repairs {
   lost(call: Call, loss: Loss, attempt: Attempt): void {
     const { modeOf, standIn, clock } = this.#parts;
     const { invite, answer } = call;
-    const isWanted = loss !== 'ended' && modeOf(answer.pool) === 'recover';
-    if (!isWanted || invite?.offer?.proof !== answer.proof || !hasSdp(call)) {
+    const isRecoverable = loss !== 'ended' && modeOf(answer.pool) === 'recover';
+    if (
+      !isRecoverable ||
+      invite?.offer?.proof !== answer.proof ||
+      !hasSdp(call) ||
+      this.#isLostTooOften(call)
+    ) {
       this.#drop(call, 'hung-up', mayReturn(loss));
       return attempt.end('done');
     }
     // Each attempt needs another number, even at another peer, or the server would merge them (RFC 3261 section 8.2.2.2).
     const first = 1 + (Math.floor(clock.unixMs() / 100) % (recoveryLimits.sequenceGap / 2));
-    standIn.offerAgain(call, { ...invite, offer: invite.offer }, first, (response, sequence) => {
+    const isWanted = (): boolean => this.#unchanged(call) !== undefined && attempt.mayAct();
+    const offer = { ...invite, offer: invite.offer, sequence: first, isWanted };
+    standIn.offerAgain(call, offer, (response, sequence) => {
       const latest = this.#unchanged(call);
       const mayAct = latest !== undefined && attempt.mayAct();
       const isAnswered = response !== undefined && response.status < 300;
@@ -97,7 +104,8 @@ export class Repairs {
     // The entries of a recovery may arrive in any order.
     if (translation === undefined) return attempt.end('retry');
     const numbering = afterOwnRequest(translation[sender], call[`${sender}Sequence`]);
-    translations.set(readKey(call.key).party, { ...translation, [sender]: numbering });
+    const moved = call.flow === undefined ? {} : { flow: call.flow };
+    translations.set(readKey(call.key).party, { ...translation, ...moved, [sender]: numbering });
     // A former owner may have died before the 2xx, whose sender would end the call without an ACK (RFC 3261 section 13.3.1.4).
     if (attempt.isFirst && task.sequence !== undefined)
       standIn.acknowledge(call, sender, task.sequence);
@@ -147,6 +155,17 @@ export class Repairs {
     attempt.end('done');
   }
 
+  /** The call itself may be what crashes its servers, or they may wrongly deny it. */
+  #isLostTooOften(call: Call): boolean {
+    if (this.#recentRecoveriesOf(call) < recoveryLimits.recoveriesMax) return false;
+    this.#parts.counters.count('recovery_limits', 'recoveries');
+    return true;
+  }
+
+  #recentRecoveriesOf({ answer: { unixMs, recoveries = 0 } }: Call): number {
+    return this.#parts.clock.unixMs() - unixMs < recoveryLimits.stableMs ? recoveries : 0;
+  }
+
   /** Returns the latest state of a call, unless it has ended meanwhile. */
   #unchanged({ instance, key }: Call): Call | undefined {
     const call = this.#parts.calls.get(instance, key);
@@ -161,7 +180,7 @@ export class Repairs {
     if (known !== undefined || generation > 0)
       return known?.generation === generation ? known : undefined;
     const { serverTag, routes } = answer;
-    const stamp = { bekey: readRouteUri(routes[0]!)!.bekey!, beroute: instance };
+    const stamp = { bekey: readRouteUri(routes[0]!)?.bekey ?? noDigest, beroute: instance };
     return { generation, stamp, shownTag: serverTag, serverTag, formerTags: [] };
   }
 
@@ -181,7 +200,8 @@ export class Repairs {
       server: restartedAt(afterOwnRequest(before.server, call.serverSequence).own),
     });
     const { unixMs, firstUnixMs = unixMs } = call.answer;
-    const times = { unixMs: Math.round(clock.unixMs()), firstUnixMs };
+    const recoveries = this.#recentRecoveriesOf(call) + 1;
+    const times = { unixMs: Math.round(clock.unixMs()), firstUnixMs, recoveries };
     calls.update(stamp.beroute, keyOf(party, { generation, serverTag }), {
       ...inherited(call),
       answerSent: { ...call.answer, ...times, serverTag, routes },

@@ -3,7 +3,6 @@ import type { KeyDigest } from '../base/key-digest.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { SharedTable, SharedTables } from '../cluster/tables/index.ts';
 import { hash64, hashName, type SipMessage } from '../sip/index.ts';
-import { transactionLimits } from '../sip/limits.ts';
 import { recoveryLimits } from './limits.ts';
 
 /** The two sides of a server's call. */
@@ -37,6 +36,8 @@ export interface Answer {
   readonly unixMs: number;
   /** The time of the first server's answer, if the call has been recovered. */
   readonly firstUnixMs?: number;
+  /** The number of recoveries since the call has last been stable. */
+  readonly recoveries?: number;
 }
 
 /** An offer that the peers still have to make. Those with an even step go to the server. */
@@ -67,6 +68,8 @@ export interface Facts {
   readonly task: Task | null;
   /** The sides that still have to get a BYE. A server that was silent gets it when it returns. */
   readonly byes: readonly Side[];
+  /** The hash of the server's tag in the latest BYE. An INVITE can make several dialogs (RFC 3261 section 13.2.2.4). */
+  readonly endedTag: string;
   readonly isOver: true;
 }
 
@@ -85,9 +88,13 @@ export interface Call extends Partial<Facts> {
 }
 
 const hashLength = 13;
+const tombstone: SavedCall = { isOver: [0, 0, true] };
 
 /** Names a call by its Call-ID and the party's tag, which stay the same when its server changes. */
-export function partyKey({ callIdHash64 }: SipMessage, partyTag = ''): string {
+export function partyKey(
+  { callIdHash64 }: Pick<SipMessage, 'callIdHash64'>,
+  partyTag = '',
+): string {
   return hashName(callIdHash64) + hash64(partyTag);
 }
 
@@ -167,7 +174,7 @@ export class SavedCalls {
   }
 
   end(instance: string, key: string): void {
-    this.merge(instance, key, { isOver: [0, 0, true] });
+    this.merge(instance, key, tombstone);
   }
 
   merge(instance: string, key: string, saved: SavedCall, isUrgent = true): void {
@@ -190,8 +197,9 @@ function lifeMsOf(saved: SavedCall): number {
   if (byes !== undefined) return recoveryLimits.returnMs;
   if ((answerSent ?? answerReceived) !== undefined) return recoveryLimits.answeredMs;
   // The INVITE and its rejection have their CSeq number as their rank.
-  if (isRejected !== undefined && isRejected[0] >= (invite?.[0] ?? 0)) return 0;
-  return invite === undefined ? transactionLimits.timeoutMs : recoveryLimits.ringingMs;
+  const isRinging = invite !== undefined && invite[0] > (isRejected?.[0] ?? -1);
+  // Other facts wait for their call in a tombstone, so that requests for unknown dialogs cannot evict a call.
+  return isRinging ? recoveryLimits.ringingMs : 0;
 }
 
 /** Returns `known` itself if `other` adds nothing. The tombstone of a call keeps no other fact. */
@@ -200,7 +208,14 @@ export function mergeSaved(known: SavedCall, other: SavedCall): SavedCall {
   if (other.isOver !== undefined) return other;
   const names = Object.keys({ ...known, ...other }).sort() as (keyof Facts)[];
   const merged = names.map((name) => [name, laterOf(known[name], other[name])] as const);
-  return merged.every(([name, fact]) => fact === known[name]) ? known : Object.fromEntries(merged);
+  if (merged.every(([name, fact]) => fact === known[name])) return known;
+  const saved: SavedCall = Object.fromEntries(merged);
+  return hasEnded(saved) ? tombstone : saved;
+}
+
+function hasEnded({ endedTag, answerSent, answerReceived }: SavedCall): boolean {
+  if (endedTag === undefined) return false;
+  return [answerSent, answerReceived].some((it) => it && hash64(it[2].serverTag) === endedTag[2]);
 }
 
 function laterOf(

@@ -4,16 +4,28 @@ import { defaultPool } from '../base/pool.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { versionOf } from '../media/sdp-edits.ts';
 import type { Envelope } from '../routing/envelope.ts';
-import { canonicalName, isDialogProbe, viaParameter, type SipMessage } from '../sip/index.ts';
+import type { Stamper } from '../routing/stamp.ts';
+import { hasDialogStamp } from '../sip-proxy/recognise.ts';
+import {
+  canonicalName,
+  hash64,
+  isDialogProbe,
+  readRouteUri,
+  tagOf,
+  viaParameter,
+  type SipMessage,
+} from '../sip/index.ts';
 import { recoveryLimits } from './limits.ts';
 import {
   contactOf,
+  nameOfLine,
   negotiatedSdp,
   savedSdp,
   standInOf,
   timerOf,
   writtenSequence,
 } from './messages.ts';
+import { OpenOffers } from './open-offers.ts';
 import type { RecoveryParts } from './parts.ts';
 import {
   keyOf,
@@ -37,10 +49,14 @@ const earlyExtensions = /^(?:100rel|precondition)$/iu;
 
 /** Saves what the messages of a call show. They have the values of the party's dialog; see `server-edge.ts`. */
 export class Saving {
+  readonly openOffers: OpenOffers;
   readonly #parts: RecoveryParts;
+  readonly #stamper: Stamper;
 
-  constructor(parts: RecoveryParts) {
+  constructor(parts: RecoveryParts, stamper: Stamper) {
+    this.openOffers = new OpenOffers(parts);
     this.#parts = parts;
+    this.#stamper = stamper;
   }
 
   /** Whether the calls of an instance are saved. An embedded module has replicas, so only its audio may need repair. */
@@ -59,21 +75,43 @@ export class Saving {
   invite(delivered: SipMessage, received: SipMessage, envelope: Envelope): string | undefined {
     const { instance, keyDigest: digest } = envelope;
     const routeCount = delivered.headers('record-route').length;
-    const offer = this.#modeAt(instance) === 'recover' ? this.#offerOf(delivered) : undefined;
+    const offer =
+      this.#modeAt(instance) === 'recover' ? this.#offerOf(delivered, received) : undefined;
     const invite: Invite = { digest: own(digest), routeCount, ...(offer && { offer }) };
     // The first response follows within moments, and then shares the frame.
-    this.#save(instance, received, 'party', { invite: [received.cseqNumber, 0, invite] }, false);
+    const facts = {
+      ...sequenceOf(received, 'party'),
+      invite: [received.cseqNumber, 0, invite],
+    } as const;
+    this.#save(instance, received, 'party', facts, false);
     return offer?.proof;
   }
 
-  /** @param flow the token of the flow on which a party has reconnected */
-  requestInDialog(instance: string, request: SipMessage, sender: Side, flow?: string): void {
+  /**
+   * @param isTrusted whether the request comes from a server or has a valid stamp; otherwise only its acceptance counts
+   * @param flow the token of the flow on which a party has reconnected
+   */
+  requestInDialog(
+    instance: string,
+    request: SipMessage,
+    sender: Side,
+    isTrusted: boolean,
+    flow?: string,
+  ): void {
     const { method } = request;
-    if (isDialogProbe(request) || method === 'CANCEL') return;
     if (method === 'BYE') return this.#end(instance, request, sender);
-    if (method === 'ACK' && sender === 'party' && negotiatedSdp(request) === undefined) return;
-    const unixMs = Math.round(this.#parts.clock.unixMs());
-    this.#save(instance, request, sender, flow === undefined ? {} : { flow: [0, unixMs, flow] });
+    const place = hasFacts(request, sender) ? this.#placeOf(instance, request, sender) : undefined;
+    if (place === undefined) return;
+    const { calls, clock } = this.#parts;
+    const session = this.#sessionOf(instance, request, sender);
+    const isOpen = sender === 'party' && method !== 'ACK';
+    if (isOpen && Object.keys(session).length > 0) this.openOffers.add(request, ...place, session);
+    if (!isTrusted) return;
+    calls.merge(...place, {
+      ...sequenceOf(request, sender),
+      ...(!isOpen && session),
+      ...(flow !== undefined && { flow: [0, Math.round(clock.unixMs()), flow] }),
+    });
   }
 
   /** Ends a call although the party's BYE has not reached its server. */
@@ -97,11 +135,12 @@ export class Saving {
     return applications.length === 0 ? 'ignore' : this.#parts.modeOf(pool);
   }
 
-  #offerOf(invite: SipMessage): Invite['offer'] {
+  #offerOf(invite: SipMessage, { body }: SipMessage): Invite['offer'] {
     const [uri, headers] = [own(invite.requestUri), savedHeadersOf(invite)];
     const text = JSON.stringify([uri, headers]);
+    const proven = `${text} ${contactOf(invite)} ${body.toString('latin1')}`;
     if (text.length <= recoveryLimits.headerBytesMax)
-      return { uri, headers, proof: hash('sha256', text, 'hex').slice(0, 20) };
+      return { uri, headers, proof: hash('sha256', proven, 'hex').slice(0, 20) };
     this.#parts.counters.count('recovery_limits', 'headers');
     return undefined;
   }
@@ -120,15 +159,17 @@ export class Saving {
   /** Returns undefined unless the server is a user agent whose requests pass the cluster first. */
   #answerOf(instance: string, response: SipMessage, sender: Side): Answer | undefined {
     const { view, clock, counters } = this.#parts;
-    const { callId, local, remote, routes } = dialogIn(response, sender);
+    const dialog = dialogIn(response, sender);
     const isProxy = sender === 'party' && response.headers('via').length > 2;
-    if (isProxy || routes[0]?.includes(';besig=') !== true) return undefined;
-    if ([callId, local, remote, ...routes].join('').length > recoveryLimits.dialogBytesMax) {
+    const first = readRouteUri(dialog.routes[0] ?? '');
+    if (isProxy || !hasDialogStamp(first, response.callId, this.#stamper)) return undefined;
+    if (!isSavable(dialog, response, sender)) {
       counters.count('recovery_limits', 'dialog');
       return undefined;
     }
     return {
-      ...{ callId, local, remote, routes, unixMs: Math.round(clock.unixMs()) },
+      ...dialog,
+      unixMs: Math.round(clock.unixMs()),
       serverTag: own(tagsOf(response, sender).server),
       pool: view().instances.get(instance)?.pool ?? defaultPool,
       proof: own(viaParameter(response.topVia?.parameters ?? '', proofParameter) ?? ''),
@@ -144,14 +185,14 @@ export class Saving {
   ): void {
     const place = this.#placeOf(instance, message, sender);
     if (place === undefined) return;
-    const saved = { ...this.#factsOfSender(instance, message, sender), ...more };
+    const saved = { ...this.#sessionOf(instance, message, sender), ...more };
     this.#parts.calls.merge(...place, saved, isUrgent);
   }
 
-  #factsOfSender(instance: string, message: SipMessage, sender: Side): SavedCall {
+  /** Returns the Contact and the SDP of a message's sender. */
+  #sessionOf(instance: string, message: SipMessage, sender: Side): SavedCall {
     const { clock, counters, movesMedia } = this.#parts;
-    const { isRequest, status, cseqMethod } = message;
-    const sequence = sender === 'server' ? writtenSequence(message) : message.cseqNumber;
+    const { status, cseqMethod } = message;
     const unixMs = Math.round(clock.unixMs());
     const isRefresh = status < 300 && (cseqMethod === 'INVITE' || cseqMethod === 'UPDATE');
     const contact = isRefresh ? contactOf(message) : undefined;
@@ -159,7 +200,6 @@ export class Saving {
     const sdp = needsSdp ? negotiatedSdp(message) : undefined;
     if (sdp !== undefined && savedSdp(sdp) === '') counters.count('recovery_limits', 'sdp');
     return {
-      ...(isRequest && { [`${sender}Sequence`]: [sequence, 0, sequence] }),
       ...(contact !== undefined && { [`${sender}Contact`]: [0, unixMs, contact] }),
       ...(sdp !== undefined && { [`${sender}Sdp`]: [rankOf(sdp), unixMs, savedSdp(sdp)] }),
     };
@@ -168,8 +208,12 @@ export class Saving {
   #end(instance: string, bye: SipMessage, sender: Side): void {
     const place = this.#placeOf(instance, bye, sender);
     if (place === undefined) return;
-    this.#parts.calls.end(...place);
-    this.#parts.translations.end(partyKey(bye, tagsOf(bye, sender).party));
+    const { calls, translations, clock } = this.#parts;
+    const tags = tagsOf(bye, sender);
+    const party = partyKey(bye, tags.party);
+    if (translations.get(party) !== undefined) calls.end(...place);
+    else calls.merge(...place, { endedTag: [0, Math.round(clock.unixMs()), hash64(tags.server)] });
+    translations.end(party);
   }
 
   /** Returns the shard and the key of a message's call, or undefined for another dialog of a repaired call. */
@@ -183,15 +227,36 @@ export class Saving {
   }
 }
 
-function dialogIn(
-  answer: SipMessage,
-  sender: Side,
-): Pick<Answer, 'callId' | 'local' | 'remote' | 'routes'> {
+type Dialog = Pick<Answer, 'callId' | 'local' | 'remote' | 'routes'>;
+
+function dialogIn(answer: SipMessage, sender: Side): Dialog {
   const valueOf = (name: string): string => own(answer.header(name) ?? '');
   const [callId, from, to] = [valueOf('call-id'), valueOf('from'), valueOf('to')];
   const routes = answer.headers('record-route').map(own);
   if (sender === 'server') return { callId, local: to, remote: from, routes };
   return { callId, local: from, remote: to, routes: routes.reverse() };
+}
+
+/** A dialog is saved as Unicode text. If that changed a byte of its identifiers, its server would deny the live call. */
+function isSavable(dialog: Dialog, answer: SipMessage, sender: Side): boolean {
+  const { callId, local, remote, routes } = dialog;
+  const tags = tagsOf(answer, sender);
+  return (
+    [callId, local, remote, ...routes].join('').length <= recoveryLimits.dialogBytesMax &&
+    Buffer.from(callId).toString('latin1') === answer.callId &&
+    (tagOf(local) ?? '') === tags.server &&
+    (tagOf(remote) ?? '') === tags.party
+  );
+}
+
+function hasFacts(request: SipMessage, sender: Side): boolean {
+  if (isDialogProbe(request) || request.method === 'CANCEL') return false;
+  return request.method !== 'ACK' || sender === 'server' || negotiatedSdp(request) !== undefined;
+}
+
+function sequenceOf(request: SipMessage, sender: Side): SavedCall {
+  const sequence = sender === 'server' ? writtenSequence(request) : request.cseqNumber;
+  return { [`${sender}Sequence`]: [sequence, 0, sequence] };
 }
 
 function tagsOf(message: SipMessage, sender: Side): Record<Side, string> {
@@ -207,10 +272,8 @@ function rankOf(sdp: string): number {
 
 function savedHeadersOf(invite: SipMessage): Field[] {
   const written = Array.from({ length: invite.lineCount }, (_, line) => {
-    const start = invite.lineStart(line);
-    const name = invite.text.slice(start, invite.text.indexOf(':', start)).trim();
     const value = Buffer.from(invite.latin1(line), 'latin1').toString();
-    return [own(name), value.replaceAll(/\s*[\r\n]\s*/gu, ' ')] as const;
+    return [own(nameOfLine(invite, line)), value.replaceAll(/\s*[\r\n]\s*/gu, ' ')] as const;
   });
   return written.flatMap(([name, value]): Field[] => {
     if (unsavedHeaders.test(canonicalName(name))) return [];

@@ -6,6 +6,7 @@ import { messageOf } from '../sip-proxy/transactions/transaction.ts';
 import { withoutBrackets } from '../sip-proxy/flows/client-address.ts';
 import { messageWithSource } from '../sip-proxy/media/behind-nat.ts';
 import type { PipelineOptions } from '../sip-proxy/ports.ts';
+import { recognise } from '../sip-proxy/recognise.ts';
 import { anchorParameterIn } from '../sip-proxy/media/anchor.ts';
 import { farEndParameterIn } from '../sip-proxy/flows/far-end.ts';
 import { translationParameterIn } from '../sip-proxy/trunks/translation/parameters.ts';
@@ -13,22 +14,26 @@ import { changeReference } from '../sip-proxy/trunks/translation/sequences.ts';
 import { setSequence } from '../sip-proxy/trunks/translation/user-parts.ts';
 import {
   Edits,
+  hashOfTexts,
   HeaderId,
   isDialogProbe,
   parseSipMessage,
   readRouteUri,
   readUri,
   routeValues,
+  withRenamedDialog,
   type SipMessage,
 } from '../sip/index.ts';
 import {
   isOfStandIn,
+  nameOfLine,
   negotiatedSdp,
   otherSide,
   sequencePattern,
   setTag,
   standInOf,
   uriIn,
+  withFlow,
 } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
 import { partyKey, type Side } from './saved-calls.ts';
@@ -58,6 +63,9 @@ export class ServerEdge {
     if (isDialogProbe(request)) return request;
     const edits = new Edits(request);
     setTag(edits, request, HeaderId.from, translation.shownTag);
+    const routes = translation.flow === undefined ? [] : routeValues(request, HeaderId.route);
+    for (const { start, end, text } of routes)
+      edits.replace(start, end, withFlow(text, routes[0]!.text, translation.flow));
     this.#renumber(edits, request, 'server', translation);
     return parsed(fromServer(request, edits, translation)) ?? request;
   }
@@ -91,6 +99,37 @@ export class ServerEdge {
    * @returns undefined if the bytes need no change
    */
   requestToServer(bytes: Buffer, received: SipMessage, envelope: Envelope): SipMessage | undefined {
+    const renamed = this.#withPresentTags(bytes, received);
+    return this.#savedAndTranslated(renamed?.bytes ?? bytes, received, envelope) ?? renamed;
+  }
+
+  /** A transfer names a recovered call by the tag that its party knows. */
+  #withPresentTags(bytes: Buffer, { method }: SipMessage): SipMessage | undefined {
+    const { translations } = this.#parts;
+    const mayName = !translations.isEmpty && (method === 'INVITE' || method === 'REFER');
+    const request = mayName ? parsed(bytes) : undefined;
+    if (request === undefined) return undefined;
+    const edits = new Edits(request);
+    for (let line = 0; line < request.lineCount; line++) {
+      const value = request.latin1(line);
+      const changed = withRenamedDialog(nameOfLine(request, line), value, (named) => {
+        const known = translations.of({ callIdHash64: hashOfTexts([named.callId]) }, named.fromTag);
+        return known && known.shownTag === named.toTag
+          ? { ...named, toTag: known.serverTag }
+          : undefined;
+      });
+      if (changed !== value)
+        edits.replace(request.valueStart(line), request.valueEnd(line), changed);
+    }
+    return parsed(edits.toBuffer());
+  }
+
+  #savedAndTranslated(
+    bytes: Buffer,
+    received: SipMessage,
+    envelope: Envelope,
+  ): SipMessage | undefined {
+    const { names, stamper } = this.#options;
     const { method, toTag, fromTag } = received;
     const isSaved = this.#saving.appliesTo(envelope.instance);
     // A request in a server's name comes here if the party is a server too, and is then like any other.
@@ -106,6 +145,7 @@ export class ServerEdge {
         envelope.instance,
         this.#withSource(received, bytes),
         'party',
+        recognise(received, names, stamper).stamp !== undefined,
         envelope.flow,
       );
     const isTranslated = translation?.shownTag === toTag && !isDialogProbe(received);

@@ -6,9 +6,9 @@ import { moduleFlow } from '../sip-proxy/module-flow.ts';
 import type { PipelineOptions, RecoveryStages } from '../sip-proxy/ports.ts';
 import type { SipRequest } from '../sip-proxy/request.ts';
 import { readCallingServer } from '../sip-proxy/rewrite/calling-server.ts';
-import { readReturnPath } from '../sip-proxy/rewrite/return-path.ts';
+import { readReturnPath, type ReturnPath } from '../sip-proxy/rewrite/return-path.ts';
 import { handled, type Outcome, type SipResponse, type Verdict } from '../sip-proxy/stage.ts';
-import type { SipMessage } from '../sip/index.ts';
+import { isBadResponse, type SipMessage } from '../sip/index.ts';
 import { isOfStandIn, standInOf } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
 import type { Saving } from './saving.ts';
@@ -58,8 +58,16 @@ export function recoveryStages(options: PipelineOptions, parts: StageParts): Rec
     route: {
       name: 'recovery',
       request: (request) => toPresentServer(request, parts),
-      response: (response) =>
-        (isOfStandIn(response.message) ? take : save)(response, options, parts),
+      response: (response) => {
+        const { message } = response;
+        const isOwn = isOfStandIn(message);
+        // The next stage discards what is malformed or was not signed by this cluster.
+        const isRead = (isOwn || isSignificant(message)) && !isBadResponse(message);
+        const path = isRead ? readReturnPath(message, options.stamper) : undefined;
+        if (path === undefined) return response;
+        parts.saving.openOffers.responded(message);
+        return isOwn ? take(message, path, options, parts) : save(response, path, parts);
+      },
     },
   };
 }
@@ -72,7 +80,7 @@ function fromServer(request: SipRequest, { edge, saving }: StageParts): Outcome<
   const shown = edge.requestFromServer(message);
   if (shown === undefined) return callTaken;
   if (shown !== message || saving.appliesTo(sender))
-    saving.requestInDialog(sender, shown, 'server');
+    saving.requestInDialog(sender, shown, 'server', true);
   return shown === message ? request : { ...request, message: shown };
 }
 
@@ -113,27 +121,19 @@ function toPresentServer(request: SipRequest, parts: StageParts): SipRequest {
 
 /** Takes a response to a peer's own request. If that peer has died, this one ends what the request has begun. */
 function take(
-  response: SipResponse,
-  { stamper, names, ports }: PipelineOptions,
+  message: SipMessage,
+  { ingressPeer: peer }: ReturnPath,
+  { names, ports }: PipelineOptions,
   { standIn }: StageParts,
 ): Outcome<SipResponse> {
-  const { message } = response;
-  const peer = readReturnPath(message, stamper)?.ingressPeer;
-  if (peer === undefined) return response;
   if (peer === names.self || !ports.relayResponse(peer, message.bytes)) standIn.receive(message);
   return handled;
 }
 
 /** Saves a response at the first peer that it passes. A call between two servers is saved for both. */
-function save(
-  response: SipResponse,
-  { stamper }: PipelineOptions,
-  { saving }: StageParts,
-): SipResponse {
+function save(response: SipResponse, path: ReturnPath, { saving }: StageParts): SipResponse {
   const { message, arrival, sender } = response;
-  const isNew = (arrival ?? sender) !== undefined && isSignificant(message);
-  const path = isNew ? readReturnPath(message, stamper) : undefined;
-  if (path === undefined) return response;
+  if ((arrival ?? sender) === undefined) return response;
   const { ingressPeer, flow, stamp } = path;
   const ofModule = isApplicationFlow(flow) ? stamp.beroute : undefined;
   const caller = readCallingServer(stamp.beroute, ingressPeer)?.instance ?? ofModule;

@@ -24,6 +24,7 @@ import {
   standInHosts,
   standInOf,
   uriIn,
+  withFlow,
   withTag,
 } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
@@ -42,14 +43,33 @@ const highSequence = 2 ** 31 - 100;
  */
 type Responded = (response: SipMessage | undefined, sequence: number) => void;
 
+export interface NewOffer extends Required<Invite> {
+  readonly sequence: number;
+  /** Whether this peer still repairs the call. Otherwise another one may have found it a server already. */
+  readonly isWanted: () => boolean;
+}
+
+interface UnsentInvite {
+  readonly key: KeyDigest;
+  readonly parts: UnsentRequest;
+  readonly further?: readonly Field[];
+  readonly isWanted?: () => boolean;
+}
+
+interface OpenInvite {
+  /** The To tag that the media engine knows. */
+  readonly knownTag: string;
+  readonly isWanted: () => boolean;
+}
+
 /** Sends requests in the name of a server or of its party, through the SIP pipeline of this peer. */
 export class StandIn {
   readonly #parts: RecoveryParts;
   readonly #pipeline: Pipeline;
   /** The requests by the side in whose name they are sent. */
   readonly #requests: Readonly<Record<Side, ClientRequests>>;
-  /** For each open INVITE, by its Call-ID and From, the To tag that the media engine knows. */
-  readonly #knownTags = new Map<string, string>();
+  /** The INVITEs by their branch. One that is no longer wanted is not repeated, and no engine gets its answer. */
+  readonly #openInvites = new Map<string, OpenInvite>();
 
   constructor(parts: RecoveryParts, pipeline: Pipeline, newToken: () => string) {
     const { clock, counters } = parts;
@@ -73,7 +93,8 @@ export class StandIn {
   }
 
   /** Offers an incoming call to the instance that now has its routing key. The callback may end the new dialog at once. */
-  offerAgain(call: Call, invite: Required<Invite>, sequence: number, responded: Responded): void {
+  offerAgain(call: Call, invite: NewOffer, responded: Responded): void {
+    const { digest: key, sequence, isWanted } = invite;
     const { instance, answer } = call;
     const { uri, headers } = invite.offer;
     const ageMs = this.#parts.clock.unixMs() - (answer.firstUnixMs ?? answer.unixMs);
@@ -86,13 +107,13 @@ export class StandIn {
       ...{ from: answer.remote, to: withTag(answer.local) },
       routes: [this.#ownRoute(anchorParameterIn(answer.routes[0]!))],
     };
-    this.#invite(call, 'party', invite.digest, parts, [...headers, mark], responded);
+    this.#invite(call, 'party', { key, parts, further: [...headers, mark], isWanted }, responded);
   }
 
   /** Sends a re-INVITE in the name of one side, with that side's latest SDP. */
   reinvite(call: Call, name: Side, sequence: number, responded: Responded): void {
     const { parts } = requestIn(this.#dialogOf(call, name, sequence), 'INVITE');
-    this.#invite(call, name, digestOf(call), parts, [], responded);
+    this.#invite(call, name, { key: digestOf(call), parts }, responded);
   }
 
   acknowledge(call: Call, name: Side, sequence: number): void {
@@ -130,10 +151,10 @@ export class StandIn {
       options.events.responded(response, via, moduleFlow);
       this.take(edits.toBuffer());
     };
-    const tag = this.#knownTags.get(nameOf(response.header('call-id'), response.fromTag));
-    if (options.media === undefined || tag === undefined) return deliver();
+    const open = this.#openInvites.get(via.branch ?? '');
+    if (options.media === undefined || open?.isWanted() !== true) return deliver();
     const known = new Edits(response);
-    setTag(known, response, HeaderId.to, tag);
+    setTag(known, response, HeaderId.to, open.knownTag);
     options.media.response(messageOf(known.toBuffer()), deliver);
   }
 
@@ -145,14 +166,8 @@ export class StandIn {
     return name !== undefined;
   }
 
-  #invite(
-    call: Call,
-    name: Side,
-    key: KeyDigest,
-    start: UnsentRequest,
-    further: readonly Field[],
-    responded: Responded,
-  ): void {
+  #invite(call: Call, name: Side, invite: UnsentInvite, responded: Responded): void {
+    const { key, parts: start, further = [], isWanted = (): boolean => true } = invite;
     const { clock } = this.#parts;
     const [sdp, ownContact] = [call[`${name}Sdp`], call[`${name}Contact`]];
     const headers: Field[] = [
@@ -162,8 +177,8 @@ export class StandIn {
       ...timerFields(call, name),
       ...(sdp === undefined ? [] : [['Content-Type', 'application/sdp'] as const]),
     ];
-    const open = nameOf(start.callId, tagOf(start.from));
-    this.#knownTags.set(open, tagOf(call.answer[name === 'party' ? 'local' : 'remote']) ?? '');
+    let branch = '';
+    const knownTag = tagOf(call.answer[name === 'party' ? 'local' : 'remote']) ?? '';
     const acknowledge = (answer: SipMessage): void => {
       const { cseqNumber } = answer;
       if (tagOf(start.to) === undefined) return this.#sendAfter(answer, 'ACK', cseqNumber);
@@ -176,10 +191,15 @@ export class StandIn {
     const cancel = this.#requests[name].send({
       key,
       parts: { ...start, headers, body: Buffer.from(sdp ?? '', 'latin1') },
+      sending: (bytes) => {
+        this.#openInvites.delete(branch);
+        branch = messageOf(bytes).topVia?.branch ?? '';
+        this.#openInvites.set(branch, { knownTag, isWanted });
+      },
       further: acknowledge,
       answered: (response, { sequence }) => {
         stopTimer();
-        this.#knownTags.delete(open);
+        this.#openInvites.delete(branch);
         if (response !== undefined && response.status < 300) acknowledge(response);
         responded(response, sequence);
       },
@@ -244,6 +264,10 @@ export class StandIn {
     return `<sip:${this.#pipeline.options.names.publicAddress};lr${parameters}>`;
   }
 
+  #isUnwanted({ method, topVia }: SipMessage): boolean {
+    return method === 'INVITE' && this.#openInvites.get(topVia?.branch ?? '')?.isWanted() === false;
+  }
+
   /** Everything that the pipeline must know is in the request, because its retransmissions, CANCEL and ACK come this way too. */
   #inject(message: SipMessage, name: Side): void {
     const pipeline = this.#pipeline;
@@ -252,6 +276,7 @@ export class StandIn {
       const sender = own.find((uri) => uri?.beroute !== undefined)?.beroute;
       return pipeline.standIn(message, { sender: sender ?? pipeline.options.view().instance });
     }
+    if (this.#isUnwanted(message)) return;
     const keyDigest = sessionKeyOf({ message, arrival: { flow: moduleFlow } }) ?? noDigest;
     const isOfRule = ruleKeyOf({ keyDigest, reason: 'stamp' }, message) !== noDigest;
     pipeline.standIn(message, {
@@ -262,19 +287,13 @@ export class StandIn {
   }
 }
 
-function nameOf(callId = '', fromTag = ''): string {
-  return `${callId} ${fromTag}`;
-}
-
 function digestOf({ answer }: Call): KeyDigest {
   return readRouteUri(answer.routes[0]!)?.bekey ?? noDigest;
 }
 
 /** Returns the server's route set, with the latest flow of a party that has reconnected. */
 function routesOf({ answer: { routes }, flow }: Call): readonly string[] {
-  const former = readRouteUri(routes[0]!)?.user ?? '';
-  if (flow === undefined || former === '') return routes;
-  return routes.map((route) => route.replace(`:${former}@`, () => `:${flow}@`));
+  return routes.map((route) => withFlow(route, routes[0]!, flow));
 }
 
 /** A re-INVITE without these headers would turn the session timer off at its receiver only (RFC 4028 section 7.2). */

@@ -20,6 +20,8 @@ export interface Translation {
   readonly formerTags: readonly string[];
   /** The Contact of a new server. */
   readonly contact?: string;
+  /** The flow token of a party that had reconnected when a peer last sent a request. The route set names its former flow. */
+  readonly flow?: string;
   /** The `o=` line that the party knows, and the number that is added to the versions of the new server. */
   readonly origin?: readonly [line: string, step: string];
   /** The CSeq numbers in the requests of each side. */
@@ -123,7 +125,10 @@ export class Translations {
     return this.#table.get(globalShard, party);
   }
 
-  of(message: SipMessage, partyTag: string | undefined): Translation | undefined {
+  of(
+    message: Pick<SipMessage, 'callIdHash64'>,
+    partyTag: string | undefined,
+  ): Translation | undefined {
     return this.isEmpty ? undefined : this.get(partyKey(message, partyTag));
   }
 

@@ -50,3 +50,8 @@ export function buildDialogProbe(
 export function isDialogProbe(message: SipMessage): boolean {
   return message.cseqNumber === 0 && message.first(HeaderId.from).startsWith(party);
 }
+
+/** Whether a server is SIPp, which counts any probe as a failed call. */
+export function isTagOfSipp(serverTag: string): boolean {
+  return serverTag.includes('SIPpTag');
+}

@@ -35,8 +35,15 @@ export { StreamFramer, type StreamFrame } from './framing.ts';
 export { hash64, hashName, hashOfTexts, type Hash64 } from './hash64.ts';
 export { canonicalName, HeaderId } from './header-names.ts';
 export { SipMessage, splitList } from './message.ts';
+export { withRenamedDialog, type NamedDialog } from './named-dialog.ts';
 export { hasStatusLine, parseSipMessage } from './parse.ts';
-export { buildDialogProbe, isDialogProbe, probeUri, type ProbedDialog } from './dialog-probe.ts';
+export {
+  buildDialogProbe,
+  isDialogProbe,
+  isTagOfSipp,
+  probeUri,
+  type ProbedDialog,
+} from './dialog-probe.ts';
 export { buildProbe } from './probe.ts';
 export { buildRequest, type RequestParts } from './request.ts';
 export { buildResponse, type ResponseParts } from './response.ts';

@@ -291,6 +291,43 @@ const table: readonly Regression[] = [
       ['kill', 12678, 4107, 1, 0],
     ],
   },
+  {
+    name: 'the recovering peer is cut off while its INVITE is lost',
+    seed: 225,
+    row: 'instances=remote,workers=2,transport=tls,sprayer=per-packet,pool=named,key=rule,caller=trunk,attempt=lost,logs=on,media=anchored,lostCalls=recover',
+    hostCount: 3,
+    shutdown: 'drain',
+    faults: [
+      ['kill', 3023, 1025, 0, 2],
+      ['server-crash', 14683, 760, 0, 1],
+      ['partition', 15318, 4682, 0, 1],
+    ],
+  },
+  {
+    name: 'a peer returns from a partition in which another one has recovered its calls',
+    seed: 225,
+    row: 'instances=remote,workers=2,transport=tls,sprayer=per-packet,pool=named,key=rule,caller=trunk,attempt=lost,logs=on,media=anchored,lostCalls=recover',
+    hostCount: 3,
+    shutdown: 'drain',
+    faults: [
+      ['server-crash', 14075, 5628, 2, 1],
+      ['server-crash', 14683, 760, 0, 1],
+      ['partition', 15318, 4682, 0, 1],
+    ],
+  },
+  {
+    name: 'a browser reconnects to another worker while its call is recovered',
+    seed: 224,
+    row: 'workers=2,transport=ws,sprayer=per-packet,key=rule,attempt=lost,lostCalls=recover,web=rules',
+    hostCount: 3,
+    shutdown: 'drain',
+    faults: [
+      ['pause', 5647, 8577, 2, 0],
+      ['kill', 6081, 8139, 2, 0],
+      ['partition', 10996, 9004, 2, 0],
+      ['server-crash', 14981, 1982, 2, 0],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */

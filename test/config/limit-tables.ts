@@ -48,6 +48,7 @@ import {
   trunkCallLimits,
 } from '../../src/sip-proxy/limits.ts';
 import {
+  clientTransactionLimits,
   serverTransactionLimits,
   sipLimits,
   sipSocketLimits,
@@ -152,6 +153,9 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Calls saved for `lostCalls` or `media.recover` at one peer, and repaired calls in the cluster', `${count(recoveryLimits.callsMax)}, for ${time(recoveryLimits.answeredMs)}`, 'The oldest saved call is not repaired, and the requests of the oldest repaired one fail.', 'recovery_limits{calls-full} recovery_limits{recovered-full}'],
     ['Saved headers of an INVITE, and saved SDP', `${bytes(recoveryLimits.headerBytesMax)} and ${bytes(recoveryLimits.sdpBytesMax)}`, 'A lost call is hung up and not recovered.', 'recovery_limits{headers} recovery_limits{sdp}'],
     ['From, To, Call-ID and route set of a saved call', bytes(recoveryLimits.dialogBytesMax), 'The call is not saved.', 'recovery_limits{dialog}'],
+    ['Offers in saved calls that await their final response, at one peer', count(recoveryLimits.openOffersMax), 'A repair begins with the SDP from before the oldest offer.', 'recovery_limits{offers}'],
+    ['Open requests of one peer for lost calls', count(clientTransactionLimits.transactionsMax), 'The request is tried again.', 'recovery_limits{requests}'],
+    ['Successive recoveries of one call', `${count(recoveryLimits.recoveriesMax)}, unless one lasts for ${time(recoveryLimits.stableMs)}`, 'The call is hung up.', 'recovery_limits{recoveries}'],
     ['Calls that one peer hangs up, recovers or moves', `${count(recoveryLimits.callsPerSecond)} per second`, 'The others wait.'],
     ['Routing keys in use at an instance', count(leaseLimits.keysMax), 'The oldest key without calls loses its affinity lease, so its sessions may be split when the ring changes.', 'claims{keys-full}'],
     ['Routing keys that keep their spelling after an upgrade', count(formerKeyLimits.keysMax), 'Further keys change their spelling at once, and may start a new session.', 'claims{former-keys-full}'],

@@ -64,7 +64,9 @@ describe('a host that has gone silent', () => {
     const [call] = rig.conference(1);
     const { name } = rig.legOf(call!);
     const owner = rig.ownerOf(name);
-    const probePort = (_: unknown, done: (cause: string) => void) => done('no response');
+    const probePort = (_: unknown, done: (cause: string) => void) => {
+      done('no response');
+    };
     Object.assign(rig.site.cluster.peer(owner).core.world, { probePort });
     isolate(rig, owner, 'lost');
     rig.run(outageMs + 15_000);

@@ -307,8 +307,14 @@ describe('a lost call', () => {
     const caller = rig.dialogOf(call!);
     for (const server of rig.servers.values()) {
       const respond = server.transactions.respond.bind(server.transactions);
-      server.transactions.respond = (transaction, status, tag, headers = [], sdp) =>
-        respond(transaction, status, tag, [...headers, 'Session-Expires: 90;refresher=uac'], sdp);
+      server.transactions.respond = (transaction, status, tag, headers, sdp) =>
+        respond(
+          transaction,
+          status,
+          tag,
+          [...(headers ?? []), 'Session-Expires: 90;refresher=uac'],
+          sdp,
+        );
     }
     rig.request(caller, 'INVITE');
     rig.crash(rig.legOf(call!).name);

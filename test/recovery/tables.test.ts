@@ -67,7 +67,7 @@ describe('A saved call', () => {
     const tags = { shownTag: 'a', serverTag: 'b', formerTags: [] };
     const translation = { generation: 1, stamp: { bekey: noDigest, beroute: 'a' }, ...tags };
     for (let at = 0; at <= recoveryLimits.callsMax; at++) {
-      calls.merge('a', `${at}`, { flow: [0, 0, ''] });
+      calls.merge('a', `${at}`, { invite: [1, 0, { digest: noDigest, routeCount: 1 }] });
       translations.set(`${at}`, translation);
     }
     for (const limit of ['calls-full', 'recovered-full'])

@@ -3,7 +3,7 @@
  * CSeq numbers, so a phone cannot match the identifiers of the other leg.
  */
 import { noDigest } from '../../base/key-digest.ts';
-import { canonicalName, dialogName } from '../../sip/index.ts';
+import { canonicalName, dialogName, withRenamedDialog, type NamedDialog } from '../../sip/index.ts';
 import type { Field } from '../messages/content.ts';
 import type { Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
@@ -19,47 +19,24 @@ export function withTranslatedDialogs(
   dialogs: StoredDialogs,
   session: Session,
 ): Field[] {
-  const translate = (value: string): string => translatedDialog(value, dialogs, session);
-  return fields.map(([name, value]) => {
-    const canonical = canonicalName(name);
-    if (canonical === 'replaces' || canonical === 'join') return [name, translate(value)];
-    if (canonical !== 'refer-to') return [name, value];
-    const rewritten = value.replace(/(?<=[?&]Replaces=)[^&>]*/i, (escaped) => {
-      const decoded = unescaped(escaped);
-      const translated = translate(decoded);
-      return translated === decoded ? escaped : encodeURIComponent(translated);
-    });
-    return [name, rewritten];
-  });
+  const rename = (named: NamedDialog): NamedDialog | undefined => otherLeg(named, dialogs, session);
+  return fields.map(([name, value]) => [name, withRenamedDialog(name, value, rename)]);
 }
 
-function translatedDialog(value: string, dialogs: StoredDialogs, session: Session): string {
-  const [callId = '', ...parameters] = value.split(';').map((part) => part.trim());
-  const tag = (name: string): string | undefined =>
-    parameters.find((each) => nameOf(each) === name)?.replace(/^[^=]*=\s*/, '');
-  const [toTag, fromTag] = [tag('to-tag'), tag('from-tag')];
+function otherLeg(
+  named: NamedDialog,
+  dialogs: StoredDialogs,
+  session: Session,
+): NamedDialog | undefined {
+  const { callId, toTag, fromTag } = named;
   if (toTag === undefined || fromTag === undefined) {
     // Older versions of baresip send only the Call-ID. The tags are not added, because they prove that the sender
     // knows the dialog.
     const partner = session.dialogs.find((dialog) => dialog.callId === callId)?.partner;
-    return partner === undefined ? value : [partner.callId, ...parameters].join(';');
+    return partner && { ...named, callId: partner.callId };
   }
   const other = dialogs.find(noDigest, dialogName(callId, toTag, fromTag))?.partner?.record.state;
-  if (other === undefined) return value;
-  const rest = parameters.filter((each) => !/^(?:to|from)-tag$/.test(nameOf(each)));
-  return [other.callId, `to-tag=${other.remoteTag}`, `from-tag=${other.localTag}`, ...rest].join(
-    ';',
-  );
-}
-
-function nameOf(parameter: string): string {
-  return parameter.split('=')[0]!.trim().toLowerCase();
-}
-
-function unescaped(text: string): string {
-  return text.replace(/%([\da-f]{2})/gi, (_, hex: string) =>
-    String.fromCharCode(parseInt(hex, 16)),
-  );
+  return other && { callId: other.callId, toTag: other.remoteTag, fromTag: other.localTag };
 }
 
 /** Stores the CSeq numbers that a relayed REFER had on the leg `to` and on the leg of its sender. */

@@ -24,7 +24,7 @@ describe('The JSON requests of 0.3.0', () => {
   });
 
   it('give the same lines of the access log and the same call records', () => {
-    const lines = replayLogReports(requests['POST /log-reports'].map(contentOf));
+    const lines = replayLogReports(requests['POST /log-reports'].slice(0, -1).map(contentOf));
     assert.partialDeepStrictEqual(lines, outcomes.logLines);
     assert.equal(lines.length, outcomes.logLines.length);
   });

@@ -53,6 +53,8 @@ const port = {
 } as const;
 const pathResult = { hasWorked: true, failure: { cause: 'no response', forMs: 8_000 } };
 
+const outcomes = ['recovered', 'hung-up', 'declined', 'unreachable', 'moved', 'not-moved'] as const;
+
 /** The members that reports have gained since 0.4.0. */
 const latestReport: Partial<PeerReport> = {
   paths: [{ ...port, results: [{ ...pathResult, from: 'p1' }] }],
@@ -72,6 +74,7 @@ const latestReport: Partial<PeerReport> = {
     })),
   ],
   oldestCalls: [call],
+  repairs: outcomes.map((outcome) => ({ instance: 'p2', outcome, calls: 3, ageMs: 2_000 })),
   traffic: [failures],
   trunkTraffic: [failures],
   hops: [{ from: 'p1', to: 'p2', status: 403, callee: '1HNeOiZeFu7', ageMs: 2_000 }],
@@ -85,8 +88,27 @@ const latestReport: Partial<PeerReport> = {
 const reports = recorded['POST /report'];
 const filters = { instance: 'p2', trunk: 'acme', digests: ['1HNeOiZeFu7gP1lxi5tdAw'] };
 
+/** The members that recoveries add to the traces and the call records. */
+const [traced] = recorded['GET /trace'].slice(1) as { reply: { hops: object[] } }[];
+const [logged] = recorded['POST /log-reports'][0]!.content.reports as { request?: object }[];
+const repair = { atMs: 1_800_000_000_000, instance: 'p2', newInstance: 'p3', status: 403 };
+const repairedHop = { ...traced!.reply.hops[0], repair: 'hang-up in the name of p2' };
+const repairedReport = {
+  ...logged,
+  request: { ...logged!.request, isStandIn: true },
+  repairs: outcomes.map((outcome) => ({ ...repair, outcome })),
+};
+
 export const requests = {
   ...recorded,
+  'GET /trace': [
+    ...recorded['GET /trace'],
+    { ...traced, reply: { ...traced!.reply, hops: [repairedHop] } },
+  ],
+  'POST /log-reports': [
+    ...recorded['POST /log-reports'],
+    { content: { log: 'calls', reports: [repairedReport] }, reply: true },
+  ],
   'POST /report': [
     ...reports,
     ...[laterReport, latestReport].map((members) => ({

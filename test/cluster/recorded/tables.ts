@@ -42,7 +42,7 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
   'auth-failures': ['forbidden', 'register-forbidden'].map((kind) => ({ ...failure, kind })),
   bans: [{ ...ban, account: undefined, spared: ['2a9n7cln8s8lg'] }],
   'media-sessions': [{ outside: '0sim', fork: { party: '0a1b2c', isFinal: true } }],
-  'recovered-calls': [{ ...translation, server: numbering, party: numbering }],
+  'recovered-calls': [{ ...translation, flow: 'fl~p1', server: numbering, party: numbering }],
   'saved-calls': [
     {
       ...{ answerReceived: saved.answerSent, isRejected: [1, 0, true], flow: [0, atMs, 'fl~p1'] },
@@ -51,6 +51,7 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
       invite: [1, 0, { digest: '', routeCount: 2, offer }],
     },
     { isOver: [0, 0, true] },
+    { endedTag: [0, atMs, '2a9n7cln8s8lg'] },
   ],
   'registered-keys': [['p1', atMs, 600, '', 1_500]],
   'server-tests': ['confirms-all', 'denies-all'],
