@@ -5,6 +5,7 @@ import type { CallTracker } from '../calls/call-tracker.ts';
 import { sdpOf } from '../media/sdp-body.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { readRouteUri, tagOf, type SipMessage } from '../sip/index.ts';
+import { transactionLimits } from '../sip/limits.ts';
 import { recoveryLimits } from './limits.ts';
 import { contactOf, otherSide, savedSdp, timerOf } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
@@ -115,8 +116,10 @@ export class Repairs {
       if (latest === undefined) return attempt.end('done');
       if (response !== undefined && response.status < 300)
         this.#accepted(latest, task, response, otherSide[sender]);
-      else if (!attempt.isLast && mayPass(task, response)) return attempt.end('retry');
-      else this.#rejected(latest, task, response);
+      else if (!attempt.isLast && mayPass(task, response)) {
+        if (response?.status === 481) this.#restartMove(latest, task);
+        return attempt.end('retry');
+      } else this.#rejected(latest, task, response);
       attempt.end('done');
     });
   }
@@ -124,7 +127,10 @@ export class Repairs {
   /** Sends one of the BYEs that a call's end still needs. */
   sendBye(call: Call, receiver: Side, attempt: Attempt): void {
     const { calls, translations, standIn } = this.#parts;
-    const { instance, key } = call;
+    const { instance, key, isIncoming, serverSequence, answer } = call;
+    // A callee repeats its 2xx until it gets the ACK, which the server may not have sent (RFC 3261 section 13.3.1.4).
+    if (receiver === 'party' && !isIncoming && serverSequence === undefined)
+      standIn.acknowledge(call, 'server', answer.sequence);
     standIn.hangUp(call, otherSide[receiver], (response) => {
       if (!attempt.isLast && isPassing(response)) return attempt.end('retry');
       const byes = (calls.get(instance, key)?.byes ?? []).filter((side) => side !== receiver);
@@ -231,6 +237,13 @@ export class Repairs {
       task: goesOn ? { cause, step: step + 1 } : null,
     });
     if (step === 1) this.#report(call, cause === 'server' ? 'recovered' : 'moved');
+  }
+
+  /** A 481 releases the new media session, so the server needs another one if the caller only awaits the first 2xx. */
+  #restartMove({ instance, key, answer }: Call, { cause }: Task): void {
+    const { calls, clock } = this.#parts;
+    if (cause === 'engine' && clock.unixMs() - answer.unixMs < transactionLimits.timeoutMs)
+      calls.update(instance, key, { task: { cause, step: 0 } });
   }
 
   #rejected(call: Call, task: Task, response: SipMessage | undefined): void {

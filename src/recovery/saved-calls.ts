@@ -30,6 +30,8 @@ export interface Answer {
   readonly local: string;
   readonly remote: string;
   readonly serverTag: string;
+  /** The CSeq number of the INVITE. */
+  readonly sequence: number;
   readonly routes: readonly string[];
   readonly pool: string;
   readonly proof: string;

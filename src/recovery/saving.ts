@@ -170,6 +170,7 @@ export class Saving {
     return {
       ...dialog,
       unixMs: Math.round(clock.unixMs()),
+      sequence: response.cseqNumber,
       serverTag: own(tagsOf(response, sender).server),
       pool: view().instances.get(instance)?.pool ?? defaultPool,
       proof: own(viaParameter(response.topVia?.parameters ?? '', proofParameter) ?? ''),

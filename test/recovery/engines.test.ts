@@ -64,6 +64,19 @@ describe('media.recover', () => {
     rig.finish();
   });
 
+  it('moves the audio of a call whose caller gets the answer only afterwards', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: true });
+    const phone = rig.phone('a');
+    phone.intercepts = ({ status }) => status === 200;
+    const call = phone.call('sip:room1@x');
+    rig.run(300);
+    rig.site.engines.find(({ sessions }) => sessions.length > 0)!.crash();
+    rig.until(() => rig.requestsAt('party', call.callId, 'INVITE').length > 0, 10_000);
+    phone.intercepts = undefined;
+    rig.run(10_000);
+    assert.ok(rig.hasAudio(call));
+  });
+
   it('is off by default', () => {
     const { rig, engine, struck } = anchoredSite(false, 'recover');
     engine.crash();

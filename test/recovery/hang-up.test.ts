@@ -38,6 +38,20 @@ describe('lostCalls: hang-up', () => {
         rig.finish();
       });
 
+  it('acknowledges the answer that a dead caller has missed', () => {
+    const rig = new RecoverySite({ lostCalls: 'hang-up' });
+    rig.phone('gateway', 'UDP', '203.0.113.1:5060');
+    const server = rig.servers.get('s1')!;
+    server.intercepts = ({ status }) => status === 200;
+    const { callId } = server.call('sip:+15550100@203.0.113.1');
+    rig.run(300);
+    rig.crash('s1');
+    rig.run(5_000);
+    const numbersOf = (method: string) =>
+      rig.requestsAt('party', callId, method).map(({ cseq }) => cseq);
+    assert.deepEqual([numbersOf('ACK'), numbersOf('BYE').length], [numbersOf('INVITE'), 1]);
+  });
+
   it('ends only the call that a running server has dropped without a BYE', () => {
     const rig = new RecoverySite();
     const [dropped, kept] = rig.conference(2);

@@ -130,7 +130,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   capacity: Capacity | undefined;
   readonly #options: StrictAgentOptions;
   /** The dialogs by Call-ID, local tag and remote tag, with the INVITE transaction on the callee's side. */
-  readonly #dialogs = new Map<string, { dialog: Dialog; invite?: ServerTransaction }>();
+  readonly #dialogs = new Map<string, KnownDialog>();
   readonly #invites = new Map<ServerTransaction, { dialog: Dialog; tag: string }>();
   /** The latest INVITE transaction of each Call-ID, From tag and CSeq, to detect merged requests. */
   readonly #origins = new Map<string, ServerTransaction>();
@@ -387,12 +387,17 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     dialog.endedAtMs ??= this.#options.clock.nowMs;
   }
 
-  #acknowledged(ack: TextMessage, known?: { dialog: Dialog; invite?: ServerTransaction }): void {
+  #acknowledged(ack: TextMessage, known?: KnownDialog): void {
     const rejected = this.transactions.match(ack, 'INVITE');
     if (rejected !== undefined && rejected.status >= 300) rejected.isAcknowledged = true;
-    else if (known?.invite?.status === 200 && known.invite.request.cseq === ack.cseq) {
-      known.invite.isAcknowledged = true;
-      if (known.dialog.state === 'unacknowledged') known.dialog.state = 'established';
+    else {
+      // A re-INVITE may overtake the first ACK (RFC 5407 section 3.1.4).
+      const invite = [known?.invite, known?.firstInvite].find(
+        (it) => it?.request.cseq === ack.cseq,
+      );
+      if (invite?.status !== 200) return;
+      invite.isAcknowledged = true;
+      if (known!.dialog.state === 'unacknowledged') known!.dialog.state = 'established';
     }
   }
 
@@ -426,7 +431,11 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     dialog.channel = invite.channel;
     this.received.push(dialog);
     this.#invites.set(invite, { dialog, tag });
-    this.#dialogs.set(`${callId} ${tag} ${request.tag('from')}`, { dialog, invite });
+    this.#dialogs.set(`${callId} ${tag} ${request.tag('from')}`, {
+      dialog,
+      invite,
+      firstInvite: invite,
+    });
     const behaviour = this.behaviour(callId, request);
     if (behaviour.omitsTrying !== true) transactions.respond(invite, 100, tag);
     transactions.after(behaviour.delayMs ?? 0, () => this.#ring(invite, behaviour));
@@ -460,6 +469,13 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       });
     });
   }
+}
+
+interface KnownDialog {
+  readonly dialog: Dialog;
+  /** The latest INVITE that the user agent has received in the dialog, and the one that has created it. */
+  invite?: ServerTransaction;
+  readonly firstInvite?: ServerTransaction;
 }
 
 /** Builds the BYE of a dialog from the message that the other side sent to create it (RFC 3261 section 12.2.1.1). */
