@@ -43,7 +43,7 @@ export class InstanceWatch {
     this.#parts = parts;
     this.#poll = new Poll(instance, parts);
     this.queue = new RepairQueue(instance, parts, () => this.#standing);
-    const isHandled = (key: string): boolean => this.queue.has(key);
+    const isHandled = (key: string): boolean => this.queue.isLost(key);
     this.#denials = new Denials(instance, parts, (call, loss) => this.#lose(call, loss), isHandled);
     this.#engines = new EngineWatch(instance, parts, this.#poll);
   }
@@ -54,6 +54,7 @@ export class InstanceWatch {
     if (clock.now() >= this.#checkedAtMs + recoveryLimits.checkMs) this.#check();
     const isInDoubt = this.#isInDoubt;
     const needsPoll = isInDoubt || this.queue.size > 0 || this.#engines.isBusy;
+    this.#poll.watchLinks();
     if (needsPoll) this.#poll.run({ isInDoubt, mayProbe: this.#mayProbe });
     this.#judge(isInDoubt);
     this.#denials.step();
@@ -157,11 +158,12 @@ export class InstanceWatch {
     const isCounted = tracker.of(instance).get(readKey(call.key).name) !== undefined;
     if (isCounted || ageMs < recoveryLimits.settledMs || this.queue.has(call.key)) return false;
     const isWatched = modeOf(call.answer.pool) !== 'ignore';
-    if (isWatched && testOf(instance)?.hasPassed === true)
-      return this.#denials.askAboutUncounted(call);
+    const test = isWatched ? testOf(instance) : undefined;
+    if (test?.hasPassed === true) return this.#denials.askAboutUncounted(call);
     if (isWatched && tracker.history.precedesRestart(instance, ageMs, call.answer.unixMs))
       this.#lose(call, 'crashed');
-    else if (!this.#isInDoubt) calls.end(instance, call.key);
+    // The next call may let the server pass its test, which then decides about this one.
+    else if (!this.#isInDoubt && test?.mayPass !== true) calls.end(instance, call.key);
     return false;
   }
 

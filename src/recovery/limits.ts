@@ -12,7 +12,7 @@ export const recoveryLimits = {
   /** The time after its last change for which a call stays saved: while it rings, and once it is answered. */
   ringingMs: 600_000,
   answeredMs: 7 * 86_400_000,
-  /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls. */
+  /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls, and for which a BYE without a response is repeated. */
   returnMs: 3_600_000,
   /** The interval at which a server or an engine with saved calls is checked. */
   checkMs: 1_000,

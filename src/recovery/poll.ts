@@ -27,15 +27,12 @@ export interface PollParts extends RecoveryParts {
 export class Poll {
   readonly #instance: string;
   readonly #parts: PollParts;
-  readonly #replies = new Map<
-    string,
-    { readonly askedAtMs: number; readonly testimony: Testimony }
-  >();
+  readonly #replies = new Map<string, { readonly atMs: number; readonly testimony: Testimony }>();
   /** The requests without a reply. */
   readonly #open = new Map<string, { readonly askedAtMs: number; readonly cancel: () => void }>();
   #polledAtMs = -Infinity;
-  /** The start of the present series of polls without consent, and the latest time at which such a series was long. */
-  #outvotedSinceMs = Infinity;
+  #watchedAtMs = Infinity;
+  /** The latest time at which this peer was paused or in a minority. */
   #cutOffAtMs = -Infinity;
 
   constructor(instance: string, parts: PollParts) {
@@ -43,30 +40,31 @@ export class Poll {
     this.#parts = parts;
   }
 
+  /** Must be called at each check, because the tables of a peer that has been cut off lack what other owners have done. */
+  watchLinks(): void {
+    const nowMs = this.#parts.clock.now();
+    const hasPaused = nowMs - this.#watchedAtMs > 2 * recoveryLimits.checkMs;
+    this.#watchedAtMs = nowMs;
+    const linked = hostCount(this.#peers.filter((peer) => this.#isLinked(peer)));
+    if (hasPaused || 2 * linked < this.#runningHosts) this.#cutOffAtMs = nowMs;
+  }
+
   /** Polls the peers if that is due. */
   run(doubt: Omit<Question, 'instance'>): void {
     const { clock, view, witness } = this.#parts;
     const askedAtMs = clock.now();
     if (askedAtMs - this.#polledAtMs < recoveryLimits.pollMs) return;
-    const isNewSeries = askedAtMs - this.#polledAtMs > recoveryLimits.freshMs;
-    if (isNewSeries || this.#isAccepted) this.#outvotedSinceMs = askedAtMs;
-    if (askedAtMs - this.#outvotedSinceMs > recoveryLimits.freshMs) this.#cutOffAtMs = askedAtMs;
     this.#polledAtMs = askedAtMs;
     const question = { ...doubt, instance: this.#instance };
-    this.#replies.set(view().self, { askedAtMs, testimony: witness.testify(question) });
+    this.#replies.set(view().self, { atMs: askedAtMs, testimony: witness.testify(question) });
     for (const peer of peersOf(view())) if (peer !== view().self) this.#ask(peer, question);
   }
 
-  /** Whether this peer may act. After a partition, its tables must first show what another owner has done meanwhile. */
-  get hasConsent(): boolean {
-    return this.#isAccepted && this.#parts.clock.now() - this.#cutOffAtMs >= tableLimits.catchUpMs;
-  }
-
   /** Whether at least half of the hosts that may be running take this peer for the owner. Two keepers without a link both claim that role. */
-  get #isAccepted(): boolean {
-    const { view, hasEnded } = this.#parts;
-    const running = hostCount(this.#peers.filter((peer) => !hasEnded(peer)));
-    return 2 * this.#votes(({ owner }) => owner === view().self) >= running;
+  get hasConsent(): boolean {
+    const { view, clock } = this.#parts;
+    if (clock.now() - this.#cutOffAtMs < tableLimits.catchUpMs) return false;
+    return 2 * this.#votes(({ owner }) => owner === view().self) >= this.#runningHosts;
   }
 
   /** Whether a peer has just had a response from the server. */
@@ -100,9 +98,12 @@ export class Poll {
 
   /** Half of the hosts suffice if the others have exited. */
   #isAgreed(says: (testimony: Testimony) => boolean): boolean {
-    const [votes, peers] = [this.#votes(says), this.#peers];
-    const running = hostCount(peers.filter((peer) => !this.#parts.hasEnded(peer)));
-    return 2 * votes > hostCount(peers) || (2 * votes === hostCount(peers) && votes === running);
+    const [votes, total] = [this.#votes(says), hostCount(this.#peers)];
+    return 2 * votes > total || (2 * votes === total && votes === this.#runningHosts);
+  }
+
+  get #runningHosts(): number {
+    return hostCount(this.#peers.filter((peer) => !this.#parts.hasEnded(peer)));
   }
 
   get #peers(): string[] {
@@ -111,13 +112,15 @@ export class Poll {
   }
 
   #votes(says: (testimony: Testimony) => boolean): number {
-    const { clock, view, links } = this.#parts;
-    const oldestMs = clock.now() - recoveryLimits.freshMs;
+    const oldestMs = this.#parts.clock.now() - recoveryLimits.freshMs;
     // A peer that has lost its link to this one may already follow another owner.
-    for (const [peer, { askedAtMs }] of this.#replies)
-      if (askedAtMs < oldestMs || (peer !== view().self && !links().isUp(peer)))
-        this.#replies.delete(peer);
+    for (const [peer, { atMs }] of this.#replies)
+      if (atMs < oldestMs || !this.#isLinked(peer)) this.#replies.delete(peer);
     return hostCount([...this.#replies].flatMap(([peer, it]) => (says(it.testimony) ? peer : [])));
+  }
+
+  #isLinked(peer: string): boolean {
+    return peer === this.#parts.view().self || this.#parts.links().isUp(peer);
   }
 
   #ask(peer: string, question: Question): void {
@@ -129,7 +132,9 @@ export class Poll {
     const exchange = testimonyRequest.send(links(), peer, question, (testimony) => {
       if (this.#open.get(peer)?.askedAtMs === askedAtMs) this.#open.delete(peer);
       if (testimony === undefined) return;
-      this.#replies.set(peer, { askedAtMs, testimony });
+      // A reply may have waited while this peer was paused.
+      const atMs = Math.min(clock.now(), askedAtMs + recoveryLimits.freshMs);
+      this.#replies.set(peer, { atMs, testimony });
       wake();
     });
     if (exchange !== undefined)

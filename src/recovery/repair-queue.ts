@@ -53,6 +53,10 @@ export class RepairQueue {
     return this.#entries.has(key);
   }
 
+  isLost(key: string): boolean {
+    return this.#entries.get(key)?.loss !== undefined;
+  }
+
   /** Adds a call that is lost, or whose saved state may ask for a step. */
   add(call: Call, loss?: Loss): void {
     const entry = this.#entries.get(call.key);

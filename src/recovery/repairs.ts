@@ -132,7 +132,9 @@ export class Repairs {
     if (receiver === 'party' && !isIncoming && serverSequence === undefined)
       standIn.acknowledge(call, 'server', answer.sequence);
     standIn.hangUp(call, otherSide[receiver], (response) => {
-      if (!attempt.isLast && isPassing(response)) return attempt.end('retry');
+      // A carrier charges until it gets the BYE, so that outlasts an outage of the network until the saved call expires.
+      const isLost = receiver === 'party' && (response?.status ?? 408) === 408;
+      if (isLost || (!attempt.isLast && isPassing(response))) return attempt.end('retry');
       const byes = (calls.get(instance, key)?.byes ?? []).filter((side) => side !== receiver);
       if (byes.length > 0) calls.update(instance, key, { byes });
       else calls.end(instance, key);

@@ -180,7 +180,9 @@ export class SavedCalls {
   }
 
   merge(instance: string, key: string, saved: SavedCall, isUrgent = true): void {
-    this.#table.merge(instance, key, saved, isUrgent);
+    // The digest of an entry depends on the order of its facts.
+    const sorted = Object.entries(saved).sort(([one], [other]) => (one < other ? -1 : 1));
+    this.#table.merge(instance, key, Object.fromEntries(sorted), isUrgent);
   }
 }
 

@@ -340,7 +340,10 @@ async function wrongCounts(evidence: Evidence, drained: readonly string[]): Prom
       const isHigh = count > most;
       if (isHigh && !drained.includes(name)) continue;
       const over = [
-        ...earlier.filter((it) => it.state === 'over'),
+        // A call that was recovered at the same instance is rightly counted.
+        ...earlier.filter(
+          (it) => it.state === 'over' && !running.some(({ call }) => call === it.call),
+        ),
         ...phantoms(earlier, evidence.workload.calls, [name]),
       ];
       const candidates = isHigh ? over : running;

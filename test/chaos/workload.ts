@@ -310,7 +310,11 @@ export class Workload {
     };
     const halfMs = Math.min(plot.forMs, shortCallMsMax) / 2;
     const midway = await dialogAfter(halfMs);
-    if (midway !== undefined && plot.hasReInvite) this.#rig.sendInDialog(midway, 'INVITE');
+    if (plot.hasReInvite)
+      midway?.send('INVITE', [], (status) => {
+        // A 481 ends the dialog (RFC 3261 section 12.2.1.2), and with it the media session that a repair would need.
+        if (status === 481 && this.#rig.plan.lostCalls !== 'ignore') midway.hangUp();
+      });
     if (plot.forMs === Infinity) return;
     const dialog = await dialogAfter(halfMs);
     if (dialog === undefined) this.end(tracked);

@@ -99,6 +99,19 @@ describe('media.recover', () => {
     rig.untilAudio(calls, 5_000);
   });
 
+  it('recovers a call whose server restarts while its audio is being moved', () => {
+    const { rig, engine, calls } = anchoredSite(true, 'recover');
+    const { server } = rig.legOf(calls[0]!);
+    server.intercepts = ({ method }) => {
+      if (method !== 'INVITE') return false;
+      server.intercepts = undefined;
+      for (const { callId } of calls) server.forget(callId);
+      return false;
+    };
+    engine.crash();
+    rig.untilAudio(calls, 10_000);
+  });
+
   it('recovers a call whose server and engine die together', () => {
     const { rig, engine, calls } = anchoredSite(true, 'recover');
     engine.crash();

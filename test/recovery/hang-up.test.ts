@@ -52,6 +52,20 @@ describe('lostCalls: hang-up', () => {
     assert.deepEqual([numbersOf('ACK'), numbersOf('BYE').length], [numbersOf('INVITE'), 1]);
   });
 
+  it('repeats its BYE throughout a long outage of the network', () => {
+    const rig = new RecoverySite({ lostCalls: 'hang-up' });
+    const call = rig.phone('a').call('sip:room1@x');
+    rig.run(2_000);
+    rig.site.wire.barriers.add((...ends) => (ends.includes('a') ? 'lost' : undefined));
+    rig.crash(rig.legOf(call).name);
+    rig.run(200_000);
+    assert.equal(rig.dialogOf(call).state, 'established');
+    rig.site.wire.barriers.clear();
+    rig.run(6_000);
+    assert.equal(rig.dialogOf(call).endedBy, 'remote-bye');
+    rig.finish();
+  });
+
   it('ends only the call that a running server has dropped without a BYE', () => {
     const rig = new RecoverySite();
     const [dropped, kept] = rig.conference(2);

@@ -138,6 +138,19 @@ it('A quick restart is noticed although the test of its server has been lost', (
   assert.equal(rig.offersOf(call!).length, 1);
 });
 
+it('A restart before the first test is noticed once a further call has let the server pass', () => {
+  const rig = new RecoverySite({ remoteServers: 1 });
+  const server = rig.servers.get('s1')!;
+  server.intercepts = ({ cseq }) => cseq === 0;
+  const [call] = rig.conference(1);
+  server.forget(call!.callId);
+  server.intercepts = undefined;
+  rig.run(400_000);
+  assert.deepEqual(rig.offersOf(call!), []);
+  rig.conference(1);
+  rig.untilAudio([call!], 15_000);
+});
+
 it('A call that ends each of its servers is hung up at the limit', () => {
   const rig = new RecoverySite();
   const [call] = rig.conference(1);

@@ -60,6 +60,14 @@ describe('A saved call', () => {
     );
   });
 
+  it('is written with its facts in one order, on which its digest depends', () => {
+    const { tables, counters } = loneTracker();
+    const calls = new SavedCalls(tables, counters, () => 1, ignore);
+    calls.update('a', 'key', { partySdp: '', invite: { digest: noDigest, routeCount: 1 } });
+    const [written] = tables.snapshot().get('a')!.values();
+    assert.match(JSON.stringify(written), /invite.*partySdp/u);
+  });
+
   it('is evicted and counted at the limit, and so is a translation', () => {
     const { tables, counters } = loneTracker();
     const calls = new SavedCalls(tables, counters, () => 1, ignore);
