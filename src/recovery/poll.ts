@@ -32,7 +32,7 @@ export class Poll {
   readonly #open = new Map<string, { readonly askedAtMs: number; readonly cancel: () => void }>();
   #polledAtMs = -Infinity;
   #watchedAtMs = Infinity;
-  /** The latest time at which this peer was paused or in a minority. */
+  /** The latest time at which this peer was paused or had no majority. */
   #cutOffAtMs = -Infinity;
 
   constructor(instance: string, parts: PollParts) {
@@ -46,7 +46,7 @@ export class Poll {
     const hasPaused = nowMs - this.#watchedAtMs > 2 * recoveryLimits.checkMs;
     this.#watchedAtMs = nowMs;
     const linked = hostCount(this.#peers.filter((peer) => this.#isLinked(peer)));
-    if (hasPaused || 2 * linked < this.#runningHosts) this.#cutOffAtMs = nowMs;
+    if (hasPaused || 2 * linked <= this.#runningHosts) this.#cutOffAtMs = nowMs;
   }
 
   /** Polls the peers if that is due. */
@@ -60,11 +60,11 @@ export class Poll {
     for (const peer of peersOf(view())) if (peer !== view().self) this.#ask(peer, question);
   }
 
-  /** Whether at least half of the hosts that may be running take this peer for the owner. Two keepers without a link both claim that role. */
+  /** Whether most of the hosts that may be running take this peer for the owner. Two keepers without a link both claim that role. */
   get hasConsent(): boolean {
     const { view, clock } = this.#parts;
     if (clock.now() - this.#cutOffAtMs < tableLimits.catchUpMs) return false;
-    return 2 * this.#votes(({ owner }) => owner === view().self) >= this.#runningHosts;
+    return 2 * this.#votes(({ owner }) => owner === view().self) > this.#runningHosts;
   }
 
   /** Whether a peer has just had a response from the server. */

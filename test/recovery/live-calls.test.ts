@@ -58,6 +58,20 @@ for (const [layout, options] of Object.entries(layouts))
       });
   });
 
+it('a lost call is recovered by neither half of a divided cluster, but afterwards', () => {
+  const rig = new RecoverySite({ peers: 4 });
+  const [call] = rig.conference(1);
+  const { name, server } = rig.legOf(call!);
+  rig.site.cluster.divide(['p1', 'p2'], outageMs, 3_000);
+  rig.run(5_000);
+  rig.crash(name);
+  server.start();
+  rig.run(outageMs - 6_000);
+  assert.deepEqual(rig.offersOf(call!), []);
+  rig.untilAudio([call!], 10_000);
+  assert.equal(rig.offersOf(call!).length, 1);
+});
+
 describe('a host that has gone silent', () => {
   it('is not judged by a minority', () => {
     const rig = new RecoverySite();
