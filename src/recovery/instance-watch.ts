@@ -158,7 +158,7 @@ export class InstanceWatch {
     const isCounted = tracker.of(instance).get(readKey(call.key).name) !== undefined;
     if (isCounted || ageMs < recoveryLimits.settledMs || this.queue.has(call.key)) return false;
     const isWatched = modeOf(call.answer.pool) !== 'ignore';
-    const test = isWatched ? testOf(instance) : undefined;
+    const test = isWatched && !isTagOfSipp(call.answer.serverTag) ? testOf(instance) : undefined;
     if (test?.hasPassed === true) return this.#denials.askAboutUncounted(call);
     if (isWatched && tracker.history.precedesRestart(instance, ageMs, call.answer.unixMs))
       this.#lose(call, 'crashed');

@@ -12,7 +12,7 @@ export const recoveryLimits = {
   /** The time after its last change for which a call stays saved: while it rings, and once it is answered. */
   ringingMs: 600_000,
   answeredMs: 7 * 86_400_000,
-  /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls, and for which a BYE without a response is repeated. */
+  /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls, and for which the BYE for a party is repeated. */
   returnMs: 3_600_000,
   /** The interval at which a server or an engine with saved calls is checked. */
   checkMs: 1_000,
@@ -43,6 +43,8 @@ export const recoveryLimits = {
   /** The pause after an attempt that may succeed later, and the time after which the last attempt begins. */
   retryMs: 1_000,
   giveUpMs: 30_000,
+  /** Only the BYE for a party goes on after that. Its interval is this share of the time since then. */
+  backOff: 0.125,
   /** The number of successive recoveries after which a call is hung up, if none of them has lasted for `stableMs`. */
   recoveriesMax: 3,
   stableMs: 60_000,

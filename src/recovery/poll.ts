@@ -32,7 +32,7 @@ export class Poll {
   readonly #open = new Map<string, { readonly askedAtMs: number; readonly cancel: () => void }>();
   #polledAtMs = -Infinity;
   #watchedAtMs = Infinity;
-  /** The latest time at which this peer was paused or had no majority. */
+  /** The latest time at which this peer was paused or had no quorum. */
   #cutOffAtMs = -Infinity;
 
   constructor(instance: string, parts: PollParts) {
@@ -45,8 +45,8 @@ export class Poll {
     const nowMs = this.#parts.clock.now();
     const hasPaused = nowMs - this.#watchedAtMs > 2 * recoveryLimits.checkMs;
     this.#watchedAtMs = nowMs;
-    const linked = hostCount(this.#peers.filter((peer) => this.#isLinked(peer)));
-    if (hasPaused || 2 * linked <= this.#runningHosts) this.#cutOffAtMs = nowMs;
+    const linked = this.#peers.filter((peer) => this.#isLinked(peer));
+    if (hasPaused || !this.#isQuorum(linked)) this.#cutOffAtMs = nowMs;
   }
 
   /** Polls the peers if that is due. */
@@ -60,11 +60,11 @@ export class Poll {
     for (const peer of peersOf(view())) if (peer !== view().self) this.#ask(peer, question);
   }
 
-  /** Whether most of the hosts that may be running take this peer for the owner. Two keepers without a link both claim that role. */
+  /** Whether a quorum takes this peer for the owner. Two keepers without a link both claim that role. */
   get hasConsent(): boolean {
     const { view, clock } = this.#parts;
     if (clock.now() - this.#cutOffAtMs < tableLimits.catchUpMs) return false;
-    return 2 * this.#votes(({ owner }) => owner === view().self) > this.#runningHosts;
+    return this.#isQuorum(this.#voters(({ owner }) => owner === view().self));
   }
 
   /** Whether a peer has just had a response from the server. */
@@ -99,11 +99,18 @@ export class Poll {
   /** Half of the hosts suffice if the others have exited. */
   #isAgreed(says: (testimony: Testimony) => boolean): boolean {
     const [votes, total] = [this.#votes(says), hostCount(this.#peers)];
-    return 2 * votes > total || (2 * votes === total && votes === this.#runningHosts);
+    return 2 * votes > total || (2 * votes === total && votes === this.#runningHosts.length);
   }
 
-  get #runningHosts(): number {
-    return hostCount(this.#peers.filter((peer) => !this.#parts.hasEnded(peer)));
+  /** A quorum has most of the hosts that may be running. Of two halves, it is the one with the server's host or else with the first host. */
+  #isQuorum(peers: readonly string[]): boolean {
+    const [hosts, running] = [new Set(peers.map(hostOf)), this.#runningHosts];
+    if (2 * hosts.size !== running.length) return 2 * hosts.size > running.length;
+    return hosts.has(running.includes(this.#instance) ? this.#instance : running.sort()[0]!);
+  }
+
+  get #runningHosts(): string[] {
+    return [...new Set(this.#peers.filter((peer) => !this.#parts.hasEnded(peer)).map(hostOf))];
   }
 
   get #peers(): string[] {
@@ -112,11 +119,15 @@ export class Poll {
   }
 
   #votes(says: (testimony: Testimony) => boolean): number {
+    return hostCount(this.#voters(says));
+  }
+
+  #voters(says: (testimony: Testimony) => boolean): string[] {
     const oldestMs = this.#parts.clock.now() - recoveryLimits.freshMs;
     // A peer that has lost its link to this one may already follow another owner.
     for (const [peer, { atMs }] of this.#replies)
       if (atMs < oldestMs || !this.#isLinked(peer)) this.#replies.delete(peer);
-    return hostCount([...this.#replies].flatMap(([peer, it]) => (says(it.testimony) ? peer : [])));
+    return [...this.#replies].flatMap(([peer, it]) => (says(it.testimony) ? peer : []));
   }
 
   #isLinked(peer: string): boolean {

@@ -112,15 +112,18 @@ export class RepairQueue {
     entry.dueMs = Infinity;
     const isFirst = entry.firstAtMs === undefined;
     entry.firstAtMs ??= clock.now();
+    const lateMs = clock.now() - entry.firstAtMs - recoveryLimits.giveUpMs;
+    const nextMs = clock.now() + lateMs * recoveryLimits.backOff;
     step({
       isFirst,
-      isLast: clock.now() - entry.firstAtMs >= recoveryLimits.giveUpMs,
+      isLast: lateMs >= 0,
       mayAct: () => {
         const { hasConsent, isSilent } = this.#standing();
         return hasConsent && (isSilent || entry.loss !== 'silent');
       },
       end: (result) => {
-        entry.dueMs = result === 'retry' ? clock.now() + recoveryLimits.retryMs : 0;
+        entry.dueMs =
+          result === 'retry' ? Math.max(nextMs, clock.now() + recoveryLimits.retryMs) : 0;
         if (result === 'retry') return;
         entry.firstAtMs = entry.loss = undefined;
         wake();

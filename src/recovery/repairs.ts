@@ -127,14 +127,14 @@ export class Repairs {
   /** Sends one of the BYEs that a call's end still needs. */
   sendBye(call: Call, receiver: Side, attempt: Attempt): void {
     const { calls, translations, standIn } = this.#parts;
-    const { instance, key, isIncoming, serverSequence, answer } = call;
+    const { instance, key, isIncoming, answer } = call;
     // A callee repeats its 2xx until it gets the ACK, which the server may not have sent (RFC 3261 section 13.3.1.4).
-    if (receiver === 'party' && !isIncoming && serverSequence === undefined)
+    if (receiver === 'party' && !isIncoming && this.#isNew(call))
       standIn.acknowledge(call, 'server', answer.sequence);
     standIn.hangUp(call, otherSide[receiver], (response) => {
-      // A carrier charges until it gets the BYE, so that outlasts an outage of the network until the saved call expires.
-      const isLost = receiver === 'party' && (response?.status ?? 408) === 408;
-      if (isLost || (!attempt.isLast && isPassing(response))) return attempt.end('retry');
+      // A carrier charges until it gets its BYE, which is therefore repeated until the saved call expires.
+      const mayRepeat = receiver === 'party' || !attempt.isLast;
+      if (mayRepeat && isPassing(response)) return attempt.end('retry');
       const byes = (calls.get(instance, key)?.byes ?? []).filter((side) => side !== receiver);
       if (byes.length > 0) calls.update(instance, key, { byes });
       else calls.end(instance, key);
@@ -242,10 +242,14 @@ export class Repairs {
   }
 
   /** A 481 releases the new media session, so the server needs another one if the caller only awaits the first 2xx. */
-  #restartMove({ instance, key, answer }: Call, { cause }: Task): void {
-    const { calls, clock } = this.#parts;
-    if (cause === 'engine' && clock.unixMs() - answer.unixMs < transactionLimits.timeoutMs)
-      calls.update(instance, key, { task: { cause, step: 0 } });
+  #restartMove(call: Call, { cause }: Task): void {
+    if (cause === 'engine' && this.#isNew(call))
+      this.#parts.calls.update(call.instance, call.key, { task: { cause, step: 0 } });
+  }
+
+  /** Whether the first 2xx of a call may still be retransmitted. */
+  #isNew({ answer }: Call): boolean {
+    return this.#parts.clock.unixMs() - answer.unixMs < transactionLimits.timeoutMs;
   }
 
   #rejected(call: Call, task: Task, response: SipMessage | undefined): void {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { RecoverySite } from './recovery-site.ts';
 
 describe('lostCalls: hang-up', () => {
@@ -64,6 +65,22 @@ describe('lostCalls: hang-up', () => {
     rig.run(6_000);
     assert.equal(rig.dialogOf(call).endedBy, 'remote-bye');
     rig.finish();
+  });
+
+  it('repeats a BYE that fails with growing pauses, and for an hour at most', () => {
+    const rig = new RecoverySite({ lostCalls: 'hang-up', peers: 1 });
+    const phone = rig.phone('a');
+    const call = phone.call('sip:room1@x');
+    rig.run(2_000);
+    phone.reply = () => ({ status: 503 });
+    rig.crash(rig.legOf(call).name);
+    const countAfter = (ms: number) => {
+      rig.run(ms);
+      return rig.requestsAt('party', call.callId, 'BYE').length;
+    };
+    const [early, all] = [countAfter(60_000), countAfter(recoveryLimits.returnMs)];
+    assert.ok(early < all && all < 100, `${early} and ${all} BYEs`);
+    assert.equal(countAfter(600_000), all);
   });
 
   it('ends only the call that a running server has dropped without a BYE', () => {

@@ -58,7 +58,7 @@ for (const [layout, options] of Object.entries(layouts))
       });
   });
 
-it('a lost call is recovered by neither half of a divided cluster, but afterwards', () => {
+it('a lost call is recovered by only one half of a divided cluster', () => {
   const rig = new RecoverySite({ peers: 4 });
   const [call] = rig.conference(1);
   const { name, server } = rig.legOf(call!);
@@ -67,9 +67,25 @@ it('a lost call is recovered by neither half of a divided cluster, but afterward
   rig.crash(name);
   server.start();
   rig.run(outageMs - 6_000);
-  assert.deepEqual(rig.offersOf(call!), []);
-  rig.untilAudio([call!], 10_000);
   assert.equal(rig.offersOf(call!).length, 1);
+  rig.run(10_000);
+  assert.deepEqual([rig.hasAudio(call!), rig.offersOf(call!).length], [true, 1]);
+});
+
+it('the lone survivor of two hosts repairs the calls of its own server', () => {
+  for (const [survivor, other] of [
+    ['p1', 'p2'],
+    ['p2', 'p1'],
+  ] as const) {
+    const rig = new RecoverySite({ peers: 2, remoteServers: 0, lostCalls: 'hang-up' });
+    rig.cutPower(other);
+    rig.run(outageMs);
+    rig.site.checkHealth();
+    const [call] = rig.conference(1);
+    rig.crash(survivor);
+    rig.run(5_000);
+    assert.equal(rig.dialogOf(call!).endedBy, 'remote-bye');
+  }
 });
 
 describe('a host that has gone silent', () => {
