@@ -50,12 +50,21 @@ export class EngineWatch {
     return this.#rounds.size > 0 || [...this.#samples.keys()].some(({ state }) => state === 'down');
   }
 
-  /** Takes a call as the sample of its engine, if that has none. */
-  consider(call: Call): void {
-    if (this.#samples.size >= this.#parts.engines.all.length) return;
-    const engine = this.#anchoredOf(call)?.engine;
-    if (engine !== undefined && !this.#samples.has(engine))
-      this.#samples.set(engine, { key: call.key });
+  /**
+   * Takes a call as the sample of its engine, if that has none. A new call is queried itself, because its engine may have
+   * restarted while it rang. That waits until the engine has got the SDP of the 2xx.
+   *
+   * @param sweptAtMs the time after which a call counts as new
+   */
+  consider(call: Call, sweptAtMs: number): void {
+    const { calls, clock, engines, movesMedia } = this.#parts;
+    const dueMs = clock.now() - calls.ageMs(call) + recoveryLimits.checkMs;
+    const isNew = movesMedia() && sweptAtMs <= dueMs && dueMs <= clock.now();
+    const isWanted = isNew || this.#samples.size < engines.all.length;
+    const anchored = isWanted ? this.#anchoredOf(call) : undefined;
+    if (anchored === undefined) return;
+    if (!this.#samples.has(anchored.engine)) this.#samples.set(anchored.engine, { key: call.key });
+    else if (isNew) this.#query(call, anchored, false);
   }
 
   check(): void {

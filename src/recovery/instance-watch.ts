@@ -1,5 +1,6 @@
 import type { CallTracker } from '../calls/call-tracker.ts';
 import type { DialogProbes } from '../calls/dialog-probes.ts';
+import type { ServerTest } from '../calls/server-test.ts';
 import { isTagOfSipp } from '../sip/index.ts';
 import { Denials, type DenialsParts } from './denials.ts';
 import { EngineWatch, type EngineWatchParts } from './engine-watch.ts';
@@ -31,6 +32,8 @@ export class InstanceWatch {
   readonly #denials: Denials;
   readonly #engines: EngineWatch;
   #sweep: Iterator<Call, undefined> | undefined;
+  /** The times at which the former and the present sweep have begun. */
+  #sweptAtMs: readonly [number, number] = [-Infinity, -Infinity];
   #checkedAtMs = -Infinity;
   #searchedAtMs = -Infinity;
   /** The time of the first probe since the server's latest response, and that of the first sign of a closed port. */
@@ -109,18 +112,23 @@ export class InstanceWatch {
     const oldest = this.#oldestWatched;
     if (oldest === undefined) return;
     senses.testPort(instance);
-    if (!isTagOfSipp(oldest.answer.serverTag)) this.#probe();
+    const test = this.#testFor(oldest);
+    if (test !== undefined) this.#probe(test);
   }
 
-  #probe(): void {
-    const { clock, probes, testOf } = this.#parts;
+  /** Returns the test of a call's server, unless that must get no probes. */
+  #testFor({ answer }: Call): ServerTest | undefined {
+    return isTagOfSipp(answer.serverTag) ? undefined : this.#parts.testOf(this.#instance);
+  }
+
+  #probe(test: ServerTest): void {
+    const { clock, probes } = this.#parts;
     const instance = this.#instance;
     // The test at the start of a call may have been lost, and no further call may come.
-    const test = testOf(instance);
-    if (test?.isWorthRepeating === true && !test.mayAsk) test.run(inventedDialog);
+    if (test.isWorthRepeating && !test.mayAsk) test.run(inventedDialog);
     if (!this.#mayProbe) return;
     this.#probedSinceMs = Math.min(this.#probedSinceMs, clock.now());
-    if (test?.mayAsk === true && this.#denials.askAboutOldest()) return;
+    if (test.mayAsk && this.#denials.askAboutOldest()) return;
     probes.askAboutInvented(instance, inventedDialog, () => {
       this.#denials.respondedAtMs = clock.now();
     });
@@ -135,7 +143,8 @@ export class InstanceWatch {
 
   /** Goes on through the saved calls, for the steps that a former owner has left and for the calls that have ended unseen. */
   #sweepOn(): void {
-    const { calls } = this.#parts;
+    const { calls, clock } = this.#parts;
+    if (this.#sweep === undefined) this.#sweptAtMs = [this.#sweptAtMs[1], clock.now()];
     this.#sweep ??= calls.of(this.#instance);
     this.#hasLiveCalls = this.#oldestWatched !== undefined && hasLive(calls.of(this.#instance));
     for (let seen = 0, sent = 0; seen < recoveryLimits.callsPerCheck; seen++) {
@@ -146,19 +155,19 @@ export class InstanceWatch {
         return this.#denials.prune();
       }
       this.queue.add(call);
-      this.#engines.consider(call);
+      this.#engines.consider(call, this.#sweptAtMs[0]);
       if (call.byes === undefined && this.#compare(call)) sent++;
     }
   }
 
   /** Handles a call that the call table no longer has. Returns whether it has sent a probe. */
   #compare(call: Call): boolean {
-    const { calls, tracker, testOf, modeOf } = this.#parts;
+    const { calls, tracker, modeOf } = this.#parts;
     const [instance, ageMs] = [this.#instance, calls.ageMs(call)];
     const isCounted = tracker.of(instance).get(readKey(call.key).name) !== undefined;
     if (isCounted || ageMs < recoveryLimits.settledMs || this.queue.has(call.key)) return false;
     const isWatched = modeOf(call.answer.pool) !== 'ignore';
-    const test = isWatched && !isTagOfSipp(call.answer.serverTag) ? testOf(instance) : undefined;
+    const test = isWatched ? this.#testFor(call) : undefined;
     if (test?.hasPassed === true) return this.#denials.askAboutUncounted(call);
     if (isWatched && tracker.history.precedesRestart(instance, ageMs, call.answer.unixMs))
       this.#lose(call, 'crashed');

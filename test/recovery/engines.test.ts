@@ -77,6 +77,23 @@ describe('media.recover', () => {
     assert.ok(rig.hasAudio(call));
   });
 
+  it('moves the audio of a call that rang while its engine restarted', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: true });
+    rig.behaviour = () => ({ ringMs: 8_000 });
+    const call = rig.phone('a').call('sip:room1@x');
+    rig.run(500);
+    const engine = rig.site.engines.find(({ sessions }) => sessions.length > 0)!;
+    engine.crash();
+    engine.start();
+    rig.behaviour = () => ({ ringMs: 10 });
+    rig.run(2_000);
+    const later = rig.conference(12);
+    assert.ok(engine.sessions.length > 0);
+    rig.until(() => call.status === 200, 8_000);
+    rig.untilAudio([call], 5_000);
+    for (const { callId } of later) assert.deepEqual(rig.requestsAt('party', callId), []);
+  });
+
   it('is off by default', () => {
     const { rig, engine, struck } = anchoredSite(false, 'recover');
     engine.crash();
