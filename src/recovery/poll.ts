@@ -102,11 +102,14 @@ export class Poll {
     return 2 * votes > total || (2 * votes === total && votes === this.#runningHosts.length);
   }
 
-  /** A quorum has most of the hosts that may be running. Of two halves, it is the one with the server's host or else with the first host. */
+  /**
+   * A quorum has most of the hosts that may be running. Of two halves, it is the one with the first host. The same half must
+   * act on all instances, because a recovery continues in the shard of the new server.
+   */
   #isQuorum(peers: readonly string[]): boolean {
     const [hosts, running] = [new Set(peers.map(hostOf)), this.#runningHosts];
     if (2 * hosts.size !== running.length) return 2 * hosts.size > running.length;
-    return hosts.has(running.includes(this.#instance) ? this.#instance : running.sort()[0]!);
+    return hosts.has(running.sort()[0]!);
   }
 
   get #runningHosts(): string[] {

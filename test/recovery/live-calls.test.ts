@@ -72,10 +72,23 @@ it('a lost call is recovered by only one half of a divided cluster', () => {
   assert.deepEqual([rig.hasAudio(call!), rig.offersOf(call!).length], [true, 1]);
 });
 
-it('the lone survivor of two hosts repairs the calls of its own server', () => {
-  for (const [survivor, other] of [
-    ['p1', 'p2'],
-    ['p2', 'p1'],
+for (const peers of [2, 4])
+  it(`the half of ${peers} hosts that acts also recovers calls at the other half's servers`, () => {
+    const rig = new RecoverySite({ peers, remoteServers: 0 });
+    const all = Array.from({ length: 12 }, (_, at) => rig.conference(1, `room${at}`)[0]!);
+    const calls = all.filter((call) => rig.legOf(call).name === 'p1');
+    const half = ['p1', 'p2'].slice(0, peers / 2);
+    rig.site.cluster.divide(half, 60_000, 3_000);
+    rig.run(15_000);
+    rig.crash('p1');
+    rig.untilAudio(calls, 5_000);
+    assert.ok(calls.some((call) => !half.includes(rig.legOf(call).name)));
+  });
+
+it('of two hosts, the first one acts alone, and the second one waits for it', () => {
+  for (const [survivor, other, state] of [
+    ['p1', 'p2', 'ended'],
+    ['p2', 'p1', 'established'],
   ] as const) {
     const rig = new RecoverySite({ peers: 2, remoteServers: 0, lostCalls: 'hang-up' });
     rig.cutPower(other);
@@ -84,6 +97,9 @@ it('the lone survivor of two hosts repairs the calls of its own server', () => {
     const [call] = rig.conference(1);
     rig.crash(survivor);
     rig.run(5_000);
+    assert.equal(rig.dialogOf(call!).state, state);
+    rig.restart(other);
+    rig.run(10_000);
     assert.equal(rig.dialogOf(call!).endedBy, 'remote-bye');
   }
 });
