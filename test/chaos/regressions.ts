@@ -328,6 +328,17 @@ const table: readonly Regression[] = [
       ['server-crash', 14981, 1982, 2, 0],
     ],
   },
+  {
+    name: "a recovered call's INVITE skips the dead server that had the call first",
+    seed: 1085,
+    row: 'workers=2,pool=named,caller=trunk,attempt=lost,from=account,lostCalls=recover',
+    hostCount: 4,
+    shutdown: 'drain',
+    faults: [
+      ['server-crash', 10833, 9167, 3, 1],
+      ['server-crash', 15415, 2211, 2, 0],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */

@@ -245,7 +245,7 @@ export class DivertedInvites {
   }
 
   #isUncertain(
-    { message, arrival, lookedUp }: SipRequest,
+    { message, arrival, lookedUp, isStandIn }: SipRequest,
     { located, transaction }: SipRoute,
     instance: string,
   ): boolean {
@@ -254,6 +254,8 @@ export class DivertedInvites {
       located.spilledFrom !== undefined ||
       located.disputedUntilMs === Infinity;
     if (!isSkipped && lookedUp === undefined) return false;
+    // All copies of a peer's own INVITE enter at that peer.
+    if (isStandIn) return false;
     if (!located.isNew || message.method !== 'INVITE' || arrival.transport !== 'UDP') return false;
     return isSkipped || this.#tools.searcher.unanswered.peersOf(transaction).length > 0;
   }
