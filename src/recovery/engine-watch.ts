@@ -24,8 +24,9 @@ interface Anchored {
 }
 
 /**
- * Finds the calls of one instance whose media engine has lost their session. It queries each engine about one call, which
- * also reveals a quick restart. If that fails, it queries the engine about all the others.
+ * Finds the calls of one instance whose media engine has lost their session. It queries each engine about one call at
+ * each check, which also reveals a quick restart, and about each call now and then. A lost session leads to a round
+ * through all calls of its engine.
  */
 export class EngineWatch {
   /** The latest time at which an engine was still receiving audio from the server, which is then alive whatever the peers find. */
@@ -37,7 +38,10 @@ export class EngineWatch {
   readonly #samples = new Map<Engine, { readonly key: string; serverPackets?: number }>();
   readonly #rounds = new Map<Engine, Iterator<Call, undefined>>();
   readonly #queried = new Set<string>();
+  /** The time of each call's next query. */
+  readonly #dueMs = new Map<string, number>();
   readonly #movedAtMs = new Map<string, number>();
+  #pacedAtMs = 0;
 
   constructor(instance: string, parts: EngineWatchParts, poll: Poll) {
     this.#instance = instance;
@@ -50,21 +54,21 @@ export class EngineWatch {
     return this.#rounds.size > 0 || [...this.#samples.keys()].some(({ state }) => state === 'down');
   }
 
-  /**
-   * Takes a call as the sample of its engine, if that has none. A new call is queried itself, because its engine may have
-   * restarted while it rang. That waits until the engine has got the SDP of the 2xx.
-   *
-   * @param sweptAtMs the time after which a call counts as new
-   */
-  consider(call: Call, sweptAtMs: number): void {
-    const { calls, clock, engines, movesMedia } = this.#parts;
-    const dueMs = clock.now() - calls.ageMs(call) + recoveryLimits.checkMs;
-    const isNew = movesMedia() && sweptAtMs <= dueMs && dueMs <= clock.now();
-    const isWanted = isNew || this.#samples.size < engines.all.length;
+  /** Takes a call as the sample of its engine if that has none, or else queries it if that is due. */
+  consider(call: Call): void {
+    const { engines, movesMedia } = this.#parts;
+    const isDue = movesMedia() && this.#takeDue(call);
+    const isWanted = isDue || this.#samples.size < engines.all.length;
     const anchored = isWanted ? this.#anchoredOf(call) : undefined;
     if (anchored === undefined) return;
     if (!this.#samples.has(anchored.engine)) this.#samples.set(anchored.engine, { key: call.key });
-    else if (isNew) this.#query(call, anchored, false);
+    else if (isDue) this.#queryInTurn(call, anchored);
+  }
+
+  /** Releases what is known about calls that have ended. */
+  prune(): void {
+    for (const key of this.#dueMs.keys())
+      if (this.#parts.calls.get(this.#instance, key) === undefined) this.#dueMs.delete(key);
   }
 
   check(): void {
@@ -75,7 +79,7 @@ export class EngineWatch {
       const call = calls.get(this.#instance, key);
       const anchored = call && this.#anchoredOf(call);
       if (call === undefined || anchored?.engine !== engine) this.#samples.delete(engine);
-      else this.#query(call, anchored, true);
+      else this.#query(call, anchored);
     }
   }
 
@@ -86,9 +90,25 @@ export class EngineWatch {
         if (call === undefined) this.#rounds.delete(engine);
         if (!call) break;
         const anchored = this.#anchoredOf(call);
-        if (anchored?.engine === engine && this.#query(call, anchored, false)) sent++;
+        if (anchored?.engine === engine && this.#query(call, anchored)) sent++;
       }
     }
+  }
+
+  /** A new call is due soon, because its engine may have restarted while it rang. The engine must get the SDP of the 2xx first. */
+  #takeDue({ key }: Call): boolean {
+    const nowMs = this.#parts.clock.now();
+    const dueMs = this.#dueMs.get(key) ?? nowMs + recoveryLimits.checkMs;
+    this.#dueMs.set(key, dueMs <= nowMs ? nowMs + recoveryLimits.moveAgainMs : dueMs);
+    return dueMs <= nowMs;
+  }
+
+  /** Spreads the queries over one check, because all calls are due together at a new owner, and each reply is large. */
+  #queryInTurn(call: Call, anchored: Anchored): void {
+    const { clock } = this.#parts;
+    const gapMs = recoveryLimits.checkMs / recoveryLimits.callsPerCheck;
+    this.#pacedAtMs = Math.max(this.#pacedAtMs + gapMs, clock.now());
+    clock.schedule(this.#pacedAtMs, () => void this.#query(call, anchored));
   }
 
   /** Returns the session of a call, unless a repair is under way or has just failed. */
@@ -105,7 +125,7 @@ export class EngineWatch {
   }
 
   /** Returns whether it has sent a query. */
-  #query({ key }: Call, anchored: Anchored, isSample: boolean): boolean {
+  #query({ key }: Call, anchored: Anchored): boolean {
     const { calls, clock, engines, movesMedia } = this.#parts;
     const { engine, callId, session } = anchored;
     if (this.#queried.has(key)) return false;
@@ -121,9 +141,10 @@ export class EngineWatch {
       clock.schedule(clock.now() + (isDown ? 0 : recoveryLimits.deniedMs), () => {
         const call = calls.get(this.#instance, key);
         if (call === undefined || this.#anchoredOf(call)?.engine !== engine) return;
-        if (isSample && !this.#rounds.has(engine))
-          this.#rounds.set(engine, calls.of(this.#instance));
+        if (!this.#rounds.has(engine)) this.#rounds.set(engine, calls.of(this.#instance));
         this.#movedAtMs.set(`${key} ${engine.name}`, clock.now());
+        // The next query must find that pause over.
+        this.#dueMs.set(key, clock.now() + recoveryLimits.moveAgainMs + recoveryLimits.checkMs);
         if (call.partySdp)
           calls.update(this.#instance, key, { task: { cause: 'engine', step: 0 } });
       });

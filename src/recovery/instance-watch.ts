@@ -32,8 +32,6 @@ export class InstanceWatch {
   readonly #denials: Denials;
   readonly #engines: EngineWatch;
   #sweep: Iterator<Call, undefined> | undefined;
-  /** The times at which the former and the present sweep have begun. */
-  #sweptAtMs: readonly [number, number] = [-Infinity, -Infinity];
   #checkedAtMs = -Infinity;
   #searchedAtMs = -Infinity;
   /** The time of the first probe since the server's latest response, and that of the first sign of a closed port. */
@@ -143,8 +141,7 @@ export class InstanceWatch {
 
   /** Goes on through the saved calls, for the steps that a former owner has left and for the calls that have ended unseen. */
   #sweepOn(): void {
-    const { calls, clock } = this.#parts;
-    if (this.#sweep === undefined) this.#sweptAtMs = [this.#sweptAtMs[1], clock.now()];
+    const { calls } = this.#parts;
     this.#sweep ??= calls.of(this.#instance);
     this.#hasLiveCalls = this.#oldestWatched !== undefined && hasLive(calls.of(this.#instance));
     for (let seen = 0, sent = 0; seen < recoveryLimits.callsPerCheck; seen++) {
@@ -152,10 +149,11 @@ export class InstanceWatch {
       if (call === null) return;
       if (call === undefined) {
         this.#sweep = undefined;
+        this.#engines.prune();
         return this.#denials.prune();
       }
       this.queue.add(call);
-      this.#engines.consider(call, this.#sweptAtMs[0]);
+      this.#engines.consider(call);
       if (call.byes === undefined && this.#compare(call)) sent++;
     }
   }

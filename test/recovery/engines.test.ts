@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { textOf } from '../../src/media/ng-codec.ts';
+import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { endpointOf } from '../sim/site/sdp.ts';
 import { relayedTo } from '../sim/site/simulated-engine.ts';
 import type { Call } from '../sim/site/strict-agent.ts';
@@ -90,8 +92,36 @@ describe('media.recover', () => {
     const later = rig.conference(12);
     assert.ok(engine.sessions.length > 0);
     rig.until(() => call.status === 200, 8_000);
-    rig.untilAudio([call], 5_000);
+    for (let count = 0; count < 10; count++) {
+      rig.dialogOf(call).send('INFO', [], () => undefined);
+      rig.run(500);
+    }
+    assert.ok(rig.hasAudio(call));
     for (const { callId } of later) assert.deepEqual(rig.requestsAt('party', callId), []);
+  });
+
+  it('moves the audio again after a second restart, although new calls work', () => {
+    const { rig, calls, engine } = anchoredSite();
+    for (const waitMs of [20_000, 5_000]) {
+      engine.crash();
+      engine.start();
+      rig.run(waitMs);
+    }
+    rig.conference(8);
+    rig.untilAudio(calls, recoveryLimits.moveAgainMs);
+  });
+
+  it('notices a restart although a re-INVITE has repaired the call that it queries', () => {
+    const { rig, calls, engine } = anchoredSite();
+    rig.run(3_000);
+    engine.commands.length = 0;
+    rig.run(1_100);
+    const queried = textOf(engine.commands.find((it) => 'call-id' in it)!['call-id']);
+    engine.crash();
+    engine.start();
+    rig.run(100);
+    rig.request(rig.dialogOf(calls.find(({ callId }) => callId === queried)!), 'INVITE');
+    rig.untilAudio(calls, recoveryLimits.moveAgainMs + 5_000);
   });
 
   it('is off by default', () => {
