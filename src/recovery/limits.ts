@@ -40,17 +40,18 @@ export const recoveryLimits = {
   /** The rate at which one peer hangs up, recovers or moves calls, and its burst. */
   callsPerSecond: 50,
   callsBurst: 10,
-  /** The pause after an attempt that may succeed later, and the time after which the last attempt begins. */
+  /**
+   * The pause after an attempt that may succeed later, and the time after which the last attempt begins. Only the BYE for a
+   * party goes on after that, at intervals that grow to the same time.
+   */
   retryMs: 1_000,
   giveUpMs: 30_000,
-  /** Only the BYE for a party goes on after that. Its interval is this share of the time since then. */
-  backOff: 0.125,
   /** The number of successive recoveries after which a call is hung up, if none of them has lasted for `stableMs`. */
   recoveriesMax: 3,
   stableMs: 60_000,
   /** The time after which an INVITE without a final response is cancelled. */
   answerMs: 30_000,
-  /** The pause before the audio of a call is moved again. */
+  /** The pause before the audio of a call is moved again, and the interval at which its engine is queried about it. */
   moveAgainMs: 60_000,
   /** The number of offers in one recovery. Each party may change its SDP in its answer, and so cause a further one. */
   offersMax: 4,

@@ -113,7 +113,7 @@ export class RepairQueue {
     const isFirst = entry.firstAtMs === undefined;
     entry.firstAtMs ??= clock.now();
     const lateMs = clock.now() - entry.firstAtMs - recoveryLimits.giveUpMs;
-    const nextMs = clock.now() + lateMs * recoveryLimits.backOff;
+    const nextMs = clock.now() + Math.min(lateMs, recoveryLimits.giveUpMs);
     step({
       isFirst,
       isLast: lateMs >= 0,

@@ -132,13 +132,13 @@ export class Repairs {
     if (receiver === 'party' && !isIncoming && this.#isNew(call))
       standIn.acknowledge(call, 'server', answer.sequence);
     standIn.hangUp(call, otherSide[receiver], (response) => {
+      if (receiver === 'party') translations.end(readKey(key).party);
       // A carrier charges until it gets its BYE, which is therefore repeated until the saved call expires.
       const mayRepeat = receiver === 'party' || !attempt.isLast;
       if (mayRepeat && isPassing(response)) return attempt.end('retry');
       const byes = (calls.get(instance, key)?.byes ?? []).filter((side) => side !== receiver);
       if (byes.length > 0) calls.update(instance, key, { byes });
       else calls.end(instance, key);
-      if (receiver === 'party') translations.end(readKey(key).party);
       attempt.end('done');
     });
   }

@@ -33,8 +33,11 @@ import type { Call, Field, Invite, Side } from './saved-calls.ts';
 /** Q.850 cause 41 is "temporary failure". Carriers copy it into their call records (RFC 3326). */
 const reason: Field = ['Reason', 'Q.850;cause=41;text="Server lost"'];
 
-/** A CSeq number above those of any user agent, which leaves room for the answers to a trunk's challenges. */
-const highSequence = 2 ** 31 - 100;
+/** A CSeq number above those of any user agent, which leaves room for the repetitions of a BYE. */
+const highSequence = 2 ** 31 - 2 ** 16;
+
+/** The number of a BYE rises at this interval, which leaves gaps for the answers to a trunk's challenges. */
+const sequenceStepMs = 100;
 
 /**
  * Receives the final response, or undefined after a timeout. The SDP of a 2xx is its sender's own.
@@ -123,7 +126,9 @@ export class StandIn {
 
   /** Sends a BYE in the name of one side. Only that of the server releases the media session. */
   hangUp(call: Call, name: Side, responded: Responded): void {
-    const sequence = Math.max(highSequence, (call[`${name}Sequence`] ?? 0) + 1);
+    // Each repetition needs a higher number, even at another peer (RFC 3261 section 12.2.1.1).
+    const steps = Math.floor(this.#parts.calls.ageMs(call) / sequenceStepMs);
+    const sequence = Math.max(highSequence + steps, (call[`${name}Sequence`] ?? 0) + 1);
     const { parts } = requestIn(this.#dialogOf(call, name, sequence), 'BYE');
     const routes = name === 'party' ? [this.#routeTo(call.instance, digestOf(call), parts)] : [];
     this.#requests[name].send({

@@ -67,7 +67,7 @@ describe('lostCalls: hang-up', () => {
     rig.finish();
   });
 
-  it('repeats a BYE that fails with growing pauses, and for an hour at most', () => {
+  it('repeats a BYE that fails with longer pauses, and for an hour at most', () => {
     const rig = new RecoverySite({ lostCalls: 'hang-up', peers: 1 });
     const phone = rig.phone('a');
     const call = phone.call('sip:room1@x');
@@ -79,8 +79,42 @@ describe('lostCalls: hang-up', () => {
       return rig.requestsAt('party', call.callId, 'BYE').length;
     };
     const [early, all] = [countAfter(60_000), countAfter(recoveryLimits.returnMs)];
-    assert.ok(early < all && all < 100, `${early} and ${all} BYEs`);
+    assert.ok(early < all && all < 200, `${early} and ${all} BYEs`);
     assert.equal(countAfter(600_000), all);
+    const numbers = rig.requestsAt('party', call.callId, 'BYE').map(({ cseq }) => cseq);
+    assert.ok(numbers.every((it, at) => it > (numbers[at - 1] ?? 0) && it < 2 ** 31));
+  });
+
+  it('sends a returning server its BYE although the party is gone', () => {
+    const rig = new RecoverySite({ lostCalls: 'hang-up', peers: 2, remoteServers: 2 });
+    const phone = rig.phone('a', 'WS');
+    const call = phone.call('sip:room1@x');
+    rig.run(2_000);
+    const { server, dialog } = rig.legOf(call);
+    phone.crash();
+    rig.site.wire.resetConnections();
+    rig.offHosts.add(server.address.split(':')[0]!);
+    rig.site.wire.barriers.add((...ends) => (ends.includes(server.name) ? 'lost' : undefined));
+    rig.run(recoveryLimits.returnMs / 2);
+    rig.offHosts.clear();
+    rig.site.wire.barriers.clear();
+    rig.run(recoveryLimits.giveUpMs + 5_000);
+    assert.equal(dialog.endedBy, 'remote-bye');
+  });
+
+  it('releases the translation of a recovered call whose party is gone', () => {
+    const rig = new RecoverySite({ peers: 1 });
+    const phone = rig.phone('a', 'WS');
+    const call = phone.call('sip:room1@x');
+    rig.run(2_000);
+    phone.crash();
+    rig.crash(rig.legOf(call).name);
+    const hasTranslationAfter = (ms: number) => {
+      rig.run(ms);
+      const shards = [...rig.site.cluster.peer('p1').core.tables.snapshot().values()];
+      return shards.some((shard) => [...shard.keys()].join().includes('recovered-calls'));
+    };
+    assert.deepEqual([hasTranslationAfter(5_000), hasTranslationAfter(300_000)], [true, false]);
   });
 
   it('ends only the call that a running server has dropped without a BYE', () => {
