@@ -1,6 +1,7 @@
 import { tagOfDigest } from '../ring/index.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { waitForInstance } from '../sip-proxy/deliver.ts';
+import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import { isApplicationFlow } from '../sip-proxy/flows/flow-id.ts';
 import { moduleFlow } from '../sip-proxy/module-flow.ts';
 import type { PipelineOptions, RecoveryStages } from '../sip-proxy/ports.ts';
@@ -119,14 +120,19 @@ function toPresentServer(request: SipRequest, parts: StageParts): SipRequest {
     : { ...request, recognised: { ...request.recognised, stamp } };
 }
 
-/** Takes a response to a peer's own request. If that peer has died, this one ends what the request has begun. */
+/**
+ * Takes a response to a peer's own request. If that peer has died, this one ends what the request has begun. If only its
+ * link is down, it may still get a retransmission of the 2xx.
+ */
 function take(
   message: SipMessage,
   { ingressPeer: peer }: ReturnPath,
   { names, ports }: PipelineOptions,
-  { standIn }: StageParts,
+  { standIn, view }: StageParts,
 ): Outcome<SipResponse> {
-  if (peer === names.self || !ports.relayResponse(peer, message.bytes)) standIn.receive(message);
+  if (peer === names.self) standIn.receive(message);
+  else if (!ports.relayResponse(peer, message.bytes) && !peersOf(view()).includes(peer))
+    standIn.receive(message);
   return handled;
 }
 

@@ -247,6 +247,25 @@ describe('a lost call', () => {
     }
   });
 
+  for (const fault of ['cut off', 'paused'])
+    it(`is not harmed if the new server's peer is briefly ${fault}`, () => {
+      const rig = new RecoverySite({ remoteServers: 0 });
+      const calls = Array.from({ length: 12 }, (_, at) => rig.conference(1, `room${at}`)[0]!);
+      let struck = '';
+      for (const [name, server] of rig.servers)
+        server.intercepts = ({ method }) => {
+          if (struck !== '' || method !== 'INVITE') return false;
+          struck = name;
+          if (fault === 'paused') rig.site.pause(name, 6_000);
+          else rig.site.cluster.divide([name], 900, 3_000);
+          return false;
+        };
+      rig.crash(rig.legOf(calls[0]!).name);
+      rig.run(60_000);
+      assert.notEqual(struck, '');
+      assert.ok(calls.every((call) => rig.hasAudio(call)));
+    });
+
   it("gets the ACK of a re-INVITE whose peer has died before the caller's 2xx", () => {
     const rig = new RecoverySite();
     const phone = rig.phone('a');
