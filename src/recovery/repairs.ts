@@ -116,7 +116,7 @@ export class Repairs {
       if (latest === undefined) return attempt.end('done');
       if (response !== undefined && response.status < 300)
         this.#accepted(latest, task, response, otherSide[sender]);
-      else if (!attempt.isLast && mayPass(task, response)) {
+      else if (!attempt.isLast && this.#mayPass(latest, task, response)) {
         if (response?.status === 481) this.#restartMove(latest, task);
         return attempt.end('retry');
       } else this.#rejected(latest, task, response);
@@ -126,15 +126,17 @@ export class Repairs {
 
   /** Sends one of the BYEs that a call's end still needs. */
   sendBye(call: Call, receiver: Side, attempt: Attempt): void {
-    const { calls, translations, standIn } = this.#parts;
-    const { instance, key, isIncoming, answer } = call;
+    const { calls, clock, translations, standIn } = this.#parts;
+    const { instance, key, isIncoming, answer, droppedUnixMs = answer.unixMs } = call;
+    const overdueMs = clock.unixMs() - droppedUnixMs;
     // A callee repeats its 2xx until it gets the ACK, which the server may not have sent (RFC 3261 section 13.3.1.4).
     if (receiver === 'party' && !isIncoming && this.#isNew(call))
       standIn.acknowledge(call, 'server', answer.sequence);
-    standIn.hangUp(call, otherSide[receiver], (response) => {
+    standIn.hangUp(call, otherSide[receiver], overdueMs, (response) => {
       if (receiver === 'party') translations.end(readKey(key).party);
-      // A carrier charges until it gets its BYE, which is therefore repeated until the saved call expires.
-      const mayRepeat = receiver === 'party' || !attempt.isLast;
+      // A carrier charges until it gets its BYE, which is therefore repeated for much longer.
+      const mayRepeat =
+        receiver === 'party' ? overdueMs < recoveryLimits.returnMs : !attempt.isLast;
       if (mayRepeat && isPassing(response)) return attempt.end('retry');
       const byes = (calls.get(instance, key)?.byes ?? []).filter((side) => side !== receiver);
       if (byes.length > 0) calls.update(instance, key, { byes });
@@ -152,14 +154,14 @@ export class Repairs {
   }
 
   /** Ends a leg that {@link isReplaced}. The party may have got its SDP last, and so gets that of the other leg again. */
-  giveWay({ instance, key }: Call, attempt: Attempt): void {
+  giveWay(call: Call, attempt: Attempt): void {
     const { calls, translations } = this.#parts;
-    const { party, generation } = readKey(key);
+    const { party, generation } = readKey(call.key);
     const winner = translations.get(party)!;
     const task = { cause: 'server', step: recoveryLimits.offersMax - 1 } as const;
     if (winner.generation === generation)
       calls.update(winner.stamp.beroute, keyOf(party, winner), { task });
-    calls.update(instance, key, { byes: ['server'] });
+    this.#requireByes(call, ['server']);
     attempt.end('done');
   }
 
@@ -220,7 +222,7 @@ export class Repairs {
     });
     this.#parts.onOutcome(call, 'recovered', undefined, stamp.beroute);
     this.#stopCounting(call);
-    if (mayReturn(loss)) calls.update(call.instance, call.key, { byes: ['server'] });
+    if (mayReturn(loss)) this.#requireByes(call, ['server']);
     else calls.end(call.instance, call.key);
     return true;
   }
@@ -241,9 +243,15 @@ export class Repairs {
     if (step === 1) this.#report(call, cause === 'server' ? 'recovered' : 'moved');
   }
 
+  /** In a live call, a 481 may come from a caller that still awaits the 2xx. */
+  #mayPass(call: Call, task: Task, response: SipMessage | undefined): boolean {
+    if (response?.status !== 481) return isPassing(response);
+    return !joinsNewServer(task) && this.#isNew(call);
+  }
+
   /** A 481 releases the new media session, so the server needs another one if the caller only awaits the first 2xx. */
   #restartMove(call: Call, { cause }: Task): void {
-    if (cause === 'engine' && this.#isNew(call))
+    if (cause === 'engine')
       this.#parts.calls.update(call.instance, call.key, { task: { cause, step: 0 } });
   }
 
@@ -259,10 +267,14 @@ export class Repairs {
   }
 
   #drop(call: Call, outcome: Outcome, mayServerHaveIt: boolean, response?: SipMessage): void {
-    const byes: Side[] = mayServerHaveIt ? ['party', 'server'] : ['party'];
-    this.#parts.calls.update(call.instance, call.key, { byes });
+    this.#requireByes(call, mayServerHaveIt ? ['party', 'server'] : ['party']);
     this.#stopCounting(call);
     this.#report(call, outcome, response);
+  }
+
+  #requireByes({ instance, key }: Call, byes: readonly Side[]): void {
+    const { calls, clock } = this.#parts;
+    calls.update(instance, key, { byes, droppedUnixMs: Math.round(clock.unixMs()) });
   }
 
   #stopCounting({ instance, key, answer }: Call): void {
@@ -302,11 +314,6 @@ function isPassing(response: SipMessage | undefined): boolean {
 /** Whether an offer is the one that connects the party to a new server. Every other offer is made in a live call. */
 function joinsNewServer({ cause, step }: Task): boolean {
   return cause === 'server' && step === 1;
-}
-
-/** In a live call, a 481 may come from a caller that still awaits the 2xx, or from another server after a failover. */
-function mayPass(task: Task, response: SipMessage | undefined): boolean {
-  return isPassing(response) || (response?.status === 481 && !joinsNewServer(task));
 }
 
 /** Whether the party's SDP is known, or the call has none at all. */

@@ -136,8 +136,9 @@ export class Translations {
     this.#table.set(globalShard, party, translation);
   }
 
+  /** Keeps a translation only for the retransmissions of a BYE. Each further BYE renews that time. */
   end(party: string): void {
     const known = this.get(party);
-    if (known !== undefined && !known.isOver) this.set(party, { ...known, isOver: true });
+    if (known !== undefined) this.set(party, { ...known, isOver: true });
   }
 }

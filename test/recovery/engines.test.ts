@@ -124,6 +124,16 @@ describe('media.recover', () => {
     rig.untilAudio(calls, recoveryLimits.moveAgainMs + 5_000);
   });
 
+  it('does not repeat its re-INVITE in a call that has ended unseen', () => {
+    const { rig, engine, struck } = anchoredSite();
+    const { callId } = struck[0]!;
+    rig.run(40_000);
+    rig.legOf(struck[0]!).server.forget(callId);
+    engine.crash();
+    rig.run(40_000);
+    assert.equal(rig.requestsAt('server', callId, 'INVITE').length, 2);
+  });
+
   it('is off by default', () => {
     const { rig, engine, struck } = anchoredSite(false, 'recover');
     engine.crash();

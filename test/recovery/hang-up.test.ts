@@ -73,12 +73,19 @@ describe('lostCalls: hang-up', () => {
     const call = phone.call('sip:room1@x');
     rig.run(2_000);
     phone.reply = () => ({ status: 503 });
-    rig.crash(rig.legOf(call).name);
+    const { name } = rig.legOf(call);
+    rig.crash(name);
     const countAfter = (ms: number) => {
       rig.run(ms);
       return rig.requestsAt('party', call.callId, 'BYE').length;
     };
-    const [early, all] = [countAfter(60_000), countAfter(recoveryLimits.returnMs)];
+    const early = countAfter(60_000);
+    // This request changes the saved call, which must restart neither the numbers nor the hour.
+    rig.run(1_200_000);
+    rig.restart(name);
+    rig.run(10_000);
+    rig.dialogOf(call).send('INFO', [], () => undefined);
+    const all = countAfter(recoveryLimits.returnMs - 1_200_000);
     assert.ok(early < all && all < 200, `${early} and ${all} BYEs`);
     assert.equal(countAfter(600_000), all);
     const numbers = rig.requestsAt('party', call.callId, 'BYE').map(({ cseq }) => cseq);
@@ -102,7 +109,7 @@ describe('lostCalls: hang-up', () => {
     assert.equal(dialog.endedBy, 'remote-bye');
   });
 
-  it('releases the translation of a recovered call whose party is gone', () => {
+  it('keeps the translation of a recovered call for as long as its party may return', () => {
     const rig = new RecoverySite({ peers: 1 });
     const phone = rig.phone('a', 'WS');
     const call = phone.call('sip:room1@x');
@@ -114,7 +121,8 @@ describe('lostCalls: hang-up', () => {
       const shards = [...rig.site.cluster.peer('p1').core.tables.snapshot().values()];
       return shards.some((shard) => [...shard.keys()].join().includes('recovered-calls'));
     };
-    assert.deepEqual([hasTranslationAfter(5_000), hasTranslationAfter(300_000)], [true, false]);
+    assert.ok(hasTranslationAfter(300_000));
+    assert.ok(!hasTranslationAfter(recoveryLimits.returnMs));
   });
 
   it('ends only the call that a running server has dropped without a BYE', () => {
