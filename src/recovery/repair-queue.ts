@@ -1,6 +1,4 @@
 import type { TokenBucket } from '../base/token-bucket.ts';
-import { locateStamped } from '../routing/locate.ts';
-import { noDigest } from '../base/key-digest.ts';
 import { recoveryLimits } from './limits.ts';
 import type { RecoveryParts } from './parts.ts';
 import type { Attempt, Loss, Repairs } from './repairs.ts';
@@ -94,11 +92,10 @@ export class RepairQueue {
   }
 
   #stepOf(call: Call, loss: Loss | undefined): Step | undefined {
-    const { repairs, view } = this.#parts;
-    const { instance, byes, task } = call;
+    const { repairs } = this.#parts;
+    const { byes, task } = call;
     if (byes !== undefined) {
-      const isRouted = locateStamped({ bekey: noDigest, beroute: instance }, view()) !== undefined;
-      const isReached = isRouted && this.#standing().isResponding;
+      const isReached = repairs.isRouted(call) && this.#standing().isResponding;
       const receiver = byes.findLast((side) => side === 'party' || isReached);
       return receiver && ((attempt) => repairs.sendBye(call, receiver, attempt));
     }
@@ -117,6 +114,7 @@ export class RepairQueue {
     step({
       isFirst,
       isLast: lateMs >= 0,
+      elapsedMs: clock.now() - entry.firstAtMs,
       mayAct: () => {
         const { hasConsent, isSilent } = this.#standing();
         return hasConsent && (isSilent || entry.loss !== 'silent');

@@ -3,6 +3,7 @@ import type { Log } from '../base/log.ts';
 import { dialogOf } from '../calls/call-names.ts';
 import type { CallTracker } from '../calls/call-tracker.ts';
 import { sdpOf } from '../media/sdp-body.ts';
+import { locateStamped } from '../routing/locate.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { readRouteUri, tagOf, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
@@ -41,6 +42,8 @@ export type Outcome = 'recovered' | 'hung-up' | 'declined' | 'unreachable' | 'mo
 export interface Attempt {
   readonly isFirst: boolean;
   readonly isLast: boolean;
+  /** The time since this peer first tried the step. */
+  readonly elapsedMs: number;
   /** Whether this peer is still the only one that repairs the call, and the evidence still holds. */
   mayAct(): boolean;
   /** Must be called once. After `retry`, the same step is tried again. */
@@ -126,23 +129,28 @@ export class Repairs {
 
   /** Sends one of the BYEs that a call's end still needs. */
   sendBye(call: Call, receiver: Side, attempt: Attempt): void {
-    const { calls, clock, translations, standIn } = this.#parts;
-    const { instance, key, isIncoming, answer, droppedUnixMs = answer.unixMs } = call;
-    const overdueMs = clock.unixMs() - droppedUnixMs;
+    const { calls, translations, standIn } = this.#parts;
+    const { instance, key, isIncoming, answer, byeCount = 0 } = call;
+    calls.update(instance, key, { byeCount: byeCount + 1 });
     // A callee repeats its 2xx until it gets the ACK, which the server may not have sent (RFC 3261 section 13.3.1.4).
     if (receiver === 'party' && !isIncoming && this.#isNew(call))
       standIn.acknowledge(call, 'server', answer.sequence);
-    standIn.hangUp(call, otherSide[receiver], overdueMs, (response) => {
+    standIn.hangUp(call, otherSide[receiver], (response) => {
       if (receiver === 'party') translations.end(readKey(key).party);
       // A carrier charges until it gets its BYE, which is therefore repeated for much longer.
       const mayRepeat =
-        receiver === 'party' ? overdueMs < recoveryLimits.returnMs : !attempt.isLast;
+        receiver === 'party' ? attempt.elapsedMs < recoveryLimits.returnMs : !attempt.isLast;
       if (mayRepeat && isPassing(response)) return attempt.end('retry');
       const byes = (calls.get(instance, key)?.byes ?? []).filter((side) => side !== receiver);
       if (byes.length > 0) calls.update(instance, key, { byes });
       else calls.end(instance, key);
       attempt.end('done');
     });
+  }
+
+  /** Whether a request for a call's server would go there, and would not fail over. */
+  isRouted({ instance }: Call): boolean {
+    return locateStamped({ bekey: noDigest, beroute: instance }, this.#parts.view()) !== undefined;
   }
 
   /** Whether another server has the call now. That happens if two sides of a partition have both recovered it. */
@@ -154,14 +162,14 @@ export class Repairs {
   }
 
   /** Ends a leg that {@link isReplaced}. The party may have got its SDP last, and so gets that of the other leg again. */
-  giveWay(call: Call, attempt: Attempt): void {
+  giveWay({ instance, key }: Call, attempt: Attempt): void {
     const { calls, translations } = this.#parts;
-    const { party, generation } = readKey(call.key);
+    const { party, generation } = readKey(key);
     const winner = translations.get(party)!;
     const task = { cause: 'server', step: recoveryLimits.offersMax - 1 } as const;
     if (winner.generation === generation)
       calls.update(winner.stamp.beroute, keyOf(party, winner), { task });
-    this.#requireByes(call, ['server']);
+    calls.update(instance, key, { byes: ['server'] });
     attempt.end('done');
   }
 
@@ -222,7 +230,7 @@ export class Repairs {
     });
     this.#parts.onOutcome(call, 'recovered', undefined, stamp.beroute);
     this.#stopCounting(call);
-    if (mayReturn(loss)) this.#requireByes(call, ['server']);
+    if (mayReturn(loss)) calls.update(call.instance, call.key, { byes: ['server'] });
     else calls.end(call.instance, call.key);
     return true;
   }
@@ -243,10 +251,10 @@ export class Repairs {
     if (step === 1) this.#report(call, cause === 'server' ? 'recovered' : 'moved');
   }
 
-  /** In a live call, a 481 may come from a caller that still awaits the 2xx. */
+  /** In a live call, a 481 may come from a caller that still awaits the 2xx, or from another server after a failover. */
   #mayPass(call: Call, task: Task, response: SipMessage | undefined): boolean {
     if (response?.status !== 481) return isPassing(response);
-    return !joinsNewServer(task) && this.#isNew(call);
+    return !joinsNewServer(task) && (this.#isNew(call) || !this.isRouted(call));
   }
 
   /** A 481 releases the new media session, so the server needs another one if the caller only awaits the first 2xx. */
@@ -267,14 +275,10 @@ export class Repairs {
   }
 
   #drop(call: Call, outcome: Outcome, mayServerHaveIt: boolean, response?: SipMessage): void {
-    this.#requireByes(call, mayServerHaveIt ? ['party', 'server'] : ['party']);
+    const byes: Side[] = mayServerHaveIt ? ['party', 'server'] : ['party'];
+    this.#parts.calls.update(call.instance, call.key, { byes });
     this.#stopCounting(call);
     this.#report(call, outcome, response);
-  }
-
-  #requireByes({ instance, key }: Call, byes: readonly Side[]): void {
-    const { calls, clock } = this.#parts;
-    calls.update(instance, key, { byes, droppedUnixMs: Math.round(clock.unixMs()) });
   }
 
   #stopCounting({ instance, key, answer }: Call): void {

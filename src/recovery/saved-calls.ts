@@ -70,8 +70,8 @@ export interface Facts {
   readonly task: Task | null;
   /** The sides that still have to get a BYE. A server that was silent gets it when it returns. */
   readonly byes: readonly Side[];
-  /** The time since which those BYEs are due. */
-  readonly droppedUnixMs: number;
+  /** The number of BYEs that the peers have sent. */
+  readonly byeCount: number;
   /** The hash of the server's tag in the latest BYE. An INVITE can make several dialogs (RFC 3261 section 13.2.2.4). */
   readonly endedTag: string;
   readonly isOver: true;

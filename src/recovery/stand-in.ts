@@ -34,10 +34,10 @@ import type { Call, Field, Invite, Side } from './saved-calls.ts';
 const reason: Field = ['Reason', 'Q.850;cause=41;text="Server lost"'];
 
 /** A CSeq number above those of any user agent, which leaves room for the repetitions of a BYE. */
-const highSequence = 2 ** 31 - 2 ** 14;
+const highSequence = 2 ** 31 - 2 ** 12;
 
-/** The number of a BYE rises at this interval, which leaves gaps for the answers to a trunk's challenges. */
-const sequenceStepMs = 250;
+/** Each further BYE needs a higher number (RFC 3261 section 12.2.1.1). The gaps are for the answers to a trunk's challenges. */
+const sequenceStep = 4;
 
 /**
  * Receives the final response, or undefined after a timeout. The SDP of a 2xx is its sender's own.
@@ -124,14 +124,10 @@ export class StandIn {
     this.#requests[name].sendOnce(parts, digestOf(call));
   }
 
-  /**
-   * Sends a BYE in the name of one side. Only that of the server releases the media session.
-   *
-   * @param overdueMs the time since the BYE became due, which gives each repetition a higher number (RFC 3261 section 12.2.1.1)
-   */
-  hangUp(call: Call, name: Side, overdueMs: number, responded: Responded): void {
-    const steps = Math.floor(Math.min(overdueMs, recoveryLimits.returnMs) / sequenceStepMs);
-    const sequence = Math.max(highSequence + steps, (call[`${name}Sequence`] ?? 0) + 1);
+  /** Sends a BYE in the name of one side. Only that of the server releases the media session. */
+  hangUp(call: Call, name: Side, responded: Responded): void {
+    const first = Math.max(highSequence, (call[`${name}Sequence`] ?? 0) + 1);
+    const sequence = Math.min(first + (call.byeCount ?? 0) * sequenceStep, 2 ** 31 - sequenceStep);
     const { parts } = requestIn(this.#dialogOf(call, name, sequence), 'BYE');
     const routes = name === 'party' ? [this.#routeTo(call.instance, digestOf(call), parts)] : [];
     this.#requests[name].send({

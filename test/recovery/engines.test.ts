@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { SipMonitor } from '../../src/availability/sip-monitor.ts';
 import { textOf } from '../../src/media/ng-codec.ts';
 import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { endpointOf } from '../sim/site/sdp.ts';
@@ -132,6 +133,24 @@ describe('media.recover', () => {
     engine.crash();
     rig.run(40_000);
     assert.equal(rig.requestsAt('server', callId, 'INVITE').length, 2);
+  });
+
+  it('repeats a re-INVITE that has failed over while its server was out of reach', (t) => {
+    // The simulated sockets report every error as a closed port.
+    const refused = Reflect.get(SipMonitor.prototype, 'refused');
+    t.mock.method(SipMonitor.prototype, 'refused', function (this: SipMonitor) {
+      refused.call(this, 'connect timeout');
+    });
+    const rig = new RecoverySite({ isAnchored: true, movesMedia: true, serverTransport: 'TCP' });
+    const calls = rig.conference(6);
+    rig.run(40_000);
+    const { server } = rig.legOf(calls[0]!);
+    rig.site.wire.barriers.add((...ends) => (ends.includes(server.name) ? 'lost' : undefined));
+    rig.run(15_000);
+    rig.site.engines.find(({ sessions }) => sessions.length > 1)!.crash();
+    rig.run(10_000);
+    rig.site.wire.barriers.clear();
+    rig.untilAudio(calls, 10_000);
   });
 
   it('is off by default', () => {

@@ -67,7 +67,7 @@ describe('lostCalls: hang-up', () => {
     rig.finish();
   });
 
-  it('repeats a BYE that fails with longer pauses, and for an hour at most', () => {
+  it('repeats a BYE that fails with longer pauses, for an hour', () => {
     const rig = new RecoverySite({ lostCalls: 'hang-up', peers: 1 });
     const phone = rig.phone('a');
     const call = phone.call('sip:room1@x');
@@ -91,6 +91,26 @@ describe('lostCalls: hang-up', () => {
     const numbers = rig.requestsAt('party', call.callId, 'BYE').map(({ cseq }) => cseq);
     assert.ok(numbers.every((it, at) => it > (numbers[at - 1] ?? 0) && it < 2 ** 31));
   });
+
+  for (const aheadMs of [7_200_000, -7_200_000])
+    it(`goes on with its BYE at the next owner if the first one's clock is ${aheadMs} ms ahead`, () => {
+      const rig = new RecoverySite({ lostCalls: 'hang-up' });
+      const phone = rig.phone('a');
+      const call = phone.call('sip:room1@x');
+      rig.run(2_000);
+      const { name } = rig.legOf(call);
+      const owner = rig.ownerOf(name);
+      const { clock } = rig.site.cluster.peer(owner).core.world;
+      const { unixMs } = clock;
+      Object.assign(clock, { unixMs: () => unixMs() + aheadMs });
+      phone.reply = () => ({ status: 503 });
+      rig.crash(name);
+      rig.run(8_000);
+      rig.site.killPeer(owner, 'process');
+      rig.run(20_000);
+      const numbers = rig.requestsAt('party', call.callId, 'BYE').map(({ cseq }) => cseq);
+      assert.ok(numbers.length > 15 && numbers.every((it, at) => it > (numbers[at - 1] ?? 0)));
+    });
 
   it('sends a returning server its BYE although the party is gone', () => {
     const rig = new RecoverySite({ lostCalls: 'hang-up', peers: 2, remoteServers: 2 });

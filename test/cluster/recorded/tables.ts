@@ -47,7 +47,7 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
     {
       ...{ answerReceived: saved.answerSent, isRejected: [1, 0, true], flow: [0, atMs, 'fl~p1'] },
       ...{ partySequence: [1, 0, 1], serverSequence: [1, 0, 1], byes: [0, atMs, ['party']] },
-      droppedUnixMs: [0, atMs, atMs],
+      byeCount: [0, atMs, 1],
       timer: [0, atMs, { seconds: 1_800, refresher: 'server' }],
       invite: [1, 0, { digest: '', routeCount: 2, offer }],
     },
