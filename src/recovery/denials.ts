@@ -87,7 +87,7 @@ export class Denials {
     }
   }
 
-  /** Releases what is known about calls that have ended. */
+  /** Removes the entries of calls that have ended. */
   prune(): void {
     for (const key of this.#confirmedUnixMs.keys())
       if (this.#parts.calls.get(this.#instance, key) === undefined)

@@ -65,7 +65,7 @@ export class EngineWatch {
     else if (isDue) this.#queryInTurn(call, anchored);
   }
 
-  /** Releases what is known about calls that have ended. */
+  /** Removes the entries of calls that have ended. */
   prune(): void {
     for (const key of this.#dueMs.keys())
       if (this.#parts.calls.get(this.#instance, key) === undefined) this.#dueMs.delete(key);

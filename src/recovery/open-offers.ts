@@ -13,7 +13,7 @@ interface Offer {
 
 /**
  * Keeps the SDP and the Contact of a party's request at its ingress peer until the server accepts it. A rejected request
- * changes neither the session nor the target (RFC 3261 section 14.1), and anybody can send one.
+ * changes neither the session nor the target (RFC 3261 section 14.1), and any client can send one.
  */
 export class OpenOffers {
   readonly #offers = new Map<string, Offer>();

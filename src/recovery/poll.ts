@@ -40,7 +40,7 @@ export class Poll {
     this.#parts = parts;
   }
 
-  /** Must be called at each check, because the tables of a peer that has been cut off lack what other owners have done. */
+  /** Must be called at each check, because the tables of a peer that has been cut off lack the repairs of other owners. */
   watchLinks(): void {
     const nowMs = this.#parts.clock.now();
     const hasPaused = nowMs - this.#watchedAtMs > 2 * recoveryLimits.checkMs;

@@ -173,7 +173,7 @@ export class Repairs {
     attempt.end('done');
   }
 
-  /** The call itself may be what crashes its servers, or they may wrongly deny it. */
+  /** The call itself may crash its servers, or they may wrongly deny it. */
   #isLostTooOften(call: Call): boolean {
     if (this.#recentRecoveriesOf(call) < recoveryLimits.recoveriesMax) return false;
     this.#parts.counters.count('recovery_limits', 'recoveries');

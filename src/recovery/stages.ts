@@ -62,7 +62,7 @@ export function recoveryStages(options: PipelineOptions, parts: StageParts): Rec
       response: (response) => {
         const { message } = response;
         const isOwn = isOfStandIn(message);
-        // The next stage discards what is malformed or was not signed by this cluster.
+        // The next stage discards a response that is malformed or was not signed by this cluster.
         const isRead = (isOwn || isSignificant(message)) && !isBadResponse(message);
         const path = isRead ? readReturnPath(message, options.stamper) : undefined;
         if (path === undefined) return response;
@@ -121,7 +121,7 @@ function toPresentServer(request: SipRequest, parts: StageParts): SipRequest {
 }
 
 /**
- * Takes a response to a peer's own request. If that peer has died, this one ends what the request has begun. If only its
+ * Takes a response to a peer's own request. If that peer has died, this one ends the dialog that the request has created. If only its
  * link is down, it may still get a retransmission of the 2xx.
  */
 function take(
