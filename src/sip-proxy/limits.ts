@@ -6,8 +6,8 @@ export const pipelineLimits = {
   /** The number of times that one request may be returned undelivered before it is rejected. */
   returnsMax: 8,
   /**
-   * The time in ms for which an instance counts as gone after it has returned a request undelivered. This gives the
-   * instance's peer time to announce the failure by gossip.
+   * The longest time in ms for which an instance counts as gone because it has returned a request undelivered. This
+   * gives the instance's peer time to announce the failure by gossip.
    */
   returnedGoneMs: 2_000,
   /** The number of requests that may wait for an ENUM response at the same time. */

@@ -13,6 +13,7 @@ import type { Baresip } from '../support/baresip.ts';
 import { hearEachOther, measureGap, serverRunning } from '../support/conference.ts';
 import { untilConfirmed } from '../support/counted-calls.ts';
 import { requireNamespaces } from '../support/namespaces.ts';
+import { isCalm, isComplete } from '../support/site-state.ts';
 import { suite } from '../support/suite.ts';
 import { hasTone, wavBytesPerSecond, wavHeaderBytes } from '../support/tone.ts';
 import { requireTool } from '../support/tools.ts';
@@ -231,20 +232,19 @@ const features: Record<string, (office: Office, t: TestContext) => Promise<void>
   },
 
   'a conference with a dial-in caller outlives kill -9 of its Asterisk': async (office, t) => {
-    const { site, servers, phones, plugIn } = office;
+    const { servers, phones, plugIn } = office;
     const trunk = { transport: 'udp', gateway: secondGateway, registerSeconds: 0 } as const;
     const guest = await plugIn({ user: '+15550199', ...trunk });
     const members = [phones.alice, phones.bob, guest];
     for (const phone of members) phone.dial(phone === guest ? '+15550642' : '642');
     await hearEachOther(members);
-    const [host, server] = await serverRunning(servers, 'ConfBridge');
+    const [, server] = await serverRunning(servers, 'ConfBridge');
     await measureGap(t, members, () => {
       server.signal('SIGKILL');
     });
     await server.restart();
     await hangUp(office, members);
     guest.unplug();
-    await site.peersReady([host]);
   },
 
   'draining a host loses no call': async (office, t) => {
@@ -298,6 +298,8 @@ it('The site of examples/asterisk/', async (t) => {
   for (const [name, check] of Object.entries(features)) {
     const outcome = { hasPassed: false };
     await t.test(name, async (subtest) => {
+      await isComplete(office);
+      await isCalm(office);
       await check(office, subtest);
       outcome.hasPassed = true;
     });

@@ -11,6 +11,7 @@ import type { NamespaceSite, SiteProcess } from '../support/namespace-site.ts';
 import { requireNamespaces } from '../support/namespaces.ts';
 import type { SiteEngine } from '../support/site-engine.ts';
 import { SiteSockets } from '../support/site-sockets.ts';
+import { hasSummary, isCalm, isComplete } from '../support/site-state.ts';
 import { requireTool } from '../support/tools.ts';
 
 /* Kills the servers and engines of both examples during real calls. Each check leaves the site idle and complete. */
@@ -322,30 +323,6 @@ async function run(t: TestContext, own: Checks, office: Office): Promise<void> {
     // A failed check leaves calls behind, so the later ones would only time out.
     if (!outcome.hasPassed) return;
   }
-}
-
-const isComplete = (office: Office): Promise<void> =>
-  hasSummary(office, /^(\d) of \1 instances up/);
-
-/** The start of a program can starve the peers of a busy machine, which then reject new calls for a while. */
-async function isCalm({ site, peers }: Office): Promise<void> {
-  const isOverloaded = (peer: SiteProcess): boolean =>
-    peer
-      .output()
-      .match(/(?<=this peer is )(?:no longer )?overloaded/g)
-      ?.at(-1) === 'overloaded';
-  await site.until('no peer is overloaded', () => ![...peers.values()].some(isOverloaded));
-}
-
-/** Waits until the overview of every peer has such a summary. */
-async function hasSummary({ site, peers }: Office, pattern: RegExp): Promise<void> {
-  for (const host of peers.keys())
-    await site.until(`the summary of host ${host} matches ${String(pattern)}`, async () => {
-      const overview = JSON.parse((await site.admin(host, '/overview')) ?? '{}') as {
-        summary?: string;
-      };
-      return overview.summary !== undefined && pattern.test(overview.summary);
-    });
 }
 
 /** Lets Alice, Bob and the guest meet in a room. */

@@ -88,8 +88,8 @@ export class ViewKeeper {
   }
 
   /**
-   * Treats an instance that returned a relayed request undelivered as gone, until its peer has had time to announce its
-   * health.
+   * Treats an instance that returned a relayed request undelivered as gone, until its peer has announced the failure
+   * or has had time to.
    */
   requestReturned(instance: string, nowMs: number): void {
     const isKnown = this.#returnedUntilMs.has(instance);
@@ -103,6 +103,10 @@ export class ViewKeeper {
       if (untilMs <= nowMs) this.#returnedUntilMs.delete(name);
     }
     if (this.#returnedUntilMs.size === 0) return this.#members;
+    // Once the failure is announced, the announcements decide, so that a server that restarts quickly is used at once.
+    for (const { name, announced } of this.#members) {
+      if (announced?.health === 'gone') this.#returnedUntilMs.delete(name);
+    }
     return this.#members.map((member) =>
       member.announced !== undefined && this.#returnedUntilMs.has(member.name)
         ? {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ringChangeLimits } from '../../../src/ring/limits.ts';
+import { pipelineLimits } from '../../../src/sip-proxy/limits.ts';
 import { transactionLimits } from '../../../src/sip/limits.ts';
 import type { Member } from '../../../src/gossip/index.ts';
 import {
@@ -193,6 +194,27 @@ describe('ViewKeeper', () => {
     assert.equal(keeper.view.convergingUntilMs, 300_000 + timeoutMs);
     assert.equal(keeper.view.levelSettlesAtMs, 300_000 + timeoutMs);
   });
+
+  it('treats an instance that has returned a request as gone while no failure is announced', () => {
+    const keeper = keeperOf(member('b'));
+    keeper.requestReturned('b', 1_000);
+    keeper.membersChanged([member('a'), member('b')], 1_100);
+    assert.equal(keeper.view.instances.get('b')?.health, 'gone');
+    assert.equal(keeper.dueMs, 1_000 + pipelineLimits.returnedGoneMs);
+    keeper.catchUp(keeper.dueMs);
+    assert.equal(keeper.view.unavailable.size, 0);
+  });
+
+  for (const order of ['before', 'after'])
+    it(`follows a recovery at once if the failure was announced ${order} a returned request`, () => {
+      const keeper = keeperOf(member('b'));
+      if (order === 'after') keeper.requestReturned('b', 1_000);
+      keeper.membersChanged([member('a'), member('b', { health: 'gone' })], 1_100);
+      if (order === 'before') keeper.requestReturned('b', 1_200);
+      assert.equal(keeper.view.instances.get('b')?.health, 'gone');
+      keeper.membersChanged([member('a'), member('b')], 2_000);
+      assert.equal(keeper.view.unavailable.size, 0);
+    });
 
   it('is unsettled when the rules were replaced', () => {
     const keeper = keeperOf(member('b'));
