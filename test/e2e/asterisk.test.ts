@@ -272,7 +272,8 @@ const features: Record<string, (office: Office, t: TestContext) => Promise<void>
     // Only phones on UDP can be sure to hang up, because all connections end with the holder.
     const survivors = [phones.alice, phones.carol].filter((phone) => !victims.includes(phone));
     const callers = [...victims, ...survivors];
-    for (const phone of callers) phone.dial('700');
+    // The victims call the carrier's echo, because a call to 700 would be recovered and keep a channel at another host.
+    for (const phone of callers) phone.dial(victims.includes(phone) ? '+15550199' : '700');
     await Promise.all(callers.map((phone) => phone.hears(phone)));
     site.killHost(host);
     living.delete(host);

@@ -24,7 +24,7 @@ export async function hasSummary({ site, peers }: PeerSite, pattern: RegExp): Pr
 }
 
 /**
- * Waits until all instances are up, and every peer routes to them. The overview asks each instance's own peer, so it
+ * Waits until all instances are up, and every peer routes to them. The overview queries each instance's own peer, so it
  * can show a recovery before gossip has carried it to the others.
  */
 export async function isComplete({ site, peers }: PeerSite): Promise<void> {
@@ -34,7 +34,10 @@ export async function isComplete({ site, peers }: PeerSite): Promise<void> {
       const text = await site.admin(host, '/instances');
       if (text === undefined) return false;
       const { instances } = JSON.parse(text) as ApiBody<'Instances'>;
-      return instances.every(({ health }) => health === undefined);
+      return instances.every(
+        ({ state, status, health }) =>
+          state !== 'suspect' && status !== 'draining' && health === undefined,
+      );
     });
 }
 

@@ -88,11 +88,13 @@ export class ViewKeeper {
   }
 
   /**
-   * Treats an instance that returned a relayed request undelivered as gone, until its peer has announced the failure
-   * or has had time to.
+   * Treats an instance that returned a relayed request undelivered as gone, until its peer announces the failure, and
+   * for at most `returnedGoneMs` after the last such request.
    */
   requestReturned(instance: string, nowMs: number): void {
     const isKnown = this.#returnedUntilMs.has(instance);
+    const seen = this.#view.instances.get(instance);
+    if (!isKnown && (seen === undefined || seen.health === 'gone')) return;
     this.#returnedUntilMs.set(instance, nowMs + pipelineLimits.returnedGoneMs);
     if (!isKnown) this.#view = viewWithRing(this.#view, this.#asFound(nowMs), nowMs);
   }

@@ -216,6 +216,15 @@ describe('ViewKeeper', () => {
       assert.equal(keeper.view.unavailable.size, 0);
     });
 
+  it('keeps its view while an instance that is known to be gone returns requests', () => {
+    const gone = { health: 'gone' } as const;
+    const keeper = keeperOf(member('b'), member('c', gone), member('d', gone, 'dead'));
+    keeper.requestReturned('b', 1_000);
+    const { view } = keeper;
+    for (const name of ['b', 'c', 'd']) keeper.requestReturned(name, 1_100);
+    assert.equal(keeper.view, view);
+  });
+
   it('is unsettled when the rules were replaced', () => {
     const keeper = keeperOf(member('b'));
     keeper.startConverging(1_000);
