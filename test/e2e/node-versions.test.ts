@@ -41,6 +41,8 @@ for (const major of testedMajors) {
     assert.ok(release !== undefined, `add a release of Node ${major} to this test`);
     const node = await otherNode(release, t);
     if (node === undefined) return;
+    const { stdout: version } = await promisify(execFile)(node, ['--version']);
+    t.diagnostic(`tested with Node ${version.trim()}`);
 
     await t.test('the tests of the private APIs and of UDP pass', async () => {
       const files = ['test/io/node-internals/*.test.ts', 'test/io/udp/*.test.ts'];
