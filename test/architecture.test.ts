@@ -268,7 +268,9 @@ function untidy(path: string, text: string): readonly string[] {
   if (/(?:^|-)(?:utils?|helpers?|managers?|common|misc)(?:-|\.)/.test(name)) found.push('vague');
   if (unfinished.test(text)) found.push('unfinished');
   // Node loads a test reporter by its default export.
-  const needsDefault = path === 'test/support/reporter.ts';
+  const needsDefault = ['test/support/reporter.ts', 'test/support/failure-summary.ts'].includes(
+    path,
+  );
   if (!needsDefault && /^\s*export\s+default\b/m.test(text)) found.push('default export');
   return found;
 }

@@ -22,16 +22,24 @@ const jobs = Number(process.env['SAILRING_TEST_JOBS'] ?? availableParallelism() 
 const folder = mkdtempSync(join(tmpdir(), 'sailring-tests-'));
 /** The targets of `process.kill` for the runners that have not ended. */
 const running = new Set<number>();
+/** Each runner writes the summary of its failures to one of these files. */
+const summaries: string[] = [];
 
 function runnerArguments(
   files: readonly string[],
   concurrency: number,
   timeoutMs: number,
 ): string[] {
+  const summary = join(folder, `failures-${summaries.length}.log`);
+  writeFileSync(summary, '');
+  summaries.push(summary);
   return [
     '--test',
     ...preloads.flatMap((name) => ['--import', `./test/support/${name}.ts`]),
     '--test-reporter=./test/support/reporter.ts',
+    '--test-reporter-destination=stdout',
+    '--test-reporter=./test/support/failure-summary.ts',
+    `--test-reporter-destination=${summary}`,
     `--test-timeout=${timeoutMs}`,
     `--test-concurrency=${concurrency}`,
     ...files,
@@ -97,8 +105,10 @@ async function runSuite(suite: Suite): Promise<boolean> {
   };
   const failed = Object.entries(results).flatMap(([part, hasPassed]) => (hasPassed ? [] : part));
   // Each part prints its own summary, so the last one may hide an earlier failure.
-  if (suite !== 'quick' && failed.length > 0)
-    console.error(`FAILED: ${failed.join(' and ')}; search above for "failing tests"`);
+  if (suite !== 'quick' && failed.length > 0) {
+    for (const summary of summaries) process.stdout.write(readFileSync(summary));
+    console.log(`FAILED: ${failed.join(' and ')}; for details, search above for "failing tests"`);
+  }
   return failed.length === 0;
 }
 
