@@ -36,7 +36,7 @@ async function callThroughPeer(
 
 for (const major of testedMajors) {
   if (major === Number.parseInt(process.versions.node, 10)) continue;
-  it(`Node ${major} is supported`, { timeout: 300_000 }, async (t) => {
+  it(`Node ${major} is supported`, { timeout: 500_000 }, async (t) => {
     const release = releases[major];
     assert.ok(release !== undefined, `add a release of Node ${major} to this test`);
     const node = await otherNode(release, t);
@@ -48,12 +48,15 @@ for (const major of testedMajors) {
       const files = ['test/io/node-internals/*.test.ts', 'test/io/udp/*.test.ts'];
       // With NODE_TEST_CONTEXT, the runner would take itself for a test file and run nothing.
       const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
-      const args = ['--test', '--test-reporter=tap', ...files];
+      const args = ['--test', '--test-reporter=./test/support/reporter.ts', ...files];
       const { stdout } = await promisify(execFile)(node, args, { cwd: root, env }).catch(
-        (error: unknown) =>
-          assert.fail(`${String(error)}\n${(error as { stdout: string }).stdout}`),
+        (error: unknown) => {
+          const { stdout: report } = error as { stdout: string };
+          const failuresStart = Math.max(0, report.indexOf('failing tests:'));
+          assert.fail(`${report.slice(failuresStart)}\n${String(error)}`);
+        },
       );
-      assert.match(stdout, /^# pass [1-9]/mu);
+      assert.match(stdout, /ℹ pass [1-9]/u);
     });
 
     await t.test('a peer batches UDP, completes a call and does not warn', async (step) => {

@@ -9,6 +9,8 @@ const sample = `
 import { it } from 'node:test';
 it('passes', () => {});
 it('has a subtest', (t) => t.test('fails', () => { throw new Error('first\\n\\nsecond'); }));
+it.todo('is planned', () => { throw new Error('ignored'); });
+it('throws a string', () => { throw 'text'; });
 it('has a long message', () => { throw new Error('line\\n'.repeat(100)); });
 `;
 
@@ -26,7 +28,8 @@ it('The failure summary lists each failed test once, with the start of its messa
   });
   assert.equal(
     stdout,
-    'sample.test.mjs: fails\n  first\n  second\n' +
-      `sample.test.mjs: has a long message\n${'  line\n'.repeat(12)}`,
+    'sample.test.mjs: fails\n  Error: first\n  second\n' +
+      "sample.test.mjs: throws a string\n  'text'\n" +
+      `sample.test.mjs: has a long message\n  Error: line\n${'  line\n'.repeat(23)}`,
   );
 });
