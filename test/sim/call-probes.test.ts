@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { dialogLimits, probeLimits } from '../../src/calls/limits.ts';
-import { ownLevel } from '../../src/cluster/features.ts';
+import { featureLevels, ownLevel } from '../../src/cluster/features.ts';
 import { rulesOf, section } from '../dcr/request.ts';
 import { announceLevel } from './announce-level.ts';
 import { CallSite, vanish, type Ends } from './call-site.ts';
 import { StatelessProxy } from './site/stateless-proxy.ts';
 import type { StrictAgent } from './site/strict-agent.ts';
 import type { TextMessage } from './site/text-message.ts';
+
+const olderLevel = featureLevels.callLeases - 1;
 
 const layouts = {
   'a remote server': {},
@@ -153,7 +155,7 @@ describe('a call whose BYE was lost', () => {
   it('stays counted with health.probeCalls: false, and among older peers', () => {
     const off = new CallSite({ config: { health: { probeCalls: false } } });
     const mixed = new CallSite();
-    announceLevel(mixed.site.cluster, 'p3', ownLevel - 1);
+    announceLevel(mixed.site.cluster, 'p3', olderLevel);
     for (const site of [off, mixed]) {
       vanish(site.place(2));
       site.drain('s1');
@@ -254,7 +256,7 @@ describe('the requests in a dialog', () => {
   it('are not recorded among older peers, so a timer starts again when those have left', () => {
     const site = withTimers();
     const { caller } = site.place(1)[0]!;
-    for (const level of [ownLevel, ownLevel - 1, ownLevel - 1, ownLevel - 1, ownLevel]) {
+    for (const level of [ownLevel, olderLevel, olderLevel, olderLevel, ownLevel]) {
       announceLevel(site.site.cluster, 'p3', level);
       site.run(40_000);
       caller.send('UPDATE', [timer], () => undefined);
@@ -267,7 +269,7 @@ describe('the requests in a dialog', () => {
     const site = withTimers();
     const { caller } = site.place(1)[0]!;
     const owner = site.site.cluster.running.find(({ core }) => core.tables.owns('s1'))!.name;
-    for (const level of [ownLevel, ownLevel - 1, ownLevel - 1, ownLevel - 1]) {
+    for (const level of [ownLevel, olderLevel, olderLevel, olderLevel]) {
       announceLevel(site.site.cluster, owner, level);
       site.run(40_000);
       caller.send('UPDATE', [timer], () => undefined);

@@ -10,6 +10,7 @@ import { tableLimits } from '../../../src/cluster/tables/limits.ts';
 import { Placement } from '../../../src/cluster/tables/placement.ts';
 import { InviteRounds } from '../../../src/sip-proxy/trunks/translation/invite-rounds.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
+import { recordedReleases } from '../../releases/recorded.ts';
 import { loneTracker } from '../../support/lone-tracker.ts';
 import { parsed } from '../../support/pipeline-parts.ts';
 import { sip } from '../../support/sip-text.ts';
@@ -73,8 +74,11 @@ describe('The shared tables', () => {
     assert.deepEqual(levelsOf(defined), levelsOf(Object.entries(tables)));
   });
 
-  it('gain no table at the level of 0.4.0 or below', () => {
-    assert.equal([...defined.values()].filter(({ level }) => level <= 5).length, 29);
+  it('gain no table at a released level', () => {
+    const counts = recordedReleases
+      .map(({ level }) => [level, [...defined.values()].filter((it) => it.level <= level).length])
+      .filter(([, count]) => count !== 0);
+    assert.deepEqual(Object.fromEntries(counts), { 5: 29, 6: 37 });
   });
 
   it('keep each recorded value for its recorded time', () => {

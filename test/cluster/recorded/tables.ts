@@ -1,9 +1,9 @@
 import recorded from './tables.json' with { type: 'json' };
 
 /*
- * `tables.json` holds entries that simulated peers of 0.4.0 have sent in the scripts of `table-writers.ts`, and what 0.4.0
- * has computed from them. Released peers depend on them, so never change an entry to match the current code. Add entries
- * for whatever is new.
+ * `tables.json` holds entries that simulated peers have sent in the scripts of `table-writers.ts`, and what they have
+ * computed from them. Level 5 was recorded from 0.4.0, and level 6 from 0.5.0. Released peers depend on them, so never
+ * change an entry to match the current code. Add entries for whatever is new.
  */
 
 export interface RecordedEntry {
