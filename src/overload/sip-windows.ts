@@ -86,6 +86,7 @@ export type PipelineWindows = Pick<
   | 'hasOverloadedPeer'
   | 'mayWait'
   | 'sizeOf'
+  | 'mayHaveRejected'
   | 'hasRoom'
   | 'turnedAway'
   | 'sent'
@@ -146,6 +147,15 @@ export class InstanceWindows {
   /** Returns the size of an instance's window; Infinity while it is open. */
   sizeOf(instance: string): number {
     return this.#gateOf(instance).size;
+  }
+
+  /**
+   * Whether another peer may lately have rejected a session for lack of room at an instance. A window remains shared
+   * for some seconds after it has opened, which covers the rejections that are still on their way.
+   */
+  mayHaveRejected(instance: string): boolean {
+    const isShared = this.#windows.get(instance)?.isShared(this.#options.clock.now()) === true;
+    return isShared || this.sizeOf(instance) < Infinity;
   }
 
   /**

@@ -356,7 +356,8 @@ export class Decider {
    * Whether the chosen instance can be used without querying the transaction directory. That is the case if every peer
    * would choose this instance, or if the directory has already been queried.
    */
-  #isCertain({ message, lookedUp, queuedSinceMs }: SipRequest, located: Located): boolean {
+  #isCertain(request: SipRequest, located: Located): boolean {
+    const { message, lookedUp, queuedSinceMs } = request;
     const { reason, disputedUntilMs, instance = '' } = located;
     if (followsAnother(message)) return true;
     // While the request was waiting, another peer may have rejected or delivered a retransmission of it.
@@ -364,11 +365,13 @@ export class Decider {
     // Even if no instance has the call, the call may have just ended. The transaction directory then still knows where
     // its last requests went.
     if (isFreeChoice(reason) || lookedUp?.isCallUnknown === true) return false;
-    const { view, now, ports } = this.#options;
+    const { view, now, ports, windows } = this.#options;
     // The request would fail over to a successor, and another peer may already have sent a retransmission of it
     // elsewhere.
     if (ports.isSilent(instance) || ports.linkTo(instance) !== 'up') return false;
     if (this.#directory.isAlone) return true;
+    // The request may be a retransmission that has crossed another peer's 503.
+    if (mayHaveCopies(request) && windows?.mayHaveRejected(instance) === true) return false;
     const { convergingUntilMs, hasMixedRules } = view();
     return hasMixedRules !== true && Math.max(convergingUntilMs, disputedUntilMs) <= now();
   }

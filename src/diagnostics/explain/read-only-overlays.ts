@@ -62,6 +62,7 @@ export function readOnlyWindows(
     place: (request, located) => windows.place(request, located),
     mayWait: (request, located) => windows.mayWait(request, located),
     sizeOf: (instance) => windows.sizeOf(instance),
+    mayHaveRejected: (instance) => windows.mayHaveRejected(instance),
     hasOverloadedPeer: (instance) => windows.hasOverloadedPeer(instance),
     hasRoom: (instance, request) => windows.hasRoom(instance, request),
     turnedAway: ({ spilledFrom, instance }) => full(spilledFrom ?? instance),

@@ -54,6 +54,7 @@ const holdMs = 1_000;
 /** A simulated site whose servers have a limited capacity, and whose callers arrive at random (a Poisson process). */
 export class LoadedSite {
   readonly site: Site;
+  readonly phones: readonly StrictAgent[];
   readonly attempts: Attempt[] = [];
   readonly registrations: Registration[] = [];
   /** The calls that all servers together can complete in a second. */
@@ -61,7 +62,6 @@ export class LoadedSite {
   /** The number of challenges that a caller answers in one call. */
   challengesMax = 1;
   readonly #layout: Layout;
-  readonly #phones: StrictAgent[];
 
   constructor(layout: Layout, rules?: Rules, run = 0) {
     this.#layout = layout;
@@ -76,7 +76,7 @@ export class LoadedSite {
       ...(layout.config && { config: layout.config }),
     });
     this.capacity = this.site.servers.size * layout.callsPerSecond;
-    this.#phones = Array.from({ length: layout.phones ?? layout.peers }, (_, at) =>
+    this.phones = Array.from({ length: layout.phones ?? layout.peers }, (_, at) =>
       this.site.client(`phone${at}`, layout.transport ?? 'UDP'),
     );
     this.setServers({});
@@ -207,7 +207,7 @@ export class LoadedSite {
       const atMs = clock.nowMs - (1_000 * Math.log(1 - random())) / perSecond;
       if (atMs >= endMs) return;
       clock.at(atMs, () => {
-        begin(this.#phones[Math.floor(random() * this.#phones.length)]!);
+        begin(this.phones[Math.floor(random() * this.phones.length)]!);
         next();
       });
     };

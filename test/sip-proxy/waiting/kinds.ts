@@ -148,6 +148,7 @@ function window(arrival = client): WaitingPeer {
         self.isBlocked && message.method === 'INVITE' ? undefined : located,
       ...{ mayWait: () => true, hasRoom: () => !self.isBlocked, sizeOf: () => Infinity },
       ...{ hasOverloadedPeer: () => false, sent: () => false, turnedAway: ignore },
+      mayHaveRejected: () => false,
       ...{ undelivered: ignore, onChallenge: ignore, responded: ignore },
     };
     return { windows };
