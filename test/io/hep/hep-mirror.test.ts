@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import {
@@ -209,12 +208,10 @@ describe('A capture server', { timeout: 120_000 }, () => {
     const rig = new Rig(t, `127.0.0.1:${port}`);
     await rig.reach();
     const sent = rig.count('sent');
-    const { mock } = t.mock.method(UdpSocket.prototype, 'send', (...given: unknown[]) => {
-      const told = given.at(-1) as (error: Error) => void;
-      told(Object.assign(new Error('send EMSGSIZE'), { code: 'EMSGSIZE' }));
-    });
-    rig.mirror.copy?.(message, 'udp', client, peer);
-    mock.restore();
+    // A HEP packet can have 65,535 bytes, which is more than a UDP datagram holds, so the kernel returns EMSGSIZE.
+    t.mock.property(hepLimits as { packetBytesMax: number }, 'packetBytesMax', 65_535);
+    rig.mirror.copy?.(request({ body: 'x'.repeat(65_535) }), 'udp', client, peer);
+    await asked(() => rig.count('too-large') + rig.logged.length > 0);
     assert.deepEqual([rig.count('sent'), rig.count('too-large'), rig.logged], [sent, 1, []]);
     rig.mirror.copy?.(message, 'tcp', client, peer);
     while ((await packets.take()).protocol !== 6);
