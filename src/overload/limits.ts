@@ -59,6 +59,8 @@ export const windowLimits = {
   candidatesMax: 8,
   /** The number of SIP requests that a peer can match with their responses at one time. A power of two. */
   sipRequestsMax: 16_384,
+  /** The number of those slots among which a request finds its own. */
+  slotsPerRequest: 4,
   /** The Retry-After of a rejected REGISTER is spread between 1 s and this value. */
   retryAfterSecondsMax: 15,
 } as const;

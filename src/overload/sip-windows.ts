@@ -1,6 +1,7 @@
 import { admits, openGate, precedenceAt, type Gate } from '../cluster/gate.ts';
 import { windowLimits } from './limits.ts';
 import { competingKeyOf, countedKeyOf, precedenceOf } from './precedence.ts';
+import { RequestSlots } from './request-slots.ts';
 import { SharedWindow } from './shared-window.ts';
 import { place, type InstanceLoads } from './sip-placement.ts';
 import type { Clock } from '../base/clock.ts';
@@ -28,7 +29,7 @@ import type { SipRequest } from '../sip-proxy/request.ts';
  * held back. While an instance is late, all peers share one window for it (shared-window.ts).
  */
 
-/** A request that has been sent to an instance. The objects are reused, so that a request allocates nothing. */
+/** A request that has been sent to an instance. */
 interface Sent {
   id: number;
   instance: string;
@@ -95,15 +96,13 @@ export type PipelineWindows = Pick<
   | 'responded'
 >;
 
-const slotMask = windowLimits.sipRequestsMax - 1;
-
 /** The windows that this peer keeps for the SIP requests that enter the cluster here. */
 export class InstanceWindows {
   readonly #options: InstanceWindowOptions;
   readonly #loads: InstanceLoads;
   readonly #windows = new Map<string, SharedWindow>();
-  /** A direct-mapped table. A request that loses its slot is cleared by the response to a later request. */
-  #sent: (Sent | undefined)[] | undefined;
+  /** A request that loses its slot is cleared by the response to a later request. */
+  #sent: RequestSlots<Sent> | undefined;
 
   constructor(options: InstanceWindowOptions) {
     this.#options = options;
@@ -275,13 +274,12 @@ export class InstanceWindows {
 
   /** Returns undefined for a retransmission, which is not entered. */
   #enter(id: number, instance: string, isInitial: boolean): Sent | undefined {
-    const table = (this.#sent ??= Array.from({ length: slotMask + 1 }, () => undefined));
+    const table = (this.#sent ??= new RequestSlots());
     const atMs = this.#options.clock.now();
     const shared = this.#windowOf(instance);
-    const old = table[id & slotMask];
-    const isKnown = old?.id === id && old.shared === shared;
-    if (isKnown && atMs - old.atMs < transactionLimits.timeoutMs) return undefined;
-    const slot = (table[id & slotMask] = old ?? ({} as Sent));
+    const old = table.find(id);
+    if (old?.shared === shared && atMs - old.atMs < transactionLimits.timeoutMs) return undefined;
+    const slot = old ?? table.take(id);
     slot.id = id;
     slot.instance = instance;
     slot.shared = shared;
@@ -346,8 +344,7 @@ export class InstanceWindows {
   }
 
   #find(id: number): Sent | undefined {
-    const sent = this.#sent?.[id & slotMask];
-    return sent?.id === id ? sent : undefined;
+    return this.#sent?.find(id);
   }
 
   #report(instance: string, event: WindowReport['event']): void {

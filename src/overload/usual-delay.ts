@@ -62,8 +62,12 @@ export class UsualDelay {
     this.#samples = 0;
   }
 
-  /** Records the least recent delay that another peer has seen. */
+  /**
+   * Records the least recent delay that another peer has seen. It counts for the current period, because a coordinator's
+   * own samples may all come from the queue that made the instance late.
+   */
   reported(leastMs: number): void {
+    this.#periodLeastMs = Math.min(this.#periodLeastMs, leastMs);
     this.#leastMs = Math.min(this.#leastMs, leastMs);
   }
 

@@ -88,6 +88,16 @@ describe('Window', () => {
     );
   });
 
+  it('keeps the usual delay that another peer has reported, although it sees only late responses', () => {
+    const window = new Window();
+    window.usual.reported(30);
+    const tickets = Array.from({ length: 2 * windowLimits.periodSamples }, () => window.sent(0));
+    assert.ok(window.gate(800).size < Infinity);
+    for (const ticket of tickets.slice(0, windowLimits.periodSamples))
+      window.responded(ticket, 0, 800, { isInitial: true, isPrompt: false });
+    assert.equal(window.usual.leastMs, 30);
+  });
+
   it('admits a bounded number of urgent requests to a full window', () => {
     const window = stalled();
     const gate = window.gate(1_000);

@@ -115,6 +115,22 @@ describe('A shared overload window', () => {
     assert.deepEqual(absorbed, [false, true, true, false]);
   });
 
+  it('takes no retransmission for a new request, although many requests are waiting', () => {
+    const peers = new Peers();
+    peers.stall();
+    const windows = peers.windows.get(peers.coordinator)!;
+    const byes = Array.from({ length: 500 }, (_, at) =>
+      parsed(request({ method: 'BYE', toTag: 't', callId: `ending-${at}` })),
+    );
+    const sendAll = (): boolean[] =>
+      byes.map((message) =>
+        windows.sent({ message, attempt: '' }, 'a', locatedBy('stamp', digestOf('key'), 'a')),
+      );
+    sendAll();
+    peers.clock.run(500);
+    assert.equal(sendAll().filter((isAbsorbed) => !isAbsorbed).length, 0);
+  });
+
   it('is not shared with older peers', () => {
     const peers = new Peers(featureLevels.sharedWindows - 1);
     peers.stall();
