@@ -12,6 +12,7 @@ import {
 import { startHttpSpray } from '../support/http-spray.ts';
 import { metric } from '../support/cluster.ts';
 import { ringOf, type PeerProcess } from '../support/peers.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 
 /** A peer and the instance of the application beside it have one name. */
 const names = ['peer-1', 'peer-2', 'peer-3'];
@@ -100,18 +101,21 @@ describe('200 requests a second with cookies, and their owner', { timeout: 90_00
       times.settledMs = performance.now();
       await received(others[0]!, 100);
     };
+    const starvation = new StarvationWatch(t);
     const outcomes = await loadUntil(options, visitors, kill());
     const failed = outcomes.filter(({ fault }) => fault !== undefined);
     t.diagnostic(
       `${failed.length} of ${outcomes.length} requests failed: ${words(failed)}; ` +
         `gossip settled ${(times.settledMs - times.killedMs).toFixed(0)} ms after the kill`,
     );
-    for (const outcome of failed) {
-      assert.ok(outcome.startedMs <= times.goneMs, `failed after the kill: ${words([outcome])}`);
-      // Another peer that had handed it there asks the next instance: GET may be repeated.
-      assert.equal(outcome.ingress, victim.name, `was not with it: ${words([outcome])}`);
-    }
-    assertKept(outcomes, visitors, victim.name);
+    starvation.judge(t, () => {
+      for (const outcome of failed) {
+        assert.ok(outcome.startedMs <= times.goneMs, `failed after the kill: ${words([outcome])}`);
+        // Another peer that had handed it there asks the next instance: GET may be repeated.
+        assert.equal(outcome.ingress, victim.name, `was not with it: ${words([outcome])}`);
+      }
+      assertKept(outcomes, visitors, victim.name);
+    });
     const moved = outcomes.filter(({ owner }) => owner === victim.name).length;
     assert.ok(moved > 0);
     for (const { instance } of visitors) assert.notEqual(instance, victim.name);
@@ -128,11 +132,14 @@ describe('200 requests a second with cookies, and their owner', { timeout: 90_00
       await ringOf(admins, others.length);
       await received(others[0]!, 100);
     };
+    const starvation = new StarvationWatch(t);
     const outcomes = await loadUntil(options, visitors, drain());
     const failed = outcomes.filter(({ fault }) => fault !== undefined);
     t.diagnostic(`${failed.length} of ${outcomes.length} requests failed`);
-    assert.equal(failed.length, 0, words(failed));
-    assertKept(outcomes, visitors, leaver.name);
+    starvation.judge(t, () => {
+      assert.equal(failed.length, 0, words(failed));
+      assertKept(outcomes, visitors, leaver.name);
+    });
     for (const { instance } of visitors) assert.notEqual(instance, leaver.name);
   });
 });

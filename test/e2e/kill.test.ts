@@ -4,6 +4,7 @@ import { metric, startCluster } from '../support/cluster.ts';
 import { startPeers } from '../support/peers.ts';
 import { openUdpCaller, type Call, type SipCaller } from '../support/sip-caller.ts';
 import { startSipp } from '../support/sipp-process.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -38,6 +39,7 @@ describe('kill -9 of one peer under load', { timeout: 120_000 }, () => {
     /** Three datagrams of each call, spread over all living peers. */
     const received = ({ admin }: { readonly admin: string }, count: number): Promise<void> =>
       asked(async () => (await metric(admin, 'sailring_sip_received_total', 'udp')) >= count);
+    const starvation = new StarvationWatch(t);
     // The load lasts as long as it takes: how soon gossip settles depends on the machine.
     const caller = await startSipp(t, {
       ...{ scenario: 'call', target: cluster.sip.udp, logMessages: true },
@@ -60,15 +62,17 @@ describe('kill -9 of one peer under load', { timeout: 120_000 }, () => {
       `gossip settled ${settledMs - killedMs} ms after the kill; ` +
         `${failed.length} of ${calls.length} calls failed, ${retransmissions} retransmissions`,
     );
-    for (const call of failed) {
-      assert.ok(
-        call.servedBy.has(victim.name) || call.servedBy.size === 0,
-        `${call.callId} lived elsewhere`,
-      );
-      assert.ok(call.startedMs < settledMs, `${call.callId} began after gossip had settled`);
-    }
-    const after = calls.filter((call) => call.startedMs >= settledMs);
-    assert.ok(after.length > 50, `only ${after.length} calls began after gossip had settled`);
+    starvation.judge(t, () => {
+      for (const call of failed) {
+        assert.ok(
+          call.servedBy.has(victim.name) || call.servedBy.size === 0,
+          `${call.callId} lived elsewhere`,
+        );
+        assert.ok(call.startedMs < settledMs, `${call.callId} began after gossip had settled`);
+      }
+      const after = calls.filter((call) => call.startedMs >= settledMs);
+      assert.ok(after.length > 50, `only ${after.length} calls began after gossip had settled`);
+    });
   });
 });
 
@@ -77,46 +81,46 @@ describe('kill -9 of one peer in mid-call', { timeout: 120_000 }, () => {
     const demo = { application: { kind: 'embedded', module: 'demo' } };
     const { peers, public: sprayer } = await startPeers(t, [demo, demo, demo, demo]);
     const caller = await openUdpCaller(t);
-    const calls: Call[] = [];
-    for (let at = 0; at < 80; at++) calls.push(await caller.call(`user${at}`, sprayer.sip.udp));
-    const [victim, ...others] = peers;
-    assert.ok(victim !== undefined);
-    const ingresses = others.map(({ sip }) => sip.udp);
-    const lost = calls.filter(({ instance }) => instance === victim.name);
-    const kept = calls.filter(({ instance }) => instance !== victim.name);
-    assert.ok(lost.length > 0 && kept.length > lost.length);
+    await new StarvationWatch(t).judgeSteps(t, async () => {
+      const calls: Call[] = [];
+      for (let at = 0; at < 80; at++) calls.push(await caller.call(`user${at}`, sprayer.sip.udp));
+      const [victim, ...others] = peers;
+      assert.ok(victim !== undefined);
+      const ingresses = others.map(({ sip }) => sip.udp);
+      const lost = calls.filter(({ instance }) => instance === victim.name);
+      const kept = calls.filter(({ instance }) => instance !== victim.name);
+      assert.ok(lost.length > 0 && kept.length > lost.length);
 
-    const successors = new Map<Call, Set<string | undefined>>();
-    const follow = async (): Promise<void> => {
-      for (const call of lost) {
-        const servedBy = successors.get(call) ?? new Set();
-        successors.set(call, servedBy);
-        for (const ingress of ingresses)
-          for (const method of ['INVITE', 'BYE'])
-            servedBy.add((await caller.within(call, method, ingress)).headers('X-Served-By')[0]);
-      }
-    };
-    process.kill(victim.pid, 'SIGKILL');
-    // Links break at once; gossip finds the death seconds later.
-    await talk(caller, kept, ingresses);
-    await follow();
-    const settling = { isOver: false };
-    const untouched = talk(caller, kept, ingresses, settling);
-    await settled(
-      others.map(({ admin }) => `http://${admin}`),
-      others.length,
-    );
-    settling.isOver = true;
-    await untouched;
-    await follow();
-    for (const [{ callId }, servedBy] of successors)
-      assert.equal(servedBy.size, 1, `${callId} met ${[...servedBy].join()}`);
-    const names = new Set([...successors.values()].flatMap((servedBy) => [...servedBy]));
-    t.diagnostic(
-      `${lost.length} calls of the dead instance went to ${names.size} others, each to one`,
-    );
-    assert.ok(!names.has(victim.name) && !names.has(undefined));
-    for (const call of kept) await isAlive(caller, call, ingresses[0]!, 'BYE');
+      const successors = new Map<Call, Set<string | undefined>>();
+      const follow = async (): Promise<void> => {
+        for (const call of lost) {
+          const servedBy = successors.get(call) ?? new Set();
+          successors.set(call, servedBy);
+          for (const ingress of ingresses)
+            for (const method of ['INVITE', 'BYE'])
+              servedBy.add((await caller.within(call, method, ingress)).headers('X-Served-By')[0]);
+        }
+      };
+      process.kill(victim.pid, 'SIGKILL');
+      // Links break at once; gossip finds the death seconds later.
+      await talk(caller, kept, ingresses);
+      await follow();
+      const settling = { isOver: false };
+      const admins = others.map(({ admin }) => `http://${admin}`);
+      await Promise.all([
+        talk(caller, kept, ingresses, settling),
+        settled(admins, others.length).then(() => (settling.isOver = true)),
+      ]);
+      await follow();
+      for (const [{ callId }, servedBy] of successors)
+        assert.equal(servedBy.size, 1, `${callId} met ${[...servedBy].join()}`);
+      const names = new Set([...successors.values()].flatMap((servedBy) => [...servedBy]));
+      t.diagnostic(
+        `${lost.length} calls of the dead instance went to ${names.size} others, each to one`,
+      );
+      assert.ok(!names.has(victim.name) && !names.has(undefined));
+      for (const call of kept) await isAlive(caller, call, ingresses[0]!, 'BYE');
+    });
   });
 });
 

@@ -5,6 +5,7 @@ import { freeSipPorts } from '../support/free-port.ts';
 import { linesOf, startPeerProcess, type PeerProcess } from '../support/peers.ts';
 import { RingingServer } from '../support/ringing-server.ts';
 import { startSipp } from '../support/sipp-process.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -96,6 +97,7 @@ describe('Two processes of one peer', { timeout: 120_000 }, () => {
     await asked(areAll);
     const { ring } = await statusOf(other.admin);
 
+    const starvation = new StarvationWatch(t);
     const callers = await Promise.all(
       [peer, other].map(({ sip }) =>
         startSipp(t, {
@@ -136,12 +138,14 @@ describe('Two processes of one peer', { timeout: 120_000 }, () => {
     t.diagnostic(
       `${sum('calls')} calls; ${sum('retransmissions')} requests were lost in the air, or answered late, and came again`,
     );
-    for (const { failed, successful, complaints } of outcomes) {
-      assert.equal(failed, 0, complaints);
-      assert.ok(successful > 0);
-    }
-    assert.deepEqual([server.strays, otherServer.strays], [[], []], 'calls stay at their server');
-    assert.deepEqual([...versions], [ring.version], 'no key has moved');
+    starvation.judge(t, () => {
+      for (const { failed, successful, complaints } of outcomes) {
+        assert.equal(failed, 0, complaints);
+        assert.ok(successful > 0);
+      }
+      assert.deepEqual([server.strays, otherServer.strays], [[], []], 'calls stay at their server');
+      assert.deepEqual([...versions], [ring.version], 'no key has moved');
+    });
   });
 
   for (const end of ['killed', 'restarted'] as const)

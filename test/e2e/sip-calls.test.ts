@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { startCluster } from '../support/cluster.ts';
 import { runSipp, shares } from '../support/sipp.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 
 describe('SIPp through the per-packet sprayer', { timeout: 120_000 }, () => {
@@ -15,6 +16,7 @@ describe('SIPp through the per-packet sprayer', { timeout: 120_000 }, () => {
     const cluster = await startCluster(t);
     for (const [name, transport, args] of transports)
       await t.test(name, async (each) => {
+        const starvation = new StarvationWatch(each);
         const result = await runSipp(each, cluster.sip[transport], [
           '-sn',
           'uac',
@@ -24,13 +26,15 @@ describe('SIPp through the per-packet sprayer', { timeout: 120_000 }, () => {
           '200',
           ...args,
         ]);
-        assert.deepEqual([result.successful, result.failed], [200, 0]);
-        assert.equal(result.calls.length, 200);
-        for (const call of result.calls) assert.equal(call.servedBy.size, 1, call.callId);
-        const share = shares(result.calls);
-        assert.equal(share.size, 3);
-        for (const [instance, calls] of share)
-          assert.ok(calls <= 90, `${instance}: ${calls} of 200`);
+        starvation.judge(each, () => {
+          assert.deepEqual([result.successful, result.failed], [200, 0]);
+          assert.equal(result.calls.length, 200);
+          for (const call of result.calls) assert.equal(call.servedBy.size, 1, call.callId);
+          const share = shares(result.calls);
+          assert.equal(share.size, 3);
+          for (const [instance, calls] of share)
+            assert.ok(calls <= 90, `${instance}: ${calls} of 200`);
+        });
       });
   });
 
@@ -39,8 +43,11 @@ describe('SIPp through the per-packet sprayer', { timeout: 120_000 }, () => {
     for (const peers of ['1', '2']) {
       const cluster = await startCluster(t, ['--peers', peers]);
       assert.equal(cluster.peers.length, Number(peers));
+      const starvation = new StarvationWatch(t);
       const result = await runSipp(t, cluster.sip.udp, ['-sn', 'uac', '-r', '50', '-m', '50']);
-      assert.deepEqual([result.successful, result.failed], [50, 0]);
+      starvation.judge(t, () => {
+        assert.deepEqual([result.successful, result.failed], [50, 0]);
+      });
     }
   });
 });

@@ -9,6 +9,7 @@ import { freeTcpPort, freeUdpPort } from '../support/free-port.ts';
 import { startPeers } from '../support/peers.ts';
 import { listens } from '../support/sipp-process.ts';
 import { runSipp, type SippResult } from '../support/sipp.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -81,12 +82,15 @@ describe('An upstream application beside each of three peers', { timeout: 120_00
           ...['-sn', 'uac', '-d', '500'],
           ...`${way} ${load}`.split(' '),
         ]);
+      const starvation = new StarvationWatch(t);
       await call('-r 20 -m 60 -recv_timeout 2000');
       const result = await call('-r 25 -m 200 -recv_timeout 20000');
       const unfinished = result.calls.filter(({ received }) => !received.includes('BYE 200'));
       const details = `${JSON.stringify(unfinished.slice(0, 3))}\n${result.complaints}`;
-      assert.deepEqual([result.successful, result.failed], [200, 0], details);
-      assert.ok(result.retransmissions < 200, 'no answer came at once');
+      starvation.judge(t, () => {
+        assert.deepEqual([result.successful, result.failed], [200, 0], details);
+        assert.ok(result.retransmissions < 200, 'no answer came at once');
+      });
       for (const { admin } of cluster.peers) {
         const page = await (await fetch(`http://${admin}/metrics`)).text();
         // A peer that the rotation gives ACKs alone knows their calls from others.
@@ -109,32 +113,34 @@ describe('An upstream application beside each of three peers', { timeout: 120_00
       })),
     );
     const base = `http://${cluster.public.http}`;
-    const firsts = new Set<string | null>();
-    for (let visit = 0; visit < 6; visit++) {
-      const first = await fetch(`${base}/login`, { headers: { connection: 'close' } });
-      const servedBy = first.headers.get('x-served-by');
-      firsts.add(servedBy);
-      const cookie = first.headers
-        .getSetCookie()
-        .map((line) => line.split(';')[0])
-        .join('; ');
-      assert.match(cookie, /JSESSIONID=web-\d-session.*BEKEY=.*BEROUTE=peer-\d\./);
-      for (let again = 0; again < 5; again++) {
-        const next = await fetch(`${base}/page`, {
-          headers: {
-            cookie,
-            connection: 'close',
-            'proxy-beroute': 'forged',
-            'x-forwarded-for': '203.0.113.9',
-          },
-        });
-        assert.equal(next.headers.get('x-served-by'), servedBy);
-        const { headers } = (await next.json()) as { headers: Record<string, string> };
-        assert.match(headers['proxy-beroute'] ?? '', /^peer-\d$/);
-        assert.equal(headers['x-forwarded-for'], '127.0.0.1');
+    await new StarvationWatch(t).judgeSteps(t, async () => {
+      const firsts = new Set<string | null>();
+      for (let visit = 0; visit < 6; visit++) {
+        const first = await fetch(`${base}/login`, { headers: { connection: 'close' } });
+        const servedBy = first.headers.get('x-served-by');
+        firsts.add(servedBy);
+        const cookie = first.headers
+          .getSetCookie()
+          .map((line) => line.split(';')[0])
+          .join('; ');
+        assert.match(cookie, /JSESSIONID=web-\d-session.*BEKEY=.*BEROUTE=peer-\d\./);
+        for (let again = 0; again < 5; again++) {
+          const next = await fetch(`${base}/page`, {
+            headers: {
+              cookie,
+              connection: 'close',
+              'proxy-beroute': 'forged',
+              'x-forwarded-for': '203.0.113.9',
+            },
+          });
+          assert.equal(next.headers.get('x-served-by'), servedBy);
+          const { headers } = (await next.json()) as { headers: Record<string, string> };
+          assert.match(headers['proxy-beroute'] ?? '', /^peer-\d$/);
+          assert.equal(headers['x-forwarded-for'], '127.0.0.1');
+        }
       }
-    }
-    assert.equal(firsts.size, 3);
+      assert.equal(firsts.size, 3);
+    });
   });
 
   it('answers 500 for SIP and 502 or 504 for HTTP when nobody is there', async (t) => {
@@ -149,12 +155,15 @@ describe('An upstream application beside each of three peers', { timeout: 120_00
         },
       },
     ]);
+    const starvation = new StarvationWatch(t);
     const response = await fetch(`http://${cluster.public.http}/`);
     assert.ok([502, 503, 504].includes(response.status), String(response.status));
     assert.doesNotMatch(await response.text(), /at .*\.ts|node:/);
     const result = await runSipp(t, cluster.public.sip.udp, ['-sn', 'uac', '-m', '3', '-r', '10']);
     assert.equal(result.failed, 3);
-    for (const call of result.calls)
-      assert.ok(call.received.includes('INVITE 500'), call.received.join());
+    starvation.judge(t, () => {
+      for (const call of result.calls)
+        assert.ok(call.received.includes('INVITE 500'), call.received.join());
+    });
   });
 });

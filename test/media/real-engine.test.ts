@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
-import { it } from 'node:test';
+import { it, type TestContext } from 'node:test';
 import { mediaLimits } from '../../src/media/limits.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
+import { StarvationWatch } from '../support/starvation.ts';
+import { bySuite } from '../support/suite.ts';
 import { requireTool } from '../support/tools.ts';
 import { EngineSite } from './rig/engine-site.ts';
 import { bodyOf, legOf, type Leg } from './rig/party.ts';
@@ -111,7 +113,6 @@ const casesOfEachProfile: Record<string, Case> = {
   },
 
   async 'retransmissions through both peers'(site, media) {
-    await site.enginesAreUp();
     const { phone, server } = site;
     const [near, far] = [await phone.stream(media), await server.stream()];
     const sent = phone.request(phone.newLeg(site.uri), 'INVITE', phone.sdp(near));
@@ -413,7 +414,7 @@ const cases: Record<string, Case> = {
     await site.hangUp(phone, legOf(ok));
   },
 
-  async '1,000 calls that are answered, cancelled, rejected or challenged'(site) {
+  async 'many calls that are answered, cancelled, rejected or challenged'(site) {
     const sdps = new Map<unknown, string>();
     for (const party of [site.phone, site.server]) sdps.set(party, party.sdp(await party.stream()));
     const call = async (number: number): Promise<void> => {
@@ -437,20 +438,34 @@ const cases: Record<string, Case> = {
         return void caller.request({ ...leg, to: final.header('to')! }, 'ACK', '', same);
       await site.respond(callee, await site.send(caller, legOf(final), 'BYE'), 200);
     };
-    for (let first = 0; first < 1_000; first += 10)
+    for (let first = 0; first < bySuite({ full: 140, release: 1_000 }); first += 10)
       await Promise.all(Array.from({ length: 10 }, (_, at) => call(first + at)));
     await site.released();
   },
 };
 
+async function openSite(t: TestContext, media = {}, mediaOptions = {}): Promise<EngineSite> {
+  const site = new EngineSite(t);
+  await site.open(t, media, mediaOptions);
+  return site;
+}
+
 it('rtpengine relays', async (t) => {
   if (!requireTool('rtpengine', t)) return;
-  const site = new EngineSite(t);
-  await site.open(t);
-  for (const [title, play] of Object.entries(cases)) await t.test(title, () => play(site, {}));
+  let site: EngineSite | undefined;
+  const run = (title: string, play: Case, phoneMedia: StreamOptions): Promise<void> =>
+    t.test(title, async (step) => {
+      const used = site ?? (await openSite(t));
+      // A case that ends early leaves calls or a dead engine behind, so the next case then gets a new site.
+      site = undefined;
+      const starvation = new StarvationWatch(step);
+      await used.enginesAreUp();
+      if (await starvation.judgeSteps(step, () => play(used, phoneMedia))) site = used;
+    });
+  for (const [title, play] of Object.entries(cases)) await run(title, play, {});
   for (const protocol of ['RTP/AVP', 'RTP/SAVP'])
     for (const [title, play] of Object.entries(casesOfEachProfile))
-      await t.test(`${title}, with ${protocol}`, () => play(site, { protocol }));
+      await run(`${title}, with ${protocol}`, play, { protocol });
 });
 
 for (const [title, media, mediaOptions, isHeard] of [
@@ -461,34 +476,36 @@ for (const [title, media, mediaOptions, isHeard] of [
 ] as const)
   it(`a new source of media ${title}`, async (t) => {
     if (!requireTool('rtpengine', t)) return;
-    const site = new EngineSite(t);
-    await site.open(t, media, mediaOptions);
-    const { phone, near, far, ok } = await incomingCall(site, {});
-    await site.talkUntilConfirmed(ok.callId, near, far);
-    const moved = await phone.stream();
-    moved.connect(bodyOf(ok));
-    if (isHeard === undefined) return site.hear(moved, far);
-    for (let round = 0; round < 5; round++) {
-      near.heard = '';
-      moved.talk();
-      await site.until('the first source still gets the media', () => {
-        far.talk();
-        return near.heard === far.said;
-      });
-    }
-    assert.deepEqual([moved.heard, far.heard], ['', (isHeard ? moved : near).said]);
+    const site = await openSite(t, media, mediaOptions);
+    await new StarvationWatch(t).judgeSteps(t, async () => {
+      const { phone, near, far, ok } = await incomingCall(site, {});
+      await site.talkUntilConfirmed(ok.callId, near, far);
+      const moved = await phone.stream();
+      moved.connect(bodyOf(ok));
+      if (isHeard === undefined) return site.hear(moved, far);
+      for (let round = 0; round < 5; round++) {
+        near.heard = '';
+        moved.talk();
+        await site.until('the first source still gets the media', () => {
+          far.talk();
+          return near.heard === far.said;
+        });
+      }
+      assert.deepEqual([moved.heard, far.heard], ['', (isHeard ? moved : near).said]);
+    });
   });
 
 it('rtpengine transcodes with mediaOptions.flags', async (t) => {
   if (!requireTool('rtpengine', t)) return;
-  const site = new EngineSite(t);
-  await site.open(t, {}, { flags: ['codec-transcode=PCMA', 'codec-transcode-PCMU'] });
+  const site = await openSite(t, {}, { flags: ['codec-transcode=PCMA', 'codec-transcode-PCMU'] });
   const { phone, server } = site;
   const [near, far] = [await phone.stream({ codecs: [8] }), await server.stream({ codecs: [0] })];
-  await site.negotiate(phone, phone.newLeg(site.uri), 'INVITE', [near], [far]);
-  await site.until('each party gets its own codec', () => {
-    near.talk();
-    far.talk();
-    return near.heard.endsWith(' 8') && far.heard.endsWith(' 0');
+  await new StarvationWatch(t).judgeSteps(t, async () => {
+    await site.negotiate(phone, phone.newLeg(site.uri), 'INVITE', [near], [far]);
+    await site.until('each party gets its own codec', () => {
+      near.talk();
+      far.talk();
+      return near.heard.endsWith(' 8') && far.heard.endsWith(' 0');
+    });
   });
 });

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -47,7 +48,7 @@ export class LoopbackSite implements PhoneSite {
     while (!(await holds())) {
       if (performance.now() > endMs) {
         const outputs = [this.log(), ...this.#programs.map((program) => program.output())];
-        throw new Error(
+        assert.fail(
           `timed out until ${what}\n${outputs.map((text) => text.slice(-2_500)).join('\n---\n')}`,
         );
       }

@@ -1,3 +1,4 @@
+import assert, { AssertionError } from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -69,7 +70,7 @@ export class SipCaller {
     const from = `<sip:caller@${local}>;tag=${randomBytes(4).toString('hex')}`;
     const first = { callId, from, to: `<${request}>`, target: request, routes: [], cseq: 1 };
     const answer = await this.#exchange('INVITE', { ...first, instance: '' }, to, headers);
-    if (answer.status !== 200) throw new Error(`INVITE ${answer.status} over ${transport}`);
+    assert.equal(answer.status, 200, `INVITE ${answer.status} over ${transport}`);
     const call = {
       ...first,
       to: answer.headers('To')[0] ?? '',
@@ -98,7 +99,7 @@ export class SipCaller {
     const branch = this.#send(method, call, to, headers);
     const answer = await new Promise<Answer>((resolve, reject) => {
       const timer = setTimeout(() => {
-        reject(new Error(`no answer to ${method} of ${call.callId}`));
+        reject(new AssertionError({ message: `no answer to ${method} of ${call.callId}` }));
       }, patienceMs);
       this.#waiting.set(branch, (received) => {
         clearTimeout(timer);

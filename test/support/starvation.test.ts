@@ -25,13 +25,14 @@ function watching(t: TestContext) {
   };
   const judge = (assertions: () => void): void => watch.judge(context, assertions);
   const lose = (): void => judge(() => assert.fail('a call was lost'));
+  const judgeSteps = (steps: () => Promise<void>) => watch.judgeSteps(context, steps);
   /** Ends the test, and returns the reasons for which it is skipped. */
   const end = (hasPassed = true): string => {
     context.passed = hasPassed;
     for (const hook of hooks.splice(0)) hook();
     return skipped.join();
   };
-  return { pass, judge, lose, end };
+  return { pass, judge, judgeSteps, lose, end };
 }
 
 describe('a loss under load', () => {
@@ -61,6 +62,19 @@ describe('a loss under load', () => {
     assert.equal(end(), '');
     lose();
     assert.match(end(), /the test was paused for 900 ms/u);
+  });
+
+  it('ends a series of steps, and is excused only by starvation before it', async (t) => {
+    const { pass, judgeSteps, end } = watching(t);
+    const loseAfter = (pausedMs: number) => async (): Promise<void> => {
+      await Promise.resolve();
+      pass(pausedMs);
+      assert.fail('a call was lost');
+    };
+    assert.equal(await judgeSteps(() => Promise.resolve()), true);
+    await assert.rejects(judgeSteps(loseAfter(100)), /a call was lost/u);
+    assert.equal(await judgeSteps(loseAfter(1_000)), false);
+    assert.match(end(), /the test was paused for 900 ms.*a call was lost/u);
   });
 
   it('hides neither an exception nor a later failure', (t) => {

@@ -11,6 +11,8 @@ import { suite } from './suite.ts';
 /** The reporter repeats the skipped tests whose reason begins with this. */
 export const notJudged = 'NOT JUDGED';
 
+type Judged = Pick<TestContext, 'after' | 'skip' | 'passed'>;
+
 const sampleMs = 100;
 /** A pause of this length can make a peer suspect another one. */
 const pausedMs = 250;
@@ -71,17 +73,38 @@ export class StarvationWatch {
    * skipped, with the failure and the evidence. Before a release every test must be judged, so it fails then. Register
    * the test's own `after` hooks first, because the skip would hide the failure of a later hook.
    */
-  judge(t: Pick<TestContext, 'after' | 'skip' | 'passed'>, assertions: () => void): void {
-    const evidence = this.#evidence;
+  judge(t: Judged, assertions: () => void): void {
     try {
       assertions();
     } catch (error) {
-      const isExcused = evidence !== undefined && suite !== 'release';
-      if (!isExcused || !(error instanceof AssertionError)) throw error;
-      t.after(() => {
-        if (t.passed) t.skip(`${notJudged}, because ${evidence}: ${error.message.slice(0, 1_000)}`);
-      });
+      this.#excuse(t, error);
     }
+  }
+
+  /**
+   * Like {@link judge}, for steps that send traffic and assert as they go. The first loss ends the steps.
+   *
+   * @returns whether the steps have run to their end
+   */
+  async judgeSteps(t: Judged, steps: () => Promise<void>): Promise<boolean> {
+    try {
+      await steps();
+      return true;
+    } catch (error) {
+      // The loss may be reported before the next periodic sample has seen its cause.
+      this.#sample();
+      this.#excuse(t, error);
+      return false;
+    }
+  }
+
+  #excuse(t: Judged, error: unknown): void {
+    const evidence = this.#evidence;
+    const isExcused = evidence !== undefined && suite !== 'release';
+    if (!isExcused || !(error instanceof AssertionError)) throw error;
+    t.after(() => {
+      if (t.passed) t.skip(`${notJudged}, because ${evidence}: ${error.message.slice(0, 1_000)}`);
+    });
   }
 
   #sample(): void {

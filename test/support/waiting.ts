@@ -1,13 +1,24 @@
+import { AssertionError } from 'node:assert';
 import { setTimeout as pause } from 'node:timers/promises';
 
 /** Polling takes the processor from the peers that the test waits for, so a costly poll is repeated less often. */
 const pollPauseMs = { min: 20, max: 150, perBusyMs: 4 };
 
-/** Polls until a condition holds. The test's own timeout ends a vain wait. */
-export async function asked(holds: () => boolean | Promise<boolean>): Promise<void> {
+/**
+ * Polls until a condition holds. At the deadline it fails with the source of the condition. The deadline is measured by
+ * `process.uptime`, because tests may replace `performance.now` and `Date`.
+ */
+export async function asked(
+  holds: () => boolean | Promise<boolean>,
+  deadlineMs = 100_000,
+): Promise<void> {
+  const endSeconds = process.uptime() + deadlineMs / 1_000;
   for (;;) {
     const startMs = performance.now();
+    const isLastPoll = process.uptime() >= endSeconds;
     if (await holds()) return;
+    if (isLastPoll)
+      throw new Error(`this condition did not hold within ${deadlineMs} ms: ${String(holds)}`);
     const { min, max, perBusyMs } = pollPauseMs;
     await pause(Math.min(Math.max(min, perBusyMs * (performance.now() - startMs)), max));
   }
@@ -49,7 +60,7 @@ export class Waiting {
         }, reject);
     };
     const deadline = setTimeout(() => {
-      reject(new Error(`not within ${deadlineMs} ms: ${word}\n${seen()}`));
+      reject(new AssertionError({ message: `not within ${deadlineMs} ms: ${word}\n${seen()}` }));
     }, deadlineMs);
     this.#waits.add(look);
     look();

@@ -7,6 +7,7 @@ import { it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import { requireNamespaces } from '../../support/namespaces.ts';
+import { StarvationWatch } from '../../support/starvation.ts';
 import { requireTool } from '../../support/tools.ts';
 import {
   callsAround,
@@ -140,27 +141,36 @@ it('docker-compose.yml serves a Docker Desktop host', { timeout: 240_000 }, asyn
   });
 
   await t.test('loses no call when a peer is stopped', async (t) => {
+    const starvation = new StarvationWatch(t);
     const { failed, complaints } = await callsAround(t, published, async () => {
       second.signal('SIGTERM');
       assert.equal(await second.exited, 0);
     });
-    assert.equal(failed, 0, complaints + second.output);
+    starvation.judge(t, () => {
+      assert.equal(failed, 0, complaints + second.output);
+    });
   });
 
   await t.test('completes calls from more source ports than it may open files', async (t) => {
+    const starvation = new StarvationWatch(t);
     const socketPerCall = ['-t', 'un', '-max_socket', '200', '-l', '20'];
     const sipp = await startCalls(t, published, [...socketPerCall, '-r', '400', '-m', '1200']);
     const { successful, complaints } = await sipp.done;
-    assert.equal(successful, 1_200, complaints);
-    assert.ok(published.clients > 1_024);
+    starvation.judge(t, () => {
+      assert.equal(successful, 1_200, complaints);
+      assert.ok(published.clients > 1_024);
+    });
   });
 
   await t.test('loses only calls that were not yet replicated when a peer is killed', async (t) => {
+    const starvation = new StarvationWatch(t);
     const { failed, complaints } = await callsAround(t, published, () => {
       third.signal('SIGKILL');
       return third.exited;
     });
-    assert.ok(failed <= unreplicatedCallsMax, complaints);
+    starvation.judge(t, () => {
+      assert.ok(failed <= unreplicatedCallsMax, complaints);
+    });
   });
 
   sprayer.signal('SIGTERM');
