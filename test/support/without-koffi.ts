@@ -1,7 +1,10 @@
-/** Imported by a process before anything else, makes it one where `koffi` is not installed. */
+/**
+ * Hides the optional package `koffi` from this process, so that UDP passes one datagram at a time. Import it before any
+ * source file. A file `NAME-without-koffi.test.ts` does so, and then repeats `NAME.test.ts`.
+ */
 import { registerHooks } from 'node:module';
 
-export const hooks: ReturnType<typeof registerHooks> = registerHooks({
+registerHooks({
   resolve(specifier, context, next) {
     if (specifier === 'koffi') throw new Error('koffi is not installed');
     return next(specifier, context);

@@ -8,7 +8,5 @@ const main = fileURLToPath(new URL('../../support/dead-connection-main.ts', impo
 
 it('a BYE survives an outgoing connection whose packets are dropped', async (t) => {
   if (!requireNamespaces(t)) return;
-  // Unacknowledged data times out early only with koffi, which the test runner hides from some processes.
-  const node = ['env', 'NODE_OPTIONS=', process.execPath];
-  await promisify(execFile)('unshare', ['--net', ...node, main], { timeout: 60_000 });
+  await promisify(execFile)('unshare', ['--net', process.execPath, main], { timeout: 60_000 });
 });

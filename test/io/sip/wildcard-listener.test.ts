@@ -10,14 +10,15 @@ const support = (name: string): string =>
 
 describe('a wildcard UDP listener on a host with several addresses', () => {
   for (const wildcard of ['0.0.0.0', '::']) {
-    for (const koffi of ['with-koffi', 'without-koffi']) {
+    for (const koffi of ['with koffi', 'without koffi']) {
       const skip = wildcard === '::' && withoutIpv6;
       it(
         `on ${wildcard} sends from the address that the client used (${koffi})`,
         { skip },
         async (t) => {
           if (!requireNamespaces(t)) return;
-          const node = [process.execPath, '--import', support(koffi)];
+          const preload = koffi === 'with koffi' ? [] : ['--import', support('without-koffi')];
+          const node = [process.execPath, ...preload];
           await promisify(execFile)(
             'unshare',
             ['--net', ...node, support('wildcard-listener-main'), wildcard],

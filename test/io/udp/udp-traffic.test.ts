@@ -1,4 +1,3 @@
-import '../../support/with-koffi.ts';
 import assert from 'node:assert/strict';
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';

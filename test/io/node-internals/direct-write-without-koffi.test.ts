@@ -1,0 +1,2 @@
+import '../../support/without-koffi.ts';
+import './direct-write.test.ts';
