@@ -196,15 +196,16 @@ describe('the one command of continuous integration', () => {
     await run('bash', ['-n', join(root, '.ci', 'run')]);
   });
 
-  it('runs the tests and the static checks, and skips no test for want of a program', () => {
+  it('reports the static checks first, runs a plain `npm test`, and skips no test for want of a program', () => {
+    assert.doesNotMatch(text, /^\s*export /mu);
     const order = [
-      'npm ci',
-      `npm run check' >"$check_log"`,
-      'export SAILRING_REQUIRE_TOOLS=1',
-      '\nnpm test\n',
-      '\nnpm run test:full\n',
-      'exit "$check_status"',
+      '\nunset ASTERISK_ROOT "${!SAILRING_@}"\n',
+      '\nnpm ci ',
+      '\nsetsid npm test >',
+      '\nnpm run check\n',
       '\ndocker-compose config -q\n',
+      'exit "$quick_status"',
+      '\nSAILRING_REQUIRE_TOOLS=1 ASTERISK_ROOT=$asterisk_root npm run "$long_suite"\n',
     ].map((step) => text.lastIndexOf(step));
     assert.ok(order.every((at) => at > 0));
     assert.deepEqual(
@@ -218,7 +219,7 @@ describe('the one command of continuous integration', () => {
       ...shared.flat(),
       ...parallel,
       ...serial,
-      ...background,
+      ...background.flat(),
     ];
     const [quick, full] = [filesOf(planOf('quick')), filesOf(planOf('release'))];
     const sampled = ['test/chaos/chaos.test.ts', 'test/scenarios/scenarios.test.ts'];

@@ -1,5 +1,5 @@
 import { globSync, readFileSync } from 'node:fs';
-import { join, matchesGlob } from 'node:path';
+import { join, matchesGlob, relative } from 'node:path';
 import type { Suite } from './support/suite.ts';
 
 /*
@@ -29,7 +29,7 @@ const sampled = ['chaos/chaos', 'scenarios/scenarios'];
 /** These files take seconds on real sockets, or start real peers, which rightly fail over if the machine stalls. */
 const slowInRealTime = [
   '{e2e,interop}/**/*',
-  '**/*.slow',
+  '**/*{.slow,-without-koffi}',
   'cli/local-cluster/cluster',
   'docs/conference-example',
   'releases/surface',
@@ -42,6 +42,33 @@ const beforeRelease = [
   'sim/overload/{fifty-peers,healthy-servers,three-peers}',
   'sim/gossip/faults',
   'sim/long-ringing',
+  // `sim/matrix` and `sim/random` send CANCEL, ACK, PRACK and in-dialog requests while the ring changes.
+  'e2e/dialogs',
+  // `chaos/chaos` kills, pauses and partitions peers under load, and `sim/gossip/properties` checks who is declared dead.
+  'e2e/faults',
+  // `sim/sessions` kills the instances of a module between any two hops of a call.
+  'e2e/outliving',
+  // `sim/restart` and `sim/web-handover` restart all peers in turn, with calls and with web sessions.
+  'e2e/rolling-restart',
+  // `chaos/chaos` checks web sessions while peers join and leave, and `e2e/http-pools-browser` still runs Chromium.
+  'e2e/http-browser',
+  // `chaos/chaos` plays histories with the same faults, and judges them by the same checks.
+  'chaos/real-processes',
+  // The quick suite runs the same tests at a smaller size.
+  'io/{http,link,state,upstream-http}/*.slow',
+  'sip-proxy/waiting/contract.slow',
+  // This file downloads packages, so a fault of the registry would reject a good commit.
+  'installed-package',
+];
+
+/**
+ * The full suite starts peers from a bundle, except in these files. They test the README's commands, worker processes
+ * or code that a peer loads, all of which depend on where the program's files are.
+ */
+const needsSource = [
+  'docs/*',
+  'e2e/{bad-input,command-line,logs,processes,site-status}',
+  'e2e/{carrier-bridge,chat-example,module-errors,module-start,rtpengine-example}',
 ];
 
 /** These files judge losses under load, so no other test may compete with their peers. */
@@ -61,6 +88,9 @@ const sharedProcesses = [
   '{module,replication,testing,demo}',
 ];
 
+/** The full suite does the same for these simulations, which then also share the code that V8 has optimised. */
+const sharedSimulations = ['sim/[a-h]*', 'sim/[i-z]*', 'sim/overload/*', 'recovery/*'];
+
 /** A file that measures its process, replaces its clock or has a hook around every test needs a process of its own. */
 const needsOwnProcess = /useIdleClock|heapUsed|memory\.ts'|'node:v8'|^(?:before|after)Each\(/mu;
 
@@ -71,8 +101,8 @@ export interface Plan {
   readonly parallel: readonly string[];
   /** These run one at a time. */
   readonly serial: readonly string[];
-  /** These run beside all others, in the processor time that those leave idle. */
-  readonly background: readonly string[];
+  /** These run beside all others, in the processor time that those leave idle. Each list shares one process. */
+  readonly background: readonly (readonly string[])[];
 }
 
 const root = join(import.meta.dirname, '..');
@@ -86,21 +116,33 @@ function isSlowInRealTime(file: string): boolean {
   return isIn(slowInRealTime, file) || /require(?:Tool|Namespaces)\(/u.test(textOf(file));
 }
 
+export const mayUseBundle = (file: string): boolean => !isIn(needsSource, relative(root, file));
+
+/** Returns for each pattern the files that share a process, and the remaining files. */
+function share(files: readonly string[], patterns: readonly string[]): [string[][], string[]] {
+  const shared = patterns.map((pattern) =>
+    files.filter((file) => isIn([pattern], file) && !needsOwnProcess.test(textOf(file))),
+  );
+  return [shared, files.filter((file) => !shared.flat().includes(file))];
+}
+
 export function planOf(suite: Suite): Plan {
   const all = testFiles.filter((file) => suite === 'release' || !isIn(beforeRelease, file));
   const realTime = all.filter(isSlowInRealTime);
   if (suite !== 'quick') {
+    const long = all.filter((file) => isIn([...longComputations, ...sampled], file));
+    const [together, alone] = share(long, suite === 'full' ? sharedSimulations : []);
     return {
       shared: [],
       parallel: realTime.filter((file) => !isIn(underLoad, file)),
       serial: realTime.filter((file) => isIn(underLoad, file)),
-      background: all.filter((file) => isIn([...longComputations, ...sampled], file)),
+      background: [...together, ...alone.map((file) => [file])],
     };
   }
   const files = all.filter((it) => !realTime.includes(it) && !isIn(longComputations, it));
-  const shared = sharedProcesses.map((folders) =>
-    files.filter((file) => isIn([`${folders}/**/*`], file) && !needsOwnProcess.test(textOf(file))),
+  const [shared, parallel] = share(
+    files,
+    sharedProcesses.map((folders) => `${folders}/**/*`),
   );
-  const parallel = files.filter((file) => !shared.flat().includes(file));
   return { shared, parallel, serial: [], background: [] };
 }

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
-import { programFile } from '../../src/cli/package.ts';
+import { main } from '../support/program.ts';
 
 /** The program as a process of its own. */
 export class Child {
@@ -16,7 +16,7 @@ export class Child {
   err = '';
 
   constructor(t: TestContext, args: readonly string[], env: Record<string, string> = {}) {
-    this.process = spawn(process.execPath, [programFile(), ...args], {
+    this.process = spawn(process.execPath, [main, ...args], {
       env: { ...process.env, ...env },
     });
     this.process.stdout.on('data', (chunk: Buffer) => (this.out += chunk.toString()));

@@ -14,10 +14,10 @@ import {
   startSprayer,
   type PeerProcess,
 } from '../support/peers.ts';
+import { main } from '../support/program.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
 import { asked } from '../support/waiting.ts';
 
-const main = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
 const example = (name: string): string =>
   readFileSync(fileURLToPath(new URL(`../../dcr-examples/${name}.xml`, import.meta.url)), 'utf8');
 const conference = example('conference');

@@ -7,12 +7,11 @@ import { connect, type AddressInfo, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { firstLine, metric, stopAfter } from '../support/cluster.ts';
 import { ringOf, startPeerProcess, type PeerProcess } from '../support/peers.ts';
+import { main } from '../support/program.ts';
 import { asked } from '../support/waiting.ts';
 
-const main = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
 const anyPort = { address: '127.0.0.1', port: 0 };
 const limit = 256;
 const demo = { kind: 'embedded', module: 'demo' };

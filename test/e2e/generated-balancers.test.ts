@@ -12,10 +12,10 @@ import { stringify } from 'yaml';
 import { run } from '../cli/recorded-output.ts';
 import { CallServer } from '../support/call-server.ts';
 import { firstLine, stopAfter } from '../support/cluster.ts';
+import { main } from '../support/program.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
 import { asked } from '../support/waiting.ts';
 
-const main = join(import.meta.dirname, '../../src/main.ts');
 const folder = mkdtempSync(join(tmpdir(), 'sailring-balancers-'));
 after(() => {
   rmSync(folder, { recursive: true });

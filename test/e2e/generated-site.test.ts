@@ -15,6 +15,7 @@ import { ManualPage } from '../support/manual-page.ts';
 import { NamespaceSite } from '../support/namespace-site.ts';
 import { findTool, requireTool } from '../support/tools.ts';
 import { requireNamespaces } from '../support/namespaces.ts';
+import { main } from '../support/program.ts';
 
 /*
  * Installs and starts the site that the manual's `sailring init` command generates. No systemd runs: each host gets its
@@ -23,7 +24,6 @@ import { requireNamespaces } from '../support/namespaces.ts';
  */
 
 const hosts = [11, 12, 13];
-const main = join(import.meta.dirname, '../../src/main.ts');
 /** By default, SIPp aborts a call when a retransmission arrives late, which happens on a loaded machine. */
 const tolerant = ['-default_behaviors', 'all,-abortunexp'];
 

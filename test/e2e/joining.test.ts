@@ -7,17 +7,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { stringify } from 'yaml';
 import { metric, stop } from '../support/cluster.ts';
 import { freeTcpPort, freeUdpPort } from '../support/free-port.ts';
 import { startPeerProcess } from '../support/peers.ts';
+import { main } from '../support/program.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
 import { request } from '../support/sip-text.ts';
 import { stopAgents, Watched } from '../support/watched-agent.ts';
 import { asked } from '../support/waiting.ts';
 
-const main = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
 const address = '127.0.0.1';
 
 /** Asks until the peer answers. */

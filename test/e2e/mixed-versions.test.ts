@@ -49,9 +49,10 @@ class MixedCluster {
   readonly #ports: readonly number[];
   readonly peers = new Map<string, PeerProcess>();
 
-  static async start(t: TestContext, program: string | undefined): Promise<MixedCluster> {
+  /** @param programs the `main.ts` of each peer; this version runs where one is missing */
+  static async start(t: TestContext, programs: readonly string[]): Promise<MixedCluster> {
     const cluster = new MixedCluster(t, await freeSipPorts(names.length * 4));
-    for (const name of names) await cluster.replace(name, program);
+    for (const [at, name] of names.entries()) await cluster.replace(name, programs[at]);
     return cluster;
   }
 
@@ -186,13 +187,40 @@ async function violations(cluster: MixedCluster): Promise<number[]> {
   );
 }
 
+/** Checks that every peer has the rules and the weight that the test has set, and that no link was closed. */
+async function assertAgreement(cluster: MixedCluster): Promise<void> {
+  for (const { rules: run, ring } of await cluster.statuses()) {
+    assert.equal(run.source, 'cluster');
+    assert.equal(ring.members.find(({ name }) => name === 'peer-2')?.weight, 2);
+  }
+  assert.deepEqual(await violations(cluster), [0, 0, 0]);
+}
+
 describe('peers of several versions', { timeout: 150_000 * (1 + releases.length) }, () => {
+  it('are one cluster of the oldest release, the newest and this version, while the oldest goes and returns', async (t) => {
+    if (!requireTool('sipp', t)) return;
+    const oldest = await installRelease(t, releases[0]!);
+    const newest = await installRelease(t, releases.at(-1)!);
+    if (oldest === undefined || newest === undefined) return;
+    const cluster = await MixedCluster.start(t, [oldest, newest]);
+    await underLoad(t, cluster, async () => {
+      await cluster.order('peer-1', '/rules', rules);
+      await cluster.replace('peer-1', undefined);
+      await cluster.order('peer-3', '/instances/peer-2', '{"weight":2}');
+      await cluster.order('peer-2', '/policy', '{"algorithm":"round-robin"}');
+      await cluster.replace('peer-1', oldest);
+    });
+    await assertAgreement(cluster);
+  });
+
+  // Each of the following tests replaces peers of one version under load, which takes a minute.
+  if (suite !== 'release') return;
   for (const release of releases) {
     it(`are one cluster: ${release} is replaced by this version peer by peer, and one goes back`, async (t) => {
       if (!requireTool('sipp', t)) return;
       const released = await installRelease(t, release);
       if (released === undefined) return;
-      const cluster = await MixedCluster.start(t, released);
+      const cluster = await MixedCluster.start(t, [released, released, released]);
       await underLoad(t, cluster, async () => {
         await cluster.order('peer-1', '/rules', rules);
         await cluster.replace('peer-1', undefined);
@@ -202,20 +230,14 @@ describe('peers of several versions', { timeout: 150_000 * (1 + releases.length)
         await cluster.replace('peer-3', undefined);
         await cluster.replace('peer-2', released);
       });
-      for (const { rules: run, ring } of await cluster.statuses()) {
-        assert.equal(run.source, 'cluster');
-        assert.equal(ring.members.find(({ name }) => name === 'peer-2')?.weight, 2);
-      }
-      assert.deepEqual(await violations(cluster), [0, 0, 0]);
+      await assertAgreement(cluster);
     });
   }
 
-  // Later versions meet only the releases of this one.
-  if (suite !== 'release') return;
   it('are one cluster with a later one, which says what this version does not know', async (t) => {
     if (!requireTool('sipp', t)) return;
     const later = await plantLaterVersion(t);
-    const cluster = await MixedCluster.start(t, undefined);
+    const cluster = await MixedCluster.start(t, []);
     await underLoad(t, cluster, async () => {
       await cluster.order('peer-1', '/rules', rules);
       await cluster.replace('peer-3', later);

@@ -8,6 +8,7 @@ import { testedMajors } from '../../src/io/node-internals/tested-versions.ts';
 import { otherNode } from '../support/other-node.ts';
 import { startPeerProcess } from '../support/peers.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
+import { suite } from '../support/suite.ts';
 import { asked } from '../support/waiting.ts';
 
 /** The release that represents each tested major version. */
@@ -34,7 +35,8 @@ async function callThroughPeer(
   return { udp, warnings: log.split('\n').filter((line) => /\bNode\b/u.test(line)) };
 }
 
-for (const major of testedMajors) {
+// These tests download Node, so a fault of the registry would reject a good commit.
+for (const major of suite === 'release' ? testedMajors : []) {
   if (major === Number.parseInt(process.versions.node, 10)) continue;
   it(`Node ${major} is supported`, { timeout: 500_000 }, async (t) => {
     const release = releases[major];

@@ -9,13 +9,13 @@ import { freeSipPorts } from '../support/free-port.ts';
 import { LoopbackSite } from '../support/loopback-site.ts';
 import { freePhonePort } from '../support/module-site.ts';
 import { forHost, shippedFile, type SiteProcess } from '../support/namespace-site.ts';
+import { main } from '../support/program.ts';
 import {
   startRegisteringCarrier,
   startTransparentBalancer,
 } from '../support/registering-carrier.ts';
 import { requireTool } from '../support/tools.ts';
 
-const main = join(import.meta.dirname, '../../src/main.ts');
 const shipped = shippedFile('examples/voice-agents/peer.yaml');
 const password = 'correct-horse-battery';
 const ownNumber = '02079460000';

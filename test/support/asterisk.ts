@@ -2,6 +2,7 @@ import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import type { Machine, NamespaceSite, SiteProcess } from './namespace-site.ts';
+import { suite } from './suite.ts';
 
 /** Debian 12 has no Asterisk package, so the tests run it by chroot in the tree that `.ci/install-asterisk` creates. */
 const root = process.env['ASTERISK_ROOT'] ?? '';
@@ -9,10 +10,11 @@ const root = process.env['ASTERISK_ROOT'] ?? '';
 /** The folders that each Asterisk needs for itself. They are mounted over those of the shared tree. */
 const privateFolders = ['etc/asterisk', 'var/lib/asterisk', 'var/log', 'var/spool', 'run'];
 
-/** Whether Asterisk is installed. Its absence never fails a test, because its Debian suite may leave the mirror. */
+/** Whether Asterisk is installed. Its absence fails only the release suite, because Debian's sid may be broken on any day. */
 export function requireAsterisk(t: TestContext): boolean {
   if (root !== '' && existsSync(join(root, 'usr/sbin/asterisk'))) return true;
   const message = 'ASTERISK WAS NOT TESTED: run .ci/install-asterisk DIR and set ASTERISK_ROOT=DIR';
+  if (suite === 'release') throw new Error(message);
   console.error(`\n*** ${message} ***\n`);
   t.skip(message);
   return false;

@@ -1,12 +1,10 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
 import type { TestContext } from 'node:test';
 import type { ClusterAddresses } from '../../src/cli/local-cluster/cluster-text.ts';
+import { main } from './program.ts';
 
 export type { ClusterAddresses };
-
-const main = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
 
 /** Room that one cluster's ports take at most. */
 const portsPerCluster = 200;

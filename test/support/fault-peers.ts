@@ -7,9 +7,9 @@ import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { stringify } from 'yaml';
 import { firstLine } from './cluster.ts';
+import { main } from './program.ts';
 import { Waiting } from './waiting.ts';
 
-const main = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
 const busy = fileURLToPath(new URL('fault-busy.ts', import.meta.url));
 
 /** Whatever ends: a test, or a measurement. */

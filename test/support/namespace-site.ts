@@ -7,6 +7,7 @@ import type { TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { main } from './program.ts';
 import { findTool } from './tools.ts';
 
 /*
@@ -135,7 +136,7 @@ export class NamespaceSite {
   /** Starts a peer. `config` is the text of its `peer.yaml`; by default the file in the host's folder is used. */
   startPeer(host: number, config?: string, args: readonly string[] = []): SiteProcess {
     if (config !== undefined) this.write(host, 'peer.yaml', config);
-    const line = [join(root, 'src/main.ts'), 'start', '-c', 'peer.yaml', ...args];
+    const line = [main, 'start', '-c', 'peer.yaml', ...args];
     return this.start(host, process.execPath, line);
   }
 

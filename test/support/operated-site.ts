@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { NamespaceSite, type SiteProcess } from './namespace-site.ts';
+import { main } from './program.ts';
 
 /*
  * A workstation and hosts on which the commands of the manual run unchanged. Each host has its own disk and its own
@@ -11,7 +12,6 @@ import { NamespaceSite, type SiteProcess } from './namespace-site.ts';
  */
 
 const machines = join(import.meta.dirname, 'machines');
-const repository = join(import.meta.dirname, '../..');
 
 /** The time after which commands count as hung, such as a loop that waits for a host in vain. */
 const commandsMsMax = 180_000;
@@ -109,7 +109,7 @@ export class OperatedSite {
     mkdirSync(folder);
     const manifest = { name: 'sailring', version: '1.0.0', bin: { sailring: 'sailring' } };
     writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest));
-    const command = `#!/bin/sh\nexec '${process.execPath}' '${repository}/src/main.ts' "$@"\n`;
+    const command = `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`;
     writeFileSync(join(folder, 'sailring'), command, { mode: 0o755 });
   }
 }

@@ -6,15 +6,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { stringify } from 'yaml';
 import { Counters } from '../../src/base/counters.ts';
 import { Sprayer, type SprayerAddresses } from '../../src/io/sprayer/sprayer.ts';
 import { firstLine, stopAfter } from './cluster.ts';
 import { freeSipPorts } from './free-port.ts';
+import { main } from './program.ts';
 import { asked } from './waiting.ts';
-
-const main = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
 
 /** What `sailring start --json` says. */
 export interface PeerProcess {

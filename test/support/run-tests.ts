@@ -11,11 +11,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join, relative } from 'node:path';
+import type { FileTime } from './file-times.ts';
 import type { Suite } from './suite.ts';
 
-const preloads = ['leftovers', 'own-sessions', 'udp-ways', 'property-seed'];
+const preloads = ['leftovers', 'own-sessions', 'property-seed', 'file-times'];
 const testTimeoutMs = 600_000;
+const slowestFilesShown = 20;
 /** Many tests spend part of their time waiting, so one more file runs than there are processors. */
 const jobs = Number(process.env['SAILRING_TEST_JOBS'] ?? availableParallelism() + 1);
 
@@ -80,10 +82,13 @@ function startInBackground(files: readonly string[]): () => Promise<boolean> {
   };
 }
 
-/** Writes a test file that runs others in its process. Its name lists their folders, for the report of a crash. */
+/** Returns a test file that runs these files in its process. Its name gives their range, for the report of a crash. */
 function combine(files: readonly string[]): string {
-  const folders = new Set(files.map((file) => file.split('/')[1]));
-  const combined = join(folder, `${[...folders].join('+')}.test.mjs`);
+  if (files.length === 1) return files[0]!;
+  const [first, last] = [files[0]!, files.at(-1)!].map((file) =>
+    file.replaceAll(/^test\/|\.test\.ts$/gu, '').replaceAll('/', '.'),
+  );
+  const combined = join(folder, `from-${first}-to-${last}.test.mjs`);
   const lines = [
     '// property-seed.ts fixes the seed because this line names fast-check.',
     `import { runCombined } from ${JSON.stringify(import.meta.resolve('./combined-files.ts'))};`,
@@ -93,16 +98,41 @@ function combine(files: readonly string[]): string {
   return combined;
 }
 
+/** Prints the files that took the most processor time, because that limits how fast a suite can run. */
+function printSlowest(log: string): void {
+  const times = readFileSync(log, 'utf8')
+    .split('\n')
+    .filter((line) => line !== '')
+    .map((line) => JSON.parse(line) as FileTime)
+    .sort((one, other) => other.processorSeconds - one.processorSeconds);
+  const total = times.reduce((sum, { processorSeconds }) => sum + processorSeconds, 0);
+  const cell = (seconds: number): string => `${seconds.toFixed(1)} s`.padStart(10);
+  console.log('\n      wall processor  slowest files');
+  for (const { file, wallSeconds, processorSeconds } of times.slice(0, slowestFilesShown)) {
+    const name = file.startsWith(folder) ? basename(file) : relative('.', file);
+    console.log(`${cell(wallSeconds)}${cell(processorSeconds)}  ${name}`);
+  }
+  console.log(`${cell(process.uptime())}${cell(total)}  all ${times.length} test processes\n`);
+}
+
 async function runSuite(suite: Suite): Promise<boolean> {
   const { planOf } = await import('../suites.ts');
   const { shared, parallel, serial, background } = planOf(suite);
   process.env['SAILRING_SUITE'] = suite;
-  const finishBackground = startInBackground(background);
+  if (suite === 'release') process.env['SAILRING_REQUIRE_TOOLS'] = '1';
+  if (suite === 'full') {
+    const { buildBundle } = await import('./bundle.ts');
+    process.env['SAILRING_TEST_BUNDLE'] = await buildBundle();
+  }
+  const timesLog = (process.env['SAILRING_TEST_TIMES'] ??= join(folder, 'times.jsonl'));
+  writeFileSync(timesLog, '');
+  const finishBackground = startInBackground(background.map(combine));
   const results = {
     'the tests under load': await run(serial, 1),
     'the tests in real time': await run([...shared.map(combine), ...parallel], jobs),
     'the long simulations': await finishBackground(),
   };
+  printSlowest(timesLog);
   const failed = Object.entries(results).flatMap(([part, hasPassed]) => (hasPassed ? [] : part));
   // Each part prints its own summary, so the last one may hide an earlier failure.
   if (suite !== 'quick' && failed.length > 0) {

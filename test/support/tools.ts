@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { suite } from './suite.ts';
 
 /** nginx forwards UDP and TCP only with this module. */
 export const nginxStreamModule = '/usr/lib/nginx/modules/ngx_stream_module.so';
@@ -102,10 +103,12 @@ export function missing(word: string, t: TestContext): false {
 /** Programs that Debian does not package in a usable version, and the conda-forge package of each. */
 const optionalTools = { kubectl: 'kubernetes-client', 'kube-apiserver': 'kubernetes-server' };
 
-/** Like {@link requireTool}, but a missing program always skips the test, because CI cannot always install it. */
+/** Like {@link requireTool}, but a missing program fails only the release suite, because CI cannot always install it. */
 export function optionalTool(name: keyof typeof optionalTools, t: TestContext): boolean {
   if (findProgram(name) !== undefined) return true;
-  t.skip(`NOT TESTED: ${name} is not on the PATH (conda-forge package ${optionalTools[name]})`);
+  const message = `NOT TESTED: ${name} is not on the PATH (conda-forge package ${optionalTools[name]})`;
+  if (suite === 'release') throw new Error(message);
+  t.skip(message);
   return false;
 }
 
