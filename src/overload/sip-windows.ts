@@ -52,7 +52,7 @@ interface Sent {
   queuedMs: number;
   /** Whether it has had a response other than 100 Trying. */
   isSettled: boolean;
-  /** Announces the instance of a call that has spilled over, which is needed only if that instance challenges it. */
+  /** Announces the instance of a call that has left its usual one, which is needed only if that instance challenges it. */
   onChallenge: (() => void) | undefined;
 }
 

@@ -14,6 +14,7 @@ import { StrayCancels } from './transactions/stray-cancels.ts';
 import { cancelAccepted } from './transactions/table.ts';
 import {
   rejectersOf,
+  trackAvoidance,
   trackDelivery,
   trackSpillOver,
   type InstanceTools,
@@ -166,7 +167,7 @@ export class InstanceRouter {
     trackDelivery(request, decision, acceptedBy, tools);
     if (decision.located.spilledFrom !== undefined) {
       trackSpillOver(request, decision, acceptedBy, tools);
-    }
+    } else if (isInvite) trackAvoidance(request, decision, acceptedBy, tools);
     if (isInvite && decision.located.isNew) options.callCounts.assigned(acceptedBy);
     if (message.method !== 'ACK') this.#recent.keep(asReceived(request).bytes, arrival);
   }

@@ -1,3 +1,4 @@
+import { ownerOf } from '../../affinity/key-overrides.ts';
 import type { FailoverPolicy } from '../../base/failover-policy.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { acceptsNewSessions } from '../../cluster/view/index.ts';
@@ -71,6 +72,25 @@ export function trackSpillOver(
     otherPeers.moved(request.message, transaction, { instance, keyDigest: located.keyDigest });
   if (peersOf(view()).length > transactionLimits.broadcastPeersMax) announce();
   else windows?.onChallenge(request.message, announce);
+}
+
+/**
+ * Announces the instance of a call that has avoided a suspect owner, once that instance challenges it. The answer to
+ * the challenge may enter at a peer that does not share the suspicion, or arrive when the suspicion has ended.
+ */
+export function trackAvoidance(
+  { message }: SipRequest,
+  { located, transaction }: SipRoute,
+  instance: string,
+  { options, otherPeers }: InstanceTools,
+): void {
+  const { reason, keyDigest, disputedUntilMs } = located;
+  if (reason !== 'fallback' || disputedUntilMs < Infinity) return;
+  const view = options.view();
+  if (view.unavailable.get(ownerOf(keyDigest, view) ?? '')?.extent !== 'suspicion') return;
+  options.windows?.onChallenge(message, () =>
+    otherPeers.moved(message, transaction, { instance, keyDigest }),
+  );
 }
 
 /** Returns the failover policy of a request. Only `progressMs` applies to a new call that cannot change its instance. */

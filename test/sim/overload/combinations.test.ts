@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { publicAddressOf } from '../site/peer-sockets.ts';
 import type { Request } from '../site/strict-transactions.ts';
 import { LoadedSite, type Attempt, type Layout, type ServerModel } from './loaded-site.ts';
+import { afterChallenge } from './scenarios.ts';
 
 /* The admission queue, the retries and the frozen-server failover, where they meet a second fault. */
 
@@ -73,6 +74,22 @@ it('overloaded servers that send no 100 Trying keep a short queue although datag
     timely.length > 0.7 * 8 * site.capacity,
     `${timely.length} calls were answered in time`,
   );
+});
+
+it('the answer to a challenge follows a call that has avoided a silent server, although that has recovered', () => {
+  const site = warm({ ...remote, spread: 'random' });
+  site.setServers({ behaviour: afterChallenge({ ringMs: 0 }) });
+  site.challengesMax = 0;
+  freeze(site, 's1', 7_000);
+  site.offerCalls(0.2, 1_000);
+  site.run(5_000);
+  const phone = site.site.client('caller', 'UDP');
+  const challenged = Array.from({ length: 10 }, () => phone.call('sip:callee@example.com'));
+  site.run(5_000);
+  assert.deepEqual(new Set(challenged.map(({ status }) => status)), new Set([401]));
+  const answered = challenged.map(({ response }) => phone.call('sip:callee@example.com', response));
+  site.run(1_000);
+  assert.deepEqual(new Set(answered.map(({ status }) => status)), new Set([200]));
 });
 
 describe('a call leaves a frozen server', () => {

@@ -35,6 +35,8 @@ export interface ServerModel {
 export interface Attempt {
   readonly startMs: number;
   call: Call;
+  /** The first challenge that the caller has answered. */
+  challenge?: TextMessage;
   /** The time from the first INVITE to the final response. */
   setupMs: number;
 }
@@ -190,6 +192,7 @@ export class LoadedSite {
     const { call } = attempt;
     call.onFinal = () => {
       if (call.status === 401 && call.response!.cseq <= this.challengesMax) {
+        attempt.challenge ??= call.response!;
         attempt.call = phone.call(callee, call.response);
         return this.#follow(attempt, phone, callee);
       }

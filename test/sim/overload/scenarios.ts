@@ -68,7 +68,7 @@ function check(t: TestContext, site: LoadedSite, figures: () => readonly Figure[
 }
 
 /** Each server accepts only its own nonces, so failover cannot save a call that has been challenged. */
-function afterChallenge(behaviour: Behaviour): NonNullable<ServerModel['behaviour']> {
+export function afterChallenge(behaviour: Behaviour): NonNullable<ServerModel['behaviour']> {
   return (request, server) =>
     request.first('authorization').includes(`nonce=${server}-`)
       ? behaviour
@@ -84,11 +84,21 @@ export function rulesByCallee(): Rules {
   return loaded.rules;
 }
 
-/**
- * Defines the overload scenarios for one layout.
- * @param runCount the number of seeds for the scenarios whose figures vary widely between seeds in a large cluster
- */
-export function overloadScenarios(layout: Layout, runCount = 1): void {
+interface Tolerance {
+  /** The number of seeds for the scenarios whose figures vary widely between seeds in a large cluster. */
+  readonly runCount?: number;
+  /**
+   * The percentage of calls that may be challenged twice. In a large cluster, the first queue of a slow server can be
+   * so long that it seems frozen. Its calls then fail over, and the next server sends a challenge of its own.
+   */
+  readonly challengedTwiceMax?: number;
+}
+
+/** Defines the overload scenarios for one layout. */
+export function overloadScenarios(
+  layout: Layout,
+  { runCount = 1, challengedTwiceMax = 0 }: Tolerance = {},
+): void {
   const itInMedian = (title: string, play: (run: number) => readonly Figure[]): void =>
     void it(title, (t) =>
       checkMedians(
@@ -188,13 +198,13 @@ export function overloadScenarios(layout: Layout, runCount = 1): void {
     check(t, site, () => [['completed', percent(calls, isCompleted), 'at least', 50]]);
   });
 
-  it('rejects no call that rings, if the sprayer picks a peer for each datagram', (t) => {
-    const site = new LoadedSite({ ...layout, spread: 'random' });
+  itInMedian('rejects no call that rings, if the sprayer picks a peer for each datagram', (run) => {
+    const site = new LoadedSite({ ...layout, spread: 'random' }, undefined, run);
     site.setServers({ behaviour: () => ({ omitsTrying: true, ringMs: 0 }) });
     site.offerCalls(0.5, 2_000);
     site.run(2_000);
     const calls = site.offerCalls(3, stepMs);
-    check(t, site, () => [['goodput', goodput(site, calls), 'at least', 70]]);
+    return finish(site, () => [['goodput', goodput(site, calls), 'at least', 70]]);
   });
 
   itInMedian('keeps a hot routing key from hurting other callers', (run) => {
@@ -253,7 +263,16 @@ export function overloadScenarios(layout: Layout, runCount = 1): void {
     site.setServers({ behaviour, slowdown: 5 }, 1);
     const calls = site.offerCalls(0.35, 8_000);
     const isChallengedTwice = ({ call }: Attempt): boolean => call.status === 401;
-    check(t, site, () => [['challenged twice', percent(calls, isChallengedTwice), 'at most', 0]]);
+    check(t, site, () => {
+      const [slow] = site.site.servers.values();
+      const atSlow = ({ challenge }: Attempt): boolean =>
+        challenge?.tag('to')?.startsWith(slow!.name) === true;
+      const others = calls.filter((one) => !atSlow(one));
+      return [
+        ['challenged twice', percent(calls, isChallengedTwice), 'at most', challengedTwiceMax],
+        ['of those that began at a fast server', percent(others, isChallengedTwice), 'at most', 0],
+      ];
+    });
     const peers = site.site.cluster.running;
     assert.ok(peers.some(({ counters }) => counters.get('sip_failovers', 'window-full') > 0));
   });
