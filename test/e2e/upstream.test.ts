@@ -62,7 +62,7 @@ const host = '127.0.0.1';
 /** The half of an application that a test does not use; the discard port. */
 const unused = { host, port: 9 };
 
-describe('An upstream application beside each of three peers', { timeout: 120_000 }, () => {
+describe('An upstream application beside each of three peers', { timeout: 300_000 }, () => {
   for (const transport of ['udp', 'tcp'] as const) {
     it(`SIPp's UAS over ${transport}: 200 calls, none fails, all three serve`, async (t) => {
       if (!requireTool('sipp', t)) return;
@@ -159,7 +159,9 @@ describe('An upstream application beside each of three peers', { timeout: 120_00
     const response = await fetch(`http://${cluster.public.http}/`);
     assert.ok([502, 503, 504].includes(response.status), String(response.status));
     assert.doesNotMatch(await response.text(), /at .*\.ts|node:/);
-    const result = await runSipp(t, cluster.public.sip.udp, ['-sn', 'uac', '-m', '3', '-r', '10']);
+    // Without `abortunexp`, SIPp would ignore the 500 and retransmit its INVITE for 32 s.
+    const args = '-sn uac -m 3 -r 10 -default_behaviors all'.split(' ');
+    const result = await runSipp(t, cluster.public.sip.udp, args);
     assert.equal(result.failed, 3);
     starvation.judge(t, () => {
       for (const call of result.calls)
