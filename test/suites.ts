@@ -54,6 +54,8 @@ const beforeRelease = [
   'e2e/http-browser',
   // `chaos/chaos` plays histories with the same faults, and judges them by the same checks.
   'chaos/real-processes',
+  // `scenarios/scenarios` plays the same scenarios, and `e2e/generated-site` runs the files of `sailring init`.
+  'scenarios/real-processes',
   // The quick suite runs the same tests at a smaller size.
   'io/{http,link,state,upstream-http}/*.slow',
   'sip-proxy/waiting/contract.slow',
