@@ -57,9 +57,9 @@ export const windowLimits = {
   confirmingSamples: 3,
   /** The number of instances that a new session may try before it is rejected. */
   candidatesMax: 8,
-  /** The number of SIP requests that a peer can match with their responses at one time. A power of two. */
+  /** The size of the table in which a peer matches SIP requests with their responses. A power of two. */
   sipRequestsMax: 16_384,
-  /** The number of those slots among which a request finds its own. */
+  /** The number of neighbouring slots that a lookup in that table reads. */
   slotsPerRequest: 4,
   /** The Retry-After of a rejected REGISTER is spread between 1 s and this value. */
   retryAfterSecondsMax: 15,

@@ -52,7 +52,7 @@ interface Sent {
   queuedMs: number;
   /** Whether it has had a response other than 100 Trying. */
   isSettled: boolean;
-  /** Announces the instance of a call that has left its usual one, which is needed only if that instance challenges it. */
+  /** Announces that a call did not go to the owner of its routing key, which matters only if the call is challenged. */
   onChallenge: (() => void) | undefined;
 }
 

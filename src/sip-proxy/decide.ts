@@ -22,7 +22,7 @@ import {
 } from '../affinity/key-overrides.ts';
 import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
-import type { Directory } from './directory/directory.ts';
+import type { Directory, Holders } from './directory/directory.ts';
 import { isFreeChoice } from '../routing/envelope.ts';
 import { fallbackKey, type Key, type PendingKey } from '../routing/routing-key.ts';
 import { LeastCalls, RoundRobin } from '../routing/selection.ts';
@@ -226,9 +226,13 @@ export class Decider {
     if (this.#queue.hasExpired(request)) return this.#turnAway(wanted, request, transaction);
     const located = windows === undefined ? wanted : windows.place(request, wanted);
     if (located === undefined) return this.#turnAway(wanted, request, transaction);
-    return located.instance === undefined || this.#isCertain(request, located)
-      ? routeTo(located, request, transaction, undefined)
-      : this.#ask(request, transaction, located);
+    const { instance } = located;
+    if (instance === undefined) return routeTo(located, request, transaction, undefined);
+    if (!this.#isCertain(request, located)) return this.#ask(request, transaction, located);
+    // The request may be a retransmission that has crossed another peer's 503.
+    return mayHaveCopies(request) && windows?.mayHaveRejected(instance) === true
+      ? this.#ask(request, transaction, located, 'first')
+      : routeTo(located, request, transaction, undefined);
   }
 
   /**
@@ -356,8 +360,7 @@ export class Decider {
    * Whether the chosen instance can be used without querying the transaction directory. That is the case if every peer
    * would choose this instance, or if the directory has already been queried.
    */
-  #isCertain(request: SipRequest, located: Located): boolean {
-    const { message, lookedUp, queuedSinceMs } = request;
+  #isCertain({ message, lookedUp, queuedSinceMs }: SipRequest, located: Located): boolean {
     const { reason, disputedUntilMs, instance = '' } = located;
     if (followsAnother(message)) return true;
     // While the request was waiting, another peer may have rejected or delivered a retransmission of it.
@@ -365,13 +368,11 @@ export class Decider {
     // Even if no instance has the call, the call may have just ended. The transaction directory then still knows where
     // its last requests went.
     if (isFreeChoice(reason) || lookedUp?.isCallUnknown === true) return false;
-    const { view, now, ports, windows } = this.#options;
+    const { view, now, ports } = this.#options;
     // The request would fail over to a successor, and another peer may already have sent a retransmission of it
     // elsewhere.
     if (ports.isSilent(instance) || ports.linkTo(instance) !== 'up') return false;
     if (this.#directory.isAlone) return true;
-    // The request may be a retransmission that has crossed another peer's 503.
-    if (mayHaveCopies(request) && windows?.mayHaveRejected(instance) === true) return false;
     const { convergingUntilMs, hasMixedRules } = view();
     return hasMixedRules !== true && Math.max(convergingUntilMs, disputedUntilMs) <= now();
   }
@@ -380,12 +381,17 @@ export class Decider {
    * Queries the directory for a transaction.
    * @param proposal the proposed assignment, which applies if none exists
    */
-  #ask(request: SipRequest, transaction: string, proposal: Located | undefined): SipDecision {
+  #ask(
+    request: SipRequest,
+    transaction: string,
+    proposal: Located | undefined,
+    holders: Holders = 'all',
+  ): SipDecision {
     const { instance, keyDigest = noDigest } = proposal ?? {};
     const proposed = instance === undefined ? undefined : { instance, keyDigest };
     const isLinked = (): boolean => this.#options.ports.linkTo(instance ?? '') === 'up';
     const wasLinked = proposal !== undefined && beginsWithKey(proposal) && isLinked();
-    this.#directory.query(request, { transaction, proposed }, (known) => {
+    this.#directory.query(request, { transaction, proposed, holders }, (known) => {
       // If the link has failed meanwhile, the request must not fail over before its routing key has been looked up.
       const isOutdated = known === undefined && wasLinked && !isLinked();
       const queried = isOutdated ? undefined : { known, proposal };

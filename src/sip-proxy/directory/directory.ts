@@ -41,6 +41,9 @@ import type { ClusterView } from '../../cluster/view/index.ts';
  * routed as if no entry existed. For a query that times out, see `unanswered-queries.ts`.
  */
 
+/** Which holders of an entry are queried. The first one suffices to find a rejection, because it records them all. */
+export type Holders = 'all' | 'first';
+
 /** A directory lookup of a transaction for which this peer has no entry. */
 interface TransactionLookup {
   readonly transaction: string;
@@ -49,6 +52,8 @@ interface TransactionLookup {
    * transaction.
    */
   readonly proposed: Assignment | undefined;
+  /** The default is `all`. */
+  readonly holders?: Holders;
 }
 
 /** Matches the result of `assignmentKey`: `i` or `n` and a 64-bit hash. */
@@ -194,7 +199,8 @@ export class Directory {
     // If this peer is the first of those that store the transaction's entry, it stores the proposed assignment now, so
     // that concurrent queries from other peers find it.
     if (proposed !== undefined && first === view.self) memory.set(transaction, proposed, now());
-    const holders = holdersOf(digests, view, now());
+    const isQueried = (peer: string): boolean => lookup.holders !== 'first' || peer === first;
+    const holders = new Set([...holdersOf(digests, view, now())].filter(isQueried));
     // A call can ring for an hour, long after its directory entries have expired. The peer of the ringing instance
     // still has an entry, so all peers are queried for a request that cannot start a transaction.
     const others =

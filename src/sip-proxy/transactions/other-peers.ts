@@ -19,7 +19,8 @@ import type { TransactionTable } from './table.ts';
  * - A CANCEL arrives for an INVITE that another peer has forwarded to a target of its own choice.
  * - A peer is about to give up a silent or stalled target, whose responses may be going to another peer.
  * - A call has failed over to another instance. A CANCEL that crossed the rejection has reached only the old instance,
- *   so a peer that has seen such a CANCEL says so in its reply.
+ *   so a peer that has seen such a CANCEL says so in its reply. A call that has avoided the owner of its routing key is
+ *   announced in the same way, so that the answer to a challenge follows it.
  */
 export class OtherPeers {
   readonly #options: PipelineOptions;
