@@ -8,13 +8,12 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import type { PeerStatus } from '../../../src/admin/index.ts';
 import { TestNetwork, type Station } from '../../support/namespaces.ts';
-import { main } from '../../support/program.ts';
 import { asked } from '../../support/waiting.ts';
 
 /*
  * Emulates a container engine. A container is a process in its own network and mount namespaces, with a hard limit of
  * 1,024 open files and only the environment that its recipe gives it. It has its own /etc and /dev/shm.
- * The image is the program of `program.ts` with the Dockerfile's entry point and its `sailring` command.
+ * The image is the source tree with the Dockerfile's entry point and its `sailring` command.
  */
 
 export const repository = join(import.meta.dirname, '../../..');
@@ -191,9 +190,10 @@ export class Engine {
   /** Writes `dist/main.js` as the compiler does, with a shebang and not executable, and runs the RUN instruction. */
   #buildImage(): void {
     const [shebang] = shipped('src/main.ts').split('\n');
+    const main = pathToFileURL(join(repository, 'src/main.ts')).href;
     write(
       join(this.#image, instruction('WORKDIR'), 'dist/main.js'),
-      `${shebang!}\nimport(${JSON.stringify(pathToFileURL(main).href)});\n`,
+      `${shebang!}\nimport(${JSON.stringify(main)});\n`,
     );
     mkdirSync(join(this.#image, 'usr/local/bin'), { recursive: true });
     execFileSync('sh', ['-c', instruction('RUN').replaceAll(' /', ` ${this.#image}/`)]);
