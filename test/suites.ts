@@ -125,7 +125,8 @@ function share(files: readonly string[], patterns: readonly string[]): [string[]
   const shared = patterns.map((pattern) =>
     files.filter((file) => isIn([pattern], file) && !needsOwnProcess.test(textOf(file))),
   );
-  return [shared, files.filter((file) => !shared.flat().includes(file))];
+  const rest = files.filter((file) => !shared.flat().includes(file));
+  return [shared.filter((list) => list.length > 0), rest];
 }
 
 export function planOf(suite: Suite): Plan {
