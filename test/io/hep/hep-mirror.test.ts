@@ -209,7 +209,7 @@ describe('A capture server', { timeout: 120_000 }, () => {
     await rig.reach();
     const sent = rig.count('sent');
     // A HEP packet can have 65,535 bytes, which is more than a UDP datagram holds, so the kernel returns EMSGSIZE.
-    t.mock.property(hepLimits as { packetBytesMax: number }, 'packetBytesMax', 65_535);
+    t.mock.property(hepLimits, 'packetBytesMax', 65_535);
     rig.mirror.copy?.(request({ body: 'x'.repeat(65_535) }), 'udp', client, peer);
     await asked(() => rig.count('too-large') + rig.logged.length > 0);
     assert.deepEqual([rig.count('sent'), rig.count('too-large'), rig.logged], [sent, 1, []]);
