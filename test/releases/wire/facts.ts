@@ -4,7 +4,7 @@ import { transactionLimits } from '../../../src/sip/limits.ts';
 import type { Hop } from '../../../src/testing/trace.ts';
 import { TextMessage } from '../../sim/site/text-message.ts';
 import { histories } from './histories.ts';
-import { Stage, type Layout, type Observer } from './stage.ts';
+import { headersOf, Stage, type Layout, type Observer } from './stage.ts';
 
 /*
  * Describes what a cluster with a minimal file puts on the wire, with one fact for each kind of message:
@@ -13,6 +13,7 @@ import { Stage, type Layout, type Observer } from './stage.ts';
  *
  * The layouts in which that kind occurs and the names of its headers follow the colon. A question mark means that only
  * some of these messages have the header. Values, counts and times are left out, because they depend on the seed.
+ * The simulator has no sockets, so the facts do not cover what only a real listener or connection adds, such as HTTP/2.
  */
 
 /** Plays all histories in both layouts, and returns the sorted facts. */
@@ -54,8 +55,10 @@ function kindOf(message: string, history: string): string {
   return isTied ? `${message} during ${history}` : message;
 }
 
-/** Returns the name of a header, and for cookies the name of each cookie with it. */
+/** Returns the name of a header. It adds the names of cookies, and of the parameters in the headers that peers write. */
 function namesOf([name, value]: HeaderList[number]): string[] {
+  if (/^(?:Via|Record-Route|Path)$/u.test(name))
+    return [name, ...(value.match(/;[\w-]+/gu) ?? []).map((parameter) => name + parameter)];
   if (!/^(?:set-)?cookie$/iu.test(name)) return [name];
   const cookies = value.split(';', /^set/iu.test(name) ? 1 : undefined);
   return cookies.map((cookie) => `${name}=${cookie.split('=')[0]!.trim()}`);
@@ -73,18 +76,16 @@ function observeSip(stage: Stage, hops: readonly Hop[], observe: Observer): void
   for (const { leg, from, to, fate, message } of hops) {
     if (leg !== 'outside') continue;
     const text = new TextMessage(message!.bytes);
-    const [head = ''] = message!.bytes.toString('latin1').split('\r\n\r\n');
-    const [startLine, ...lines] = head.split('\r\n');
     const transaction = [text.first('call-id'), text.tag('from'), text.first('cseq')].join();
     if (text.status === 0) requests.set(transaction, describeRequest(text));
-    const id = text.status === 0 ? transaction : `${transaction} ${startLine}`;
+    const id = text.status === 0 ? transaction : `${transaction} ${text.status}`;
     if (roles.has(from)) authors.set(id, roles.get(from)!);
     const [, receiver = '', transport] = /^(.*) \((\w+)\)$/u.exec(to) ?? [];
     if (!roles.has(receiver) || fate !== 'arrived') continue;
     const what = `${text.status === 0 ? '' : `${text.status} to `}${requests.get(transaction)}`;
     observe(
       `${roles.get(receiver)} gets ${what} over ${transport} from a ${authors.get(id) ?? 'peer'}`,
-      lines.map((line) => [line.split(':')[0]!, '']),
+      headersOf(message!.bytes.toString('latin1')),
     );
   }
 }

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { publicAddress } from '../../../src/testing/configs.ts';
 import type { Behaviour, Call, Dialog } from '../../sim/site/strict-agent.ts';
 import { uriOf } from '../../sim/site/text-message.ts';
 import { ignore, type Stage } from './stage.ts';
@@ -87,9 +88,12 @@ export const histories: Readonly<Record<string, (stage: Stage) => void>> = {
       hangUp(stage, calls, end);
     }
     place(stage, dials, { rejection: 486 });
+    place(stage, dials, { rejection: 401 });
     for (const call of place(stage, dials, {})) call.cancel();
-    for (const from of [...stage.phones, stage.carrier])
+    for (const from of [...stage.phones, stage.carrier]) {
       from.send('OPTIONS', 'sip:desk@example.com', {}, ignore);
+      from.send('OPTIONS', `sip:${publicAddress}`, {}, ignore);
+    }
   },
 
   web(stage) {
@@ -136,6 +140,25 @@ export const histories: Readonly<Record<string, (stage: Stage) => void>> = {
     stage.run(60_000);
     hangUp(stage, calls, 0);
     hangUp(stage, calls, 1);
+  },
+
+  /** The peers respond themselves: first because they are overloaded, and then because no server is left. */
+  outage(stage) {
+    const sendAll = (): void => {
+      for (const phone of stage.phones) phone.register(phone.name, ignore);
+      place(stage, incomingDials(stage), {});
+    };
+    for (const { load } of stage.site.cluster.running) load.isOverloaded = true;
+    sendAll();
+    for (const { load } of stage.site.cluster.running) load.isOverloaded = false;
+    for (const server of stage.servers) {
+      server.crash();
+      stage.site.wire.close('UDP', server.address);
+    }
+    sendAll();
+    stage.run(40_000);
+    sendAll();
+    stage.fetch(new Map(), 'GET /page-without-servers');
   },
 
   /** The phones stay registered and the calls stay up, but no party sends anything. */

@@ -6,10 +6,14 @@ import {
   discardBody,
   HeaderBlock,
   parseRequestHead,
+  serializeRequestHead,
+  type GatheredOutput,
   type HeaderList,
+  type ReceivedRequest,
   type RequestHead,
   type ResponseReceiver,
 } from '../../../src/http/index.ts';
+import { ResponseWriter } from '../../../src/io/http/response-writer.ts';
 import { UpstreamHttpProbe } from '../../../src/io/upstream-http/probe.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import type { Hosted } from '../../../src/testing/peer.ts';
@@ -24,6 +28,22 @@ export type Observer = (kind: string, headers: HeaderList) => void;
 
 const gatewayHost = '203.0.113.1';
 export const ignore = (): void => undefined;
+
+/** Returns the headers of a SIP or HTTP/1.1 message. */
+export function headersOf(message: string): HeaderList {
+  const [, ...lines] = message.split('\r\n\r\n')[0]!.split('\r\n');
+  return lines.map((line) => [line.split(':')[0]!, line.slice(line.indexOf(':') + 1)]);
+}
+
+/** Returns the headers of a response after the writer for HTTP/1.1 clients has added its own. */
+function writtenHeaders(request: ReceivedRequest, { status, headers }: Page): HeaderList {
+  let text = '';
+  const output = { text: (more: string) => void (text += more) } as GatheredOutput;
+  const framing = { kind: status === 101 ? 'tunnel' : 'chunked' } as const;
+  const head = { status, reason: '', headers: HeaderBlock.of(headers), framing };
+  new ResponseWriter(output, request).head(head, HeaderBlock.of([]), 'today');
+  return headersOf(text);
+}
 
 /** Returns a minimal file. The keys that are undefined remove the simulator's own values, so that the defaults apply. */
 function configOf(layout: Layout, peer: string): ConfigKeys {
@@ -103,21 +123,25 @@ export class Stage {
     const { core } = this.site.cluster.running.at(-1)!;
     new WebEntry(core).enter({ request: parsed.head, body: Buffer.alloc(0), remote, answered });
     this.run(200);
-    this.#observe(`browser gets ${page?.status ?? 'nothing'} to ${request}`, page?.headers ?? []);
-    const fields = HeaderBlock.of(page?.headers ?? []);
+    assert.ok(page, `${request} got no response`);
+    this.#observe(`browser gets ${page.status} to ${request}`, writtenHeaders(parsed.head, page));
+    const fields = HeaderBlock.of(page.headers);
     for (const line of fields.all('set-cookie'))
       cookies.set(line.split('=')[0]!, line.split(';')[0]!);
     return fields.get('server');
   }
 
   #serve(instance: string, sender: string, request: RequestHead, response: ResponseReceiver): void {
-    const { method, target, headers, framing } = request;
+    const { method, target, framing } = request;
     if (!this.site.servers.get(instance)!.isRunning) {
       if (sender === 'a browser')
         this.#httpHealth.get(instance)!.failed('normal', 'refused', this.site.cluster.clock.nowMs);
       return response.reset('refused');
     }
-    this.#observe(`server gets ${method} ${target} from ${sender}`, [...headers.list()]);
+    this.#observe(
+      `server gets ${method} ${target} from ${sender}`,
+      headersOf(serializeRequestHead(request)),
+    );
     const isTunnel = framing.kind === 'tunnel';
     const fields: [string, string][] = [['Server', instance]];
     if (target === '/login') fields.push(['Set-Cookie', `JSESSIONID=${instance}; Path=/`]);
