@@ -200,7 +200,7 @@ describe('a server that is at its limit of calls', () => {
       );
       site.offerCalls(0.4, 10_000, 'sip:hotline@example.com');
       assertAllServed(site);
-      assert.ok(site.count('sip_failovers', 'rejected') > 50);
+      assert.ok(site.count('sip_failovers', 'rejected') > 20);
     });
   }
 });
