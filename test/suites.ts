@@ -15,6 +15,7 @@ const longComputations = [
   'dcr/released-pairs',
   'gossip/swim',
   'recovery/{engines,live-calls,recover}',
+  'releases/wire',
   'scenarios/suite',
   'sip/torture-mutations',
   'sim/{gossip,overload}/*',
