@@ -43,13 +43,13 @@ const beforeRelease = [
   'sim/overload/{fifty-peers,healthy-servers,three-peers}',
   'sim/gossip/faults',
   'sim/long-ringing',
-  // `sim/matrix` and `sim/random` send CANCEL, ACK, PRACK and in-dialog requests while the ring changes.
+  // `sim/matrix` and `sim/random` send CANCEL, ACK and in-dialog requests while the ring changes.
   'e2e/dialogs',
   // `chaos/chaos` kills, pauses and partitions peers under load, and `sim/gossip/properties` checks who is declared dead.
   'e2e/faults',
   // `sim/sessions` kills the instances of a module between any two hops of a call.
   'e2e/outliving',
-  // `sim/restart` and `sim/web-handover` restart all peers in turn, with calls and with web sessions.
+  // `sim/restart` and `sim/web-handover` restart all peers in turn, and `chaos/chaos` restarts peers during calls.
   'e2e/rolling-restart',
   // `chaos/chaos` checks web sessions while peers join and leave, and `e2e/http-pools-browser` still runs Chromium.
   'e2e/http-browser',
@@ -58,8 +58,8 @@ const beforeRelease = [
   // `scenarios/scenarios` plays the same scenarios, and `e2e/generated-site` runs the files of `sailring init`.
   'scenarios/real-processes',
   // The quick suite runs the same tests at a smaller size.
-  'io/{http,link,state,upstream-http}/*.slow',
-  'sip-proxy/waiting/contract.slow',
+  'io/http/{hostile-clients,smuggling-mutations}.slow',
+  'io/{link,state,upstream-http}/*.slow',
   // This file downloads packages, so a fault of the registry would reject a good commit.
   'installed-package',
 ];

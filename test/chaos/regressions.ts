@@ -2,7 +2,7 @@ import { rowNamed } from '../scenarios/options.ts';
 import type { FaultKind } from './faults.ts';
 import type { History } from './history.ts';
 
-/** A history that a seed once drew. The seed still selects the workload, but the faults are fixed. */
+/** A history that each commit plays, usually because it once revealed a defect. The seed still selects the workload, but the faults are fixed. */
 interface Regression extends Pick<History, 'seed' | 'hostCount' | 'shutdown' | 'lull'> {
   readonly name: string;
   readonly row: string;
@@ -17,6 +17,19 @@ interface Regression extends Pick<History, 'seed' | 'hostCount' | 'shutdown' | '
 }
 
 const table: readonly Regression[] = [
+  {
+    // The few histories that each commit draws may lack these kinds of fault.
+    name: 'the rules change during a drain and a one-way cut',
+    seed: 1,
+    row: 'key=rule,sprayer=per-packet',
+    hostCount: 3,
+    shutdown: 'handover',
+    faults: [
+      ['one-way-cut', 5000, 9000, 0, 1],
+      ['drain', 7000, 8000, 2, 0],
+      ['rules', 9000, 2000, 1, 2],
+    ],
+  },
   {
     name: 'keepers restart while one is paused',
     seed: 177,

@@ -113,6 +113,7 @@ describe('An upstream application beside each of three peers', { timeout: 300_00
       })),
     );
     const base = `http://${cluster.public.http}`;
+    const received: Record<string, string>[] = [];
     await new StarvationWatch(t).judgeSteps(t, async () => {
       const firsts = new Set<string | null>();
       for (let visit = 0; visit < 6; visit++) {
@@ -134,13 +135,16 @@ describe('An upstream application beside each of three peers', { timeout: 300_00
             },
           });
           assert.equal(next.headers.get('x-served-by'), servedBy);
-          const { headers } = (await next.json()) as { headers: Record<string, string> };
-          assert.match(headers['proxy-beroute'] ?? '', /^peer-\d$/);
-          assert.equal(headers['x-forwarded-for'], '127.0.0.1');
+          received.push(((await next.json()) as { headers: Record<string, string> }).headers);
         }
       }
       assert.equal(firsts.size, 3);
     });
+    // Starvation is no excuse for a forged header that reaches a server.
+    for (const headers of received) {
+      assert.match(headers['proxy-beroute'] ?? '', /^peer-\d$/);
+      assert.equal(headers['x-forwarded-for'], '127.0.0.1');
+    }
   });
 
   it('answers 500 for SIP and 502 or 504 for HTTP when nobody is there', async (t) => {

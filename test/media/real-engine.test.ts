@@ -477,10 +477,10 @@ for (const [title, media, mediaOptions, isHeard] of [
   it(`a new source of media ${title}`, async (t) => {
     if (!requireTool('rtpengine', t)) return;
     const site = await openSite(t, media, mediaOptions);
+    const moved = await site.phone.stream();
     await new StarvationWatch(t).judgeSteps(t, async () => {
-      const { phone, near, far, ok } = await incomingCall(site, {});
+      const { near, far, ok } = await incomingCall(site, {});
       await site.talkUntilConfirmed(ok.callId, near, far);
-      const moved = await phone.stream();
       moved.connect(bodyOf(ok));
       if (isHeard === undefined) return site.hear(moved, far);
       for (let round = 0; round < 5; round++) {
@@ -491,8 +491,10 @@ for (const [title, media, mediaOptions, isHeard] of [
           return near.heard === far.said;
         });
       }
-      assert.deepEqual([moved.heard, far.heard], ['', (isHeard ? moved : near).said]);
+      assert.equal(far.heard, (isHeard ? moved : near).said);
     });
+    // Starvation is no excuse for media that reaches a stranger.
+    if (isHeard !== undefined) assert.equal(moved.heard, '');
   });
 
 it('rtpengine transcodes with mediaOptions.flags', async (t) => {

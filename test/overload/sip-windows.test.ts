@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { openGate } from '../../src/cluster/gate.ts';
 import { windowLimits } from '../../src/overload/limits.ts';
 import { locatedBy, type Located } from '../../src/routing/locate.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
@@ -56,6 +57,27 @@ describe('The overload windows of SIP instances', () => {
     });
     assert.equal(new Set(values).size, windowLimits.retryAfterSecondsMax);
     assert.equal(windowFull(parsed(request({}))).headers, undefined);
+  });
+
+  it('make an INVITE with room wait for at most one peer, and only while its instance is late', () => {
+    const three = clusterView('a', { a: 'ready', b: 'ready', c: 'ready' });
+    const queriesPerCall = (late: readonly string[]): Set<number> => {
+      const windows = fullWindows(three, []);
+      for (const instance of late)
+        windows.receive({ kind: 'window-gate', instance, gate: openGate });
+      const peer = new PipelinePeer('a', three, { windows });
+      const counts = Array.from({ length: 20 }, (_, at) => {
+        let count = 0;
+        peer.directory = () => void count++;
+        peer.pipeline.receive(request({ callId: `call-${at}` }), arrivalOf());
+        peer.letAnswersArrive();
+        return count;
+      });
+      assert.equal(peer.delivered.length, counts.length);
+      return new Set(counts);
+    };
+    assert.deepEqual(queriesPerCall([]), new Set([0]));
+    assert.deepEqual(queriesPerCall(['a', 'b', 'c']), new Set([0, 1]));
   });
 
   for (const known of ['a', 'b', undefined]) {

@@ -2,7 +2,7 @@
  * Most of a peer's start goes to Node's module loader, which resolves, reads and links each source file even if the
  * compile cache has its code. The full suite starts hundreds of peers, and a bundle halves the cost of each.
  */
-import { rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 
@@ -10,8 +10,10 @@ const root = join(import.meta.dirname, '../..');
 
 /** Bundles the program with its dependencies, and returns the path of its entry point. */
 export async function buildBundle(): Promise<string> {
-  const folder = join(root, 'node_modules/.cache/bundle');
-  rmSync(folder, { recursive: true, force: true });
+  // The bundle must find the external packages, and several checkouts may share them.
+  mkdirSync(join(root, 'node_modules/.cache'), { recursive: true });
+  const folder = mkdtempSync(join(root, 'node_modules/.cache/bundle-'));
+  process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
   await build({
     entryPoints: [join(root, 'src/main.ts')],
     bundle: true,

@@ -64,7 +64,7 @@ describe('a loss under load', () => {
     assert.match(end(), /the test was paused for 900 ms/u);
   });
 
-  it('ends a series of steps, and is excused only by starvation before it', async (t) => {
+  it('ends a series of steps, and is excused only if the machine has starved them', async (t) => {
     const { pass, judgeSteps, end } = watching(t);
     const loseAfter = (pausedMs: number) => async (): Promise<void> => {
       await Promise.resolve();

@@ -41,7 +41,7 @@ import type { ClusterView } from '../../cluster/view/index.ts';
  * routed as if no entry existed. For a query that times out, see `unanswered-queries.ts`.
  */
 
-/** Which holders of an entry are queried. The first one suffices to find a rejection, because it records them all. */
+/** Which holders of an entry are queried. The first one suffices to find a rejection, because rejections are proposed to it. */
 export type Holders = 'all' | 'first';
 
 /** A directory lookup of a transaction for which this peer has no entry. */
