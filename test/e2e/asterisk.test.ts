@@ -88,7 +88,7 @@ const features: Record<string, (office: Office, t: TestContext) => Promise<void>
       const metrics = await Promise.all(hosts.map((host) => site.admin(host, '/metrics')));
       assert.match(metrics.join(), /calls_corrected_total\{.*reason="denied".*\} [1-9]/u);
       for (const host of hosts) await site.run(host, 'nft', ['delete table t']);
-      phones.dave.type('/hangup\n');
+      for (const phone of [phones.carol, phones.dave]) await phone.prints(/session closed/);
     }
     await hangUp(office, [phones.carol]);
   },

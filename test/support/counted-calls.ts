@@ -19,6 +19,10 @@ export async function untilConfirmed(
     return calls.length === count && calls.every(({ silentMs }) => silentMs < elapsedMs);
   };
   await site.until(`the servers confirm ${count} calls, and deny the others`, isSettled, 90_000);
-  const { notes } = JSON.parse((await site.admin(host, '/overview'))!) as ApiBody<'Overview'>;
-  assert.equal(notes, undefined);
+  const { notes = [] } = JSON.parse((await site.admin(host, '/overview'))!) as ApiBody<'Overview'>;
+  // With `lostCalls`, the peers also hang up each call that a server has denied, and the overview reports that.
+  assert.deepEqual(
+    notes.filter(({ text }) => !/ has lost \d+ calls?: /u.test(text)),
+    [],
+  );
 }
