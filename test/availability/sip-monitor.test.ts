@@ -107,4 +107,12 @@ describe('a sent-by test without a response', () => {
     }
     assert.equal(probes.length, 9);
   });
+
+  it('is repeated at once when any message shows that the server is back', () => {
+    const [monitor, probes] = monitorAt('10.0.0.1:5070');
+    monitor.refused('EHOSTUNREACH');
+    probes.length = 0;
+    monitor.heard('UDP');
+    assert.equal(probes.length, 1);
+  });
 });
