@@ -9,6 +9,7 @@ import { GossipWatch } from '../../src/diagnostics/overview/gossip-watch.ts';
 import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
 import type { Notice } from '../../src/diagnostics/overview/notice.ts';
 import type { ProbedPort } from '../../src/diagnostics/paths/ports.ts';
+import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
 import { Site } from './site/site.ts';
 
@@ -16,18 +17,19 @@ const names = ['p1', 'p2', 'p3'];
 
 /** Three hosts whose notices, gossip packets and open ports the test controls. */
 class Hosts {
-  readonly cluster = new Site({
-    ...{ seed: 1, peers: 3, remoteServers: 0, serverTransport: 'UDP' },
-    ...{ publicSpread: 'floating', serverSpread: 'fixed' },
-    config: () => ({ cluster: { probePaths: false } }),
-  }).cluster;
+  readonly cluster: Site['cluster'];
   notices: Partial<Record<string, Notice[]>> = {};
   /** The host that receives no gossip packets. */
   silent: string | undefined;
   probes = 0;
   accepts: (port: ProbedPort) => boolean = () => true;
 
-  constructor() {
+  constructor(config: ConfigKeys = {}) {
+    this.cluster = new Site({
+      ...{ seed: 1, peers: 3, remoteServers: 0, serverTransport: 'UDP' },
+      ...{ publicSpread: 'floating', serverSpread: 'fixed' },
+      config: () => ({ ...config, cluster: { probePaths: false } }),
+    }).cluster;
     const probePort = (port: ProbedPort, done: (cause?: string) => void) => {
       this.probes++;
       done(this.accepts(port) ? undefined : 'no response');
@@ -140,6 +142,19 @@ describe('a blocked gossip port', () => {
     hosts.accepts = () => true;
     await hosts.run(55);
     for (const name of names) assert.equal(await hosts.problemsAt(name), '');
+  });
+
+  it('hides the failed probes of a trunk, whose responses may end at the expelled peer', async () => {
+    const hosts = new Hosts({ trunks: [{ name: 'acme', gateways: ['203.0.113.1'] }] });
+    for (const { core } of hosts.cluster.running) core.sip.trunks.startProbes(core.sip.options!);
+    await hosts.run(10);
+    hosts.silent = 'p2';
+    await hosts.run(7);
+    assert.match(await hosts.problemsAt('p1'), /^critical trunk acme DOWN.*\nwarning no gossip/u);
+    hosts.accepts = ({ port }) => port !== 7946;
+    hosts.cluster.divide(['p2'], 60_000, 3_000);
+    await hosts.run(15);
+    assert.match(await hosts.problemsAt('p1'), /^critical no gossip reaches p2:7946.*$/u);
   });
 
   it('is named again when it is blocked a second time', () => {

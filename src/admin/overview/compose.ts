@@ -43,8 +43,12 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...guesserNotes(known.bans()),
     ...probeNotes(instances, reports),
   ];
+  const ofGossip = gossipProblems(reports);
+  // A carrier's responses may arrive at any peer, and one that the others take for dead cannot relay them.
+  const areTrunksCutOff =
+    paths.isSipBlocked || ofGossip.some(({ severity }) => severity === 'critical');
   const found = [
-    ...gossipProblems(reports),
+    ...ofGossip,
     ...ofFloating,
     ...paths.problems,
     ...peers.flatMap(({ problems }) => problems),
@@ -55,7 +59,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...rejectionProblems(peers),
     ...splitProblems(known.splits()),
     ...pools.problems,
-    ...(paths.isSipBlocked ? [] : trunks.problems),
+    ...(areTrunksCutOff ? [] : trunks.problems),
     ...outage(instances.filter(({ name }) => !isOptionalHttpServer(known.view, name))),
     ...fileProblems(peers),
     ...ofSettings,
