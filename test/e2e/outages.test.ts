@@ -96,7 +96,8 @@ const faults: readonly Fault[] = [
   firewall('VRRP', 'ip protocol 112', () => 'on 2 HOSTS'),
 ];
 
-it('Each outage of the Asterisk site is named', async (t) => {
+// The 42 outages take longer than the limit that the runner gives a test.
+it('Each outage of the Asterisk site is named', { timeout: 1_800_000 }, async (t) => {
   if (!requireAsterisk(t) || !requireNamespaces(t)) return;
   if (!(['curl', 'keepalived', 'openssl'] as const).every((name) => requireTool(name, t))) return;
   const office = await installOffice(t);
