@@ -68,7 +68,10 @@ describe('The overload windows of SIP instances', () => {
       const peer = new PipelinePeer('a', three, { windows });
       const counts = Array.from({ length: 20 }, (_, at) => {
         let count = 0;
-        peer.directory = () => void count++;
+        peer.directory = () => {
+          count++;
+          return undefined;
+        };
         peer.pipeline.receive(request({ callId: `call-${at}` }), arrivalOf());
         peer.letAnswersArrive();
         return count;

@@ -4,10 +4,10 @@ import { HttpHealth } from '../../../src/availability/http-health.ts';
 import { remoteHttpSettings } from '../../../src/config/sections/remote-settings.ts';
 import {
   discardBody,
+  GatheredOutput,
   HeaderBlock,
   parseRequestHead,
   serializeRequestHead,
-  type GatheredOutput,
   type HeaderList,
   type ReceivedRequest,
   type RequestHead,
@@ -38,10 +38,11 @@ export function headersOf(message: string): HeaderList {
 /** Returns the headers of a response after the writer for HTTP/1.1 clients has added its own. */
 function writtenHeaders(request: ReceivedRequest, { status, headers }: Page): HeaderList {
   let text = '';
-  const output = { text: (more: string) => void (text += more) } as GatheredOutput;
+  const output = new GatheredOutput((written) => (text += String(written)), ignore);
   const framing = { kind: status === 101 ? 'tunnel' : 'chunked' } as const;
   const head = { status, reason: '', headers: HeaderBlock.of(headers), framing };
   new ResponseWriter(output, request).head(head, HeaderBlock.of([]), 'today');
+  output.flush();
   return headersOf(text);
 }
 
