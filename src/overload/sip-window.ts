@@ -35,8 +35,8 @@ const none: readonly string[] = [];
 export class Window {
   readonly usual = new UsualDelay();
   readonly #ownLagMs: () => number;
-  /** A ring buffer of send times, indexed by ticket. It grows on demand. */
-  #sentAtMs = new Float64Array(16);
+  /** A growing ring buffer, indexed by ticket, of the time at which each request was sent, or later was cleared. */
+  #timesMs = new Float64Array(16);
   #oldest = 0;
   #next = 0;
   /** Sums that decay with a time constant of 1 s. `#busyMs` is the time in which a request was waiting. */
@@ -137,8 +137,8 @@ export class Window {
 
   /** Enters a request, and returns its ticket for {@link responded}. Do not enter retransmissions. */
   sent(nowMs: number): number {
-    if (this.#next - this.#oldest === this.#sentAtMs.length) this.#makeRoom();
-    this.#sentAtMs[this.#next % this.#sentAtMs.length] = nowMs;
+    if (this.#next - this.#oldest === this.#timesMs.length) this.#makeRoom();
+    this.#timesMs[this.#next % this.#timesMs.length] = nowMs;
     const isTest = nowMs < this.#tightUntilMs && !this.isWaiting(this.#unqueuedTicket);
     if (isTest && this.#isDrained) this.#unqueuedTicket = this.#next;
     return this.#next++;
@@ -177,9 +177,10 @@ export class Window {
       if (isLimited) this.#judgeLimit(ticket, delayMs, nowMs, kind);
     }
     if (ticket >= this.#oldest) this.#clear(ticket, sentAtMs, nowMs);
-    else if (!kind.isPrompt)
-      return this.#worked(this.#overtakenMs(sentAtMs, delayMs, isLimited), nowMs);
-    else if (delayMs < windowLimits.lostMs) return;
+    else if (!kind.isPrompt) {
+      const workMs = this.#overtakenMs(sentAtMs, delayMs, isLimited);
+      return this.#worked(Math.min(workMs, this.#workMsMax(ticket, nowMs)), nowMs);
+    } else if (delayMs < windowLimits.lostMs) return;
     this.#lastDelayMs = delayMs;
     if (isLate) this.#lateAtMs = nowMs;
     if (kind.isPrompt) this.#judgePrompt(delayMs, nowMs);
@@ -277,6 +278,18 @@ export class Window {
     return hasQueue ? 0 : Math.min(workMs, confirmedMs - this.#lastDelayMs);
   }
 
+  /**
+   * Bounds the work of an overtaken request. A cheap request leaves the queue right behind the one that it has waited
+   * for, and their responses may change places. After such a tie, only the time since the request was cleared is proven.
+   */
+  #workMsMax(ticket: number, nowMs: number): number {
+    const { length } = this.#timesMs;
+    const isTie = nowMs - this.#clearedAtMs <= windowLimits.tieMs;
+    return isTie && this.#next - ticket <= length
+      ? nowMs - this.#timesMs[ticket % length]!
+      : Infinity;
+  }
+
   /** Records a delay that was no queueing. If that explains why the instance seemed late, the window opens. */
   #worked(delayMs: number, nowMs: number): void {
     const beforeMs = this.usual.targetMs;
@@ -317,7 +330,7 @@ export class Window {
     this.#cleared += ticket + 1 - this.#oldest;
     this.#clearedAtMs = nowMs;
     this.#clearedSentAtMs = sentAtMs;
-    this.#oldest = ticket + 1;
+    while (this.#oldest <= ticket) this.#timesMs[this.#oldest++ % this.#timesMs.length] = nowMs;
   }
 
   #hold(nowMs: number): void {
@@ -327,7 +340,7 @@ export class Window {
 
   #oldestAgeMs(nowMs: number): number {
     if (this.#oldest === this.#next) return 0;
-    return this.#atInstanceMs(nowMs - this.#sentAtMs[this.#oldest % this.#sentAtMs.length]!);
+    return this.#atInstanceMs(nowMs - this.#timesMs[this.#oldest % this.#timesMs.length]!);
   }
 
   /** Returns the part of a delay for which the instance is certainly to blame, and not a pause of this process. */
@@ -350,15 +363,15 @@ export class Window {
   }
 
   #makeRoom(): void {
-    const old = this.#sentAtMs;
+    const old = this.#timesMs;
     if (old.length >= requestsMax) {
       this.#oldest++;
       return;
     }
     // Two copies keep every ticket at its index modulo the new length.
-    this.#sentAtMs = new Float64Array(2 * old.length);
-    this.#sentAtMs.set(old);
-    this.#sentAtMs.set(old, old.length);
+    this.#timesMs = new Float64Array(2 * old.length);
+    this.#timesMs.set(old);
+    this.#timesMs.set(old, old.length);
   }
 }
 

@@ -98,6 +98,23 @@ describe('Window', () => {
     assert.equal(window.usual.leastMs, 30);
   });
 
+  for (const [gapMs, isWork] of [
+    [1, false],
+    [400, true],
+  ] as const) {
+    it(`takes a response that is overtaken by ${gapMs} ms for ${isWork ? 'work' : 'queueing'}`, () => {
+      const window = new Window();
+      for (const atMs of [0, 100, 200])
+        window.responded(window.sent(atMs), atMs, atMs + 50, { isInitial: true, isPrompt: false });
+      const { targetMs } = window.usual;
+      const invites = [1_000, 1_010, 1_020].map((atMs) => [window.sent(atMs), atMs] as const);
+      window.responded(window.sent(1_700), 1_700, 1_750, { isInitial: false, isPrompt: true });
+      for (const [ticket, atMs] of invites)
+        window.responded(ticket, atMs, 1_750 + gapMs, { isInitial: true, isPrompt: false });
+      assert.equal(window.usual.targetMs > targetMs, isWork);
+    });
+  }
+
   it('admits a bounded number of urgent requests to a full window', () => {
     const window = stalled();
     const gate = window.gate(1_000);
