@@ -5,6 +5,6 @@ import { overloadScenarios } from './scenarios.ts';
 describe('overload of 50 peers with 3 remote servers', () => {
   overloadScenarios(
     { peers: 50, remoteServers: 3, callsPerSecond: 20 },
-    { runCount: 3, challengedTwiceMax: 4 },
+    { runCount: 3, challengedTwiceMax: 1 },
   );
 });
