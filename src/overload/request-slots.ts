@@ -1,7 +1,7 @@
 import { transactionLimits } from '../sip/limits.ts';
 import { windowLimits } from './limits.ts';
 
-/** What the table reads of a request that has been sent to an instance. */
+/** The members of a sent request that the table reads. */
 interface Entry {
   readonly id: number;
   readonly atMs: number;

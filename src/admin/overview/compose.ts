@@ -44,7 +44,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...probeNotes(instances, reports),
   ];
   const ofGossip = gossipProblems(reports);
-  // A carrier's responses may arrive at any peer, and one that the others take for dead cannot relay them.
+  // A carrier's responses may arrive at any peer, and a peer that gossip has declared dead cannot relay them.
   const areTrunksCutOff =
     paths.isSipBlocked || ofGossip.some(({ severity }) => severity === 'critical');
   const found = [
