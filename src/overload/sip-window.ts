@@ -189,8 +189,7 @@ export class Window {
   /** Records that the instance has accepted a new session. An authentication challenge is no acceptance. */
   accepted(nowMs: number): void {
     this.#acceptedAtMs = nowMs;
-    this.#rejectionsInRow = 0;
-    this.#pausedUntilMs = -Infinity;
+    this.#endPause();
     this.#rejectedShare *= 7 / 8;
   }
 
@@ -200,14 +199,9 @@ export class Window {
    */
   rejected(queuedMs: number, nowMs: number): void {
     this.#rejectedAtMs = nowMs;
-    const wasQueued = queuedMs > 2 * queueMsMin;
+    if (queuedMs <= 2 * queueMsMin) return this.#rejectedWithoutQueue(nowMs);
     // Calls pass the window of an instance that rejects everything, which would keep an overloaded one in that state.
-    const isInRow = !wasQueued && ++this.#rejectionsInRow >= windowLimits.rejectionsInRowMin;
-    if (isInRow && nowMs - this.#acceptedAtMs > holdMs) {
-      this.#hold(nowMs);
-      this.#pausedUntilMs = nowMs + windowLimits.pauseMs;
-    }
-    if (!wasQueued) return;
+    this.#endPause();
     this.#decay(nowMs);
     this.#cleared = Math.max(0, this.#cleared - 1);
     this.#served = Math.max(0, this.#served - 1);
@@ -227,6 +221,18 @@ export class Window {
   widen(peerCount: number, nowMs: number): void {
     this.#decay(nowMs);
     this.#cleared *= Math.max(1, (peerCount * this.#busyMs) / 1_000);
+  }
+
+  #rejectedWithoutQueue(nowMs: number): void {
+    const isInRow = ++this.#rejectionsInRow >= windowLimits.rejectionsInRowMin;
+    if (!isInRow || nowMs - this.#acceptedAtMs <= holdMs) return;
+    this.#hold(nowMs);
+    this.#pausedUntilMs = nowMs + windowLimits.pauseMs;
+  }
+
+  #endPause(): void {
+    this.#rejectionsInRow = 0;
+    this.#pausedUntilMs = -Infinity;
   }
 
   #isSaturated(nowMs: number): boolean {

@@ -115,6 +115,17 @@ describe('Window', () => {
     });
   }
 
+  it('takes an instance that rejects every session for overloaded once it proves to have a queue', () => {
+    const window = new Window();
+    const isRejectingAllAfter = (queuedMs: number): boolean => {
+      window.rejected(queuedMs, 1_000);
+      return window.gate(1_000).isRejectingAll;
+    };
+    for (let count = 1; count < windowLimits.rejectionsInRowMin; count++) window.rejected(0, 1_000);
+    // A rejection that another response has overtaken shows no queueing, so some of these occur in any overload.
+    assert.deepEqual([0, 400, 0].map(isRejectingAllAfter), [true, false, false]);
+  });
+
   it('admits a bounded number of urgent requests to a full window', () => {
     const window = stalled();
     const gate = window.gate(1_000);
