@@ -97,7 +97,7 @@ export class Detours {
   }
 
   /**
-   * Whether a peer's process has ended. A firewall or a missing route also makes a connection attempt fail, so the
+   * Whether a peer's process has ended. A firewall that resets connections looks the same to one peer, so the
    * link's finding counts only if no third peer reaches that peer.
    */
   hasEnded(peer: string): boolean {

@@ -5,6 +5,7 @@ import type { OutboundExchanges } from './exchanges.ts';
 import type { Lane, LaneContext } from './lane.ts';
 import type { LinkPeer } from './link.ts';
 import type { Trust } from './trust.ts';
+import { WatchedCredentials } from './watched-credentials.ts';
 
 /** The disconnect reasons that indicate a problem with the peer's health. */
 const failures: ReadonlySet<ConnectionEnd> = new Set(['unreachable', 'silent', 'violation']);
@@ -33,7 +34,12 @@ export class OutboundLink {
    * or the peer has left.
    */
   #silentSinceMs = performance.now();
-  /** True if the link was up and reconnecting was refused, which means that the peer's process has exited. */
+  /**
+   * True if the remote host closed the last link that was up, as it does for a process that exits. A firewall or a
+   * missing route also makes reconnecting fail, but lets the link time out first.
+   */
+  #wasClosedRemotely = false;
+  /** True if the remote host closed the link and reconnecting was refused, so that the peer's process has exited. */
   #hasEnded = false;
   #avoidUntilMs = 0;
   /**
@@ -110,6 +116,7 @@ export class OutboundLink {
     this.#avoidUntilMs = 0;
     this.#upSinceMs = 0;
     this.#silentSinceMs = performance.now();
+    this.#wasClosedRemotely = false;
     this.#hasEnded = false;
     const old = this.#connection;
     this.#connection = undefined;
@@ -137,10 +144,11 @@ export class OutboundLink {
 
   #connect(): void {
     clearTimeout(this.#reconnectTimer);
+    const credentials = new WatchedCredentials(this.#trust.client(this.#peer.name));
     const connection: Connection = new Connection(
       this.#context,
       this.#peer,
-      this.#trust.client(this.#peer.name),
+      credentials,
       {
         up: () => {
           this.#failures = 0;
@@ -153,7 +161,9 @@ export class OutboundLink {
         },
         goodbye: () => this.leaving(),
         ended: (reason, wasUp, details) => {
-          if (this.#connection === connection) this.#ended(reason, wasUp, details);
+          if (this.#connection !== connection) return;
+          if (wasUp) this.#wasClosedRemotely = credentials.isClosedRemotely;
+          this.#ended(reason, wasUp, details);
         },
       },
       this.#onExchangeClosed,
@@ -191,7 +201,7 @@ export class OutboundLink {
     const isLeaving = this.#leavingEpoch === this.#peer.epoch;
     if (wasUp && reason === 'unreachable' && !isLeaving) this.#silentSinceMs = performance.now();
     else if (reason !== 'silent') {
-      if (this.isSilent && this.#upSinceMs > 0 && reason === 'unreachable') this.#recordExit();
+      if (this.isSilent && this.#wasClosedRemotely && reason === 'unreachable') this.#recordExit();
       this.#silentSinceMs = -Infinity;
     }
   }

@@ -265,7 +265,19 @@ export class Cable {
     this.break();
   }
 
-  /** The same for the connections to come, which it still takes. */
+  /** Acts like a firewall that rejects packets with ICMP: new connections are refused, and open ones fall silent. */
+  reject(): void {
+    this.#server.close();
+    this.silence();
+  }
+
+  /** Resets every connection and takes no more, as the host of a process that exits with unread data does. */
+  reset(): void {
+    this.#server.close();
+    for (const socket of this.#sockets) if (!socket.destroyed) socket.resetAndDestroy();
+  }
+
+  /** Falls silent, and accepts further connections without carrying their data. */
   freeze(): void {
     this.#isFrozen = true;
     this.silence();
