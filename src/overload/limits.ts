@@ -53,8 +53,6 @@ export const windowLimits = {
   /** The usual delay of an instance is revised after this time, once there are `periodSamples` responses. */
   periodMs: 10_000,
   periodSamples: 16,
-  /** The order of responses that arrive within this time says nothing about the instance's work. */
-  tieMs: 20,
   /** This many consecutive responses must be late before their delay can count as work of a fast or limited instance. */
   confirmingSamples: 3,
   /** The number of instances that a new session may try before it is rejected. */

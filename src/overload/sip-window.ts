@@ -178,8 +178,9 @@ export class Window {
     }
     if (ticket >= this.#oldest) this.#clear(ticket, sentAtMs, nowMs);
     else if (!kind.isPrompt) {
-      const workMs = this.#overtakenMs(sentAtMs, delayMs, isLimited);
-      return this.#worked(Math.min(workMs, this.#workMsMax(ticket, nowMs)), nowMs);
+      if (!this.#isTie(ticket, nowMs))
+        this.#worked(this.#overtakenMs(sentAtMs, delayMs, isLimited), nowMs);
+      return;
     } else if (delayMs < windowLimits.lostMs) return;
     this.#lastDelayMs = delayMs;
     if (isLate) this.#lateAtMs = nowMs;
@@ -267,6 +268,8 @@ export class Window {
     const { targetMs } = this.usual;
     if (delayMs <= targetMs + burstMs)
       this.#excess.limitedMs = Math.min(this.#excess.limitedMs, nowMs);
+    // The requests of other peers may have got ahead unseen, and a late rejection points to such a queue.
+    if (kind.isRejection === true) return;
     // The one request ahead can have taken half of the time.
     if (ticket === this.#unqueuedTicket && !kind.isPrompt && delayMs > targetMs)
       this.#worked(this.usual.confirmedMs / 2, nowMs);
@@ -285,15 +288,12 @@ export class Window {
   }
 
   /**
-   * Bounds the work of an overtaken request. A cheap request leaves the queue right behind the one that it has waited
-   * for, and their responses may change places. After such a tie, only the time since the request was cleared is proven.
+   * Whether a request was overtaken so narrowly that it proves no work. A cheap request leaves the queue right behind the
+   * one that it has waited for, and their responses may change places on their way through different peers.
    */
-  #workMsMax(ticket: number, nowMs: number): number {
+  #isTie(ticket: number, nowMs: number): boolean {
     const { length } = this.#timesMs;
-    const isTie = nowMs - this.#clearedAtMs <= windowLimits.tieMs;
-    return isTie && this.#next - ticket <= length
-      ? nowMs - this.#timesMs[ticket % length]!
-      : Infinity;
+    return this.#next - ticket <= length && nowMs - this.#timesMs[ticket % length]! <= queueMs;
   }
 
   /** Records a delay that was no queueing. If that explains why the instance seemed late, the window opens. */
@@ -307,7 +307,9 @@ export class Window {
   /** Two very late responses that needed no work prove a queue, however few requests of this peer are waiting. */
   #judgePrompt(delayMs: number, nowMs: number): void {
     const { usual } = this;
-    this.#lateInRow = delayMs > usual.promptTargetMs + burstMs ? this.#lateInRow + 1 : 0;
+    // An instance that rejects late sessions keeps its queue shorter than that of a burst.
+    const toleratedMs = this.hasRejected(nowMs) ? 0 : burstMs;
+    this.#lateInRow = delayMs > usual.promptTargetMs + toleratedMs ? this.#lateInRow + 1 : 0;
     if (this.#lateInRow < 2) return;
     if (usual.targetMs > usual.promptTargetMs) usual.queued(delayMs);
     this.#hold(nowMs);
