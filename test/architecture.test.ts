@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import {
   cpSync,
   mkdirSync,
@@ -14,8 +14,6 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
 import { after, describe, it } from 'node:test';
-import { ESLint } from 'eslint';
-import tseslint from 'typescript-eslint';
 
 const root = join(import.meta.dirname, '..');
 const config = '.dependency-cruiser.cjs';
@@ -184,18 +182,34 @@ describe('The import rules', () => {
   });
 });
 
-/** Messages of the project's own lint rules for a text, as if it stood at `path`. Types are not needed for them. */
-async function lint(eslint: ESLint, path: string, code: string): Promise<readonly string[]> {
-  const [result] = await eslint.lintText(code, { filePath: join(root, path) });
-  assert.ok(result !== undefined);
-  return result.messages.map((message) => `${message.ruleId ?? 'parser'}: ${message.message}`);
+interface Diagnostic {
+  readonly filename: string;
+  readonly code: string;
 }
 
-describe('The lint rules for pure code', () => {
-  const eslint = new ESLint({
-    cwd: root,
-    overrideConfig: [{ files: ['**/*.ts'], ...tseslint.configs.disableTypeChecked }],
-  });
+/** Lints a tree that has only these files, with the project's own command. Returns the rules that each file breaks. */
+function lint(files: Readonly<Record<string, string>>): Record<string, string[]> {
+  const tree = mkdtempSync(join(tmpdir(), 'sailring-lint-'));
+  try {
+    for (const name of ['oxlint.config.ts', 'package.json', 'tsconfig.json', '.gitignore'])
+      cpSync(join(root, name), join(tree, name));
+    symlinkSync(join(root, 'node_modules'), join(tree, 'node_modules'));
+    for (const [path, code] of Object.entries(files)) {
+      mkdirSync(dirname(join(tree, path)), { recursive: true });
+      writeFileSync(join(tree, path), code);
+    }
+    const args = ['run', '--silent', 'lint', '--', '--format=json', ...Object.keys(files)];
+    const { stdout } = spawnSync('npm', args, { cwd: tree, encoding: 'utf8' });
+    const { diagnostics } = JSON.parse(stdout) as { diagnostics: Diagnostic[] };
+    const rulesOf = (path: string): string[] =>
+      diagnostics.filter(({ filename }) => filename === path).map(({ code }) => code);
+    return Object.fromEntries(Object.keys(files).map((path) => [path, rulesOf(path)]));
+  } finally {
+    rmSync(tree, { recursive: true, force: true });
+  }
+}
+
+describe('The lint rules', () => {
   const folders = [
     'base',
     'sip',
@@ -230,27 +244,40 @@ describe('The lint rules for pure code', () => {
     "fetch('http://localhost')",
   ];
 
-  for (const folder of folders) {
-    it(`lint finds the clock, timers, randomness and the process in src/${folder}`, async () => {
-      for (const expression of impure) {
-        const code = `export function step(): unknown {\n  return ${expression};\n}\n`;
-        const found = await lint(eslint, `src/${folder}/planted.ts`, code);
-        assert.equal(found.length, 1, `${expression}: ${found.join(', ')}`);
-        assert.match(found.join(), /no-restricted-(globals|properties): .*Pure code takes/);
-      }
-    });
-  }
+  const returning = (expression: string): string =>
+    `export function step(): unknown {\n  return ${expression};\n}\n`;
+  const digest = "type KeyDigest = 'a';\nexport const digest = String(1) as KeyDigest;\n";
+  const floating = 'Promise.resolve(1);\n';
 
-  it('lint leaves the same code alone below io/', async () => {
-    const code =
-      'export function step(): unknown {\n  return setTimeout(step, Math.random());\n}\n';
-    assert.deepEqual(await lint(eslint, 'src/io/sip/planted.ts', code), []);
+  it('find the clock, timers, randomness and the process in pure code', () => {
+    const files = folders.flatMap((folder) =>
+      impure.map(
+        (expression, at) => [`src/${folder}/planted-${at}.ts`, returning(expression)] as const,
+      ),
+    );
+    for (const [path, rules] of Object.entries(lint(Object.fromEntries(files))))
+      assert.match(`${path}: ${rules.join()}`, /no-restricted-(globals|properties)/);
   });
 
-  it('lint leaves values from the caller alone in pure code', async () => {
-    const code = 'export function step(now: number, random: () => number): number {\n';
-    const body = '  return now + random() + Math.floor(now);\n}\n';
-    assert.deepEqual(await lint(eslint, 'src/sip/planted.ts', code + body), []);
+  it('apply to the right files, and know the types in the tests too', () => {
+    const cases: readonly (readonly [path: string, code: string, ...rules: string[]])[] = [
+      ['src/io/sip/timer.ts', returning('setTimeout(step, Math.random())')],
+      ['src/sip/given.ts', 'export const step = (random: () => number) => Math.floor(random());\n'],
+      ['src/routing/routing-key.ts', digest],
+      ['src/sip/digest.ts', digest, 'eslint-js(no-restricted-syntax)'],
+      [
+        'src/io/http/server.ts',
+        "export { get } from 'node:http';\n",
+        'eslint(no-restricted-imports)',
+      ],
+      ['src/sip/loose.ts', 'export type Loose = any;\n', 'typescript(no-explicit-any)'],
+      ['src/sip/floating.ts', floating, 'typescript(no-floating-promises)'],
+      ['test/floating.test.ts', floating, 'typescript(no-floating-promises)'],
+    ];
+    assert.deepEqual(
+      lint(Object.fromEntries(cases.map(([path, code]) => [path, code]))),
+      Object.fromEntries(cases.map(([path, , ...rules]) => [path, rules])),
+    );
   });
 });
 

@@ -28,7 +28,8 @@ export interface FileError {
 }
 
 export type Read<Value> =
-  { readonly ok: true; readonly value: Value } | ({ readonly ok: false } & FileError);
+  | { readonly ok: true; readonly value: Value }
+  | ({ readonly ok: false } & FileError);
 
 /** Converts the error of a failed file read into a result. */
 export function unreadable(path: string, error: unknown): { readonly ok: false } & FileError {

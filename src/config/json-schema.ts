@@ -10,7 +10,11 @@ export interface JsonSchema {
   readonly reloadable?: boolean;
   /** Selects the warnings of `doubtful-values.ts` for a text. The published JSON Schema omits this mark too. */
   readonly holds?:
-    'trusted-network' | 'literal' | 'path-prefix' | 'header-text' | 'header-template';
+    | 'trusted-network'
+    | 'literal'
+    | 'path-prefix'
+    | 'header-text'
+    | 'header-template';
   readonly const?: string;
   readonly default?: unknown;
   readonly enum?: readonly string[];

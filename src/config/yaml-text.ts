@@ -2,7 +2,8 @@ import { unicodeForm } from '../base/unicode.ts';
 import type { Problem } from './problem.ts';
 
 export type YamlText =
-  { readonly ok: true; readonly text: string } | { readonly ok: false; readonly problem: Problem };
+  | { readonly ok: true; readonly text: string }
+  | { readonly ok: false; readonly problem: Problem };
 
 /**
  * Decodes a YAML file in UTF-8 or UTF-16 (YAML 1.2 section 5.2) and converts all line ends (section 5.4) to LF. Other

@@ -23,7 +23,8 @@ export interface DirectUpstreamsOptions {
   /** The name of the local instance. */
   readonly instance: string;
   readonly sip: () =>
-    Pick<SipServers, 'setServers' | 'healthOf' | 'localAddress' | 'acceptsSentBy'> | undefined;
+    | Pick<SipServers, 'setServers' | 'healthOf' | 'localAddress' | 'acceptsSentBy'>
+    | undefined;
   readonly web?: Pick<AdoptedWebServers, 'follow' | 'isReached'>;
   /** Returns monotonic time in ms. */
   readonly now: () => number;

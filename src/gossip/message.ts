@@ -105,7 +105,15 @@ export interface PushPull {
 }
 
 export type Message =
-  Ping | IndirectPing | Ack | Nack | Suspect | Alive | Dead | User | StreamError;
+  | Ping
+  | IndirectPing
+  | Ack
+  | Nack
+  | Suspect
+  | Alive
+  | Dead
+  | User
+  | StreamError;
 
 /** The metric label of a packet, taken from its first message. Any packet may also carry piggybacked broadcasts. */
 export type PacketKind = 'ping' | 'indirect-ping' | 'ack' | 'nack' | 'news' | 'user' | 'error';
@@ -144,4 +152,5 @@ export type WireError =
   | 'unsupported';
 
 export type Decoded<T> =
-  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly errorCode: WireError };
+  | { readonly ok: true; readonly value: T }
+  | { readonly ok: false; readonly errorCode: WireError };

@@ -143,7 +143,8 @@ export interface PipelineOptions {
   // The following features are absent in some peers, and in a dry run.
   /** Rejects or drops initial requests while this peer is overloaded. */
   readonly shedding?:
-    Pick<Shedding, 'rejectionOf' | 'dropsStale' | 'confirmationDueMs'> | undefined;
+    | Pick<Shedding, 'rejectionOf' | 'dropsStale' | 'confirmationDueMs'>
+    | undefined;
   /** The overload window of each instance. Without it, no instance counts as overloaded. */
   readonly windows?: PipelineWindows | undefined;
   readonly trunks?: Trunks | undefined;

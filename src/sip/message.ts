@@ -15,7 +15,11 @@ import { readVia, type Via } from './via.ts';
 
 /** The reason why bytes cannot be parsed as a SIP message. No response is possible. */
 export type SipFault =
-  'empty' | 'not-sip' | 'header-too-large' | 'too-many-headers' | 'header-not-ended';
+  | 'empty'
+  | 'not-sip'
+  | 'header-too-large'
+  | 'too-many-headers'
+  | 'header-not-ended';
 
 /** A syntax error that still allows a response. A request with such an error gets 400. */
 export type SipFlaw = 'start-line' | 'bare-line-break' | 'header-line' | 'nul';

@@ -26,7 +26,13 @@ export interface CallOptions {
 }
 
 export type CallState =
-  'calling' | 'ringing' | 'established' | 'refused' | 'ending' | 'ended' | 'failed';
+  | 'calling'
+  | 'ringing'
+  | 'established'
+  | 'refused'
+  | 'ending'
+  | 'ended'
+  | 'failed';
 
 /** The result of one of the caller's requests. */
 export interface Outcome {

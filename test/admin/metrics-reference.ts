@@ -1,7 +1,7 @@
 import type { HttpWindowStatus } from '../../src/overload/http-windows.ts';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { format, resolveConfig } from 'prettier';
+import { format } from 'oxfmt';
 import type { PeerStatus } from '../../src/admin/index.ts';
 import { createMetrics } from '../../src/admin/metrics/metrics.ts';
 import { Counters } from '../../src/base/counters.ts';
@@ -125,7 +125,7 @@ export async function metricsReference(): Promise<string> {
     [`## ${section[0]}\n`, ...(rows.get(section) ?? []).map(entry).sort()].join('\n'),
   );
   const text = [introduction, ...tables, routingReasons].join('\n\n');
-  return format(text, { ...(await resolveConfig(referenceFile)), filepath: referenceFile });
+  return (await format(referenceFile, text)).code;
 }
 
 function entry([, name, help, type, samples = '']: RegExpExecArray): string {

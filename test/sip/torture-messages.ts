@@ -9,7 +9,11 @@ import { readFileSync } from 'node:fs';
  * - `response passes`, `response discarded`: the same of a response that has our Via on top
  */
 export type DatagramVerdict =
-  'passes' | `${number} ${string}` | `drop ${string}` | 'response passes' | 'response discarded';
+  | 'passes'
+  | `${number} ${string}`
+  | `drop ${string}`
+  | 'response passes'
+  | 'response discarded';
 
 /** What the framer makes of it on a stream: the number of messages, a fault, or waiting for more. */
 export type StreamVerdict = '1' | 'waits' | `fault ${string}` | `${number}, fault ${string}`;

@@ -14,7 +14,7 @@ const lineLengthMax = 300;
 const consequences: readonly unknown[] = ['subtestsFailed', 'cancelledByParent'];
 const emptyLineOrStackFrame = /^\s*$|^\s+at /u;
 
-// eslint-disable-next-line no-restricted-syntax -- Node loads a reporter by its default export.
+// eslint-disable-next-line eslint-js/no-restricted-syntax -- Node loads a reporter by its default export.
 export default async function* summarise(events: AsyncIterable<TestEvent>): AsyncIterable<string> {
   for await (const event of events) {
     if (event.type !== 'test:fail') continue;

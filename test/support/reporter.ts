@@ -35,7 +35,7 @@ async function* withCauses(events: AsyncIterable<TestEvent>): AsyncIterable<Test
   }
 }
 
-// eslint-disable-next-line no-restricted-syntax -- Node loads a reporter by its default export.
+// eslint-disable-next-line eslint-js/no-restricted-syntax -- Node loads a reporter by its default export.
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncIterable<unknown> {
   for await (const text of Readable.from(withCauses(events)).compose(new spec())) yield text;
   yield* unjudged;

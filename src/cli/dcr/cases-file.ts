@@ -36,7 +36,8 @@ export interface Cases {
 }
 
 export type ReadCases =
-  ({ readonly ok: true } & Cases) | { readonly ok: false; readonly problems: readonly Problem[] };
+  | ({ readonly ok: true } & Cases)
+  | { readonly ok: false; readonly problems: readonly Problem[] };
 
 /** Parses a test cases file and reports all its errors at once. */
 export function readCases(bytes: Uint8Array, file: string): ReadCases {

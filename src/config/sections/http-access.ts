@@ -39,5 +39,5 @@ export const access = z
   })
   .refine(
     ({ burst, requestsPerSecond }) => burst === undefined || requestsPerSecond !== undefined,
-    { path: ['burst'], message: 'has no effect alone; set requestsPerSecond beside it' },
+    { path: ['burst'], error: 'has no effect alone; set requestsPerSecond beside it' },
   );

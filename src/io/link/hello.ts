@@ -3,7 +3,12 @@ import type { LinkPeer } from './link.ts';
 
 /** The reasons for rejecting a hello. They are used as counter labels. */
 export type HelloError =
-  'wrong_cluster' | 'wrong_protocol' | 'not_a_member' | 'stale_epoch' | 'certificate' | 'bad_hello';
+  | 'wrong_cluster'
+  | 'wrong_protocol'
+  | 'not_a_member'
+  | 'stale_epoch'
+  | 'certificate'
+  | 'bad_hello';
 
 /**
  * Validates the hello of a peer. An epoch newer than the known one is accepted, because gossip may not have reported

@@ -55,7 +55,8 @@ export function describeHolder({ pid, peer }: LockHolder): string {
 }
 
 type TakeOver =
-  { readonly kind: 'done' | 'changed' } | { readonly kind: 'busy'; readonly by: string };
+  | { readonly kind: 'done' | 'changed' }
+  | { readonly kind: 'busy'; readonly by: string };
 
 /**
  * Replaces a stale lock file with `draft`, the lock file prepared for this process. Another process could take the lock

@@ -8,7 +8,8 @@ export interface Assignment {
 }
 
 export type Report =
-  { readonly figures: unknown; readonly cpuMs: number } | { readonly error: unknown };
+  | { readonly figures: unknown; readonly cpuMs: number }
+  | { readonly error: unknown };
 
 interface Job extends Assignment {
   readonly done: (report: Report) => void;

@@ -72,7 +72,13 @@ export interface Dialog {
   state: 'ringing' | 'unacknowledged' | 'established' | 'ended';
   wasAnswered: boolean;
   endedBy?:
-    'rejection' | 'cancel' | 'own-bye' | 'remote-bye' | 'missing-ack' | 'crash' | 'forgotten';
+    | 'rejection'
+    | 'cancel'
+    | 'own-bye'
+    | 'remote-bye'
+    | 'missing-ack'
+    | 'crash'
+    | 'forgotten';
   endedAtMs?: number;
   /** The INVITE that a callee has received, with the time of that and the tag of its responses. */
   invite?: { readonly message: TextMessage; readonly atMs: number; readonly tag: string };
