@@ -295,7 +295,7 @@ export class SipMonitor {
     const error = cause === 'refused' ? { error: this.#reason } : {};
     const level = reason === 'found' ? 'info' : 'warn';
     log[level]({ ...error, instance, host, port, transport }, healthMessages[reason]);
-    // Any message makes a server count as up. Until a lost test has passed, a CANCEL may get another sent-by than its INVITE.
+    // Any message makes a server count as up. Until the sent-by test has passed, a CANCEL may get another sent-by than its INVITE.
     if (health === 'up') this.#repeatSentByProbes();
     healthChanged();
     if (cause === 'refused') this.#options.resolve();

@@ -35,7 +35,7 @@ const none: readonly string[] = [];
 export class Window {
   readonly usual = new UsualDelay();
   readonly #ownLagMs: () => number;
-  /** A growing ring buffer, indexed by ticket, of the time at which each request was sent, or later was cleared. */
+  /** A growing ring buffer, indexed by ticket. It has a request's send time, which the time of its clearing replaces. */
   #timesMs = new Float64Array(16);
   #oldest = 0;
   #next = 0;
@@ -201,7 +201,7 @@ export class Window {
   rejected(queuedMs: number, nowMs: number): void {
     this.#rejectedAtMs = nowMs;
     if (queuedMs <= 2 * queueMsMin) return this.#rejectedWithoutQueue(nowMs);
-    // Calls pass the window of an instance that rejects everything, which would keep an overloaded one in that state.
+    // A queued rejection proves overload. During a pause, calls pass the window as a last resort and would sustain it.
     this.#endPause();
     this.#decay(nowMs);
     this.#cleared = Math.max(0, this.#cleared - 1);

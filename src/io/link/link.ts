@@ -34,8 +34,8 @@ export interface Links {
   /** Returns whether the link to the peer is up, but so full that it drops notifications, and may drop a SIP request. */
   isCongested(peer: string): boolean;
   /**
-   * Returns whether the remote peer's process has exited: its host closed the link, and a later connection attempt was
-   * refused. Gossip may not have detected the exit yet.
+   * Returns whether the remote peer's process has exited: its link was up, and its host is still reachable but has
+   * refused a later connection attempt. Gossip may not have detected the exit yet.
    */
   hasEnded(peer: string): boolean;
   /** Returns the last connection failure of a peer. */

@@ -35,11 +35,11 @@ export class OutboundLink {
    */
   #silentSinceMs = performance.now();
   /**
-   * True if the remote host closed the last link that was up, as it does for a process that exits. A firewall or a
-   * missing route also makes reconnecting fail, but lets the link time out first.
+   * True if the remote host has closed the last link itself, or has accepted a connection since. Otherwise a failed
+   * reconnect may be due to a firewall or a missing route.
    */
-  #wasClosedRemotely = false;
-  /** True if the remote host closed the link and reconnecting was refused, so that the peer's process has exited. */
+  #isHostReachable = false;
+  /** True if the link was up and a reachable host has refused the reconnect, so that the peer's process has exited. */
   #hasEnded = false;
   #avoidUntilMs = 0;
   /**
@@ -116,7 +116,6 @@ export class OutboundLink {
     this.#avoidUntilMs = 0;
     this.#upSinceMs = 0;
     this.#silentSinceMs = performance.now();
-    this.#wasClosedRemotely = false;
     this.#hasEnded = false;
     const old = this.#connection;
     this.#connection = undefined;
@@ -162,7 +161,8 @@ export class OutboundLink {
         goodbye: () => this.leaving(),
         ended: (reason, wasUp, details) => {
           if (this.#connection !== connection) return;
-          if (wasUp) this.#wasClosedRemotely = credentials.isClosedRemotely;
+          if (wasUp) this.#isHostReachable = credentials.isClosedRemotely;
+          else this.#isHostReachable ||= credentials.hasConnected;
           this.#ended(reason, wasUp, details);
         },
       },
@@ -201,7 +201,8 @@ export class OutboundLink {
     const isLeaving = this.#leavingEpoch === this.#peer.epoch;
     if (wasUp && reason === 'unreachable' && !isLeaving) this.#silentSinceMs = performance.now();
     else if (reason !== 'silent') {
-      if (this.isSilent && this.#wasClosedRemotely && reason === 'unreachable') this.#recordExit();
+      const isPortClosed = reason === 'unreachable' && this.#isHostReachable;
+      if (this.isSilent && this.#upSinceMs > 0 && isPortClosed) this.#recordExit();
       this.#silentSinceMs = -Infinity;
     }
   }

@@ -117,8 +117,10 @@ describe('the life of a link', () => {
     await turnsUntil(() => a.counters.get('link_failures', 'silent') > 0);
     assert.equal(a.links.isSilent('b'), true, 'a dial without an answer says nothing');
     cable.cut();
+    assert.equal(a.links.hasEnded('b'), false);
     await turnsUntil(() => !a.links.isSilent('b'));
     assert.ok(a.counters.get('link_failures', 'unreachable') > 1, 'it was refused');
+    assert.ok(a.links.hasEnded('b'));
   });
 
   it('is silent from its first dial on, and a peer that refuses that has not ended', async () => {
