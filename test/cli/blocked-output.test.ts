@@ -15,7 +15,7 @@ import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 import { freeBasePort } from './free-base-port.ts';
 
-const linux = { skip: process.platform !== 'linux' && 'needs Linux', timeout: 90_000 };
+const linux = { skip: process.platform !== 'linux' && 'needs Linux' };
 const floodLines = (2 * outputLimits.bufferBytesMax) / 1_024;
 
 /** On SIGWINCH this module prints more than the buffer holds. It also prints while it loads. */

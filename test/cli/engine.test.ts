@@ -11,7 +11,7 @@ import { freeSipPorts } from '../support/free-port.ts';
 import { LoopbackSite } from '../support/loopback-site.ts';
 import { findTool, requireTool } from '../support/tools.ts';
 
-it('adds, shows, drains and removes a real media engine', { timeout: 120_000 }, async (t) => {
+it('adds, shows, drains and removes a real media engine', async (t) => {
   if (!requireTool('rtpengine', t)) return;
   const site = new LoopbackSite(t);
   const network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;

@@ -72,7 +72,7 @@ ${more}
   }
 }
 
-describe('sailring handover', { timeout: 120_000 }, () => {
+describe('sailring handover', () => {
   it('fails with the reason if the peer has no server to hand over', async (t) => {
     const given = new Given(t);
     await given.ready();
@@ -83,7 +83,7 @@ describe('sailring handover', { timeout: 120_000 }, () => {
   });
 });
 
-describe('a key that needs a restart', { timeout: 120_000 }, () => {
+describe('a key that needs a restart', () => {
   it('is a warning in the status until the file is changed back, even without a reload', async (t) => {
     const given = new Given(t);
     await given.ready();
@@ -97,7 +97,7 @@ describe('a key that needs a restart', { timeout: 120_000 }, () => {
   });
 });
 
-describe('a configuration that is read again', { timeout: 120_000 }, () => {
+describe('a configuration that is read again', () => {
   it('is in force by SIGHUP or command, as far as it can be, and not at all with a fault', async (t) => {
     const given = new Given(t);
     await given.ready();

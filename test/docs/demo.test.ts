@@ -11,7 +11,7 @@ import { asked } from '../support/waiting.ts';
 const main = join(import.meta.dirname, '../../src/main.ts');
 const page = new ManualPage('get-started/demo.md');
 
-describe('The commands of docs/get-started/demo.md', { timeout: 120_000 }, () => {
+describe('The commands of docs/get-started/demo.md', () => {
   it('show three callers before and after the crash of their peer', async (t) => {
     if (!requireTool('sipp', t) || !requireTool('curl', t)) return;
     const cluster = await startCluster(t);

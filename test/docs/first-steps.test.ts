@@ -65,7 +65,7 @@ class Terminal {
   }
 }
 
-describe('The first steps', { timeout: 120_000, concurrency: true }, () => {
+describe('The first steps', { concurrency: true }, () => {
   const names = ['demo', 'alone', 'client', 'peer', 'first', 'second'] as const;
   const removals: (() => void)[] = [];
   let network: TestNetwork | undefined;

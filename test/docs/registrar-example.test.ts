@@ -31,43 +31,39 @@ async function browserPhone(t: TestContext, address: string): Promise<Phone> {
   return phone;
 }
 
-it(
-  'the registrar example rings real phones through a crash and a rolling restart',
-  { timeout: 300_000 },
-  async (t) => {
-    if (!requireTool('baresip', t) || !requireTool('linphonec', t)) return;
-    const env = { REALM: '127.0.0.1', USERS: 'ann:secret-of-ann,bob:secret-of-bob' };
-    const site = await ModuleSite.start(t, { module: 'docs/examples/registrar.mjs', rules, env });
-    const [ann, desk, laptop, browser] = await Promise.all([
-      site.baresip('ann'),
-      site.baresip('bob'),
-      site.linphone('bob'),
-      browserPhone(t, site.peers.get('peer-1')!.sip.ws!),
-    ]);
-    ann.dial('bob');
-    const [{ callId }] = await Promise.all([browser.rings(), desk.reaches('ringing')]);
-    await laptop.answer();
-    await Promise.all([
-      ann.reaches('established'),
-      desk.reaches('idle'),
-      browser.hear('CANCEL', callId),
-    ]);
+it('the registrar example rings real phones through a crash and a rolling restart', async (t) => {
+  if (!requireTool('baresip', t) || !requireTool('linphonec', t)) return;
+  const env = { REALM: '127.0.0.1', USERS: 'ann:secret-of-ann,bob:secret-of-bob' };
+  const site = await ModuleSite.start(t, { module: 'docs/examples/registrar.mjs', rules, env });
+  const [ann, desk, laptop, browser] = await Promise.all([
+    site.baresip('ann'),
+    site.baresip('bob'),
+    site.linphone('bob'),
+    browserPhone(t, site.peers.get('peer-1')!.sip.ws!),
+  ]);
+  ann.dial('bob');
+  const [{ callId }] = await Promise.all([browser.rings(), desk.reaches('ringing')]);
+  await laptop.answer();
+  await Promise.all([
+    ann.reaches('established'),
+    desk.reaches('idle'),
+    browser.hear('CANCEL', callId),
+  ]);
 
-    await site.killHolder();
-    await site.rollingRestart();
-    assert.equal(await ann.hangUp(), 200);
-    await laptop.reaches('idle');
+  await site.killHolder();
+  await site.rollingRestart();
+  assert.equal(await ann.hangUp(), 200);
+  await laptop.reaches('idle');
 
-    // No phone has registered again, and the WebSocket is gone.
-    laptop.dial('ann');
-    await ann.answer();
-    assert.equal(await laptop.hangUp(), 200);
-    await ann.reaches('idle');
-    ann.dial('bob');
-    await laptop.reaches('ringing');
-    await desk.answer();
-    await laptop.reaches('idle');
-    assert.equal(await desk.hangUp(), 200);
-    assert.doesNotMatch(site.log(), /the application failed|drain timed out/);
-  },
-);
+  // No phone has registered again, and the WebSocket is gone.
+  laptop.dial('ann');
+  await ann.answer();
+  assert.equal(await laptop.hangUp(), 200);
+  await ann.reaches('idle');
+  ann.dial('bob');
+  await laptop.reaches('ringing');
+  await desk.answer();
+  await laptop.reaches('idle');
+  assert.equal(await desk.hangUp(), 200);
+  assert.doesNotMatch(site.log(), /the application failed|drain timed out/);
+});

@@ -60,7 +60,7 @@ async function occupiedPort(t: TestContext): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-describe('Bad input gets one clear message', { timeout: 60_000 }, () => {
+describe('Bad input gets one clear message', () => {
   const files: readonly [name: string, yaml: string, complaint: (file: string) => string][] = [
     [
       'YAML that is none',

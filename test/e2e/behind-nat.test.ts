@@ -46,7 +46,7 @@ function byeOf({ invite, application }: Call): Buffer {
   });
 }
 
-describe('A phone behind an address translator', { timeout: 60_000 }, () => {
+describe('A phone behind an address translator', () => {
   it('is answered and hung up, also when the peer that it called by has died', async (t) => {
     const applications = [await openSocket(t), await openSocket(t)];
     const cluster = await startPeers(

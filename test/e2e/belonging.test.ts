@@ -34,7 +34,7 @@ async function hangUp(caller: SipCaller, call: Call, to: string): Promise<void> 
   assert.deepEqual([status, headers('X-Served-By')], [200, [call.instance]]);
 }
 
-describe('what belongs to a call finds it through any of three peers', { timeout: 60_000 }, () => {
+describe('what belongs to a call finds it through any of three peers', () => {
   it('whatever rule gave its key', async (t) => {
     const { caller, next } = await start(t);
 

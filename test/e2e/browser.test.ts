@@ -73,7 +73,7 @@ const ignoresCopies = ['-default_behaviors', 'all,-abortunexp'];
 
 const tools: readonly ToolName[] = ['chromium', 'kamailio', 'openssl', 'sipp'];
 
-describe('JsSIP in Chromium', { timeout: 120_000 }, () => {
+describe('JsSIP in Chromium', () => {
   it('registers over WSS at one peer and is called through the others; either side hangs up', async (t) => {
     if (!tools.every((tool) => requireTool(tool, t))) return;
     const rig = await startRig(t);

@@ -63,7 +63,7 @@ function startKamailio(t: TestContext, address: string, text: string): Promise<C
   return runKamailio(t, Number(port), text, host);
 }
 
-describe('the guide "Connect a carrier"', { timeout: 60_000 }, () => {
+describe('the guide "Connect a carrier"', () => {
   it('carries calls in both directions, and fails over to the second gateway', async (t) => {
     if (!requireTool('kamailio', t)) return;
     const page = new ManualPage('guides/trunks.md');

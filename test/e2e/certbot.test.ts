@@ -66,7 +66,7 @@ async function scan(site: CertbotSite): Promise<void> {
       assert.match(await request(site, host, '/.well-known/acme-challenge/x'), /^HTTP\/1.1 503/u);
 }
 
-it('issues and renews a certificate as the certbot guide says', { timeout: 120_000 }, async (t) => {
+it('issues and renews a certificate as the certbot guide says', async (t) => {
   if (!requireTool('certbot', t) || !requireTool('pebble', t) || !requireTool('openssl', t)) return;
   const site = await CertbotSite.start(t);
   await site.run(guide.commands('openssl req'));

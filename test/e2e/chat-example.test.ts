@@ -24,7 +24,7 @@ function run(t: TestContext, ...args: string[]): Program {
   };
 }
 
-describe('The chat example of the guide to web applications', { timeout: 90_000 }, () => {
+describe('The chat example of the guide to web applications', () => {
   it('keeps a room together when its server drains', async (t) => {
     let text = new ManualPage('guides/web-applications.md').file('chat.yaml').replace('8080', '0');
     const servers = ['9001', '9002'].map((port) => ({ port, server: run(t, 'server', '0') }));

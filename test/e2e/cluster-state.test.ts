@@ -110,7 +110,7 @@ async function digestOf(peer: Peer): Promise<string> {
   return (await statusOf(peer)).clusterState.digest;
 }
 
-describe('the state of a cluster', { timeout: 120_000 }, () => {
+describe('the state of a cluster', () => {
   it('is changed at any peer, goes to all, and is there after all were restarted', async (t) => {
     const data = folderOf(t);
     const names = ['peer-1', 'peer-2', 'peer-3'];
@@ -254,7 +254,7 @@ describe('the state of a cluster', { timeout: 120_000 }, () => {
   });
 });
 
-describe('rules that a running cluster is given', { timeout: 120_000 }, () => {
+describe('rules that a running cluster is given', () => {
   it('are refused with their faults when they cannot be loaded, and nobody runs them', async (t) => {
     const peers = await startAll(t, folderOf(t), ['peer-1', 'peer-2']);
     await ask(peers[0]!, '/rules', 'PUT', conference);

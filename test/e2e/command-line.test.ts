@@ -44,7 +44,7 @@ async function ask(socket: Socket, target: string, message: Buffer): Promise<str
   return (await answered)[0].toString();
 }
 
-describe('sailring cluster, as a user runs it', { timeout: 60_000 }, () => {
+describe('sailring cluster, as a user runs it', () => {
   it('keeps a client at one peer with --sprayer flow; SIGINT ends all of it with 0', async (t) => {
     const base = String(await freeBasePort(3));
     const options = ['--json', '--sprayer', 'flow', '--base-port', base];
@@ -96,7 +96,7 @@ describe('sailring cluster, as a user runs it', { timeout: 60_000 }, () => {
   });
 });
 
-describe('sailring dcr explain', { timeout: 60_000 }, () => {
+describe('sailring dcr explain', () => {
   const rules = fileURLToPath(new URL('../../dcr-examples/conference.xml', import.meta.url));
 
   async function explain(t: TestContext, message: Buffer | string) {

@@ -24,7 +24,7 @@ async function visit(http: string, name: string): Promise<Conference> {
   return (await response.json()) as Conference;
 }
 
-describe('Conferences', { timeout: 120_000 }, () => {
+describe('Conferences', () => {
   it('20 conferences of 3 callers and 3 visitors each meet on one instance', async (t) => {
     if (!requireTool('sipp', t)) return;
     const cluster = await startCluster(t);

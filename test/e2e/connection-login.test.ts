@@ -61,46 +61,42 @@ const applicationOf = ({ port }: NtlmServer): { host: string; port: number } => 
   port,
 });
 
-describe(
-  'a login that belongs to a connection',
-  { timeout: 60_000 * (1 + releases.length) },
-  () => {
-    it('is that of its client alone, as long as that is there', async (t) => {
-      if (!requireTool('curl', t)) return;
-      const servers = await serversOf(t, 1);
-      const [peer] = await startHttpPeers(t, servers.map(applicationOf));
-      await checkUsers(peer!, servers);
-    });
+describe('a login that belongs to a connection', () => {
+  it('is that of its client alone, as long as that is there', async (t) => {
+    if (!requireTool('curl', t)) return;
+    const servers = await serversOf(t, 1);
+    const [peer] = await startHttpPeers(t, servers.map(applicationOf));
+    await checkUsers(peer!, servers);
+  });
 
-    it('is so across a link', async (t) => {
-      if (!requireTool('curl', t)) return;
-      const servers = await serversOf(t, 2);
-      const [peer] = await startHttpPeers(t, servers.map(applicationOf));
-      await checkUsers(peer!, servers);
-    });
+  it('is so across a link', async (t) => {
+    if (!requireTool('curl', t)) return;
+    const servers = await serversOf(t, 2);
+    const [peer] = await startHttpPeers(t, servers.map(applicationOf));
+    await checkUsers(peer!, servers);
+  });
 
-    for (const release of releases) {
-      it(`is nobody else's at a peer of ${release}`, async (t) => {
-        if (!requireTool('curl', t)) return;
-        const program = await installRelease(t, release);
-        if (program === undefined) return;
-        const server = await startNtlmServer(t, 'app-2');
-        const anyPort = { address: '127.0.0.1', port: 0 };
-        const config = {
-          sip: { listeners: [], internal: anyPort },
-          http: { listeners: [anyPort], contextRoots: [{ path: '/', kind: 'web' }] },
-          application: { kind: 'upstream', http: applicationOf(server) },
-        };
-        const old = await startPeerProcess(t, 'peer-2', config, program);
-        const peer = await startPeerProcess(t, 'peer-1', {
-          ...config,
-          gossip: { listen: anyPort, seeds: [old.gossip] },
-        });
-        await ringOf([old.admin, peer.admin], 2);
-        await Promise.all(userNames.map((user) => pagesOf(user, peer)));
-        assert.deepEqual(await strangerAt(old), [401]);
-        assert.deepEqual(await strangerAt(peer), [401]);
+  for (const release of releases) {
+    it(`is nobody else's at a peer of ${release}`, async (t) => {
+      if (!requireTool('curl', t)) return;
+      const program = await installRelease(t, release);
+      if (program === undefined) return;
+      const server = await startNtlmServer(t, 'app-2');
+      const anyPort = { address: '127.0.0.1', port: 0 };
+      const config = {
+        sip: { listeners: [], internal: anyPort },
+        http: { listeners: [anyPort], contextRoots: [{ path: '/', kind: 'web' }] },
+        application: { kind: 'upstream', http: applicationOf(server) },
+      };
+      const old = await startPeerProcess(t, 'peer-2', config, program);
+      const peer = await startPeerProcess(t, 'peer-1', {
+        ...config,
+        gossip: { listen: anyPort, seeds: [old.gossip] },
       });
-    }
-  },
-);
+      await ringOf([old.admin, peer.admin], 2);
+      await Promise.all(userNames.map((user) => pagesOf(user, peer)));
+      assert.deepEqual(await strangerAt(old), [401]);
+      assert.deepEqual(await strangerAt(peer), [401]);
+    });
+  }
+});

@@ -16,7 +16,7 @@ async function cookieJar(t: TestContext): Promise<string> {
   return join(folder, 'jar');
 }
 
-describe('curl with a cookie jar through the sprayer', { timeout: 60_000 }, () => {
+describe('curl with a cookie jar through the sprayer', () => {
   it('meets its instance', async (t) => {
     if (!requireTool('curl', t)) return;
     const cluster = await startCluster(t);

@@ -178,77 +178,73 @@ function sum(all: readonly SippOutcome[]): SippOutcome {
   }));
 }
 
-describe(
-  'Calls, keyed by a private header, while one peer joins and one drains',
-  { timeout: 300_000 },
-  () => {
-    it('cancelled after 180: each CANCEL and ACK meets its INVITE', async (t) => {
+describe('Calls, keyed by a private header, while one peer joins and one drains', () => {
+  it('cancelled after 180: each CANCEL and ACK meets its INVITE', async (t) => {
+    if (!requireTool('sipp', t)) return;
+    await play(t, 'cancelled-callee', 'cancelled', (logged, calls) => {
+      const finals = new Map<string, number>();
+      for (const { received } of logged)
+        for (const answer of received.filter((each) => !/ 1\d\d$/.test(each)))
+          finals.set(answer, (finals.get(answer) ?? 0) + 1);
+      assert.deepEqual(
+        finals,
+        new Map([
+          ['CANCEL 200', calls],
+          ['INVITE 487', calls],
+        ]),
+      );
+    });
+  });
+
+  it('PRACK, INFO, UPDATE, re-INVITE and BYE', async (t) => {
+    if (!requireTool('sipp', t)) return;
+    await play(t, 'dialog-callee', 'dialog');
+  });
+
+  if (suite === 'release') {
+    it('refused: each ACK meets its 486', async (t) => {
       if (!requireTool('sipp', t)) return;
-      await play(t, 'cancelled-callee', 'cancelled', (logged, calls) => {
-        const finals = new Map<string, number>();
-        for (const { received } of logged)
-          for (const answer of received.filter((each) => !/ 1\d\d$/.test(each)))
-            finals.set(answer, (finals.get(answer) ?? 0) + 1);
-        assert.deepEqual(
-          finals,
-          new Map([
-            ['CANCEL 200', calls],
-            ['INVITE 487', calls],
-          ]),
-        );
-      });
+      await play(t, 'refused-callee', 'refused');
     });
 
-    it('PRACK, INFO, UPDATE, re-INVITE and BYE', async (t) => {
+    it('subscriptions: the application tells the subscriber', async (t) => {
       if (!requireTool('sipp', t)) return;
-      await play(t, 'dialog-callee', 'dialog');
+      await play(t, 'notifier', 'subscriber');
     });
+  }
 
-    if (suite === 'release') {
-      it('refused: each ACK meets its 486', async (t) => {
-        if (!requireTool('sipp', t)) return;
-        await play(t, 'refused-callee', 'refused');
-      });
-
-      it('subscriptions: the application tells the subscriber', async (t) => {
-        if (!requireTool('sipp', t)) return;
-        await play(t, 'notifier', 'subscriber');
-      });
+  it('calls of the application, hung up by the other side', async (t) => {
+    if (!requireTool('sipp', t)) return;
+    const applications = await freeSipPorts(4);
+    const rig = await startRig(t, applications);
+    // Whatever the friend sends goes to the sprayer, not to the peer that called.
+    const friend = await startSipp(t, {
+      scenario: 'friend',
+      args: ['-rsa', rig.spray.address, ...sendsOnce],
+    });
+    const starvation = new StarvationWatch(t);
+    const callers = [];
+    for (const at of [0, 1, 2]) {
+      callers.push(
+        await startSipp(t, {
+          scenario: 'application-caller',
+          target: rig.outlets[at]!,
+          port: applications[at]!,
+          args: [
+            ...['-r', String(Math.ceil(callsPerSecond / 3))],
+            ...['-key', 'callee', `127.0.0.1:${friend.port}`],
+            ...sendsOnce,
+          ],
+        }),
+      );
     }
-
-    it('calls of the application, hung up by the other side', async (t) => {
-      if (!requireTool('sipp', t)) return;
-      const applications = await freeSipPorts(4);
-      const rig = await startRig(t, applications);
-      // Whatever the friend sends goes to the sprayer, not to the peer that called.
-      const friend = await startSipp(t, {
-        scenario: 'friend',
-        args: ['-rsa', rig.spray.address, ...sendsOnce],
-      });
-      const starvation = new StarvationWatch(t);
-      const callers = [];
-      for (const at of [0, 1, 2]) {
-        callers.push(
-          await startSipp(t, {
-            scenario: 'application-caller',
-            target: rig.outlets[at]!,
-            port: applications[at]!,
-            args: [
-              ...['-r', String(Math.ceil(callsPerSecond / 3))],
-              ...['-key', 'callee', `127.0.0.1:${friend.port}`],
-              ...sendsOnce,
-            ],
-          }),
-        );
-      }
-      const made = await changeUnder(rig, callers);
-      const { calls } = sum(made);
-      const taken = await friend.finish();
-      const words = [...made, taken].map(({ complaints }) => complaints).join('\n');
-      starvation.judge(t, () => {
-        assert.deepEqual(clean(sum(made)), { successful: calls, ...none }, words);
-        assert.deepEqual(clean(taken), { successful: calls, ...none }, words);
-      });
+    const made = await changeUnder(rig, callers);
+    const { calls } = sum(made);
+    const taken = await friend.finish();
+    const words = [...made, taken].map(({ complaints }) => complaints).join('\n');
+    starvation.judge(t, () => {
+      assert.deepEqual(clean(sum(made)), { successful: calls, ...none }, words);
+      assert.deepEqual(clean(taken), { successful: calls, ...none }, words);
     });
-  },
-);
+  });
+});

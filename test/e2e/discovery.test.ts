@@ -83,7 +83,7 @@ async function nobodyLost(peers: readonly PeerProcess[]): Promise<void> {
   }
 }
 
-describe('peers without seeds', { timeout: 120_000 }, () => {
+describe('peers without seeds', () => {
   it('find each other by etcd, lose nobody with it, and are listed again by an empty one', async (t) => {
     if (!requireTool('etcd', t)) return;
     const etcd = await Etcd.start(t);

@@ -32,7 +32,7 @@ async function known(
 
 const isLost = ({ received }: LoggedCall): boolean => !received.includes('INVITE 200');
 
-describe('SIP servers beside three peers, under load', { timeout: 120_000 }, () => {
+describe('SIP servers beside three peers, under load', () => {
   it('fail in all ways, and calls go elsewhere as soon as it is known', async (t: TestContext) => {
     if (!requireTool('kamailio', t) || !requireTool('sipp', t)) return;
     const desks = [];

@@ -14,7 +14,7 @@ function words(what: string, delays: readonly Delays[]): string {
   return `${what} known to all after ${known.join(', ')} ms`;
 }
 
-describe('ten peers', { timeout: 120_000 }, () => {
+describe('ten peers', () => {
   it('all hear of crashes and leaves, and of nothing else', async (t) => {
     const crowd = await PeerCrowd.start(t, 10);
     const sinceMs = Date.now();

@@ -286,7 +286,7 @@ function halves(rig: FaultRig, here: readonly WatchedPeer[], there: readonly Wat
   };
 }
 
-describe('five peers, each in a network of its own, under load', { timeout: 300_000 }, () => {
+describe('five peers, each in a network of its own, under load', () => {
   it('lose no more than what was at the faulty one, and declare nobody else dead', async (t) => {
     if (!requireTool('sipp', t) || !requireNamespaces(t)) return;
     const rig = await FaultRig.start(t, 5);

@@ -63,75 +63,71 @@ class Calls {
   }
 }
 
-test(
-  'the keepalived recipe keeps calls going through a drain and a host failure',
-  { timeout: 400_000 },
-  async (t) => {
-    if (!requireNamespaces(t) || !requireTool('keepalived', t) || !requireTool('curl', t)) return;
-    const site = new NamespaceSite(t);
-    const startPeer = (host: number): SiteProcess =>
-      site.startPeer(host, `${forHost(peerYaml, host)}drainQuietMs: 0\n`);
-    site.start('outside', process.execPath, [agents, 'carrier', '203.0.113.2']);
-    for (const host of hosts)
-      site.start(host, process.execPath, [agents, 'server', `192.0.2.${host}`]);
-    const peers = new Map(hosts.map((host) => [host, startPeer(host)]));
-    await site.peersReady();
-    for (const host of hosts) site.startKeepalived(host);
-    const first = await site.holderOf(publicAddress);
-    assert.deepEqual(site.holdersOf('192.0.2.20'), [first]);
+test('the keepalived recipe keeps calls going through a drain and a host failure', async (t) => {
+  if (!requireNamespaces(t) || !requireTool('keepalived', t) || !requireTool('curl', t)) return;
+  const site = new NamespaceSite(t);
+  const startPeer = (host: number): SiteProcess =>
+    site.startPeer(host, `${forHost(peerYaml, host)}drainQuietMs: 0\n`);
+  site.start('outside', process.execPath, [agents, 'carrier', '203.0.113.2']);
+  for (const host of hosts)
+    site.start(host, process.execPath, [agents, 'server', `192.0.2.${host}`]);
+  const peers = new Map(hosts.map((host) => [host, startPeer(host)]));
+  await site.peersReady();
+  for (const host of hosts) site.startKeepalived(host);
+  const first = await site.holderOf(publicAddress);
+  assert.deepEqual(site.holdersOf('192.0.2.20'), [first]);
 
-    await t.test('a holder that shuts down loses no call over UDP', async (t) => {
-      const connection = site.start('home', process.execPath, [agents, 'connection']);
-      await site.until('a client has connected', () => connection.output().includes('connected'));
-      const calls = new Calls(site);
-      await calls.succeed(10);
-      const { child } = peers.get(first)!;
-      child.kill('SIGTERM');
-      await site.holderOf(publicAddress, first);
-      await calls.succeed(15);
+  await t.test('a holder that shuts down loses no call over UDP', async (t) => {
+    const connection = site.start('home', process.execPath, [agents, 'connection']);
+    await site.until('a client has connected', () => connection.output().includes('connected'));
+    const calls = new Calls(site);
+    await calls.succeed(10);
+    const { child } = peers.get(first)!;
+    child.kill('SIGTERM');
+    await site.holderOf(publicAddress, first);
+    await calls.succeed(15);
+    const lost = await calls.finish();
+    t.diagnostic(`drain: lost ${JSON.stringify(lost)} of ${calls.results.length} calls`);
+    // A connection to the carrier cannot move with the address.
+    assert.deepEqual(
+      lost.filter(({ user }) => user !== 'tcp'),
+      [],
+      site.logs(),
+    );
+    assert.ok(lost.length < 3, site.logs());
+    assert.match(connection.output(), /closed by the peer/);
+    // The drain ends only if the peer has learnt of the BYEs that its server sent through the new holder.
+    await site.until('the drained peer has exited', () => child.exitCode === 0);
+  });
+
+  const second = await site.holderOf(publicAddress, first);
+  startPeer(first);
+  await site.peersReady();
+
+  await t.test("a holder's host that dies loses only calls that depend on it", async (t) => {
+    const calls = new Calls(site);
+    await calls.succeed(15);
+    assert.deepEqual(site.holdersOf(publicAddress), [second], 'the addresses do not fail back');
+    site.killHost(second);
+    const diedAtMs = performance.now();
+    await site.holderOf(publicAddress, second);
+    t.diagnostic(`the addresses moved after ${Math.round(performance.now() - diedAtMs)} ms`);
+    await calls.succeed(35);
+    if (process.env['SAILRING_FULL'] === '1') {
+      // The calls of the dead host's server end only with their timeout.
       const lost = await calls.finish();
-      t.diagnostic(`drain: lost ${JSON.stringify(lost)} of ${calls.results.length} calls`);
-      // A connection to the carrier cannot move with the address.
-      assert.deepEqual(
-        lost.filter(({ user }) => user !== 'tcp'),
-        [],
-        site.logs(),
+      t.diagnostic(
+        `failure of ${second}: lost ${JSON.stringify(lost)} of ${calls.results.length} calls`,
       );
-      assert.ok(lost.length < 3, site.logs());
-      assert.match(connection.output(), /closed by the peer/);
-      // The drain ends only if the peer has learnt of the BYEs that its server sent through the new holder.
-      await site.until('the drained peer has exited', () => child.exitCode === 0);
-    });
-
-    const second = await site.holderOf(publicAddress, first);
-    startPeer(first);
-    await site.peersReady();
-
-    await t.test("a holder's host that dies loses only calls that depend on it", async (t) => {
-      const calls = new Calls(site);
-      await calls.succeed(15);
-      assert.deepEqual(site.holdersOf(publicAddress), [second], 'the addresses do not fail back');
-      site.killHost(second);
-      const diedAtMs = performance.now();
-      await site.holderOf(publicAddress, second);
-      t.diagnostic(`the addresses moved after ${Math.round(performance.now() - diedAtMs)} ms`);
-      await calls.succeed(35);
-      if (process.env['SAILRING_FULL'] === '1') {
-        // The calls of the dead host's server end only with their timeout.
-        const lost = await calls.finish();
-        t.diagnostic(
-          `failure of ${second}: lost ${JSON.stringify(lost)} of ${calls.results.length} calls`,
-        );
-      }
-      const count = await calls.stop();
-      await site.until(
-        'the latest 6 calls have ended',
-        () => calls.results.filter(({ number }) => number >= count - 6).length === 6,
-      );
-      const mustSurvive = ({ number, server }: Result): boolean =>
-        number >= count - 6 || server?.includes(`192.0.2.${second}`) === false;
-      const lost = calls.results.filter((call) => mustSurvive(call) && call.result !== 'ok');
-      assert.deepEqual(lost, [], site.logs());
-    });
-  },
-);
+    }
+    const count = await calls.stop();
+    await site.until(
+      'the latest 6 calls have ended',
+      () => calls.results.filter(({ number }) => number >= count - 6).length === 6,
+    );
+    const mustSurvive = ({ number, server }: Result): boolean =>
+      number >= count - 6 || server?.includes(`192.0.2.${second}`) === false;
+    const lost = calls.results.filter((call) => mustSurvive(call) && call.result !== 'ok');
+    assert.deepEqual(lost, [], site.logs());
+  });
+});

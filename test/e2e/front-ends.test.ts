@@ -135,7 +135,7 @@ async function serversHangUp(servers: readonly Phone[], calls: readonly Call[]):
 
 const tools = ['conntrack', 'curl', 'haproxy', 'nginx', 'nginx-stream'] as const;
 
-describe('The front ends of deploy/', { timeout: 300_000 }, () => {
+describe('The front ends of deploy/', () => {
   it('carry calls while one host dies and another drains', async (t) => {
     if (!tools.every((tool) => requireTool(tool, t)) || !requireNamespaces(t)) return;
     const site = new NamespaceSite(t, [...hosts, 14, 15]);

@@ -21,7 +21,7 @@ after(() => {
   rmSync(folder, { recursive: true });
 });
 
-it('routes to remote servers with the files of sailring init', { timeout: 120_000 }, async (t) => {
+it('routes to remote servers with the files of sailring init', async (t) => {
   // A random loopback network leaves the default ports free for other tests.
   const network = `127.${randomInt(1, 255)}.${randomInt(256)}`;
   const fileOf = (host: number): string => join(folder, `lb-${host}`, 'peer.yaml');

@@ -55,7 +55,7 @@ function shell(command: string, etc: 'ro' | 'rw' = 'ro'): string[] {
   ];
 }
 
-it('installs and starts a generated site', { timeout: 300_000 }, async (t) => {
+it('installs and starts a generated site', async (t) => {
   if (!requireNamespaces(t)) return;
   for (const tool of ['curl', 'haproxy', 'keepalived', 'promtool', 'sipp'] as const)
     if (!requireTool(tool, t)) return;

@@ -31,7 +31,7 @@ async function idsOf(peer: PeerProcess): Promise<Readonly<Record<string, readonl
   return Object.fromEntries(members.map((one) => [one.member, one.keys]));
 }
 
-describe('sailring keys', { timeout: 120_000 }, () => {
+describe('sailring keys', () => {
   it('changes the key of a running cluster through any peer, and old peers are strangers then', async (t) => {
     const peers: PeerProcess[] = [];
     for (const name of ['one', 'two', 'three']) {

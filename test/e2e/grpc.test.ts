@@ -143,7 +143,7 @@ class Caller {
   }
 }
 
-describe('gRPC through two peers', { timeout: 60_000 }, () => {
+describe('gRPC through two peers', () => {
   it('is gRPC of the application', async (t) => {
     const caller = await Caller.open(t);
     await t.test('unary calls, many at a time', () => unaryCalls(caller));

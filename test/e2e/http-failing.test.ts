@@ -53,7 +53,7 @@ async function statuses(address: string, count: number): Promise<number[]> {
 const sip = { host, port: 9 };
 const long = { failures: 1, baseMs: 3_600_000, maxMs: 3_600_000 };
 
-describe('applications that fail', { timeout: 60_000 }, () => {
+describe('applications that fail', () => {
   it('cost no request while another one lives, and are back with the first that has none', async (t) => {
     const [a, b] = [await startOrigin(t, 'a'), await startOrigin(t, 'b')];
     const { peers } = await startPeers(
@@ -99,7 +99,7 @@ describe('applications that fail', { timeout: 60_000 }, () => {
   });
 });
 
-describe('remote servers with active checks', { timeout: 60_000 }, () => {
+describe('remote servers with active checks', () => {
   it('lose their requests while they are not ready, unless none is ready', async (t) => {
     const unready = new Set<string>();
     const list = [];

@@ -49,7 +49,7 @@ async function start(t: TestContext, keys: () => object) {
   return { peer, warns };
 }
 
-describe('the health check of a real HTTP server', { timeout: 60_000 }, () => {
+describe('the health check of a real HTTP server', () => {
   for (const [protocol, version] of [
     ['http1', '1.1'],
     ['http2', '2.0'],

@@ -86,7 +86,7 @@ function words(outcomes: readonly Outcome[]): string {
   return [...faults].map(([word, count]) => `${count} x ${word}`).join('; ');
 }
 
-describe('200 requests a second with cookies, and their owner', { timeout: 90_000 }, () => {
+describe('200 requests a second with cookies, and their owner', () => {
   it('is killed: only requests that clients had sent to it itself fail', async (t) => {
     const { peers, options, visitors } = await startRig(t);
     const [victim, ...others] = peers as [PeerProcess, ...PeerProcess[]];

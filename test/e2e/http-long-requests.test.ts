@@ -22,7 +22,7 @@ const sip = { host, port: 9 };
 const encode = (message: string): Buffer => Buffer.from(message);
 const decode = (bytes: Buffer): string => bytes.toString();
 
-describe('requests at a peer and over the link', { timeout: 60_000 }, () => {
+describe('requests at a peer and over the link', () => {
   it('let a silent gRPC watch outlive the timeouts of other paths', async (t) => {
     const server = new Server();
     const watches: ServerWritableStream<string, string>[] = [];

@@ -82,7 +82,7 @@ function words({ name, baselineMiB, peakMiB, tenthsMiB }: MemoryGrowth): string 
   return `${name}: ${baselineMiB.toFixed(0)} MiB before, at most ${peakMiB.toFixed(0)} MiB (${course})`;
 }
 
-describe('Long bodies at the pace of slow readers', { timeout: isFull ? 300_000 : 90_000 }, () => {
+describe('Long bodies at the pace of slow readers', () => {
   it(`pass up and down at one time, and no peer of two grows by ${growthMiBMax} MiB`, async (t) => {
     if (!tellsMemory) {
       t.skip('the system has no /proc to read memory from');

@@ -55,7 +55,7 @@ async function startServer(t: TestContext, pool: string, number: number) {
   return { name, pool, port: (server.address() as AddressInfo).port, stop };
 }
 
-describe('Chromium at a site with pages, an API and WebSockets', { timeout: 90_000 }, () => {
+describe('Chromium at a site with pages, an API and WebSockets', () => {
   it('has a session in each pool through either of two peers', async (t) => {
     if (!requireTool('chromium', t)) return;
     const folder = await mkdtemp(join(tmpdir(), 'sailring-pools-'));

@@ -52,7 +52,7 @@ async function toldBehind(address: string): Promise<readonly (string | undefined
   return names.map((name) => headers[name]);
 }
 
-describe('a peer that serves HTTPS behind PROXY headers', { timeout: 60_000 }, () => {
+describe('a peer that serves HTTPS behind PROXY headers', () => {
   it('tells the application who asks, and refuses those who do not say', async (t) => {
     if (!requireTool('openssl', t)) return;
     const folder = await mkdtemp(join(tmpdir(), 'sailring-https-'));
@@ -104,7 +104,7 @@ describe('a peer that serves HTTPS behind PROXY headers', { timeout: 60_000 }, (
   });
 });
 
-describe('a peer that drains', { timeout: 60_000 }, () => {
+describe('a peer that drains', () => {
   it('answers on kept connections once more and asks clients to connect anew', async (t) => {
     const http = { listeners: [anyPort], trustedProxies: [host] };
     const application = { ...upstream(await startApplication(t)), http };

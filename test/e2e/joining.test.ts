@@ -24,7 +24,7 @@ async function untilAlive(admin: string): Promise<void> {
   await asked(async () => (await fetch(`${admin}/livez`).catch(() => undefined))?.ok === true);
 }
 
-describe('a peer that waits for others', { timeout: 60_000 }, () => {
+describe('a peer that waits for others', () => {
   it('is alive but not ready, drops SIP for a retransmission to find it, and ends at a signal', async (t) => {
     const [sipPort, adminPort, seedPort] = [
       await freeUdpPort(),

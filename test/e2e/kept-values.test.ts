@@ -150,7 +150,7 @@ async function visitorAt(instance: string, { http }: PeerProcess): Promise<strin
   throw new Error(`${instance} serves nobody`);
 }
 
-describe('Servers that keep values beside three peers', { timeout: 120_000 }, () => {
+describe('Servers that keep values beside three peers', () => {
   it('go on with calls and visitors of one that has died, and hear of them once', async (t) => {
     const machines = await Machines.start(t);
     const caller = await openUdpCaller(t);

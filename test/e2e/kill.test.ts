@@ -30,7 +30,7 @@ async function settled(admins: readonly string[], count: number): Promise<number
   return Date.now();
 }
 
-describe('kill -9 of one peer under load', { timeout: 120_000 }, () => {
+describe('kill -9 of one peer under load', () => {
   it('calls of other instances never notice; none that begins after gossip settled fails', async (t) => {
     if (!requireTool('sipp', t)) return;
     const cluster = await startCluster(t);
@@ -76,7 +76,7 @@ describe('kill -9 of one peer under load', { timeout: 120_000 }, () => {
   });
 });
 
-describe('kill -9 of one peer in mid-call', { timeout: 120_000 }, () => {
+describe('kill -9 of one peer in mid-call', () => {
   it('its calls meet one successor from every peer, other calls see nothing', async (t) => {
     const demo = { application: { kind: 'embedded', module: 'demo' } };
     const { peers, public: sprayer } = await startPeers(t, [demo, demo, demo, demo]);

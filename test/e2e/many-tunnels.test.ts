@@ -6,7 +6,7 @@ import { MemoryTunnels } from '../support/memory-tunnels.ts';
 const count = process.env['SAILRING_FULL'] === '1' ? 50_000 : 17_000;
 
 // The sockets are in memory, so these tests cover the peer's own limits and not those of the kernel.
-describe(`With http.connections.max at ${count}`, { timeout: 300_000 }, () => {
+describe(`With http.connections.max at ${count}`, () => {
   for (const path of ['local', 'relayed'] as const) {
     it(`one process carries ${count} ${path} WebSockets`, async (t) => {
       const tunnels = new MemoryTunnels();

@@ -16,7 +16,7 @@ async function gauge({ admin }: PeerProcess, name: string): Promise<string | und
     ?.split(' ')[1];
 }
 
-describe('a peer that sees less than half of its cluster', { timeout: 60_000 }, () => {
+describe('a peer that sees less than half of its cluster', () => {
   it('is not ready while it was told so, serves what comes, and is ready when the others are back', async (t) => {
     const application = { kind: 'embedded', module: 'demo' };
     const log = { level: 'error' };

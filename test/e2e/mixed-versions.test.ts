@@ -196,7 +196,7 @@ async function assertAgreement(cluster: MixedCluster): Promise<void> {
   assert.deepEqual(await violations(cluster), [0, 0, 0]);
 }
 
-describe('peers of several versions', { timeout: 150_000 * (1 + releases.length) }, () => {
+describe('peers of several versions', () => {
   it('are one cluster of the oldest release, the newest and this version, while the oldest goes and returns', async (t) => {
     if (!requireTool('sipp', t)) return;
     const oldest = await installRelease(t, releases[0]!);

@@ -17,7 +17,7 @@ async function stateOf(member: PeerProcess, by: PeerProcess): Promise<string | u
   return status.members.find(({ name }) => name === member.name)?.state;
 }
 
-describe('A peer that starts while another is not there', { timeout: 120_000 }, () => {
+describe('A peer that starts while another is not there', () => {
   for (const state of ['suspect', 'dead'] as const)
     it(`and is ${state}: brings no BYE to a server that does not know the call`, async (t) => {
       if (!requireTool('sipp', t)) return;

@@ -38,7 +38,7 @@ async function callThroughPeer(
 // These tests download Node, so a fault of the registry would reject a good commit.
 for (const major of suite === 'release' ? testedMajors : []) {
   if (major === Number.parseInt(process.versions.node, 10)) continue;
-  it(`Node ${major} is supported`, { timeout: 500_000 }, async (t) => {
+  it(`Node ${major} is supported`, async (t) => {
     const release = releases[major];
     assert.ok(release !== undefined, `add a release of Node ${major} to this test`);
     const node = await otherNode(release, t);
@@ -70,7 +70,7 @@ for (const major of suite === 'release' ? testedMajors : []) {
   });
 }
 
-describe('The tested versions of Node', { timeout: 60_000 }, () => {
+describe('The tested versions of Node', () => {
   it('are named in a warning by a peer that starts on another version', async (t) => {
     const main = join(root, 'test/support/untested-node-main.ts');
     const { udp, warnings } = await callThroughPeer(t, main);

@@ -58,7 +58,7 @@ function rowOf(text: string, name: string): readonly string[] {
   return (line ?? '').split(/ {2,}/u);
 }
 
-describe('the commands of an operator', { timeout: 180_000 }, () => {
+describe('the commands of an operator', () => {
   it('show which links are up, in the direction of the peer that is asked', async (t) => {
     // Nobody listens where peer-2 says that its links are: peer-1 cannot reach it, but it reaches peer-1.
     const astray = { address: '127.0.0.1', port: 0 };

@@ -48,7 +48,7 @@ function isTaken({ received, sent }: LoggedCall): boolean {
   return received.includes('INVITE 200') || sent.includes('INVITE 200');
 }
 
-describe('Calls through five peers, of which two die', { timeout: 180_000 }, () => {
+describe('Calls through five peers, of which two die', () => {
   it('go on when they were answered, and end on both sides', async (t) => {
     if (!requireTool('sipp', t)) return;
     // A call whose caller is gone, too, is hung up when no ACK has come for 32 s (RFC 3261 section 13.3.1.4).

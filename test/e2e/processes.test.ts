@@ -73,7 +73,7 @@ async function restart(peer: PeerProcess): Promise<string[]> {
 /** Each call has a port of its own: the system chooses the process by it. */
 const portEach = ['-t', 'un', '-max_socket', '1000'];
 
-describe('Two processes of one peer', { timeout: 120_000 }, () => {
+describe('Two processes of one peer', () => {
   it('lose no call of their server when one is killed, when they restart in turn, and when they drain', async (t) => {
     if (!requireTool('sipp', t)) return;
     const [server, otherServer] = [new CallServer(), new CallServer()];

@@ -85,7 +85,7 @@ async function sharesToldBeside(t: TestContext, epoch: number): Promise<number[]
   return told;
 }
 
-describe('an instance with a ramp-up', { timeout: 60_000 }, () => {
+describe('an instance with a ramp-up', () => {
   it('tells of a growing share when it comes to a running cluster', async (t) => {
     const longAgo = Math.floor(Date.now() / 1_000) - 3_600;
     assert.deepEqual(await sharesToldBeside(t, longAgo), [0.25, 0.5, 0.75, 1]);

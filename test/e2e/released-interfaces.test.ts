@@ -48,7 +48,7 @@ async function otherKeys(examples: string, level: number): Promise<string[]> {
   return found;
 }
 
-describe('what was written for a release', { timeout: 120_000 * testedReleases.length }, () => {
+describe('what was written for a release', () => {
   for (const { commit: release, level } of testedReleases) {
     it(`still works: ${release}`, async (t: TestContext) => {
       const folder = await sourceOfRelease(t, release);

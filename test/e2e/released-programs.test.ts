@@ -93,7 +93,7 @@ describe("The programs of a release, with today's package", () => {
   for (const { version, commit, facts } of testedReleases) {
     if (!facts.includes('package: exports ./testing')) continue;
 
-    it(version, { timeout: 240_000 }, async (t) => {
+    it(version, async (t) => {
       const folder = await sourceOfRelease(t, commit);
       if (folder === undefined) return;
       extractPrograms(folder);

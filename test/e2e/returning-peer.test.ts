@@ -19,7 +19,7 @@ function configOf(port: number): Record<string, unknown> {
   return { application: { kind: 'upstream', sip: { host, port }, http: { host, port } } };
 }
 
-describe('Calls whose peer is gone, but not their server', { timeout: 120_000 }, () => {
+describe('Calls whose peer is gone, but not their server', () => {
   for (const transport of ['udp', 'tcp'] as const)
     it(`end there at once, over ${transport}`, async (t) => {
       if (!requireTool('sipp', t)) return;
@@ -58,7 +58,7 @@ describe('Calls whose peer is gone, but not their server', { timeout: 120_000 },
     });
 });
 
-describe('Calls that ring while a peer is away', { timeout: 120_000 }, () => {
+describe('Calls that ring while a peer is away', () => {
   it('are answered and hung up though it is back, by the peers that brought them', async (t) => {
     if (!requireTool('sipp', t)) return;
     const desks = [

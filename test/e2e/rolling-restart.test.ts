@@ -20,7 +20,7 @@ async function restarted(lines: () => string[], isOver: () => boolean): Promise<
   }
 }
 
-describe(`a rolling restart of ${peersCount} peers under load`, { timeout: 240_000 }, () => {
+describe(`a rolling restart of ${peersCount} peers under load`, () => {
   it('loses no call and no request', async (t: TestContext) => {
     if (!requireTool('sipp', t)) return;
     const { addresses, pid, lines } = await startClusterProcess(t, ['--peers', `${peersCount}`]);

@@ -19,7 +19,6 @@ import { asked } from '../support/waiting.ts';
 
 const host = '127.0.0.1';
 const anyPort = { address: host, port: 0 };
-const options = { timeout: 60_000 };
 
 interface Files {
   readonly folder: string;
@@ -86,7 +85,7 @@ async function startNginx(t: TestContext, { folder, server, client }: Files): Pr
   return port;
 }
 
-test('HTTP reaches nginx over mutual TLS', options, async (t) => {
+test('HTTP reaches nginx over mutual TLS', async (t) => {
   if (!requireTool('nginx', t) || !requireTool('openssl', t)) return;
   const files = await makeFiles(t);
   const port = await startNginx(t, files);
@@ -225,7 +224,7 @@ const calls = [
 ] as const;
 
 for (const [name, settings, configOf, tls] of calls) {
-  test(`Kamailio gets a call over TLS and sends the BYE ${name}`, options, async (t) => {
+  test(`Kamailio gets a call over TLS and sends the BYE ${name}`, async (t) => {
     if (!requireTool('kamailio', t) || !requireTool('openssl', t)) return;
     const files = await makeFiles(t);
     const [caller, callee] = [await phone(t), await phone(t)];
@@ -282,27 +281,23 @@ for (const [name, settings, configOf, tls] of calls) {
   });
 }
 
-test(
-  'a SIP server that requires a client certificate is logged as the cause',
-  options,
-  async (t) => {
-    if (!requireTool('kamailio', t) || !requireTool('openssl', t)) return;
-    const files = await makeFiles(t);
-    const port = await startProxy(t, files, 9, verifying(files));
-    const {
-      log,
-      sip: { udp },
-    } = await start(t, { sip, ...remoteOf(port, withoutClient(files)) });
-    const caller = await phone(t);
-    caller.send(Number(udp!.split(':')[1]), [
-      'MESSAGE sip:b@test SIP/2.0',
-      `Via: SIP/2.0/UDP ${host}:${caller.port};branch=z9hG4bK1`,
-      'From: <sip:a@test>;tag=a',
-      'To: <sip:b@test>',
-      'Call-ID: rejected',
-      'CSeq: 1 MESSAGE',
-    ]);
-    await asked(() => t.signal.aborted || log.some((line) => line.includes('is unreachable')));
-    assert.match(log.join(''), /"instance":"pbx".*CERTIFICATE_REQUIRED.*set tls.certificate/);
-  },
-);
+test('a SIP server that requires a client certificate is logged as the cause', async (t) => {
+  if (!requireTool('kamailio', t) || !requireTool('openssl', t)) return;
+  const files = await makeFiles(t);
+  const port = await startProxy(t, files, 9, verifying(files));
+  const {
+    log,
+    sip: { udp },
+  } = await start(t, { sip, ...remoteOf(port, withoutClient(files)) });
+  const caller = await phone(t);
+  caller.send(Number(udp!.split(':')[1]), [
+    'MESSAGE sip:b@test SIP/2.0',
+    `Via: SIP/2.0/UDP ${host}:${caller.port};branch=z9hG4bK1`,
+    'From: <sip:a@test>;tag=a',
+    'To: <sip:b@test>',
+    'Call-ID: rejected',
+    'CSeq: 1 MESSAGE',
+  ]);
+  await asked(() => t.signal.aborted || log.some((line) => line.includes('is unreachable')));
+  assert.match(log.join(''), /"instance":"pbx".*CERTIFICATE_REQUIRED.*set tls.certificate/);
+});

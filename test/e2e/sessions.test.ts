@@ -78,7 +78,7 @@ class Visitor {
   }
 }
 
-describe('sessions in the memory of a shop behind two peers', { timeout: 60_000 }, () => {
+describe('sessions in the memory of a shop behind two peers', () => {
   it('are found by every cookie, by URL, and on the way back from another site', async (t) => {
     const ports = [await serve(t, shop()), await serve(t, shop())];
     const peers = await startHttpPeers(

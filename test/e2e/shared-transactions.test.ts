@@ -37,7 +37,7 @@ request_route {
 }
 `;
 
-describe('Kamailio behind two peers with different internal ports', { timeout: 60_000 }, () => {
+describe('Kamailio behind two peers with different internal ports', () => {
   for (const transport of ['udp', 'tcp']) {
     it(`matches a CANCEL through the other peer over ${transport}, also after a crash`, async (t) => {
       if (!requireTool('kamailio', t)) return;

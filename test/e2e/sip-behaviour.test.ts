@@ -56,7 +56,7 @@ const transports = [
   ['TCP', 'tcp', ['-t', 'tn', '-max_socket', '200']],
 ] as const;
 
-describe('SIP through the per-packet sprayer', { timeout: 120_000 }, () => {
+describe('SIP through the per-packet sprayer', () => {
   it('is served', async (t) => {
     if (!requireTool('sipp', t)) return;
     const cluster = await startCluster(t);
@@ -140,7 +140,7 @@ async function behaves(
   });
 }
 
-describe('SIP over IPv6', { timeout: 60_000 }, () => {
+describe('SIP over IPv6', () => {
   for (const [name, transport, args] of transports) {
     it(`${name}: whole calls`, async (t) => {
       if (!requireTool('sipp', t)) return;

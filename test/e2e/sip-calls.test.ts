@@ -5,7 +5,7 @@ import { runSipp, shares } from '../support/sipp.ts';
 import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 
-describe('SIPp through the per-packet sprayer', { timeout: 120_000 }, () => {
+describe('SIPp through the per-packet sprayer', () => {
   const transports: readonly [string, 'udp' | 'tcp', string[]][] = [
     ['UDP', 'udp', []],
     ['TCP, one connection for all calls', 'tcp', ['-t', 't1']],

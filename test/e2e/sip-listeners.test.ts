@@ -51,7 +51,7 @@ async function next(socket: Socket): Promise<string> {
   return message.toString('latin1');
 }
 
-describe('The SIP listeners of a peer', { timeout: 60_000 }, () => {
+describe('The SIP listeners of a peer', () => {
   it('serve clients behind a TLS terminator, and record its address in the route', async (t) => {
     if (!requireTool('openssl', t)) return;
     const ports = await freeSipPorts(2);

@@ -13,7 +13,7 @@ const rules = `<user-centric-rules>
   <sip-pools><header name="Tenant" return="request.Tenant"><exist/></header></sip-pools>
 </user-centric-rules>`;
 
-describe('Two tenants with two servers each, behind two peers', { timeout: 60_000 }, () => {
+describe('Two tenants with two servers each, behind two peers', () => {
   it("send no request to the other tenant when both of one tenant's servers are killed", async (t) => {
     if (!requireTool('kamailio', t)) return;
     const folder = await mkdtemp(join(tmpdir(), 'sailring-pools-'));

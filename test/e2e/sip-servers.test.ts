@@ -113,7 +113,7 @@ async function openCarrier(t: TestContext, site: NamespaceSite): Promise<Phone> 
 
 const tools = ['curl', 'kamailio', 'keepalived', 'openssl', 'rtpengine'] as const;
 
-describe('The site of examples/kamailio', { timeout: 300_000 }, () => {
+describe('The site of examples/kamailio', () => {
   it('serves phones and a carrier while one host dies and another drains', async (t) => {
     if (!tools.every((tool) => requireTool(tool, t)) || !requireNamespaces(t)) return;
     const site = new NamespaceSite(t);

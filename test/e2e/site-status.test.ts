@@ -23,7 +23,7 @@ async function checkUntil(expected: RegExp, ...options: string[]): Promise<numbe
   return code;
 }
 
-describe('sailring status', { timeout: 90_000 }, () => {
+describe('sailring status', () => {
   for (const processes of [1, 2])
     it(`names an invalid file on disk without a reload, with processes: ${processes}`, async (t) => {
       const folder = mkdtempSync(join(tmpdir(), 'sailring-file-watch-'));

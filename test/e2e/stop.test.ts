@@ -99,7 +99,7 @@ async function startPeers(
   return peers;
 }
 
-describe('a peer that stops', { timeout: 60_000 }, () => {
+describe('a peer that stops', () => {
   for (const [role, at] of [
     ['took in', 0],
     ['serves', 1],

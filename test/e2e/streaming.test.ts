@@ -114,7 +114,7 @@ async function download(address: string, cookie: string, target: string): Promis
   return readBody(response);
 }
 
-describe('A long body from one peer to the other', { timeout: 120_000 }, () => {
+describe('A long body from one peer to the other', () => {
   it('passes whole, up and down, and no peer keeps it in memory', async (t) => {
     if (!tellsMemory) {
       t.skip('the system has no /proc to read memory from');

@@ -17,7 +17,7 @@ const anyPort = { address: host, port: 0 };
 /** Pace of calls and looks: the peers look at their files every few seconds, long at full speed. */
 const beatMs = 200;
 
-describe('Certificates swapped under load', { timeout: 120_000 }, () => {
+describe('Certificates swapped under load', () => {
   it('new connections see the new one, none of the old connections is lost', async (t) => {
     if (!requireTool('openssl', t)) return;
     const folder = await mkdtemp(join(tmpdir(), 'sailring-tls-'));

@@ -74,7 +74,7 @@ async function instancesOf({ admin }: PeerProcess): Promise<string[]> {
 describe('servers without a peer', () => {
   const kinds = [{ application: { kind: 'embedded', module: 'demo' } }, {}];
   for (const application of kinds)
-    it(`serve beside ${JSON.stringify(application)}`, { timeout: 60_000 }, async (t) => {
+    it(`serve beside ${JSON.stringify(application)}`, async (t) => {
       const names = ['listed', 'registered', 'beating', 'client'] as const;
       const opened = await Promise.all(names.map((name) => Server.open(t, name)));
       const [listed, registered, beating, client] = opened as [Server, Server, Server, Server];
@@ -110,7 +110,7 @@ describe('servers without a peer', () => {
     });
 });
 
-describe('A peer without an application of its own', { timeout: 60_000 }, () => {
+describe('A peer without an application of its own', () => {
   async function start(t: TestContext, more: object = {}) {
     const [server, carrier] = [await Server.open(t, 'server'), await Server.open(t, 'carrier')];
     const peer = await startPeerProcess(t, 'peer', {

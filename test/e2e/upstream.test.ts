@@ -62,7 +62,7 @@ const host = '127.0.0.1';
 /** The half of an application that a test does not use; the discard port. */
 const unused = { host, port: 9 };
 
-describe('An upstream application beside each of three peers', { timeout: 300_000 }, () => {
+describe('An upstream application beside each of three peers', () => {
   for (const transport of ['udp', 'tcp'] as const) {
     it(`SIPp's UAS over ${transport}: 200 calls, none fails, all three serve`, async (t) => {
       if (!requireTool('sipp', t)) return;

@@ -198,7 +198,7 @@ async function callInEveryWay(rig: Rig, phone: Baresip, agents: Agent[]): Promis
   }
 }
 
-describe('the example "Voice-agent servers"', { timeout: 180_000 }, () => {
+describe('the example "Voice-agent servers"', () => {
   it('carries calls through a carrier that demands registration and digest, before and after kill -9', async (t) => {
     if (!requireTool('kamailio', t) || !requireTool('baresip', t)) return;
     const rig = await startSite(t);

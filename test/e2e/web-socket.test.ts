@@ -97,7 +97,7 @@ async function echoed(socket: WebSocket, count: number): Promise<number> {
   return bytes;
 }
 
-describe('WebSockets through two peers', { timeout: 120_000 }, () => {
+describe('WebSockets through two peers', () => {
   it('are WebSockets of the application', async (t) => {
     const rig = await startRig(t);
     const echoes = `give back ${messages} messages in order, texts and bytes of all sizes`;

@@ -8,7 +8,7 @@ import { surfaceOf } from './surface/surface.ts';
 
 const newest = recordedReleases.at(-1)!;
 
-it('the public surface', { timeout: 120_000 }, async (t) => {
+it('the public surface', async (t) => {
   const { facts: today } = await surfaceOf(t, join(import.meta.dirname, '../..'));
   const needed = new Set<RegExp>();
 

@@ -32,7 +32,7 @@ async function answering(
   return { url: `http://127.0.0.1:${port}`, asked: () => asked };
 }
 
-describe('waiting for the peers of a cluster', { timeout: 120_000 }, () => {
+describe('waiting for the peers of a cluster', () => {
   it('ends when all are there and the ready ones on the ring', async (t) => {
     const { url, asked } = await answering(t, [
       seen(['ready'], 1),

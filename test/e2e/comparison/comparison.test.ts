@@ -31,7 +31,7 @@ function statuses({ outcomes }: Run): string {
     .join(', ');
 }
 
-it('completes as much as Kamailio and HAProxy', { timeout: 180_000 }, async (t) => {
+it('completes as much as Kamailio and HAProxy', async (t) => {
   if (!requireTool('kamailio', t) || !requireTool('haproxy', t) || !requireTool('nginx', t)) return;
   if (!existsSync(gunicorn)) {
     missing('gunicorn is not installed (Debian package gunicorn)', t);

@@ -70,7 +70,7 @@ function mountedFiles({ volumes = [] }: Service): Record<string, string> {
   return Object.fromEntries(entries);
 }
 
-it('docker-compose.yml serves a Docker Desktop host', { timeout: 240_000 }, async (t) => {
+it('docker-compose.yml serves a Docker Desktop host', async (t) => {
   if (!requireNamespaces(t) || !requireTool('docker-compose', t) || !requireTool('sipp', t)) return;
   const published = await PublishedPort.open(t);
   const services = await editedServices(t);

@@ -30,7 +30,7 @@ function readyPods(t: TestContext, pods: readonly Container[]): ReadonlySet<Cont
   return ready;
 }
 
-it('deploy/kubernetes.yaml forms one cluster in any namespace', { timeout: 240_000 }, async (t) => {
+it('deploy/kubernetes.yaml forms one cluster in any namespace', async (t) => {
   if (!requireNamespaces(t) || !requireTool('sipp', t)) return;
   const service = await PublishedPort.open(t);
   const engine = new Engine(t, ['sailring-0', 'sailring-1', 'sailring-2']);

@@ -63,7 +63,7 @@ async function startApiServer(t: TestContext): Promise<Kubectl> {
   return kubectl;
 }
 
-describe('The Kustomize base with the example overlay', { timeout: 180_000 }, () => {
+describe('The Kustomize base with the example overlay', () => {
   it('renders with the namespace, image, address, files and servers of the overlay', async (t) => {
     if (!optionalTool('kubectl', t)) return;
     const text = await kubectlWith([])('kustomize', 'examples/kubernetes');
