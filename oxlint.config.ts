@@ -146,7 +146,12 @@ const strictRules = [
 ];
 
 export default defineConfig({
-  ignorePatterns: ['**/*.{js,cjs,mjs}', 'oxlint.config.ts', 'docs/', 'test/fixtures/architecture/'],
+  ignorePatterns: [
+    '**/*.{js,cjs,mjs}',
+    'oxlint.config.ts',
+    '/docs/',
+    'test/fixtures/architecture/',
+  ],
   plugins: ['typescript'],
   // Oxlint has no `no-restricted-syntax` of its own.
   jsPlugins: [{ name: 'eslint-js', specifier: 'oxlint-plugin-eslint' }],

@@ -272,7 +272,7 @@ describe('The lint rules', () => {
       ],
       ['src/sip/loose.ts', 'export type Loose = any;\n', 'typescript(no-explicit-any)'],
       ['src/sip/floating.ts', floating, 'typescript(no-floating-promises)'],
-      ['test/floating.test.ts', floating, 'typescript(no-floating-promises)'],
+      ['test/docs/floating.test.ts', floating, 'typescript(no-floating-promises)'],
     ];
     assert.deepEqual(
       lint(Object.fromEntries(cases.map(([path, code]) => [path, code]))),
