@@ -35,7 +35,7 @@ const none: readonly string[] = [];
 export class Window {
   readonly usual = new UsualDelay();
   readonly #ownLagMs: () => number;
-  /** A growing ring buffer, indexed by ticket. It has a request's send time, which the time of its clearing replaces. */
+  /** A growing ring buffer, indexed by ticket. An entry holds the request's send time, and later the time of its clearing. */
   #timesMs = new Float64Array(16);
   #oldest = 0;
   #next = 0;
@@ -201,7 +201,7 @@ export class Window {
   rejected(queuedMs: number, nowMs: number): void {
     this.#rejectedAtMs = nowMs;
     if (queuedMs <= 2 * queueMsMin) return this.#rejectedWithoutQueue(nowMs);
-    // A queued rejection proves overload. During a pause, calls pass the window as a last resort and would sustain it.
+    // A queued rejection proves overload. A pause would prolong that, because calls then pass the window as a last resort.
     this.#endPause();
     this.#decay(nowMs);
     this.#cleared = Math.max(0, this.#cleared - 1);
@@ -268,8 +268,8 @@ export class Window {
     const { targetMs } = this.usual;
     if (delayMs <= targetMs + burstMs)
       this.#excess.limitedMs = Math.min(this.#excess.limitedMs, nowMs);
-    // The requests of other peers may have got ahead unseen, and a late rejection points to such a queue.
-    if (kind.isRejection === true) return;
+    // A request that was overtaken and then rejected has probably queued behind the requests of another peer.
+    if (kind.isRejection === true && !this.isWaiting(ticket)) return;
     // The one request ahead can have taken half of the time.
     if (ticket === this.#unqueuedTicket && !kind.isPrompt && delayMs > targetMs)
       this.#worked(this.usual.confirmedMs / 2, nowMs);
@@ -307,9 +307,7 @@ export class Window {
   /** Two very late responses that needed no work prove a queue, however few requests of this peer are waiting. */
   #judgePrompt(delayMs: number, nowMs: number): void {
     const { usual } = this;
-    // An instance that rejects late sessions keeps its queue shorter than that of a burst.
-    const toleratedMs = this.hasRejected(nowMs) ? 0 : burstMs;
-    this.#lateInRow = delayMs > usual.promptTargetMs + toleratedMs ? this.#lateInRow + 1 : 0;
+    this.#lateInRow = delayMs > usual.promptTargetMs + burstMs ? this.#lateInRow + 1 : 0;
     if (this.#lateInRow < 2) return;
     if (usual.targetMs > usual.promptTargetMs) usual.queued(delayMs);
     this.#hold(nowMs);

@@ -117,30 +117,21 @@ describe('Window', () => {
     });
   }
 
-  for (const hasRejected of [true, false]) {
-    it(`${hasRejected ? 'forgets' : 'keeps'} the work that it has learned if BYEs are late at a server that rejects ${hasRejected ? 'calls' : 'nothing'}`, () => {
-      const window = new Window();
-      window.usual.reported(200);
-      const { targetMs } = window.usual;
-      // A pause of another peer delays its reports, which then look like slow work.
-      window.usual.overtaken(600);
-      if (hasRejected) window.rejected(0, 0);
-      for (const ticket of [window.sent(0), window.sent(0)])
-        window.responded(ticket, 0, 700, { isInitial: false, isPrompt: true });
-      assert.equal(window.usual.targetMs <= targetMs, hasRejected);
-    });
-  }
-
-  for (const isRejection of [true, false]) {
-    it(`${isRejection ? 'stays tight after a late 503' : 'opens after a late 180'} for a request that seemed to have none ahead`, () => {
+  for (const [isOvertaken, title] of [
+    [true, 'stays tight if the request that tests the limit is overtaken and gets a late 503'],
+    [false, "opens if a carrier's 503 is late although no request was ahead"],
+  ] as const) {
+    it(title, () => {
       const window = stalled();
       assert.ok(window.gate(1_000).size < Infinity);
       const kind = { isInitial: true, isPrompt: false };
       window.sent(1_000);
       for (let ticket = 1; ticket <= windowLimits.evidenceMin + 1; ticket++)
         window.responded(ticket, 1_000, 1_900, kind);
-      window.responded(window.sent(2_000), 2_000, 2_900, { ...kind, isRejection });
-      assert.equal(window.gate(2_900).size < Infinity, isRejection);
+      const ticket = window.sent(2_000);
+      if (isOvertaken) window.responded(window.sent(2_001), 2_001, 2_800, kind);
+      window.responded(ticket, 2_000, 2_900, { ...kind, isRejection: true });
+      assert.equal(window.gate(2_900).size < Infinity, isOvertaken);
     });
   }
 
