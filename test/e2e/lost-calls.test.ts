@@ -184,12 +184,14 @@ const common: Checks = {
 };
 
 const withoutAnchoring: Checks = {
-  'a firewall that rejects the other hosts harms no call': async (office) => {
+  'a firewall that rejects every packet of the other hosts harms no call': async (office) => {
     const { site, peers } = office;
     await survives(office, async (host) => {
       const others = [...peers.keys()].filter((it) => it !== host).map((it) => `192.0.2.${it}`);
       const rule = (address: string): string =>
         `ip ${address} { ${others.join()} } meta l4proto { tcp, udp } reject`;
+      // By default, Linux sends a host one ICMP error a second and drops its other packets, which can look like a power cut.
+      await site.run(host, 'sh', ['-c', 'echo 0 >/proc/sys/net/ipv4/icmp_ratemask']);
       site.nft(
         host,
         `table ip cut {
