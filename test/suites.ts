@@ -76,7 +76,7 @@ const needsSource = [
 
 /** These files judge losses under load, so no other test may compete with their peers. */
 const underLoad = [
-  'e2e/{conference,dialogs,faults,mixed-versions,outliving,rolling-restart,upstream}',
+  'e2e/{conference,dialogs,faults,faults-crowd,mixed-versions,outliving,rolling-restart,upstream}',
   'e2e/comparison/comparison',
 ];
 

@@ -4,6 +4,7 @@ import { Desk } from '../support/desk.ts';
 import { startPeers, type PeerProcess } from '../support/peers.ts';
 import { startSipp } from '../support/sipp-process.ts';
 import type { LoggedCall } from '../support/sipp.ts';
+import { StarvationWatch } from '../support/starvation.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -45,6 +46,7 @@ describe('SIP servers beside three peers, under load', () => {
         health: { probeMs: 250 },
       })),
     );
+    const starvation = new StarvationWatch(t);
     const calls = await startSipp(t, {
       ...{ scenario: 'call', target: sprayer.sip.udp, logMessages: true },
       args: '-r 30 -d 200 -default_behaviors all,-abortunexp'.split(' '),
@@ -86,14 +88,16 @@ describe('SIP servers beside three peers, under load', () => {
     });
     await calls.finish();
     const logged = await calls.logged();
-    for (const { what, fromMs, knownMs, backMs: endMs } of faults) {
-      const lost = logged.filter((call) => isLost(call) && call.startedMs >= fromMs);
-      const early = lost.filter(({ startedMs }) => startedMs < knownMs);
-      const late = lost.filter(({ startedMs }) => startedMs >= knownMs && startedMs < endMs);
-      t.diagnostic(
-        `${what}: known after ${knownMs - fromMs} ms, ${early.length} calls lost until then, ${late.length} later`,
-      );
-      assert.equal(late.length, 0, what);
-    }
+    starvation.judge(t, () => {
+      for (const { what, fromMs, knownMs, backMs: endMs } of faults) {
+        const lost = logged.filter((call) => isLost(call) && call.startedMs >= fromMs);
+        const early = lost.filter(({ startedMs }) => startedMs < knownMs);
+        const late = lost.filter(({ startedMs }) => startedMs >= knownMs && startedMs < endMs);
+        t.diagnostic(
+          `${what}: known after ${knownMs - fromMs} ms, ${early.length} calls lost until then, ${late.length} later`,
+        );
+        assert.equal(late.length, 0, what);
+      }
+    });
   });
 });
