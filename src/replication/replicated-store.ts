@@ -484,6 +484,8 @@ export class ReplicatedStore implements SessionStore {
   #winConflict(record: SessionRecord, { term }: Primary): void {
     record.conflict = undefined;
     record.holder = { ...record.holder, term: Math.max(record.holder.term, term) + 1 };
+    // A replica that follows the other primary has rejected its update, and would never get an order again.
+    record.resetReplicas();
     record.entries.tick(this.#unixMs);
     this.#replicator.changed(record);
   }

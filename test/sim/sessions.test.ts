@@ -54,6 +54,11 @@ describe('calls through a module whose instances die between any two hops', () =
     assert.ok(seeds.length === 1 || sums.wronged < sums.confirmed / 50);
   });
 
+  it('leave no replica behind that has rejected its removal after a partition', async () => {
+    // With this seed, the order reaches a replica of the other side's primary, which then loses the conflict.
+    assert.deepEqual((await runSessions(50, { disturbance: 'partition' })).faults, []);
+  });
+
   it('are cut where nobody keeps the copies', async () => {
     let cut = 0;
     for (let seed = 1; seed <= 20; seed++) {
