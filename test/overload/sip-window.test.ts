@@ -135,6 +135,15 @@ describe('Window', () => {
     });
   }
 
+  it('stays open for a proxy that relays a 503 and two slow responses to BYE', () => {
+    const window = new Window();
+    window.usual.reported(200);
+    window.rejected(0, 0);
+    for (const ticket of [window.sent(0), window.sent(0)])
+      window.responded(ticket, 0, 700, { isInitial: false, isPrompt: true });
+    assert.equal(window.gate(700).size, Infinity);
+  });
+
   it('takes an instance that rejects every session for overloaded once it proves to have a queue', () => {
     const window = new Window();
     const isRejectingAllAfter = (queuedMs: number): boolean => {
