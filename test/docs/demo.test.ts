@@ -33,7 +33,12 @@ describe('The commands of docs/get-started/demo.md', () => {
     await asked(async () => (await conference()).participants?.length === 3);
 
     const before = (await conference()).instance;
-    process.kill(cluster.peers.find(({ name }) => name === before)!.pid, 'SIGKILL');
+    const { admin, pid } = cluster.peers.find(({ name }) => name === before)!;
+    // The page lists a caller before a replica has it.
+    await asked(async () =>
+      /^sailring_sessions_uncopied 0$/mu.test(await shell(`curl -s ${admin}/metrics`)),
+    );
+    process.kill(pid, 'SIGKILL');
     await asked(async () => {
       const { instance, participants } = await conference().catch(() => ({
         instance: before,

@@ -65,7 +65,7 @@ class Terminal {
   }
 }
 
-describe('The first steps', { concurrency: true }, () => {
+describe('The first steps', () => {
   const names = ['demo', 'alone', 'client', 'peer', 'first', 'second'] as const;
   const removals: (() => void)[] = [];
   let network: TestNetwork | undefined;
@@ -92,19 +92,29 @@ describe('The first steps', { concurrency: true }, () => {
     const readme = new ManualPage('../README.md').commandsByHeading();
     const [start = '', call = '', again = ''] = readme.get('Try it')!;
     const [showPage = '', status = ''] = again.split('\n');
+    let text = '';
     const hasCallers = (peer: RegExp) => async (): Promise<boolean> => {
-      const text = await demo.run(showPage).catch(() => '');
+      text = await demo.run(showPage).catch(() => '');
       if (!text.startsWith('{')) return false;
       const { instance, participants } = JSON.parse(text) as Conference;
       return peer.test(instance) && participants?.length === 3;
     };
 
+    const untilCallersAt = (peer: RegExp): Promise<void> =>
+      asked(hasCallers(peer)).catch(() =>
+        assert.fail(`no page showed three callers at ${peer.source}; the last one was: ${text}`),
+      );
+
     const banner = await demo.start(start.replace('npm ci && ', ''), /Ctrl-C stops everything/u);
     assert.match(banner, /peer-1 has conference 42/u);
     await demo.run(call);
-    await asked(hasCallers(/peer-1/u));
+    await untilCallersAt(/peer-1/u);
+    // The page lists a caller before a replica has it, and the test is quicker to kill the peer than a reader.
+    await asked(async () =>
+      /^sailring_sessions_uncopied 0$/mu.test(await demo.run('curl -s 127.0.0.1:7113/metrics')),
+    );
     await demo.run(/kill -9 \d+/u.exec(banner)![0]);
-    await asked(hasCallers(/peer-[23]/u));
+    await untilCallersAt(/peer-[23]/u);
     await asked(async () =>
       (await demo.run(status)).startsWith('2 of 3 instances up; peer peer-1 DOWN'),
     );
