@@ -484,8 +484,6 @@ export class ReplicatedStore implements SessionStore {
   #winConflict(record: SessionRecord, { term }: Primary): void {
     record.conflict = undefined;
     record.holder = { ...record.holder, term: Math.max(record.holder.term, term) + 1 };
-    // A replica of the other primary may have rejected the order to drop its copy, which is not sent twice.
-    record.resetReplicas();
     record.entries.tick(this.#unixMs);
     this.#replicator.changed(record);
   }

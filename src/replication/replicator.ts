@@ -161,12 +161,13 @@ export class Replicator {
   #enqueue(record: SessionRecord, { wanted, awaited }: Placement): boolean {
     const { clock } = record.entries;
     const isComplete = hasAll(record, wanted, clock);
+    // A replica that follows a conflicting primary would reject the order again and again.
+    const mayDrop = isComplete && record.conflict === undefined;
     let isSettled = isComplete;
     for (const [name, replica] of record.copies) {
       const isTarget = wanted.includes(name) || awaited.includes(name);
       if (record.isOver) replica.order = 'over';
-      else if (replica.order !== 'take')
-        replica.order = isComplete && !isTarget ? 'drop' : undefined;
+      else if (replica.order !== 'take') replica.order = mayDrop && !isTarget ? 'drop' : undefined;
       const isDone = replica.order === undefined && replica.acked >= clock;
       if (isDone || this.#ports.seen(name) === undefined) continue;
       isSettled = false;
@@ -262,7 +263,9 @@ export class Replicator {
     const { record, replica } = item;
     // The session may have been lost, ended or reset for a full snapshot while the update was in flight.
     if (record.copies.get(name) !== replica) return;
-    if (item.update.order === 'take') withdrawOffer(replica, item.update.clock);
+    const { order, clock } = item.update;
+    if (order === 'take' || (order === 'drop' && answer?.result === 'held'))
+      withdrawOrder(replica, clock);
     if (answer?.result === 'kept') this.#kept(name, item, answer);
     else if (answer?.result === 'held') this.#conflicted(name, item, answer.by);
     else if (answer?.result === 'whole') record.copies.set(name, newReplica(replica.epoch));
@@ -287,8 +290,8 @@ export class Replicator {
   }
 }
 
-/** Makes a replica an ordinary one again after it has replied to an offer, whether or not it took the session. */
-function withdrawOffer(replica: Replica, clock: number): void {
+/** Makes a replica an ordinary one again after it has replied to an offer or has refused to drop its copy. */
+function withdrawOrder(replica: Replica, clock: number): void {
   replica.order = undefined;
   replica.sent = clock;
 }
