@@ -46,7 +46,14 @@ const beforeRelease = [
   // `sim/matrix` and `sim/random` send CANCEL, ACK and in-dialog requests while the ring changes.
   'e2e/dialogs',
   // `chaos/chaos` kills, pauses and partitions peers under load, and `sim/gossip/properties` checks who is declared dead.
-  'e2e/faults',
+  // `e2e/kill` still kills a real peer.
+  'e2e/{faults,http-kill,newcomer,returning-peer}',
+  // `sim/failover`, `sim/overload/closed-port` and the scenarios `server-dies` and `frozen-server` make servers fail.
+  'e2e/failing-servers',
+  // `core/membership` and the tests of the same names in `ring/` play these on virtual time.
+  'e2e/{minority,ramp-up}',
+  // The simulations of the same names have the same faults.
+  'e2e/{pools-older-peer,site-status}',
   // `sim/sessions` kills the instances of a module between any two hops of a call.
   'e2e/outliving',
   // `sim/restart` and `sim/web-handover` restart all peers in turn, and `chaos/chaos` restarts peers during calls.
@@ -58,7 +65,7 @@ const beforeRelease = [
   // `scenarios/scenarios` plays the same scenarios, and `e2e/generated-site` runs the files of `sailring init`.
   'scenarios/real-processes',
   // The quick suite runs the same tests at a smaller size.
-  'io/http/{hostile-clients,smuggling-mutations}.slow',
+  'io/http/*.slow',
   'io/{link,state,upstream-http}/*.slow',
   // This file downloads packages, so a fault of the registry would reject a good commit.
   'installed-package',
@@ -91,8 +98,17 @@ const sharedProcesses = [
   '{module,replication,testing,demo}',
 ];
 
-/** The full suite does the same for these simulations, which then also share the code that V8 has optimised. */
-const sharedSimulations = ['sim/[a-h]*', 'sim/[i-z]*', 'sim/overload/*', 'recovery/*'];
+/**
+ * The full suite does the same for these simulations, which then also share the code that V8 has optimised. Shared
+ * processes start first, so that the longest simulation does not run alone at the end.
+ */
+const sharedSimulations = [
+  'scenarios/*',
+  'sim/[a-h]*',
+  'sim/[i-z]*',
+  'sim/overload/*',
+  'recovery/*',
+];
 
 /** A file that measures its process, replaces its clock or has a hook around every test needs a process of its own. */
 const needsOwnProcess = /useIdleClock|heapUsed|memory\.ts'|'node:v8'|^(?:before|after)Each\(/mu;
