@@ -161,11 +161,12 @@ export class Replicator {
   #enqueue(record: SessionRecord, { wanted, awaited }: Placement): boolean {
     const { clock } = record.entries;
     const isComplete = hasAll(record, wanted, clock);
-    // A replica that follows a conflicting primary would reject the order again and again.
-    const mayDrop = isComplete && record.conflict === undefined;
     let isSettled = isComplete;
     for (const [name, replica] of record.copies) {
       const isTarget = wanted.includes(name) || awaited.includes(name);
+      // Until a conflicting primary has given way, its replicas would reject a `drop` order again and again.
+      const mayDrop =
+        isComplete && (record.conflict === undefined || record.conflict.instance === name);
       if (record.isOver) replica.order = 'over';
       else if (replica.order !== 'take') replica.order = mayDrop && !isTarget ? 'drop' : undefined;
       const isDone = replica.order === undefined && replica.acked >= clock;
@@ -261,6 +262,9 @@ export class Replicator {
 
   #answered({ name }: ReplicationQueue, item: Item, answer: ReplicationReply | undefined): void {
     const { record, replica } = item;
+    // A former primary names its replicas only once, so the list counts even in an outdated reply.
+    if (answer?.result === 'kept' && isOurs(record))
+      record.addReplicas((answer.copies ?? []).filter((it) => it !== this.#ports.self));
     // The session may have been lost, ended or reset for a full snapshot while the update was in flight.
     if (record.copies.get(name) !== replica) return;
     const { order, clock } = item.update;
@@ -290,7 +294,7 @@ export class Replicator {
   }
 }
 
-/** Makes a replica an ordinary one again after it has replied to an offer or has refused to drop its copy. */
+/** Makes a replica an ordinary one again after it has replied to an offer or has rejected a `drop` order. */
 function withdrawOrder(replica: Replica, clock: number): void {
   replica.order = undefined;
   replica.sent = clock;

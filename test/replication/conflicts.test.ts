@@ -1,15 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../src/base/counters.ts';
+import { Entries } from '../../src/replication/entries.ts';
 import type { ReplicationReply } from '../../src/replication/messages.ts';
 import { ReplicatedStore } from '../../src/replication/replicated-store.ts';
 import { Clock } from '../../src/testing/clock.ts';
 
-/** Moves the replica of a session from `old` to `new`. `old` rejects that once, because it follows `rival`. */
+/** Moves the replica of a session from `old` to `new`. `old` rejects that once, because it follows `other`. */
 function rejectedRemoval() {
   const clock = new Clock();
   const orders: string[] = [];
-  const repliesOfRival: (() => void)[] = [];
+  const updatesOfOther: { order: string | undefined; accept: (copies?: string[]) => void }[] = [];
+  const recipients = new Set<string>();
   let place = 'old';
   const store = new ReplicatedStore({
     self: 'primary',
@@ -19,12 +21,17 @@ function rejectedRemoval() {
     seen: () => ({ epoch: 1, isServing: true, isLinked: true }),
     hasLeft: () => false,
     send: (to, [item], answered) => {
+      recipients.add(to);
       const isFirstOrder =
         to === 'old' && item?.order !== undefined && orders.push(item.order) === 1;
       const reply: ReplicationReply = isFirstOrder
-        ? { result: 'held', by: { instance: 'rival', epoch: 1, term: 5 } }
+        ? { result: 'held', by: { instance: 'other', epoch: 1, term: 5 } }
         : { result: 'kept' };
-      if (to === 'rival') repliesOfRival.push(() => answered([reply]));
+      if (to === 'other')
+        updatesOfOther.push({
+          order: item?.order,
+          accept: (copies = []) => answered([{ result: 'kept', copies }]),
+        });
       else clock.after(1, () => answered([reply]));
     },
     now: () => clock.nowMs,
@@ -37,24 +44,51 @@ function rejectedRemoval() {
   clock.run(50);
   place = 'new';
   store.viewChanged();
-  assert.ok(clock.runUntil(() => repliesOfRival.length > 0, 5000));
+  assert.ok(clock.runUntil(() => updatesOfOther.length > 0, 5000));
   clock.run(50);
   assert.deepEqual(orders, ['drop'], 'the order is not repeated while the conflict lasts');
-  return { clock, store, session, orders, repliesOfRival };
+  return { clock, store, session, orders, updatesOfOther, recipients };
 }
 
 describe('a replica that has rejected its removal because it follows another primary', () => {
   it('is removed when that primary gives way', () => {
-    const { clock, orders, repliesOfRival } = rejectedRemoval();
-    repliesOfRival[0]!();
+    const { clock, orders, updatesOfOther } = rejectedRemoval();
+    updatesOfOther[0]!.accept();
     clock.run(50);
     assert.deepEqual(orders, ['drop', 'drop']);
   });
 
-  it('is told if the session ends before that', () => {
+  it('is sent the end of the session if that comes first', () => {
     const { clock, store, session, orders } = rejectedRemoval();
     store.release(session);
     clock.run(50);
     assert.deepEqual(orders, ['drop', 'over']);
+  });
+});
+
+describe('a conflicting primary', () => {
+  it('is not asked to store a replica, for which it may have no room', () => {
+    assert.equal(rejectedRemoval().updatesOfOther[0]!.order, 'drop');
+  });
+
+  it('passes on its replicas even if a merge has overtaken its reply', () => {
+    const { clock, store, updatesOfOther, recipients } = rejectedRemoval();
+    const entries = new Entries();
+    entries.set('guest', 'one', 1_700_000_009_000);
+    const item = {
+      key: 'room',
+      term: 0,
+      homes: [],
+      deaths: [],
+      copies: [],
+      clock: entries.clock,
+      forgottenTo: 0,
+      ...entries.after(0),
+    };
+    store.receive({ from: 'third', epoch: 1, keeps: [item] });
+    assert.equal(store.find('room')?.get('guest'), 'one');
+    updatesOfOther[0]!.accept(['unknown']);
+    clock.run(1000);
+    assert.ok(recipients.has('unknown'));
   });
 });
