@@ -46,14 +46,13 @@ const beforeRelease = [
   // `sim/matrix` and `sim/random` send CANCEL, ACK and in-dialog requests while the ring changes.
   'e2e/dialogs',
   // `chaos/chaos` kills, pauses and partitions peers under load, and `sim/gossip/properties` checks who is declared dead.
-  // `e2e/kill` still kills a real peer.
-  'e2e/{faults,http-kill,newcomer,returning-peer}',
-  // `sim/failover`, `sim/overload/closed-port` and the scenarios `server-dies` and `frozen-server` make servers fail.
+  'e2e/faults',
+  // `sim/http-detours` and `sim/web-handover` send web requests while their peer dies or drains.
+  'e2e/http-kill',
+  // `sim/instances` has servers that are dead, are silent or respond with 503.
   'e2e/failing-servers',
-  // `core/membership` and the tests of the same names in `ring/` play these on virtual time.
-  'e2e/{minority,ramp-up}',
-  // The simulations of the same names have the same faults.
-  'e2e/{pools-older-peer,site-status}',
+  // The scenario `call` and `sim/matrix` spray calls over the peers, and `e2e/sip-behaviour` still runs SIPp.
+  'e2e/sip-calls',
   // `sim/sessions` kills the instances of a module between any two hops of a call.
   'e2e/outliving',
   // `sim/restart` and `sim/web-handover` restart all peers in turn, and `chaos/chaos` restarts peers during calls.
@@ -65,7 +64,7 @@ const beforeRelease = [
   // `scenarios/scenarios` plays the same scenarios, and `e2e/generated-site` runs the files of `sailring init`.
   'scenarios/real-processes',
   // The quick suite runs the same tests at a smaller size.
-  'io/http/*.slow',
+  'io/http/{hostile-clients,smuggling-mutations}.slow',
   'io/{link,state,upstream-http}/*.slow',
   // This file downloads packages, so a fault of the registry would reject a good commit.
   'installed-package',
