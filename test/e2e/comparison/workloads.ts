@@ -254,7 +254,9 @@ export const workloads: readonly Workload[] = [
     title: 'registrations arrive at three times the capacity, beside a few calls',
     protocol: 'sip',
     start: (t) => pool(1, () => startSipServer(t, work(100))),
-    tuning: `if (is_method("REGISTER") && !pl_check("storm", "TAILDROP", "10")) {
+    // Kamailio passes each second's quota in one burst. The server must clear it well within T1 (RFC 3261
+    // section 17.1.2.2), or it spends its time on retransmissions and the reference loses calls.
+    tuning: `if (is_method("REGISTER") && !pl_check("storm", "TAILDROP", "5")) {
       sl_send_reply("503", "Service Unavailable");
       exit;
     }`,
