@@ -521,7 +521,7 @@ export class ReplicatedStore implements SessionStore {
   /**
    * Handles the message that another instance has ended a session. The session continues with its remaining entries in
    * two cases: this instance is also its primary, or this instance has a replica from a live primary that takes
-   * precedence over the sender.
+   * precedence over the sender or has written to the session after its end.
    */
   #receiveEnd(
     known: SessionRecord,
@@ -531,8 +531,8 @@ export class ReplicatedStore implements SessionStore {
     if (!known.isOver && !isSameProcess(known.holder, holder)) {
       const isHeld = known.held !== undefined;
       if (isHeld) this.#merge(known, { entries });
-      const isLater = precedes(known.holder, holder) && this.#isAlive(known.holder);
-      if (isHeld || isLater) return { result: 'kept' };
+      const isLater = precedes(known.holder, holder) || known.entries.clock > clock;
+      if (isHeld || (isLater && this.#isAlive(known.holder))) return { result: 'kept' };
     }
     known.entries.advance(clock);
     known.entries.clear(0);

@@ -92,3 +92,37 @@ describe('a conflicting primary', () => {
     assert.ok(recipients.has('unknown'));
   });
 });
+
+describe('the end of a session at one of two primaries', () => {
+  for (const [writtenMs, expected] of [
+    [1000, undefined],
+    [3000, 'live'],
+  ] as const) {
+    it(`${expected ? 'spares' : 'removes'} a replica that the other one wrote ${expected ? 'later' : 'earlier'}`, () => {
+      const { store } = rejectedRemoval();
+      const item = (term: number, text: string | undefined, atMs: number) => {
+        const entries = new Entries();
+        entries.set('guest', 'first', 1_700_000_000_000);
+        entries.set('guest', text, 1_700_000_000_000 + atMs);
+        const { clock } = entries;
+        return {
+          key: 'hall',
+          term,
+          homes: [],
+          deaths: [],
+          copies: [],
+          clock,
+          forgottenTo: 0,
+          ...entries.after(0),
+        };
+      };
+      store.receive({ from: 'live', epoch: 1, keeps: [item(1, 'second', writtenMs)] });
+      store.receive({
+        from: 'ended',
+        epoch: 1,
+        keeps: [{ ...item(2, undefined, 2000), order: 'over' }],
+      });
+      assert.equal(store.whereIs('hall'), expected);
+    });
+  }
+});
