@@ -11,4 +11,6 @@ trunks:
     sources: [198.51.100.0/24]
     gateways: ['198.51.100.1:5060']
 rules: { file: rules.xml }
-health: { probeUp: true } # Asterisk announces `core stop gracefully` in its response to OPTIONS
+health:
+  probeUp: true # Asterisk announces `core stop gracefully` in its response to OPTIONS
+  probeCalls: true # asks Asterisk about calls whose BYE may be lost; needs res_pjsip_dlg_options

@@ -2,7 +2,13 @@ import type { Counters } from '../base/counters.ts';
 import type { Health, ProbeResult, Unavailability } from '../base/health.ts';
 import type { Log } from '../base/log.ts';
 import { viaTransports, type Server } from '../base/server.ts';
-import { attemptParameter, calleeIn, hash64, isCalleeFailure } from '../sip/index.ts';
+import {
+  attemptParameter,
+  calleeIn,
+  hash64,
+  isCalleeFailure,
+  probeBranchStart,
+} from '../sip/index.ts';
 import { healthLimits } from './limits.ts';
 import { ServerHealth, type HealthCause, type HealthRules } from './server-health.ts';
 import { SipProbe, type SipProbeOptions } from './sip-probe.ts';
@@ -111,6 +117,10 @@ export class SipMonitor {
 
   get instance(): string {
     return this.#options.server.instance;
+  }
+
+  get hostPort(): string {
+    return this.#options.hostPort;
   }
 
   get health(): Health {
@@ -241,7 +251,7 @@ export class SipMonitor {
   }
 
   #judgeFinal(status: number, text: string): void {
-    if (continuing.test(text)) return;
+    if (continuing.test(text) || text.includes(probeBranchStart)) return;
     // A call that another server has rejected before is likely to fail here too, however healthy this server is.
     const isRetry = text.includes(`;${attemptParameter}=`);
     if (isRetry && this.#options.health.statuses.includes(status)) return;

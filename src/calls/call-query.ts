@@ -44,11 +44,10 @@ export function applyQuery(query: CallQuery, dialogs: Dialogs, audit: InstanceAu
       query.digests?.includes(call[at.digest]) !== false &&
       (query.trunk === undefined || trunksOf(call).includes(query.trunk)),
   );
-  const isAsked = audit.test.isEnabled && audit.test.obstacle === undefined;
   const oldest = dialogs.oldest(callQueryLimits.listedMax, found).map(([name, call]) => ({
     ...dialogs.listed([name, call]),
     instance,
-    canBeAsked: isAsked && probesOf(call).size > 0,
+    canBeAsked: audit.isEnabled && probesOf(call).size > 0,
     trunks: trunksOf(call),
   }));
   for (const [name] of found) {

@@ -17,7 +17,7 @@ import { ServerHistory } from './server-history.ts';
  * call keeps its routing key at its instance, and a trunk has a limit of concurrent calls. All five read this table.
  *
  * Each peer records the messages that pass it (dialogs.ts). The calls of an instance are in that instance's shard of the
- * shared tables, so they outlive the peer that saw them. If the end of a call is never seen, its server is asked
+ * shared tables, so they outlive the peer that saw them. If the end of a call is never seen, its server may be asked
  * (`core/call-audit.ts`). A call that cannot be asked about expires (call-state.ts), or ends with its server's closed port.
  */
 
@@ -33,7 +33,6 @@ export interface CallTrackerParts {
   readonly hasRules: DialogsParts['hasRules'];
   /** False if any trunk has a limit, and during a shutdown, which would lose the last batch. */
   readonly mayBatch: () => boolean;
-  readonly onAnswered: (instance: string, name: string) => void;
   readonly onRestart: (instance: string) => void;
   /** Called when {@link ServerHistory.returnedUnixMs} has changed for an instance. */
   readonly onReturn: (instance: string) => void;
@@ -126,9 +125,7 @@ export class CallTracker {
   #changed(change: TableChange<Call>): void {
     const { shard: instance, key, value, before } = change;
     this.#followKey(change);
-    if (value === undefined) return;
-    if (isAnswered(value) && !(before && isAnswered(before))) this.#parts.onAnswered(instance, key);
-    if (before === undefined) this.#endIfLost(instance, key, value);
+    if (value !== undefined && before === undefined) this.#endIfLost(instance, key, value);
   }
 
   /** A call learns its routing key late if its response is recorded before its INVITE. */

@@ -1,37 +1,36 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
-import { buildDialogProbe, parseSipMessage, type ProbedDialog } from '../sip/index.ts';
+import {
+  buildDialogProbe,
+  buildProbe,
+  parseSipMessage,
+  probeBranchStart,
+  type ProbedDialog,
+} from '../sip/index.ts';
 import { probeLimits } from './limits.ts';
 
-/** The state of a dialog according to the response to a probe. */
+/** The state of a dialog according to the response to a probe. `unreachable` means that the response says nothing. */
 export type ProbeOutcome = 'confirmed' | 'denied' | 'unreachable';
 
-/** A proxy sends these itself if it has not reached the party that knows the dialog (RFC 3261 section 16, RFC 5626). */
-const unreachableStatuses: readonly number[] = [
-  403, 404, 408, 430, 477, 478, 480, 483, 502, 503, 504,
-];
+/** 200 is no confirmation, because many user agents accept OPTIONS without looking for its dialog. */
+const outcomes: Readonly<Record<number, ProbeOutcome>> = { 481: 'denied', 500: 'confirmed' };
 
-export function outcomeOf(status: number): ProbeOutcome {
-  if (status === 481) return 'denied';
-  return unreachableStatuses.includes(status) ? 'unreachable' : 'confirmed';
-}
+/** Returns a request for the transport to a server, and for the `host:port` of this peer and of that server. */
+export type ProbeBuilder = (transport: string, own: string, server: string) => Buffer;
 
 export interface DialogProbesParts {
   readonly clock: Clock;
   readonly counters: Counters;
   /** Differs between the processes of a cluster, and after a restart. */
   readonly token: string;
-  /** Sends a server the request that `build` returns for the protocol and sent-by of this peer's Via. */
-  readonly send: (instance: string, build: (viaStart: string) => Buffer) => void;
+  readonly send: (instance: string, build: ProbeBuilder) => void;
 }
 
 interface Pending {
   readonly callId: string;
   readonly sentAtMs: number;
-  readonly responded: (status: number) => void;
+  readonly responded: (outcome: ProbeOutcome) => void;
 }
-
-const branchStart = 'z9hG4bKask';
 
 /**
  * Sends dialog probes (`sip/dialog-probe.ts`) and matches their responses. A probe is sent only once, because the caller
@@ -47,25 +46,33 @@ export class DialogProbes {
     this.#parts = parts;
   }
 
-  /** @param responded called with the final status, or not at all */
+  /** @param responded called for the final response, or not at all */
   ask(instance: string, dialog: ProbedDialog, responded: Pending['responded']): void {
-    // A stray ACK is ignored, except that PJSIP stores its number and then rejects the INFO. Asterisk without
-    // `res_pjsip_empty_info` would otherwise accept the INFO, never respond, and keep the dialog for ever.
-    if (dialog.isCaller) this.#send(instance, 'ACK', dialog, 70);
-    this.#await(this.#send(instance, 'INFO', dialog, 70), dialog, responded);
+    const branch = this.#begin(dialog.callId, responded);
+    this.#parts.send(instance, (transport, own) =>
+      buildDialogProbe(dialog, viaOf(transport, own, branch)),
+    );
   }
 
-  /** Asks about a dialog that resembles a real one but does not exist. A proxy must respond to that itself. */
-  askAboutInvented(instance: string, model: ProbedDialog, responded: Pending['responded']): void {
-    const callId = `invented-${this.#parts.token}-${this.#count}`;
-    const dialog = { ...model, callId, toTag: 'invented', fromTag: 'invented', routes: '' };
-    const maxForwards = model.routes === '' ? 70 : 0;
-    this.#await(this.#send(instance, 'INFO', dialog, maxForwards), dialog, responded);
+  /** Asks for a sign of life with an OPTIONS outside any dialog. Unlike with a health check, any status will do. */
+  ping(instance: string, responded: () => void): void {
+    const callId = `${this.#parts.token}-${this.#count}`;
+    const branch = this.#begin(callId, responded);
+    this.#parts.send(instance, (transport, own, server) =>
+      buildProbe({
+        uri: `sip:${server}`,
+        via: viaOf(transport, own, branch),
+        from: `<sip:${own}>;tag=${this.#count}`,
+        maxForwards: 0,
+        callId,
+        lines: '',
+      }),
+    );
   }
 
   /** Takes a response of a server if it belongs to a probe, and returns whether it does. */
   takeResponse(bytes: Buffer): boolean {
-    if (this.#pending.size === 0 || !bytes.includes(branchStart, 0, 'latin1')) return false;
+    if (this.#pending.size === 0 || !bytes.includes(probeBranchStart, 0, 'latin1')) return false;
     const parsed = parseSipMessage(bytes);
     if (!parsed.ok) return false;
     const { topVia, callId, status } = parsed.message;
@@ -74,7 +81,7 @@ export class DialogProbes {
     if (pending?.callId !== callId) return false;
     if (status < 200) return true;
     this.#pending.delete(branch);
-    pending.responded(status);
+    pending.responded(outcomes[status] ?? 'unreachable');
     return true;
   }
 
@@ -88,23 +95,16 @@ export class DialogProbes {
     }
   }
 
-  /** Returns the branch of the request. */
-  #send(
-    instance: string,
-    method: 'INFO' | 'ACK',
-    dialog: ProbedDialog,
-    maxForwards: number,
-  ): string {
-    const { counters, token, send } = this.#parts;
-    const branch = `${branchStart}${token}-${++this.#count}`;
+  /** Awaits the response to a new probe, and returns the branch for it. */
+  #begin(callId: string, responded: Pending['responded']): string {
+    const { clock, counters, token } = this.#parts;
+    const branch = `${probeBranchStart}${token}-${++this.#count}`;
     counters.count('call_probes', 'sent');
-    send(instance, (via) =>
-      buildDialogProbe(method, dialog, `${via};branch=${branch};rport`, maxForwards),
-    );
+    this.#pending.set(branch, { callId, sentAtMs: clock.now(), responded });
     return branch;
   }
+}
 
-  #await(branch: string, { callId }: ProbedDialog, responded: Pending['responded']): void {
-    this.#pending.set(branch, { callId, sentAtMs: this.#parts.clock.now(), responded });
-  }
+function viaOf(transport: string, sentBy: string, branch: string): string {
+  return `SIP/2.0/${transport} ${sentBy};branch=${branch};rport`;
 }

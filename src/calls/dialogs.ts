@@ -3,7 +3,7 @@ import { own } from '../base/bounded-cache.ts';
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import type { SharedTable } from '../cluster/tables/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
-import { isChallenge, isDialogProbe, type DialogState, type SipMessage } from '../sip/index.ts';
+import { isChallenge, type DialogState, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { callName, callOf, dialogOf, inviteOf } from './call-names.ts';
 import {
@@ -157,7 +157,7 @@ export class Dialogs {
 
   /** @param envelope The envelope of a request to the instance, which supplies its routing key. */
   observe(message: SipMessage, direction: Direction, envelope?: Envelope): void {
-    if (message.callId === '' || isDialogProbe(message)) return;
+    if (message.callId === '') return;
     if (!message.isRequest) return this.#response(message, direction === 'from' ? 'i' : 'o');
     const { method } = message;
     const kind = direction === 'to' ? 'i' : 'o';

@@ -1,18 +1,31 @@
+import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import type { ProbedDialog } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { at, isAnswered, lifeMsOf, liveDialogsOf, type Call } from './call-state.ts';
 import type { CallTracker } from './call-tracker.ts';
-import { outcomeOf } from './dialog-probes.ts';
+import type { DialogProbes, ProbeOutcome } from './dialog-probes.ts';
 import type { Dialogs, NamedCall } from './dialogs.ts';
-import { hasPath, probeFor, sessionMsOf } from './lease.ts';
+import { hasDirectPath, probeFor, sessionMsOf } from './lease.ts';
 import { dialogLimits, probeLimits } from './limits.ts';
-import { ServerTest, type ServerTestParts } from './server-test.ts';
 
-export interface InstanceAuditParts extends ServerTestParts {
+export interface InstanceAuditParts {
+  /** Whether `health.probeCalls` is set for an instance. */
+  readonly isEnabled: (instance: string) => boolean;
+  readonly clock: Clock;
+  readonly probes: DialogProbes;
   readonly tracker: CallTracker;
   readonly counters: Counters;
   readonly isNearTrunkLimit: (call: Call) => boolean;
+  /** Returns the trunks of a call that have reached their `callsMax`. */
+  readonly fullTrunksOf: (call: Call) => readonly string[];
+}
+
+/** The calls of an instance that nothing has confirmed for `unconfirmedMs`, and on which a drain or a limit depends. */
+export interface UnconfirmedCalls {
+  /** The trunk whose limit they fill, or an empty string for the drain or the limit of the instance. */
+  readonly trunk: string;
+  readonly calls: number;
 }
 
 /** The state of an instance and of the cluster at one step of an audit. */
@@ -29,18 +42,19 @@ export interface Circumstances {
   readonly isStopped: boolean;
 }
 
-type Evidence = 'port-closed' | 'session-expired' | 'unreachable' | 'operator';
+type Evidence = 'port-closed' | 'session-expired' | 'operator';
 
 /** A call whose latest probe has neither confirmed nor denied it. */
 interface OpenQuestion {
   readonly askedAtMs: number;
-  /** The number of probes in a row that a responding proxy could not deliver. */
-  readonly misses: number;
+  /** Whether the server has sent a response that says nothing, so that asking again soon would not help. */
+  isInconclusive: boolean;
 }
 
 /** Goes through the calls of one instance in rounds, asks about those in doubt, and ends those that are over. */
 export class InstanceAudit {
-  readonly test: ServerTest;
+  /** The result of the latest complete round. */
+  unconfirmed: readonly UnconfirmedCalls[] = [];
   readonly #instance: string;
   readonly #parts: InstanceAuditParts;
   readonly #dialogs: Dialogs;
@@ -48,6 +62,8 @@ export class InstanceAudit {
   readonly #open = new Map<string, OpenQuestion>();
   /** The calls that an operator wants to be checked. They do not wait for the round. */
   readonly #requested = new Set<string>();
+  /** The numbers of {@link UnconfirmedCalls} in the current round, by their trunk. */
+  readonly #unconfirmedInRound = new Map<string, number>();
   #round: Iterator<NamedCall> | undefined;
   /** The calls that were last confirmed before this time are due at once. */
   #doubtedAtMs = -Infinity;
@@ -62,7 +78,10 @@ export class InstanceAudit {
     this.#parts = parts;
     this.#beganAtMs = parts.clock.now();
     this.#dialogs = parts.tracker.of(instance);
-    this.test = new ServerTest(instance, parts);
+  }
+
+  get isEnabled(): boolean {
+    return this.#parts.isEnabled(this.#instance);
   }
 
   /** Whether no call from before the server's latest outage still awaits its probe, or the time for that is over. */
@@ -78,7 +97,6 @@ export class InstanceAudit {
   doubt(): void {
     this.#doubtedAtMs = this.#parts.clock.now();
     this.#open.clear();
-    this.test.reset();
   }
 
   check(name: string): void {
@@ -90,14 +108,6 @@ export class InstanceAudit {
   end(name: string, evidence: Evidence): void {
     this.#parts.counters.count('calls_corrected', evidence);
     this.#dialogs.forget(name);
-  }
-
-  /** Tests the server with a call that has just been answered. */
-  testWith(name: string): void {
-    const call = this.#dialogs.get(name);
-    const [probe] = call === undefined ? [] : probesOf(call).values();
-    if (probe === undefined || this.#dialogs.silentMs(name) > probeLimits.freshMs) return;
-    this.test.run(probe, () => this.#dialogs.get(name) !== undefined);
   }
 
   /** Continues the round. Returns whether it has ended. */
@@ -113,19 +123,18 @@ export class InstanceAudit {
       this.#roundReturn = tracker.history.returnedUnixMs(this.#instance);
     }
     const { callsPerStep, probesPerStep } = probeLimits;
-    const isReliable = this.test.mayPass;
+    const { isEnabled } = this;
     let sent = 0;
     for (const name of this.#requested) {
       if (sent >= probesPerStep) break;
       this.#requested.delete(name);
       const call = this.#dialogs.get(name);
-      if (call !== undefined && circumstances.canProbe)
-        sent += this.#ask(name, call, circumstances);
+      if (call !== undefined && circumstances.canProbe) sent += this.#ask(name, call);
     }
     for (let visited = 0; visited < callsPerStep && sent < probesPerStep; visited++) {
       const next = this.#round.next();
       if (next.done === true) return this.#endRound();
-      sent += this.#visit(next.value, circumstances, isReliable);
+      sent += this.#visit(next.value, circumstances, isEnabled);
     }
     return false;
   }
@@ -133,15 +142,17 @@ export class InstanceAudit {
   #endRound(): true {
     this.#round = undefined;
     this.#verifiedReturn = this.#roundReturn;
+    this.unconfirmed = Array.from(this.#unconfirmedInRound, ([trunk, calls]) => ({ trunk, calls }));
+    this.#unconfirmedInRound.clear();
     for (const name of this.#open.keys()) if (!this.#dialogs.get(name)) this.#open.delete(name);
     return true;
   }
 
   /** Returns the number of requests that it has caused. */
-  #visit([name, call]: NamedCall, circumstances: Circumstances, isReliable: boolean): number {
+  #visit([name, call]: NamedCall, circumstances: Circumstances, isEnabled: boolean): number {
     if (!isAnswered(call)) return 0;
-    const { tracker, clock } = this.#parts;
-    const isAskable = isReliable && hasPath(call[at.lease]);
+    const { tracker } = this.#parts;
+    const isAskable = isEnabled && isDirect(call);
     const evidence = this.#evidenceOfEnd([name, call], circumstances, isAskable);
     if (evidence !== undefined) {
       this.end(name, evidence);
@@ -150,15 +161,24 @@ export class InstanceAudit {
     const silentMs = this.#dialogs.silentMs(name);
     if (isAskable && silentMs > tracker.history.sinceReturnMs(this.#instance))
       this.#roundReturn = undefined;
-    if (!circumstances.canProbe) return 0;
-    const silentMsMax = this.#isInDoubt(call)
-      ? probeLimits.doubtedSilenceMs
-      : probeLimits.silenceMs;
-    const doubtedAtMs = this.#open.get(name)?.askedAtMs ?? this.#doubtedAtMs;
-    if (silentMs > Math.min(silentMsMax, clock.now() - doubtedAtMs))
-      return this.#ask(name, call, circumstances);
+    if (silentMs > probeLimits.unconfirmedMs) this.#countUnconfirmed(call, circumstances);
+    return circumstances.canProbe && this.#isDue(name, call, silentMs) ? this.#ask(name, call) : 0;
+  }
+
+  #countUnconfirmed(call: Call, { matters }: Circumstances): void {
+    for (const trunk of [...(matters ? [''] : []), ...this.#parts.fullTrunksOf(call)])
+      this.#unconfirmedInRound.set(trunk, (this.#unconfirmedInRound.get(trunk) ?? 0) + 1);
+  }
+
+  #isDue(name: string, call: Call, silentMs: number): boolean {
+    const { doubtedSilenceMs, silenceMs, retryMs } = probeLimits;
+    const silentMsMax = this.#isInDoubt(call) ? doubtedSilenceMs : silenceMs;
+    const open = this.#open.get(name);
+    const doubtedMs = this.#parts.clock.now() - (open?.askedAtMs ?? this.#doubtedAtMs);
+    if (silentMs > Math.min(silentMsMax, doubtedMs))
+      return open === undefined || doubtedMs >= (open.isInconclusive ? silentMsMax : retryMs);
     this.#open.delete(name);
-    return 0;
+    return false;
   }
 
   /** Returns the evidence, other than a probe, that a call has ended. */
@@ -183,37 +203,30 @@ export class InstanceAudit {
     return isNearTrunkLimit(call) || sinceMs < probeLimits.doubtMs || lacksAck;
   }
 
-  #ask(name: string, call: Call, { isInformed }: Circumstances): number {
+  #ask(name: string, call: Call): number {
     const { clock, probes } = this.#parts;
-    const open = this.#open.get(name);
-    if (open !== undefined && clock.now() - open.askedAtMs < probeLimits.retryMs) return 0;
     const dialogs = probesOf(call);
-    const [first] = dialogs.values();
-    if (first === undefined) return 0;
-    if (!this.test.mayAsk) {
-      if (this.test.isWorthRepeating) this.test.run(first);
-      return 0;
-    }
-    const misses = isInformed ? this.#missesOf(open, first) : 0;
-    if (misses >= probeLimits.missesMax) {
-      this.end(name, 'unreachable');
-      return 0;
-    }
-    this.#open.set(name, { askedAtMs: clock.now(), misses });
+    if (dialogs.size === 0) return 0;
+    const isFirst = !this.#open.has(name);
+    const question = { askedAtMs: clock.now(), isInconclusive: false };
+    this.#open.set(name, question);
     for (const [dialog, probe] of dialogs)
-      probes.ask(this.#instance, probe, (status) => this.#responded(name, dialog, probe, status));
-    return [...dialogs.values()].reduce((sum, { isCaller }) => sum + (isCaller ? 2 : 1), 0);
+      probes.ask(this.#instance, probe, (outcome) => {
+        question.isInconclusive = outcome === 'unreachable';
+        // A caller accepts any CSeq number in its first request (RFC 3261 section 12.2.2). Asterisk rejects the second.
+        if (question.isInconclusive && isFirst && probe.isCaller) this.#requested.add(name);
+        this.#responded(name, dialog, probe, outcome);
+      });
+    return dialogs.size;
   }
 
-  /** A user agent that ignores a probe proves nothing, whereas a proxy that works has lost touch with the party. */
-  #missesOf(open: OpenQuestion | undefined, probe: ProbedDialog): number {
-    const mayCount = open !== undefined && probe.routes !== '' && this.test.hasPassed;
-    return mayCount && this.test.isResponding(probe) ? open.misses + 1 : 0;
-  }
-
-  #responded(name: string, dialog: string, { isCaller }: ProbedDialog, status: number): void {
+  #responded(
+    name: string,
+    dialog: string,
+    { isCaller }: ProbedDialog,
+    outcome: ProbeOutcome,
+  ): void {
     const { counters } = this.#parts;
-    const outcome = outcomeOf(status);
     counters.count('call_probes', outcome);
     if (outcome === 'confirmed') {
       this.#open.delete(name);
@@ -227,9 +240,14 @@ export class InstanceAudit {
   }
 }
 
+function isDirect(call: Call): boolean {
+  const lease = call[at.lease];
+  return lease !== undefined && hasDirectPath(lease);
+}
+
 /** Returns the probe for each dialog of a call that can be asked about. */
 export function probesOf(call: Call): Map<string, ProbedDialog> {
-  const lease = call[at.lease];
+  const lease = isDirect(call) ? call[at.lease] : undefined;
   const probes = liveDialogsOf(call).flatMap((dialog) => {
     const probe = lease && probeFor(lease, dialog, call[at.callId]);
     return probe === undefined ? [] : [[dialog, probe] as const];

@@ -3,7 +3,6 @@ import {
   HeaderId,
   parseNameAddress,
   probeUri,
-  isTagOfSipp,
   routeValues,
   type ProbedDialog,
   type SipMessage,
@@ -23,7 +22,7 @@ type Path = readonly [
   otherTag: string,
   /** The server's Contact. The 2xx of an outgoing call does not show it, and leaves it empty. */
   contact: string,
-  /** The route set on the server's side of the cluster, as the value of a Route header. */
+  /** The route set on the server's side of the cluster, which shows that it is a proxy. Peers of level 6 need its text. */
   routes: string,
   /** The Call-ID if the call has only a truncated one, or else an empty string. */
   longCallId: string,
@@ -80,31 +79,25 @@ export function sessionMsOf([, ...refreshes]: Lease): number {
   return 1_000 * Math.max(0, ...sent.map(([, seconds]) => seconds || Infinity)) || Infinity;
 }
 
-export function hasPath(lease: Lease | undefined): boolean {
-  return lease !== undefined && lease[0].length > 0;
+/** Whether a call is known to end at its server, so that a probe would pass no proxy. */
+export function hasDirectPath([paths]: Lease): boolean {
+  return paths.length > 0 && paths.every(([, , , routes]) => routes === '');
 }
 
 /**
- * Returns the parts of a probe for one dialog, or undefined if the dialog has no path. A proxy has paths
- * to both parties. That to the callee is preferred, because a caller that has received no request accepts any CSeq.
+ * Returns the parts of a probe for one dialog, or undefined if the dialog has no path. A server that calls itself has
+ * both ends. The callee is preferred, because a caller that has received no request accepts any CSeq.
  */
 export function probeFor([paths]: Lease, dialog: string, callId: string): ProbedDialog | undefined {
   const probes = paths.flatMap(([toTag, fromTag, , , longCallId]) => {
-    const [, , contact, routes] = paths.find(([tag]) => tag === toTag)!;
+    const [, , contact] = paths.find(([tag]) => tag === toTag)!;
     if (dialogOf({ fromTag, toTag }) !== dialog) return [];
     const written = parseNameAddress(contact)?.uri ?? '';
     // A user agent finds the dialog by its tags, so it can be asked even if no peer has seen a usable Contact.
     const uri = /^sips?:\S+$/iu.test(written) ? written : probeUri;
     // Only the 2xx of a party that has received an INVITE shows its Contact together with both tags.
     const isCaller = !paths.some((path) => path[0] === toTag && path[1] !== '' && path[2] !== '');
-    return {
-      callId: longCallId || callId,
-      toTag,
-      fromTag,
-      uri,
-      routes,
-      isCaller,
-    };
+    return { callId: longCallId || callId, toTag, fromTag, uri, isCaller };
   });
   return probes.find(({ isCaller }) => !isCaller) ?? probes[0];
 }
@@ -124,7 +117,7 @@ function recordRoutesOf(message: SipMessage): string[] {
   return routeValues(message, HeaderId.recordRoute).map(({ text }) => text);
 }
 
-/** Returns no path if it would be too large to share, or if the server is SIPp. */
+/** Returns no path if it would be too large to share. */
 function pathsOf(
   { callId }: SipMessage,
   serverTag = '',
@@ -135,7 +128,6 @@ function pathsOf(
   const longCallId = callId.length > dialogLimits.callIdCharactersMax ? callId : '';
   const size = serverTag.length + otherTag.length + contact.length + routes.length;
   if (size + longCallId.length > dialogLimits.pathCharactersMax) return [];
-  if (isTagOfSipp(serverTag)) return [];
   return [[own(serverTag), own(otherTag), own(contact), own(routes), own(longCallId)]];
 }
 

@@ -59,12 +59,10 @@ export const probeLimits = {
   doubtMs: 45_000,
   /** The fraction of a trunk's `callsMax` from which its calls are in doubt. */
   trunkShare: 0.9,
-  /** The time after which a probe without a conclusive response is repeated. */
+  /** The time after which a probe without a response is repeated. */
   retryMs: 10_000,
-  /** The time for which a response is awaited. A proxy gives up after 32 s (RFC 3261 section 17.1.2.2). */
+  /** The time for which a response is awaited. A transaction ends after 32 s (RFC 3261 section 17.1.2.2). */
   responseMs: 40_000,
-  /** The number of probes in a row that a proxy cannot deliver, after which the call is considered ended. */
-  missesMax: 9,
   /** The time after the return of a peer in which the keepers compare their shards with it. */
   informedMs: 5_000,
   /** The time by which a refresh may be late. If one was missed, the next is due just when the session timer expires. */
@@ -74,20 +72,8 @@ export const probeLimits = {
   ownPortClosedMs: 5_000,
   /** The time between two steps that shows that this process was paused. */
   stalledMs: 5_000,
-  /** The time from the answer of a call until its server is tested with it, so that the ACK comes first. */
-  acknowledgedMs: 200,
-  /** The time for which a call that has just been answered is sure to exist, unless its BYE is on its way. */
-  freshMs: 500,
-  crossingByeMs: 2_000,
-  /** The interval between the tests of a server. After a failed test it begins at the minimum, and doubles. */
-  testIntervalMs: 600_000,
-  testPauseMsMin: 2_000,
-  /** The number of tests without any response above which a server is reported as one that cannot be asked. */
-  silentTestsMax: 3,
-  /** The number of tests in a row in which a server that has passed before may deny an outgoing call. */
-  callerDenialsMax: 2,
-  /** The time for which the result of a test is kept without another test. */
-  testResultMs: 30 * 86_400_000,
+  /** The silence after which `sailring status` warns of a call that fills a limit or holds up a drain. */
+  unconfirmedMs: 3_600_000,
 } as const;
 
 /** Limits of `sailring calls`. */

@@ -167,4 +167,6 @@ export const featureLevels = {
   serviceRoutes: 6,
   /** Peers save calls, and hang up or recover those of a dead server. An older peer would not translate a recovered call. */
   lostCalls: 6,
+  /** A peer that is polled about a server sends it a plain OPTIONS. An older peer would send an INFO, which some servers do not survive. */
+  plainPings: 7,
 } as const;

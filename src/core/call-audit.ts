@@ -9,9 +9,9 @@ import {
   type Circumstances,
   type InstanceAuditParts,
 } from '../calls/instance-audit.ts';
-import { dialogLimits, probeLimits } from '../calls/limits.ts';
-import type { TestResult } from '../calls/server-test.ts';
-import type { TrunkCalls } from '../calls/trunk-calls.ts';
+import { probeLimits } from '../calls/limits.ts';
+import { channelsOf, type TrunkCalls } from '../calls/trunk-calls.ts';
+import { splitChannel } from '../calls/trunk-legs.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { MessageDispatcher } from '../cluster/messages/index.ts';
 import type { SharedTables } from '../cluster/tables/index.ts';
@@ -42,9 +42,9 @@ interface Node {
 /*
  * Compares the tracked calls with their servers, because a peer may miss the BYE of a call, or the restart of a server.
  *
- * An answered call is a lease, which each successful request in its dialog renews. The owner of an instance's shard sends
- * the server a probe (`sip/dialog-probe.ts`) for each call that is in doubt: while a drain or a limit depends on it, after
- * the server or a peer has been away, and after a long silence. A probe only corrects the table, and never ends a call.
+ * An answered call is a lease, which each successful request in its dialog renews. With `health.probeCalls`, the owner of an
+ * instance's shard sends the server a probe (`sip/dialog-probe.ts`) for each call that is in doubt: while a drain or a limit
+ * depends on it, after the server or a peer has been away, and after a long silence. A probe only corrects the table.
  *
  * This class decides which instances are audited, and when. `calls/instance-audit.ts` decides about each call.
  */
@@ -56,8 +56,6 @@ export class CallAudit {
   readonly #audits = new Map<string, InstanceAudit>();
   /** The audits whose routing keys must be ranked again once they are verified. */
   readonly #unverified = new WeakSet<InstanceAudit>();
-  /** The instances whose test is about to begin. */
-  readonly #awaitingTest = new Set<string>();
   readonly #timer: Timer;
   #steppedAtMs: number;
   /** The latest time at which this peer may have missed the messages that other peers saw. */
@@ -66,24 +64,19 @@ export class CallAudit {
   #withoutLeasesAtMs: number;
 
   constructor(node: Node) {
-    const { config, world, tables, tracker } = node;
+    const { config, world, tracker } = node;
     const { clock, counters, epoch } = world;
     this.#node = node;
     this.probes = new DialogProbes({
       ...{ clock, counters, token: hash64(config.name, ` ${epoch}`) },
       send: (instance, build) => world.sipServers?.sendProbe(instance, build),
     });
-    const results = tables.define<TestResult>({
-      name: 'server-tests',
-      level: featureLevels.callLeases,
-      entriesMax: dialogLimits.historyMax,
-      onEvicted: () => counters.count('shared_tables', 'history-full'),
-      lifeMs: () => probeLimits.testResultMs,
-    });
     this.#parts = {
-      ...{ clock, counters, tracker, results, probes: this.probes },
+      ...{ clock, counters, tracker, probes: this.probes },
       isEnabled: (name) => poolHealth(config, node.view().instances.get(name)?.pool).probeCalls,
       isNearTrunkLimit: (call) => node.trunkCalls.isNearLimit(call),
+      fullTrunksOf: (call) =>
+        channelsOf(call).flatMap((it) => (this.#isFull(it) ? splitChannel(it)[0] : [])),
     };
     node.dispatcher.serve(callsRequest, this.apply);
     this.#steppedAtMs = this.#awayAtMs = this.#withoutLeasesAtMs = clock.now();
@@ -119,24 +112,13 @@ export class CallAudit {
   /** Whether the calls of an instance may have been lost in an outage of its server, and have not been confirmed since. */
   isUnverified(instance: string): boolean {
     const audit = this.of(instance);
-    if (audit?.test.mayPass !== true) return false;
+    if (audit?.isEnabled !== true) return false;
     const { view, servers, tracker } = this.#node;
     const { health = 'up' } = view().instances.get(instance) ?? { health: 'gone' };
     if (health === 'gone' || audit.isVerified) return health === 'gone';
     // Every peer records the return of a remote server, so a new owner need not doubt one that has had no outage lately.
     const isRemote = servers.servers.some(({ name }) => name === instance);
     return !isRemote || tracker.history.sinceReturnMs(instance) <= probeLimits.doubtMs;
-  }
-
-  /** Must be called when a call of an instance has been answered. */
-  answered(instance: string, name: string): void {
-    if (this.#awaitingTest.has(instance) || this.of(instance)?.test.isDue !== true) return;
-    const { clock } = this.#node.world;
-    this.#awaitingTest.add(instance);
-    clock.schedule(clock.now() + probeLimits.acknowledgedMs, () => {
-      this.#awaitingTest.delete(instance);
-      if (this.#canProbe(instance)) this.of(instance)?.testWith(name);
-    });
   }
 
   /** Must be called when a server's port was found closed, or when the server has returned. */
@@ -176,6 +158,11 @@ export class CallAudit {
       if (!audit.step(this.#circumstancesOf(instance))) this.#timer.set(nowMs + probeLimits.stepMs);
       if (audit.isVerified && this.#unverified.delete(audit)) affinity.shared.rescan();
     }
+  }
+
+  #isFull(channel: string): boolean {
+    const { trunkCalls } = this.#node;
+    return trunkCalls.callsOn(channel) >= (trunkCalls.watcher?.callsMaxOf(channel) ?? Infinity);
   }
 
   #canProbe(instance: string): boolean {

@@ -259,7 +259,6 @@ export class ClusterNode {
       mayBatch: () =>
         !this.life.isStopping && config.trunks.every(({ limits }) => limits === undefined),
       hasLeases: () => view().level >= featureLevels.callLeases,
-      onAnswered: (name, call) => this.audit.answered(name, call),
       onRestart: (name) => this.audit.serverChanged(name),
       onReturn: (name) => {
         affinity.shared.rescan();

@@ -288,7 +288,7 @@ export class Monitor {
       calls: dialogs.size,
       registrations: affinity.shared.instanceKeys.registrationsAt(instance),
       oldestCalls: isListed ? oldestOf(dialogs) : [],
-      probeObstacle: audit.of(instance)?.test.obstacle,
+      unconfirmed: audit.of(instance)?.unconfirmed,
     };
   }
 

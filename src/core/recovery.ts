@@ -9,6 +9,7 @@ import { RepairLog } from '../diagnostics/overview/repair-log.ts';
 import { InstanceWatch, type InstanceWatchParts } from '../recovery/instance-watch.ts';
 import { recoveryLimits } from '../recovery/limits.ts';
 import type { RecoveryParts } from '../recovery/parts.ts';
+import { ProbeResults } from '../recovery/probe-results.ts';
 import { Repairs, type Loss, type RepairParts } from '../recovery/repairs.ts';
 import { keyOf, partyKey, readKey, SavedCalls, type Call } from '../recovery/saved-calls.ts';
 import { Saving } from '../recovery/saving.ts';
@@ -56,6 +57,7 @@ export class Recovery implements SipFeature {
   readonly #media: MediaService;
   readonly #parts: RecoveryParts;
   readonly #senses: Senses;
+  readonly #results: ProbeResults;
   readonly #witness: Witness;
   readonly #timer: Timer;
   /** The watches of the instances whose shard this peer owns. */
@@ -77,6 +79,7 @@ export class Recovery implements SipFeature {
       movesMedia: () => config.media?.recover === true,
     };
     this.#senses = this.#createSenses();
+    this.#results = new ProbeResults(node.tables, node.world.counters);
     this.#witness = new Witness(this.#senses, clock, node.instance);
     this.#timer = new Timer(clock, () => this.#step());
     this.services = {
@@ -189,11 +192,10 @@ export class Recovery implements SipFeature {
       links: () => world.links,
       awayPeers: () => membership.awayPeers(),
       hasEnded: (peer) => node.hasEnded(peer),
-      testOf: (instance) => {
-        const isAllowed = poolHealth(config, view().instances.get(instance)?.pool).probeCalls;
-        const isReached = world.sipServers?.healthOf(instance) !== undefined;
-        return isAllowed && isReached ? audit.of(instance)?.test : undefined;
-      },
+      results: this.#results,
+      reaches: (instance) => world.sipServers?.healthOf(instance) !== undefined,
+      probesCalls: (instance) =>
+        poolHealth(config, view().instances.get(instance)?.pool).probeCalls,
       onDefect: (err) => {
         world.counters.count('sip_drops', 'defect');
         log.error({ err }, 'internal error while repairing a lost call; the call is left as it is');

@@ -6,6 +6,7 @@ import type { FloatingPresence } from '../diagnostics/overview/floating-log.ts';
 import type { ProbePort } from '../diagnostics/paths/ports.ts';
 import type { Log } from '../base/log.ts';
 import type { Server } from '../base/server.ts';
+import type { ProbeBuilder } from '../calls/dialog-probes.ts';
 import type { SentByQuery } from '../cluster/messages/index.ts';
 import type { WebServer } from '../cluster/view/index.ts';
 import type { RulesRunner } from '../cluster/state/index.ts';
@@ -159,8 +160,8 @@ export interface SipServers {
   testPort(instance: string): void;
   /** Takes a server for down until it responds again, because its host does not respond. */
   declareDown(instance: string): void;
-  /** Sends a request that the health checks do not count. `build` gets the protocol and sent-by of this peer's Via. */
-  sendProbe(instance: string, build: (viaStart: string) => Buffer): void;
+  /** Sends a request that the health checks do not count. */
+  sendProbe(instance: string, build: ProbeBuilder): void;
   /** Whether the responses of a UDP server are known to reach this peer if our Via has this sent-by address. */
   acceptsSentBy(instance: string, sentBy: string): boolean;
   /** Answers another peer's query for the result of {@link acceptsSentBy}. */

@@ -12,13 +12,7 @@ import type { WindowGate, WindowReport } from '../cluster/messages/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { Located } from '../routing/locate.ts';
 import { digestOf } from '../routing/routing-key.ts';
-import {
-  isCalleeFailure,
-  isChallenge,
-  isDialogProbe,
-  type Rejection,
-  type SipMessage,
-} from '../sip/index.ts';
+import { isCalleeFailure, isChallenge, type Rejection, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import type { SipRequest } from '../sip-proxy/request.ts';
@@ -186,7 +180,7 @@ export class InstanceWindows {
   ): boolean {
     const { message, attempt } = request;
     const { method } = message;
-    if (method === 'ACK' || isDialogProbe(message)) return false;
+    if (method === 'ACK') return false;
     const id = idOf(message);
     const isInitial = message.toTag === undefined && method !== 'CANCEL';
     const sent = this.#enter(id, instance, isInitial);

@@ -1,17 +1,16 @@
-import { outcomeOf, type DialogProbes } from '../calls/dialog-probes.ts';
-import type { ServerTest } from '../calls/server-test.ts';
+import type { DialogProbes } from '../calls/dialog-probes.ts';
 import { probeUri, tagOf } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { recoveryLimits } from './limits.ts';
 import { uriIn } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
+import type { ProbeResults } from './probe-results.ts';
 import type { Loss } from './repairs.ts';
 import type { Call } from './saved-calls.ts';
 
 export interface DenialsParts extends RecoveryParts {
-  readonly probes: Pick<DialogProbes, 'ask'>;
-  /** Returns the test of a server if this peer may send it dialog probes. */
-  readonly testOf: (instance: string) => ServerTest | undefined;
+  readonly probes: Pick<DialogProbes, 'ask' | 'ping'>;
+  readonly results: ProbeResults;
 }
 
 interface Denial {
@@ -55,11 +54,23 @@ export class Denials {
     return this.#round !== undefined || this.#denials.size > 0;
   }
 
-  /** Asks about the oldest call, and returns false if there is none. A probe in an incoming call needs no ACK before it. */
-  askAboutOldest(): boolean {
+  /** Asks the server for a sign of life. */
+  ping(): void {
+    this.#parts.probes.ping(this.#instance, () => this.#responded(false));
+  }
+
+  /**
+   * Asks about the oldest call, and returns false if there is none. It prefers an incoming call, because a caller may accept
+   * the probe, which says nothing. A server that has never confirmed a call is asked about the newest, which it most likely has.
+   */
+  askAboutOne(): boolean {
+    const oldestFirst = this.#parts.calls.of(this.#instance);
+    const calls = this.#parts.results.hasConfirmed(this.#instance)
+      ? oldestFirst
+      : [...oldestFirst].reverse();
     let outgoing: Call | undefined;
     let skipped = 0;
-    for (const call of this.#parts.calls.of(this.#instance)) {
+    for (const call of calls) {
       if (!this.#isAskable(call)) continue;
       if (call.isIncoming) return this.#ask(call);
       outgoing ??= call;
@@ -115,18 +126,19 @@ export class Denials {
     const { callId, remote, serverTag: toTag } = call.answer;
     const uri = uriIn(call.serverContact ?? `<${probeUri}>`);
     const [raw, fromTag] = [Buffer.from(callId).toString('latin1'), tagOf(remote) ?? ''];
-    const dialog = { callId: raw, toTag, fromTag, uri, routes: '', isCaller: !call.isIncoming };
-    this.#parts.probes.ask(this.#instance, dialog, (status) => {
-      this.respondedAtMs = this.#parts.clock.now();
-      const outcome = outcomeOf(status);
-      const test = this.#parts.testOf(this.#instance);
-      if (outcome === 'confirmed') test?.confirmed();
-      // Some servers deny every call.
-      if (test?.hasPassed !== true) return;
+    const dialog = { callId: raw, toTag, fromTag, uri, isCaller: !call.isIncoming };
+    this.#parts.probes.ask(this.#instance, dialog, (outcome) => {
+      this.#responded(outcome === 'confirmed');
       if (outcome === 'confirmed') this.#confirmed(call);
-      else if (outcome === 'denied') this.#denied(call);
+      else if (outcome === 'denied' && this.#parts.results.hasConfirmed(this.#instance))
+        this.#denied(call);
     });
     return true;
+  }
+
+  #responded(isConfirmation: boolean): void {
+    this.respondedAtMs = this.#parts.clock.now();
+    this.#parts.results.record(this.#instance, isConfirmation);
   }
 
   #confirmed({ key, answer }: Call): void {

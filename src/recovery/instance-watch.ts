@@ -1,7 +1,5 @@
 import type { CallTracker } from '../calls/call-tracker.ts';
-import type { DialogProbes } from '../calls/dialog-probes.ts';
-import type { ServerTest } from '../calls/server-test.ts';
-import { isTagOfSipp } from '../sip/index.ts';
+import { featureLevels } from '../cluster/features.ts';
 import { Denials, type DenialsParts } from './denials.ts';
 import { EngineWatch, type EngineWatchParts } from './engine-watch.ts';
 import { recoveryLimits } from './limits.ts';
@@ -9,11 +7,13 @@ import { Poll, type PollParts } from './poll.ts';
 import { RepairQueue, type RepairQueueParts, type Standing } from './repair-queue.ts';
 import type { Loss } from './repairs.ts';
 import { readKey, type Call } from './saved-calls.ts';
-import { inventedDialog } from './witness.ts';
 
 export interface InstanceWatchParts
   extends PollParts, RepairQueueParts, DenialsParts, EngineWatchParts {
-  readonly probes: Pick<DialogProbes, 'ask' | 'askAboutInvented'>;
+  /** Whether this peer can send to the server of an instance. */
+  readonly reaches: (instance: string) => boolean;
+  /** Whether `health.probeCalls` is set for an instance. */
+  readonly probesCalls: (instance: string) => boolean;
   readonly tracker: Pick<CallTracker, 'of' | 'history'>;
   /** Called when calls of an instance have been found lost. */
   readonly onLoss: (instance: string, loss: Loss) => void;
@@ -69,9 +69,21 @@ export class InstanceWatch {
       : this.#checkedAtMs + recoveryLimits.checkMs;
   }
 
+  get #mayAskAboutCalls(): boolean {
+    return this.#parts.reaches(this.#instance) && this.#parts.probesCalls(this.#instance);
+  }
+
+  get #mayPing(): boolean {
+    const { reaches, view } = this.#parts;
+    return (
+      this.#mayAskAboutCalls ||
+      (reaches(this.#instance) && view().level >= featureLevels.plainPings)
+    );
+  }
+
+  /** Whether the server gets probes and is known to respond to them, so that its silence is evidence. */
   get #mayProbe(): boolean {
-    const test = this.#parts.testOf(this.#instance);
-    return test !== undefined && (test.mayAsk || test.result !== undefined);
+    return this.#mayPing && this.#parts.results.hasResponded(this.#instance);
   }
 
   get #isResponding(): boolean {
@@ -107,29 +119,11 @@ export class InstanceWatch {
     this.#checkedAtMs = clock.now();
     this.#sweepOn();
     if (movesMedia() || this.#isInDoubt) this.#engines.check();
-    const oldest = this.#oldestWatched;
-    if (oldest === undefined) return;
+    if (this.#oldestWatched === undefined) return;
     senses.testPort(instance);
-    const test = this.#testFor(oldest);
-    if (test !== undefined) this.#probe(test);
-  }
-
-  /** Returns the test of a call's server, unless that must get no probes. */
-  #testFor({ answer }: Call): ServerTest | undefined {
-    return isTagOfSipp(answer.serverTag) ? undefined : this.#parts.testOf(this.#instance);
-  }
-
-  #probe(test: ServerTest): void {
-    const { clock, probes } = this.#parts;
-    const instance = this.#instance;
-    // The test at the start of a call may have been lost, and no further call may come.
-    if (test.isWorthRepeating && !test.mayAsk) test.run(inventedDialog);
-    if (!this.#mayProbe) return;
-    this.#probedSinceMs = Math.min(this.#probedSinceMs, clock.now());
-    if (test.mayAsk && this.#denials.askAboutOldest()) return;
-    probes.askAboutInvented(instance, inventedDialog, () => {
-      this.#denials.respondedAtMs = clock.now();
-    });
+    if (this.#mayProbe) this.#probedSinceMs = Math.min(this.#probedSinceMs, clock.now());
+    if (this.#mayAskAboutCalls && this.#denials.askAboutOne()) return;
+    if (this.#mayPing) this.#denials.ping();
   }
 
   /** The oldest call, if `lostCalls` applies to the server. Its calls may be saved only for `media.recover`. */
@@ -160,17 +154,17 @@ export class InstanceWatch {
 
   /** Handles a call that the call table no longer has. Returns whether it has sent a probe. */
   #compare(call: Call): boolean {
-    const { calls, tracker, modeOf } = this.#parts;
+    const { calls, tracker, modeOf, results } = this.#parts;
     const [instance, ageMs] = [this.#instance, calls.ageMs(call)];
     const isCounted = tracker.of(instance).get(readKey(call.key).name) !== undefined;
     if (isCounted || ageMs < recoveryLimits.settledMs || this.queue.has(call.key)) return false;
     const isWatched = modeOf(call.answer.pool) !== 'ignore';
-    const test = isWatched ? this.#testFor(call) : undefined;
-    if (test?.hasPassed === true) return this.#denials.askAboutUncounted(call);
+    const mayAsk = isWatched && this.#mayAskAboutCalls;
+    if (mayAsk && results.hasConfirmed(instance)) return this.#denials.askAboutUncounted(call);
     if (isWatched && tracker.history.precedesRestart(instance, ageMs, call.answer.unixMs))
       this.#lose(call, 'crashed');
-    // The next call may let the server pass its test, which then decides about this one.
-    else if (!this.#isInDoubt && test?.mayPass !== true) calls.end(instance, call.key);
+    // Once the server has confirmed another call, a probe decides about this one.
+    else if (!this.#isInDoubt && !mayAsk) calls.end(instance, call.key);
     return false;
   }
 

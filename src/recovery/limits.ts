@@ -24,6 +24,8 @@ export const recoveryLimits = {
   callsPerCheck: 200,
   /** The pause between two probes for a call that its server has confirmed, but that is missing from the call table. */
   uncountedMs: 60_000,
+  /** The time for which the peers remember that a server has responded to a probe, or has confirmed a call. */
+  probeResultMs: 30 * 86_400_000,
   /** The interval at which the peers are polled about a server, and the time for which a reply or a response counts. */
   pollMs: 300,
   freshMs: 1_500,

@@ -9,7 +9,6 @@ import { hasDialogStamp } from '../sip-proxy/recognise.ts';
 import {
   canonicalName,
   hash64,
-  isDialogProbe,
   readRouteUri,
   tagOf,
   viaParameter,
@@ -251,7 +250,7 @@ function isSavable(dialog: Dialog, answer: SipMessage, sender: Side): boolean {
 }
 
 function hasFacts(request: SipMessage, sender: Side): boolean {
-  if (isDialogProbe(request) || request.method === 'CANCEL') return false;
+  if (request.method === 'CANCEL') return false;
   return request.method !== 'ACK' || sender === 'server' || negotiatedSdp(request) !== undefined;
 }
 

@@ -16,7 +16,6 @@ import {
   Edits,
   hashOfTexts,
   HeaderId,
-  isDialogProbe,
   parseSipMessage,
   readRouteUri,
   readUri,
@@ -60,7 +59,6 @@ export class ServerEdge {
     if (translation === undefined || topVia === undefined || hasSequence(request)) return request;
     if (fromTag !== translation.serverTag)
       return translation.formerTags.includes(fromTag) ? undefined : request;
-    if (isDialogProbe(request)) return request;
     const edits = new Edits(request);
     setTag(edits, request, HeaderId.from, translation.shownTag);
     const routes = translation.flow === undefined ? [] : routeValues(request, HeaderId.route);
@@ -148,7 +146,7 @@ export class ServerEdge {
         recognise(received, names, stamper).stamp !== undefined,
         envelope.flow,
       );
-    const isTranslated = translation?.shownTag === toTag && !isDialogProbe(received);
+    const isTranslated = translation?.shownTag === toTag;
     return isTranslated ? this.#toServer(messageOf(bytes), translation) : undefined;
   }
 

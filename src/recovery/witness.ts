@@ -1,14 +1,13 @@
 import type { Clock } from '../base/clock.ts';
 import type { DialogProbes } from '../calls/dialog-probes.ts';
 import { PeerRequest } from '../cluster/messages/index.ts';
-import { probeUri } from '../sip/index.ts';
 import { recoveryLimits } from './limits.ts';
 
 export interface Question {
   readonly instance: string;
   /** Whether the server is in doubt, so that it is to be probed. */
   readonly isInDoubt: boolean;
-  /** Whether the server is known to respond to dialog probes. */
+  /** Whether the server is known to respond to probes. */
   readonly mayProbe: boolean;
 }
 
@@ -29,7 +28,7 @@ export const testimonyRequest = new PeerRequest<Question, Testimony>(
 
 /** What a peer can find out about the server of an instance by itself. */
 export interface Senses {
-  readonly probes: Pick<DialogProbes, 'askAboutInvented'>;
+  readonly probes: Pick<DialogProbes, 'ping'>;
   /** Sends a keep-alive, which fails if the server's port is closed. */
   testPort(instance: string): void;
   isPortClosed(instance: string): boolean;
@@ -53,15 +52,6 @@ interface Findings {
   failedSinceMs: number;
   failedUntilMs: number;
 }
-
-export const inventedDialog = {
-  callId: '',
-  toTag: '',
-  fromTag: '',
-  uri: probeUri,
-  routes: '',
-  isCaller: false,
-};
 
 /** Probes a server for as long as the owner of its shard asks about it. A paused server differs from a dead host in that its kernel still responds. */
 export class Witness {
@@ -122,7 +112,7 @@ export class Witness {
     senses.testPort(instance);
     if (instance === this.#ownInstance) return;
     if (mayProbe)
-      senses.probes.askAboutInvented(instance, inventedDialog, () => {
+      senses.probes.ping(instance, () => {
         findings.respondedAtMs = clock.now();
         restart();
       });

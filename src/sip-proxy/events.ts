@@ -1,14 +1,7 @@
 import type { RequestCounts } from '../base/request-counts.ts';
 import type { Found } from '../media/queries.ts';
 import type { Located } from '../routing/locate.ts';
-import {
-  hash64,
-  HeaderId,
-  isDialogProbe,
-  type Rejection,
-  type SipMessage,
-  type Via,
-} from '../sip/index.ts';
+import { hash64, HeaderId, type Rejection, type SipMessage, type Via } from '../sip/index.ts';
 import type { FlowId } from './flows/flow-id.ts';
 import type { SipRequest } from './request.ts';
 import { ownCauseOf } from './own-response.ts';
@@ -80,7 +73,7 @@ export const noEvents: SipEvents = {
 export function requestMetrics(counts: RequestCounts, now: () => number): Partial<SipEvents> {
   return {
     delivering: ({ message, isOwn, isStandIn }, _, instance) => {
-      if (isOwn === true || isStandIn || isDialogProbe(message)) return;
+      if (isOwn === true || isStandIn) return;
       counts.delivering(message, instance, now());
       if (message.method === 'REGISTER')
         counts.of(instance).registering(hash64(message.first(HeaderId.to)), now());
@@ -99,7 +92,7 @@ export function requestMetrics(counts: RequestCounts, now: () => number): Partia
       // Servers keep notifying and probing phones that are switched off, which is no failure of the cluster.
       if (cause === 'outgoing-unreachable' && message.method !== 'INVITE') return;
       // A rejection by a limit that the operator has set is no failure either.
-      if (cause === 'trunk-limit' || isStandIn || isDialogProbe(message)) return;
+      if (cause === 'trunk-limit' || isStandIn) return;
       counts.rejected(message, status, cause, now());
     },
   };

@@ -1,6 +1,6 @@
 import { emergencyNumbersOf } from '../base/emergency-numbers.ts';
 import type { Envelope } from '../routing/envelope.ts';
-import { isDialogProbe, parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
+import { parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import type { Arrival } from './arrival.ts';
 import { Directory } from './directory/directory.ts';
@@ -324,10 +324,7 @@ export class Pipeline {
   #answer(request: SipRequest, rejection: Rejection): void {
     this.transactions.ringing.rejected(request.message);
     request.media?.rejected(request.message, rejection.status);
-    // The sender of a dialog probe would take a 500 for the response of the party that was not reached.
-    const isTimeout = rejection.status === 500 && isDialogProbe(request.message);
-    const response = isTimeout ? { ...rejection, status: 408 } : rejection;
-    const reason = sendOwnResponse(request, response, this.options);
+    const reason = sendOwnResponse(request, rejection, this.options);
     if (reason !== undefined) this.#drop(reason);
   }
 

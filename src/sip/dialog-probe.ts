@@ -1,10 +1,8 @@
-import { HeaderId } from './header-names.ts';
-import type { SipMessage } from './message.ts';
-
 /*
  * A dialog probe asks a user agent whether it still has a dialog, without using up a CSeq number. A user agent responds
  * with 481 if the dialog is unknown, and rejects a number that is too low with 500 and does not act on the request
- * (RFC 3261 section 12.2.2). The method is INFO, because some user agents accept every OPTIONS.
+ * (RFC 3261 section 12.2.2). A proxy that tracks dialogs would store that number, so `Max-Forwards: 0` makes it respond
+ * itself instead of routing the probe (RFC 3261 section 16.3).
  */
 
 /** The dialog that a probe asks about. All members are latin1 text. */
@@ -14,8 +12,6 @@ export interface ProbedDialog {
   readonly toTag: string;
   readonly fromTag: string;
   readonly uri: string;
-  /** The value of the Route header, or an empty string if the server is the user agent itself. */
-  readonly routes: string;
   /** Whether the receiver has sent the INVITE. It may then have received no request yet, and accept any CSeq number. */
   readonly isCaller: boolean;
 }
@@ -24,34 +20,21 @@ export interface ProbedDialog {
 export const probeUri = 'sip:dialog-probe@sailring.invalid';
 const party = `<${probeUri}>`;
 
-export function buildDialogProbe(
-  method: 'INFO' | 'ACK',
-  dialog: ProbedDialog,
-  via: string,
-  maxForwards: number,
-): Buffer {
-  const { callId, toTag, fromTag, uri, routes } = dialog;
+export function buildDialogProbe(dialog: ProbedDialog, via: string): Buffer {
+  const { callId, toTag, fromTag, uri } = dialog;
   const tagged = (tag: string): string => (tag === '' ? party : `${party};tag=${tag}`);
   const lines = [
-    `${method} ${uri} SIP/2.0`,
+    `OPTIONS ${uri} SIP/2.0`,
     `Via: ${via}`,
-    ...(routes === '' ? [] : [`Route: ${routes}`]),
-    `Max-Forwards: ${maxForwards}`,
+    'Max-Forwards: 0',
     `From: ${tagged(fromTag)}`,
     `To: ${tagged(toTag)}`,
     `Call-ID: ${callId}`,
-    `CSeq: 0 ${method}`,
+    'CSeq: 0 OPTIONS',
     'Content-Length: 0',
   ];
   return Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1');
 }
 
-/** Whether a message is a dialog probe or its response. A server that is a proxy sends both through the cluster. */
-export function isDialogProbe(message: SipMessage): boolean {
-  return message.cseqNumber === 0 && message.first(HeaderId.from).startsWith(party);
-}
-
-/** Whether a server is SIPp, which counts any probe as a failed call. */
-export function isTagOfSipp(serverTag: string): boolean {
-  return serverTag.includes('SIPpTag');
-}
+/** Begins the Via branch of the probes whose responses say nothing about a server's health. */
+export const probeBranchStart = 'z9hG4bKask';

@@ -7,7 +7,7 @@ import { probesOf } from '../../src/calls/instance-audit.ts';
 import { sessionMsOf } from '../../src/calls/lease.ts';
 import { emptyEnvelope } from '../../src/routing/envelope.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
-import { buildDialogProbe, isDialogProbe, type SipMessage } from '../../src/sip/index.ts';
+import { buildDialogProbe, type SipMessage } from '../../src/sip/index.ts';
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { loneTracker } from '../support/lone-tracker.ts';
 import { parsed } from '../support/pipeline-parts.ts';
@@ -41,8 +41,11 @@ describe('The probe for a call', () => {
     ];
     const uris = forms.map((line) => {
       const [probe] = probesOf(callAfter([ok('1 INVITE', ['c', 's'], line), 'from'])).values();
-      const sent = parsed(buildDialogProbe('INFO', probe!, 'SIP/2.0/UDP h;branch=z9hG4bK1', 70));
-      assert.deepEqual([isDialogProbe(sent), sent.toTag, sent.fromTag], [true, 's', 'c']);
+      const sent = parsed(buildDialogProbe(probe!, 'SIP/2.0/UDP h;branch=z9hG4bK1'));
+      assert.deepEqual(
+        [sent.method, sent.header('max-forwards'), sent.toTag, sent.fromTag],
+        ['OPTIONS', '0', 's', 'c'],
+      );
       return sent.requestUri;
     });
     assert.deepEqual(uris, ['sip:s@h;x', 'sip:s@h;x', 'sip:s@h']);
@@ -52,21 +55,19 @@ describe('The probe for a call', () => {
     }
   });
 
-  it("has the routes on the server's side of the cluster, the nearest first", () => {
-    const routesOf = (...routes: string[]): string | undefined => {
+  it("exists only if no proxy is on the server's side of the cluster", () => {
+    const countOf = (...routes: string[]): number => {
       const answer = ok(
         '1 INVITE',
         ['c', 's'],
         'Contact: <sip:s@h>',
         `Record-Route: ${routes.join()}`,
       );
-      return probesOf(callAfter([answer, 'from']))
-        .values()
-        .next().value?.routes;
+      return probesOf(callAfter([answer, 'from'])).size;
     };
-    assert.equal(routesOf(ours, ours, far), '');
-    assert.equal(routesOf(far, near, ours, ours, '<sip:carrier;lr>'), `${near}, ${far}`);
-    assert.equal(routesOf(ours, near, ours), `${near}, ${ours}`);
+    assert.equal(countOf(ours, ours, far), 1);
+    assert.equal(countOf(far, near, ours, ours, '<sip:carrier;lr>'), 0);
+    assert.equal(countOf(ours, near, ours), 0);
   });
 
   it('exists for each fork that has not ended', () => {

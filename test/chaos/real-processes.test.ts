@@ -33,7 +33,8 @@ for (const seed of seedsOf(1)) {
     if (!requireTool('openssl', t)) return;
     const { row, hostCount, shutdown } = history;
     const plan = planOf(row, { ...loopbackPremises(), hostCount });
-    delete plan.config['instances'];
+    // The guarantees about calls whose end no peer has seen need probes.
+    plan.config['health'] = { probeCalls: true };
     // The deployment would switch the drain off. An undefined key is left out of the file.
     Object.assign(plan.config, { shutdown, drainTimeoutMs: undefined });
     const deployment = new RealDeployment(t, plan);

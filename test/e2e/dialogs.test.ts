@@ -71,8 +71,6 @@ async function startRig(t: TestContext, applications: readonly number[]): Promis
       },
       http: { listeners: [] },
       rules: { file },
-      // SIPp would count a probe as a failed call.
-      health: { probeCalls: false },
       application: {
         kind: 'upstream',
         sip: { host: '127.0.0.1', port: applications[at], transport: 'udp' },

@@ -169,14 +169,17 @@ describe('lostCalls: hang-up', () => {
     }
   });
 
-  it('works without dialog probes', () => {
-    const rig = new RecoverySite({ lostCalls: 'hang-up', keys: { health: { probeCalls: false } } });
-    const [call] = rig.conference(1);
-    rig.crash(rig.legOf(call!).name);
-    rig.run(5_000);
-    assert.equal(rig.dialogOf(call!).state, 'ended');
-    assert.equal(rig.count('call_probes', 'sent'), 0);
-  });
+  for (const fault of ['crash', 'cutPower'] as const) {
+    it(`notices a ${fault === 'crash' ? 'crash' : 'power cut'} without dialog probes, which it does not imply`, () => {
+      const rig = new RecoverySite({ lostCalls: 'hang-up', keys: { health: {} } });
+      for (const server of rig.servers.values())
+        server.intercepts = ({ cseq }) => cseq === 0 && assert.fail('a dialog probe');
+      const [call] = rig.conference(1);
+      rig[fault](rig.legOf(call!).name);
+      rig.run(fault === 'crash' ? 5_000 : 15_000);
+      assert.equal(rig.dialogOf(call!).state, 'ended');
+    });
+  }
 });
 
 describe('lostCalls: ignore', () => {

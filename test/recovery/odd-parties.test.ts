@@ -111,25 +111,13 @@ describe('A live call is left alone', () => {
       );
       assert.ok(rig.count('recovery_limits', 'dialog') > 0);
     });
-
-  it('and gets no probe if its server is SIPp', () => {
-    const rig = new RecoverySite();
-    for (const { transactions } of rig.servers.values()) {
-      const respond = transactions.respond.bind(transactions);
-      transactions.respond = (transaction, status, _, headers, sdp) =>
-        respond(transaction, status, '1SIPpTag01', headers, sdp);
-    }
-    rig.conference(1);
-    rig.run(20_000);
-    assert.equal(rig.count('call_probes', 'sent'), 0);
-  });
 });
 
-it('A quick restart is noticed although the test of its server has been lost', () => {
+it('A quick restart is noticed although the first probe has been lost', () => {
   const rig = new RecoverySite();
   let probes = 0;
   for (const server of rig.servers.values())
-    server.intercepts = (it) => it.cseq === 0 && it.tag('to') !== 'invented' && probes++ === 0;
+    server.intercepts = (it) => it.cseq === 0 && probes++ === 0;
   const [call] = rig.conference(1);
   rig.run(5_000);
   const { server } = rig.legOf(call!);
@@ -138,7 +126,7 @@ it('A quick restart is noticed although the test of its server has been lost', (
   assert.equal(rig.offersOf(call!).length, 1);
 });
 
-it('A restart before the first test is noticed once a further call has let the server pass', () => {
+it('A restart before the first probe is noticed once the server has confirmed a further call', () => {
   const rig = new RecoverySite({ remoteServers: 1 });
   const server = rig.servers.get('s1')!;
   server.intercepts = ({ cseq }) => cseq === 0;

@@ -33,7 +33,7 @@ export class RecoverySite {
   constructor(options: RecoverySiteOptions = {}) {
     const { keys = {}, lostCalls = 'recover', isAnchored, movesMedia = false, ...rest } = options;
     const media = isAnchored ? { ...mediaKeys(2), recover: movesMedia } : undefined;
-    this.keys = { media, ...keys, sip: { lostCalls, ...keys.sip } };
+    this.keys = { media, health: { probeCalls: true }, ...keys, sip: { lostCalls, ...keys.sip } };
     this.site = new Site({
       ...{ seed: 1, peers: 3, remoteServers: 3, engines: 2, serverTransport: 'UDP', rules },
       ...{ publicSpread: 'random', serverSpread: 'random', ...rest },
@@ -53,7 +53,7 @@ export class RecoverySite {
     return this.#observe(this.site.client(name, transport, address));
   }
 
-  /** Lets new phones call a room, and waits until the peers have tested its server. */
+  /** Lets new phones call a room, and waits until the peers have probed its server. */
   conference(size = 3, room = 'room1', transport: ClientTransport = 'UDP'): Call[] {
     const calls = Array.from({ length: size }, () =>
       this.phone(`phone${this.received.size}`, transport).call(`sip:${room}@example.com`),

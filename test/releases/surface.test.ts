@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { it } from 'node:test';
-import { contradictions } from './contradictions.ts';
+import { contradictions, corrections } from './contradictions.ts';
 import { breaks } from './facts.ts';
 import { recordedReleases } from './recorded.ts';
 import { surfaceOf } from './surface/surface.ts';
@@ -15,8 +15,9 @@ it('the public surface', async (t) => {
   for (const { version, facts } of recordedReleases) {
     const contradicted = new Set(breaks(facts, newest.facts));
     const unexcused = breaks(facts, today).filter((line) => {
-      const [pattern] = contradictions.find(([one]) => one.test(line)) ?? [];
-      if (pattern === undefined || !contradicted.has(line)) return true;
+      const excuses = contradicted.has(line) ? contradictions : corrections;
+      const [pattern] = excuses.find(([one]) => one.test(line)) ?? [];
+      if (pattern === undefined) return true;
       needed.add(pattern);
       return false;
     });
@@ -27,7 +28,9 @@ it('the public surface', async (t) => {
   }
 
   await t.test('needs every entry of contradictions.ts', () => {
-    const unneeded = contradictions.filter(([pattern]) => !needed.has(pattern));
+    const unneeded = [...contradictions, ...corrections].filter(
+      ([pattern]) => !needed.has(pattern),
+    );
     assert.deepEqual(unneeded, []);
   });
 });

@@ -44,7 +44,16 @@ it('the messages on the wire', async (t) => {
     commit,
     `the wire facts are not those of ${version}; run "npm run record-release -- ${version} ${commit}"`,
   );
-  const lines = compare(recording.facts, wireFacts(Number(process.env['SAILRING_SEED'] ?? 1)));
+  const facts = wireFacts(Number(process.env['SAILRING_SEED'] ?? 1));
+  const lines = compare(recording.facts, facts);
+
+  await t.test('include no request of a peer inside the dialog of a server', () => {
+    const own = facts.flatMap(
+      (it) => /^server gets in-dialog (.*) over \w+ from a peer/u.exec(it)?.[1] ?? [],
+    );
+    // The ACK of a rejection has a To tag, but belongs to no dialog (RFC 3261 section 17.1.1.3).
+    assert.deepEqual(own, ['ACK']);
+  });
 
   await t.test(`differ from those of ${version} only for a stated reason`, () => {
     const unexplained = lines.filter((line) => !differences.some(([one]) => one.test(line)));

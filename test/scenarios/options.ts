@@ -51,6 +51,8 @@ const namedPool = (otherPool: string, prefixes?: string): Value => ({
 const repairing = (lostCalls: Plan['lostCalls']): Value => ({
   plan: (plan) => {
     plan.lostCalls = plan.config.sip['lostCalls'] = lostCalls;
+    // The Asterisk example has both. With `hang-up`, the repairs must work without probes.
+    if (lostCalls === 'recover') plan.config['health'] = { probeCalls: true };
     if (plan.engineCount > 0)
       plan.config['media'] = { ...mediaKeys(plan.engineCount), recover: true };
   },
@@ -101,12 +103,7 @@ const trunk = {
 const table = {
   instances: {
     sidecar: set({ instances: 'sidecar' }),
-    remote: {
-      plan: (plan) => {
-        plan.instances = 'remote';
-        plan.config['instances'] = { countCalls: true };
-      },
-    },
+    remote: set({ instances: 'remote' }),
     embedded: set({ instances: 'embedded' }),
   },
   workers: { 1: set({ workers: 1 }), 2: set({ workers: 2 }) },

@@ -22,7 +22,7 @@ export interface Scenario {
 export const scenarios: Scenario[] = [];
 
 /** In all other scenarios no call is lost, so to save time `lostCalls=recover` stands for `hang-up`, which does less. */
-const withLostCalls = ['lost-bye', 'server-dies', 'peer-dies', 'lost-calls'];
+const withLostCalls = ['server-dies', 'peer-dies', 'lost-calls'];
 
 function scenario(
   name: string,
@@ -61,6 +61,8 @@ const similar: readonly Partial<Row>[] = [
   { pool: 'named' },
   { caller: 'trunk' },
 ];
+
+const withoutProbes: readonly Partial<Row>[] = [{ lostCalls: 'ignore' }, { lostCalls: 'hang-up' }];
 
 const callsOf = (placed: readonly PlacedCall[]): PlacedCall['call'][] =>
   placed.map(({ call }) => call);
@@ -109,7 +111,13 @@ scenario('lost-bye', async (rig) => {
   await rig.untilRegistered();
   await rig.expectCallCounts(live);
   await rig.hangUp(live);
-}).without(...similar, { instances: 'embedded' }, { media: 'anchored' }, { logs: 'on' });
+}).without(
+  ...similar,
+  ...withoutProbes,
+  { instances: 'embedded' },
+  { media: 'anchored' },
+  { logs: 'on' },
+);
 
 // The peers log a rejected password, which is where it could leak.
 scenario('wrong-password', async (rig) => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { dialogLimits, probeLimits } from '../../src/calls/limits.ts';
 import { featureLevels, ownLevel } from '../../src/cluster/features.ts';
+import { probeUri } from '../../src/sip/index.ts';
 import { rulesOf, section } from '../dcr/request.ts';
 import { announceLevel } from './announce-level.ts';
 import { CallSite, vanish, type Ends } from './call-site.ts';
@@ -10,6 +11,8 @@ import type { StrictAgent } from './site/strict-agent.ts';
 import type { TextMessage } from './site/text-message.ts';
 
 const olderLevel = featureLevels.callLeases - 1;
+
+const byDefault = { config: { health: {} } };
 
 const layouts = {
   'a remote server': {},
@@ -108,7 +111,7 @@ describe('a call whose BYE was lost', () => {
     assert.equal(site.counted, 10);
   });
 
-  it('frees the channels of a server whose tests were all lost for 55 s', () => {
+  it('frees the channels of a server whose probes were all lost for 55 s', () => {
     const trunks = [{ name: 'acme', sources: ['203.0.113.1'], limits: { callsMax: 30 } }];
     const site = new CallSite({ remoteServers: 2, config: { trunks } });
     const carrier = site.site.client('gw', 'UDP', '203.0.113.1:5060');
@@ -152,8 +155,8 @@ describe('a call whose BYE was lost', () => {
     }
   });
 
-  it('stays counted with health.probeCalls: false, and among older peers', () => {
-    const off = new CallSite({ config: { health: { probeCalls: false } } });
+  it('stays counted by default, and among older peers', () => {
+    const off = new CallSite(byDefault);
     const mixed = new CallSite();
     announceLevel(mixed.site.cluster, 'p3', olderLevel);
     for (const site of [off, mixed]) {
@@ -212,7 +215,7 @@ describe('the requests in a dialog', () => {
   }
 
   it('end the call if they get 481 or 408, unless they belong to a subscription', () => {
-    const site = new CallSite({ config: { health: { probeCalls: false } } });
+    const site = new CallSite(byDefault);
     const cases = [
       ['UPDATE', 481, 0],
       ['INFO', 408, 0],
@@ -229,7 +232,7 @@ describe('the requests in a dialog', () => {
   });
 
   it('end the call if a re-INVITE gets 481 from a server that has restarted unnoticed, at any peer', () => {
-    const site = new CallSite({ peers: 10, config: { health: { probeCalls: false } } });
+    const site = new CallSite({ peers: 10, ...byDefault });
     const calls = site.place(20);
     site.server.crash();
     site.server.start();
@@ -336,21 +339,9 @@ describe('a server whose port is closed', () => {
     });
   }
 
-  it('loses its calls at once if it cannot be asked', () => {
-    const site = new CallSite();
-    respondToProbes(site.server, 200);
+  it('loses its calls at once without probes', () => {
+    const site = new CallSite(byDefault);
     site.place(4);
-    site.crash();
-    site.phone.call('sip:room@example.com');
-    site.run(3_000);
-    assert.equal(site.counted, 0);
-  });
-
-  it('loses its calls at once if it has never responded to a probe', () => {
-    const site = new CallSite();
-    respondToProbes(site.server, undefined);
-    site.place(4);
-    site.run(400_000);
     site.crash();
     site.phone.call('sip:room@example.com');
     site.run(3_000);
@@ -397,165 +388,114 @@ describe('a server that has placed a call', () => {
     assert.ok(site.counter('call_probes', 'denied') > 0);
   });
 
-  it('passes its first test although the first 200 of that call is lost', async () => {
-    const site = new CallSite();
-    let responses = 0;
-    site.server.intercepts = ({ status }) => status === 200 && responses++ === 0;
-    site.server.call(`sip:bob@${site.callee.address}`);
-    site.run(5_000);
-    assert.deepEqual((await site.overview()).notes ?? [], []);
-    const real = site.probes.filter(({ isInvented }) => !isInvented);
-    assert.equal(real.filter(({ message }) => message.method === 'INFO').length, 2);
-  });
-
-  it('can still be asked after it has denied a call that it had lost before the 200', () => {
-    const site = new CallSite();
-    site.place(1);
-    site.run(probeLimits.testIntervalMs);
-    site.callee.behaviour = () => ({ ringMs: 2_000 });
-    site.server.call(`sip:bob@${site.callee.address}`);
-    site.run(500);
-    site.server.crash();
-    site.server.start();
-    site.run(5_000);
-    const audits = site.site.cluster.running.flatMap(({ core }) => core.audit.of('s1') ?? []);
-    assert.deepEqual(
-      audits.map(({ test }) => test.result),
-      ['reliable'],
-    );
-  });
-
-  it('gets a stray ACK before each INFO, and the call goes on', () => {
+  it('gets only OPTIONS, and a second one at once if it accepts the first', () => {
     const site = new CallSite({ serverTransport: 'TCP' });
-    const calls = site.place(3, () => site.server.call(`sip:bob@${site.callee.address}`));
+    const calls = site.place(1, () => site.server.call(`sip:bob@${site.callee.address}`));
+    respondToProbes(site.server, 200);
     site.drain('s1');
-    site.run(5_000);
-    for (const { caller } of calls) {
-      const own = site.probes.filter(({ message }) => message.first('call-id') === caller.callId);
-      assert.match(own.map(({ message }) => message.method).join(), /^(?:ACK,INFO,?)+$/u);
-    }
+    site.run(probeLimits.doubtedSilenceMs - 1_000);
+    assert.deepEqual(
+      site.probes.map(({ message }) => message.method),
+      ['OPTIONS', 'OPTIONS'],
+    );
     assertAlive(site, calls);
   });
 });
 
-describe('a server that cannot be asked', () => {
-  const cases = [
-    [200, 'does not respond with 481 to an INFO in an unknown dialog'],
-    [404, 'does not respond with 481 to an INFO in an unknown dialog'],
-    [481, 'responds with 481 to an INFO in a live dialog'],
-    [503, 'does not respond to an INFO'],
-    [undefined, 'does not respond to an INFO'],
-  ] as const;
-  for (const [status, cause] of cases) {
-    it(`keeps its calls and gets one note if it responds with ${status}, also at a new owner`, async () => {
+describe('a response to a probe', () => {
+  for (const status of [200, 404, 405, 408, 483, 503]) {
+    it(`neither ends nor confirms the call with ${status}, and causes no early repetition`, () => {
       const site = new CallSite();
       respondToProbes(site.server, status);
       site.place(3);
-      site.run(5_000);
-      const owner = site.site.cluster.running.find(({ core }) => core.tables.owns('s1'))!.name;
-      site.site.killPeer(owner, 'process');
-      site.drain('s1');
-      site.run(60_000);
-      assert.equal(site.counted, 3);
-      const { notes = [] } = await site.overview();
+      site.run(2 * probeLimits.silenceMs - 10_000);
       assert.deepEqual(
-        notes.map(({ text }) => text),
-        [`the calls of s1 cannot be checked, because the SIP server ${cause}`],
+        [site.counted, site.probes.length, site.counter('call_probes', 'confirmed')],
+        [3, 3, 0],
       );
-      const real = site.probes.filter(({ isInvented }) => !isInvented);
-      assert.equal(real.length, status === 481 ? 1 : 0);
     });
   }
 
-  it('gets no probe at all if its tags show that it is a script of SIPp', () => {
-    const site = new CallSite();
-    const sipp = site.site.client('SIPpTag01', 'UDP');
-    sipp.behaviour = () => ({ ringMs: 50 });
-    sipp.admits = ({ cseq }) => cseq !== 0 || assert.fail('a probe');
-    site.site.wire.listen('UDP', site.server.address, () => sipp);
-    site.phone.call('sip:room@example.com');
-    site.run(1_000);
-    site.drain('s1');
-    site.run(30_000);
-    assert.deepEqual([site.counted, site.counter('call_probes', 'sent')], [1, 0]);
-  });
-
-  it('is tested with a new call soon after the repetitions that a waiting call has caused', () => {
-    const site = new CallSite();
-    respondToProbes(site.server, 503);
-    site.place(1);
-    site.drain('s1');
-    site.run(90_000);
-    respondToProbes(site.server, 481);
-    site.run(60_000);
-    const [audit] = site.site.cluster.running.flatMap(({ core }) => core.audit.of('s1') ?? []);
-    assert.ok(audit!.test.isDue);
-  });
-
-  it('is asked again once it passes a test', async () => {
-    const site = new CallSite();
-    respondToProbes(site.server, 481);
-    vanish(site.place(2).slice(1));
-    site.run(5_000);
-    site.server.intercepts = undefined;
-    site.place(1);
-    site.drain('s1');
-    site.run(2_000);
-    assert.equal(site.counted, 2);
-    assert.equal((await site.overview()).notes, undefined);
+  it('does not count against the health of its server', () => {
+    const site = new CallSite({
+      remoteServers: 2,
+      config: { health: { probeCalls: true, statuses: [500] } },
+    });
+    site.place(40);
+    site.run(probeLimits.silenceMs + 5_000);
+    assert.deepEqual(
+      [site.counter('call_probes', 'confirmed'), site.counter('sip_upstream', 'status')],
+      [40, 0],
+    );
   });
 });
 
-describe('a server that is a proxy', () => {
-  function start(): CallSite {
-    const site = new CallSite({ countsRequests: true });
-    new StatelessProxy(site.site, 's1', `sip:bob@${site.callee.address}`);
-    return site;
-  }
+it('a call that imitates a probe counts like any other', () => {
+  const site = new CallSite(byDefault);
+  const { transactions } = site.phone;
+  site.phone.firstSequence = 0;
+  const transmit = transactions.transmit.bind(transactions);
+  const imitate = (line: string) => line.replace(/^From: <.*>/u, `From: <${probeUri}>`);
+  transactions.transmit = (request, ...rest) =>
+    transmit({ ...request, headers: request.headers.map(imitate) }, ...rest);
+  site.phone.call('sip:room@example.com');
+  site.run(1_000);
+  assert.equal(site.counted, 1);
+});
 
-  it('passes the probe to the callee, also after a re-INVITE from either party', async () => {
-    const site = start();
+describe('a server that is a proxy', () => {
+  it('gets no probe, even after a re-INVITE from either party', () => {
+    const site = new CallSite();
+    new StatelessProxy(site.site, 's1', `sip:bob@${site.callee.address}`);
     const calls = site.place(4);
     for (const { caller, callee } of calls) {
       for (const dialog of [caller, callee]) dialog.send('INVITE', [], () => undefined);
     }
     site.run(1_000);
-    for (const { callee } of calls.slice(2)) callee.state = 'ended';
     site.drain('s1');
-    site.run(150_000);
-    assert.equal(site.counted, 2);
-    const { problems, totals } = await site.overview();
-    assert.deepEqual(
-      [problems.filter(({ kind }) => kind === 'requests'), totals.requestsPerSecond],
-      [[], 0],
-    );
-    assertAlive(site, calls.slice(0, 2));
+    site.run(60_000);
+    assert.deepEqual([site.counted, site.counter('call_probes', 'sent')], [4, 0]);
+    assertAlive(site, calls);
   });
+});
 
-  it('keeps its confirmed calls if a round takes longer than the pause between two probes', (t) => {
-    const { callsPerStep } = probeLimits;
-    Object.assign(probeLimits, { callsPerStep: 1 });
-    t.after(() => Object.assign(probeLimits, { callsPerStep }));
-    const site = start();
-    site.place(220);
-    site.drain('s1');
-    site.run((probeLimits.missesMax + 3) * 25_000);
-    assert.equal(site.counted, 220);
-  });
-
-  it('loses a call within two minutes if the callee has vanished, but not while the proxy itself is silent', () => {
-    for (const isProxySilent of [false, true]) {
-      const site = start();
-      site.place(1);
-      site.callee.isRunning = false;
-      if (isProxySilent) site.site.wire.weather = { ...site.site.wire.weather, loss: 1 };
-      site.drain('s1');
-      site.run(60_000);
-      assert.equal(site.counted, 1);
-      site.run(55_000);
-      assert.equal(site.counted, isProxySilent ? 1 : 0);
-    }
-  });
+describe('calls that nothing has confirmed for an hour', () => {
+  const list = [{ name: 's1', sip: '10.0.2.1:5080', callsMax: 3 }];
+  const trunks = (limits: object) => [{ name: 'acme', sources: ['203.0.113.1'], limits }];
+  const ofTrunk = 'trunk acme has reached callsMax, and nothing has confirmed 2 of its calls at s1';
+  for (const [title, config, text] of [
+    ['a drain', {}, 'the drain of s1 is waiting, and nothing has confirmed 2 of its calls'],
+    [
+      'the limit of an instance',
+      { instances: { list } },
+      's1 has reached callsMax, and nothing has confirmed 2 of its calls',
+    ],
+    ['the limit of a trunk', { trunks: trunks({ callsMax: 3 }) }, ofTrunk],
+    ['the total limit of a trunk', { trunks: trunks({ total: { callsMax: 3 } }) }, ofTrunk],
+  ] as const) {
+    it(`keep counting, and are a warning while ${title} depends on them`, async () => {
+      const site = new CallSite({ peers: 2, config: { ...byDefault.config, ...config } });
+      const carrier = site.site.client('gw', 'UDP', '203.0.113.1:5060');
+      const dial = () => carrier.call('sip:1@a.example');
+      const warnings = async () => {
+        site.run(3_000);
+        return (await site.overview()).problems.filter((it) => it.text.includes('confirmed'));
+      };
+      const old = site.place(2, dial);
+      site.run(probeLimits.unconfirmedMs);
+      assert.deepEqual(await warnings(), []);
+      site.place(1, dial);
+      if (title === 'a drain') site.drain('s1');
+      const found = await warnings();
+      assert.deepEqual(
+        found.map((it) => [it.severity, it.text]),
+        [['warning', `${text} for an hour`]],
+      );
+      assert.match(found[0]!.advice!, /calls forget.*session timers.*probeCalls/u);
+      for (const { caller } of old) caller.send('UPDATE', [], () => undefined);
+      assert.deepEqual([await warnings(), site.counted], [[], 3]);
+    });
+  }
 });
 
 describe('the pace of the probes', () => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { overviewSource } from '../../src/admin/overview/cluster-overview.ts';
 import { overview as shape, type Overview } from '../../src/admin/overview/shape.ts';
 import { overviewLimits } from '../../src/diagnostics/overview/limits.ts';
+import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Call, Dialog, StrictAgent } from './site/strict-agent.ts';
 import type { TextMessage } from './site/text-message.ts';
@@ -12,19 +13,20 @@ export interface Ends {
   readonly callee: Dialog;
 }
 
-/** Three peers whose servers answer every call, for the tests of the call counts. By default there is one remote server. */
+/** Three peers whose servers answer every call, for the tests of the call counts. By default there is one remote server, with probes. */
 export class CallSite {
   readonly site: Site;
   readonly phone: StrictAgent;
   /** A party that answers the calls of servers. */
   readonly callee: StrictAgent;
-  /** The probes that the servers have received, in real dialogs and in invented ones. */
-  readonly probes: { atMs: number; message: TextMessage; isInvented: boolean }[] = [];
+  /** The probes that the servers have received. */
+  readonly probes: { atMs: number; message: TextMessage }[] = [];
 
-  constructor(options: Partial<SiteOptions> = {}) {
+  constructor(options: Partial<SiteOptions> & { config?: ConfigKeys } = {}) {
     this.site = new Site({
       ...{ seed: 1, peers: 3, remoteServers: 1, serverTransport: 'UDP' },
       ...{ publicSpread: 'random', serverSpread: 'random', ...options },
+      config: { health: { probeCalls: true }, ...options.config },
     });
     this.phone = this.site.client('ann', 'UDP');
     this.callee = this.site.client('bob', 'UDP');
@@ -32,9 +34,8 @@ export class CallSite {
       agent.behaviour = () => ({ ringMs: 50 });
     for (const server of this.site.servers.values()) {
       server.admits = (message) => {
-        const isInvented = message.tag('to') === 'invented';
         if (message.status === 0 && message.cseq === 0)
-          this.probes.push({ atMs: this.site.cluster.clock.nowMs, message, isInvented });
+          this.probes.push({ atMs: this.site.cluster.clock.nowMs, message });
         return true;
       };
     }

@@ -24,7 +24,6 @@ export function loneTracker(clock: Clock = new Clock(), keys = new KeysInUse('a'
     hasLeases: () => true,
     hasRules: () => true,
     mayBatch: () => false,
-    onAnswered: ignore,
     onRestart: ignore,
     onReturn: ignore,
     onClosedReport: ignore,

@@ -1,9 +1,8 @@
 import { sharesTables } from '../../affinity/key-overrides.ts';
-import type { ProbeObstacle } from '../../calls/server-test.ts';
 import { livingPeers } from '../../cluster/view/index.ts';
 import type { LocalKnowledge, ShardReport } from '../../diagnostics/overview/report.ts';
 import type { Reports } from './reports.ts';
-import type { InstanceOverview, Note, Overview } from './shape.ts';
+import type { InstanceOverview, Overview, Problem } from './shape.ts';
 import { namesText } from './words.ts';
 
 type Uncertainty = NonNullable<InstanceOverview['uncertainty']>;
@@ -65,25 +64,23 @@ function passingCause(
     : `changes to its calls have not arrived from ${namesText(ahead)}`;
 }
 
-const obstacleTexts: Readonly<Record<ProbeObstacle, string>> = {
-  'confirms-all': 'does not respond with 481 to an INFO in an unknown dialog',
-  'denies-all': 'responds with 481 to an INFO in a live dialog',
-  silent: 'does not respond to an INFO',
-};
-
-/** Returns one note for each reason why servers cannot be asked about their calls. */
-export function probeNotes(instances: readonly InstanceOverview[], reports: Reports): Note[] {
-  return Object.entries(obstacleTexts).flatMap(([obstacle, cause]) => {
-    const names = instances
-      .map(({ name }) => name)
-      .filter((name) => ownerOf(name, reports)?.probeObstacle === obstacle);
-    if (names.length === 0) return [];
-    return {
-      text: `the calls of ${namesText(names)} cannot be checked, because the SIP server ${cause}`,
-      advice:
-        'A call whose BYE is lost counts for 24 hours. Enable session timers, or remove it with "sailring calls forget". Set health.probeCalls to false to hide this note.',
-    };
-  });
+/** Warns of calls that may have ended without a BYE. They keep counting, because a long call looks the same. */
+export function unconfirmedProblems({ view }: LocalKnowledge, reports: Reports): Problem[] {
+  return [...view.instances.values()].flatMap(({ name, status }) =>
+    (ownerOf(name, reports)?.unconfirmed ?? []).map(({ trunk, calls }): Problem => {
+      const ofInstance =
+        status === 'ready' ? `${name} has reached callsMax` : `the drain of ${name} is waiting`;
+      const situation = trunk === '' ? ofInstance : `trunk ${trunk} has reached callsMax`;
+      const place = trunk === '' ? '' : ` at ${name}`;
+      return {
+        severity: 'warning',
+        kind: 'limit',
+        subject: trunk || name,
+        text: `${situation}, and nothing has confirmed ${calls} of its calls${place} for an hour`,
+        advice: `Compare "sailring calls --instance ${name}" with the server, and remove each call that has ended with "sailring calls forget --call-id ID". To prevent this, enable session timers on the server, or set health.probeCalls if it is Asterisk or FreeSWITCH.`,
+      };
+    }),
+  );
 }
 
 /** Returns a function that lists the calls of each instance for `GET /instances`, so that it agrees with the overview. */

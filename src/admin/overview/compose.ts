@@ -3,7 +3,7 @@ import { isOptionalHttpServer } from '../../cluster/view/index.ts';
 import { overviewLimits } from '../../diagnostics/overview/limits.ts';
 import type { LocalKnowledge } from '../../diagnostics/overview/report.ts';
 import type { Split } from '../../diagnostics/overview/split-keys.ts';
-import { probeNotes } from './call-counts.ts';
+import { unconfirmedProblems } from './call-counts.ts';
 import { judgeEngines } from './engines.ts';
 import { judgeFloating } from './floating.ts';
 import { gossipProblems } from './gossip.ts';
@@ -38,11 +38,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
   const paths = judgePaths(peers);
   const { floating, problems: ofFloating } = judgeFloating(peers, paths.rows);
   const { settings, problems: ofSettings } = judgeSettings(peers);
-  const notes = [
-    ...repairNotes(reports),
-    ...guesserNotes(known.bans()),
-    ...probeNotes(instances, reports),
-  ];
+  const notes = [...repairNotes(reports), ...guesserNotes(known.bans())];
   const ofGossip = gossipProblems(reports);
   // A carrier's responses may arrive at any peer, and a peer that gossip has declared dead cannot relay them.
   const areTrunksCutOff =
@@ -58,6 +54,7 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     ...judged.flatMap(({ problems }) => problems),
     ...rejectionProblems(peers),
     ...splitProblems(known.splits()),
+    ...unconfirmedProblems(known, reports),
     ...pools.problems,
     ...(areTrunksCutOff ? [] : trunks.problems),
     ...outage(instances.filter(({ name }) => !isOptionalHttpServer(known.view, name))),

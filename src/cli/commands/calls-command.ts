@@ -76,7 +76,9 @@ async function check(client: AdminClient, query: string, out: CliOutput): Promis
     const summary = `the cluster counted ${counted(before.count, 'call')}, and now counts ${count}`;
     client.print(answer, (body) => `${summary}\n${listText(body)}`);
     if (open.length === 0) return 0;
-    const cause = isWaiting ? 'does not respond' : 'cannot be asked';
+    const cause = isWaiting
+      ? 'does not respond with 481 or 500'
+      : 'cannot be asked (health.probeCalls is off, or it is a proxy)';
     printError(
       out,
       `${counted(open.length, 'answered call')} could not be checked, because the server ${cause}; look at the server, and use "sailring calls forget" for the calls that are over`,

@@ -1,4 +1,5 @@
 import { isIP } from 'node:net';
+import { isRecord } from '../../base/is-record.ts';
 import { formatHostPort, isLoopback, parseHostPort } from '../../config/address.ts';
 import { defaultPorts } from '../../config/ports.ts';
 import { type Line, comment, line } from '../import/lines.ts';
@@ -14,7 +15,7 @@ import {
   serves,
   withoutLength,
 } from './set-up.ts';
-import { type Ports, portsOf } from './settings-ports.ts';
+import { contentOf, type Ports, portsOf } from './settings-ports.ts';
 import { withSettings } from './yaml-edits.ts';
 
 /** The names of the files in a host's folder. */
@@ -68,6 +69,7 @@ export function peerYaml(
     ...mediaLines(setUp),
     ...httpLines(setUp, clientAddress(setUp, listen)),
     ...applicationLines(host, setUp, inputs, ports),
+    ...probeLines(setUp, inputs),
     dataDirLine(host),
     ...adminLines(host, setUp, listen, ports),
   ];
@@ -178,6 +180,18 @@ function internalLines(
   if (address === host.address) return [line`  internal: { address: ${address} }`];
   const advertise = formatHostPort(host.address, ports.sipInternal);
   return [line`  internal: { address: ${address}, advertise: ${advertise} }`];
+}
+
+/** Only `--settings` can say which program the SIP server is, as the files of the examples do. */
+function probeLines(setUp: SetUp, { settings = '' }: Inputs): Line[] {
+  const content = contentOf(settings);
+  if (isDemo(setUp) || !serves(setUp, 'sip') || (isRecord(content) && 'health' in content))
+    return [];
+  return [
+    comment(
+      line`health: { probeCalls: true } # only for Asterisk and FreeSWITCH; see docs/reference/calls.md`,
+    ),
+  ];
 }
 
 function httpLines(setUp: SetUp, listen: string): Line[] {

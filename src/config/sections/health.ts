@@ -65,9 +65,9 @@ export const health = z.strictObject({
     ),
   probeCalls: z
     .boolean()
-    .default(true)
+    .default(false)
     .describe(
-      'Asks a SIP server with an in-dialog INFO whether it still has a call that is in doubt. Without it, a call whose BYE is lost counts for 24 hours.',
+      'Asks a SIP server with an in-dialog OPTIONS whether it still has a call that is in doubt. Set it only for Asterisk and FreeSWITCH. Without it, a call whose BYE is lost counts until its session timer expires, or for 24 hours.',
     ),
   // Parsing does not fill in this default, because only a path that the file sets allows active checks.
   path: absolutePath

@@ -1,7 +1,7 @@
 import type { Unavailability } from '../../base/health.ts';
 import type { Server } from '../../base/server.ts';
 import type { ListedCall } from '../../calls/dialogs.ts';
-import type { ProbeObstacle } from '../../calls/server-test.ts';
+import type { UnconfirmedCalls } from '../../calls/instance-audit.ts';
 import { PeerRequest } from '../../cluster/messages/index.ts';
 import type { AnnouncedMember, ClusterView } from '../../cluster/view/index.ts';
 import type { EngineStatus } from '../../media/engines.ts';
@@ -100,8 +100,8 @@ export interface ShardReport {
   readonly registrations: number;
   /** Only the owner lists calls, and only while the instance is draining or disabled. */
   readonly oldestCalls: readonly ListedCall[];
-  /** Why the server cannot be asked about its calls, if the owner has found that. */
-  readonly probeObstacle?: ProbeObstacle | undefined;
+  /** Only the owner reports these, and only from level 7. */
+  readonly unconfirmed?: readonly UnconfirmedCalls[] | undefined;
 }
 
 /** The latest health probe of a server that has ended. */

@@ -79,10 +79,15 @@ const latestReport: Partial<PeerReport> = {
   trunkTraffic: [failures],
   hops: [{ from: 'p1', to: 'p2', status: 403, callee: '1HNeOiZeFu7', ageMs: 2_000 }],
   settings: { digests: { trunks: 'T1PNoYwr' }, ageMs: 61_000 },
-  shards: (['confirms-all', 'denies-all', 'silent'] as const).map((probeObstacle) => ({
-    ...shard,
-    ...{ calls: 1, registrations: 0, oldestCalls: [call], probeObstacle },
-  })),
+  shards: [
+    {
+      ...shard,
+      calls: 1,
+      registrations: 0,
+      oldestCalls: [call],
+      unconfirmed: [{ trunk: 'acme', calls: 1 }],
+    },
+  ],
 };
 
 const reports = recorded['POST /report'];

@@ -7,4 +7,9 @@
  * When the next release is recorded, the entries match nothing and fail the test. Check then that `CHANGELOG.md` states
  * each of them, and empty the list.
  */
-export const differences: readonly (readonly [lines: RegExp, reason: string])[] = [];
+export const differences: readonly (readonly [lines: RegExp, reason: string])[] = [
+  [
+    /^lost message server gets in-dialog (?:ACK|INFO) with CSeq 0 /u,
+    'Dialog probes harm some servers, so they need health.probeCalls.',
+  ],
+];

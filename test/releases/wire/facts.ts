@@ -48,7 +48,7 @@ export function wireFacts(seed: number): string[] {
 
 /**
  * Adds the history to a peer's own message, so that the probes of a dead server cannot hide new probes of an idle one.
- * Dialog probes are exempt, because it depends on the seed with which call a peer tests a server.
+ * Dialog probes are exempt, because it depends on the seed in which history a call gets one.
  */
 function kindOf(message: string, history: string): string {
   const isTied = message.endsWith('from a peer') && !message.includes('with CSeq 0');
