@@ -1,3 +1,4 @@
+import { BoundedCache } from '../base/bounded-cache.ts';
 import { pauseLimits } from '../base/limits.ts';
 import { AdmissionQueue } from '../overload/admission-queue.ts';
 import type { Rejection, SipMessage } from '../sip/index.ts';
@@ -5,7 +6,7 @@ import { Decider } from './decide.ts';
 import { deliver, transactionOf, waitForInstance } from './deliver.ts';
 import type { Searcher } from './directory/search.ts';
 import { HeldRequests } from './held-requests.ts';
-import { pipelineLimits } from './limits.ts';
+import { pipelineLimits, retryLimits } from './limits.ts';
 import { RecentRequests, type RecentRequest } from './recent-requests.ts';
 import { asReceived, type SipRequest, type SipRoute } from './request.ts';
 import type { SipResponse, Verdict } from './stage.ts';
@@ -54,9 +55,9 @@ export class InstanceRouter {
   /** The time until which a link that is down may be so only because this peer was paused. */
   #relinkingUntilMs = -Infinity;
 
-  constructor(tools: RouterTools) {
+  constructor(tools: Omit<RouterTools, 'retryBudgets'>) {
     const { options, waiting, directory, searcher } = tools;
-    this.#tools = tools;
+    this.#tools = { ...tools, retryBudgets: new BoundedCache(retryLimits.remembered) };
     this.strayCancels = new StrayCancels(options, searcher);
     const route = (request: SipRequest): void => this.route(request);
     const reject = (request: SipRequest, answer: Rejection): void =>

@@ -68,6 +68,24 @@ export const forwardingLimits = {
   forksMax: 8,
 } as const;
 
+/** Limits of the retries of calls that an instance has rejected. A retry that is rejected too costs one token. */
+export const retryLimits = {
+  /** The tokens that time and ordinary calls provide: one in each `tokenMs`, and `tokensPerCall` for an accepted call. */
+  spareTokens: 3,
+  tokenMs: 5_000,
+  tokensPerCall: 0.05,
+  /** The tokens that a retry earns if it succeeds. Retries therefore go on while one in six helps. */
+  tokensPerSuccess: 5,
+  /** The most tokens that successful retries can save up. */
+  tokensMax: 30,
+  /** An instance counts as working for this long after it has accepted a call. */
+  workingMs: 10_000,
+  /** The time for which calls to a callee are not retried after two working instances have rejected one. */
+  calleeMs: 30_000,
+  /** The number of such callees, and of instances, that a peer remembers in each of two generations. */
+  remembered: 4_096,
+} as const;
+
 /** Limits of the last stage of a shutdown, in which a peer waits for the calls that ring through it. */
 export const shutdownLimits = {
   /** The number of INVITEs without a final response that a peer tracks. Above it, the oldest is not waited for. */

@@ -55,4 +55,5 @@ interface FailoverSettings extends Required<Omit<FailoverPolicy, 'responseMs'>> 
   readonly responseMs?: number;
   /** The default of `responseMs`, unless `statuses` is empty. */
   readonly silenceMs: number;
+  readonly budget: boolean;
 }

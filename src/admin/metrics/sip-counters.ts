@@ -51,7 +51,7 @@ export const sipCounters: CounterTexts = {
   sip_bans: `Bans that this peer has issued, guessers that it has only reported, and limits of the ban tables that were reached.
     account source manual reported attempts-full evidence-full bans-full source-rate
     manual-full logins-full phones-full spared-full grace-full long-account`,
-  sip_retries_withheld: `Always 0, because no budget limits the retries of rejected calls. It is declared so that existing queries keep working.
+  sip_retries_withheld: `Rejected calls that were not offered to another instance: other servers reject the callee too, or the retry budget is used up.
     callee budget`,
   sip_certificates: `Reloads of changed TLS files of SIP listeners, by result.
     reloaded broken`,

@@ -41,9 +41,9 @@ export const sipFailover = z
       .meta(reloadable),
     budget: z
       .boolean()
-      .default(true)
+      .default(false)
       .describe(
-        'Has no effect, and is accepted so that older files load. Limit retries with `attemptsMax` or `statuses`.',
+        'Stops the retries of rejected calls while they do not help, for example when all servers pass on the 503 of one carrier. A call can then fail although a server has room.',
       )
       .meta(reloadable),
     silenceMs: responseMs

@@ -1,21 +1,24 @@
 import { ownerOf } from '../../affinity/key-overrides.ts';
+import type { BoundedCache } from '../../base/bounded-cache.ts';
 import type { FailoverPolicy } from '../../base/failover-policy.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { acceptsNewSessions } from '../../cluster/view/index.ts';
 import { isFreeChoice } from '../../routing/envelope.ts';
 import { fallbackKey } from '../../routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../../routing/selection.ts';
-import { attemptParameter } from '../../sip/index.ts';
+import { attemptParameter, isChallenge, type SipMessage } from '../../sip/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { peersOf } from '../directory/entry-holders.ts';
 import { deliverTo } from '../deliver.ts';
 import type { Directory } from '../directory/directory.ts';
+import { isEmergencyCall } from '../emergency-call.ts';
 import { pipelineLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
 import type { DivertedInvites } from './diverted-invites.ts';
 import type { OtherPeers } from './other-peers.ts';
 import { poolFailover } from './pool-failover.ts';
+import { RetryBudget } from './retry-budget.ts';
 import type { TransactionTable } from './table.ts';
 import type { Destination, FailoverCause } from './transaction.ts';
 import { digestWithTag, tagOfDigest } from '../../ring/index.ts';
@@ -27,6 +30,7 @@ export interface InstanceTools {
   readonly directory: Directory;
   readonly otherPeers: OtherPeers;
   readonly divertedInvites: Pick<DivertedInvites, 'moved'>;
+  readonly retryBudgets: BoundedCache<RetryBudget>;
 }
 
 const none: readonly never[] = [];
@@ -34,9 +38,24 @@ const noFailover: FailoverPolicy = { statuses: none, responseMs: 0, progressMs: 
 
 /** Returns the instances that have rejected or ignored an INVITE in its earlier attempts. */
 export function rejectersOf(request: SipRequest, table: TransactionTable): readonly string[] {
+  return laterAttemptOf(request, table)?.rejectedBy ?? none;
+}
+
+function laterAttemptOf(
+  request: SipRequest,
+  table: TransactionTable,
+): InstanceDestination | undefined {
   const isLater = request.attempt !== '' && request.message.method === 'INVITE';
   const running = isLater ? table.destinationOf(request) : undefined;
-  return running instanceof InstanceDestination ? running.rejectedBy : none;
+  return running instanceof InstanceDestination ? running : undefined;
+}
+
+/** Each pool has its own budget, so that the congested carrier of one tenant does not stop the retries of another. */
+function budgetOf({ located }: SipRoute, tools: InstanceTools): RetryBudget | undefined {
+  if (!tools.options.config.sip.failover.budget) return undefined;
+  const tag = tagOfDigest(located.keyDigest);
+  if (tools.retryBudgets.get(tag) === undefined) tools.retryBudgets.set(tag, new RetryBudget());
+  return tools.retryBudgets.peek(tag);
 }
 
 /** Records that a request has been delivered to an instance, if it may need retransmission or failover. */
@@ -51,7 +70,10 @@ export function trackDelivery(
   const isReliable = isReliableTo(instance, request, options);
   const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
   if (isSameKind && failover === noFailover) return;
-  const attempt = { instance, isReliable, failover, rejectedBy: rejectersOf(request, table) };
+  const running = laterAttemptOf(request, table);
+  const rejectedBy = running?.rejectedBy ?? none;
+  const isRetry = running?.isRetry ?? budgetOf(route, tools)?.continuesRetry(request.message);
+  const attempt = { instance, isReliable, failover, rejectedBy, isRetry: isRetry === true };
   table.track(request, new InstanceDestination(attempt, route, tools));
 }
 
@@ -132,6 +154,8 @@ interface InstanceAttempt {
   readonly failover: FailoverPolicy;
   /** The instances that have rejected or ignored the call in earlier attempts. */
   readonly rejectedBy: readonly string[];
+  /** Whether the attempt follows a rejection, so that its result counts for the retry budget. */
+  readonly isRetry: boolean;
 }
 
 /**
@@ -146,10 +170,12 @@ class InstanceDestination implements Destination {
   readonly progressMs: number;
   readonly failoverStatuses: readonly number[];
   readonly rejectedBy: readonly string[];
+  readonly isRetry: boolean;
   readonly #instance: string;
   readonly #failover: FailoverPolicy;
   readonly #route: SipRoute;
   readonly #tools: InstanceTools;
+  #isSettled = false;
 
   constructor(attempt: InstanceAttempt, route: SipRoute, tools: InstanceTools) {
     const { instance, isReliable, failover, rejectedBy } = attempt;
@@ -160,6 +186,7 @@ class InstanceDestination implements Destination {
     this.failoverStatuses = failover.statuses;
     this.#failover = failover;
     this.rejectedBy = rejectedBy;
+    this.isRetry = attempt.isRetry;
     this.#instance = instance;
     this.#route = route;
     this.#tools = tools;
@@ -168,6 +195,15 @@ class InstanceDestination implements Destination {
   send(request: SipRequest): void {
     // Without a transaction name the instance's peer stores no directory entry, which could undo a failover.
     this.#deliver(request, { ...this.#route, transaction: '' });
+  }
+
+  responded(response: SipMessage): void {
+    if (this.#isSettled || response.status === 100 || this.failoverStatuses.length === 0) return;
+    this.#isSettled = true;
+    const budget = budgetOf(this.#route, this.#tools);
+    if (!this.failoverStatuses.includes(response.status) && !isChallenge(response.status))
+      budget?.accepted(this.#instance, response, this.isRetry, this.#tools.options.now());
+    else if (this.isRetry) budget?.failed(response);
   }
 
   /** Some healthy servers send no 100 Trying, so only the health check can tell that a server hangs. */
@@ -183,17 +219,21 @@ class InstanceDestination implements Destination {
     return known !== undefined && known.instance !== this.#instance;
   }
 
-  failOver(request: SipRequest, cause: FailoverCause): boolean {
+  failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
     const { options, table, directory, otherPeers, divertedInvites } = this.#tools;
     const rejectedBy = [...this.rejectedBy, this.#instance];
+    // The 487 of a call that the peer cancels does not show that the instance accepts calls.
+    if (cause === 'no-progress') this.#isSettled = true;
     if (rejectedBy.length >= (this.#failover.attemptsMax ?? Infinity)) return false;
     const candidates = this.#candidates(rejectedBy, cause).filter(
       (name) => options.windows?.hasRoom(name, request) !== false,
     );
+    const isRetry = rejection !== undefined;
+    if (isRetry && candidates.length > 0 && !this.#mayRetry(request, rejection)) return false;
     for (const instance of candidates) {
       const route = { ...this.#route, located: { ...this.#route.located, instance } };
       const isReliable = isReliableTo(instance, request, options);
-      const attempt = { instance, isReliable, failover: this.#failover, rejectedBy };
+      const attempt = { instance, isReliable, failover: this.#failover, rejectedBy, isRetry };
       const next = new InstanceDestination(attempt, route, this.#tools);
       // An embedded module may respond during the delivery, so the attempt must be known before.
       table.track(request, next);
@@ -206,6 +246,16 @@ class InstanceDestination implements Destination {
       otherPeers.moved(request.message, route.transaction, assignment);
       return true;
     }
+    return false;
+  }
+
+  #mayRetry(request: SipRequest, rejection: SipMessage): boolean {
+    const budget = budgetOf(this.#route, this.#tools);
+    if (budget === undefined || isEmergencyCall(request)) return true;
+    const nowMs = this.#tools.options.now();
+    const isCallee = budget.blamesCallee(rejection, [...this.rejectedBy, this.#instance], nowMs);
+    if (!isCallee && !budget.isExhausted(nowMs)) return true;
+    this.#tools.options.counters.count('sip_retries_withheld', isCallee ? 'callee' : 'budget');
     return false;
   }
 
