@@ -3,6 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { env } from 'node:process';
 import { FileTooLargeError, readBoundedFileSync } from './bounded-file.ts';
 import type { Config } from './config.ts';
+import { ineffectiveKeys } from './ineffective-keys.ts';
 import { configLimits } from './limits.ts';
 import type { ConfigError, Problem } from './problem.ts';
 import { type ConfigWorld, readLimited, Resolver } from './resolve.ts';
@@ -98,7 +99,8 @@ export function parseConfig(
   const config = resolveSettings(shape.settings, resolver);
   const errors = [...checkRelations({ ...shape.settings, name: config.name }), ...resolver.errors];
   if (errors.length > 0) return rejected(locate(errors));
-  return { ok: true, config, warnings: source.problems(values.warnings), locate };
+  const warnings = [...values.warnings, ...ineffectiveKeys(config, values.content)];
+  return { ok: true, config, warnings: source.problems(warnings), locate };
 }
 
 /**
