@@ -82,6 +82,8 @@ export class SipMonitor {
   readonly transport: 'UDP' | 'TCP' | 'TLS';
   readonly sender: SipServerTransport;
   lastProbe: ProbeResult | undefined;
+  /** The number of responses from the server so far. */
+  responses = 0;
   readonly #options: SipMonitorOptions;
   readonly #health: ServerHealth;
   readonly #probe: SipProbe;
@@ -98,7 +100,6 @@ export class SipMonitor {
   #keptAliveMs: number;
   #requestedAtMs = -Infinity;
   #reason = '';
-  #hasResponded = false;
 
   constructor(options: SipMonitorOptions) {
     const { server, now } = options;
@@ -136,7 +137,7 @@ export class SipMonitor {
     const isClosed =
       this.unavailability?.cause === 'sip-refused' && this.#reason.includes(closedPort);
     if (!isClosed) return undefined;
-    return this.#hasResponded ? 'was-open' : 'never-open';
+    return this.responses > 0 ? 'was-open' : 'never-open';
   }
 
   /** Whether the server was found unreachable, so that only probes may be sent to it. */
@@ -206,7 +207,7 @@ export class SipMonitor {
    */
   responded(message: Buffer, transport: string): boolean {
     if (transport !== this.transport) return false;
-    this.#hasResponded = true;
+    this.responses++;
     // The port is open again, even if the server needs further responses to count as up.
     this.#reason = '';
     const status = statusOf(message);

@@ -6,7 +6,7 @@ import { at, isAnswered, lifeMsOf, liveDialogsOf, type Call } from './call-state
 import type { CallTracker } from './call-tracker.ts';
 import type { DialogProbes, ProbeOutcome } from './dialog-probes.ts';
 import type { Dialogs, NamedCall } from './dialogs.ts';
-import { hasDirectPath, probeFor, sessionMsOf } from './lease.ts';
+import { probeFor, serverRoleOf, sessionMsOf } from './lease.ts';
 import { dialogLimits, probeLimits } from './limits.ts';
 
 export interface InstanceAuditParts {
@@ -152,7 +152,7 @@ export class InstanceAudit {
   #visit([name, call]: NamedCall, circumstances: Circumstances, isEnabled: boolean): number {
     if (!isAnswered(call)) return 0;
     const { tracker } = this.#parts;
-    const isAskable = isEnabled && isDirect(call);
+    const isAskable = isEnabled && serverRoleOf(call[at.lease]) === 'user-agent';
     const evidence = this.#evidenceOfEnd([name, call], circumstances, isAskable);
     if (evidence !== undefined) {
       this.end(name, evidence);
@@ -188,7 +188,9 @@ export class InstanceAudit {
     isAskable: boolean,
   ): Evidence | undefined {
     const [lease, silentMs] = [call[at.lease], Math.min(this.#dialogs.silentMs(name), recordedMs)];
-    if ((isStopped || !isAskable) && this.#parts.tracker.isLost(this.#instance, name, call))
+    // A probe is better evidence than a closed port, and the calls of a proxy outlive its restart.
+    const mayWait = isAskable || serverRoleOf(lease) === 'proxy';
+    if ((isStopped || !mayWait) && this.#parts.tracker.isLost(this.#instance, name, call))
       return 'port-closed';
     const isExpired = lease && silentMs > sessionMsOf(lease) + probeLimits.refreshGraceMs;
     return isExpired === true && isInformed ? 'session-expired' : undefined;
@@ -240,14 +242,9 @@ export class InstanceAudit {
   }
 }
 
-function isDirect(call: Call): boolean {
-  const lease = call[at.lease];
-  return lease !== undefined && hasDirectPath(lease);
-}
-
 /** Returns the probe for each dialog of a call that can be asked about. */
 export function probesOf(call: Call): Map<string, ProbedDialog> {
-  const lease = isDirect(call) ? call[at.lease] : undefined;
+  const lease = serverRoleOf(call[at.lease]) === 'user-agent' ? call[at.lease] : undefined;
   const probes = liveDialogsOf(call).flatMap((dialog) => {
     const probe = lease && probeFor(lease, dialog, call[at.callId]);
     return probe === undefined ? [] : [[dialog, probe] as const];

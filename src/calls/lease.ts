@@ -79,9 +79,10 @@ export function sessionMsOf([, ...refreshes]: Lease): number {
   return 1_000 * Math.max(0, ...sent.map(([, seconds]) => seconds || Infinity)) || Infinity;
 }
 
-/** Whether a call is known to end at its server, so that a probe would pass no proxy. */
-export function hasDirectPath([paths]: Lease): boolean {
-  return paths.length > 0 && paths.every(([, , , routes]) => routes === '');
+/** Returns the role of the server in a call, or undefined if the call has no path. */
+export function serverRoleOf(lease: Lease | undefined): 'user-agent' | 'proxy' | undefined {
+  if (lease === undefined || lease[0].length === 0) return undefined;
+  return lease[0].every(([, , , routes]) => routes === '') ? 'user-agent' : 'proxy';
 }
 
 /**

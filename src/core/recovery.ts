@@ -216,6 +216,7 @@ export class Recovery implements SipFeature {
     return {
       probes: audit.probes,
       testPort: (instance) => world.sipServers?.testPort(instance),
+      responsesOf: (instance) => world.sipServers?.responsesOf(instance) ?? 0,
       isPortClosed: (instance) => world.sipServers?.closedPortOf(instance) !== undefined,
       isSidecar: (instance) => linkOf(instance) !== undefined,
       isSuspect: (instance) => {

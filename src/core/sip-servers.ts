@@ -153,6 +153,10 @@ export class MonitoredSipServers implements SipServers {
     monitor?.sender.probe(build(monitor.transport, this.localAddress, monitor.hostPort));
   }
 
+  responsesOf(instance: string): number | undefined {
+    return this.#monitors.get(instance)?.responses;
+  }
+
   closedPortOf(instance: string): SipMonitor['closedPort'] {
     return this.#monitors.get(instance)?.closedPort;
   }

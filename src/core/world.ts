@@ -156,6 +156,7 @@ export interface SipServers {
   lastProbeOf(instance: string): ProbeResult | undefined;
   /** Undefined unless the server's port is closed. It then says whether the server has ever responded to this peer. */
   closedPortOf(instance: string): 'was-open' | 'never-open' | undefined;
+  responsesOf(instance: string): number | undefined;
   /** Sends a keep-alive to a server now, which fails if its port is closed. */
   testPort(instance: string): void;
   /** Takes a server for down until it responds again, because its host does not respond. */

@@ -158,13 +158,14 @@ export class InstanceWatch {
     const [instance, ageMs] = [this.#instance, calls.ageMs(call)];
     const isCounted = tracker.of(instance).get(readKey(call.key).name) !== undefined;
     if (isCounted || ageMs < recoveryLimits.settledMs || this.queue.has(call.key)) return false;
-    const isWatched = modeOf(call.answer.pool) !== 'ignore';
-    const mayAsk = isWatched && this.#mayAskAboutCalls;
+    const mayAsk = modeOf(call.answer.pool) !== 'ignore' && this.#mayAskAboutCalls;
     if (mayAsk && results.hasConfirmed(instance)) return this.#denials.askAboutUncounted(call);
-    if (isWatched && tracker.history.precedesRestart(instance, ageMs, call.answer.unixMs))
-      this.#lose(call, 'crashed');
+    // Two peers that find a port closed end the count, but only the poll may take a call for lost.
+    const awaitsPoll =
+      tracker.history.precedesRestart(instance, ageMs, call.answer.unixMs) &&
+      tracker.history.sinceRestartMs(instance) < recoveryLimits.giveUpMs;
     // Once the server has confirmed another call, a probe decides about this one.
-    else if (!this.#isInDoubt && !mayAsk) calls.end(instance, call.key);
+    if (!awaitsPoll && !this.#isInDoubt && !mayAsk) calls.end(instance, call.key);
     return false;
   }
 

@@ -67,7 +67,7 @@ export class Poll {
     return this.#isQuorum(this.#voters(({ owner }) => owner === view().self));
   }
 
-  /** Whether a peer has just had a response from the server. */
+  /** Whether a peer has had a response from the server within `silentMs`. */
   get isAlive(): boolean {
     return this.#votes(({ server }) => server === 'alive') > 0;
   }

@@ -32,6 +32,8 @@ export interface Senses {
   /** Sends a keep-alive, which fails if the server's port is closed. */
   testPort(instance: string): void;
   isPortClosed(instance: string): boolean;
+  /** Returns the number of responses that this peer has had from the server, to any request. */
+  responsesOf(instance: string): number;
   /** Whether the health checks find fault with the server, or its own peer has no link. */
   isSuspect(instance: string): boolean;
   /** Whether the server runs beside a peer of its own. */
@@ -48,6 +50,7 @@ interface Findings {
   askedAtMs: number;
   probedAtMs: number;
   respondedAtMs: number;
+  responses: number;
   /** The start of the first host probe that has failed since the last sign of life, and the end of the latest one. */
   failedSinceMs: number;
   failedUntilMs: number;
@@ -76,6 +79,10 @@ export class Witness {
     const senses = this.#senses;
     const nowMs = this.#clock.now();
     const findings = this.#findingsOf(instance, nowMs);
+    const responses = senses.responsesOf(instance);
+    if (responses > findings.responses)
+      findings.respondedAtMs = findings.failedSinceMs = findings.failedUntilMs = nowMs;
+    findings.responses = responses;
     if (nowMs - findings.probedAtMs >= recoveryLimits.checkMs)
       this.#probe(instance, findings, mayProbe);
     const isClosed = senses.isPortClosed(instance);
@@ -84,7 +91,7 @@ export class Witness {
     // A firewall may drop the host probe of a healthy server, so its silence must show in another way too.
     if (silentMs < recoveryLimits.silentMs || !(mayProbe || senses.isSuspect(instance))) {
       if (isClosed) return 'closed';
-      return nowMs - findings.respondedAtMs <= recoveryLimits.freshMs ? 'alive' : 'unknown';
+      return nowMs - findings.respondedAtMs <= recoveryLimits.silentMs ? 'alive' : 'unknown';
     }
     senses.declareDown(instance);
     // Gossip forgets the other side of a long partition, after which a minority could pass as a majority.
@@ -97,7 +104,11 @@ export class Witness {
       if (nowMs - askedAtMs > 2 * recoveryLimits.freshMs) this.#findings.delete(name);
     const findings = this.#findings.get(instance) ?? {
       ...{ askedAtMs: nowMs, probedAtMs: -Infinity, respondedAtMs: -Infinity },
-      ...{ failedSinceMs: nowMs, failedUntilMs: nowMs },
+      ...{
+        failedSinceMs: nowMs,
+        failedUntilMs: nowMs,
+        responses: this.#senses.responsesOf(instance),
+      },
     };
     findings.askedAtMs = nowMs;
     this.#findings.set(instance, findings);

@@ -37,10 +37,14 @@ const faults: Record<string, Fault> = {
   'the loss of all SIP packets': (rig) => block(rig, () => 'lost'),
 };
 
+const withoutProbes = { keys: { health: {} } };
+
 const layouts: Record<string, RecoverySiteOptions> = {
   'remote servers': {},
   sidecars: { remoteServers: 0 },
   'two peers and remote servers': { peers: 2 },
+  'remote servers without probes': withoutProbes,
+  'sidecars without probes': { ...withoutProbes, remoteServers: 0 },
   'two sidecars': { peers: 2, remoteServers: 0 },
 };
 
@@ -57,6 +61,34 @@ for (const [layout, options] of Object.entries(layouts))
         assert.ok(rig.hasAudio(call!));
       });
   });
+
+describe('without probes, a live call is left alone', () => {
+  it('if a firewall rejects two of five peers', () => {
+    const rig = new RecoverySite({ ...withoutProbes, peers: 5, lostCalls: 'hang-up' });
+    const [call] = rig.conference(1);
+    rig.run(10_000);
+    const { name, server } = rig.legOf(call!);
+    const rejected = [rig.ownerOf(name), rig.ownerOf(name) === 'p1' ? 'p2' : 'p1'];
+    block(rig, (from, to) =>
+      rejected.includes(from) && to === server.name ? 'refused' : undefined,
+    );
+    rig.run(2 * outageMs);
+    assert.ok(rig.hasAudio(call!));
+  });
+
+  it('if its server begins to ignore OPTIONS behind a firewall for TCP, but responds in the call', () => {
+    const rig = new RecoverySite({ ...withoutProbes, lostCalls: 'hang-up' });
+    const [call] = rig.conference(1);
+    const { server } = rig.legOf(call!);
+    rig.offHosts.add(server.address.split(':')[0]!);
+    server.intercepts = ({ method }) => method === 'OPTIONS';
+    for (let count = 0; count < 10; count++) {
+      rig.request(rig.dialogOf(call!), 'INFO');
+      rig.run(3_000);
+    }
+    assert.ok(rig.hasAudio(call!));
+  });
+});
 
 it('a lost call is recovered by only one half of a divided cluster', () => {
   const rig = new RecoverySite({ peers: 4 });

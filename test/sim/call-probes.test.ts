@@ -444,6 +444,20 @@ it('a call that imitates a probe counts like any other', () => {
 });
 
 describe('a server that is a proxy', () => {
+  it('keeps its calls through a restart, which they outlive', () => {
+    const site = new CallSite(byDefault);
+    const start = () => new StatelessProxy(site.site, 's1', `sip:bob@${site.callee.address}`);
+    start();
+    site.place(4);
+    site.run(5_000);
+    site.site.wire.close('UDP', site.server.address);
+    site.phone.call('sip:room@example.com');
+    site.run(3_000);
+    start();
+    site.run(40_000);
+    assert.equal(site.counted, 4);
+  });
+
   it('gets no probe, even after a re-INVITE from either party', () => {
     const site = new CallSite();
     new StatelessProxy(site.site, 's1', `sip:bob@${site.callee.address}`);

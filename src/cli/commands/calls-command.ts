@@ -28,7 +28,7 @@ export function addCalls(program: Command, out: CliOutput, done: Done): void {
     .command('calls')
     .summary('list, check and forget the calls that the cluster counts')
     .description(
-      'Lists the oldest of the calls that drains wait for and that limits count. "check" first asks the servers whether they still have the calls. "forget" stops counting them without asking, and needs a filter. No action ends a call, but no drain waits for a forgotten one, and its routing key may move.',
+      'Lists the oldest of the calls that drains wait for and that limits count. "check" first asks the servers whether they still have the calls, which needs health.probeCalls. "forget" stops counting them without asking, and needs a filter. No action ends a call, but no drain waits for a forgotten one, and its routing key may move.',
     )
     .addArgument(action.default('list'))
     .option('--instance <name>', 'only the calls of this instance')

@@ -99,6 +99,7 @@ export async function createOfflinePeer(
       setServers: ignore,
       check: ignore,
       closedPortOf: ignore,
+      responsesOf: ignore,
       acceptsSentBy: () => true,
       healthOf: () => 'up',
     },

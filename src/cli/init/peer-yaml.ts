@@ -1,5 +1,4 @@
 import { isIP } from 'node:net';
-import { isRecord } from '../../base/is-record.ts';
 import { formatHostPort, isLoopback, parseHostPort } from '../../config/address.ts';
 import { defaultPorts } from '../../config/ports.ts';
 import { type Line, comment, line } from '../import/lines.ts';
@@ -15,7 +14,7 @@ import {
   serves,
   withoutLength,
 } from './set-up.ts';
-import { contentOf, type Ports, portsOf } from './settings-ports.ts';
+import { type Ports, portsOf } from './settings-ports.ts';
 import { withSettings } from './yaml-edits.ts';
 
 /** The names of the files in a host's folder. */
@@ -184,14 +183,8 @@ function internalLines(
 
 /** Only `--settings` can say which program the SIP server is, as the files of the examples do. */
 function probeLines(setUp: SetUp, { settings = '' }: Inputs): Line[] {
-  const content = contentOf(settings);
-  if (isDemo(setUp) || !serves(setUp, 'sip') || (isRecord(content) && 'health' in content))
-    return [];
-  return [
-    comment(
-      line`health: { probeCalls: true } # only for Asterisk and FreeSWITCH; see docs/reference/calls.md`,
-    ),
-  ];
+  if (isDemo(setUp) || !serves(setUp, 'sip') || settings.includes('probeCalls')) return [];
+  return [line`# For Asterisk or FreeSWITCH, set health.probeCalls; see docs/reference/calls.md.`];
 }
 
 function httpLines(setUp: SetUp, listen: string): Line[] {
