@@ -197,6 +197,20 @@ describe('the limits of a trunk', () => {
     assert.deepEqual(rig.counts('outgoing'), [3]);
   });
 
+  it('apply to incoming calls to emergency numbers that the file does not list', () => {
+    const trunks = [{ name: 'acme', sources: hosts, limits: { callsMax: 1 } }];
+    const config = () => ({ sip: { emergencyNumbers: ['911'] }, trunks });
+    const rig = new Trunked(undefined, { peers: 1, config });
+    rig.place('incoming', 1);
+    const calls = ['110', '112', '911'].map((user) => rig.dial('incoming', {}, user));
+    calls.push(rig.dial('incoming', { headers: ['Priority: emergency'] }));
+    rig.run(1_000);
+    assert.deepEqual(
+      calls.map(({ status }) => status),
+      [486, 486, 200, 200],
+    );
+  });
+
   it('keep the place of a challenged call for its INVITE with credentials', () => {
     const rig = new Trunked({ callsMax: 2, callsPerSecond: 2 });
     for (const gateway of rig.gateways)

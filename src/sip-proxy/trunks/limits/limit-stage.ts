@@ -40,13 +40,13 @@ export function trunkLimitStage(
   options: PipelineOptions,
   admission?: TrunkAdmission,
 ): SipStage | undefined {
-  const { trunks } = options;
-  if (admission === undefined || !trunks?.all.some(({ limits }) => limits)) return undefined;
+  if (admission === undefined || !options.trunks?.all.some(({ limits }) => limits))
+    return undefined;
   return {
     name: 'trunk-limits',
     waitsFor: trunkWait,
     request: (request) => {
-      const limited = limitedCall(request, trunks);
+      const limited = limitedCall(request, options);
       if (limited === undefined) return request;
       if (limited.call.isEmergency) {
         admission.admit(limited.call, () => undefined);
@@ -74,7 +74,7 @@ export function admitToTrunk(
   admission: TrunkAdmission | undefined,
   done: (result: SipRequest | Rejection) => void,
 ): void {
-  const limited = limitedCall(request, options.trunks);
+  const limited = limitedCall(request, options);
   if (limited === undefined || admission === undefined) return done(request);
   admission.admit(limited.call, (exceeded) => {
     if (exceeded === undefined) return done(withReservation(request, limited, admission));
@@ -89,20 +89,18 @@ interface LimitedCall {
   readonly limits: ChannelLimits;
 }
 
-function limitedCall(request: SipRequest, trunks: Trunks | undefined): LimitedCall | undefined {
-  const found = trunkOfNewCall(request, trunks);
+function limitedCall(request: SipRequest, options: PipelineOptions): LimitedCall | undefined {
+  const found = trunkOfNewCall(request, options.trunks);
   if (found === undefined) return undefined;
   const limits = limitsOf(found.trunk, found.direction);
   if ((limits.callsMax ?? limits.callsPerSecond) === undefined) return undefined;
   const { message } = request;
   const invite = hash64(message.callId, ` ${message.cseqNumber} `, inviteOf(message));
-  const call = {
-    ...found,
-    call: callName(message.callId),
-    invite,
-    isEmergency: isEmergencyCall(request),
-  };
-  return { call, limits };
+  // An incoming call to 110 or 112 is usually meant for an extension.
+  const listed = new Set(options.config.sip.emergencyNumbers);
+  const emergencyNumbers = found.direction === 'incoming' ? listed : request.emergencyNumbers;
+  const isEmergency = isEmergencyCall({ message, emergencyNumbers });
+  return { call: { ...found, call: callName(message.callId), invite, isEmergency }, limits };
 }
 
 function withReservation(
