@@ -60,8 +60,8 @@ export class TrunkCalls {
   readonly #kept = new Map<string, number>();
   /** The published calls by channel and instance. */
   readonly #published = new Map<string, Map<string, number>>();
-  /** The reports that are due at once, by {@link keyOf}, with the calls that have begun. */
-  readonly #due = new Map<string, string[]>();
+  /** The reports that are due at once, by {@link keyOf}, with the calls that have begun and the highest count meanwhile. */
+  readonly #due = new Map<string, [begun: string[], peak: number]>();
   /** The instance to which this peer last delivered each recent INVITE from a trunk. */
   readonly #deliveredTo = new BoundedCache<string>(dialogLimits.ringingMax);
   /** The trunks to which this peer has sent each recent INVITE with a route, in their order. */
@@ -98,6 +98,14 @@ export class TrunkCalls {
     return sum;
   }
 
+  /** Counts only the shards that this peer keeps, but without waiting for the reports of their owners. */
+  keptOn(channel: string): number {
+    let sum = 0;
+    for (const { name, health } of this.#parts.view().instances.values())
+      if (health !== 'gone') sum += this.#kept.get(keyOf(channel, name)) ?? 0;
+    return sum;
+  }
+
   /**
    * Whether a call occupies a channel that has lately been close to its `callsMax`. The first calls that turn out to be
    * over lower the count, which must not spare the others their probe.
@@ -121,13 +129,10 @@ export class TrunkCalls {
     this.#deliveredTo.set(name + invite, instance);
     const isUrgent = this.#hasCallsMax(channelOf(trunk.name, 'incoming'));
     const { tracker } = this.#parts;
-    if (former !== undefined)
-      tracker
-        .of(former)
-        .addTrunkLeg(name, legOf('i', invite, stages.rejected) + trunk.name, isUrgent);
-    tracker
-      .of(instance)
-      .addTrunkLeg(name, legOf('i', invite, stages.trying) + trunk.name, isUrgent);
+    const add = (to: string, stage: Stage): void =>
+      tracker.of(to).addTrunkLeg(name, legOf('i', invite, stage) + trunk.name, isUrgent);
+    if (former !== undefined) add(former, stages.rejected);
+    add(instance, stages.trying);
   }
 
   /** Implements `SipEvents.sent`. A call that fails over to another trunk frees its channel on the former one. */
@@ -179,16 +184,16 @@ export class TrunkCalls {
     else this.#kept.set(key, calls);
     this.#scheduleReview();
     if (!this.#hasCallsMax(channel) || !this.#parts.tables.owns(instance)) return;
-    const begun = this.#due.get(key) ?? [];
+    const [begun = [], peak = calls - change] = this.#due.get(key) ?? [];
     // A new owner receives all calls of its shard at once, and only recent ones can have a reservation.
     if (change > 0 && begun.length < callCountLimits.trunkReportNamesMax) begun.push(name);
-    this.#due.set(key, begun);
+    this.#due.set(key, [begun, Math.max(peak, calls)]);
     this.#dueTimer.noLaterThan(this.#reportedAtMs + callCountLimits.trunkReportIntervalMs);
   }
 
   #publishDue(): void {
     this.#reportedAtMs = this.#parts.clock.now();
-    for (const [key, begun] of this.#due) this.#publish(key, begun);
+    for (const [key, due] of this.#due) this.#publish(key, ...due);
     this.#due.clear();
   }
 
@@ -204,13 +209,14 @@ export class TrunkCalls {
     this.#reviewTimer.noLaterThan(this.#parts.clock.now() + callCountLimits.reportIntervalMs);
   }
 
-  #publish(key: string, begun: readonly string[]): void {
+  #publish(key: string, begun: readonly string[], peak = 0): void {
     const { tables } = this.#parts;
     const [, instance] = splitKey(key);
     if (!tables.owns(instance)) return;
     const [known = 0] = this.#reports.get(globalShard, key) ?? [];
     const kept = this.#kept.get(key) ?? 0;
-    const calls = tables.isCaughtUp(instance) ? kept : Math.max(kept, known);
+    // A new owner may lower a count only after it has received the calls in it.
+    const calls = peak >= known || tables.isCaughtUp(instance) ? kept : Math.max(kept, known);
     const isOld = this.#reports.ageMs(globalShard, key) > callCountLimits.sharedLifeMs / 2;
     if (calls !== known || begun.length > 0 || (calls > 0 && isOld))
       this.#reports.set(globalShard, key, [calls, begun]);

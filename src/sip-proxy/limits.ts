@@ -181,6 +181,8 @@ export const trunkCallLimits = {
   jitterMs: 20,
   /** The time for which a call waits at `callsMax`, so that the report of a call that has just ended can arrive. */
   recheckMs: 150,
+  /** The number of times that a query about `callsMax` is repeated before the coordinator's successor gets it. */
+  queryRepeatsMax: 3,
   /** The time for which an admitted call counts although the call tracker has not reported it. A waiting call renews it. */
   reservationMs: 1_000,
   /** The maximum number of requests that wait for a verdict in one process. */

@@ -63,6 +63,12 @@ class Trunked {
     this.site.cluster.clock.run(durationMs);
   }
 
+  delayLinks(delayMs: number): void {
+    const { cluster } = this.site;
+    for (const from of cluster.running)
+      for (const to of cluster.running) cluster.congest(from.name, to.name, delayMs, false);
+  }
+
   dial(direction: Direction, options?: RequestOptions, user = '+15550100'): Call {
     const callers = direction === 'incoming' ? this.gateways : this.servers;
     const running = callers.filter(({ isRunning }) => isRunning);
@@ -209,6 +215,44 @@ describe('the limits of a trunk', () => {
       calls.map(({ status }) => status),
       [486, 486, 200, 200],
     );
+  });
+
+  it('count an emergency call at once', () => {
+    const rig = new Trunked({ callsMax: 3 }, { peers: 1 });
+    for (const user of ['+15550100', '112', '112']) {
+      rig.dial('outgoing', {}, user);
+      rig.run(10);
+    }
+    assert.deepEqual(tally(rig.place('outgoing', 2)), { 480: 2 });
+  });
+
+  for (const peers of [2, 3]) {
+    it(`hold in a burst at ${peers} peers whose coordinator responds late`, () => {
+      const rig = new Trunked({ callsMax: 5 }, { peers });
+      rig.delayLinks(400);
+      rig.site.cluster.clock.after(300, () => rig.delayLinks(0));
+      assert.deepEqual(tally(rig.place('outgoing', 30)), { 200: 5, 480: 25 });
+    });
+
+    it(`hold at each of ${peers} peers while their links stay slow`, () => {
+      // Over UDP, the copies of one INVITE would get different verdicts at different peers.
+      const rig = new Trunked({ callsMax: 5 }, { peers, serverTransport: 'TCP' });
+      rig.delayLinks(6_000);
+      rig.place('outgoing', 100, 50);
+      const { size } = rig.arrivals;
+      assert.ok(size >= 5 && size <= 5 * peers, `${size} calls`);
+    });
+  }
+
+  it('free the place of a rejected call at once after a peer has joined', () => {
+    const rig = new Trunked({ callsMax: 5 });
+    rig.site.start('p4');
+    rig.run(500);
+    for (const gateway of rig.gateways) gateway.behaviour = () => ({ rejection: 486 });
+    for (let round = 0; round < 3; round++) {
+      assert.deepEqual(tally(rig.place('outgoing', 5)), { 486: 5 });
+      assert.deepEqual(rig.counts('outgoing'), [0]);
+    }
   });
 
   it('keep the place of a challenged call for its INVITE with credentials', () => {

@@ -1,7 +1,6 @@
 import type { TrunkVerdict } from '../../../cluster/messages/index.ts';
 import { transactionLimits } from '../../../sip/limits.ts';
 import { trunkCallLimits } from '../../limits.ts';
-import type { ChannelLimits } from './settings.ts';
 
 const { pacingMsMax, recheckMs, reservationMs } = trunkCallLimits;
 
@@ -47,21 +46,20 @@ export class CallBudget {
     return this.#reserved.size;
   }
 
-  /** @param calls the calls that the call tracker has reported */
+  /** @param room the rate, and the places that no call occupies or has reserved. Each is Infinity without a limit. */
   decide(
     { call, hasWaited }: { readonly call: string; readonly hasWaited: boolean },
-    { callsPerSecond = Infinity, callsMax }: ChannelLimits,
-    calls: number,
+    room: { readonly callsPerSecond: number; readonly free: number },
     nowMs: number,
   ): TrunkVerdict {
     this.#expire(nowMs);
     this.#waiting.delete(call);
-    const blocking = this.#starts.at(-callsPerSecond)?.atMs ?? -Infinity;
+    const blocking = this.#starts.at(-room.callsPerSecond)?.atMs ?? -Infinity;
     const delayMs = Math.max(0, blocking + this.#windowMs - nowMs);
     if (delayMs > pacingMsMax) return 'callsPerSecond';
-    if (callsMax !== undefined) {
+    if (room.free < Infinity) {
       // A dialler replaces each call as it ends. Its next call must not take the place for which an earlier one waits.
-      if (calls + this.#reserved.size + (hasWaited ? 0 : this.#waiting.size) >= callsMax) {
+      if (room.free <= (hasWaited ? 0 : this.#waiting.size)) {
         if (hasWaited) return 'callsMax';
         this.#waiting.set(call, nowMs + 2 * recheckMs);
         return 'recheck';

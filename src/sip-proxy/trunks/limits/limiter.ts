@@ -46,7 +46,7 @@ import {
  * ingress peer repeats its query to renew the reservation. A call that is rejected or lost therefore needs no release.
  */
 
-const { jitterMs, recheckMs, rememberedMax } = trunkCallLimits;
+const { jitterMs, queryRepeatsMax, recheckMs, rememberedMax } = trunkCallLimits;
 const { timeoutMs } = transactionLimits;
 
 export interface TrunkLimiterParts {
@@ -129,9 +129,8 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
 
   /** Decides on a new call as the trunk's coordinator. */
   decide(query: TrunkCallQuery): TrunkVerdict {
-    const { trunks, calls, clock } = this.#parts;
     const { trunk, direction, call, invite } = query;
-    const nowMs = clock.now();
+    const nowMs = this.#parts.clock.now();
     const channel = channelOf(trunk, direction);
     const key = keyOf(channel, call);
     const { budget, rejected } = this.#channelOf(channel);
@@ -143,12 +142,7 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     if (delayMs !== undefined) return { delayMs };
     const [exceeded, untilMs = 0] = this.#rejected.peek(key + invite) ?? [];
     if (exceeded !== undefined && nowMs < untilMs) return exceeded;
-    const callsMax = this.callsMaxOf(channel);
-    const limits = {
-      ...limitsOf(trunks.named(trunk), direction),
-      ...(callsMax !== undefined && { callsMax }),
-    };
-    const verdict = budget.decide(query, limits, calls.callsOn(channel), nowMs);
+    const verdict = budget.decide(query, this.#roomOn(trunk, direction), nowMs);
     if (typeof verdict === 'object' || verdict === 'recheck') return verdict;
     rejected[verdict]++;
     this.#rejected.set(key + invite, [verdict, nowMs + timeoutMs]);
@@ -168,50 +162,52 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
 
   /** With a limit for both directions, one of them gets the channels that the other one does not use. */
   callsMaxOf(channel: string): number | undefined {
-    const { trunks, calls, clock } = this.#parts;
     const [name, direction] = splitChannel(channel);
-    const trunk = trunks.named(name);
+    const trunk = this.#parts.trunks.named(name);
     const { callsMax } = limitsOf(trunk, direction);
     const totalMax = trunk?.limits?.total?.callsMax;
     if (totalMax === undefined || callsMax === undefined) return callsMax;
     const other = channelOf(name, otherDirection[direction]);
-    const reserved = this.#channels.get(other)?.budget.reservedAt(clock.now()) ?? 0;
-    return Math.min(callsMax, totalMax - calls.callsOn(other) - reserved);
+    return Math.min(callsMax, totalMax - this.#occupied(other));
   }
 
   counted(channel: string, calls: readonly string[]): void {
     this.#channels.get(channel)?.budget.counted(calls, this.#parts.clock.now());
   }
 
-  #ask(
-    { trunk: { name }, direction, call, invite }: NewCall,
-    hasWaited: boolean,
-    done: (verdict: TrunkVerdict) => void,
-  ): void {
-    const query = {
-      kind: 'admit-trunk-call',
-      trunk: name,
-      direction,
-      call,
-      invite,
-      hasWaited,
-    } as const;
-    this.#query(this.#parts.tables.ownersOf(hashedShardOf(name)), query, done);
+  #roomOn(trunk: string, direction: TrunkDirection): { callsPerSecond: number; free: number } {
+    const channel = channelOf(trunk, direction);
+    const { callsPerSecond = Infinity } = limitsOf(this.#parts.trunks.named(trunk), direction);
+    const free = (this.callsMaxOf(channel) ?? Infinity) - this.#occupied(channel);
+    return { callsPerSecond, free };
   }
 
-  #query(
-    [peer, ...successors]: readonly string[],
-    query: TrunkCallQuery,
-    done: (verdict: TrunkVerdict) => void,
-  ): void {
-    const { self, messenger, counters } = this.#parts;
-    if (peer === undefined || peer === self) return done(this.decide(query));
-    messenger.query([peer], query, (answer) => {
-      const verdict = trunkVerdictOf(answer);
-      if (verdict !== undefined) return done(verdict);
-      counters.count('sip_trunk_limits', 'unanswered');
-      this.#query(successors, query, done);
-    });
+  #occupied(channel: string): number {
+    const { calls, clock } = this.#parts;
+    const reserved = this.#channelOf(channel).budget.reservedAt(clock.now());
+    return Math.max(calls.callsOn(channel) + reserved, calls.keptOn(channel));
+  }
+
+  /** A burst makes the coordinator slow, and a successor that decided beside it would give away the same places. */
+  #ask(newCall: NewCall, hasWaited: boolean, done: (verdict: TrunkVerdict) => void): void {
+    const { self, tables, messenger, counters } = this.#parts;
+    const { direction, call, invite } = newCall;
+    const trunk = newCall.trunk.name;
+    const query = { kind: 'admit-trunk-call', trunk, direction, call, invite, hasWaited } as const;
+    const { callsPerSecond, free } = this.#roomOn(trunk, direction);
+    // Calls that wait bunch up and may exceed the rate, so they wait only if two peers could overfill the channel.
+    let repeats = free < 2 * callsPerSecond ? queryRepeatsMax : 0;
+    const askExcept = (silent: readonly string[]): void => {
+      const peer = tables.ownersOf(hashedShardOf(trunk)).find((it) => !silent.includes(it));
+      if (peer === undefined || peer === self) return done(this.decide(query));
+      messenger.query([peer], query, (answer) => {
+        const verdict = trunkVerdictOf(answer);
+        if (verdict !== undefined) return done(verdict);
+        counters.count('sip_trunk_limits', 'unanswered');
+        askExcept(repeats-- > 0 ? silent : [...silent, peer]);
+      });
+    };
+    askExcept([]);
   }
 
   /**
