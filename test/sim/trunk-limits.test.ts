@@ -244,6 +244,15 @@ describe('the limits of a trunk', () => {
     });
   }
 
+  it('hold for the calls that wait while the coordinator is briefly suspected', () => {
+    const rig = new Trunked({ callsMax: 5 }, { serverTransport: 'TCP' });
+    const { cluster } = rig.site;
+    rig.delayLinks(600);
+    cluster.clock.after(20, () => cluster.suspect(rig.coordinator, 400));
+    cluster.clock.after(100, () => rig.delayLinks(0));
+    assert.deepEqual(tally(rig.place('outgoing', 30)), { 200: 5, 480: 25 });
+  });
+
   it('free the place of a rejected call at once after a peer has joined', () => {
     const rig = new Trunked({ callsMax: 5 });
     rig.site.start('p4');

@@ -197,17 +197,17 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     const { callsPerSecond, free } = this.#roomOn(trunk, direction);
     // Calls that wait bunch up and may exceed the rate, so they wait only if two peers could overfill the channel.
     let repeats = free < 2 * callsPerSecond ? queryRepeatsMax : 0;
-    const askExcept = (silent: readonly string[]): void => {
-      const peer = tables.ownersOf(hashedShardOf(trunk)).find((it) => !silent.includes(it));
+    const askFirstOf = (peers: readonly string[]): void => {
+      const [peer, ...successors] = peers;
       if (peer === undefined || peer === self) return done(this.decide(query));
       messenger.query([peer], query, (answer) => {
         const verdict = trunkVerdictOf(answer);
         if (verdict !== undefined) return done(verdict);
         counters.count('sip_trunk_limits', 'unanswered');
-        askExcept(repeats-- > 0 ? silent : [...silent, peer]);
+        askFirstOf(repeats-- > 0 ? peers : successors);
       });
     };
-    askExcept([]);
+    askFirstOf(tables.ownersOf(hashedShardOf(trunk)));
   }
 
   /**
