@@ -24,13 +24,16 @@ export class ConcurrencyLimit {
   #round = { sinceMs: 0, served: 0, delayMs: 0 };
   #missedRounds = 0;
   #fullAtMs: number;
+  /** False while the limit rests on a stall alone. It then grows faster and ends sooner. */
+  #hasQueue: boolean;
   /** The time of the latest response, or at first the time at which one is expected. */
   #servedAtMs: number;
 
   constructor({ patienceMs, usualMs, servedPerMs, backlogMs }: Overload, nowMs: number) {
     this.patienceMs = patienceMs;
     this.#baseMs = usualMs;
-    this.#fullAtMs = nowMs;
+    this.#hasQueue = backlogMs > 0;
+    this.#fullAtMs = nowMs + this.#targetMs;
     this.#servedAtMs = nowMs + backlogMs;
     // The concurrency is the product of the throughput and the response time (Little's law).
     this.#drain(servedPerMs * this.#targetMs, nowMs);
@@ -53,8 +56,10 @@ export class ConcurrencyLimit {
   end(nowMs: number): 'calm' | 'useless' | undefined {
     const isSilent = nowMs - this.#servedAtMs >= Math.max(limits.silenceMs, 4 * this.patienceMs);
     if (isSilent || this.#targetMs >= this.patienceMs) return 'useless';
-    const isCalm = nowMs - this.#fullAtMs >= Math.max(limits.calmMs, 2 * this.patienceMs);
-    return isCalm ? 'calm' : undefined;
+    const calmMs = Math.max(limits.calmMs, 2 * this.patienceMs);
+    return nowMs - this.#fullAtMs >= (this.#hasQueue ? calmMs : limits.stallCalmMs)
+      ? 'calm'
+      : undefined;
   }
 
   /** Records that a request waits for the limit. */
@@ -70,8 +75,9 @@ export class ConcurrencyLimit {
     const round = this.#round;
     if (sentAtMs < round.sinceMs) return;
     const delayMs = nowMs - sentAtMs;
-    // Without a queue, the limit grows by half in each response time, much like TCP's slow start.
-    if (delayMs <= 1.1 * this.#baseMs && this.#fullAtMs >= sentAtMs) this.#size += 0.5;
+    // Without a queue, the limit grows by half or doubles in each response time, much like TCP's slow start.
+    if (delayMs <= 1.1 * this.#baseMs && this.#fullAtMs >= sentAtMs)
+      this.#size += this.#hasQueue ? 0.5 : 1;
     // The latest responses weigh most, because the first ones have met the queue of the previous size.
     round.delayMs += (delayMs - round.delayMs) / Math.min(++round.served, limits.roundResponsesMin);
     if (round.served >= limits.roundResponsesMin && nowMs - round.sinceMs >= 2 * round.delayMs)
@@ -109,6 +115,7 @@ export class ConcurrencyLimit {
     if (isAlone || delayMs < this.#baseMs) this.#baseMs = delayMs;
     const ratio = this.#targetMs / delayMs;
     this.#missedRounds = ratio < 1 ? this.#missedRounds + 1 : 0;
+    if (ratio < 1) this.#hasQueue = true;
     if (ratio < 0.4 || this.#missedRounds > limits.missedRoundsMax) this.#drain(this.#size, nowMs);
     else if (ratio < 1) this.#resize(this.#size * Math.max(ratio * 0.9, 0.5), nowMs);
     else if (this.#fullAtMs < sinceMs) this.#resize(this.#size, nowMs);

@@ -15,11 +15,14 @@ export const httpSteeringLimits = {
 export const queueGrowthLimits = {
   /** The number by which lost requests must outnumber responses, and by which the queue must have grown. */
   lossesMin: 5,
-  /** They must be lost at so many moments that are this far apart, because an interrupted batch ends all at once. */
-  momentsMin: 3,
-  momentMs: 50,
-  /** The share of the rise of the response time that the additional requests must explain. */
-  explainedShare: 0.75,
+  /** The losses must continue for this long, because an interrupted batch ends all at once. */
+  losingMs: 100,
+  /** In a stall they must continue for `stallMs`, at `stallFactor` times the rate of the `intervalSamples` earlier requests. */
+  stallMs: 1_000,
+  stallFactor: 1.25,
+  intervalSamples: 128,
+  /** A stalled server is assumed to serve all arrivals, up to this multiple of that rate. */
+  headroomFactor: 4,
   /** The number of steps and lost requests together, because a short rise may be chance. */
   evidenceMin: 17,
   /** A client that leaves sooner than this has changed its mind, as a type-ahead search does. */
@@ -31,8 +34,6 @@ export const queueGrowthLimits = {
   lastStepShare: 0.6,
   /** The weight of one response in the usual response time, which the last step must exceed twice over. */
   usualWeight: 1 / 16,
-  /** The rise counts only while the request of its last response is younger than this multiple of the patience. */
-  recentFactor: 3,
 } as const;
 
 /** The parameters of the concurrency limit of an overloaded HTTP server. Shares refer to the clients' patience. */
@@ -49,6 +50,8 @@ export const concurrencyLimits = {
   drainDivisor: 8,
   /** The limit ends when no request has waited for this long, or for twice the patience. */
   calmMs: 10_000,
+  /** After a stall, this time applies instead until a round has found a queue at the server. */
+  stallCalmMs: 500,
   /** The limit is lifted if the server has not responded for this long, or for four times the patience, beyond its backlog. */
   silenceMs: 60_000,
   /** The newest waiting request goes first unless it has waited for this long. */

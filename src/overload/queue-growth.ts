@@ -6,9 +6,9 @@ export interface Overload {
   readonly patienceMs: number;
   /** The response time before the queue grew. */
   readonly usualMs: number;
-  /** The throughput while the queue grew, which is this peer's share of the server's capacity. */
+  /** The throughput while the queue grew, which is this peer's share of the server's capacity. After a stall it is a guess. */
   readonly servedPerMs: number;
-  /** The time that the server needs for the requests that have piled up. */
+  /** The time that the server needs for the requests that have piled up, or 0 after a stall, which hides it. */
   readonly backlogMs: number;
 }
 
@@ -25,11 +25,14 @@ interface Step {
  * Recognises that the queue of an HTTP server has grown until its clients leave. All of these must hold:
  *
  * - Later requests have taken ever longer, in several steps, and each was sent before the previous one got its response.
- * - Meanwhile so many more requests have arrived than were served that they explain the rise.
+ * - Meanwhile more requests have arrived than were served.
  * - Clients now keep leaving or timing out, and the server has responded to no later request.
  *
  * Clients also leave healthy servers: they abandon long polls, interrupt a batch, or give up during a pause. None of
  * that makes response times rise step by step while requests pile up.
+ *
+ * A queue that grows during a stall shows no steps, because no client stays for its response. A silent server therefore
+ * also counts as overloaded if it loses requests faster than it has handled them before, so that it may never catch up.
  *
  * Only the *front* measures the queue: the newest request that has a response. The server has taken all earlier requests
  * from its queue, so slow pages and long polls do not affect that measurement.
@@ -44,9 +47,11 @@ export class QueueGrowth {
   #frontServedAtMs = -Infinity;
   /** The ages of the latest lost requests. Each response cancels one. */
   #lossesMs: number[] = [];
-  /** The number of separate moments at which those requests were lost, and the latest one. */
-  #moments = 0;
-  #momentMs = -Infinity;
+  #losingSinceMs = 0;
+  /** The number of requests that were served or abandoned, the time of the latest, and their recent mean interval. */
+  readonly #ends = { count: 0, atMs: 0, intervalMs: 0 };
+  /** The requests that were lost since the latest response, the time of the first, and the interval at that response. */
+  readonly #stall = { losses: 0, sinceMs: 0, intervalMs: 0 };
 
   sent(): void {
     this.#sent++;
@@ -56,6 +61,9 @@ export class QueueGrowth {
   served(sentAtMs: number, nowMs: number): boolean {
     this.#served++;
     this.#lossesMs.shift();
+    this.#ended(nowMs);
+    this.#stall.losses = 0;
+    if (this.#ends.count >= limits.lossesMin) this.#stall.intervalMs = this.#ends.intervalMs;
     if (sentAtMs < this.#frontSentAtMs) return false;
     if (sentAtMs > this.#frontServedAtMs) this.#steps.length = 0;
     this.#frontSentAtMs = sentAtMs;
@@ -66,18 +74,35 @@ export class QueueGrowth {
 
   /** Records a request that was abandoned or has timed out. Returns the overload if the evidence is now complete. */
   abandoned(sentAtMs: number, nowMs: number): Overload | undefined {
+    this.#ended(nowMs);
+    // Overtaken requests, such as long polls, belong to the load that the server has coped with.
+    if (sentAtMs < this.#frontSentAtMs)
+      this.#stall.intervalMs = Math.min(this.#stall.intervalMs, this.#ends.intervalMs);
     if (nowMs - sentAtMs < limits.patienceMsMin || sentAtMs < this.#frontSentAtMs) return undefined;
-    if (this.#lossesMs.length === 0) this.#moments = 0;
-    if (nowMs - this.#momentMs >= limits.momentMs) {
-      this.#moments++;
-      this.#momentMs = nowMs;
-    }
+    if (this.#lossesMs.length === 0) this.#losingSinceMs = nowMs;
+    if (this.#stall.losses++ === 0) this.#stall.sinceMs = nowMs;
     const lossesMs = [...this.#lossesMs.slice(1 - limits.evidenceMin), nowMs - sentAtMs];
     this.#lossesMs = lossesMs;
-    if (lossesMs.length < limits.lossesMin || this.#moments < limits.momentsMin) return undefined;
+    if (lossesMs.length < limits.lossesMin || nowMs - this.#losingSinceMs < limits.losingMs)
+      return undefined;
     const patienceMs = lossesMs.toSorted((a, b) => a - b)[lossesMs.length >> 1]!;
-    const isRecent = nowMs - this.#frontSentAtMs <= limits.recentFactor * patienceMs;
-    return isRecent ? this.#overloadFor(patienceMs) : undefined;
+    return this.#overloadFor(patienceMs) ?? this.#stallFor(patienceMs, nowMs);
+  }
+
+  #ended(nowMs: number): void {
+    const ends = this.#ends;
+    const samples = Math.min(ends.count++, limits.intervalSamples);
+    if (samples > 0) ends.intervalMs += (nowMs - ends.atMs - ends.intervalMs) / samples;
+    ends.atMs = nowMs;
+  }
+
+  #stallFor(patienceMs: number, nowMs: number): Overload | undefined {
+    const { losses, sinceMs, intervalMs } = this.#stall;
+    const lossesMin = limits.evidenceMin + (limits.stallFactor * (nowMs - sinceMs)) / intervalMs;
+    if (nowMs - sinceMs < limits.stallMs || losses < lossesMin) return undefined;
+    const servedPerMs = Math.min(losses / (nowMs - sinceMs), limits.headroomFactor / intervalMs);
+    const usualMs = this.#steps[0]?.usualMs ?? this.#usualMs!;
+    return { patienceMs, usualMs, servedPerMs, backlogMs: 0 };
   }
 
   #measure(delayMs: number, nowMs: number): void {
@@ -99,9 +124,7 @@ export class QueueGrowth {
     const hasRisen = last.delayMs >= Math.max(patienceMs * limits.lastStepShare, 2 * usualMs);
     const servedPerMs = (last.served - first.served) / (last.atMs - first.atMs);
     const growth = last.sent - first.sent - (last.served - first.served);
-    const explainedMs = growth / servedPerMs;
-    const isExplained = explainedMs >= (last.delayMs - first.delayMs) * limits.explainedShare;
-    if (!hasRisen || !isExplained || growth < limits.lossesMin) return undefined;
+    if (!hasRisen || growth < limits.lossesMin || last.atMs === first.atMs) return undefined;
     const backlogMs = (this.#sent - first.sent - (this.#served - first.served)) / servedPerMs;
     return { patienceMs, usualMs, servedPerMs, backlogMs };
   }

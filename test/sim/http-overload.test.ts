@@ -93,6 +93,10 @@ describe('an HTTP server gets no limit unless its queue grows until clients leav
       server: () => (_, __, path) => (path === '/poll' ? Infinity : 20),
       clients: [clients(40, 5_000, { path: '/poll' }), clients(between(0, 1, 100, 0), 5_000)],
     },
+    'long polls that their clients abandon, beside a rare page': {
+      server: () => (_, __, path) => (path === '/poll' ? Infinity : 20),
+      clients: [clients(40, 5_000, { path: '/poll' }), clients(0.2, 5_000)],
+    },
     'type-ahead requests': {
       server: () => between(0, 5, 20, 450),
       clients: [clients(40, 400)],
@@ -152,6 +156,50 @@ it('an HTTP server whose response times vary at random gets no limit for a pause
   for (let seed = 1; seed <= 40; seed++) {
     const { changes } = runSite({ server, clients: [clients(10, 3_000)], seconds: 20 }, 1, seed);
     assert.deepEqual(changes, [], `seed ${seed}`);
+  }
+});
+
+describe('a healthy HTTP server is free of any limit within 5 s after its pause', () => {
+  for (const [pause, serviceMs, patienceMs] of [
+    [6, 20, 1_000],
+    [6, 1_000, 3_000],
+    [10, 200, 5_000],
+    [30, 500, 10_000],
+  ] as const) {
+    it(`of ${pause} s, in which its load rises, if a response takes ${serviceMs} ms`, () => {
+      const server = (): Server => workers(1_000, stalling(10, 10 + pause, serviceMs));
+      const site = { server, clients: [clients(between(0, 10, 15, 60), patienceMs)], seconds: 60 };
+      const free = 10 + pause + 5;
+      check(site, (run, plain) => {
+        assert.equal(run.changes.at(-1)?.change, 'calm');
+        assertAtLeast(free * 1_000, run.changes.at(-1)!.atMs);
+        assert.equal(rejected(run), 0);
+        assert.equal(served(run, free), served(plain, free));
+      });
+    });
+  }
+});
+
+describe('an HTTP overload that begins with a stall ends', () => {
+  for (const [stall, before, after, within] of [
+    [6, 10, 40, 25],
+    [4, 10, 40, 25],
+    [20, 10, 40, 45],
+    [6, 15, 40, 40],
+    [6, 10, 100, 50],
+  ] as const) {
+    it(`within ${within} s, if it stalls for ${stall} s and ${before} requests a second become ${after}`, () => {
+      const from = 10 + within;
+      const site = {
+        server: () => workers(4, stalling(10, 10 + stall, 200)),
+        clients: [clients(between(0, 10, before, after), 5_000)],
+        seconds: from + 40,
+      };
+      check(site, (run, plain) => {
+        assert.equal(served(plain, from), 0);
+        assertAtLeast(served(run, from, from + 30), 0.85 * 600);
+      });
+    });
   }
 });
 

@@ -137,8 +137,6 @@ export class OverloadQueue<Request extends LimitedRequest> {
     const limit = this.#limit;
     // A request that fails while it is being sent ends synchronously, which must not recurse through the whole queue.
     if (limit === undefined || this.#isFilling) return;
-    const end = limit.end(nowMs);
-    if (end !== undefined) return this.#lift(end);
     const oldMs = Math.min(limit.patienceMs * (1 + limits.freshShare), this.#pool.waitMsMax / 2);
     this.#recent.moveOlder(nowMs - Math.min(limit.usefulWaitMs, oldMs), this.#overdue);
     this.#isFilling = true;
@@ -154,6 +152,8 @@ export class OverloadQueue<Request extends LimitedRequest> {
       this.#isFilling = false;
     }
     if (this.waiting > 0) limit.reached(nowMs);
+    const end = limit.end(nowMs);
+    if (end !== undefined) this.#lift(end);
   }
 
   /** Removes the request whose client is the most likely to stay for its response. */

@@ -67,7 +67,7 @@ class Site {
     }
     this.aheadMs += 10_000;
     for (const request of lost) {
-      this.aheadMs += queueGrowthLimits.momentMs;
+      this.aheadMs += queueGrowthLimits.losingMs;
       request.reset('cancelled');
     }
     return this;
