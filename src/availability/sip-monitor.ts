@@ -48,6 +48,8 @@ export interface SipMonitorOptions extends Omit<SipProbeOptions, 'transport'> {
   readonly queryPeers: (test: string, passed: () => void, peer?: string) => void;
 }
 
+export type SignsOfLife = Pick<SipMonitor, 'ping' | 'responses'>;
+
 /** The log message for each change of a server's health. */
 const healthMessages = {
   refused:
@@ -87,6 +89,8 @@ export class SipMonitor {
   readonly #options: SipMonitorOptions;
   readonly #health: ServerHealth;
   readonly #probe: SipProbe;
+  readonly #ping: SipProbe;
+  #onPingResponse: (() => void) | undefined;
   /**
    * The time until which each response from the server is checked to see whether it belongs to an OPTIONS probe; 0 if
    * no probe is outstanding.
@@ -112,16 +116,17 @@ export class SipMonitor {
       server.isUnproven,
     );
     this.#probe = new SipProbe({ ...options, transport: this.transport });
+    this.#ping = new SipProbe({
+      ...options,
+      token: `${options.token}p`,
+      transport: this.transport,
+    });
     this.#keptAliveMs = now();
     this.sender = options.open(this);
   }
 
   get instance(): string {
     return this.#options.server.instance;
-  }
-
-  get hostPort(): string {
-    return this.#options.hostPort;
   }
 
   get health(): Health {
@@ -184,6 +189,12 @@ export class SipMonitor {
     return this.sender.deliver(message);
   }
 
+  /** Sends an OPTIONS whose status does not affect the server's health. `responded` replaces an earlier callback. */
+  ping(responded = this.#onPingResponse ?? ((): void => undefined)): void {
+    this.#onPingResponse = responded;
+    this.sender.probe(this.#ping.next());
+  }
+
   refused(reason: string): void {
     const before = this.#health.unavailability?.cause === 'sip-refused' ? this.#reason : reason;
     this.#reason = reason;
@@ -218,6 +229,10 @@ export class SipMonitor {
       return true;
     }
     this.#health.heard();
+    if (this.#onPingResponse !== undefined && this.#ping.isAnswer(message)) {
+      this.#onPingResponse();
+      return true;
+    }
     if (status >= 200 && this.#health.needsStatus(status))
       this.#judgeFinal(status, message.toString('latin1'));
     return false;

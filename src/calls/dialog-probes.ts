@@ -2,7 +2,6 @@ import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import {
   buildDialogProbe,
-  buildProbe,
   parseSipMessage,
   probeBranchStart,
   type ProbedDialog,
@@ -15,15 +14,13 @@ export type ProbeOutcome = 'confirmed' | 'denied' | 'unreachable';
 /** 200 is no confirmation, because many user agents accept OPTIONS without looking for its dialog. */
 const outcomes: Readonly<Record<number, ProbeOutcome>> = { 481: 'denied', 500: 'confirmed' };
 
-/** Returns a request for the transport to a server, and for the `host:port` of this peer and of that server. */
-export type ProbeBuilder = (transport: string, own: string, server: string) => Buffer;
-
 export interface DialogProbesParts {
   readonly clock: Clock;
   readonly counters: Counters;
   /** Differs between the processes of a cluster, and after a restart. */
   readonly token: string;
-  readonly send: (instance: string, build: ProbeBuilder) => void;
+  /** Sends a server the request that `build` returns for the protocol and sent-by of this peer's Via. */
+  readonly send: (instance: string, build: (viaStart: string) => Buffer) => void;
 }
 
 interface Pending {
@@ -48,26 +45,11 @@ export class DialogProbes {
 
   /** @param responded called for the final response, or not at all */
   ask(instance: string, dialog: ProbedDialog, responded: Pending['responded']): void {
-    const branch = this.#begin(dialog.callId, responded);
-    this.#parts.send(instance, (transport, own) =>
-      buildDialogProbe(dialog, viaOf(transport, own, branch)),
-    );
-  }
-
-  /** Asks for a sign of life with an OPTIONS outside any dialog. Unlike with a health check, any status will do. */
-  ping(instance: string, responded: () => void): void {
-    const callId = `${this.#parts.token}-${this.#count}`;
-    const branch = this.#begin(callId, responded);
-    this.#parts.send(instance, (transport, own, server) =>
-      buildProbe({
-        uri: `sip:${server}`,
-        via: viaOf(transport, own, branch),
-        from: `<sip:${own}>;tag=${this.#count}`,
-        maxForwards: 0,
-        callId,
-        lines: '',
-      }),
-    );
+    const { clock, counters, token, send } = this.#parts;
+    const branch = `${probeBranchStart}${token}-${++this.#count}`;
+    counters.count('call_probes', 'sent');
+    this.#pending.set(branch, { callId: dialog.callId, sentAtMs: clock.now(), responded });
+    send(instance, (via) => buildDialogProbe(dialog, `${via};branch=${branch};rport`));
   }
 
   /** Takes a response of a server if it belongs to a probe, and returns whether it does. */
@@ -94,17 +76,4 @@ export class DialogProbes {
       counters.count('call_probes', 'unanswered');
     }
   }
-
-  /** Awaits the response to a new probe, and returns the branch for it. */
-  #begin(callId: string, responded: Pending['responded']): string {
-    const { clock, counters, token } = this.#parts;
-    const branch = `${probeBranchStart}${token}-${++this.#count}`;
-    counters.count('call_probes', 'sent');
-    this.#pending.set(branch, { callId, sentAtMs: clock.now(), responded });
-    return branch;
-  }
-}
-
-function viaOf(transport: string, sentBy: string, branch: string): string {
-  return `SIP/2.0/${transport} ${sentBy};branch=${branch};rport`;
 }

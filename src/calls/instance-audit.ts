@@ -8,6 +8,7 @@ import type { DialogProbes, ProbeOutcome } from './dialog-probes.ts';
 import type { Dialogs, NamedCall } from './dialogs.ts';
 import { probeFor, serverRoleOf, sessionMsOf } from './lease.ts';
 import { dialogLimits, probeLimits } from './limits.ts';
+import type { TrunkCalls } from './trunk-calls.ts';
 
 export interface InstanceAuditParts {
   /** Whether `health.probeCalls` is set for an instance. */
@@ -16,17 +17,11 @@ export interface InstanceAuditParts {
   readonly probes: DialogProbes;
   readonly tracker: CallTracker;
   readonly counters: Counters;
-  readonly isNearTrunkLimit: (call: Call) => boolean;
-  /** Returns the trunks of a call that have reached their `callsMax`. */
-  readonly fullTrunksOf: (call: Call) => readonly string[];
+  readonly trunkCalls: Pick<TrunkCalls, 'isNearLimit' | 'fullTrunksOf'>;
 }
 
-/** The calls of an instance that nothing has confirmed for `unconfirmedMs`, and on which a drain or a limit depends. */
-export interface UnconfirmedCalls {
-  /** The trunk whose limit they fill, or an empty string for the drain or the limit of the instance. */
-  readonly trunk: string;
-  readonly calls: number;
-}
+/** The calls that nothing has confirmed for `unconfirmedMs` on a full trunk, or with an empty name at a full or draining instance. */
+export type UnconfirmedCalls = readonly [trunk: string, calls: number];
 
 /** The state of an instance and of the cluster at one step of an audit. */
 export interface Circumstances {
@@ -142,7 +137,7 @@ export class InstanceAudit {
   #endRound(): true {
     this.#round = undefined;
     this.#verifiedReturn = this.#roundReturn;
-    this.unconfirmed = Array.from(this.#unconfirmedInRound, ([trunk, calls]) => ({ trunk, calls }));
+    this.unconfirmed = [...this.#unconfirmedInRound];
     this.#unconfirmedInRound.clear();
     for (const name of this.#open.keys()) if (!this.#dialogs.get(name)) this.#open.delete(name);
     return true;
@@ -166,7 +161,7 @@ export class InstanceAudit {
   }
 
   #countUnconfirmed(call: Call, { matters }: Circumstances): void {
-    for (const trunk of [...(matters ? [''] : []), ...this.#parts.fullTrunksOf(call)])
+    for (const trunk of [...(matters ? [''] : []), ...this.#parts.trunkCalls.fullTrunksOf(call)])
       this.#unconfirmedInRound.set(trunk, (this.#unconfirmedInRound.get(trunk) ?? 0) + 1);
   }
 
@@ -197,12 +192,12 @@ export class InstanceAudit {
   }
 
   #isInDoubt(call: Call): boolean {
-    const { clock, isNearTrunkLimit } = this.#parts;
+    const { clock, trunkCalls } = this.#parts;
     const sinceMs = clock.now() - Math.max(this.#doubtedAtMs, this.#matteredAtMs);
     // A call whose ACK no keeper has seen is about to expire.
     const lacksAck = lifeMsOf(call) < dialogLimits.confirmedMs;
-    // `isNearTrunkLimit` must run first, because it records the time at which the trunk was near its limit.
-    return isNearTrunkLimit(call) || sinceMs < probeLimits.doubtMs || lacksAck;
+    // `isNearLimit` must run first, because it records the time at which the trunk was near its limit.
+    return trunkCalls.isNearLimit(call) || sinceMs < probeLimits.doubtMs || lacksAck;
   }
 
   #ask(name: string, call: Call): number {

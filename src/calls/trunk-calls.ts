@@ -16,7 +16,7 @@ import { at, hasTrunk, isAnswered, type Call } from './call-state.ts';
 import type { CallTracker } from './call-tracker.ts';
 import { legOf, stages, type Stage } from './legs.ts';
 import { callCountLimits, dialogLimits, probeLimits } from './limits.ts';
-import { channelOf, occupiedChannels } from './trunk-legs.ts';
+import { channelOf, occupiedChannels, splitChannel } from './trunk-legs.ts';
 
 /*
  * Counts the calls on each trunk for the whole cluster.
@@ -118,6 +118,13 @@ export class TrunkCalls {
         this.#nearLimitUntilMs.set(channel, nowMs + probeLimits.doubtMs);
       return nowMs < (this.#nearLimitUntilMs.get(channel) ?? 0);
     });
+  }
+
+  /** Returns the trunks of a call that have reached their `callsMax`. */
+  fullTrunksOf(call: Call): string[] {
+    return channelsOf(call)
+      .filter((channel) => this.callsOn(channel) >= (this.watcher?.callsMaxOf(channel) ?? Infinity))
+      .map((channel) => splitChannel(channel)[0]);
   }
 
   /** Implements `SipEvents.delivering`. After a failover, a silent instance still tracks the call, but without its trunk. */

@@ -10,8 +10,7 @@ import {
   type InstanceAuditParts,
 } from '../calls/instance-audit.ts';
 import { probeLimits } from '../calls/limits.ts';
-import { channelsOf, type TrunkCalls } from '../calls/trunk-calls.ts';
-import { splitChannel } from '../calls/trunk-legs.ts';
+import type { TrunkCalls } from '../calls/trunk-calls.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { MessageDispatcher } from '../cluster/messages/index.ts';
 import type { SharedTables } from '../cluster/tables/index.ts';
@@ -64,7 +63,7 @@ export class CallAudit {
   #withoutLeasesAtMs: number;
 
   constructor(node: Node) {
-    const { config, world, tracker } = node;
+    const { config, world, tracker, trunkCalls } = node;
     const { clock, counters, epoch } = world;
     this.#node = node;
     this.probes = new DialogProbes({
@@ -72,11 +71,8 @@ export class CallAudit {
       send: (instance, build) => world.sipServers?.sendProbe(instance, build),
     });
     this.#parts = {
-      ...{ clock, counters, tracker, probes: this.probes },
+      ...{ clock, counters, tracker, trunkCalls, probes: this.probes },
       isEnabled: (name) => poolHealth(config, node.view().instances.get(name)?.pool).probeCalls,
-      isNearTrunkLimit: (call) => node.trunkCalls.isNearLimit(call),
-      fullTrunksOf: (call) =>
-        channelsOf(call).flatMap((it) => (this.#isFull(it) ? splitChannel(it)[0] : [])),
     };
     node.dispatcher.serve(callsRequest, this.apply);
     this.#steppedAtMs = this.#awayAtMs = this.#withoutLeasesAtMs = clock.now();
@@ -158,11 +154,6 @@ export class CallAudit {
       if (!audit.step(this.#circumstancesOf(instance))) this.#timer.set(nowMs + probeLimits.stepMs);
       if (audit.isVerified && this.#unverified.delete(audit)) affinity.shared.rescan();
     }
-  }
-
-  #isFull(channel: string): boolean {
-    const { trunkCalls } = this.#node;
-    return trunkCalls.callsOn(channel) >= (trunkCalls.watcher?.callsMaxOf(channel) ?? Infinity);
   }
 
   #canProbe(instance: string): boolean {

@@ -193,7 +193,6 @@ export class Recovery implements SipFeature {
       awayPeers: () => membership.awayPeers(),
       hasEnded: (peer) => node.hasEnded(peer),
       results: this.#results,
-      reaches: (instance) => world.sipServers?.healthOf(instance) !== undefined,
       probesCalls: (instance) =>
         poolHealth(config, view().instances.get(instance)?.pool).probeCalls,
       onDefect: (err) => {
@@ -210,13 +209,12 @@ export class Recovery implements SipFeature {
   }
 
   #createSenses(): Senses {
-    const { instance: own, world, tables, audit, membership, view } = this.#node;
+    const { instance: own, world, tables, membership, view } = this.#node;
     const linkOf = (instance: string): string | undefined =>
       membership.members().find(({ name }) => name === instance)?.announced?.link;
     return {
-      probes: audit.probes,
       testPort: (instance) => world.sipServers?.testPort(instance),
-      responsesOf: (instance) => world.sipServers?.responsesOf(instance) ?? 0,
+      signsOfLife: (instance) => world.sipServers?.signsOfLife(instance),
       isPortClosed: (instance) => world.sipServers?.closedPortOf(instance) !== undefined,
       isSidecar: (instance) => linkOf(instance) !== undefined,
       isSuspect: (instance) => {

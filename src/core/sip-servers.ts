@@ -6,7 +6,6 @@ import type { Health, Unavailability } from '../base/health.ts';
 import { isAlike } from '../base/is-alike.ts';
 import type { Log } from '../base/log.ts';
 import { Timer } from '../base/timer.ts';
-import type { ProbeBuilder } from '../calls/dialog-probes.ts';
 import type { SentByQuery } from '../cluster/messages/index.ts';
 import { formatHostPort } from '../config/address.ts';
 import type { HealthConfig } from '../config/config.ts';
@@ -148,13 +147,13 @@ export class MonitoredSipServers implements SipServers {
     if (monitor?.health !== 'gone') monitor?.refused('its host does not respond');
   }
 
-  sendProbe(instance: string, build: ProbeBuilder): void {
+  sendProbe(instance: string, build: (viaStart: string) => Buffer): void {
     const monitor = this.#isStopped ? undefined : this.#monitors.get(instance);
-    monitor?.sender.probe(build(monitor.transport, this.localAddress, monitor.hostPort));
+    monitor?.sender.probe(build(`SIP/2.0/${monitor.transport} ${this.localAddress}`));
   }
 
-  responsesOf(instance: string): number | undefined {
-    return this.#monitors.get(instance)?.responses;
+  signsOfLife(instance: string): SipMonitor | undefined {
+    return this.#isStopped ? undefined : this.#monitors.get(instance);
   }
 
   closedPortOf(instance: string): SipMonitor['closedPort'] {

@@ -1,4 +1,5 @@
 import type { OwnLoad } from '../overload/backlog.ts';
+import type { SignsOfLife } from '../availability/sip-monitor.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import type { Health, HealthState, ProbeResult, Unavailability } from '../base/health.ts';
@@ -6,7 +7,6 @@ import type { FloatingPresence } from '../diagnostics/overview/floating-log.ts';
 import type { ProbePort } from '../diagnostics/paths/ports.ts';
 import type { Log } from '../base/log.ts';
 import type { Server } from '../base/server.ts';
-import type { ProbeBuilder } from '../calls/dialog-probes.ts';
 import type { SentByQuery } from '../cluster/messages/index.ts';
 import type { WebServer } from '../cluster/view/index.ts';
 import type { RulesRunner } from '../cluster/state/index.ts';
@@ -156,13 +156,13 @@ export interface SipServers {
   lastProbeOf(instance: string): ProbeResult | undefined;
   /** Undefined unless the server's port is closed. It then says whether the server has ever responded to this peer. */
   closedPortOf(instance: string): 'was-open' | 'never-open' | undefined;
-  responsesOf(instance: string): number | undefined;
+  signsOfLife(instance: string): SignsOfLife | undefined;
   /** Sends a keep-alive to a server now, which fails if its port is closed. */
   testPort(instance: string): void;
   /** Takes a server for down until it responds again, because its host does not respond. */
   declareDown(instance: string): void;
-  /** Sends a request that the health checks do not count. */
-  sendProbe(instance: string, build: ProbeBuilder): void;
+  /** Sends a request that the health checks do not count. `build` gets the protocol and sent-by of this peer's Via. */
+  sendProbe(instance: string, build: (viaStart: string) => Buffer): void;
   /** Whether the responses of a UDP server are known to reach this peer if our Via has this sent-by address. */
   acceptsSentBy(instance: string, sentBy: string): boolean;
   /** Answers another peer's query for the result of {@link acceptsSentBy}. */

@@ -9,7 +9,7 @@ import type { Loss } from './repairs.ts';
 import type { Call } from './saved-calls.ts';
 
 export interface DenialsParts extends RecoveryParts {
-  readonly probes: Pick<DialogProbes, 'ask' | 'ping'>;
+  readonly probes: Pick<DialogProbes, 'ask'>;
   readonly results: ProbeResults;
 }
 
@@ -52,11 +52,6 @@ export class Denials {
 
   get isBusy(): boolean {
     return this.#round !== undefined || this.#denials.size > 0;
-  }
-
-  /** Asks the server for a sign of life. */
-  ping(): void {
-    this.#parts.probes.ping(this.#instance, () => this.#responded(false));
   }
 
   /**
@@ -128,7 +123,7 @@ export class Denials {
     const [raw, fromTag] = [Buffer.from(callId).toString('latin1'), tagOf(remote) ?? ''];
     const dialog = { callId: raw, toTag, fromTag, uri, isCaller: !call.isIncoming };
     this.#parts.probes.ask(this.#instance, dialog, (outcome) => {
-      this.#responded(outcome === 'confirmed');
+      this.responded(outcome === 'confirmed');
       if (outcome === 'confirmed') this.#confirmed(call);
       else if (outcome === 'denied' && this.#parts.results.hasConfirmed(this.#instance))
         this.#denied(call);
@@ -136,7 +131,8 @@ export class Denials {
     return true;
   }
 
-  #responded(isConfirmation: boolean): void {
+  /** Records a response of the server to a probe or a ping. */
+  responded(isConfirmation: boolean): void {
     this.respondedAtMs = this.#parts.clock.now();
     this.#parts.results.record(this.#instance, isConfirmation);
   }

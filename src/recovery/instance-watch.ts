@@ -10,8 +10,6 @@ import { readKey, type Call } from './saved-calls.ts';
 
 export interface InstanceWatchParts
   extends PollParts, RepairQueueParts, DenialsParts, EngineWatchParts {
-  /** Whether this peer can send to the server of an instance. */
-  readonly reaches: (instance: string) => boolean;
   /** Whether `health.probeCalls` is set for an instance. */
   readonly probesCalls: (instance: string) => boolean;
   readonly tracker: Pick<CallTracker, 'of' | 'history'>;
@@ -69,16 +67,14 @@ export class InstanceWatch {
       : this.#checkedAtMs + recoveryLimits.checkMs;
   }
 
-  get #mayAskAboutCalls(): boolean {
-    return this.#parts.reaches(this.#instance) && this.#parts.probesCalls(this.#instance);
+  get #mayPing(): boolean {
+    const { senses, probesCalls, view } = this.#parts;
+    const isAllowed = view().level >= featureLevels.plainPings || probesCalls(this.#instance);
+    return isAllowed && senses.signsOfLife(this.#instance) !== undefined;
   }
 
-  get #mayPing(): boolean {
-    const { reaches, view } = this.#parts;
-    return (
-      this.#mayAskAboutCalls ||
-      (reaches(this.#instance) && view().level >= featureLevels.plainPings)
-    );
+  get #mayAskAboutCalls(): boolean {
+    return this.#mayPing && this.#parts.probesCalls(this.#instance);
   }
 
   /** Whether the server gets probes and is known to respond to them, so that its silence is evidence. */
@@ -123,7 +119,7 @@ export class InstanceWatch {
     senses.testPort(instance);
     if (this.#mayProbe) this.#probedSinceMs = Math.min(this.#probedSinceMs, clock.now());
     if (this.#mayAskAboutCalls && this.#denials.askAboutOne()) return;
-    if (this.#mayPing) this.#denials.ping();
+    if (this.#mayPing) senses.signsOfLife(instance)?.ping(() => this.#denials.responded(false));
   }
 
   /** The oldest call, if `lostCalls` applies to the server. Its calls may be saved only for `media.recover`. */

@@ -1,5 +1,5 @@
+import type { SignsOfLife } from '../availability/sip-monitor.ts';
 import type { Clock } from '../base/clock.ts';
-import type { DialogProbes } from '../calls/dialog-probes.ts';
 import { PeerRequest } from '../cluster/messages/index.ts';
 import { recoveryLimits } from './limits.ts';
 
@@ -28,12 +28,11 @@ export const testimonyRequest = new PeerRequest<Question, Testimony>(
 
 /** What a peer can find out about the server of an instance by itself. */
 export interface Senses {
-  readonly probes: Pick<DialogProbes, 'ping'>;
   /** Sends a keep-alive, which fails if the server's port is closed. */
   testPort(instance: string): void;
   isPortClosed(instance: string): boolean;
-  /** Returns the number of responses that this peer has had from the server, to any request. */
-  responsesOf(instance: string): number;
+  /** Returns undefined if this peer cannot send to the server. */
+  signsOfLife(instance: string): SignsOfLife | undefined;
   /** Whether the health checks find fault with the server, or its own peer has no link. */
   isSuspect(instance: string): boolean;
   /** Whether the server runs beside a peer of its own. */
@@ -79,7 +78,7 @@ export class Witness {
     const senses = this.#senses;
     const nowMs = this.#clock.now();
     const findings = this.#findingsOf(instance, nowMs);
-    const responses = senses.responsesOf(instance);
+    const responses = senses.signsOfLife(instance)?.responses ?? 0;
     if (responses > findings.responses)
       findings.respondedAtMs = findings.failedSinceMs = findings.failedUntilMs = nowMs;
     findings.responses = responses;
@@ -104,11 +103,7 @@ export class Witness {
       if (nowMs - askedAtMs > 2 * recoveryLimits.freshMs) this.#findings.delete(name);
     const findings = this.#findings.get(instance) ?? {
       ...{ askedAtMs: nowMs, probedAtMs: -Infinity, respondedAtMs: -Infinity },
-      ...{
-        failedSinceMs: nowMs,
-        failedUntilMs: nowMs,
-        responses: this.#senses.responsesOf(instance),
-      },
+      ...{ failedSinceMs: nowMs, failedUntilMs: nowMs, responses: Infinity },
     };
     findings.askedAtMs = nowMs;
     this.#findings.set(instance, findings);
@@ -117,19 +112,13 @@ export class Witness {
 
   #probe(instance: string, findings: Findings, mayProbe: boolean): void {
     const [senses, clock] = [this.#senses, this.#clock];
-    const restart = (): void =>
-      void (findings.failedSinceMs = findings.failedUntilMs = clock.now());
     findings.probedAtMs = clock.now();
     senses.testPort(instance);
     if (instance === this.#ownInstance) return;
-    if (mayProbe)
-      senses.probes.ping(instance, () => {
-        findings.respondedAtMs = clock.now();
-        restart();
-      });
+    if (mayProbe) senses.signsOfLife(instance)?.ping();
     senses.probeHost(instance, (isUp) => {
       if (isUp === false) findings.failedUntilMs = clock.now();
-      else restart();
+      else findings.failedSinceMs = findings.failedUntilMs = clock.now();
     });
   }
 }

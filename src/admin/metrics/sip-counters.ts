@@ -116,7 +116,7 @@ export const sipCounters: CounterTexts = {
     resolved failed too-many-addresses table-full start-timeout`,
   transactions_forgotten: `Transaction directory entries that were evicted before they expired.
     invite other`,
-  call_probes: `Probes that asked a server about a call or, for lostCalls, for a sign of life (sent), and the results of those that check a call's count. A response other than 481 or 500 counts as unreachable.
+  call_probes: `Probes that asked a server about a call (sent), and their results. A response other than 481 or 500 counts as unreachable.
     sent confirmed denied unreachable unanswered`,
   calls_corrected: `Calls that stopped counting without a BYE, by the evidence that they were over.
     denied session-expired unreachable port-closed operator`,

@@ -67,7 +67,7 @@ function passingCause(
 /** Warns of calls that may have ended without a BYE. They keep counting, because a long call looks the same. */
 export function unconfirmedProblems({ view }: LocalKnowledge, reports: Reports): Problem[] {
   return [...view.instances.values()].flatMap(({ name, status }) =>
-    (ownerOf(name, reports)?.unconfirmed ?? []).map(({ trunk, calls }): Problem => {
+    (ownerOf(name, reports)?.unconfirmed ?? []).map(([trunk, calls]): Problem => {
       const ofInstance =
         status === 'ready' ? `${name} has reached callsMax` : `the drain of ${name} is waiting`;
       const situation = trunk === '' ? ofInstance : `trunk ${trunk} has reached callsMax`;

@@ -99,7 +99,7 @@ export async function createOfflinePeer(
       setServers: ignore,
       check: ignore,
       closedPortOf: ignore,
-      responsesOf: ignore,
+      signsOfLife: ignore,
       acceptsSentBy: () => true,
       healthOf: () => 'up',
     },

@@ -68,7 +68,6 @@ export function peerYaml(
     ...mediaLines(setUp),
     ...httpLines(setUp, clientAddress(setUp, listen)),
     ...applicationLines(host, setUp, inputs, ports),
-    ...probeLines(setUp, inputs),
     dataDirLine(host),
     ...adminLines(host, setUp, listen, ports),
   ];
@@ -138,6 +137,7 @@ function sipLines(
     ...secure,
     ...internalLines(host, setUp, listen, ports),
     ...banLines(setUp),
+    line`# Set health.probeCalls if the SIP server is Asterisk or FreeSWITCH; see docs/reference/calls.md.`,
   ];
 }
 
@@ -179,12 +179,6 @@ function internalLines(
   if (address === host.address) return [line`  internal: { address: ${address} }`];
   const advertise = formatHostPort(host.address, ports.sipInternal);
   return [line`  internal: { address: ${address}, advertise: ${advertise} }`];
-}
-
-/** Only `--settings` can say which program the SIP server is, as the files of the examples do. */
-function probeLines(setUp: SetUp, { settings = '' }: Inputs): Line[] {
-  if (isDemo(setUp) || !serves(setUp, 'sip') || settings.includes('probeCalls')) return [];
-  return [line`# For Asterisk or FreeSWITCH, set health.probeCalls; see docs/reference/calls.md.`];
 }
 
 function httpLines(setUp: SetUp, listen: string): Line[] {

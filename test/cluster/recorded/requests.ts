@@ -85,7 +85,7 @@ const latestReport: Partial<PeerReport> = {
       calls: 1,
       registrations: 0,
       oldestCalls: [call],
-      unconfirmed: [{ trunk: 'acme', calls: 1 }],
+      unconfirmed: [['acme', 1]],
     },
   ],
 };
