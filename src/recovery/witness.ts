@@ -78,10 +78,6 @@ export class Witness {
     const senses = this.#senses;
     const nowMs = this.#clock.now();
     const findings = this.#findingsOf(instance, nowMs);
-    const responses = senses.signsOfLife(instance)?.responses ?? 0;
-    if (responses > findings.responses)
-      findings.respondedAtMs = findings.failedSinceMs = findings.failedUntilMs = nowMs;
-    findings.responses = responses;
     if (nowMs - findings.probedAtMs >= recoveryLimits.checkMs)
       this.#probe(instance, findings, mayProbe);
     const isClosed = senses.isPortClosed(instance);
@@ -105,6 +101,10 @@ export class Witness {
       ...{ askedAtMs: nowMs, probedAtMs: -Infinity, respondedAtMs: -Infinity },
       ...{ failedSinceMs: nowMs, failedUntilMs: nowMs, responses: Infinity },
     };
+    const responses = this.#senses.signsOfLife(instance)?.responses ?? 0;
+    if (responses > findings.responses)
+      findings.respondedAtMs = findings.failedSinceMs = findings.failedUntilMs = nowMs;
+    findings.responses = responses;
     findings.askedAtMs = nowMs;
     this.#findings.set(instance, findings);
     return findings;

@@ -164,11 +164,9 @@ export class Replicator {
     let isSettled = isComplete;
     for (const [name, replica] of record.copies) {
       const isTarget = wanted.includes(name) || awaited.includes(name);
-      // Until a conflicting primary has given way, its replicas would reject a `drop` order again and again.
-      const mayDrop =
-        isComplete && (record.conflict === undefined || record.conflict.instance === name);
       if (record.isOver) replica.order = 'over';
-      else if (replica.order !== 'take') replica.order = mayDrop && !isTarget ? 'drop' : undefined;
+      else if (replica.order !== 'take')
+        replica.order = isComplete && !isTarget && mayDrop(record, name) ? 'drop' : undefined;
       const isDone = replica.order === undefined && replica.acked >= clock;
       if (isDone || this.#ports.seen(name) === undefined) continue;
       isSettled = false;
@@ -267,15 +265,19 @@ export class Replicator {
       record.addReplicas((answer.copies ?? []).filter((it) => it !== this.#ports.self));
     // The session may have been lost, ended or reset for a full snapshot while the update was in flight.
     if (record.copies.get(name) !== replica) return;
-    const { order, clock } = item.update;
-    if (order === 'take' || (order === 'drop' && answer?.result === 'held'))
-      withdrawOrder(replica, clock);
+    this.#apply(name, item, answer);
+    if (answer?.result === 'full') this.#queueFor(name).skip();
+    if (isOurs(record)) this.reconcile(record);
+  }
+
+  #apply(name: string, item: Item, answer: ReplicationReply | undefined): void {
+    const { record, replica, update } = item;
+    if (update.order === 'take' || (update.order === 'drop' && answer?.result === 'held'))
+      withdrawOrder(replica, update.clock);
     if (answer?.result === 'kept') this.#kept(name, item, answer);
     else if (answer?.result === 'held') this.#conflicted(name, item, answer.by);
     else if (answer?.result === 'whole') record.copies.set(name, newReplica(replica.epoch));
     else replica.sent = replica.acked;
-    if (answer?.result === 'full') this.#queueFor(name).skip();
-    if (isOurs(record)) this.reconcile(record);
   }
 
   #kept(name: string, { record, replica, update }: Item, more: PrimaryUpdate): void {
@@ -298,6 +300,11 @@ export class Replicator {
 function withdrawOrder(replica: Replica, clock: number): void {
   replica.order = undefined;
   replica.sent = clock;
+}
+
+/** Until a conflicting primary has given way, its replicas would reject a `drop` order again and again. */
+function mayDrop({ conflict }: SessionRecord, name: string): boolean {
+  return conflict === undefined || conflict.instance === name;
 }
 
 function hasAll({ copies }: SessionRecord, names: readonly string[], clock: number): boolean {

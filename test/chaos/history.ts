@@ -21,6 +21,8 @@ export type Lull = Pick<Fault, 'atMs' | 'forMs'>;
 
 /** Everything that a seed selects, except the workload. */
 export interface History {
+  /** Whether `health.probeCalls` keeps its default. */
+  readonly isUnprobed?: boolean;
   readonly seed: number;
   readonly row: Row;
   readonly hostCount: number;

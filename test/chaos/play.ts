@@ -132,7 +132,7 @@ export async function simulate(history: History): Promise<Outcome> {
   const { seed, row, hostCount, shutdown, losesFrame } = history;
   const plan = planOf(row, { ...simulatedPremises, hostCount });
   // The guarantees about calls whose end no peer has seen need probes.
-  plan.config['health'] = { probeCalls: true };
+  plan.config['health'] = history.isUnprobed ? {} : { probeCalls: true };
   // With the default quiet period, every shutdown would end with the second signal.
   Object.assign(plan.config, { shutdown, drainQuietMs: 1_000 });
   const deployment = new SimulatedDeployment(plan, seed, true);

@@ -38,7 +38,8 @@ function rejectedRemoval() {
     originMs: 1_700_000_000_000,
     after: (delayMs, callback) => clock.schedule(clock.nowMs + delayMs, callback),
   });
-  store.attach({ resumed() {}, lost() {}, merged() {}, makeRoom: () => false });
+  const ignore = () => undefined;
+  store.attach({ resumed: ignore, lost: ignore, merged: ignore, makeRoom: () => false });
   const session = store.open('room')!;
   session.set('topic', 'sailing');
   clock.run(50);

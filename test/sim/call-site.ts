@@ -22,7 +22,7 @@ export class CallSite {
   /** The probes that the servers have received. */
   readonly probes: { atMs: number; message: TextMessage }[] = [];
 
-  constructor(options: Partial<SiteOptions> & { config?: ConfigKeys } = {}) {
+  constructor(options: Partial<Omit<SiteOptions, 'config'>> & { config?: ConfigKeys } = {}) {
     this.site = new Site({
       ...{ seed: 1, peers: 3, remoteServers: 1, serverTransport: 'UDP' },
       ...{ publicSpread: 'random', serverSpread: 'random', ...options },
