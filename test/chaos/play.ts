@@ -91,7 +91,10 @@ export function selectedHistory(
   const history = historyOf(seed, { ...choices, rows });
   const kept = process.env['SAILRING_CHAOS_FAULTS']?.split(',');
   const faults = history.faults.filter(({ index }) => kept?.includes(String(index)) ?? true);
-  return { ...history, faults };
+  // Only a probe finds a call whose parties have vanished, or have hung up during a long outage.
+  const needsProbes =
+    history.lull !== undefined || history.faults.some(({ kind }) => kind === 'vanish');
+  return { ...history, faults, isUnprobed: seed % 4 === 3 && !needsProbes };
 }
 
 export async function play(
