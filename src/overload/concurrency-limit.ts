@@ -24,15 +24,15 @@ export class ConcurrencyLimit {
   #round = { sinceMs: 0, served: 0, delayMs: 0 };
   #missedRounds = 0;
   #fullAtMs: number;
-  /** False while the limit rests on a stall alone. It then grows faster and ends sooner. */
-  #hasQueue: boolean;
+  /** False while the limit rests on a stall alone. It then grows faster, ends sooner and rejects nothing. */
+  hasQueue: boolean;
   /** The time of the latest response, or at first the time at which one is expected. */
   #servedAtMs: number;
 
   constructor({ patienceMs, usualMs, servedPerMs, backlogMs }: Overload, nowMs: number) {
     this.patienceMs = patienceMs;
     this.#baseMs = usualMs;
-    this.#hasQueue = backlogMs > 0;
+    this.hasQueue = backlogMs > 0;
     this.#fullAtMs = nowMs + this.#targetMs;
     this.#servedAtMs = nowMs + backlogMs;
     // The concurrency is the product of the throughput and the response time (Little's law).
@@ -57,7 +57,7 @@ export class ConcurrencyLimit {
     const isSilent = nowMs - this.#servedAtMs >= Math.max(limits.silenceMs, 4 * this.patienceMs);
     if (isSilent || this.#targetMs >= this.patienceMs) return 'useless';
     const calmMs = Math.max(limits.calmMs, 2 * this.patienceMs);
-    return nowMs - this.#fullAtMs >= (this.#hasQueue ? calmMs : limits.stallCalmMs)
+    return nowMs - this.#fullAtMs >= (this.hasQueue ? calmMs : limits.stallCalmMs)
       ? 'calm'
       : undefined;
   }
@@ -77,7 +77,7 @@ export class ConcurrencyLimit {
     const delayMs = nowMs - sentAtMs;
     // Without a queue, the limit grows by half or doubles in each response time, much like TCP's slow start.
     if (delayMs <= 1.1 * this.#baseMs && this.#fullAtMs >= sentAtMs)
-      this.#size += this.#hasQueue ? 0.5 : 1;
+      this.#size += this.hasQueue ? 0.5 : 1;
     // The latest responses weigh most, because the first ones have met the queue of the previous size.
     round.delayMs += (delayMs - round.delayMs) / Math.min(++round.served, limits.roundResponsesMin);
     if (round.served >= limits.roundResponsesMin && nowMs - round.sinceMs >= 2 * round.delayMs)
@@ -115,7 +115,7 @@ export class ConcurrencyLimit {
     if (isAlone || delayMs < this.#baseMs) this.#baseMs = delayMs;
     const ratio = this.#targetMs / delayMs;
     this.#missedRounds = ratio < 1 ? this.#missedRounds + 1 : 0;
-    if (ratio < 1) this.#hasQueue = true;
+    if (ratio < 1) this.hasQueue = true;
     if (ratio < 0.4 || this.#missedRounds > limits.missedRoundsMax) this.#drain(this.#size, nowMs);
     else if (ratio < 1) this.#resize(this.#size * Math.max(ratio * 0.9, 0.5), nowMs);
     else if (this.#fullAtMs < sinceMs) this.#resize(this.#size, nowMs);

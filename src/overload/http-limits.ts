@@ -21,6 +21,8 @@ export const queueGrowthLimits = {
   stallMs: 1_000,
   stallFactor: 1.25,
   intervalSamples: 128,
+  /** Clients that leave a silent server sooner may only be submitting jobs, which a limit would lose. */
+  stallPatienceMsMin: 1_500,
   /** A stalled server is assumed to serve all arrivals, up to this multiple of that rate. */
   headroomFactor: 4,
   /** The number of steps and lost requests together, because a short rise may be chance. */

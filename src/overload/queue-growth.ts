@@ -32,7 +32,7 @@ interface Step {
  * that makes response times rise step by step while requests pile up.
  *
  * A queue that grows during a stall shows no steps, because no client stays for its response. A silent server therefore
- * also counts as overloaded if it loses requests faster than it has handled them before, so that it may never catch up.
+ * also counts as overloaded if it loses most requests, and faster than it has handled them before, so that it may never catch up.
  *
  * Only the *front* measures the queue: the newest request that has a response. The server has taken all earlier requests
  * from its queue, so slow pages and long polls do not affect that measurement.
@@ -50,11 +50,12 @@ export class QueueGrowth {
   #losingSinceMs = 0;
   /** The number of requests that were served or abandoned, the time of the latest, and their recent mean interval. */
   readonly #ends = { count: 0, atMs: 0, intervalMs: 0 };
-  /** The requests that were lost since the latest response, the time of the first, and the interval at that response. */
-  readonly #stall = { losses: 0, sinceMs: 0, intervalMs: 0 };
+  /** The requests that were lost since the latest response, the requests sent since the first of them, its time, and the interval at that response. */
+  readonly #stall = { losses: 0, sent: 0, sinceMs: 0, intervalMs: 0 };
 
   sent(): void {
     this.#sent++;
+    this.#stall.sent = this.#stall.losses > 0 ? this.#stall.sent + 1 : 0;
   }
 
   /** Records a response, and returns whether its request is the new front. */
@@ -97,9 +98,11 @@ export class QueueGrowth {
   }
 
   #stallFor(patienceMs: number, nowMs: number): Overload | undefined {
-    const { losses, sinceMs, intervalMs } = this.#stall;
+    if (patienceMs < limits.stallPatienceMsMin) return undefined;
+    const { losses, sent, sinceMs, intervalMs } = this.#stall;
     const lossesMin = limits.evidenceMin + (limits.stallFactor * (nowMs - sinceMs)) / intervalMs;
-    if (nowMs - sinceMs < limits.stallMs || losses < lossesMin) return undefined;
+    if (nowMs - sinceMs < limits.stallMs || losses < Math.max(lossesMin, sent / 2))
+      return undefined;
     const servedPerMs = Math.min(losses / (nowMs - sinceMs), limits.headroomFactor / intervalMs);
     const usualMs = this.#steps[0]?.usualMs ?? this.#usualMs!;
     return { patienceMs, usualMs, servedPerMs, backlogMs: 0 };

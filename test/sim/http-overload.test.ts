@@ -97,6 +97,14 @@ describe('an HTTP server gets no limit unless its queue grows until clients leav
       server: () => (_, __, path) => (path === '/poll' ? Infinity : 20),
       clients: [clients(40, 5_000, { path: '/poll' }), clients(0.2, 5_000)],
     },
+    'a surge of slow requests, of whose clients a fifth leave': {
+      server: () => between(0, 20, 20, 15_000),
+      clients: [clients(between(0, 20, 1, 20), 60_000), clients(between(0, 20, 0, 5), 3_000)],
+    },
+    'a batch of jobs whose client waits only a second for each': {
+      server: () => between(0, 20, 20, 5_000),
+      clients: [clients(between(0, 20, 1, 20), 1_000)],
+    },
     'type-ahead requests': {
       server: () => between(0, 5, 20, 450),
       clients: [clients(40, 400)],
@@ -161,7 +169,7 @@ it('an HTTP server whose response times vary at random gets no limit for a pause
 
 describe('a healthy HTTP server is free of any limit within 5 s after its pause', () => {
   for (const [pause, serviceMs, patienceMs] of [
-    [6, 20, 1_000],
+    [6, 20, 2_000],
     [6, 1_000, 3_000],
     [10, 200, 5_000],
     [30, 500, 10_000],
@@ -178,6 +186,14 @@ describe('a healthy HTTP server is free of any limit within 5 s after its pause'
       });
     });
   }
+});
+
+describe('a limit that rests on a stall alone', () => {
+  it('rejects no client that would have waited for the end of the pause', () => {
+    const both = [clients(between(0, 20, 5, 20), 2_000), clients(5, 60_000)];
+    const site = { server: () => stalling(20, 60, 100), clients: both, seconds: 90 };
+    check(site, (run) => assert.deepEqual([run.changes[0]?.change, rejected(run)], ['began', 0]));
+  });
 });
 
 describe('an HTTP overload that begins with a stall ends', () => {

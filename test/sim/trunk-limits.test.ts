@@ -203,17 +203,17 @@ describe('the limits of a trunk', () => {
     assert.deepEqual(rig.counts('outgoing'), [3]);
   });
 
-  it('apply to incoming calls to emergency numbers that the file does not list', () => {
+  it('apply to incoming calls to emergency numbers that may be extensions', () => {
     const trunks = [{ name: 'acme', sources: hosts, limits: { callsMax: 1 } }];
-    const config = () => ({ sip: { emergencyNumbers: ['911'] }, trunks });
+    const config = () => ({ sip: { emergencyNumbers: ['118'] }, trunks });
     const rig = new Trunked(undefined, { peers: 1, config });
     rig.place('incoming', 1);
-    const calls = ['110', '112', '911'].map((user) => rig.dial('incoming', {}, user));
+    const calls = ['110', '112', '118', '911'].map((user) => rig.dial('incoming', {}, user));
     calls.push(rig.dial('incoming', { headers: ['Priority: emergency'] }));
     rig.run(1_000);
     assert.deepEqual(
       calls.map(({ status }) => status),
-      [486, 486, 200, 200],
+      [486, 486, 200, 200, 200],
     );
   });
 
@@ -253,7 +253,21 @@ describe('the limits of a trunk', () => {
     assert.deepEqual(tally(rig.place('outgoing', 30)), { 200: 5, 480: 25 });
   });
 
-  it('free the place of a rejected call at once after a peer has joined', () => {
+  it("reject no call within the rate when the coordinator's host dies", () => {
+    const rig = new Trunked({ callsMax: 39, callsPerSecond: 20 });
+    rig.site.killPeer(rig.coordinator, 'host');
+    rig.site.checkHealth();
+    const calls = [];
+    for (let count = 0; count < 80; count++) {
+      calls.push(rig.dial('outgoing'));
+      rig.run(56);
+      hangUp(calls);
+    }
+    rig.run(3_000);
+    assert.deepEqual(tally(calls), { 200: 80 });
+  });
+
+  it('free the channel of a rejected call at once after a peer has joined', () => {
     const rig = new Trunked({ callsMax: 5 });
     rig.site.start('p4');
     rig.run(500);

@@ -97,7 +97,7 @@ function limitedCall(request: SipRequest, options: PipelineOptions): LimitedCall
   const { message } = request;
   const invite = hash64(message.callId, ` ${message.cseqNumber} `, inviteOf(message));
   // An incoming call to 110 or 112 is usually meant for an extension.
-  const listed = new Set(options.config.sip.emergencyNumbers);
+  const listed = new Set(['911', '999', '000', ...(options.config.sip.emergencyNumbers ?? [])]);
   const emergencyNumbers = found.direction === 'incoming' ? listed : request.emergencyNumbers;
   const isEmergency = isEmergencyCall({ message, emergencyNumbers });
   return { call: { ...found, call: callName(message.callId), invite, isEmergency }, limits };

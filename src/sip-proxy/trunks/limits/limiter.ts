@@ -142,7 +142,9 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     if (delayMs !== undefined) return { delayMs };
     const [exceeded, untilMs = 0] = this.#rejected.peek(key + invite) ?? [];
     if (exceeded !== undefined && nowMs < untilMs) return exceeded;
-    const verdict = budget.decide(query, this.#roomOn(trunk, direction), nowMs);
+    const { callsPerSecond = Infinity } = limitsOf(this.#parts.trunks.named(trunk), direction);
+    const free = (this.callsMaxOf(channel) ?? Infinity) - this.#occupied(channel);
+    const verdict = budget.decide(query, { callsPerSecond, free }, nowMs);
     if (typeof verdict === 'object' || verdict === 'recheck') return verdict;
     rejected[verdict]++;
     this.#rejected.set(key + invite, [verdict, nowMs + timeoutMs]);
@@ -175,13 +177,6 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     this.#channels.get(channel)?.budget.counted(calls, this.#parts.clock.now());
   }
 
-  #roomOn(trunk: string, direction: TrunkDirection): { callsPerSecond: number; free: number } {
-    const channel = channelOf(trunk, direction);
-    const { callsPerSecond = Infinity } = limitsOf(this.#parts.trunks.named(trunk), direction);
-    const free = (this.callsMaxOf(channel) ?? Infinity) - this.#occupied(channel);
-    return { callsPerSecond, free };
-  }
-
   #occupied(channel: string): number {
     const { calls, clock } = this.#parts;
     const reserved = this.#channelOf(channel).budget.reservedAt(clock.now());
@@ -194,9 +189,8 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     const { direction, call, invite } = newCall;
     const trunk = newCall.trunk.name;
     const query = { kind: 'admit-trunk-call', trunk, direction, call, invite, hasWaited } as const;
-    const { callsPerSecond, free } = this.#roomOn(trunk, direction);
-    // Calls that wait bunch up and may exceed the rate, so they wait only if two peers could overfill the channel.
-    let repeats = free < 2 * callsPerSecond ? queryRepeatsMax : 0;
+    // Calls that wait bunch up, so a limit on their rate would reject them.
+    let repeats = limitsOf(newCall.trunk, direction).callsPerSecond ? 0 : queryRepeatsMax;
     const askFirstOf = (peers: readonly string[]): void => {
       const [peer, ...successors] = peers;
       if (peer === undefined || peer === self) return done(this.decide(query));
