@@ -146,7 +146,6 @@ export class InstanceAudit {
   /** Returns the number of requests that it has caused. */
   #visit([name, call]: NamedCall, circumstances: Circumstances, isEnabled: boolean): number {
     if (!isAnswered(call)) return 0;
-    const { tracker } = this.#parts;
     const isAskable = isEnabled && serverRoleOf(call[at.lease]) === 'user-agent';
     const evidence = this.#evidenceOfEnd([name, call], circumstances, isAskable);
     if (evidence !== undefined) {
@@ -154,7 +153,7 @@ export class InstanceAudit {
       return 0;
     }
     const silentMs = this.#dialogs.silentMs(name);
-    if (isAskable && silentMs > tracker.history.sinceReturnMs(this.#instance))
+    if (isAskable && silentMs > this.#parts.tracker.history.sinceReturnMs(this.#instance))
       this.#roundReturn = undefined;
     if (silentMs > probeLimits.unconfirmedMs) this.#countUnconfirmed(call, circumstances);
     return circumstances.canProbe && this.#isDue(name, call, silentMs) ? this.#ask(name, call) : 0;

@@ -24,7 +24,7 @@ export class ConcurrencyLimit {
   #round = { sinceMs: 0, served: 0, delayMs: 0 };
   #missedRounds = 0;
   #fullAtMs: number;
-  /** False while the limit rests on a stall alone. It then grows faster, ends sooner and rejects nothing. */
+  /** False while the limit rests on a stall alone. It then grows faster, ends sooner and lets requests wait longer. */
   hasQueue: boolean;
   /** The time of the latest response, or at first the time at which one is expected. */
   #servedAtMs: number;

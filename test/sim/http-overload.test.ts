@@ -189,6 +189,12 @@ describe('a healthy HTTP server is free of any limit within 5 s after its pause'
 });
 
 describe('a limit that rests on a stall alone', () => {
+  it('ends an overload that overflows the queue', () => {
+    const server = (): Server => workers(40, stalling(10, 16, 200));
+    const site = { server, clients: [clients(between(0, 10, 100, 400), 5_000)], seconds: 70 };
+    assertAtLeast(served(runSite(site, 1, 1), 50, 60), 1_500);
+  });
+
   it('rejects no client that would have waited for the end of the pause', () => {
     const both = [clients(between(0, 20, 5, 20), 2_000), clients(5, 60_000)];
     const site = { server: () => stalling(20, 60, 100), clients: both, seconds: 90 };

@@ -228,7 +228,10 @@ describe('the limits of a trunk', () => {
 
   for (const peers of [2, 3]) {
     it(`hold in a burst at ${peers} peers whose coordinator responds late`, () => {
-      const rig = new Trunked({ callsMax: 5 }, { peers });
+      const rig = new Trunked(
+        { callsMax: 5, ...(peers === 2 && { callsPerSecond: 100 }) },
+        { peers },
+      );
       rig.delayLinks(400);
       rig.site.cluster.clock.after(300, () => rig.delayLinks(0));
       assert.deepEqual(tally(rig.place('outgoing', 30)), { 200: 5, 480: 25 });

@@ -69,7 +69,7 @@ export class OverloadQueue<Request extends LimitedRequest> {
     this.#recent.push(request, nowMs);
     this.#fill(nowMs);
     if (this.waiting > this.#pool.queueMax)
-      this.#expel((this.#overdue.shift() ?? this.#recent.shift())!, 'queue-full');
+      this.#pool.reject((this.#overdue.shift() ?? this.#recent.shift())!, 'queue-full');
   }
 
   /** Records the outcome of a request. */
@@ -92,21 +92,16 @@ export class OverloadQueue<Request extends LimitedRequest> {
     if (oldestMs < nowMs - limit.patienceMs) limit.lost(nowMs);
     this.#free(nowMs - limit.patienceMs);
     this.#fill(nowMs);
-    const thanMs = nowMs - this.#pool.waitMsMax;
+    const thanMs = nowMs - this.#pool.waitMsMax * (limit.hasQueue ? 1 : 2);
     for (const queue of [this.#overdue, this.#recent]) {
       for (let late; (late = queue.shiftOlder(thanMs)) !== undefined;)
-        this.#expel(late, 'queue-timeout');
+        this.#pool.reject(late, 'queue-timeout');
     }
   }
 
   /** Returns the waiting requests, oldest first. */
   all(): Request[] {
     return [...this.#overdue.items(), ...this.#recent.items()];
-  }
-
-  #expel(request: Request, reason: 'queue-full' | 'queue-timeout'): void {
-    if (this.#limit?.hasQueue === false) this.#send(request);
-    else this.#pool.reject(request, reason);
   }
 
   #send(request: Request): void {

@@ -189,8 +189,9 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     const { direction, call, invite } = newCall;
     const trunk = newCall.trunk.name;
     const query = { kind: 'admit-trunk-call', trunk, direction, call, invite, hasWaited } as const;
-    // Calls that wait bunch up, so a limit on their rate would reject them.
-    let repeats = limitsOf(newCall.trunk, direction).callsPerSecond ? 0 : queryRepeatsMax;
+    const { callsMax = Infinity, callsPerSecond = Infinity } = limitsOf(newCall.trunk, direction);
+    // Calls that wait bunch up, so a tight limit on their rate would reject them.
+    let repeats = 2 * callsMax <= callsPerSecond ? queryRepeatsMax : 0;
     const askFirstOf = (peers: readonly string[]): void => {
       const [peer, ...successors] = peers;
       if (peer === undefined || peer === self) return done(this.decide(query));
