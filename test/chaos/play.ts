@@ -91,9 +91,10 @@ export function selectedHistory(
   const history = historyOf(seed, { ...choices, rows });
   const kept = process.env['SAILRING_CHAOS_FAULTS']?.split(',');
   const faults = history.faults.filter(({ index }) => kept?.includes(String(index)) ?? true);
-  // Only a probe finds a call whose parties have vanished, or have hung up during a long outage.
+  // Only a probe finds a call whose parties have vanished, that has ended in a long outage, or whose host has rebooted in seconds.
   const needsProbes =
-    history.lull !== undefined || history.faults.some(({ kind }) => kind === 'vanish');
+    history.lull !== undefined ||
+    history.faults.some(({ kind }) => kind === 'vanish' || kind === 'power-cut');
   return { ...history, faults, isUnprobed: seed % 4 === 3 && !needsProbes };
 }
 
