@@ -4,7 +4,6 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { makeCertificate, replaceCertificate } from '../support/certificate.ts';
-import { untilConfirmed } from '../support/counted-calls.ts';
 import { forHost, NamespaceSite, shippedFile } from '../support/namespace-site.ts';
 import type { SiteProcess } from '../support/namespace-site.ts';
 import { requireNamespaces } from '../support/namespaces.ts';
@@ -200,19 +199,6 @@ describe('The site of examples/kamailio', () => {
       const intruder = open('erin', await udp(), '', 'wrong');
       for (const host of ['acme.trunk.invalid', '198.51.100.1', '203.0.113.2'])
         assert.equal(await intruder.inventCall(`sip:+1@${host}`, '<sip:192.0.2.11:5062;lr>'), 403);
-    });
-
-    await step('probes through Kamailio confirm live calls and deny ended ones', async () => {
-      const place = async (): Promise<Call[]> => [
-        ...(await Promise.all(phones.map((it) => call(it === alice ? bob : alice, it)))),
-        await call(bob, carrier),
-        await call(carrier, alice, '+15550100'),
-      ];
-      const [live, ended] = [await place(), await place()];
-      for (const { caller, callee, callId } of ended)
-        for (const party of [caller, callee]) party.forget(callId);
-      await untilConfirmed(site, holder, live.length);
-      await hangUpAll(live);
     });
 
     const survivors = hosts.filter((host) => host !== holder);

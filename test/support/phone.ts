@@ -92,11 +92,6 @@ export class Phone {
     return first.callId;
   }
 
-  /** Drops a call without a BYE, as after a restart. */
-  forget(callId: string): void {
-    this.#dialogs.delete(callId);
-  }
-
   /** Gives the final status. */
   hangUp(callId: string): Promise<number> {
     return this.send('BYE', callId);
