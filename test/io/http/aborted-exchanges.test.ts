@@ -125,7 +125,9 @@ async function goThrough(t: TestContext, rig: Rig, origin: Origin, phase: Phase)
     if (at % 2 === 0) socket.resetAndDestroy();
     else socket.destroy();
   }
-  await until(() => rig.listener.connections === 0);
+  await until(() => rig.listener.connections === 0).catch(() =>
+    assert.fail(`${rig.listener.connections} connections outlast an abort ${phase.name}`),
+  );
 }
 
 async function abortMany(t: TestContext, rig: Rig, origin: Origin, count: number): Promise<void> {

@@ -84,6 +84,17 @@ describe('a client that ends its direction', () => {
     await client.until(/^H$/);
   });
 
+  it('is found out if its reset arrives after the last probe', async (t) => {
+    const instance = new Instance();
+    const rig = await startRig(t, { instances: { p1: instance.serve }, listener: eager });
+    const client = new RawClient(t, rig.port);
+    await ended(rig, client, instance, get('/'));
+    await client.until(/^HT$/);
+    client.socket.resetAndDestroy();
+    await until(() => rig.listener.connections === 0);
+    assert.equal(rig.counters.get('http_aborts', 'client'), 1);
+  });
+
   it('gets a late answer as any other', async (t) => {
     const instance = new Instance();
     const rig = await startRig(t, { instances: { p1: instance.serve }, listener: eager });
