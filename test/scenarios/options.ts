@@ -72,6 +72,8 @@ const trunk = {
   plan: (plan) => {
     const { gatewayHosts, transport, headers } = plan;
     plan.trunk = 'acme';
+    // The retry budget is meant for sites whose servers pass on a carrier's 503.
+    plan.config.sip['failover'] = { budget: true };
     plan.config['trunks'] = [
       {
         name: plan.trunk,
@@ -175,7 +177,7 @@ const table = {
     stalled: {
       plan: ({ config }) => {
         const failover = { progressMs: 1_000 };
-        Object.assign(config.sip, { failover });
+        config.sip['failover'] = { ...(config.sip['failover'] as object), ...failover };
         for (const trunk of (config['trunks'] ?? []) as object[])
           Object.assign(trunk, { failover, balance: 'round-robin' });
       },

@@ -97,6 +97,31 @@ scenario('trunk-limit', async (rig) => {
   await rig.hangUp(await rig.establish([...rig.dialIn(2), ...(await rig.dialOut(2))]));
 }).without(...similar, { caller: 'phone' }, { transport: 'ws' }, { key: 'rule' });
 
+// Each peer has its own retry budget, so all calls come on one flow.
+scenario('congested-carrier', async (rig) => {
+  const [caller, calls] = [rig.caller(), 2 * several];
+  const dialled = new Set<string>();
+  rig.rejections.push((party, request) => {
+    if (party.role !== 'server' || request.method !== 'INVITE') return undefined;
+    rig.journal.unhealthy.add(party);
+    dialled.add(`${party.name} ${request.first('call-id')}`);
+    return 503;
+  });
+  for (let turn = 0; turn < calls; turn++)
+    await rig.finish('a call that all servers reject', [rig.dial(caller, rig.inside()).call], 503);
+  const attempts = dialled.size;
+  rig.expect(attempts > calls && attempts < 2 * calls, `${calls} calls made ${attempts} attempts`);
+  rig.rejections.pop();
+  await rig.hangUp(await rig.establish(rig.dialIn(several)));
+}).without(
+  ...similar,
+  ...(['lost', 'rejected', 'stalled'] as const).map((attempt) => ({ attempt })),
+  { caller: 'phone' },
+  { transport: 'ws' },
+  { key: 'rule' },
+  { sprayer: 'per-packet' },
+);
+
 scenario('lost-bye', async (rig) => {
   const all = await rig.establish([...rig.dialIn(several), ...(await rig.dialOut(several / 2))]);
   await rig.pass(1_000);
