@@ -23,6 +23,7 @@ export class ConcurrencyLimit {
   /** Only the requests that were sent since `sinceMs` show the effect of the present size. */
   #round = { sinceMs: 0, served: 0, delayMs: 0 };
   #missedRounds = 0;
+  #allMissedRounds = 0;
   #fullAtMs: number;
   /** False while the limit rests on a stall alone. It then grows faster, ends sooner and lets requests wait longer. */
   hasQueue: boolean;
@@ -34,7 +35,7 @@ export class ConcurrencyLimit {
     this.#baseMs = usualMs;
     this.hasQueue = backlogMs > 0;
     this.#fullAtMs = nowMs + this.#targetMs;
-    this.#servedAtMs = nowMs + backlogMs;
+    this.#servedAtMs = nowMs + (this.hasQueue ? backlogMs : limits.stallBacklogMs);
     // The concurrency is the product of the throughput and the response time (Little's law).
     this.#drain(servedPerMs * this.#targetMs, nowMs);
   }
@@ -115,7 +116,7 @@ export class ConcurrencyLimit {
     if (isAlone || delayMs < this.#baseMs) this.#baseMs = delayMs;
     const ratio = this.#targetMs / delayMs;
     this.#missedRounds = ratio < 1 ? this.#missedRounds + 1 : 0;
-    if (ratio < 1) this.hasQueue = true;
+    if (ratio < 1 && ++this.#allMissedRounds > 1) this.hasQueue = true;
     if (ratio < 0.4 || this.#missedRounds > limits.missedRoundsMax) this.#drain(this.#size, nowMs);
     else if (ratio < 1) this.#resize(this.#size * Math.max(ratio * 0.9, 0.5), nowMs);
     else if (this.#fullAtMs < sinceMs) this.#resize(this.#size, nowMs);

@@ -21,8 +21,8 @@ export const queueGrowthLimits = {
   stallMs: 1_000,
   stallFactor: 1.25,
   intervalSamples: 128,
-  /** Clients that leave a silent server sooner may only be submitting jobs, which a limit would lose. */
-  stallPatienceMsMin: 1_500,
+  /** The number of hash values by which requests are grouped into kinds. */
+  kinds: 251,
   /** A stalled server is assumed to serve all arrivals, up to this multiple of that rate. */
   headroomFactor: 4,
   /** The number of steps and lost requests together, because a short rise may be chance. */
@@ -52,10 +52,12 @@ export const concurrencyLimits = {
   drainDivisor: 8,
   /** The limit ends when no request has waited for this long, or for twice the patience. */
   calmMs: 10_000,
-  /** After a stall, this time applies instead until a round has found a queue at the server. */
+  /** After a stall, this time applies instead until two rounds have missed the target, since one may be chance. */
   stallCalmMs: 500,
   /** The limit is lifted if the server has not responded for this long, or for four times the patience, beyond its backlog. */
   silenceMs: 60_000,
+  /** The backlog that is assumed after a stall, which hides the real one. */
+  stallBacklogMs: 240_000,
   /** The newest waiting request goes first unless it has waited for this long. */
   freshShare: 0.1,
   /** One in so many requests is the oldest of those whose clients have stayed for longer than the others. */

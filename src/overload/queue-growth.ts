@@ -21,6 +21,16 @@ interface Step {
   readonly served: number;
 }
 
+/** Hashes the method and path of a request. It skips hexadecimal digits, so that paths with different IDs are of one kind. */
+export function kindOf({ method, target }: { method: string; target: string }): number {
+  let hash = method.length;
+  for (let at = 0; at < target.length && target[at] !== '?'; at++) {
+    const code = target.charCodeAt(at) | 0x20;
+    if (code < 0x30 || code > 0x66) hash = (hash * 31 + code) % limits.kinds;
+  }
+  return hash;
+}
+
 /**
  * Recognises that the queue of an HTTP server has grown until its clients leave. All of these must hold:
  *
@@ -33,6 +43,7 @@ interface Step {
  *
  * A queue that grows during a stall shows no steps, because no client stays for its response. A silent server therefore
  * also counts as overloaded if it loses most requests, and faster than it has handled them before, so that it may never catch up.
+ * Only kinds of request that it has served promptly count for that, because a surge of long polls or jobs is silent too.
  *
  * Only the *front* measures the queue: the newest request that has a response. The server has taken all earlier requests
  * from its queue, so slow pages and long polls do not affect that measurement.
@@ -41,6 +52,8 @@ export class QueueGrowth {
   /** The rise that has led to the latest response time. Its length is logarithmic in that time. */
   #steps: Step[] = [];
   #usualMs: number | undefined;
+  /** The latest response time of each kind of request. */
+  readonly #kindsMs = new Float32Array(limits.kinds).fill(Infinity);
   #sent = 0;
   #served = 0;
   #frontSentAtMs = -Infinity;
@@ -59,7 +72,8 @@ export class QueueGrowth {
   }
 
   /** Records a response, and returns whether its request is the new front. */
-  served(sentAtMs: number, nowMs: number): boolean {
+  served(kind: number, sentAtMs: number, nowMs: number): boolean {
+    this.#kindsMs[kind] = nowMs - sentAtMs;
     this.#served++;
     this.#lossesMs.shift();
     this.#ended(nowMs);
@@ -74,14 +88,15 @@ export class QueueGrowth {
   }
 
   /** Records a request that was abandoned or has timed out. Returns the overload if the evidence is now complete. */
-  abandoned(sentAtMs: number, nowMs: number): Overload | undefined {
+  abandoned(kind: number, sentAtMs: number, nowMs: number): Overload | undefined {
     this.#ended(nowMs);
     // Overtaken requests, such as long polls, belong to the load that the server has coped with.
     if (sentAtMs < this.#frontSentAtMs)
       this.#stall.intervalMs = Math.min(this.#stall.intervalMs, this.#ends.intervalMs);
     if (nowMs - sentAtMs < limits.patienceMsMin || sentAtMs < this.#frontSentAtMs) return undefined;
     if (this.#lossesMs.length === 0) this.#losingSinceMs = nowMs;
-    if (this.#stall.losses++ === 0) this.#stall.sinceMs = nowMs;
+    if (this.#kindsMs[kind]! < nowMs - sentAtMs && this.#stall.losses++ === 0)
+      this.#stall.sinceMs = nowMs;
     const lossesMs = [...this.#lossesMs.slice(1 - limits.evidenceMin), nowMs - sentAtMs];
     this.#lossesMs = lossesMs;
     if (lossesMs.length < limits.lossesMin || nowMs - this.#losingSinceMs < limits.losingMs)
@@ -98,7 +113,6 @@ export class QueueGrowth {
   }
 
   #stallFor(patienceMs: number, nowMs: number): Overload | undefined {
-    if (patienceMs < limits.stallPatienceMsMin) return undefined;
     const { losses, sent, sinceMs, intervalMs } = this.#stall;
     const lossesMin = limits.evidenceMin + (limits.stallFactor * (nowMs - sinceMs)) / intervalMs;
     if (nowMs - sinceMs < limits.stallMs || losses < Math.max(lossesMin, sent / 2))

@@ -101,9 +101,19 @@ describe('an HTTP server gets no limit unless its queue grows until clients leav
       server: () => between(0, 20, 20, 15_000),
       clients: [clients(between(0, 20, 1, 20), 60_000), clients(between(0, 20, 0, 5), 3_000)],
     },
-    'a batch of jobs whose client waits only a second for each': {
+    'a batch of jobs whose client does not wait for them': {
       server: () => between(0, 20, 20, 5_000),
-      clients: [clients(between(0, 20, 1, 20), 1_000)],
+      clients: [
+        clients(between(0, 20, 1, 0), 5_000),
+        clients(between(0, 20, 0, 20), 2_000, { path: '/job' }),
+      ],
+    },
+    'a surge of long polls that their clients abandon, beside a rare page': {
+      server: () => (_, __, path) => (path === '/poll' ? Infinity : 20),
+      clients: [
+        clients(between(0, 20, 1, 0.2), 5_000),
+        clients(between(0, 20, 0, 20), 5_000, { path: '/poll' }),
+      ],
     },
     'type-ahead requests': {
       server: () => between(0, 5, 20, 450),
@@ -195,6 +205,12 @@ describe('a limit that rests on a stall alone', () => {
     assertAtLeast(served(runSite(site, 1, 1), 50, 60), 1_500);
   });
 
+  it('ends an overload whose clients wait for only a second', () => {
+    const server = (): Server => workers(4, stalling(10, 16, 200));
+    const site = { server, clients: [clients(between(0, 10, 10, 40), 1_000)], seconds: 70 };
+    assertAtLeast(served(runSite(site, 1, 1), 40, 70), 0.7 * 600);
+  });
+
   it('rejects no client that would have waited for the end of the pause', () => {
     const both = [clients(between(0, 20, 5, 20), 2_000), clients(5, 60_000)];
     const site = { server: () => stalling(20, 60, 100), clients: both, seconds: 90 };
@@ -207,6 +223,7 @@ describe('an HTTP overload that begins with a stall ends', () => {
     [6, 10, 40, 25],
     [4, 10, 40, 25],
     [20, 10, 40, 45],
+    [70, 10, 40, 100],
     [6, 15, 40, 40],
     [6, 10, 100, 50],
   ] as const) {

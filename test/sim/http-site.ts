@@ -37,6 +37,7 @@ export interface Site {
 export interface Request {
   readonly atMs: number;
   readonly path: string;
+  readonly request: { readonly method: string; readonly target: string };
   sentAtMs: number;
   waiting: QueueEntry | undefined;
   end?: 'served' | 'left' | 'queue-full' | 'queue-timeout' | 'timeout';
@@ -80,7 +81,8 @@ export function runSite({ server, clients, seconds }: Site, peers: number, seed:
   for (const { perSecond, patienceMs, path = '/page' } of clients) {
     for (let atMs = 0; atMs < seconds * 1_000; atMs += 1) {
       if (random() * 1_000 >= perSecond(atMs)) continue;
-      const request: Request = { atMs, path, sentAtMs: -1, waiting: undefined };
+      const head = { method: 'GET', target: path };
+      const request: Request = { atMs, path, request: head, sentAtMs: -1, waiting: undefined };
       const queue = queues[Math.floor(random() * peers)];
       requests.push(request);
       queueOf.set(request, queue);

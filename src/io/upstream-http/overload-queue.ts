@@ -1,6 +1,6 @@
 import { ConcurrencyLimit } from '../../overload/concurrency-limit.ts';
 import { concurrencyLimits as limits } from '../../overload/http-limits.ts';
-import { QueueGrowth } from '../../overload/queue-growth.ts';
+import { kindOf, QueueGrowth } from '../../overload/queue-growth.ts';
 import { UpstreamQueue, type Waiting } from './queue.ts';
 
 /*
@@ -14,6 +14,7 @@ import { UpstreamQueue, type Waiting } from './queue.ts';
 
 /** A request that can wait for an overloaded server. */
 export interface LimitedRequest extends Waiting {
+  readonly request: { readonly method: string; readonly target: string };
   /** The time from which the server has had all of the request. */
   readonly sentAtMs: number;
 }
@@ -76,7 +77,7 @@ export class OverloadQueue<Request extends LimitedRequest> {
   ended(request: Request, outcome: Outcome, nowMs: number): void {
     if (outcome === 'abandoned') return this.#abandoned(request, nowMs);
     if (outcome === 'served') {
-      const isFront = this.#growth.served(request.sentAtMs, nowMs);
+      const isFront = this.#growth.served(kindOf(request.request), request.sentAtMs, nowMs);
       if (isFront) this.#limit?.served(request.sentAtMs, nowMs);
       this.#free(this.#places.get(request) ?? request.sentAtMs);
     }
@@ -109,8 +110,9 @@ export class OverloadQueue<Request extends LimitedRequest> {
     this.#pool.send(request);
   }
 
-  #abandoned({ sentAtMs }: Request, nowMs: number): void {
-    const overload = this.#limit ? undefined : this.#growth.abandoned(sentAtMs, nowMs);
+  #abandoned({ request, sentAtMs }: Request, nowMs: number): void {
+    if (this.#limit !== undefined) return;
+    const overload = this.#growth.abandoned(kindOf(request), sentAtMs, nowMs);
     if (overload === undefined) return;
     this.#limit = new ConcurrencyLimit(overload, nowMs);
     this.#pool.changed('began');
