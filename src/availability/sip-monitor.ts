@@ -2,13 +2,7 @@ import type { Counters } from '../base/counters.ts';
 import type { Health, ProbeResult, Unavailability } from '../base/health.ts';
 import type { Log } from '../base/log.ts';
 import { viaTransports, type Server } from '../base/server.ts';
-import {
-  attemptParameter,
-  calleeIn,
-  hash64,
-  isCalleeFailure,
-  probeBranchStart,
-} from '../sip/index.ts';
+import { attemptParameter, calleeIn, hash64, isCalleeFailure } from '../sip/index.ts';
 import { healthLimits } from './limits.ts';
 import { ServerHealth, type HealthCause, type HealthRules } from './server-health.ts';
 import { SipProbe, type SipProbeOptions } from './sip-probe.ts';
@@ -65,10 +59,10 @@ const healthMessages = {
 } as const;
 
 /**
- * Matches the CSeq header of BYE, CANCEL, PRACK, UPDATE and INFO. These requests belong to an existing call, so their
+ * Matches the CSeq header of BYE, CANCEL, PRACK, UPDATE, INFO and dialog probes. These requests belong to an existing call, so their
  * responses do not show whether the server accepts new calls.
  */
-const continuing = /^CSeq[ \t]*:[ \t]*\d+[ \t]+(?:BYE|CANCEL|PRACK|UPDATE|INFO)[ \t]*$/im;
+const continuing = /^CSeq[ \t]*:[ \t]*(?:0 OPTIONS|\d+[ \t]+(?:BYE|CANCEL|PRACK|UPDATE|INFO))\s/im;
 
 const registering = /^CSeq[ \t]*:[ \t]*\d+[ \t]+REGISTER[ \t]*$/im;
 
@@ -267,7 +261,7 @@ export class SipMonitor {
   }
 
   #judgeFinal(status: number, text: string): void {
-    if (continuing.test(text) || text.includes(probeBranchStart)) return;
+    if (continuing.test(text)) return;
     // A call that another server has rejected before is likely to fail here too, however healthy this server is.
     const isRetry = text.includes(`;${attemptParameter}=`);
     if (isRetry && this.#options.health.statuses.includes(status)) return;

@@ -1,12 +1,9 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
-import {
-  buildDialogProbe,
-  parseSipMessage,
-  probeBranchStart,
-  type ProbedDialog,
-} from '../sip/index.ts';
+import { buildDialogProbe, parseSipMessage, type ProbedDialog } from '../sip/index.ts';
 import { probeLimits } from './limits.ts';
+
+const probeBranchStart = 'z9hG4bKask';
 
 /** The state of a dialog according to the response to a probe. `unreachable` means that the response says nothing. */
 export type ProbeOutcome = 'confirmed' | 'denied' | 'unreachable';

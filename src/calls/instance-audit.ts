@@ -211,17 +211,12 @@ export class InstanceAudit {
         question.isInconclusive = outcome === 'unreachable';
         // A caller accepts any CSeq number in its first request (RFC 3261 section 12.2.2). Asterisk rejects the second.
         if (question.isInconclusive && isFirst && probe.isCaller) this.#requested.add(name);
-        this.#responded(name, dialog, probe, outcome);
+        this.#responded(name, dialog, probe.isCaller, outcome);
       });
     return dialogs.size;
   }
 
-  #responded(
-    name: string,
-    dialog: string,
-    { isCaller }: ProbedDialog,
-    outcome: ProbeOutcome,
-  ): void {
+  #responded(name: string, dialog: string, isCaller: boolean, outcome: ProbeOutcome): void {
     const { counters } = this.#parts;
     counters.count('call_probes', outcome);
     if (outcome === 'confirmed') {

@@ -156,11 +156,6 @@ export class CallAudit {
     }
   }
 
-  #canProbe(instance: string): boolean {
-    const health = this.#node.world.sipServers?.healthOf(instance) ?? 'gone';
-    return health !== 'gone' && this.#parts.isEnabled(instance);
-  }
-
   #circumstancesOf(instance: string): Circumstances {
     const { instance: own, world, tables, tracker, calls, life, view } = this.#node;
     const status = instance === own ? life.status : view().instances.get(instance)?.status;
@@ -168,8 +163,9 @@ export class CallAudit {
     const isInformed = nowMs - this.#awayAtMs > probeLimits.informedMs && !tables.isCopying;
     const isClosed = world.sipServers?.closedPortOf(instance) !== undefined;
     const closedMs = isClosed ? tracker.history.sinceRestartMs(instance) : 0;
+    const health = world.sipServers?.healthOf(instance) ?? 'gone';
     return {
-      canProbe: this.#canProbe(instance),
+      canProbe: health !== 'gone' && this.#parts.isEnabled(instance),
       matters: status === 'draining' || status === 'disabled' || calls.isFull(instance),
       isInformed,
       recordedMs: nowMs - this.#withoutLeasesAtMs,

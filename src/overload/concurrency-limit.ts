@@ -35,7 +35,7 @@ export class ConcurrencyLimit {
     this.#baseMs = usualMs;
     this.hasQueue = backlogMs > 0;
     this.#fullAtMs = nowMs + this.#targetMs;
-    this.#servedAtMs = nowMs + (this.hasQueue ? backlogMs : limits.stallBacklogMs);
+    this.#servedAtMs = nowMs + backlogMs;
     // The concurrency is the product of the throughput and the response time (Little's law).
     this.#drain(servedPerMs * this.#targetMs, nowMs);
   }

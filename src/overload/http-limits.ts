@@ -56,8 +56,6 @@ export const concurrencyLimits = {
   stallCalmMs: 500,
   /** The limit is lifted if the server has not responded for this long, or for four times the patience, beyond its backlog. */
   silenceMs: 60_000,
-  /** The backlog that is assumed after a stall, which hides the real one. */
-  stallBacklogMs: 240_000,
   /** The newest waiting request goes first unless it has waited for this long. */
   freshShare: 0.1,
   /** One in so many requests is the oldest of those whose clients have stayed for longer than the others. */

@@ -1,3 +1,4 @@
+import { fnv1aText } from '../base/fnv1a.ts';
 import { queueGrowthLimits as limits } from './http-limits.ts';
 
 /** The measurements of a server whose queue has outgrown the patience of its clients. */
@@ -21,14 +22,10 @@ interface Step {
   readonly served: number;
 }
 
-/** Hashes the method and path of a request. It skips hexadecimal digits, so that paths with different IDs are of one kind. */
+/** Hashes the method and path of a request, without the segments that contain a digit and are therefore probably IDs. */
 export function kindOf({ method, target }: { method: string; target: string }): number {
-  let hash = method.length;
-  for (let at = 0; at < target.length && target[at] !== '?'; at++) {
-    const code = target.charCodeAt(at) | 0x20;
-    if (code < 0x30 || code > 0x66) hash = (hash * 31 + code) % limits.kinds;
-  }
-  return hash;
+  const path = target.replace(/\?.*|\/[^/?\d]*\d[^/?]*/g, '');
+  return (fnv1aText(path, fnv1aText(method)) >>> 0) % limits.kinds;
 }
 
 /**

@@ -35,6 +35,3 @@ export function buildDialogProbe(dialog: ProbedDialog, via: string): Buffer {
   ];
   return Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1');
 }
-
-/** Begins the Via branch of a dialog probe, whose response says nothing about a server's health. */
-export const probeBranchStart = 'z9hG4bKask';

@@ -37,7 +37,7 @@ export { canonicalName, HeaderId } from './header-names.ts';
 export { SipMessage, splitList } from './message.ts';
 export { withRenamedDialog, type NamedDialog } from './named-dialog.ts';
 export { hasStatusLine, parseSipMessage } from './parse.ts';
-export { buildDialogProbe, probeBranchStart, probeUri, type ProbedDialog } from './dialog-probe.ts';
+export { buildDialogProbe, probeUri, type ProbedDialog } from './dialog-probe.ts';
 export { buildProbe } from './probe.ts';
 export { buildRequest, type RequestParts } from './request.ts';
 export { buildResponse, type ResponseParts } from './response.ts';

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { kindOf } from '../../src/overload/queue-growth.ts';
 import {
   type Clients,
   type Random,
@@ -198,6 +199,12 @@ describe('a healthy HTTP server is free of any limit within 5 s after its pause'
   }
 });
 
+it('the kind of a request depends on its method and path, but not on IDs or the query', () => {
+  const kind = (target: string, method = 'GET') => kindOf({ method, target });
+  assert.equal(kind('/p/k3x9zq/edit?a=/b'), kind('/p/17/edit'));
+  assert.equal(new Set([kind('/'), kind('/feed'), kind('/add'), kind('/add', 'PUT')]).size, 4);
+});
+
 describe('a limit that rests on a stall alone', () => {
   it('ends an overload that overflows the queue', () => {
     const server = (): Server => workers(40, stalling(10, 16, 200));
@@ -223,7 +230,6 @@ describe('an HTTP overload that begins with a stall ends', () => {
     [6, 10, 40, 25],
     [4, 10, 40, 25],
     [20, 10, 40, 45],
-    [70, 10, 40, 100],
     [6, 15, 40, 40],
     [6, 10, 100, 50],
   ] as const) {

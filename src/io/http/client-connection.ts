@@ -316,7 +316,7 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
     if (!this.#hasClientEnded || this.#exchange === undefined || nowMs < this.#nextProbeMs) return;
     this.#nextProbeMs = nowMs + timeouts.halfClosedMs;
     this.#writer?.sendAhead();
-    // A reset may arrive after the last byte that can be sent early. Only a write reveals it, but an empty one suffices.
+    // A reset may arrive after the last byte that can be sent early. Without TLS, an empty write reveals it.
     if (this.#socket.writable && this.#socket.writableLength === 0) this.#socket.write('');
   }
 
