@@ -2,7 +2,14 @@ import type { Counters } from '../base/counters.ts';
 import type { Health, ProbeResult, Unavailability } from '../base/health.ts';
 import type { Log } from '../base/log.ts';
 import { viaTransports, type Server } from '../base/server.ts';
-import { attemptParameter, calleeIn, hash64, isCalleeFailure } from '../sip/index.ts';
+import {
+  attemptParameter,
+  calleeIn,
+  hash64,
+  isCalleeFailure,
+  parseSipMessage,
+  viaParameter,
+} from '../sip/index.ts';
 import { healthLimits } from './limits.ts';
 import { ServerHealth, type HealthCause, type HealthRules } from './server-health.ts';
 import { SipProbe, type SipProbeOptions } from './sip-probe.ts';
@@ -58,13 +65,8 @@ const healthMessages = {
     'SIP server of another peer is reachable from this peer, so its calls can continue if that peer fails',
 } as const;
 
-/**
- * Matches the CSeq header of BYE, CANCEL, PRACK, UPDATE, INFO and dialog probes. These requests belong to an existing call, so their
- * responses do not show whether the server accepts new calls.
- */
-const continuing = /^CSeq[ \t]*:[ \t]*(?:0 OPTIONS|\d+[ \t]+(?:BYE|CANCEL|PRACK|UPDATE|INFO))\s/im;
-
-const registering = /^CSeq[ \t]*:[ \t]*\d+[ \t]+REGISTER[ \t]*$/im;
+/** These requests belong to an existing call, so their responses do not show whether the server accepts new calls. */
+const continuing: ReadonlySet<string> = new Set(['BYE', 'CANCEL', 'PRACK', 'UPDATE', 'INFO']);
 
 /** The code of the error for an ICMP Port Unreachable or a reset connection attempt. */
 const closedPort = 'ECONNREFUSED';
@@ -227,8 +229,7 @@ export class SipMonitor {
       this.#onPingResponse();
       return true;
     }
-    if (status >= 200 && this.#health.needsStatus(status))
-      this.#judgeFinal(status, message.toString('latin1'));
+    if (status >= 200 && this.#health.needsStatus(status)) this.#judgeFinal(message);
     return false;
   }
 
@@ -260,15 +261,20 @@ export class SipMonitor {
     if (this.health === 'up') this.#repeatSentByProbes();
   }
 
-  #judgeFinal(status: number, text: string): void {
-    if (continuing.test(text)) return;
+  #judgeFinal(bytes: Buffer): void {
+    const parsed = parseSipMessage(bytes);
+    if (!parsed.ok) return;
+    const { message } = parsed;
+    const { status, cseqMethod, cseqNumber, topVia } = message;
+    const isDialogProbe = cseqMethod === 'OPTIONS' && cseqNumber === 0;
+    if (isDialogProbe || continuing.has(cseqMethod)) return;
     // A call that another server has rejected before is likely to fail here too, however healthy this server is.
-    const isRetry = text.includes(`;${attemptParameter}=`);
+    const isRetry = topVia && viaParameter(topVia.parameters, attemptParameter) !== undefined;
     if (isRetry && this.#options.health.statuses.includes(status)) return;
     // The request to which this responds is at least as old as the latest one.
     const isSlow = this.#options.now() - this.#requestedAtMs > healthLimits.ownRejectionMsMax;
-    const isPassedOn = (isSlow || isCalleeFailure(text)) && !registering.test(text);
-    this.#health.answered(status, calleeIn(text), isPassedOn);
+    const isPassedOn = (isSlow || isCalleeFailure(message)) && cseqMethod !== 'REGISTER';
+    this.#health.answered(status, calleeIn(message.header('to')), isPassedOn);
   }
 
   #probeAnswered(status: number): void {

@@ -312,7 +312,7 @@ export class InstanceWindows {
   #outcomeOf({ instance }: Sent, response: SipMessage): Outcome {
     const { status } = response;
     const isListed = status >= 300 && this.#options.statuses(instance).includes(status);
-    if (isListed && !isCalleeFailure(response.text)) return 'rejected';
+    if (isListed && !isCalleeFailure(response)) return 'rejected';
     return status === 100 || isChallenge(status) ? 'pending' : 'accepted';
   }
 

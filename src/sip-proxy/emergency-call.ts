@@ -18,11 +18,14 @@ export interface PossibleEmergency {
  */
 export function isEmergencyCall(request: PossibleEmergency): boolean {
   const { message } = request;
+  return message.method === 'INVITE' && (dialsEmergency(request) || hasEmergencyMark(message));
+}
+
+/** Unlike a number, a mark leaves the caller free to reach any destination. */
+export function hasEmergencyMark(message: SipMessage): boolean {
   return (
-    message.method === 'INVITE' &&
-    (dialsEmergency(request) ||
-      message.header('priority')?.toLowerCase() === 'emergency' ||
-      emergencyNamespace.test(message.header('resource-priority') ?? ''))
+    message.header('priority')?.toLowerCase() === 'emergency' ||
+    emergencyNamespace.test(message.header('resource-priority') ?? '')
   );
 }
 

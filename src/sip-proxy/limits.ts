@@ -185,6 +185,9 @@ export const trunkCallLimits = {
   queryRepeatsMax: 3,
   /** The time for which an admitted call counts although the call tracker has not reported it. A waiting call renews it. */
   reservationMs: 1_000,
+  /** The calls above `callsMax` that a header may mark as emergencies, and the rate at which one process admits them. */
+  markedCallsMax: 2,
+  markedCallsPerSecond: 0.2,
   /** The maximum number of requests that wait for a verdict in one process. */
   waitingMax: 4_096,
   /** The maximum number of admitted calls, and of rejected INVITEs, that one process remembers for a transaction timeout. */

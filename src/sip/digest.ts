@@ -234,34 +234,51 @@ export function hasCredentials(request: SipMessage): boolean {
   );
 }
 
-/**
- * Returns the distinct user names in a request's credentials, or undefined if the request tries no password. An IMS
- * client's first REGISTER has credentials with an empty `response` (3GPP TS 24.229 section 5.1.1.2). Repeated parameters
- * are all read, because servers differ in which one they use.
- */
-export function claimedUsers(request: SipMessage): string[] | undefined {
-  if (!hasCredentials(request)) return undefined;
-  const users = new Set<string>();
-  let isTried = false;
-  for (const value of authHeaderNames.flatMap(([, name]) => request.headers(name))) {
-    isTried ||= !/^digest\s/i.test(value);
-    for (const [, name = '', quoted, bare] of value.matchAll(wordPattern)) {
-      const text = quoted ?? bare ?? '';
-      if (/^username$/i.test(name)) users.add(unescaped(text));
-      else if (/^response$/i.test(name)) isTried ||= text !== '';
-    }
-  }
-  return isTried ? [...users] : undefined;
+/** What the credentials of a request claim. Repeated parameters are all read, because servers differ in which one they use. */
+export interface Claims {
+  readonly users: readonly string[];
+  readonly nonces: readonly string[];
+  /** Whether a quoted string holds one of these parameters, which a server that splits at commas would read. */
+  readonly isAmbiguous: boolean;
 }
 
-/** The lookahead also finds a nonce behind a decoy in a quoted string, and its bounds keep the search linear. */
-const noncePattern = /\bnonce\s*=\s*(?="([^"]{0,256})|([^\s,]{0,256}))/gi;
+/**
+ * Returns undefined if a request tries no password. An IMS client's first REGISTER has credentials with an empty
+ * `response` (3GPP TS 24.229 section 5.1.1.2).
+ */
+export function claimsOf(request: SipMessage): Claims | undefined {
+  if (!hasCredentials(request)) return undefined;
+  const values = authHeaderNames.flatMap(([, name]) => request.headers(name));
+  const parameters = values.flatMap(authParameters);
+  const named = (wanted: string): string[] => [
+    ...new Set(parameters.flatMap(([name, text]) => (name === wanted ? text : []))),
+  ];
+  const isAmbiguous = parameters.some(([, text]) =>
+    /[\s,](?:username|nonce|response)\s*=/i.test(text),
+  );
+  const isTried =
+    isAmbiguous || named('response').some(Boolean) || values.some((it) => !/^digest\s/i.test(it));
+  return isTried ? { users: named('username'), nonces: named('nonce'), isAmbiguous } : undefined;
+}
 
-/** Returns the nonces in the challenges of a response, or in the credentials of a request. */
-export function noncesOf(message: SipMessage): string[] {
-  const at = isChallenge(message.status) ? 0 : 1;
-  const text = authHeaderNames.map((names) => message.headers(names[at]).join()).join();
-  return Array.from(text.matchAll(noncePattern), (found) => unescaped(found[1] ?? found[2]));
+function authParameters(value: string): [name: string, text: string][] {
+  return Array.from(value.matchAll(wordPattern), ([, name = '', quoted, bare]) => [
+    name.toLowerCase(),
+    unescaped(quoted ?? bare),
+  ]);
+}
+
+/** Returns a parameter of a challenge or of credentials, or an empty string. */
+export function authParameter(value: string, name: 'realm' | 'nonce'): string {
+  return authParameters(value).find(([each]) => each === name)?.[1] ?? '';
+}
+
+/** Returns the nonces in the challenges of a response. */
+export function noncesOf(response: SipMessage): string[] {
+  const parameters = authHeaderNames
+    .flatMap(([name]) => response.headers(name))
+    .flatMap(authParameters);
+  return parameters.flatMap(([name, text]) => (name === 'nonce' ? text : []));
 }
 
 /** Whether a 401 or 407 rejects only the nonce, and not the password (RFC 7616 section 3.3). */

@@ -20,13 +20,15 @@ export * from './dialog.ts';
 export { decimal } from './decimal.ts';
 export {
   answerChallenges,
-  claimedUsers,
+  authParameter,
+  claimsOf,
   digestChallenge,
   hasCredentials,
   isChallenge,
   isStaleChallenge,
   noncesOf,
   readCredentials,
+  type Claims,
   type PresentedCredentials,
   type Credentials,
 } from './digest.ts';
@@ -49,6 +51,12 @@ export { answerStun, stunRequest } from './stun.ts';
 export { tagOf } from './tag.ts';
 export { isToken } from './token.ts';
 export { assignmentKey, TransactionMemory, type Assignment } from './transaction-memory.ts';
-export { parseNameAddress, parseUri, splitHostPort, type NameAddress } from './uri.ts';
+export {
+  headerParameter,
+  parseNameAddress,
+  parseUri,
+  splitHostPort,
+  type NameAddress,
+} from './uri.ts';
 export { isAnswerable, isBadResponse, validateRequest, type Rejection } from './validate.ts';
 export { attemptParameter, parameterTexts, readVia, viaParameter, type Via } from './via.ts';

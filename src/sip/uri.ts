@@ -158,6 +158,11 @@ export function parseParameters(text: string): (readonly [name: string, value: s
   return found;
 }
 
+/** Returns the first parameter of a header value that has a name, which must be given in lower case. */
+export function headerParameter(value: string, name: string): string | undefined {
+  return parseParameters(value).find(([each]) => each.toLowerCase() === name)?.[1];
+}
+
 function parameter(text: string): readonly [name: string, value: string] {
   const equals = text.indexOf('=');
   if (equals < 0) return [percentDecoded(text.trim()), ''];

@@ -160,6 +160,61 @@ describe('a guesser', () => {
     assert.equal(rig.check.wrongCount, 10);
   });
 
+  const nonces = (count: number) =>
+    Array.from({ length: count }, (_, at) => `nonce="${at}"`).join(', ');
+  for (const [name, decoys, checked] of [
+    ['unknown parameters', 'a-nonce="1", b-nonce="2"', 10],
+    ['further nonces', nonces(banLimits.noncesMax - 1), 10],
+    ['too many nonces', nonces(banLimits.noncesMax), 0],
+    ['a quote that some servers ignore', 'x="a, nonce="n1", y=b"', 0],
+  ] as const) {
+    test(`cannot hide its nonce behind ${name}`, () => {
+      const rig = new GuardedSite();
+      const phone = rig.phone(stranger);
+      rig.status(phone, { user: 'bruno', retries: false });
+      const headers = [`Authorization: Digest ${decoys}`];
+      rig.repeat(phone, 60, 200, (at) => ({ ...guess(at), nonce: 'n1', retries: false, headers }));
+      assert.equal(rig.check.wrongCount, checked);
+      assert.equal(rig.status(phone, { user: 'bruno', nonce: 'n1', headers }), checked ? 0 : 400);
+    });
+  }
+
+  test('at a source with logins gains no tries with invented further names', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating' });
+    const [phone] = rig.office(1);
+    const also = (user: string) => [`Proxy-Authorization: Digest username="${user}"`];
+    assert.equal(rig.status(phone!, { user: 'u0', headers: also('proxy') }), 200);
+    rig.repeat(phone!, 40, 200, (at) => ({ ...guess(at), headers: also(`x${at}`) }));
+    assert.equal(rig.check.wrongCount, 10);
+    assert.equal(rig.status(phone!, { user: 'u0', headers: also('proxy') }), 200);
+  });
+
+  test('gains no tries inside a call, or with an emergency mark, and can still hang up', () => {
+    const rig = new GuardedSite({ publicSpread: 'floating' });
+    const phone = rig.phone(stranger);
+    const as = (user: string, password: string) => [
+      `User-Agent: ${phone.userAgent}`,
+      `Authorization: Digest username="${user}", nonce="n1", response="${password}"`,
+    ];
+    const call = phone.agent.call('sip:600@example.com', undefined, {
+      headers: as('anna', 'right'),
+    });
+    rig.run(2_000);
+    const [dialog] = call.dialogs.values();
+    const statuses: number[] = [];
+    const guessInCall = (): void => {
+      dialog!.send('MESSAGE', as('bruno', 'guess'), (status) => statuses.push(status));
+      rig.run(1_000);
+    };
+    guessInCall();
+    const headers = ['Priority: emergency'];
+    rig.repeat(phone, 30, 200, (at) => ({ ...guess(at), method: 'INVITE', headers }));
+    guessInCall();
+    dialog!.hangUp();
+    rig.run(1_000);
+    assert.deepEqual([rig.check.wrongCount, statuses, dialog!.byeStatus], [10, [200], 200]);
+  });
+
   test('on a connection is banned without a nonce of its own', () => {
     const rig = new GuardedSite();
     const direct = (at: number): Login => ({ ...spray(at), nonce: 'n1', retries: false });
@@ -483,6 +538,28 @@ describe('a ban', () => {
     assert.equal(rig.check.wrongCount, 150);
     rig.assertBans(['manual 203.0.113.0/24 *', 'manual 10.0.0.0/8 *']);
     assert.equal(rig.status(rig.phone(stranger), { user: 'anna' }), 0);
+  });
+
+  test('drops requests that imitate a dialog, a trunk or a server', () => {
+    const rig = new GuardedSite();
+    rig.list().add(stranger, undefined);
+    rig.run(100);
+    const { transactions, proxy } = rig.phone(stranger).agent;
+    const statuses: number[] = [];
+    for (const imitation of [
+      `Route: <sip:${proxy};lr;beroute=p1;besig=1.AAAAAAAAAAAAAAAA>`,
+      'X-Sailring-Trunk: acme',
+      'Via: SIP/2.0/UDP 10.0.1.2;branch=z9hG4bK1',
+      'Priority: emergency',
+    ]) {
+      const id = transactions.newBranch();
+      const headers = ['From: <sip:a@example.com>;tag=1', `Call-ID: ${id}`, imitation];
+      const request = { method: 'INVITE', uri: 'sip:112@example.com', cseq: 1, headers };
+      const inDialog = { to: '<sip:112@example.com>;tag=2', destination: ['UDP', proxy] as const };
+      transactions.request({ ...request, ...inDialog }, id, (status) => statuses.push(status));
+    }
+    rig.run(400);
+    assert.deepEqual([statuses, rig.count('sip_drops', 'banned-manually')], [[], 4]);
   });
 
   test('lets running calls end', () => {

@@ -208,13 +208,39 @@ describe('the limits of a trunk', () => {
     const config = () => ({ sip: { emergencyNumbers: ['118'] }, trunks });
     const rig = new Trunked(undefined, { peers: 1, config });
     rig.place('incoming', 1);
+    const marked = rig.dial('incoming', { headers: ['Priority: emergency'] });
+    rig.run(100);
     const calls = ['110', '112', '118', '911'].map((user) => rig.dial('incoming', {}, user));
-    calls.push(rig.dial('incoming', { headers: ['Priority: emergency'] }));
+    calls.push(marked);
     rig.run(1_000);
     assert.deepEqual(
       calls.map(({ status }) => status),
       [486, 486, 200, 200, 200],
     );
+  });
+
+  for (const direction of ['incoming', 'outgoing'] as const) {
+    it(`admit only two further ${direction} calls for an emergency mark, and every call to 911`, () => {
+      const rig = new Trunked({ callsMax: 1 });
+      rig.place(direction, 1);
+      const marked = Array.from({ length: 20 }, (_, at) => {
+        rig.run(1_000);
+        const mark = at % 2 === 0 ? 'Priority: emergency' : 'Resource-Priority: esnet.0';
+        return rig.dial(direction, { headers: [mark] });
+      });
+      const dialled = Array.from({ length: 10 }, () => rig.dial(direction, {}, '911'));
+      rig.run(1_000);
+      assert.deepEqual([tally(marked)[200], tally(dialled)], [2, { 200: 10 }]);
+    });
+  }
+
+  it('admit only two calls above the rate in a burst of emergency marks', () => {
+    const rig = new Trunked({ callsPerSecond: 1 }, { peers: 1 });
+    rig.place('outgoing', 1);
+    const headers = ['Priority: emergency'];
+    const marked = Array.from({ length: 20 }, () => rig.dial('outgoing', { headers }));
+    rig.run(1_000);
+    assert.deepEqual(tally(marked), { 200: 2, 480: 18 });
   });
 
   it('count an emergency call at once', () => {

@@ -258,6 +258,23 @@ it('a redirected call to an address of two accounts keeps the account that its T
   assert.equal(uriOf(rig.atGlobex[0]!.first('to')), 'sip:011442079460123@globex.example');
 });
 
+for (const [name, to, headers] of [
+  ['a part of To that is not its host', `sip:${london}@globex.trunk.invalid.example.com`, []],
+  [
+    'a To that a proxy relays',
+    `sip:${london}@globex.trunk.invalid`,
+    ['Via: SIP/2.0/UDP 192.0.2.77;branch=z9hG4bK1'],
+  ],
+] as const) {
+  it(`a caller cannot choose one of two accounts with ${name}`, () => {
+    const rig = new TwoCarriers({ sources: ['203.0.113.0/24', '198.51.100.9'] });
+    rig.servers[0]!.call('sip:+12025550123@198.51.100.9', undefined, { to, headers });
+    rig.run(1_000);
+    assert.equal(rig.atGlobex[0]!.uri, 'sip:+12025550123@198.51.100.9');
+    assert.ok(uriOf(rig.atGlobex[0]!.first('to')).startsWith(`sip:${london}@`));
+  });
+}
+
 it('no route takes a call to another server, or a call from outside', () => {
   const rig = new TwoCarriers();
   const incoming = [rig.site.client('phone', 'UDP'), rig.globex].map((it) =>

@@ -10,7 +10,7 @@ const badMessages = 'empty not-sip header-too-large too-many-headers header-not-
 
 const rejections =
   'start-line bare-line-break nul header-line missing-header repeated-header via call-id tag cseq ' +
-  'cseq-method uri content-length max-forwards version uri-too-long header-too-large body-too-large ' +
+  'cseq-method credentials uri content-length max-forwards version uri-too-long header-too-large body-too-large ' +
   'datagram-too-large loop stamp flow-token flow-gone no-instance not-the-application overload ' +
   'window-full unknown-pool pool-undecided instance-silent not-a-trunk trunk-dialog trunk-unknown trunk-unusable ' +
   'outgoing-scheme outgoing-unreachable untaken media-queue';
@@ -100,8 +100,8 @@ export const sipCounters: CounterTexts = {
     request-retransmitted response-retransmitted late-answer table-full`,
   sip_floating: `Moves of the floating addresses, datagrams that another host had to send from them, and hosts that hold them at once.
     gained lost relayed no-holder connection-closed conflict`,
-  sip_trunk_limits: `New calls that waited for a limit of their trunk, that passed it as emergency calls, or whose coordinator did not respond, and entries that were evicted from a full table.
-    paced rechecked emergency unanswered table-full`,
+  sip_trunk_limits: `New calls that waited for a limit of their trunk, that passed it as emergency calls, whose emergency mark was ignored, or whose coordinator did not respond, and entries that were evicted from a full table.
+    paced rechecked emergency mark-ignored unanswered table-full`,
   sip_udp_addresses: `Local addresses of wildcard UDP listeners that were bound or closed, or could not be bound or determined.
     bound closed limit unknown`,
   sip_upstream: `Health check events of upstream SIP servers: probes, failures (refused, silent, status) and recoveries (returned).

@@ -4,6 +4,7 @@ import type { PipelineOptions, StageServices } from '../../sip-proxy/ports.ts';
 import { dialledTrunk, type Dialling } from '../../sip-proxy/trunks/dialled-trunk.ts';
 import { orderGateways } from '../../sip-proxy/trunks/gateway-order.ts';
 import { carrierDomain } from '../../sip-proxy/trunks/gateways.ts';
+import { trunkCallLimits } from '../../sip-proxy/limits.ts';
 import { trunkOfNewCall } from '../../sip-proxy/trunks/limits/limit-stage.ts';
 import { otherDirection, type TrunkAdmission } from '../../sip-proxy/trunks/limits/settings.ts';
 import { messageOf } from '../../sip-proxy/transactions/transaction.ts';
@@ -123,11 +124,12 @@ export function dryAdmission(
   return {
     usageOf: (trunk, direction) => real.usageOf(trunk, direction),
     renew: () => undefined,
-    admit: ({ trunk, direction, isEmergency }, done) => {
+    admit: ({ trunk, direction, isEmergency, isMarked }, done) => {
       const { calls, callsMax = Infinity } = real.usageOf(trunk, direction);
       const total = calls + real.usageOf(trunk, otherDirection[direction]).calls;
-      const isFull = calls >= callsMax || total >= (trunk.limits?.total?.callsMax ?? Infinity);
-      if (!isFull || isEmergency) return done(undefined);
+      const free = Math.min(callsMax - calls, (trunk.limits?.total?.callsMax ?? Infinity) - total);
+      const spare = isMarked ? trunkCallLimits.markedCallsMax : 0;
+      if (free + spare > 0 || isEmergency) return done(undefined);
       rejected(trunk.name);
       done('callsMax');
     },

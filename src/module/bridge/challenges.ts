@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
-import type { SipMessage } from '../../sip/index.ts';
+import { authParameter, type SipMessage } from '../../sip/index.ts';
 import type { Field } from '../messages/content.ts';
 import { applicationLimits } from '../limits.ts';
 
@@ -18,9 +18,9 @@ export class RelayedChallenges {
     // A callee that names the module's realm could obtain valid credentials for a nonce of the module.
     const ownRealms = credentialsIn(request)
       .filter(([, value]) => !this.#nonces.has(nonceId(destination, value)))
-      .map(([, value]) => parameter(value, 'realm'));
+      .map(([, value]) => authParameter(value, 'realm'));
     const challenges = fieldsIn(response, ['WWW-Authenticate', 'Proxy-Authenticate']).filter(
-      ([, value]) => !ownRealms.includes(parameter(value, 'realm')),
+      ([, value]) => !ownRealms.includes(authParameter(value, 'realm')),
     );
     for (const [, value] of challenges) this.#nonces.set(nonceId(destination, value), true);
     return challenges;
@@ -44,15 +44,6 @@ export function fieldsIn(message: SipMessage, names: readonly string[]): Field[]
 }
 
 function nonceId(destination: string, value: string): string {
-  const parts = [destination, parameter(value, 'realm'), parameter(value, 'nonce')];
+  const parts = [destination, authParameter(value, 'realm'), authParameter(value, 'nonce')];
   return hash('sha256', parts.join('\n'), 'base64url');
-}
-
-function parameter(value: string, name: 'realm' | 'nonce'): string {
-  for (const [, key, quoted, token] of value.matchAll(
-    /[\s,](\w+)\s*=\s*(?:"([^"]*)"|([^\s,]*))/g,
-  )) {
-    if (key?.toLowerCase() === name) return quoted ?? token ?? '';
-  }
-  return '';
 }

@@ -1,4 +1,4 @@
-import { canonicalName, hash64, type SipMessage } from '../../sip/index.ts';
+import { canonicalName, hash64, headerParameter, type SipMessage } from '../../sip/index.ts';
 import type { Field } from '../messages/content.ts';
 import { applicationLimits } from '../limits.ts';
 import { hasTag, supports, withoutTag, withTag } from '../messages/option-tags.ts';
@@ -45,7 +45,8 @@ export function isRefreshMethod(method: string): boolean {
 function intervalOf(value = ''): Interval | undefined {
   const seconds = Number.parseInt(value, 10);
   if (!(seconds > 0 && seconds < 2 ** 32)) return undefined;
-  return { seconds, refresher: /;\s*refresher\s*=\s*(ua[cs])/i.exec(value)?.[1]?.toLowerCase() };
+  const named = headerParameter(value, 'refresher')?.toLowerCase();
+  return { seconds, refresher: ['uac', 'uas'].find((side) => side === named) };
 }
 
 function intervalIn(fields: readonly Field[]): Interval | undefined {

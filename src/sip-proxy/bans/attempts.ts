@@ -1,12 +1,6 @@
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { own } from '../../base/own-text.ts';
-import {
-  hasCredentials,
-  hash64,
-  isChallenge,
-  isStaleChallenge,
-  noncesOf,
-} from '../../sip/index.ts';
+import { claimsOf, hash64, isChallenge, isStaleChallenge, noncesOf } from '../../sip/index.ts';
 import type { SipMessage, Via } from '../../sip/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { followsAnother } from '../classify.ts';
@@ -22,7 +16,7 @@ import type { Logins } from './logins.ts';
 import type { BanParts } from './parts.ts';
 
 type Parts = BanParts & { readonly evidence: Evidence; readonly logins: Logins };
-type Tracked = Attempt & { readonly atMs: number; isOpen: boolean };
+type Tracked = Attempt & { readonly atMs: number; readonly isLogin: boolean; isOpen: boolean };
 
 /**
  * Matches requests that have credentials with their responses, and reports the outcome. A response returns through the
@@ -44,9 +38,9 @@ export class Attempts implements Partial<SipEvents> {
     if ((sender ?? trunk) !== undefined || followsAnother(message)) return;
     const isConnected = arrival.transport !== 'UDP';
     if (isConnected) this.#addresses.set(arrival.flow, arrival.address);
-    if (!hasCredentials(message) || isExempt(arrival.address)) return;
-    const identity = identityOf(request, level());
-    if (identity === undefined) return;
+    const claims = claimsOf(message);
+    if (claims === undefined || isExempt(arrival.address)) return;
+    const identity = identityOf(request, claims.users, level());
     const source = sourceText(arrival.address);
     const key = transactionOf(source, message);
     const credentials = ['authorization', 'proxy-authorization'].flatMap((it) =>
@@ -55,7 +49,9 @@ export class Attempts implements Partial<SipEvents> {
     this.#track(key, {
       ...{ ...identity, source, isConnected, atMs: clock.now(), isOpen: true },
       id: digestOf(key, ...credentials),
-      nonces: noncesOf(message).map((nonce) => hash64(nonce)),
+      nonces: claims.nonces.map((nonce) => hash64(nonce)),
+      // Most servers accept a request in a dialog without reading its credentials.
+      isLogin: identity.isRegister || message.toTag === undefined,
     });
   }
 
@@ -69,7 +65,7 @@ export class Attempts implements Partial<SipEvents> {
     if (source === false) return;
     const attempt = this.#attempts.get(transactionOf(source, response));
     if (isFailure) return this.#rejected(source, response, attempt);
-    if (attempt?.isOpen === true) {
+    if (attempt?.isOpen === true && attempt.isLogin) {
       attempt.isOpen = false;
       this.#parts.logins.add(source, attempt.account, loginOf(attempt));
     } else if (hasBans) this.#parts.logins.add(source);

@@ -1,10 +1,12 @@
+import { claimsOf, type Claims, type Rejection } from '../../sip/index.ts';
 import { followsAnother } from '../classify.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import type { SipStage } from '../stage.ts';
 import type { BanScreen } from './ban-list.ts';
-import { identityOf, sourceText } from './identity.ts';
+import { identityOf, sourceText, type Identity } from './identity.ts';
+import { banLimits } from './limits.ts';
 
 /*
  * Bans against password guessing. The servers check the passwords but see only the peers' addresses, so the peers read
@@ -19,33 +21,57 @@ import { identityOf, sourceText } from './identity.ts';
  * shares one address, so a source with successes gets only bans of single accounts, which spare the registered phones.
  */
 
+const ambiguous: Rejection = {
+  status: 400,
+  reason: 'Bad Request - ambiguous credentials',
+  cause: 'credentials',
+};
+
 export function banStage({ view }: PipelineOptions, bans?: BanScreen): SipStage | undefined {
   if (bans === undefined) return undefined;
   return {
     name: 'bans',
     request: (request) => {
-      const reason = bans.list.isEmpty ? undefined : banOf(request, bans, view().level);
-      return reason === undefined || isSpared(request, bans) ? request : { kind: 'drop', reason };
+      const claims = bans.isAutomatic() ? claimsOf(request.message) : undefined;
+      const identity =
+        claims && !bans.list.isEmpty ? identityOf(request, claims.users, view().level) : undefined;
+      const reason = bans.list.isEmpty ? undefined : banOf(request, identity, bans);
+      if ((reason === undefined && isCountable(claims)) || isSpared(request, bans)) return request;
+      return reason === undefined
+        ? { kind: 'answer', answer: ambiguous }
+        : { kind: 'drop', reason };
     },
   };
 }
 
-function banOf(request: SipRequest, bans: BanScreen, level: number): string | undefined {
-  const { arrival, sender } = request;
-  if (sender !== undefined) return undefined;
-  if (bans.list.manualAround(arrival.address).length > 0) return 'banned-manually';
+function isCountable(claims: Claims | undefined): boolean {
+  return (
+    claims === undefined || (!claims.isAmbiguous && claims.nonces.length <= banLimits.noncesMax)
+  );
+}
+
+/**
+ * A ban must not leave a call connected. A guesser can get a stamp too, so an in-dialog request that tries a password
+ * meets the automatic bans. A REGISTER belongs to no dialog, whatever its To tag says.
+ */
+function banOf(
+  request: SipRequest,
+  identity: Identity | undefined,
+  bans: BanScreen,
+): string | undefined {
+  const { message, arrival, recognised } = request;
+  const isInDialog =
+    message.toTag !== undefined && recognised.stamp !== undefined && message.method !== 'REGISTER';
+  if (!isInDialog && bans.list.manualAround(arrival.address).length > 0) return 'banned-manually';
   if (!bans.isAutomatic()) return undefined;
-  const identity = identityOf(request, level);
-  if (identity === undefined && isEmergencyCall(request)) return undefined;
+  if (identity === undefined && (isInDialog || isEmergencyCall(request))) return undefined;
   const ban = bans.list.covering(sourceText(arrival.address), identity);
   return ban && (ban.account === undefined ? 'banned-source' : 'banned-account');
 }
 
-/** A ban must not leave a call ringing or connected. A REGISTER belongs to no dialog, whatever its To tag says. */
-function isSpared({ message, arrival, recognised, trunk }: SipRequest, bans: BanScreen): boolean {
-  const isInDialog =
-    message.toTag !== undefined && recognised.stamp !== undefined && message.method !== 'REGISTER';
+/** A ban must not leave a call ringing, and no server challenges a CANCEL or an ACK (RFC 3261 section 22.1). */
+function isSpared({ message, arrival, sender, trunk }: SipRequest, bans: BanScreen): boolean {
   return (
-    isInDialog || followsAnother(message) || trunk !== undefined || bans.isExempt(arrival.address)
+    followsAnother(message) || (sender ?? trunk) !== undefined || bans.isExempt(arrival.address)
   );
 }

@@ -99,8 +99,7 @@ export class Evidence {
     if (!(isAnswer || isProvable) || list.hasFound(source, attempt)) return;
     this.#failures.merge(hashedShardOf(source), keyOf(source, id), {
       ...{ account, phone, isRegister, isAnswer, kind: isRegister ? 'challenge' : 'forbidden' },
-      // An honest request has at most one nonce for a proxy and one for the server behind it.
-      ...(isAnswer || isConnected ? {} : { nonces: nonces.slice(0, 2) }),
+      ...(isAnswer || isConnected ? {} : { nonces: nonces.slice(0, banLimits.noncesMax) }),
     });
   }
 

@@ -3,7 +3,7 @@ import { networkText, parseAddress } from '../../base/network.ts';
 import { own } from '../../base/own-text.ts';
 import { v6SourceBits } from '../../base/source-quota.ts';
 import { featureLevels } from '../../cluster/features.ts';
-import { claimedUsers, hash64, HeaderId } from '../../sip/index.ts';
+import { hash64, HeaderId } from '../../sip/index.ts';
 import type { SipRequest } from '../request.ts';
 import { banLimits } from './limits.ts';
 
@@ -28,15 +28,14 @@ export function isAmong(logins: readonly string[], identity: Identity): boolean 
 }
 
 /**
- * Returns the account and phone that a request tries to authenticate, or undefined if it has no credentials.
+ * Returns the account and phone that a request with these user names tries to authenticate.
  * @param level the cluster protocol level
  */
-export function identityOf(request: SipRequest, level: number): Identity | undefined {
+export function identityOf(request: SipRequest, users: readonly string[], level: number): Identity {
   const { message } = request;
-  const users = claimedUsers(message);
-  if (users === undefined) return undefined;
-  // It is unknown which of several names the server checks, so together they count as an account of their own.
-  const name = users.join(' + ');
+  // It is unknown which of several names the server checks. All such requests share one account, or each invented name
+  // would bring new tries. The names belong to the phone instead, so that a login spares only the same combination.
+  const [name, names] = users.length > 1 ? ['(several names)', users.join()] : [users.join(), ''];
   const { accountCharactersMax } = banLimits;
   const account =
     name.length > accountCharactersMax
@@ -44,7 +43,7 @@ export function identityOf(request: SipRequest, level: number): Identity | undef
       : name;
   const host = message.topVia?.host ?? '';
   const phoneAt = (place: string): string =>
-    hash64(place, ' ', host, ' ', message.first(HeaderId.userAgent));
+    hash64(place, ' ', host, ' ', message.first(HeaderId.userAgent) + names);
   const formerPhone = phoneAt(formerPlace(request, host));
   // 0.4.0 hashes "nat" for a phone behind NAT, so most phones keep their hash when the level rises.
   const phone = level >= featureLevels.provenFailures ? phoneAt('nat') : formerPhone;

@@ -14,6 +14,8 @@ export const banLimits = {
   eventsMax: 50_000,
   /** The time for which all peers recognise a nonce. Kamailio accepts its nonces for as long. */
   nonceMs: 300_000,
+  /** The number of nonces in one request. With automatic bans, a request with more gets 400. */
+  noncesMax: 8,
   /** The number of logins, each an account at a source, that a process stores. */
   loginsMax: 200_000,
   /** A login is remembered for this long after its last REGISTER, which covers an office that closes for a week. */

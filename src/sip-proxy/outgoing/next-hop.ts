@@ -22,6 +22,7 @@ import {
   withTrunksOfAddresses,
 } from '../trunks/gateways.ts';
 import { isRedirected } from '../trunks/redirections.ts';
+import { isRelayed } from '../trunks/trunk-dialogs.ts';
 import type { Trunk } from '../trunks/trunks.ts';
 import { dialogTargets, farEndOf } from './dialog-targets.ts';
 import { namedListener } from './named-listener.ts';
@@ -62,9 +63,12 @@ export function findTargets(
   const destination = destinationOf(nextHopOf(request), isForSips(request));
   if (destination === undefined) return false;
   const farEnd = farEndOf(request, stamper);
+  // A proxy leaves To as its caller wrote it, and a caller must not choose the account that pays.
+  const isOwnChoice = !isRelayed(request) || isRedirected(request.message, stamper);
+  const account = isOwnChoice ? trunkInTo(request) : undefined;
   ports.resolve(destination, callId, (resolved) => {
     const targets = farEnd === undefined ? resolved : dialogTargets(farEnd, destination, resolved);
-    found(withTrunksOfAddresses(targets, trunks, names, trunkInTo(request)));
+    found(withTrunksOfAddresses(targets, trunks, names, account));
   });
   return true;
 }

@@ -13,17 +13,18 @@ export class RetryBudget {
   #refilledAtMs = -Infinity;
   #rejectedAtMs = -Infinity;
   /** The last call that each instance has accepted. Its To header is parsed only after a rejection. */
-  readonly #accepted = new BoundedCache<{ atMs: number; text: string }>(remembered);
+  readonly #accepted = new BoundedCache<{ atMs: number; to: string | undefined }>(remembered);
   readonly #calleeReachedAtMs = new BoundedCache<number>(remembered);
   readonly #calleeBlamedAtMs = new BoundedCache<number>(remembered);
   readonly #challengedRetries = new BoundedCache<true>(remembered);
 
   /** Records that an instance has accepted a call, which includes any final response of the callee. */
-  accepted(instance: string, { text }: SipMessage, isRetry: boolean, nowMs: number): void {
+  accepted(instance: string, response: SipMessage, isRetry: boolean, nowMs: number): void {
+    const to = response.header('to');
     if (isRetry) this.#earn(retryLimits.tokensPerSuccess, retryLimits.tokensMax);
     else this.#earn(retryLimits.tokensPerCall, spareTokens);
-    this.#accepted.set(instance, { atMs: nowMs, text });
-    if (nowMs - this.#rejectedAtMs < calleeMs) this.#calleeReachedAtMs.set(calleeIn(text), nowMs);
+    this.#accepted.set(instance, { atMs: nowMs, to });
+    if (nowMs - this.#rejectedAtMs < calleeMs) this.#calleeReachedAtMs.set(calleeIn(to), nowMs);
   }
 
   /** Records that a retry was rejected or challenged. Concurrent retries can leave a small debt. */
@@ -48,11 +49,11 @@ export class RetryBudget {
     this.#rejectedAtMs = nowMs;
     // A Retry-After refers to the server itself (RFC 3261 section 21.5.4).
     if (rejection.header('retry-after') !== undefined) return false;
-    const callee = calleeIn(rejection.text);
+    const callee = calleeIn(rejection.header('to'));
     const isRecent = (atMs = -Infinity): boolean => nowMs - atMs < retryLimits.workingMs;
     if (isRecent(this.#calleeReachedAtMs.peek(callee))) return false;
     const working = rejectedBy.filter((name) => isRecent(this.#accepted.peek(name)?.atMs));
-    if (working.some((name) => calleeIn(this.#accepted.peek(name)!.text) === callee)) return false;
+    if (working.some((name) => calleeIn(this.#accepted.peek(name)!.to) === callee)) return false;
     if (working.length > 1) this.#calleeBlamedAtMs.set(callee, nowMs);
     const blamedAtMs = this.#calleeBlamedAtMs.peek(callee) ?? -Infinity;
     return working.includes(rejectedBy.at(-1)!) && nowMs - blamedAtMs < calleeMs;

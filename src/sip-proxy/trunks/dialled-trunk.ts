@@ -1,4 +1,10 @@
-import { readRouteUri, readUri, uriParameter, type Rejection } from '../../sip/index.ts';
+import {
+  parseNameAddress,
+  readRouteUri,
+  readUri,
+  uriParameter,
+  type Rejection,
+} from '../../sip/index.ts';
 import { isOwn, type SipNames } from '../arrival.ts';
 import type { Readdress, SipRequest } from '../request.ts';
 import { isForSips } from '../rewrite/route-uri.ts';
@@ -32,7 +38,8 @@ export function namedTrunk(request: Dialling): string | undefined {
 
 /** The To of a call still names its trunk after a redirection has replaced the Request-URI (RFC 3261 section 8.1.3.4). */
 export function trunkInTo({ message }: Dialling): string | undefined {
-  return /@([\w-]+)\.trunk\.invalid/iu.exec(message.header('to') ?? '')?.[1]?.toLowerCase();
+  const uri = readUri(parseNameAddress(message.header('to') ?? '')?.uri ?? '');
+  return trunkHost.exec(uri?.hostPort ?? '')?.[1]?.toLowerCase();
 }
 
 export function isTrunkHost(hostPort = ''): boolean {

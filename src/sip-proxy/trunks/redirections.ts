@@ -5,6 +5,7 @@ import {
   parseNameAddress,
   readUri,
   routeValues,
+  uriParameter,
   type SipMessage,
 } from '../../sip/index.ts';
 import type { Arrival } from '../arrival.ts';
@@ -18,8 +19,6 @@ import type { Trunks } from './trunks.ts';
  * it again. The peer therefore signs each new host in the Contact, which becomes that request's Request-URI (RFC 3261
  * section 8.1.3.4). Such a request tries that host before the gateways.
  */
-
-const parameterPattern = /;rd=([\w-]{11})/u;
 
 export function markRedirections(
   response: SipResponse,
@@ -47,12 +46,10 @@ export function markRedirections(
 
 /** Whether a carrier has named the host of a request's Request-URI in a redirection. */
 export function isRedirected({ requestUri }: SipMessage, stamper: Stamper): boolean {
-  const signature = parameterPattern.exec(requestUri)?.[1];
-  if (signature === undefined) return false;
-  return stamper.verifyBrief(
-    'redirection',
-    readUri(requestUri)?.hostPort.toLowerCase() ?? '',
-    signature,
+  const { hostPort = '', parameters = '' } = readUri(requestUri) ?? {};
+  const signature = uriParameter(parameters, 'rd');
+  return (
+    signature !== undefined && stamper.verifyBrief('redirection', hostPort.toLowerCase(), signature)
   );
 }
 

@@ -78,7 +78,7 @@ function withoutCredentials(trunk: Trunk): Trunk {
 }
 
 /** Whether the server is a proxy that forwards the request of somebody else. */
-function isRelayed({ message }: SipRequest): boolean {
+export function isRelayed({ message }: SipRequest): boolean {
   return message.headers('via').length > 1;
 }
 

@@ -1,6 +1,7 @@
 import { digestOf } from '../../../routing/routing-key.ts';
 import {
   answerChallenges,
+  authParameter,
   Edits,
   HeaderId,
   parseSipMessage,
@@ -86,8 +87,8 @@ export function withCredentials(bytes: Buffer, outside: OutsideReceiver | undefi
 function removeCredentials(edits: Edits, message: SipMessage, answers: readonly Answer[]): void {
   for (const id of [HeaderId.authorization, HeaderId.proxyAuthorization]) {
     for (let line = message.line(id); line >= 0; line = message.line(id, line + 1)) {
-      const value = message.latin1(line);
-      if (answers.some(({ realm }) => value.includes(`realm="${realm}"`)))
+      const realm = authParameter(message.latin1(line), 'realm');
+      if (answers.some((answer) => answer.realm === realm))
         edits.remove(message.lineStart(line), message.lineEnd(line));
     }
   }

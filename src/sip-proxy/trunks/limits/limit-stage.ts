@@ -2,7 +2,7 @@ import { callName, inviteOf } from '../../../calls/call-names.ts';
 import { isNewCall } from '../../../calls/trunk-calls.ts';
 import type { TrunkDirection } from '../../../calls/trunk-legs.ts';
 import { hash64, type Rejection } from '../../../sip/index.ts';
-import { isEmergencyCall } from '../../emergency-call.ts';
+import { dialsEmergency, hasEmergencyMark } from '../../emergency-call.ts';
 import { trunkCallLimits } from '../../limits.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { SipRequest } from '../../request.ts';
@@ -99,8 +99,10 @@ function limitedCall(request: SipRequest, options: PipelineOptions): LimitedCall
   // An incoming call to 110 or 112 is usually meant for an extension.
   const listed = new Set(['911', '999', '000', ...(options.config.sip.emergencyNumbers ?? [])]);
   const emergencyNumbers = found.direction === 'incoming' ? listed : request.emergencyNumbers;
-  const isEmergency = isEmergencyCall({ message, emergencyNumbers });
-  return { call: { ...found, call: callName(message.callId), invite, isEmergency }, limits };
+  const isEmergency = dialsEmergency({ message, emergencyNumbers });
+  const isMarked = hasEmergencyMark(message);
+  const call = callName(message.callId);
+  return { call: { ...found, call, invite, isEmergency, isMarked }, limits };
 }
 
 function withReservation(

@@ -1,6 +1,7 @@
 import { BoundedCache } from '../../../base/bounded-cache.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Counters } from '../../../base/counters.ts';
+import { TokenBucket } from '../../../base/token-bucket.ts';
 import { RecentNames } from '../../../calls/recent-names.ts';
 import type { CallsMaxWatcher, TrunkCalls } from '../../../calls/trunk-calls.ts';
 import { channelOf, splitChannel, type TrunkDirection } from '../../../calls/trunk-legs.ts';
@@ -47,6 +48,7 @@ import {
  */
 
 const { jitterMs, queryRepeatsMax, recheckMs, rememberedMax } = trunkCallLimits;
+const { markedCallsMax, markedCallsPerSecond } = trunkCallLimits;
 const { timeoutMs } = transactionLimits;
 
 export interface TrunkLimiterParts {
@@ -62,6 +64,7 @@ export interface TrunkLimiterParts {
 
 interface Channel {
   readonly budget: CallBudget;
+  readonly marks: TokenBucket;
   readonly rejected: Record<LimitName, number>;
 }
 
@@ -115,7 +118,7 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
         else send();
       });
     };
-    if (!isEmergency) return ask(false);
+    if (!isEmergency && !this.#takesSparePlace(newCall)) return ask(false);
     counters.count('sip_trunk_limits', 'emergency');
     send();
   }
@@ -177,6 +180,17 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     this.#channels.get(channel)?.budget.counted(calls, this.#parts.clock.now());
   }
 
+  /** Any caller can mark its call as an emergency, so only a few such calls pass the limits. */
+  #takesSparePlace({ trunk, direction, isMarked }: NewCall): boolean {
+    if (!isMarked) return false;
+    const channel = channelOf(trunk.name, direction);
+    const excess = this.#occupied(channel) - (this.callsMaxOf(channel) ?? Infinity);
+    const isTaken =
+      excess < markedCallsMax && this.#channelOf(channel).marks.take(this.#parts.clock.now());
+    if (!isTaken) this.#parts.counters.count('sip_trunk_limits', 'mark-ignored');
+    return isTaken;
+  }
+
   #occupied(channel: string): number {
     const { calls, clock } = this.#parts;
     const reserved = this.#channelOf(channel).budget.reservedAt(clock.now());
@@ -221,7 +235,8 @@ export class TrunkLimiter implements TrunkAdmission, CallsMaxWatcher {
     let channel = this.#channels.get(name);
     if (channel === undefined) {
       const budget = new CallBudget(1_000 + (splitChannel(name)[1] === 'outgoing' ? jitterMs : 0));
-      channel = { budget, rejected: { callsMax: 0, callsPerSecond: 0 } };
+      const marks = new TokenBucket(markedCallsMax, markedCallsPerSecond, this.#parts.clock.now());
+      channel = { budget, marks, rejected: { callsMax: 0, callsPerSecond: 0 } };
       this.#channels.set(name, channel);
     }
     return channel;

@@ -46,7 +46,9 @@ export interface NewCall {
   readonly call: string;
   /** A hash that is equal for the retransmissions of the INVITE. */
   readonly invite: string;
+  /** Whether the call dials an emergency number, and whether a header only claims an emergency. */
   readonly isEmergency: boolean;
+  readonly isMarked: boolean;
 }
 
 /** Enforces the limits of all trunks; see limiter.ts. */
