@@ -1,7 +1,12 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import { connectionLimits } from '../affinity/limits.ts';
 import type { Connection, OpenConnections } from '../affinity/open-connections.ts';
-import type { HeaderList, RequestHead, ResponseHead } from '../http/index.ts';
+import {
+  elementNames,
+  type HeaderList,
+  type RequestHead,
+  type ResponseHead,
+} from '../http/index.ts';
 import {
   GrpcMessages,
   StreamEvents,
@@ -36,7 +41,11 @@ const grpcUnavailable: HeaderList = [
 ];
 
 const grpcType = /^application\/grpc(?:$|[+;])/i;
-const eventStreamType = /text\/event-stream/i;
+
+/** Whether the value of an Accept or Content-Type header names the media type of event streams. */
+export function namesEventStream(types = ''): boolean {
+  return elementNames(types).includes('text/event-stream');
+}
 
 export function isGrpc({ method, headers }: RequestHead): boolean {
   return method === 'POST' && grpcType.test(headers.get('content-type') ?? '');
@@ -45,7 +54,7 @@ export function isGrpc({ method, headers }: RequestHead): boolean {
 /** Returns whether a request shows that it may open a long-lived connection. */
 export function asksForConnection(request: RequestHead): boolean {
   if (request.framing.kind === 'tunnel' || isGrpc(request)) return true;
-  return request.method === 'GET' && eventStreamType.test(request.headers.get('accept') ?? '');
+  return request.method === 'GET' && namesEventStream(request.headers.get('accept'));
 }
 
 /**
@@ -60,7 +69,7 @@ export function kindOpenedBy(
     return headers.get('upgrade')?.toLowerCase() === 'websocket' ? 'websocket' : 'tunnel';
   }
   if (framing.kind !== 'chunked' || status !== 200 || method !== 'GET') return undefined;
-  return eventStreamType.test(headers.get('content-type') ?? '') ? 'events' : undefined;
+  return namesEventStream(headers.get('content-type')) ? 'events' : undefined;
 }
 
 /** Passes the response of a long-lived connection to its client, and can end it between two messages. */

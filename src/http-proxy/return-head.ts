@@ -1,4 +1,9 @@
-import { HeaderBlock, type ReceivedRequest, type ResponseHead } from '../http/index.ts';
+import {
+  elementNames,
+  HeaderBlock,
+  type ReceivedRequest,
+  type ResponseHead,
+} from '../http/index.ts';
 import type { HttpRemote, ResponseRules } from './forward.ts';
 import { withPublicPaths } from './path-prefix.ts';
 import type { HttpRoute } from './route.ts';
@@ -49,7 +54,7 @@ export function ownHead(head: ResponseHead, { responseRules }: HttpRemote): Resp
  * 2.4).
  */
 function withoutCertificateChoice(headers: HeaderBlock): HeaderBlock {
-  const isChosen = headers.all('vary').some((names) => /\bclient-cert\b/i.test(names));
+  const isChosen = elementNames(...headers.all('vary')).some((it) => it.startsWith('client-cert'));
   return isChosen ? replaced(headers, 'vary', 'Vary: *\r\n') : headers;
 }
 

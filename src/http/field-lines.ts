@@ -1,6 +1,7 @@
 import { httpLimits } from './limits.ts';
 import { endOfToken, endOfValue, isBlank, withoutBlanks } from './characters.ts';
 import { type HttpFault, httpFault } from './fault.ts';
+import { elementNames } from './field.ts';
 import { initialBit } from './name-filter.ts';
 
 const carriageReturn = 0x0d;
@@ -163,7 +164,7 @@ for (const lower of [
 function take(found: Directives, lower: string, text: string, line: LineSet): void {
   switch (lower) {
     case 'te':
-      found.acceptsTrailers ||= /(?:^|,)[ \t]*trailers/i.test(text);
+      found.acceptsTrailers ||= elementNames(text).includes('trailers');
       break;
     case 'host':
       found.hosts = followedBy(found.hosts, text);

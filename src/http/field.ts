@@ -1,4 +1,4 @@
-import { isTokenByte, isValueByte } from './characters.ts';
+import { isBlank, isTokenByte, isValueByte } from './characters.ts';
 
 /** Name and value of one header. */
 export type Field = readonly [name: string, value: string];
@@ -24,6 +24,12 @@ export function parseField(bytes: Buffer, start: number, end: number): Field | u
   return [bytes.toString('latin1', start, nameEnd), bytes.toString('latin1', first, last)];
 }
 
-function isBlank(byte: number): boolean {
-  return byte === 0x20 || byte === 0x09;
+/**
+ * Parses a list such as Accept or WWW-Authenticate (RFC 9110 section 5.6.1). Returns the first word of each element in
+ * lower case, without its parameters. A quoted string may contain commas.
+ */
+export function elementNames(...values: readonly string[]): string[] {
+  return values
+    .flatMap((value) => value.replace(/"(?:[^"\\]|\\.)*"?/g, '""').split(','))
+    .map((element) => element.trim().split(/[\s;]/, 1)[0]!.toLowerCase());
 }

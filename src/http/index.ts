@@ -21,7 +21,7 @@ export * from './cookies.ts';
 export * from './end-to-end.ts';
 export * from './exchange.ts';
 export { causeOf, type HttpFault, type HttpFaultCode, httpFault, isFault } from './fault.ts';
-export type { Field, HeaderList } from './field.ts';
+export { elementNames, type Field, type HeaderList } from './field.ts';
 export * from './forwarded.ts';
 export {
   announcedFraming,

@@ -4,8 +4,13 @@ import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { connectionLimits } from '../../src/affinity/limits.ts';
 import { OpenConnections } from '../../src/affinity/open-connections.ts';
 import { Counters } from '../../src/base/counters.ts';
-import { LongConnection, type ConnectionKind } from '../../src/http-proxy/long-connection.ts';
+import {
+  asksForConnection,
+  LongConnection,
+  type ConnectionKind,
+} from '../../src/http-proxy/long-connection.ts';
 import { Clock } from '../../src/testing/clock.ts';
+import { httpRequest } from '../support/http-journeys.ts';
 import { clusterView } from '../support/pipeline-parts.ts';
 
 const ignore = (): undefined => undefined;
@@ -114,3 +119,13 @@ describe('a long-lived connection', () => {
     assert.equal(counters.get('http_reconnects', 'cut'), 1);
   });
 });
+
+for (const [accept, isStream] of [
+  ['text/html;q=0.5 , Text/Event-Stream;q=1', true],
+  ['text/event-streams', false],
+  ['text/html;a="\\",text/event-stream,"', false],
+  ['text/html;a=",text/event-stream', false],
+] as const)
+  it(`Accept: ${accept} asks for ${isStream ? 'an' : 'no'} event stream`, () => {
+    assert.equal(asksForConnection(httpRequest('/', `Accept: ${accept}\r\n`)), isStream);
+  });

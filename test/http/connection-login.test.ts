@@ -33,6 +33,8 @@ describe('a login of the connection', () => {
     [true, 401, 'WWW-Authenticate: NTLM TlRMTVNTUAACAAAA'],
     [true, 407, 'Proxy-Authenticate: Basic realm="a", Negotiate'],
     [false, 401, 'WWW-Authenticate: Basic realm="ntlm"'],
+    [false, 401, 'WWW-Authenticate: Basic realm="Our Kerberos, NTLM site"'],
+    [false, 401, 'WWW-Authenticate: Digest realm="a", negotiable=1'],
     [false, 401, 'X-Scheme: NTLM'],
     [false, 200, 'WWW-Authenticate: NTLM'],
   ];

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { brotliDecompressSync, constants, unzipSync, zstdDecompressSync } from 'node:zlib';
-import type { ResponseHead } from '../../http/index.ts';
+import { elementNames, type ResponseHead } from '../../http/index.ts';
 import { httpLimits } from '../../http/limits.ts';
 import type { BodyScanner } from './body-scanner.ts';
 
@@ -49,7 +49,8 @@ export function bodyReader(
   const coding = headers.get('content-encoding')?.toLowerCase() ?? 'identity';
   if (coding === 'identity') return new PlainReader(search, onLimit);
   // Decompressing every page, script and style sheet would cost too much.
-  if (!/json|^text\/plain/i.test(headers.get('content-type') ?? 'json')) return undefined;
+  const [type = ''] = elementNames(headers.get('content-type') ?? 'json');
+  if (!type.includes('json') && type !== 'text/plain') return undefined;
   const decoder = decoders.get(coding);
   const length = framing.kind === 'length' ? framing.bytes : Infinity;
   if (decoder !== undefined) return new CompressedReader(search, onLimit, decoder, length);
