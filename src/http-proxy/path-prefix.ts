@@ -1,3 +1,4 @@
+import { memoized } from '../base/memoized.ts';
 import { HeaderBlock, type ResponseHead } from '../http/index.ts';
 import {
   type Addressed,
@@ -15,20 +16,21 @@ export interface ReplacedPrefix extends PrefixRule {
   readonly target: string;
 }
 
+const sharedByPools = memoized(({ configured, all }: ContextRoots) => ({
+  /** The roots with `requestHeaders`. They have no `pool` or `redirect` here, so that none hides another. */
+  withHeaders: new ContextRoots(configured.filter((it) => it.requestHeaders).map(withHeadersOnly)),
+  isPlain: all.every((it) => it.prefix === undefined && !it.isConfined),
+}));
+
 /** Finds the prefix to replace in the requests of one pool, and keeps other spellings of a path from evading its settings. */
 export class PoolPaths {
   readonly #roots: ContextRoots;
-  /** The roots with `requestHeaders`. They have no `pool` or `redirect` here, so that none hides another. */
-  readonly #withHeaders: ContextRoots;
   readonly #ofPool: readonly (PrefixRule & Pick<ResolvedRoot, 'readings'>)[];
   /** Whether no setting depends on the path, so that requests need no check. */
   readonly isPlain: boolean;
 
   constructor(roots: ContextRoots, replacePrefixes: Readonly<Record<string, string>> = {}) {
     this.#roots = roots;
-    this.#withHeaders = new ContextRoots(
-      roots.configured.filter((it) => it.requestHeaders).map(withHeadersOnly),
-    );
     this.#ofPool = longestFirst(
       Object.entries(replacePrefixes).map(([path, to]) => ({
         path,
@@ -36,9 +38,7 @@ export class PoolPaths {
         readings: new RequestPath(path),
       })),
     );
-    this.isPlain =
-      this.#ofPool.length === 0 &&
-      roots.all.every((it) => it.prefix === undefined && !it.isConfined);
+    this.isPlain = this.#ofPool.length === 0 && sharedByPools(roots).isPlain;
   }
 
   prefixOf({ target }: Addressed, root: ResolvedRoot): ReplacedPrefix | undefined {
@@ -54,7 +54,7 @@ export class PoolPaths {
     const owner = root.chain.find((it) => it.host && it.pool)?.host;
     const roots =
       owner === undefined
-        ? this.#withHeaders.at(request.host)
+        ? sharedByPools(this.#roots).withHeaders.at(request.host)
         : [...this.#roots.at(request.host), ...this.#roots.at(owner)];
     const guards = roots.filter((it) => it.requestHeaders);
     return evades(request, path, guards);

@@ -1,3 +1,4 @@
+import { memoized } from '../base/memoized.ts';
 import {
   type Addressed,
   ContextRoots,
@@ -9,6 +10,11 @@ import {
 /** Returns the timeouts for a request, or undefined if its context root overrides none. */
 export type TimeoutsOf<Timeouts> = (request: Addressed) => Timeouts | undefined;
 
+/** All servers share one index, because a site may have a context root for each of them. */
+const indexOf = memoized((roots: readonly ContextRoot[]) =>
+  roots.some((it) => it.timeouts) ? new ContextRoots(roots) : undefined,
+);
+
 /**
  * Applies the `timeouts` of each context root to the timeouts of a listener or a pool. Returns undefined if no context
  * root has any, so that requests then need no lookup.
@@ -17,18 +23,19 @@ export function timeoutsByRoot<Timeouts extends RootTimeouts>(
   roots: readonly ContextRoot[],
   defaults: Timeouts,
 ): TimeoutsOf<Timeouts> | undefined {
-  const merged = new Map<RootTimeouts | undefined, Timeouts>();
-  for (const { timeouts } of roots) {
-    if (timeouts === undefined) continue;
+  const index = indexOf(roots);
+  if (index === undefined) return undefined;
+  const merged = memoized((timeouts: RootTimeouts) => {
     const overrides = Object.entries(timeouts).map(([key, ms]: [string, unknown]) => [
       key,
       ms === 0 ? Infinity : ms,
     ]);
-    merged.set(timeouts, { ...defaults, ...(Object.fromEntries(overrides) as RootTimeouts) });
-  }
-  if (merged.size === 0) return undefined;
-  const index = new ContextRoots(roots);
-  return (request) => merged.get(index.of(request).timeouts);
+    return { ...defaults, ...(Object.fromEntries(overrides) as RootTimeouts) };
+  });
+  return (request) => {
+    const { timeouts } = index.of(request);
+    return timeouts && merged(timeouts);
+  };
 }
 
 /** Names a context root for the peer that delivers a request, which may see another path and Host than the client sent. */
