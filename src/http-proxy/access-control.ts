@@ -72,10 +72,12 @@ export class AccessControl {
     const client = trustedClientAddress(request, remote, this.#proxies);
     if (chains.some((chain) => innermost(chain, (rule) => rule.allows(client)) === false))
       return { kind: 'denied', reason: 'address' };
-    const limiters = (isPreflight(request) ? [] : chains).flatMap(
+    const limiters = chains.flatMap(
       (chain) => chain.find((it) => it.requestsPerSecond !== undefined) ?? [],
     );
-    const exceeded = [...new Set(limiters)].find((rule) => !rule.take(client, this.#now()));
+    const exceeded = [...new Set(limiters)].find(
+      (rule) => !rule.take(client, this.#now(), isPreflight(request)),
+    );
     if (exceeded !== undefined) {
       const retryAfterSeconds = Math.ceil(1 / exceeded.requestsPerSecond!);
       return { kind: 'denied', reason: 'rate', retryAfterSeconds };
@@ -112,12 +114,14 @@ function byHost(roots: NestedRoots): NestedRoots[] {
   return Array.from(ranks, (rank) => roots.filter((it) => rankOf(it) >= rank));
 }
 
-/** A browser reports a rejected CORS preflight as a network error, so its script would never see the 429. */
+/** A CORS preflight must not use up the rate of its request. Any client can imitate one, so preflights have a limit of their own. */
 function isPreflight({ method, headers, framing }: ReceivedRequest): boolean {
   const isEmpty = framing.kind === 'none' || (framing.kind === 'length' && framing.bytes === 0);
   return (
     method === 'OPTIONS' &&
     isEmpty &&
+    !headers.has('authorization') &&
+    !headers.has('cookie') &&
     headers.has('origin') &&
     headers.has('access-control-request-method')
   );

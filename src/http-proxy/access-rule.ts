@@ -1,6 +1,9 @@
 import { NetworkMap, parseAddress, parseNetwork } from '../base/network.ts';
 import { SourceBuckets } from '../base/source-buckets.ts';
 
+/** Preflights outlast the burst of their requests, so that a script sees the first 429s and not a network error. */
+const sparePreflights = 2;
+
 /** The `access` settings of a listener or a context root. */
 export interface AccessSettings {
   readonly allow?: readonly string[];
@@ -18,6 +21,7 @@ export class AccessRule {
   readonly #networks = new NetworkMap<{ readonly bits: number; readonly isAllowed: boolean }>();
   readonly #hasAllowList: boolean;
   readonly #buckets: SourceBuckets | undefined;
+  readonly #preflights: SourceBuckets | undefined;
 
   constructor({ allow, deny = [], requestsPerSecond, burst, bodyBytesMax }: AccessSettings) {
     this.bodyBytesMax = bodyBytesMax === 0 ? Infinity : bodyBytesMax;
@@ -27,11 +31,13 @@ export class AccessRule {
     this.#list(deny, false);
     this.#list(allow ?? [], true);
     if (requestsPerSecond === undefined || requestsPerSecond === 0) return;
-    this.#buckets = new SourceBuckets({
+    const rate = {
       requestsPerSecond,
       burst: burst ?? Math.max(1, 2 * requestsPerSecond),
       allow: [],
-    });
+    };
+    this.#buckets = new SourceBuckets(rate);
+    this.#preflights = new SourceBuckets({ ...rate, burst: rate.burst + sparePreflights });
   }
 
   /** Returns whether the lists allow a client, or undefined if they leave that to the enclosing rule. */
@@ -43,8 +49,8 @@ export class AccessRule {
   }
 
   /** Counts a request, or returns false if its source is above the rate limit. */
-  take(address: string, nowMs: number): boolean {
-    return this.#buckets?.take(address, nowMs) ?? true;
+  take(address: string, nowMs: number, isPreflight: boolean): boolean {
+    return (isPreflight ? this.#preflights : this.#buckets)?.take(address, nowMs) ?? true;
   }
 
   #list(sources: readonly string[], isAllowed: boolean): void {

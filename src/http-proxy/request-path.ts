@@ -5,16 +5,20 @@
  * `%2F`, merge slashes, ignore case or drop path parameters. A guard must therefore cover every reading, or reject the request.
  */
 
+/** URL parsers read `//x/admin` as `/admin` at the host x. The WHATWG URL Standard and RFC 3986 delimit that host differently. */
+const authorities = [/^[/\\]{2,}[^/\\]*/, /^\/\/[^/]*/];
+
 /** Everything that some server may take a path for. */
 export class RequestPath {
   /** Whether any reading has a `..` segment, and so may lead anywhere. */
   readonly climbs: boolean;
-  /** The path decoded, in lower case, and without path parameters, empty segments, `.` segments and a final slash. */
+  /** The path decoded, in lower case, and without path parameters, padding, empty segments, `.` segments and a final slash. */
   readonly #lenient: string;
   /** Whether only the beginning of the path is certain. */
   readonly #isOpenEnded: boolean;
+  readonly #withoutAuthority: readonly RequestPath[];
 
-  constructor(target: string) {
+  constructor(target: string, patterns: readonly RegExp[] = authorities) {
     const path = target.replace(/\?.*/s, '');
     const segments = segmentsOf(path);
     // Tomcat drops a path parameter before it decodes the path, so an encoded slash in one hides the segment's end.
@@ -23,11 +27,15 @@ export class RequestPath {
     this.climbs = segments.includes('..');
     const certain = this.#isOpenEnded ? segmentsOf(path.slice(0, parameterAt)) : segments;
     this.#lenient = ['', ...certain].join('/');
+    this.#withoutAuthority = patterns
+      .filter((it) => it.test(path))
+      .map((it) => new RequestPath(path.replace(it, ''), []));
   }
 
   /** Whether some server reads this path as the prefix, or as a path below it. */
   mayBeWithin(prefix: RequestPath): boolean {
     if (this.climbs || hasPrefix(this.#lenient, prefix.#lenient)) return true;
+    if (this.#withoutAuthority.some((it) => it.mayBeWithin(prefix))) return true;
     return this.#isOpenEnded && hasPrefix(prefix.#lenient, this.#lenient);
   }
 }
@@ -37,7 +45,7 @@ function segmentsOf(path: string): string[] {
     .replace(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
     .toLowerCase()
     .split(/[/\\]/)
-    .map((segment) => segment.replace(/;.*/s, ''))
+    .map((segment) => segment.replace(/[;\0].*/s, '').trim())
     .filter((segment) => segment !== '' && segment !== '.');
 }
 

@@ -81,6 +81,8 @@ describe('address lists', () => {
   it('cover every spelling of the path', () => {
     for (const target of [
       '//admin',
+      ...['//x/admin', '/\\x/admin', '///u@x:1\\Admin', '//x\\y/admin', '//x/;%2fy/admin'],
+      ...['http://a//x/admin', '/admin%20/x', '/admin%00.css'],
       '/ADMIN/x',
       '/%61dmin',
       '/./admin',
@@ -99,6 +101,9 @@ describe('address lists', () => {
     for (const target of [
       '/administrator',
       '/x/admin',
+      '//x/y/admin',
+      '/x//admin',
+      '//x?/admin',
       '/x?next=/../admin',
       '/a..b/%zz',
       '/a%2Fb',
@@ -124,7 +129,7 @@ describe('rate limits', () => {
     assert.deepEqual([office, office].map(behind), ['ok', 'rate']);
   });
 
-  it('let CORS preflights pass without counting them', () => {
+  it('count CORS preflights apart, so that a script sees the 429 of its request', () => {
     const admit = control({ '/': { requestsPerSecond: 0.5, deny: [office] } });
     const cors = 'Origin: https://a.example\r\nAccess-Control-Request-Method: PUT\r\n';
     const results = ['OPTIONS', 'GET', 'OPTIONS', 'GET'].map((it) => admit('/', outside, cors, it));
@@ -134,6 +139,33 @@ describe('rate limits', () => {
       ['rate', 'address'],
     );
   });
+
+  const preflight = 'Origin: https://a.example\r\nAccess-Control-Request-Method: PUT\r\n';
+
+  it('pass the preflights of a browser that uses all of its rate', () => {
+    const admit = control({ '/': { requestsPerSecond: 1, burst: 5 } });
+    for (const count of [5, ...Array<number>(20).fill(1)]) {
+      for (const method of ['OPTIONS', 'PUT'])
+        for (let n = 0; n < count; n++)
+          assert.equal(admit(`/?page=${n}`, outside, preflight, method), 'ok');
+      clock.nowMs += 1_000;
+    }
+  });
+
+  for (const [header, gain] of [
+    ['Authorization: Basic YTpi', 0],
+    ['Cookie: a=b', 0],
+    ['Content-Length: 1', 0],
+    ['Transfer-Encoding: chunked', 0],
+    ['X-Api-Key: guess', 7],
+  ] as const)
+    it(`pass ${gain} further imitations of a preflight with ${header}`, () => {
+      const admit = control({ '/': { requestsPerSecond: 1, burst: 5 } });
+      const results = Array.from({ length: 100 }, (_, n) =>
+        admit(`/?guess=${n}`, outside, `${preflight}${header}\r\n`, n % 2 ? 'OPTIONS' : 'POST'),
+      );
+      assert.equal(results.filter((it) => it === 'ok').length, 5 + gain);
+    });
 
   it('count a request once, although its spelling matches two context roots', () => {
     const admit = control({
