@@ -156,6 +156,11 @@ export class CallAudit {
     }
   }
 
+  #canProbe(instance: string): boolean {
+    const health = this.#node.world.sipServers?.healthOf(instance) ?? 'gone';
+    return health !== 'gone' && this.#parts.isEnabled(instance);
+  }
+
   #circumstancesOf(instance: string): Circumstances {
     const { instance: own, world, tables, tracker, calls, life, view } = this.#node;
     const status = instance === own ? life.status : view().instances.get(instance)?.status;
@@ -163,9 +168,8 @@ export class CallAudit {
     const isInformed = nowMs - this.#awayAtMs > probeLimits.informedMs && !tables.isCopying;
     const isClosed = world.sipServers?.closedPortOf(instance) !== undefined;
     const closedMs = isClosed ? tracker.history.sinceRestartMs(instance) : 0;
-    const health = world.sipServers?.healthOf(instance) ?? 'gone';
     return {
-      canProbe: health !== 'gone' && this.#parts.isEnabled(instance),
+      canProbe: this.#canProbe(instance),
       matters: status === 'draining' || status === 'disabled' || calls.isFull(instance),
       isInformed,
       recordedMs: nowMs - this.#withoutLeasesAtMs,
