@@ -79,8 +79,9 @@ export class ContextRoots {
   /** A context root appears once for each configured host to which it applies. */
   readonly all: readonly ResolvedRoot[];
   readonly #general: readonly ResolvedRoot[];
-  /** The most specific host comes first. */
-  readonly #byHost: readonly (readonly ResolvedRoot[])[];
+  readonly #byHost = new Map<string, readonly ResolvedRoot[]>();
+  /** The most specific wildcard comes first. */
+  readonly #wildcards: readonly string[];
 
   constructor(configured: readonly ContextRoot[]) {
     const roots = configured
@@ -89,8 +90,9 @@ export class ContextRoots {
     const hosts = new Set(roots.map(({ host }) => host).filter((host) => host !== ''));
     this.configured = configured;
     this.#general = rootsOfHost('', roots);
-    this.#byHost = Array.from(hosts, (host) => rootsOfHost(host, roots));
-    this.all = [...this.#general, ...this.#byHost.flat()];
+    this.#wildcards = [...hosts].filter((host) => host.startsWith('*'));
+    for (const host of hosts) this.#byHost.set(host, rootsOfHost(host, roots));
+    this.all = [this.#general, ...this.#byHost.values()].flat();
   }
 
   of({ host, target }: Addressed): ResolvedRoot {
@@ -102,11 +104,22 @@ export class ContextRoots {
 
   /** Returns the context roots that apply to the value of a Host header, the longest first. */
   at(authority: string): readonly ResolvedRoot[] {
-    return this.#byHost.length === 0 ? this.#general : this.#ofHost(hostOf(authority));
+    return this.#byHost.size === 0 ? this.#general : this.#ofHost(hostOf(authority));
+  }
+
+  /** Whether a URL parser finds another configured host in a request, as in the Host `%61.example` or the target `//a.example/`. */
+  hidesHost({ host, target }: Addressed): boolean {
+    if (this.#byHost.size === 0) return false;
+    const isOther = (url: string): boolean =>
+      ![this.#general, this.at(host)].includes(this.at(URL.parse(url)?.host ?? ''));
+    // Only escapes and IP addresses have other spellings, so the usual request needs no parser.
+    if (/%|^[\d[]/.test(host) && isOther(`http://${hostOf(host)}`)) return true;
+    return /^\/[/\\]/.test(target) && isOther(`http:${target}`);
   }
 
   #ofHost(host: string): readonly ResolvedRoot[] {
-    return this.#byHost.find(([root]) => coversHost(root!.host, host)) ?? this.#general;
+    const name = this.#byHost.has(host) ? host : this.#wildcards.find((it) => coversHost(it, host));
+    return this.#byHost.get(name ?? '') ?? this.#general;
   }
 }
 

@@ -273,6 +273,7 @@ export class HttpPipeline {
     root: ResolvedRoot,
     pool: string,
   ): boolean {
+    if (this.#routers.roots.hidesHost(request)) return true;
     const { paths } = this.#routers.of(pool);
     if (!paths.isPlain && paths.evadesRoot(request, root)) return true;
     return (

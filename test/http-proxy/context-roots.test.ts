@@ -4,6 +4,8 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { parseConfig } from '../../src/config/index.ts';
 import { HeaderBlock } from '../../src/http/index.ts';
+import { type ContextRoot, ContextRoots } from '../../src/http-proxy/context-root.ts';
+import { PoolPaths } from '../../src/http-proxy/path-prefix.ts';
 import { listenerRulesOf } from '../../src/http-proxy/listener-rules.ts';
 import { returnHead } from '../../src/http-proxy/return-head.ts';
 import { addressedBy, timeoutsByRoot } from '../../src/http-proxy/root-timeouts.ts';
@@ -237,6 +239,50 @@ describe('a context root', () => {
         problem,
       );
     });
+});
+
+it('a URL parser finds no guarded host or path that the peer has missed', () =>
+  assertFates(
+    [
+      { host: 'admin.example', path: '/', access: { deny: ['all'] } },
+      { host: '10.0.0.1', path: '/', access: { deny: ['all'] } },
+      { host: 'www.example', path: '/app', requestHeaders: { remove: ['X-User'] } },
+    ],
+    {
+      'ADMIN.example.:80/': 'address',
+      '%61dmin.example/': 'path',
+      '%61dmin.example:99999/': 'path',
+      'admin%E3%80%82example/': 'path',
+      '0xa.1/': 'path',
+      'www.example//admin.example/': 'path',
+      'www.example/\\u@admin.example.:1/': 'path',
+      '%61dmin.example//x/': 'path',
+      'www.example//x/app': 'path',
+      'www.example//x/y': 'default //x/y',
+      'www.example//': 'default //',
+      '10.0.0.2/': 'default /',
+    },
+  ));
+
+it('the work of a pool does not grow with the number of tenants', () => {
+  let reads = 0;
+  const count = { get: (root: ContextRoot, key: keyof ContextRoot) => (reads++, root[key]) };
+  const tenants = Array.from(
+    { length: 20 },
+    (_, n) =>
+      new Proxy<ContextRoot>(
+        { host: `t${n}`, path: '/', kind: 'web', requestHeaders: {}, timeouts: { bodyMs: 1 } },
+        count,
+      ),
+  );
+  const roots = new ContextRoots(tenants);
+  const request = { host: 't1', target: '/' };
+  for (const _ of ['first pool', 'second pool']) {
+    reads = 0;
+    assert.equal(new PoolPaths(roots).evadesRoot(request, roots.of(request)), false);
+    assert.deepEqual(timeoutsByRoot(tenants, {})?.(request), { bodyMs: 1 });
+  }
+  assert.ok(reads < tenants.length, `${reads} reads`);
 });
 
 describe('no spelling of a path', () => {
