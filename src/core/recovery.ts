@@ -167,6 +167,7 @@ export class Recovery implements SipFeature {
     const { world, tables, life } = this.#node;
     const nowMs = world.clock.now();
     this.#timer.set(nowMs + recoveryLimits.checkMs);
+    this.running?.saving.openOffers.expire();
     // The tables may be out of date after a pause.
     if (world.sip.stalls.isResuming() || life.isEnding) return;
     for (const instance of new Set([...tables.keptInstances(), ...this.#watches.keys()])) {

@@ -7,8 +7,8 @@ export const recoveryLimits = {
   sdpBytesMax: 16_384,
   /** The size of the addresses and the route set of a call. A call with larger ones is not saved. */
   dialogBytesMax: 4_096,
-  /** The number of requests with an offer or a Contact that await their server's final response at one peer. */
-  openOffersMax: 2_048,
+  /** The number of requests with an offer or a Contact that await their server's response at one peer. */
+  openOffersMax: 4_096,
   /** The time after its last change for which a call stays saved: while it rings, and once it is answered. */
   ringingMs: 600_000,
   answeredMs: 7 * 86_400_000,

@@ -214,9 +214,16 @@ export function mergeSaved(known: SavedCall, other: SavedCall): SavedCall {
   if (other.isOver !== undefined) return other;
   const names = Object.keys({ ...known, ...other }).sort() as (keyof Facts)[];
   const merged = names.map((name) => [name, laterOf(known[name], other[name])] as const);
-  if (merged.every(([name, fact]) => fact === known[name])) return known;
-  const saved: SavedCall = Object.fromEntries(merged);
+  const saved = withoutRejected(Object.fromEntries(merged));
+  if (names.every((name) => saved[name] === known[name])) return known;
   return hasEnded(saved) ? tombstone : saved;
+}
+
+/** The server's facts stay, because they may belong to a further INVITE whose own facts are still on their way. */
+function withoutRejected(saved: SavedCall): SavedCall {
+  if (saved.isRejected === undefined || lifeMsOf(saved) > 0) return saved;
+  const { invite: _invite, partyContact: _contact, partySdp: _sdp, ...kept } = saved;
+  return kept;
 }
 
 function hasEnded({ endedTag, answerSent, answerReceived }: SavedCall): boolean {

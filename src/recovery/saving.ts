@@ -66,7 +66,7 @@ export class Saving {
   }
 
   /**
-   * Saves an initial INVITE, and returns the proof for our Via if it can be offered again.
+   * Saves an initial INVITE once its server has admitted it, and returns the proof for our Via if it can be offered again.
    *
    * @param delivered the INVITE as the server gets it
    * @param received the INVITE before a media engine has changed its SDP
@@ -77,12 +77,13 @@ export class Saving {
     const offer =
       this.#modeAt(instance) === 'recover' ? this.#offerOf(delivered, received) : undefined;
     const invite: Invite = { digest: own(digest), routeCount, ...(offer && { offer }) };
-    // The first response follows within moments, and then shares the frame.
     const facts = {
       ...sequenceOf(received, 'party'),
+      ...this.#sessionOf(instance, received, 'party'),
       invite: [received.cseqNumber, 0, invite],
     } as const;
-    this.#save(instance, received, 'party', facts, false);
+    const place = this.#placeOf(instance, received, 'party');
+    if (place !== undefined) this.openOffers.add(received, ...place, facts);
     return offer?.proof;
   }
 
@@ -122,7 +123,8 @@ export class Saving {
     const { status, cseqMethod, cseqNumber } = response;
     if (!this.appliesTo(instance)) return;
     if (status >= 300) {
-      if (cseqMethod === 'INVITE' && sender === 'server')
+      // A 482 rejects only the second copy of an INVITE (RFC 3261 section 8.2.2.2).
+      if (cseqMethod === 'INVITE' && sender === 'server' && status !== 482)
         this.#save(instance, response, sender, { isRejected: [cseqNumber, 0, true] }, false);
     } else if (status >= 200 && (cseqMethod === 'INVITE' || cseqMethod === 'UPDATE'))
       this.#save(instance, response, sender, this.#acceptance(instance, response, sender));
