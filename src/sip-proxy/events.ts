@@ -35,7 +35,7 @@ export interface SipEvents {
   /** A REGISTER has got a 2xx. Its Via has not been verified yet. */
   registered(response: SipMessage): void;
   /** A BYE did not go to the instance that its stamp names, for example because that server is down. */
-  missedBye(instance: string, bye: SipMessage): void;
+  missedBye(instance: string, bye: SipMessage, isStandIn: boolean): void;
   /** An instance has returned a request undelivered. */
   requestReturnedBy(instance: string): void;
   /** Another peer has routed a request with a version of the ring that this peer does not know. */

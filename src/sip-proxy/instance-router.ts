@@ -174,11 +174,12 @@ export class InstanceRouter {
   }
 
   /** Reports a BYE that failed over or found no instance, because the stamped instance would keep counting its call. */
-  #reportMissedBye({ message, recognised }: SipRequest, acceptedBy: string | Verdict): void {
+  #reportMissedBye(request: SipRequest, acceptedBy: string | Verdict): void {
+    const { message, recognised, isStandIn = false } = request;
     if (message.method !== 'BYE' || acceptedBy === waitForInstance) return;
     const stamped = recognised.stamp?.beroute;
     if (stamped !== undefined && stamped !== acceptedBy)
-      this.#tools.options.events.missedBye(stamped, message);
+      this.#tools.options.events.missedBye(stamped, message, isStandIn);
   }
 
   #reject(request: SipRequest, verdict: Verdict): void {

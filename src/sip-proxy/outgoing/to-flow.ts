@@ -25,7 +25,7 @@ import {
 } from '../trunks/account/challenged-requests.ts';
 import type { Challenges } from '../trunks/account/challenges.ts';
 import { advertising } from '../trunks/advertised-names.ts';
-import { atLevel } from '../trunks/trunk-dialogs.ts';
+import { atLevel, isForeign } from '../trunks/trunk-dialogs.ts';
 import type { Trunk } from '../trunks/trunks.ts';
 import { senderView, sentByOf, stampOf } from './leg.ts';
 import { sendOut, type Outgoing } from './to-target.ts';
@@ -210,6 +210,7 @@ function copyToContact(
   ports.resolve(destination, request.message.callId, (targets) => {
     const contact = targets.find(({ transport }) => transport === 'UDP');
     if (contact === undefined || !isPlausibleContact(source.address, contact.address)) return;
+    if (request.isStandIn && isForeign(request, contact, options)) return;
     counters.count('sip_outgoing', 'copy-to-contact');
     // The request that was sent on the client's flow may still arrive, so a failure to send this second copy is no
     // reason to reject it.

@@ -6,7 +6,7 @@ import type { PipelineOptions } from '../ports.ts';
 import { hasDialogStamp } from '../recognise.ts';
 import type { SipRequest } from '../request.ts';
 import type { SipTarget } from '../sip-target.ts';
-import { isGateway } from './gateways.ts';
+import { addressOf, isGateway } from './gateways.ts';
 import type { Trunk } from './trunks.ts';
 
 /*
@@ -30,9 +30,12 @@ const harmless: ReadonlySet<string> = new Set(['ACK', 'BYE', 'CANCEL', 'INFO', '
 export function trunkDialogRejection(
   request: SipRequest,
   targets: readonly SipTarget[],
-  { stamper, view }: PipelineOptions,
+  options: PipelineOptions,
 ): Rejection | undefined {
+  const { stamper, view } = options;
   const { message } = request;
+  if (request.isStandIn)
+    return targets.some((it) => isForeign(request, it, options)) ? unknownDialog : undefined;
   if (message.toTag === undefined || harmless.has(message.method)) return undefined;
   if (!isRelayed(request) && message.method !== 'INVITE') return undefined;
   const isAllowed = ({ trunk, isCarrier }: SipTarget): boolean => {
@@ -45,6 +48,21 @@ export function trunkDialogRejection(
     return isProven || ((mayLackProof || !isRelayed(request)) && isStamped(request, stamper));
   };
   return targets.every(isAllowed) ? undefined : unknownDialog;
+}
+
+/** Whether a target is a server or a carrier with which the request's dialog was not set up. */
+export function isForeign(
+  request: SipRequest,
+  target: SipTarget,
+  { trunks, stamper, view }: PipelineOptions,
+): boolean {
+  const { source, trunk, isCarrier } = farEndsOf(request, stamper)[0] ?? {};
+  if (source?.address === target.address) return false;
+  if (view().applications.has(addressOf(target))) return true;
+  if (trunks === undefined || isCarrier === true) return false;
+  const owners = trunks.at(target.address).map(({ name }) => name);
+  if (trunk === undefined) return owners.length > 0 || isGateway(target, trunks);
+  return owners.length > 0 && !owners.includes(trunk);
 }
 
 /**
@@ -61,7 +79,7 @@ export function trunkOfTarget(
   const isTrusted =
     target.gateway !== undefined ||
     trunks.at(target.address).includes(trunk) ||
-    !isRelayed(request) ||
+    !(isRelayed(request) || request.isStandIn) ||
     isGateway(target, trunks) ||
     farEndsOf(request, stamper).some(({ source }) => source?.address === target.address);
   if (isTrusted) return atLevel(trunk, view().level);
