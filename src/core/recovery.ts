@@ -6,6 +6,7 @@ import { featureLevels } from '../cluster/features.ts';
 import { parseHostPort } from '../config/address.ts';
 import { poolHealth, poolSettings } from '../config/index.ts';
 import { RepairLog } from '../diagnostics/overview/repair-log.ts';
+import { AcceptedByes } from '../recovery/accepted-byes.ts';
 import { InstanceWatch, type InstanceWatchParts } from '../recovery/instance-watch.ts';
 import { recoveryLimits } from '../recovery/limits.ts';
 import type { RecoveryParts } from '../recovery/parts.ts';
@@ -74,6 +75,7 @@ export class Recovery implements SipFeature {
     this.#parts = {
       ...{ clock, counters, view },
       calls: new SavedCalls(tables, counters, clock.unixMs, (call) => this.#changed(call)),
+      acceptedByes: new AcceptedByes(tables, counters),
       translations: new Translations(tables, counters, () => this.#run()),
       modeOf: (pool) => poolSettings(config, pool)?.lostCalls ?? config.sip.lostCalls,
       movesMedia: () => config.media?.recover === true,
@@ -87,7 +89,12 @@ export class Recovery implements SipFeature {
         this.running && recoveryStages(options, { ...this.#parts, ...this.running }),
     };
     this.observers = [
-      { missedBye: (instance, bye) => this.running?.saving.missedBye(instance, bye) },
+      {
+        sentBy: (instance, message) => this.running?.saving.sentBy(instance, message),
+        missedBye: (instance, bye, isStandIn) => {
+          if (!isStandIn) this.running?.saving.end(instance, bye, 'party');
+        },
+      },
     ];
     dispatcher.serve(testimonyRequest, this.#witness.testify);
   }

@@ -142,6 +142,7 @@ export class InstanceWatch {
         this.#engines.prune();
         return this.#denials.prune();
       }
+      if (this.#forgetIfEnded(call)) continue;
       this.queue.add(call);
       this.#engines.consider(call);
       if (call.byes === undefined && this.#compare(call)) sent++;
@@ -184,9 +185,15 @@ export class InstanceWatch {
       this.#lose(call, loss);
   }
 
+  #forgetIfEnded(call: Call): boolean {
+    const hasEnded = call.byes === undefined && this.#parts.acceptedByes.covers(call);
+    if (hasEnded) this.#parts.calls.end(call.instance, call.key);
+    return hasEnded;
+  }
+
   #lose(call: Call, loss: Loss): void {
     const { modeOf, onLoss } = this.#parts;
-    if (modeOf(call.answer.pool) === 'ignore') return;
+    if (modeOf(call.answer.pool) === 'ignore' || this.#forgetIfEnded(call)) return;
     this.queue.add(call, loss);
     onLoss(this.#instance, loss);
   }

@@ -12,6 +12,8 @@ export const recoveryLimits = {
   /** The time after its last change for which a call stays saved: while it rings, and once it is answered. */
   ringingMs: 600_000,
   answeredMs: 7 * 86_400_000,
+  /** The time for which an accepted BYE is remembered. It exceeds one round of `callsPerCheck` through `callsMax`. */
+  acceptedByeMs: 360_000,
   /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls, and for which the BYE for a party is repeated. */
   returnMs: 3_600_000,
   /** The interval at which a server or an engine with saved calls is checked. */

@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import type { LostCallMode } from '../base/lost-calls.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
+import type { AcceptedByes } from './accepted-byes.ts';
 import type { SavedCalls } from './saved-calls.ts';
 import type { Translations } from './translations.ts';
 
@@ -26,6 +27,7 @@ export interface RecoveryParts {
   readonly counters: Counters;
   readonly view: () => ClusterView;
   readonly calls: SavedCalls;
+  readonly acceptedByes: AcceptedByes;
   readonly translations: Translations;
   /** Returns the `lostCalls` setting that applies to a pool. */
   readonly modeOf: (pool: string | undefined) => LostCallMode;

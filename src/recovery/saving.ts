@@ -17,10 +17,10 @@ import {
 import { recoveryLimits } from './limits.ts';
 import {
   contactOf,
+  isOfStandIn,
   nameOfLine,
   negotiatedSdp,
   savedSdp,
-  standInOf,
   timerOf,
   writtenSequence,
 } from './messages.ts';
@@ -99,7 +99,7 @@ export class Saving {
     flow?: string,
   ): void {
     const { method } = request;
-    if (method === 'BYE') return this.#end(instance, request, sender);
+    if (method === 'BYE') return this.end(instance, request, sender);
     const place = hasFacts(request, sender) ? this.#placeOf(instance, request, sender) : undefined;
     if (place === undefined) return;
     const { calls, clock } = this.#parts;
@@ -114,9 +114,13 @@ export class Saving {
     });
   }
 
-  /** Ends a call although the party's BYE has not reached its server. */
-  missedBye(instance: string, bye: SipMessage): void {
-    if (standInOf(bye.topVia) !== 'party') this.#end(instance, bye, 'party');
+  /** Sees a server's message before any check, so that no form of a BYE can hide its acceptance. */
+  sentBy(instance: string, message: SipMessage): void {
+    const { acceptedByes, clock } = this.#parts;
+    const isAccepted =
+      message.cseqMethod === 'BYE' && message.status >= 200 && message.status < 300;
+    if (isAccepted && this.#modeAt(instance) === 'recover' && !isOfStandIn(message))
+      acceptedByes.add(instance, message.header('call-id') ?? '', clock.unixMs());
   }
 
   response(instance: string, response: SipMessage, sender: Side): void {
@@ -207,7 +211,7 @@ export class Saving {
     };
   }
 
-  #end(instance: string, bye: SipMessage, sender: Side): void {
+  end(instance: string, bye: SipMessage, sender: Side): void {
     const place = this.#placeOf(instance, bye, sender);
     if (place === undefined) return;
     const { calls, translations, clock } = this.#parts;

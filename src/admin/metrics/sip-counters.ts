@@ -123,7 +123,7 @@ export const sipCounters: CounterTexts = {
   lost_calls: `Calls whose server or media engine has died, by what the peer has done about it. A call that was declined or unreachable is hung up.
     recovered hung-up declined unreachable moved not-moved`,
   recovery_limits: `Limits of lostCalls and media.recover that were reached, so that a call cannot be repaired.
-    calls-full recovered-full headers sdp dialog offers recoveries requests`,
+    calls-full recovered-full byes-full headers sdp dialog offers recoveries requests`,
   dialogs_forgotten: `Calls that were not tracked because the call table was full.
     calls-full`,
   enum_lookups: `ENUM lookups of telephone numbers, by result.
