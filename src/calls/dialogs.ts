@@ -16,7 +16,7 @@ import {
   withLegs,
   type Call,
 } from './call-state.ts';
-import { leaseOfInvite, leaseOfResponse } from './lease.ts';
+import { hasServerTag, leaseOfInvite, leaseOfResponse, serverRoleOf } from './lease.ts';
 import { legOf, stages } from './legs.ts';
 import { dialogLimits } from './limits.ts';
 import { RecentNames } from './recent-names.ts';
@@ -39,13 +39,15 @@ export interface DialogsParts {
   readonly rung: RecentNames;
   /** Whether the cluster has reached `featureLevels.callLeases`. */
   readonly hasLeases: () => boolean;
+  /** Whether only an instance's own messages end its calls. A module ends one after a 481 without any message. */
+  readonly awaitsServer: (instance: string) => boolean;
   readonly hasRules: () => boolean;
   /** Whether to send the answer or the end of a call to the other keepers at once. */
   readonly isUrgent: (instance: string, name: string) => boolean;
 }
 
 /** A 481 or 408 to these requests ends a call, whereas one to a NOTIFY ends only a subscription (RFC 5057 section 5). */
-const endingMethods: ReadonlySet<string> = new Set(['INVITE', 'UPDATE', 'INFO', 'OPTIONS']);
+const endingMethods: ReadonlySet<string> = new Set(['INVITE', 'UPDATE', 'INFO', 'OPTIONS', 'BYE']);
 /** A 2xx to these requests renews a call. OPTIONS is missing, because some user agents accept it in any dialog. */
 const renewingMethods: ReadonlySet<string> = new Set(['INFO', 'MESSAGE', 'NOTIFY', 'REFER']);
 
@@ -163,7 +165,7 @@ export class Dialogs {
     const kind = direction === 'to' ? 'i' : 'o';
     if (method !== 'OPTIONS') this.#requests++;
     if (method === 'INVITE') this.#invited(message, kind, envelope);
-    else if (method === 'BYE') this.ended(callOf(message), dialogOf(message));
+    else if (method === 'BYE') this.#bye(message, kind);
     else if (method === 'ACK') this.#acknowledged(message, envelope);
     else if (method === 'CANCEL') this.#cancelled(message, kind);
   }
@@ -239,9 +241,30 @@ export class Dialogs {
     this.#merge(name, hasContact ? withLease(call, leaseOfInvite(message)) : call, false);
   }
 
+  /** A user agent may reject or discard a BYE and keep its call. A proxy's response says nothing about the call. */
+  #bye(bye: SipMessage, kind: 'i' | 'o'): void {
+    const isProxy = serverRoleOf(this.get(callOf(bye))?.[at.lease]) === 'proxy';
+    if (kind === 'o' || isProxy || !this.#parts.awaitsServer(this.instance))
+      this.ended(callOf(bye), dialogOf(bye));
+  }
+
+  /** Whether the other party could have forged or provoked a response, to end the count of a live call. */
+  #isDoubtful(response: SipMessage, kind: 'i' | 'o'): boolean {
+    const { status, fromTag, toTag } = response;
+    if ((kind === 'i' && status < 300) || !this.#parts.awaitsServer(this.instance)) return false;
+    const call = this.get(callOf(response));
+    const lease = call !== undefined && isAnswered(call) ? call[at.lease] : undefined;
+    if (lease === undefined) return false;
+    if (kind === 'i') return !hasServerTag(lease, toTag, fromTag);
+    return status >= 300 || !hasServerTag(lease, fromTag, toTag);
+  }
+
   #response(message: SipMessage, kind: 'i' | 'o'): void {
+    if (this.#isDoubtful(message, kind)) return;
     const { status, cseqMethod } = message;
-    if (status >= 200 && cseqMethod !== 'BYE' && this.#parts.hasLeases()) this.#inDialog(message);
+    const isSettled =
+      cseqMethod === 'BYE' && (kind === 'o' || !this.#parts.awaitsServer(this.instance));
+    if (status >= 200 && !isSettled && this.#parts.hasLeases()) this.#inDialog(message);
     if (!isChallenge(status) && cseqMethod !== 'INVITE') return;
     const name = callOf(message);
     if (isChallenge(status)) this.#challenge(name);
@@ -258,6 +281,7 @@ export class Dialogs {
   #inDialog(response: SipMessage): void {
     const { status, cseqMethod } = response;
     if (status < 300 && renewingMethods.has(cseqMethod)) this.renew(callOf(response));
+    else if (status < 300 && cseqMethod === 'BYE') this.ended(callOf(response), dialogOf(response));
     else if (status < 300 && cseqMethod === 'UPDATE')
       this.#merge(callOf(response), withLease(withLegs(''), leaseOfResponse(response, undefined)));
     else if ((status === 481 || status === 408) && endingMethods.has(cseqMethod)) {
