@@ -171,4 +171,6 @@ export const featureLevels = {
   plainPings: 7,
   /** A server's response to a BYE decides whether its call has ended. An older peer would not record that response. */
   acceptedByes: 7,
+  /** A saved call has the address from which its caller sends. An older peer would not keep that up to date. */
+  savedSources: 7,
 } as const;

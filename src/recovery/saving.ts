@@ -21,6 +21,7 @@ import {
   nameOfLine,
   negotiatedSdp,
   savedSdp,
+  sourceOf,
   timerOf,
   writtenSequence,
 } from './messages.ts';
@@ -45,6 +46,15 @@ const unsavedHeaders =
 
 /** The extensions that need a user agent's help before the answer (RFC 3262, RFC 3312). */
 const earlyExtensions = /^(?:100rel|precondition)$/iu;
+
+/** How a party's request goes to its server. */
+interface Delivery {
+  readonly delivered: SipMessage | undefined;
+  /** Without a valid stamp, only the acceptance of the request counts. */
+  readonly isStamped: boolean;
+  /** The token of the flow on which the party has reconnected. */
+  readonly flow: string | undefined;
+}
 
 /** Saves what the messages of a call show. They have the values of the party's dialog; see `server-edge.ts`. */
 export class Saving {
@@ -80,6 +90,7 @@ export class Saving {
     const facts = {
       ...sequenceOf(received, 'party'),
       ...this.#sessionOf(instance, received, 'party'),
+      ...this.#sourceOf(delivered),
       invite: [received.cseqNumber, 0, invite],
     } as const;
     const place = this.#placeOf(instance, received, 'party');
@@ -87,26 +98,21 @@ export class Saving {
     return offer?.proof;
   }
 
-  /**
-   * @param isTrusted whether the request comes from a server or has a valid stamp; otherwise only its acceptance counts
-   * @param flow the token of the flow on which a party has reconnected
-   */
-  requestInDialog(
-    instance: string,
-    request: SipMessage,
-    sender: Side,
-    isTrusted: boolean,
-    flow?: string,
-  ): void {
+  requestInDialog(instance: string, request: SipMessage, sender: Side, delivery?: Delivery): void {
+    const { isStamped = true, flow, delivered } = delivery ?? {};
     const { method } = request;
     if (method === 'BYE') return this.end(instance, request, sender);
-    const place = hasFacts(request, sender) ? this.#placeOf(instance, request, sender) : undefined;
+    const place = method === 'CANCEL' ? undefined : this.#placeOf(instance, request, sender);
     if (place === undefined) return;
     const { calls, clock } = this.#parts;
     const session = this.#sessionOf(instance, request, sender);
+    const source = delivered && this.#sourceOf(delivered);
     const isOpen = sender === 'party' && method !== 'ACK';
-    if (isOpen && Object.keys(session).length > 0) this.openOffers.add(request, ...place, session);
-    if (!isTrusted) return;
+    if (isOpen && Object.keys(session).length > 0)
+      this.openOffers.add(request, ...place, { ...session, ...source });
+    if (!isStamped) return;
+    if (method === 'ACK' && source !== undefined) calls.merge(...place, source, false);
+    if (!hasFacts(request, sender)) return;
     calls.merge(...place, {
       ...sequenceOf(request, sender),
       ...(!isOpen && session),
@@ -138,6 +144,14 @@ export class Saving {
   #modeAt(instance: string): ReturnType<RecoveryParts['modeOf']> {
     const { applications = [], pool } = this.#parts.view().instances.get(instance) ?? {};
     return applications.length === 0 ? 'ignore' : this.#parts.modeOf(pool);
+  }
+
+  /** The first ACK outranks its INVITE, whose proxy may leave the dialog. An accepted target refresh outranks both. */
+  #sourceOf(request: SipMessage): SavedCall | undefined {
+    if (this.#parts.view().level < featureLevels.savedSources) return undefined;
+    const { method, toTag, cseqNumber } = request;
+    const rank = toTag === undefined ? -(2 ** 32) : method === 'ACK' ? -cseqNumber : cseqNumber;
+    return { partySource: [rank, 0, sourceOf(request)] };
   }
 
   #offerOf(invite: SipMessage, { body }: SipMessage): Invite['offer'] {
@@ -251,12 +265,12 @@ function isSavable(dialog: Dialog, answer: SipMessage, sender: Side): boolean {
     [callId, local, remote, ...routes].join('').length <= recoveryLimits.dialogBytesMax &&
     Buffer.from(callId).toString('latin1') === answer.callId &&
     (tagOf(local) ?? '') === tags.server &&
-    (tagOf(remote) ?? '') === tags.party
+    // Without the party's tag, a peer's re-INVITE would be a new call.
+    tagOf(remote) === tags.party
   );
 }
 
 function hasFacts(request: SipMessage, sender: Side): boolean {
-  if (request.method === 'CANCEL') return false;
   return request.method !== 'ACK' || sender === 'server' || negotiatedSdp(request) !== undefined;
 }
 

@@ -139,13 +139,11 @@ export class ServerEdge {
         : undefined;
     const translation = this.#parts.translations.of(received, fromTag);
     if (isSaved || translation !== undefined)
-      this.#saving.requestInDialog(
-        envelope.instance,
-        this.#withSource(received, bytes),
-        'party',
-        recognise(received, names, stamper).stamp !== undefined,
-        envelope.flow,
-      );
+      this.#saving.requestInDialog(envelope.instance, this.#withSource(received, bytes), 'party', {
+        delivered: parsed(bytes),
+        isStamped: recognise(received, names, stamper).stamp !== undefined,
+        flow: envelope.flow,
+      });
     const isTranslated = translation?.shownTag === toTag;
     return isTranslated ? this.#toServer(messageOf(bytes), translation) : undefined;
   }

@@ -4,11 +4,14 @@ import { waitForInstance } from '../sip-proxy/deliver.ts';
 import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import { isApplicationFlow } from '../sip-proxy/flows/flow-id.ts';
 import { moduleFlow } from '../sip-proxy/module-flow.ts';
+import { farEndOf } from '../sip-proxy/outgoing/dialog-targets.ts';
+import { exitOf } from '../sip-proxy/outgoing/outgoing.ts';
 import type { PipelineOptions, RecoveryStages } from '../sip-proxy/ports.ts';
 import type { SipRequest } from '../sip-proxy/request.ts';
 import { readCallingServer } from '../sip-proxy/rewrite/calling-server.ts';
 import { readReturnPath, type ReturnPath } from '../sip-proxy/rewrite/return-path.ts';
 import { handled, type Outcome, type SipResponse, type Verdict } from '../sip-proxy/stage.ts';
+import { dialledTrunk } from '../sip-proxy/trunks/dialled-trunk.ts';
 import { isBadResponse, type SipMessage } from '../sip/index.ts';
 import { isOfStandIn, standInOf } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
@@ -25,6 +28,11 @@ export interface StageParts extends RecoveryParts {
 const callTaken: Verdict = {
   kind: 'answer',
   answer: { status: 481, reason: 'Call Has Moved To Another Server', cause: 'call-recovered' },
+};
+
+const misdirected: Verdict = {
+  kind: 'answer',
+  answer: { status: 403, reason: 'Next Hop Is Not The Party', cause: 'trunk-dialog' },
 };
 
 /** A 500 ends only the transaction, and not the dialog (RFC 5057 section 5.1). */
@@ -58,7 +66,8 @@ export function recoveryStages(options: PipelineOptions, parts: StageParts): Rec
     wait: { name: 'recovery-wait', request: (request) => waitForRecovery(request, parts) },
     route: {
       name: 'recovery',
-      request: (request) => toPresentServer(request, parts),
+      request: (request) =>
+        isMisdirected(request, options) ? misdirected : toPresentServer(request, parts),
       response: (response) => {
         const { message } = response;
         const isOwn = isOfStandIn(message);
@@ -81,7 +90,7 @@ function fromServer(request: SipRequest, { edge, saving }: StageParts): Outcome<
   const shown = edge.requestFromServer(message);
   if (shown === undefined) return callTaken;
   if (shown !== message || saving.appliesTo(sender))
-    saving.requestInDialog(sender, shown, 'server', true);
+    saving.requestInDialog(sender, shown, 'server');
   return shown === message ? request : { ...request, message: shown };
 }
 
@@ -109,6 +118,15 @@ function awaitsRecovery({ beroute, bekey }: Stamp, { view, modeOf }: StageParts)
 function presentStamp(request: SipMessage, { translations }: StageParts): Stamp | undefined {
   const translation = translations.of(request, request.fromTag);
   return translation?.shownTag === request.toTag ? translation?.stamp : undefined;
+}
+
+/** Whether a party outside the cluster has named a trunk, a server or another client as the next hop of a peer's request. */
+function isMisdirected(request: SipRequest, options: PipelineOptions): boolean {
+  if (!request.isStandIn || request.sender === undefined) return false;
+  if (dialledTrunk(request) !== undefined) return true;
+  const { isPinned, trunk } = farEndOf(request, options.stamper) ?? {};
+  if (isPinned === true && request.recognised.isFlowOnward) return true;
+  return (isPinned ?? trunk) !== undefined && exitOf(request, options) === undefined;
 }
 
 /** The party's route set still names the first server. */
