@@ -3,6 +3,7 @@ import {
   HeaderId,
   parseNameAddress,
   probeUri,
+  readRouteUri,
   routeValues,
   type ProbedDialog,
   type SipMessage,
@@ -112,9 +113,9 @@ export function probeFor([paths]: Lease, dialog: string, callId: string): Probed
 function pathsOfAnswer(answer: SipMessage, sender: string | undefined): Path[] {
   if (sender === undefined) return pathsOf(answer, answer.fromTag, answer.toTag, '', '');
   const routes = recordRoutesOf(answer);
-  const stamp = `;beroute=${sender};`;
-  let end = routes.findLastIndex((route) => route.includes(stamp));
-  while (routes[end - 1]?.includes(stamp) === true) end--;
+  const stamped = routes.map((route) => readRouteUri(route)?.beroute === sender);
+  let end = stamped.lastIndexOf(true);
+  while (stamped[end - 1] === true) end--;
   const own = end > 0 ? routes.slice(0, end).reverse().join(', ') : '';
   return pathsOf(answer, answer.toTag, answer.fromTag, answer.first(HeaderId.contact), own);
 }

@@ -6,13 +6,18 @@ import { moduleFlow } from '../sip-proxy/module-flow.ts';
 import { readCallingServer } from '../sip-proxy/rewrite/calling-server.ts';
 import { readUnverified } from '../sip-proxy/rewrite/return-path.ts';
 import {
+  decimal,
+  parameterTexts,
   parseNameAddress,
   readRouteUri,
+  tagOf,
+  viaParameter,
   type Edits,
   type HeaderId,
   type SipMessage,
   type Via,
 } from '../sip/index.ts';
+import { parseParameters } from '../sip/uri.ts';
 import { recoveryLimits } from './limits.ts';
 import type { Facts, Side } from './saved-calls.ts';
 
@@ -84,14 +89,22 @@ export function uriIn(address: string): string {
 export function timerOf(response: SipMessage, responder: Side): Facts['timer'] {
   const value = response.header('session-expires') ?? '';
   const seconds = Number.parseInt(value, 10);
-  const refresher = /;\s*refresher\s*=\s*uas/iu.test(value) ? responder : otherSide[responder];
+  const role = new Map(parseParameters(value.toLowerCase())).get('refresher');
+  const refresher = role === 'uas' ? responder : otherSide[responder];
   return seconds > 0 ? { seconds, refresher } : null;
 }
 
-/** Returns a From or To value with another tag, or without one. The last match is not inside the display name or the URI. */
+/** Replaces or removes a parameter. The last one with its name is not inside a URI, if the header has one of its own. */
+export function withParameter(text: string, name: string, value?: string): string {
+  const parts = parameterTexts(text).map((part) => part.trimEnd());
+  const at = parts.findLastIndex((part) => part.split('=')[0]!.trim().toLowerCase() === name);
+  if (at < 0) return text;
+  return parts.toSpliced(at, 1, ...(value === undefined ? [] : [`${name}=${value}`])).join(';');
+}
+
+/** Returns a From or To value with another tag, or without one. */
 export function withTag(address: string, tag?: string): string {
-  const parameter = tag === undefined ? '' : `;tag=${tag}`;
-  return address.replace(/\s*;\s*tag\s*=\s*[^;\s>"]+(?=[^>]*$)/iu, () => parameter);
+  return tagOf(address) === undefined ? address : withParameter(address, 'tag', tag);
 }
 
 export function setTag(edits: Edits, message: SipMessage, id: HeaderId, tag: string): void {
@@ -104,10 +117,8 @@ export function setTag(edits: Edits, message: SipMessage, id: HeaderId, tag: str
     );
 }
 
-/** The parameter in which the top Via of a translated request keeps the sender's CSeq number for the responses. */
-export const sequencePattern = /\s*;\s*rv\s*=\s*(\d{1,10})(?=\s*(?:;|$))/u;
-
-/** Returns the CSeq number that a server has given its request, which may have been translated since. */
-export function writtenSequence({ topVia, cseqNumber }: SipMessage): number {
-  return Number(sequencePattern.exec(topVia?.parameters ?? '')?.[1] ?? cseqNumber);
+/** Returns the sender's CSeq number, which the top Via of a translated request keeps for the responses. */
+export function writtenSequence({ topVia }: SipMessage): number | undefined {
+  const sequence = decimal(viaParameter(topVia?.parameters ?? '', 'rv') ?? '', 10);
+  return sequence < 0 ? undefined : sequence;
 }

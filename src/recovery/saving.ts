@@ -10,6 +10,7 @@ import {
   canonicalName,
   hash64,
   readRouteUri,
+  splitList,
   tagOf,
   viaParameter,
   type SipMessage,
@@ -275,7 +276,8 @@ function hasFacts(request: SipMessage, sender: Side): boolean {
 }
 
 function sequenceOf(request: SipMessage, sender: Side): SavedCall {
-  const sequence = sender === 'server' ? writtenSequence(request) : request.cseqNumber;
+  const sequence =
+    (sender === 'server' ? writtenSequence(request) : undefined) ?? request.cseqNumber;
   return { [`${sender}Sequence`]: [sequence, 0, sequence] };
 }
 
@@ -298,7 +300,7 @@ function savedHeadersOf(invite: SipMessage): Field[] {
   return written.flatMap(([name, value]): Field[] => {
     if (unsavedHeaders.test(canonicalName(name))) return [];
     if (!/^(?:supported|require)$/u.test(canonicalName(name))) return [[name, value]];
-    const tags = value.split(/\s*,\s*/u).filter((tag) => !earlyExtensions.test(tag));
+    const tags = splitList(value).filter((tag) => !earlyExtensions.test(tag));
     return tags.length === 0 ? [] : [[name, tags.join(', ')]];
   });
 }

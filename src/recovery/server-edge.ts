@@ -20,6 +20,7 @@ import {
   readRouteUri,
   readUri,
   routeValues,
+  uriParameter,
   withRenamedDialog,
   type SipMessage,
 } from '../sip/index.ts';
@@ -28,11 +29,12 @@ import {
   nameOfLine,
   negotiatedSdp,
   otherSide,
-  sequencePattern,
   setTag,
   standInOf,
   uriIn,
   withFlow,
+  withParameter,
+  writtenSequence,
 } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
 import { partyKey, type Side } from './saved-calls.ts';
@@ -201,16 +203,15 @@ function parsed(bytes: Buffer): SipMessage | undefined {
   return result.ok ? result.message : undefined;
 }
 
-function hasSequence({ topVia }: SipMessage): boolean {
-  return sequencePattern.test(topVia?.parameters ?? '');
+function hasSequence(message: SipMessage): boolean {
+  return writtenSequence(message) !== undefined;
 }
 
 function restoredSequence(response: SipMessage): Edits {
-  const { parameters, parametersStart } = response.topVia!;
-  const { 0: text, 1: sequence, index } = sequencePattern.exec(parameters)!;
+  const { parameters, parametersStart, end } = response.topVia!;
   const edits = new Edits(response);
-  edits.remove(parametersStart + index, parametersStart + index + text.length);
-  setSequence(edits, response, Number(sequence));
+  edits.replace(parametersStart, end, withParameter(parameters, 'rv'));
+  setSequence(edits, response, writtenSequence(response)!);
   return edits;
 }
 
@@ -232,7 +233,8 @@ function withSavedRoutes(invite: SipMessage, received: SipMessage): SipMessage |
   if (first === undefined || added?.besig === undefined || saved === undefined) return undefined;
   const { scheme, hostPort, parameters, bekey = noDigest, beroute = '', besig } = added;
   const user = saved.user === '' ? '' : `${saved.user}@`;
-  const transport = /;transport=\w+/u.exec(parameters)?.[0] ?? '';
+  const named = uriParameter(parameters, 'transport');
+  const transport = named === undefined ? '' : `;transport=${named}`;
   const stamp = stampParameters({ bekey, beroute }, besig);
   const kept = [farEndParameterIn, anchorParameterIn, translationParameterIn]
     .map((read) => read(saved.parameters))
