@@ -1,11 +1,4 @@
-import {
-  hash64,
-  hashName,
-  HeaderId,
-  splitList,
-  viaParameter,
-  type SipMessage,
-} from '../sip/index.ts';
+import { hash64, hashName, HeaderId, readVia, splitList, type SipMessage } from '../sip/index.ts';
 import { ownBranch } from '../sip-proxy/rewrite/branch.ts';
 
 /** Returns the fixed-length name under which peers track and query a call. A Call-ID can be of any length. */
@@ -32,7 +25,7 @@ function branchBelow(message: SipMessage): string | undefined {
   const { via } = HeaderId;
   for (let line = message.line(via); line >= 0; line = message.line(via, line + 1)) {
     for (const value of splitList(message.latin1(line))) {
-      const branch = viaParameter(value, 'branch');
+      const branch = readVia(value, 0, value.length)?.branch;
       if (branch?.startsWith(ownBranch) === false) return branch;
     }
   }

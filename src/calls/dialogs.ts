@@ -16,7 +16,7 @@ import {
   withLegs,
   type Call,
 } from './call-state.ts';
-import { hasServerTag, leaseOfInvite, leaseOfResponse, serverRoleOf } from './lease.ts';
+import { hasServerTag, leaseOfInvite, leaseOfResponse } from './lease.ts';
 import { legOf, stages } from './legs.ts';
 import { dialogLimits } from './limits.ts';
 import { RecentNames } from './recent-names.ts';
@@ -165,7 +165,8 @@ export class Dialogs {
     const kind = direction === 'to' ? 'i' : 'o';
     if (method !== 'OPTIONS') this.#requests++;
     if (method === 'INVITE') this.#invited(message, kind, envelope);
-    else if (method === 'BYE') this.#bye(message, kind);
+    else if (method === 'BYE' && this.#endsAtOnce(kind))
+      this.ended(callOf(message), dialogOf(message));
     else if (method === 'ACK') this.#acknowledged(message, envelope);
     else if (method === 'CANCEL') this.#cancelled(message, kind);
   }
@@ -241,30 +242,29 @@ export class Dialogs {
     this.#merge(name, hasContact ? withLease(call, leaseOfInvite(message)) : call, false);
   }
 
-  /** A user agent may reject or discard a BYE and keep its call. A proxy's response says nothing about the call. */
-  #bye(bye: SipMessage, kind: 'i' | 'o'): void {
-    const isProxy = serverRoleOf(this.get(callOf(bye))?.[at.lease]) === 'proxy';
-    if (kind === 'o' || isProxy || !this.#parts.awaitsServer(this.instance))
-      this.ended(callOf(bye), dialogOf(bye));
+  /** Whether a BYE needs no response to end its dialog. A server may reject or discard one, and keep the call. */
+  #endsAtOnce(kind: 'i' | 'o'): boolean {
+    return kind === 'o' || !this.#parts.awaitsServer(this.instance);
   }
 
-  /** Whether the other party could have forged or provoked a response, to end the count of a live call. */
-  #isDoubtful(response: SipMessage, kind: 'i' | 'o'): boolean {
-    const { status, fromTag, toTag } = response;
-    if ((kind === 'i' && status < 300) || !this.#parts.awaitsServer(this.instance)) return false;
+  /** Whether a final response says something about a dialog. The other party can send 481 itself, or swap the tags. */
+  #isEvidence(response: SipMessage, kind: 'i' | 'o'): boolean {
+    const { status, cseqMethod, fromTag, toTag } = response;
+    if (cseqMethod === 'BYE' && this.#endsAtOnce(kind)) return false;
+    if ((kind === 'i' && status < 300) || !this.#parts.awaitsServer(this.instance)) return true;
+    if (kind === 'o' && status >= 300) return false;
     const call = this.get(callOf(response));
     const lease = call !== undefined && isAnswered(call) ? call[at.lease] : undefined;
-    if (lease === undefined) return false;
-    if (kind === 'i') return !hasServerTag(lease, toTag, fromTag);
-    return status >= 300 || !hasServerTag(lease, fromTag, toTag);
+    if (lease === undefined) return true;
+    return kind === 'i' ? hasServerTag(lease, toTag, fromTag) : hasServerTag(lease, fromTag, toTag);
   }
 
   #response(message: SipMessage, kind: 'i' | 'o'): void {
-    if (this.#isDoubtful(message, kind)) return;
     const { status, cseqMethod } = message;
-    const isSettled =
-      cseqMethod === 'BYE' && (kind === 'o' || !this.#parts.awaitsServer(this.instance));
-    if (status >= 200 && !isSettled && this.#parts.hasLeases()) this.#inDialog(message);
+    if (status >= 200 && this.#parts.hasLeases()) {
+      if (this.#isEvidence(message, kind)) this.#inDialog(message);
+      else if (status < 300) return;
+    }
     if (!isChallenge(status) && cseqMethod !== 'INVITE') return;
     const name = callOf(message);
     if (isChallenge(status)) this.#challenge(name);
