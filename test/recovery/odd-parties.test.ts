@@ -204,7 +204,7 @@ describe('A saved call is not changed by', () => {
 
 it('The offers without a final response are limited', (t) => {
   const rig = siteWithLimit(t, { openOffersMax: 1 });
-  const calls = rig.conference(6);
+  const calls = Array.from({ length: 6 }, () => rig.conference(1)[0]!);
   for (const call of calls) rig.request(rig.dialogOf(call), 'INVITE');
   assert.equal(rig.count('recovery_limits', 'offers'), 0);
   rig.legOf(calls[0]!).server.intercepts = ({ method }) => method === 'INVITE';

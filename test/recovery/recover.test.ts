@@ -138,12 +138,12 @@ describe('a lost call', () => {
     assert.equal(offer!.uri, first!.uri);
   });
 
-  it('is not offered with the target of an INVITE that was rejected', () => {
+  it('is not offered with the target of an INVITE that has only rung', () => {
     const rig = new RecoverySite({ remoteServers: 1 });
     const phone = rig.phone('a');
     const call = phone.call('sip:room1@x');
     rig.run(2_000);
-    rig.behaviour = ({ uri }) => (uri.includes('room2') ? { rejection: 403 } : { ringMs: 10 });
+    rig.behaviour = ({ uri }) => (uri.includes('room2') ? {} : { ringMs: 10 });
     phone.call('sip:room2@x', call.response);
     rig.run(2_000);
     rig.crash('s1');

@@ -60,6 +60,14 @@ describe('A saved call', () => {
     );
   });
 
+  it('keeps nothing of an INVITE that has rung and is then cancelled or rejected', () => {
+    const invite = [1, 0, { digest: noDigest, routeCount: 1 }] as const;
+    const rung: SavedCall = { invite, partyContact: [0, 0, 'a'], partySdp: [0, 0, 'b'] };
+    const rejected: SavedCall = { isRejected: [1, 0, true] };
+    assert.deepEqual(mergeSaved(rung, rejected), rejected);
+    assert.equal(mergeSaved(rejected, rung), rejected);
+  });
+
   it('is written with its facts in one order, on which its digest depends', () => {
     const { tables, counters } = loneTracker();
     const calls = new SavedCalls(tables, counters, () => 1, ignore);
@@ -97,4 +105,6 @@ it('a tag is replaced outside the display name and the URI', () => {
   const address = '"a;tag=1" <sip:b@c;tag=2> ; TAG = 3;x';
   assert.equal(withTag(address, '4'), '"a;tag=1" <sip:b@c;tag=2>;tag=4;x');
   assert.equal(withTag('sip:b@c;tag=3'), 'sip:b@c');
+  assert.equal(withTag('<sip:b@c>;x=";tag=1";tag=2'), '<sip:b@c>;x=";tag=1"');
+  assert.equal(withTag('<sip:b@c>;tag=2;x=">"'), '<sip:b@c>;x=">"');
 });

@@ -217,7 +217,8 @@ export function formOf([table, shard, key, version, , value]: WireEntry): string
     .replace(/"call-[\w-]+"/gu, 'CALL-ID')
     .replace(/\bp\d\b/gu, 'PEER')
     .replace(/\bs\d\b/gu, 'SERVER');
-  if (table === 'media-sessions' || table === 'trunk-sequences') return text.replace(key, 'HASH');
+  if (['media-sessions', 'trunk-sequences', 'accepted-byes'].includes(table))
+    return text.replace(key, 'HASH');
   // Nearly all values of these tables are times, tags and addresses, so only the names and the structure count.
   if (table === 'saved-calls' || table === 'recovered-calls')
     return (
