@@ -284,7 +284,7 @@ export class Dialogs {
     else if (status < 300 && cseqMethod === 'BYE') this.ended(callOf(response), dialogOf(response));
     else if (status < 300 && cseqMethod === 'UPDATE')
       this.#merge(callOf(response), withLease(withLegs(''), leaseOfResponse(response, undefined)));
-    else if ((status === 481 || status === 408) && endingMethods.has(cseqMethod)) {
+    else if ([481, 408].includes(status) && endingMethods.has(cseqMethod)) {
       const [name, dialog] = [callOf(response), dialogOf(response)];
       const isTracked = liveDialogsOf(this.get(name) ?? withLegs('')).includes(dialog);
       // A peer that cannot read the call does not know whether a 408 belongs to an initial request.

@@ -48,15 +48,6 @@ const unsavedHeaders =
 /** The extensions that need a user agent's help before the answer (RFC 3262, RFC 3312). */
 const earlyExtensions = /^(?:100rel|precondition)$/iu;
 
-/** How a party's request goes to its server. */
-interface Delivery {
-  readonly delivered: SipMessage | undefined;
-  /** Without a valid stamp, only the acceptance of the request counts. */
-  readonly isStamped: boolean;
-  /** The token of the flow on which the party has reconnected. */
-  readonly flow: string | undefined;
-}
-
 /** Saves what the messages of a call show. They have the values of the party's dialog; see `server-edge.ts`. */
 export class Saving {
   readonly openOffers: OpenOffers;
@@ -99,24 +90,33 @@ export class Saving {
     return offer?.proof;
   }
 
-  requestInDialog(instance: string, request: SipMessage, sender: Side, delivery?: Delivery): void {
-    const { isStamped = true, flow, delivered } = delivery ?? {};
+  requestOfServer(instance: string, request: SipMessage): void {
+    if (request.method === 'BYE') this.end(instance, request, 'server');
+    else if (request.method !== 'CANCEL')
+      this.#save(instance, request, 'server', sequenceOf(request, 'server'));
+  }
+
+  /** @param isStamped false if only the acceptance of the request counts */
+  requestOfParty(
+    delivered: SipMessage,
+    request: SipMessage,
+    envelope: Envelope,
+    isStamped: boolean,
+  ): void {
+    const { instance, flow } = envelope;
     const { method } = request;
-    if (method === 'BYE') return this.end(instance, request, sender);
-    const place = method === 'CANCEL' ? undefined : this.#placeOf(instance, request, sender);
-    if (place === undefined) return;
+    if (method === 'BYE') return this.end(instance, request, 'party');
+    const place = this.#placeOf(instance, request, 'party');
+    if (place === undefined || method === 'CANCEL') return;
     const { calls, clock } = this.#parts;
-    const session = this.#sessionOf(instance, request, sender);
-    const source = delivered && this.#sourceOf(delivered);
-    const isOpen = sender === 'party' && method !== 'ACK';
-    if (isOpen && Object.keys(session).length > 0)
-      this.openOffers.add(request, ...place, { ...session, ...source });
+    const session = this.#sessionOf(instance, request, 'party');
+    const hasSession = Object.keys(session).length > 0;
+    const facts = { ...session, ...this.#sourceOf(delivered) };
+    if (method !== 'ACK' && hasSession) this.openOffers.add(request, ...place, facts);
     if (!isStamped) return;
-    if (method === 'ACK' && source !== undefined) calls.merge(...place, source, false);
-    if (!hasFacts(request, sender)) return;
+    if (method === 'ACK') return calls.merge(...place, facts, hasSession);
     calls.merge(...place, {
-      ...sequenceOf(request, sender),
-      ...(!isOpen && session),
+      ...sequenceOf(request, 'party'),
       ...(flow !== undefined && { flow: [0, Math.round(clock.unixMs()), flow] }),
     });
   }
@@ -269,10 +269,6 @@ function isSavable(dialog: Dialog, answer: SipMessage, sender: Side): boolean {
     // Without the party's tag, a peer's re-INVITE would be a new call.
     tagOf(remote) === tags.party
   );
-}
-
-function hasFacts(request: SipMessage, sender: Side): boolean {
-  return request.method !== 'ACK' || sender === 'server' || negotiatedSdp(request) !== undefined;
 }
 
 function sequenceOf(request: SipMessage, sender: Side): SavedCall {

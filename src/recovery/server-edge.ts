@@ -140,14 +140,12 @@ export class ServerEdge {
         ? this.#saveInvite(bytes, received, envelope)
         : undefined;
     const translation = this.#parts.translations.of(received, fromTag);
-    if (isSaved || translation !== undefined)
-      this.#saving.requestInDialog(envelope.instance, this.#withSource(received, bytes), 'party', {
-        delivered: parsed(bytes),
-        isStamped: recognise(received, names, stamper).stamp !== undefined,
-        flow: envelope.flow,
-      });
+    const delivered = isSaved || translation !== undefined ? parsed(bytes) : undefined;
+    if (delivered === undefined) return undefined;
+    const isStamped = recognise(received, names, stamper).stamp !== undefined;
+    this.#saving.requestOfParty(delivered, this.#withSource(received, bytes), envelope, isStamped);
     const isTranslated = translation?.shownTag === toTag;
-    return isTranslated ? this.#toServer(messageOf(bytes), translation) : undefined;
+    return isTranslated ? this.#toServer(delivered, translation) : undefined;
   }
 
   #saveInvite(bytes: Buffer, received: SipMessage, envelope: Envelope): SipMessage | undefined {

@@ -89,8 +89,7 @@ function fromServer(request: SipRequest, { edge, saving }: StageParts): Outcome<
   if (sender === undefined || message.toTag === undefined) return request;
   const shown = edge.requestFromServer(message);
   if (shown === undefined) return callTaken;
-  if (shown !== message || saving.appliesTo(sender))
-    saving.requestInDialog(sender, shown, 'server');
+  if (shown !== message || saving.appliesTo(sender)) saving.requestOfServer(sender, shown);
   return shown === message ? request : { ...request, message: shown };
 }
 
