@@ -7,6 +7,7 @@ import { readCallingServer } from '../sip-proxy/rewrite/calling-server.ts';
 import { readUnverified } from '../sip-proxy/rewrite/return-path.ts';
 import {
   decimal,
+  headerParameter,
   parameterTexts,
   parseNameAddress,
   readRouteUri,
@@ -17,7 +18,6 @@ import {
   type SipMessage,
   type Via,
 } from '../sip/index.ts';
-import { parseParameters } from '../sip/uri.ts';
 import { recoveryLimits } from './limits.ts';
 import type { Facts, Side } from './saved-calls.ts';
 
@@ -89,7 +89,7 @@ export function uriIn(address: string): string {
 export function timerOf(response: SipMessage, responder: Side): Facts['timer'] {
   const value = response.header('session-expires') ?? '';
   const seconds = Number.parseInt(value, 10);
-  const role = new Map(parseParameters(value.toLowerCase())).get('refresher');
+  const role = headerParameter(value, 'refresher')?.toLowerCase();
   const refresher = role === 'uas' ? responder : otherSide[responder];
   return seconds > 0 ? { seconds, refresher } : null;
 }
