@@ -30,7 +30,6 @@ export interface CallTrackerParts {
   readonly counters: Counters;
   readonly keysOf: (instance: string) => KeysInUse;
   readonly hasLeases: DialogsParts['hasLeases'];
-  readonly awaitsServer: DialogsParts['awaitsServer'];
   readonly hasRules: DialogsParts['hasRules'];
   /** False if any trunk has a limit, and during a shutdown, which would lose the last batch. */
   readonly mayBatch: () => boolean;
@@ -87,7 +86,6 @@ export class CallTracker {
       clock,
       rung,
       hasLeases,
-      awaitsServer: parts.awaitsServer,
       hasRules: parts.hasRules,
       isUrgent: this.#isUrgent,
     };

@@ -16,7 +16,7 @@ import {
   withLegs,
   type Call,
 } from './call-state.ts';
-import { hasServerTag, leaseOfInvite, leaseOfResponse } from './lease.ts';
+import { leaseOfInvite, leaseOfResponse } from './lease.ts';
 import { legOf, stages } from './legs.ts';
 import { dialogLimits } from './limits.ts';
 import { RecentNames } from './recent-names.ts';
@@ -39,15 +39,13 @@ export interface DialogsParts {
   readonly rung: RecentNames;
   /** Whether the cluster has reached `featureLevels.callLeases`. */
   readonly hasLeases: () => boolean;
-  /** Whether only an instance's own messages end its calls. A module ends one after a 481 without any message. */
-  readonly awaitsServer: (instance: string) => boolean;
   readonly hasRules: () => boolean;
   /** Whether to send the answer or the end of a call to the other keepers at once. */
   readonly isUrgent: (instance: string, name: string) => boolean;
 }
 
 /** A 481 or 408 to these requests ends a call, whereas one to a NOTIFY ends only a subscription (RFC 5057 section 5). */
-const endingMethods: ReadonlySet<string> = new Set(['INVITE', 'UPDATE', 'INFO', 'OPTIONS', 'BYE']);
+const endingMethods: ReadonlySet<string> = new Set(['INVITE', 'UPDATE', 'INFO', 'OPTIONS']);
 /** A 2xx to these requests renews a call. OPTIONS is missing, because some user agents accept it in any dialog. */
 const renewingMethods: ReadonlySet<string> = new Set(['INFO', 'MESSAGE', 'NOTIFY', 'REFER']);
 
@@ -165,8 +163,7 @@ export class Dialogs {
     const kind = direction === 'to' ? 'i' : 'o';
     if (method !== 'OPTIONS') this.#requests++;
     if (method === 'INVITE') this.#invited(message, kind, envelope);
-    else if (method === 'BYE' && this.#endsAtOnce(kind))
-      this.ended(callOf(message), dialogOf(message));
+    else if (method === 'BYE') this.ended(callOf(message), dialogOf(message));
     else if (method === 'ACK') this.#acknowledged(message, envelope);
     else if (method === 'CANCEL') this.#cancelled(message, kind);
   }
@@ -242,29 +239,9 @@ export class Dialogs {
     this.#merge(name, hasContact ? withLease(call, leaseOfInvite(message)) : call, false);
   }
 
-  /** Whether a BYE needs no response to end its dialog. A server may reject or discard one, and keep the call. */
-  #endsAtOnce(kind: 'i' | 'o'): boolean {
-    return kind === 'o' || !this.#parts.awaitsServer(this.instance);
-  }
-
-  /** Whether a final response says something about a dialog. The other party can send 481 itself, or swap the tags. */
-  #isEvidence(response: SipMessage, kind: 'i' | 'o'): boolean {
-    const { status, cseqMethod, fromTag, toTag } = response;
-    if (cseqMethod === 'BYE' && this.#endsAtOnce(kind)) return false;
-    if ((kind === 'i' && status < 300) || !this.#parts.awaitsServer(this.instance)) return true;
-    if (kind === 'o' && status >= 300) return false;
-    const call = this.get(callOf(response));
-    const lease = call !== undefined && isAnswered(call) ? call[at.lease] : undefined;
-    if (lease === undefined) return true;
-    return kind === 'i' ? hasServerTag(lease, toTag, fromTag) : hasServerTag(lease, fromTag, toTag);
-  }
-
   #response(message: SipMessage, kind: 'i' | 'o'): void {
     const { status, cseqMethod } = message;
-    if (status >= 200 && this.#parts.hasLeases()) {
-      if (this.#isEvidence(message, kind)) this.#inDialog(message);
-      else if (status < 300) return;
-    }
+    if (status >= 200 && cseqMethod !== 'BYE' && this.#parts.hasLeases()) this.#inDialog(message);
     if (!isChallenge(status) && cseqMethod !== 'INVITE') return;
     const name = callOf(message);
     if (isChallenge(status)) this.#challenge(name);
@@ -281,10 +258,9 @@ export class Dialogs {
   #inDialog(response: SipMessage): void {
     const { status, cseqMethod } = response;
     if (status < 300 && renewingMethods.has(cseqMethod)) this.renew(callOf(response));
-    else if (status < 300 && cseqMethod === 'BYE') this.ended(callOf(response), dialogOf(response));
     else if (status < 300 && cseqMethod === 'UPDATE')
       this.#merge(callOf(response), withLease(withLegs(''), leaseOfResponse(response, undefined)));
-    else if ([481, 408].includes(status) && endingMethods.has(cseqMethod)) {
+    else if ((status === 481 || status === 408) && endingMethods.has(cseqMethod)) {
       const [name, dialog] = [callOf(response), dialogOf(response)];
       const isTracked = liveDialogsOf(this.get(name) ?? withLegs('')).includes(dialog);
       // A peer that cannot read the call does not know whether a 408 belongs to an initial request.

@@ -80,11 +80,6 @@ export function sessionMsOf([, ...refreshes]: Lease): number {
   return 1_000 * Math.max(0, ...sent.map(([, seconds]) => seconds || Infinity)) || Infinity;
 }
 
-/** Whether the server has the first of these tags. `dialogOf` is the same if a party swaps them. */
-export function hasServerTag([paths]: Lease, serverTag = '', otherTag = ''): boolean {
-  return paths.some(([server, other]) => server === serverTag && ['', otherTag].includes(other));
-}
-
 /** Returns the role of the server in a call, or undefined if the call has no path. */
 export function serverRoleOf(lease: Lease | undefined): 'user-agent' | 'proxy' | undefined {
   if (lease === undefined || lease[0].length === 0) return undefined;

@@ -169,8 +169,6 @@ export const featureLevels = {
   lostCalls: 6,
   /** A peer that is polled about a server sends it a plain OPTIONS. An older peer would send an INFO, which some servers do not survive. */
   plainPings: 7,
-  /** A server's response to a BYE decides whether its call has ended. An older peer would not record that response. */
+  /** A server's response to a BYE keeps its call from being recovered. An older peer would not record that response. */
   acceptedByes: 7,
-  /** A saved call has the address from which its caller sends. An older peer would not keep that up to date. */
-  savedSources: 7,
 } as const;

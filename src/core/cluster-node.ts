@@ -258,9 +258,6 @@ export class ClusterNode {
       hasRules,
       mayBatch: () =>
         !this.life.isStopping && config.trunks.every(({ limits }) => limits === undefined),
-      awaitsServer: (name) =>
-        view().level >= featureLevels.acceptedByes &&
-        (view().instances.get(name)?.applications.length ?? 0) > 0,
       hasLeases: () => view().level >= featureLevels.callLeases,
       onRestart: (name) => this.audit.serverChanged(name),
       onReturn: (name) => {

@@ -24,7 +24,7 @@ interface Step {
 
 /** Hashes the method and path of a request, without the segments that contain a digit and are therefore probably IDs. */
 export function kindOf({ method, target }: { method: string; target: string }): number {
-  const path = target.replace(/\?.*|\/[^/?\d]*\d[^/?]*/g, '');
+  const path = target.replace(/\?.*|(\/)[^/?\d]*\d[^/?]*/g, '$1');
   return (fnv1aText(path, fnv1aText(method)) >>> 0) % limits.kinds;
 }
 

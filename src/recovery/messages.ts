@@ -1,9 +1,6 @@
 import { own } from '../base/own-text.ts';
 import { sdpOf } from '../media/sdp-body.ts';
-import { withoutBrackets } from '../sip-proxy/flows/client-address.ts';
-import { flowTransports } from '../sip-proxy/flows/flow-id.ts';
 import { moduleFlow } from '../sip-proxy/module-flow.ts';
-import { readCallingServer } from '../sip-proxy/rewrite/calling-server.ts';
 import { readUnverified } from '../sip-proxy/rewrite/return-path.ts';
 import {
   decimal,
@@ -39,15 +36,6 @@ export function standInOf(via: Via | undefined): Side | undefined {
 /** Whether a message with our Via on top belongs to a peer's own request. A client could copy the host, but not the flow. */
 export function isOfStandIn({ topVia, secondVia }: SipMessage): boolean {
   return standInOf(secondVia) !== undefined && readUnverified(topVia!).flow === moduleFlow;
-}
-
-/** Returns the source of a request in whose Vias this peer has recorded it. The sender can choose only the port. */
-export function sourceOf({ topVia, secondVia }: SipMessage): Facts['partySource'] {
-  const { flow, stamp, ingressPeer } = readUnverified(topVia!);
-  const transport = flowTransports[flow.charAt(0)];
-  if (!secondVia || !transport || readCallingServer(stamp.beroute, ingressPeer)) return null;
-  const { received, host, port = transport === 'TLS' ? 5061 : 5060 } = secondVia;
-  return { transport, address: own(withoutBrackets(received ?? host)), port };
 }
 
 /** The methods that carry offers and answers (RFC 6337 section 2.2). */

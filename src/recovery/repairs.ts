@@ -347,10 +347,9 @@ function withoutOrigin(sdp = ''): string {
 }
 
 /** Returns the facts that stay true when a call changes its server. Its flow is part of the new route set. */
-function inherited({ invite, partyContact, partySdp, partySource }: Call): Partial<Facts> {
+function inherited({ invite, partyContact, partySdp }: Call): Partial<Facts> {
   return {
     ...(invite && { invite }),
-    ...(partySource && { partySource }),
     ...(partyContact !== undefined && { partyContact }),
     ...(partySdp !== undefined && { partySdp }),
   };

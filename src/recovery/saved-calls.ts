@@ -2,7 +2,6 @@ import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { SharedTable, SharedTables } from '../cluster/tables/index.ts';
-import type { FarEnd } from '../sip-proxy/flows/far-end.ts';
 import { hash64, hashName, type SipMessage } from '../sip/index.ts';
 import { recoveryLimits } from './limits.ts';
 
@@ -59,8 +58,6 @@ export interface Facts {
   readonly answerReceived: Answer;
   readonly serverContact: string;
   readonly partyContact: string;
-  /** The source of the party's requests, or null if that is a server. */
-  readonly partySource: NonNullable<FarEnd['source']> | null;
   /** The latest SDP of each side before any media engine, or an empty string if it was too large. */
   readonly serverSdp: string;
   readonly partySdp: string;

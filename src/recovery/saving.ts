@@ -22,7 +22,6 @@ import {
   nameOfLine,
   negotiatedSdp,
   savedSdp,
-  sourceOf,
   timerOf,
   writtenSequence,
 } from './messages.ts';
@@ -82,7 +81,6 @@ export class Saving {
     const facts = {
       ...sequenceOf(received, 'party'),
       ...this.#sessionOf(instance, received, 'party'),
-      ...this.#sourceOf(delivered),
       invite: [received.cseqNumber, 0, invite],
     } as const;
     const place = this.#placeOf(instance, received, 'party');
@@ -97,12 +95,7 @@ export class Saving {
   }
 
   /** @param isStamped false if only the acceptance of the request counts */
-  requestOfParty(
-    delivered: SipMessage,
-    request: SipMessage,
-    envelope: Envelope,
-    isStamped: boolean,
-  ): void {
+  requestOfParty(request: SipMessage, envelope: Envelope, isStamped: boolean): void {
     const { instance, flow } = envelope;
     const { method } = request;
     if (method === 'BYE') return this.end(instance, request, 'party');
@@ -111,12 +104,11 @@ export class Saving {
     const { calls, clock } = this.#parts;
     const session = this.#sessionOf(instance, request, 'party');
     const hasSession = Object.keys(session).length > 0;
-    const facts = { ...session, ...this.#sourceOf(delivered) };
-    if (method !== 'ACK' && hasSession) this.openOffers.add(request, ...place, facts);
-    if (!isStamped) return;
-    if (method === 'ACK') return calls.merge(...place, facts, hasSession);
+    if (method !== 'ACK' && hasSession) this.openOffers.add(request, ...place, session);
+    if (!isStamped || (method === 'ACK' && !hasSession)) return;
     calls.merge(...place, {
       ...sequenceOf(request, 'party'),
+      ...(method === 'ACK' && session),
       ...(flow !== undefined && { flow: [0, Math.round(clock.unixMs()), flow] }),
     });
   }
@@ -145,14 +137,6 @@ export class Saving {
   #modeAt(instance: string): ReturnType<RecoveryParts['modeOf']> {
     const { applications = [], pool } = this.#parts.view().instances.get(instance) ?? {};
     return applications.length === 0 ? 'ignore' : this.#parts.modeOf(pool);
-  }
-
-  /** The first ACK outranks its INVITE, whose proxy may leave the dialog. An accepted target refresh outranks both. */
-  #sourceOf(request: SipMessage): SavedCall | undefined {
-    if (this.#parts.view().level < featureLevels.savedSources) return undefined;
-    const { method, toTag, cseqNumber } = request;
-    const rank = toTag === undefined ? -(2 ** 32) : method === 'ACK' ? -cseqNumber : cseqNumber;
-    return { partySource: [rank, 0, sourceOf(request)] };
   }
 
   #offerOf(invite: SipMessage, { body }: SipMessage): Invite['offer'] {

@@ -140,12 +140,11 @@ export class ServerEdge {
         ? this.#saveInvite(bytes, received, envelope)
         : undefined;
     const translation = this.#parts.translations.of(received, fromTag);
-    const delivered = isSaved || translation !== undefined ? parsed(bytes) : undefined;
-    if (delivered === undefined) return undefined;
+    if (!isSaved && translation === undefined) return undefined;
     const isStamped = recognise(received, names, stamper).stamp !== undefined;
-    this.#saving.requestOfParty(delivered, this.#withSource(received, bytes), envelope, isStamped);
+    this.#saving.requestOfParty(this.#withSource(received, bytes), envelope, isStamped);
     const isTranslated = translation?.shownTag === toTag;
-    return isTranslated ? this.#toServer(delivered, translation) : undefined;
+    return isTranslated ? this.#toServer(messageOf(bytes), translation) : undefined;
   }
 
   #saveInvite(bytes: Buffer, received: SipMessage, envelope: Envelope): SipMessage | undefined {

@@ -4,8 +4,6 @@ import { waitForInstance } from '../sip-proxy/deliver.ts';
 import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import { isApplicationFlow } from '../sip-proxy/flows/flow-id.ts';
 import { moduleFlow } from '../sip-proxy/module-flow.ts';
-import { farEndOf } from '../sip-proxy/outgoing/dialog-targets.ts';
-import { exitOf } from '../sip-proxy/outgoing/outgoing.ts';
 import type { PipelineOptions, RecoveryStages } from '../sip-proxy/ports.ts';
 import type { SipRequest } from '../sip-proxy/request.ts';
 import { readCallingServer } from '../sip-proxy/rewrite/calling-server.ts';
@@ -67,7 +65,7 @@ export function recoveryStages(options: PipelineOptions, parts: StageParts): Rec
     route: {
       name: 'recovery',
       request: (request) =>
-        isMisdirected(request, options) ? misdirected : toPresentServer(request, parts),
+        isMisdirected(request) ? misdirected : toPresentServer(request, parts),
       response: (response) => {
         const { message } = response;
         const isOwn = isOfStandIn(message);
@@ -119,13 +117,9 @@ function presentStamp(request: SipMessage, { translations }: StageParts): Stamp 
   return translation?.shownTag === request.toTag ? translation?.stamp : undefined;
 }
 
-/** Whether a party outside the cluster has named a trunk, a server or another client as the next hop of a peer's request. */
-function isMisdirected(request: SipRequest, options: PipelineOptions): boolean {
-  if (!request.isStandIn || request.sender === undefined) return false;
-  if (dialledTrunk(request) !== undefined) return true;
-  const { isPinned, trunk } = farEndOf(request, options.stamper) ?? {};
-  if (isPinned === true && request.recognised.isFlowOnward) return true;
-  return (isPinned ?? trunk) !== undefined && exitOf(request, options) === undefined;
+/** Whether a party has named a trunk as the next hop of a peer's request. */
+function isMisdirected(request: SipRequest): boolean {
+  return request.isStandIn === true && dialledTrunk(request) !== undefined;
 }
 
 /** The party's route set still names the first server. */

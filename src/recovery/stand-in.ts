@@ -2,7 +2,6 @@ import { ruleKeyOf } from '../affinity/keys-in-use.ts';
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { ClientRequests, type UnsentRequest } from '../module/client-requests.ts';
 import { stampParameters } from '../routing/stamp.ts';
-import { farEndParameter, farEndParameterIn, readFarEnd } from '../sip-proxy/flows/far-end.ts';
 import { anchorParameterIn } from '../sip-proxy/media/anchor.ts';
 import { moduleFlow, sessionKeyOf } from '../sip-proxy/module-flow.ts';
 import type { Pipeline } from '../sip-proxy/pipeline.ts';
@@ -246,7 +245,7 @@ export class StandIn {
         local,
         remote,
         target: uriIn(partyContact ?? remote),
-        routes: this.#routesToParty(call),
+        routes: routesOf(call),
       };
     const [address = 'sailring.invalid'] =
       this.#parts.view().instances.get(instance)?.applications ?? [];
@@ -256,19 +255,6 @@ export class StandIn {
       target: uriIn(serverContact ?? `<sip:${address}>`),
       routes: [this.#routeTo(instance, digestOf(call), answer, anchor)],
     };
-  }
-
-  /** A party can name any host as its next hop. Unless it is a trunk, the requests go only to the host from which it sends. */
-  #routesToParty(call: Call): readonly string[] {
-    const { stamper } = this.#pipeline.options;
-    const { answer, partySource: source } = call;
-    const [first = '', ...others] = routesOf(call);
-    const callId = Buffer.from(answer.callId).toString('latin1');
-    const scope = { callId, tag: tagOf(answer.remote) ?? '' };
-    const known = readFarEnd(first, scope, stamper);
-    if (!source || !call.isIncoming || known?.trunk !== undefined) return [first, ...others];
-    const pinned = farEndParameter({ ...known, source, isPinned: true }, scope, stamper);
-    return [`<${uriIn(first).replace(farEndParameterIn(first), '')}${pinned}>`, ...others];
   }
 
   #routeTo(beroute: string, bekey: KeyDigest, { callId }: { callId: string }, anchor = ''): string {

@@ -43,8 +43,7 @@ function answered(probeCalls: boolean) {
   const phone = rig.phone('phone');
   const call = dial(rig, phone);
   const leg = rig.legOf(call);
-  const counted = () => rig.site.cluster.peer(rig.ownerOf(leg.name)).core.tracker.of(leg.name).size;
-  return { rig, phone, call, counted, ...leg };
+  return { rig, phone, call, ...leg };
 }
 
 const swapped: Edit = (text) =>
@@ -121,64 +120,6 @@ for (const probeCalls of [true, false]) {
       assert.equal(rig.offersOf(call).length, offers);
     });
   });
-
-  describe(`With probeCalls: ${probeCalls}, a live call still counts after`, () => {
-    type Trick = (given: ReturnType<typeof answered>) => void;
-    const byeWith =
-      (status: number): Trick =>
-      ({ rig, call, server }) => {
-        respond(server, 'BYE', status);
-        rig.dialogOf(call).send('BYE', [], () => undefined);
-      };
-    const swapIn =
-      (method: string): Trick =>
-      ({ rig, phone, call }) => {
-        rewrite(phone, swapped);
-        assert.equal(rig.request(rig.dialogOf(call), method).status, 481);
-      };
-    const tricks: Record<string, Trick> = {
-      'a BYE that its server rejects': byeWith(500),
-      'a BYE that its server challenges': byeWith(401),
-      'a BYE that its server discards': byeWith(0),
-      'a BYE with swapped tags': swapIn('BYE'),
-      'an INFO with swapped tags': swapIn('INFO'),
-      'a BYE that names another server': ({ rig, phone, call, server }) => {
-        const other = [...rig.servers.values()].find((it) => it !== server)!;
-        respond(server, 'BYE', 404);
-        rewrite(phone, (it) => it.replace(server.address, other.address));
-        rig.request(rig.dialogOf(call), 'BYE');
-      },
-      "its caller's 481": ({ rig, phone, dialog }) => {
-        respond(phone, 'INFO', 481);
-        rig.request(dialog, 'INFO');
-      },
-      "its caller's session timer": ({ rig, phone, call, dialog }) => {
-        rig.request(rig.dialogOf(call), 'UPDATE', ['Session-Expires: 1']);
-        phone.intercepts = (request, channel) => {
-          const send = (bytes: Buffer) => {
-            channel.send(bytes);
-            channel.send(Buffer.from(swapped(bytes.toString()).replace(/CSeq: \d+/iu, 'CSeq: 99')));
-          };
-          const transaction = phone.transactions.accept(request, { ...channel, send });
-          phone.transactions.respond(transaction, 200, '', ['Session-Expires: 1']);
-          return true;
-        };
-        rig.request(dialog, 'UPDATE');
-      },
-      'the end of another call with its Call-ID': ({ rig, phone, call }) => {
-        const second = phone.call('sip:room1@x', call.response);
-        rig.run(1_000);
-        rig.dialogOf(second).hangUp();
-      },
-    };
-    for (const [name, trick] of Object.entries(tricks))
-      it(name, () => {
-        const given = answered(probeCalls);
-        trick(given);
-        given.rig.run(40_000);
-        assert.deepEqual([given.dialog.state, given.counted()], ['established', 1]);
-      });
-  });
 }
 
 describe("The peers' own requests", () => {
@@ -201,12 +142,12 @@ describe("The peers' own requests", () => {
   const maddr = (host: string) => contact(`phone.example;maddr=${host}`);
 
   /** Lets a caller lose its server, and returns the requests that have reached a third party. */
-  function strays(source: string, edit: (server: string) => Edit, transport?: 'TCP') {
+  function strays(source: string, edit: Edit, transport?: 'TCP') {
     const rig = new RecoverySite({ keys });
     const third = [acme, stranger].map((it) => rig.phone(it, transport, `${it}:5060`));
-    const { name, server } = rig.legOf(rig.conference(1)[0]!);
+    const { name } = rig.legOf(rig.conference(1)[0]!);
     const phone = rig.phone('phone', transport, `${source}:5060`);
-    rewrite(phone, edit([...rig.servers.values()].find((it) => it !== server)!.address));
+    rewrite(phone, edit);
     const call = dial(rig, phone);
     if (transport === 'TCP') phone.crash();
     rig.crash(name);
@@ -217,13 +158,12 @@ describe("The peers' own requests", () => {
     return [...third.flatMap((it) => rig.received.get(it)!), ...atServers].map((it) => it.method);
   }
 
-  const named: Record<string, (server: string) => Edit> = {
-    'a trunk in Contact': () => contact('acme.trunk.invalid'),
-    'a carrier in Contact': () => contact(acme),
-    'a carrier in maddr': () => maddr(acme),
-    'a carrier in Record-Route': () => route(acme),
-    'a server in Record-Route': route,
-    'a trunk, without a From tag': () => (it) =>
+  const named: Record<string, Edit> = {
+    'a trunk in Contact': contact('acme.trunk.invalid'),
+    'a carrier in Contact': contact(acme),
+    'a carrier in maddr': maddr(acme),
+    'a carrier in Record-Route': route(acme),
+    'a trunk, without a From tag': (it) =>
       contact('acme.trunk.invalid')(it).replace(/^(From:.*);tag=.*/mu, '$1'),
   };
   for (const [name, edit] of Object.entries(named))
@@ -235,19 +175,8 @@ describe("The peers' own requests", () => {
       it(`do not follow the caller "${role}" to ${name}`, () =>
         assert.deepEqual(strays(source, edit), []));
 
-  it('do not follow a phone to any other host, which its Via names too', () => {
-    const edit: Edit = (it) => route(stranger)(it).replace(';branch', `;received=${stranger}$&`);
-    assert.deepEqual(
-      strays('203.0.113.9', () => edit),
-      [],
-    );
-  });
-
   it('do not open a connection to a host that a phone has named', () =>
-    assert.deepEqual(
-      strays('203.0.113.9', () => contact(`${acme};transport=tcp`), 'TCP'),
-      [],
-    ));
+    assert.deepEqual(strays('203.0.113.9', contact(`${acme};transport=tcp`), 'TCP'), []));
 
   for (const [name, edit] of Object.entries({
     NAT: contact('10.9.9.9'),

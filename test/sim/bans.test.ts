@@ -210,9 +210,15 @@ describe('a guesser', () => {
     const headers = ['Priority: emergency'];
     rig.repeat(phone, 30, 200, (at) => ({ ...guess(at), method: 'INVITE', headers }));
     guessInCall();
-    dialog!.hangUp();
+    const byes: string[] = [];
+    for (const server of rig.site.servers.values())
+      server.intercepts = (message) => {
+        if (message.method === 'BYE') byes.push(message.first('authorization'));
+        return false;
+      };
+    dialog!.send('BYE', as('bruno', 'guess'), (status) => statuses.push(status));
     rig.run(1_000);
-    assert.deepEqual([rig.check.wrongCount, statuses, dialog!.byeStatus], [10, [200], 200]);
+    assert.deepEqual([rig.check.wrongCount, statuses, byes], [10, [200, 200], ['']]);
   });
 
   test('on a connection is banned without a nonce of its own', () => {

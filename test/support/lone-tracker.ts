@@ -21,7 +21,6 @@ export function loneTracker(clock: Clock = new Clock(), keys = new KeysInUse('a'
   const tracker = new CallTracker({
     ...{ instance: 'a', coverage: 'all', tables, clock: time, counters },
     keysOf: () => keys,
-    awaitsServer: () => false,
     hasLeases: () => true,
     hasRules: () => true,
     mayBatch: () => false,

@@ -3,6 +3,7 @@ import { followsAnother } from '../classify.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
+import { setHeader } from '../rewrite/trusted-headers.ts';
 import type { SipStage } from '../stage.ts';
 import type { BanScreen } from './ban-list.ts';
 import { identityOf, sourceText, type Identity } from './identity.ts';
@@ -37,9 +38,16 @@ export function banStage({ view }: PipelineOptions, bans?: BanScreen): SipStage 
         claims && !bans.list.isEmpty ? identityOf(request, claims.users, view().level) : undefined;
       const reason = bans.list.isEmpty ? undefined : banOf(request, identity, bans);
       if ((reason === undefined && isCountable(claims)) || isSpared(request, bans)) return request;
+      if (request.message.method === 'BYE' && isInDialog(request))
+        return { ...request, isBanned: true };
       return reason === undefined
         ? { kind: 'answer', answer: ambiguous }
         : { kind: 'drop', reason };
+    },
+    edit: (edits, { message, isBanned }) => {
+      if (!isBanned) return;
+      for (const name of ['Authorization', 'Proxy-Authorization'])
+        setHeader(edits, message, name, undefined);
     },
   };
 }
@@ -52,21 +60,27 @@ function isCountable(claims: Claims | undefined): boolean {
 
 /**
  * A ban must not leave a call connected. A guesser can get a stamp too, so an in-dialog request that tries a password
- * meets the automatic bans. A REGISTER belongs to no dialog, whatever its To tag says.
+ * meets the automatic bans.
  */
 function banOf(
   request: SipRequest,
   identity: Identity | undefined,
   bans: BanScreen,
 ): string | undefined {
-  const { message, arrival, recognised } = request;
-  const isInDialog =
-    message.toTag !== undefined && recognised.stamp !== undefined && message.method !== 'REGISTER';
-  if (!isInDialog && bans.list.manualAround(arrival.address).length > 0) return 'banned-manually';
+  const { arrival } = request;
+  if (!isInDialog(request) && bans.list.manualAround(arrival.address).length > 0)
+    return 'banned-manually';
   if (!bans.isAutomatic()) return undefined;
-  if (identity === undefined && (isInDialog || isEmergencyCall(request))) return undefined;
+  if (identity === undefined && (isInDialog(request) || isEmergencyCall(request))) return undefined;
   const ban = bans.list.covering(sourceText(arrival.address), identity);
   return ban && (ban.account === undefined ? 'banned-source' : 'banned-account');
+}
+
+/** A REGISTER belongs to no dialog, whatever its To tag says. */
+function isInDialog({ message, recognised }: SipRequest): boolean {
+  return (
+    message.toTag !== undefined && recognised.stamp !== undefined && message.method !== 'REGISTER'
+  );
 }
 
 /** A ban must not leave a call ringing, and no server challenges a CANCEL or an ACK (RFC 3261 section 22.1). */

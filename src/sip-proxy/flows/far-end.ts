@@ -28,8 +28,6 @@ export interface FarEnd {
   readonly trunk?: string | undefined;
   /** Set if the call went to a carrier's address that belongs to no single trunk; see `SipTarget.isCarrier`. */
   readonly isCarrier?: boolean | undefined;
-  /** Set if the request may go only to the host of `source`, whatever its next hop names. */
-  readonly isPinned?: boolean | undefined;
 }
 
 /** The dialog and the party that a `fe` parameter is valid for. */
@@ -39,13 +37,13 @@ export interface FarEndScope {
   readonly tag: string;
 }
 
-/** Matches `;fe=<signature>~<listener>~<source>~<server name>~<trunk>~c~p`, where trailing empty parts are omitted. */
+/** Matches `;fe=<signature>~<listener>~<source>~<server name>~<trunk>~c`, where trailing empty parts are omitted. */
 const parameterPattern = /;fe=([\w-]{11})~([\w.!~-]+)/;
 const namePattern = /^[\w.-]{1,253}$/;
 
 /** Returns the signed `fe` parameter with its leading `;`, or an empty string if there is nothing to remember. */
 export function farEndParameter(farEnd: FarEnd, scope: FarEndScope, stamper: Stamper): string {
-  const { listener = '', source, serverName, trunk, isCarrier, isPinned } = farEnd;
+  const { listener = '', source, serverName, trunk, isCarrier } = farEnd;
   const from = source && flowLetters[source.transport] + addressText(source.address, source.port);
   // The zone of a link-local address is valid on one machine only, and a URI cannot contain it.
   const portable = from === undefined || from.includes('%') ? '' : from;
@@ -55,7 +53,6 @@ export function farEndParameter(farEnd: FarEnd, scope: FarEndScope, stamper: Sta
     safeName(serverName),
     safeName(trunk),
     isCarrier === true ? 'c' : '',
-    isPinned === true ? 'p' : '',
   ]
     .join('~')
     .replace(/~+$/, '');
@@ -78,17 +75,13 @@ export function readFarEnd(uri: string, scope: FarEndScope, stamper: Stamper): F
   const [, signature, text] = parameterPattern.exec(uri) ?? [];
   if (signature === undefined || text === undefined) return undefined;
   if (!stamper.verifyBrief('far-end', signedText(text, scope), signature)) return undefined;
-  const [listener, from = '', serverName, trunk, mark, pin] = text
+  const [listener, from = '', serverName, trunk, mark] = text
     .split('~')
     .map((part) => part || undefined);
   const transport = flowTransports[from.charAt(0)];
   const address = readAddress(from.slice(1));
   const source = transport && address && { transport, ...address };
-  const marks = {
-    ...(mark === 'c' && { isCarrier: true }),
-    ...(pin === 'p' && { isPinned: true }),
-  };
-  return { listener, source, serverName, trunk, ...marks };
+  return { listener, source, serverName, trunk, ...(mark === 'c' && { isCarrier: true }) };
 }
 
 /** Returns the scope of the party that receives an in-dialog request, or that has sent a response. */

@@ -31,10 +31,8 @@ export function dialogTargets(
   destination: SipDestination,
   resolved: readonly SipTarget[],
 ): readonly SipTarget[] {
-  const { listener, source, serverName, trunk, isPinned } = farEnd;
-  const named = resolved
-    .filter(({ address }) => isPinned !== true || isSameAddress(address, source?.address ?? ''))
-    .flatMap((target) => withServerName(target, serverName));
+  const { listener, source, serverName, trunk } = farEnd;
+  const named = resolved.flatMap((target) => withServerName(target, serverName));
   const needsTls = destination.scheme === 'sips' || destination.transport === 'TLS';
   const isUsable = source !== undefined && (source.transport === 'TLS' || !needsTls);
   const ordered = isUsable

@@ -51,7 +51,6 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
       timer: [0, atMs, { seconds: 1_800, refresher: 'server' }],
       invite: [1, 0, { digest: '', routeCount: 2, offer }],
     },
-    { partySource: [-1, 0, { transport: 'UDP', address: '192.0.2.1', port: 5060 }] },
     { isOver: [0, 0, true] },
     { endedTag: [0, atMs, '2a9n7cln8s8lg'] },
   ],

@@ -67,7 +67,7 @@ function setUp(trunk: Trunk = acme, overrides: PipelineOverrides = {}) {
 }
 
 describe('a call that waits for the limits of its trunk', () => {
-  it('is rejected if too many calls wait, unless it is an emergency call', () => {
+  it('is rejected if too many calls wait, unless it dials an emergency service', () => {
     const trunkAdmission = { admit: ignore, renew: ignore, usageOf: () => assert.fail() };
     const { peer } = setUp({ ...acme, limits: { callsMax: 1 } }, { trunkAdmission });
     let count = 0;
@@ -76,8 +76,9 @@ describe('a call that waits for the limits of its trunk', () => {
     assert.ok(count > trunkCallLimits.waitingMax);
     assert.equal(peer.counters.get('sip_refusals', 'trunk-limit-queue'), 1);
     peer.hear({ callId: 'emergency', uri: 'urn:service:sos' }, carrier);
-    peer.hear({ callId: 'priority', extra: ['Priority: emergency'] }, carrier);
     assert.equal(peer.answered.length, 1);
+    peer.hear({ callId: 'priority', extra: ['Priority: emergency'] }, carrier);
+    assert.equal(peer.answered.length, 2);
   });
 });
 
