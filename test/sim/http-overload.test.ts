@@ -202,6 +202,7 @@ describe('a healthy HTTP server is free of any limit within 5 s after its pause'
 it('the kind of a request depends on its method and path, but not on IDs or the query', () => {
   const kind = (target: string, method = 'GET') => kindOf({ method, target });
   assert.equal(kind('/p/k3x9zq/edit?a=/b'), kind('/p/17/edit'));
+  assert.notEqual(kind('/jobs/17'), kind('/jobs'));
   assert.equal(new Set([kind('/'), kind('/feed'), kind('/add'), kind('/add', 'PUT')]).size, 4);
 });
 

@@ -39,7 +39,7 @@ export class Attempts implements Partial<SipEvents> {
     const isConnected = arrival.transport !== 'UDP';
     if (isConnected) this.#addresses.set(arrival.flow, arrival.address);
     const claims = claimsOf(message);
-    if (claims === undefined || isExempt(arrival.address)) return;
+    if (claims === undefined || request.isBanned || isExempt(arrival.address)) return;
     const identity = identityOf(request, claims.users, level());
     const source = sourceText(arrival.address);
     const key = transactionOf(source, message);
