@@ -3,12 +3,10 @@ export const healthLimits = {
   keepAliveMs: 30_000,
   /** The interval in ms at which servers are checked for silence and for due probes. */
   tickMs: 250,
-  /**
-   * The time in ms after which an unresponsive SIP server counts as gone, so that its sessions fail over. Until then it
-   * only gets no new sessions. Most servers that only paused are back by then, and clients retransmit for 32 s (RFC
-   * 3261 timers B and F).
-   */
+  /** The least time in ms for which a silent SIP server only gets no new sessions. If its host is silent too, its sessions then fail over. */
   silentGoneMs: 8_000,
+  /** The time in ms for which sessions wait for a silent SIP server or sidecar peer whose host runs (RFC 3261 timers B and F). */
+  pauseMsMax: 32_000,
   /** The time in ms for which a probe must be unanswered before a SIP server counts as silent: T1 of RFC 3261. */
   confirmationMs: 500,
   /**

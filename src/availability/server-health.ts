@@ -31,7 +31,7 @@ export type HealthWatcher = (health: Health, cause: HealthCause | undefined) => 
  * sessions, and the sessions of a `gone` server fail over.
  *
  * A transport error makes the server `gone` at once. Silence that a probe confirms makes it `avoided`, and `gone` if
- * the silence lasts. Any message from the server clears a transport error or silence.
+ * the silence lasts, which takes longer while its host responds. Any message from the server clears a transport error or silence.
  *
  * A status in `health.statuses` makes the server `avoided` if it is the response to a probe, or if the server has
  * stopped accepting sessions altogether. That lasts until a probe succeeds. A server that rejects only some callees
@@ -50,6 +50,8 @@ export class ServerHealth {
   /** The time of the first tick that saw an unanswered request; 0 if there is none. */
   #silentSinceMs = 0;
   #avoidedSinceMs = 0;
+  /** Whether the server's host has responded during the present silence. */
+  isHostUp = false;
   #probedAtMs = -Infinity;
   /** The time of the first probe since the last message from the server. */
   #confirmingSinceMs = Infinity;
@@ -235,9 +237,10 @@ export class ServerHealth {
     if (silentMs < this.#rules.silentMs || this.#health === 'gone') return;
     if (this.#cause !== 'silent') {
       this.#avoidedSinceMs = this.#nowMs;
+      this.isHostUp = false;
       this.#become('avoided', 'silent');
     } else if (this.#nowMs - this.#avoidedSinceMs >= healthLimits.silentGoneMs) {
-      this.#become('gone', 'silent');
+      if (!this.isHostUp || silentMs >= healthLimits.pauseMsMax) this.#become('gone', 'silent');
     }
   }
 

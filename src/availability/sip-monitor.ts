@@ -45,6 +45,8 @@ export interface SipMonitorOptions extends Omit<SipProbeOptions, 'transport'> {
   readonly open: (monitor: SipMonitor) => SipServerTransport;
   /** Resolves the server's host name again, because an unreachable server may have moved. */
   readonly resolve: () => void;
+  /** Calls back if the server's host runs. */
+  readonly probeHost?: (responded: () => void) => void;
   /** Queries one peer, or else all, and calls `passed` if {@link SipMonitor.hasPassed} is true there. */
   readonly queryPeers: (test: string, passed: () => void, peer?: string) => void;
 }
@@ -312,6 +314,8 @@ export class SipMonitor {
   }
 
   #changed(health: Health, cause: HealthCause | undefined): void {
+    if (health === 'avoided' && cause === 'silent')
+      this.#options.probeHost?.(() => (this.#health.isHostUp = true));
     const { counters, log, server, healthChanged } = this.#options;
     const { instance, host, port, transport } = server;
     const isForLong = cause === 'silent' && health === 'gone';

@@ -169,6 +169,8 @@ export const featureLevels = {
   lostCalls: 6,
   /** A peer that is polled about a server sends it a plain OPTIONS. An older peer would send an INFO, which some servers do not survive. */
   plainPings: 7,
+  /** An instance stays on the ring while its sidecar peer is briefly absent. An older peer would build another ring. */
+  absentPeers: 7,
   /** A server's response to a BYE keeps its call from being recovered. An older peer would not record that response. */
   acceptedByes: 7,
 } as const;

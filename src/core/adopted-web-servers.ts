@@ -1,10 +1,13 @@
+import type { Clock } from '../base/clock.ts';
 import { defaultProbePath, type HealthConfig } from '../config/sections/health.ts';
 import type { AnnouncedMember, WebServer } from '../cluster/view/index.ts';
 import { HeaderBlock, type ResponseReceiver } from '../http/index.ts';
 import { emptyEnvelope } from '../routing/envelope.ts';
+import { detourLimits } from './limits.ts';
 import type { HttpServers } from './world.ts';
 
 export interface AdoptedWebServersParts {
+  readonly clock: Clock;
   readonly http: () => Pick<HttpServers, 'setAdopted' | 'adoptedPoolOf'>;
   readonly healthOf: (pool: string | undefined) => HealthConfig;
   /** Called with the result of a probe, possibly before {@link AdoptedWebServers.follow} has returned. */
@@ -14,7 +17,9 @@ export interface AdoptedWebServersParts {
 interface Probe {
   readonly server: WebServer;
   readonly pool: string | undefined;
-  isReached: boolean;
+  /** Undefined until the probe has a result. */
+  isReached?: boolean;
+  isHandedOver: boolean;
 }
 
 /** Finds out which web servers of other sidecar peers this peer can reach. */
@@ -31,6 +36,11 @@ export class AdoptedWebServers {
     return this.#parts.http().adoptedPoolOf(instance)?.isDown !== true;
   }
 
+  /** Whether a web server has been tried in vain, so that its sessions need not wait for its peer. */
+  hasFailed(instance: string): boolean {
+    return this.#probes.get(instance)?.isReached !== undefined && !this.isReached(instance);
+  }
+
   /** Probes the web servers of the given members, whose peers are gone or may soon be gone. */
   follow(leaving: readonly AnnouncedMember[], members: readonly AnnouncedMember[]): void {
     const before = this.#probes;
@@ -39,9 +49,10 @@ export class AdoptedWebServers {
       const { webServer: server, pool, isHandingOver } = { ...announced };
       if (server === undefined || isAmbiguous(server, members)) continue;
       const known = before.get(name);
-      // After a crash, no peer could turn the adoption into a drain, and the address may soon belong to another server.
-      if (known?.server.address === server.address) this.#probes.set(name, known);
-      else if (isHandingOver === true) this.#probes.set(name, { server, pool, isReached: false });
+      const isHandedOver = isHandingOver === true;
+      const isKnown =
+        known?.server.address === server.address && (known.isHandedOver || !isHandedOver);
+      this.#probes.set(name, isKnown ? known : { server, pool, isHandedOver });
     }
     const servers = Array.from(this.#probes, ([name, { server }]) => [name, server] as const);
     this.#parts.http().setAdopted(new Map(servers));
@@ -50,9 +61,10 @@ export class AdoptedWebServers {
   }
 
   #probe(instance: string, probe: Probe): void {
+    const { clock } = this.#parts;
     const ignore = (): void => undefined;
     const settle = (isReached: boolean): void => {
-      if (this.#probes.get(instance) !== probe || probe.isReached) return;
+      if (this.#probes.get(instance) !== probe) return;
       probe.isReached = isReached;
       this.#parts.onProbed(instance, isReached);
     };
@@ -60,8 +72,11 @@ export class AdoptedWebServers {
       ...{ data: ignore, end: ignore, pause: ignore, resume: ignore },
       // A server that admits only its own peer responds with 403.
       head: ({ status }) => settle(status !== 403 && status < 500),
-      reset: () => settle(false),
+      reset: () => probe.isReached ?? settle(false),
     };
+    // A peer that has crashed may never return, and the address may then pass to another server.
+    if (!probe.isHandedOver)
+      clock.schedule(clock.now() + detourLimits.webAdoptionMs, () => settle(false));
     const { path: target = defaultProbePath, host = probe.server.address } = this.#parts.healthOf(
       probe.pool,
     );

@@ -28,6 +28,8 @@ import { replicationRequest } from '../replication/index.ts';
 import { SessionRouter } from '../replication/session-router.ts';
 import { Stamper } from '../routing/stamp.ts';
 import { CallAudit } from './call-audit.ts';
+import { AbsentPeers } from './absent-peers.ts';
+import { hostProbeOf } from './host-probe.ts';
 import { AdoptedWebServers } from './adopted-web-servers.ts';
 import { CallTracking } from './call-tracking.ts';
 import { DirectUpstreams } from './direct-upstreams.ts';
@@ -84,6 +86,7 @@ export class ClusterNode {
   /** The other living peers by name. */
   #peers: ReadonlyMap<string, LivingPeer> = new Map();
   #hasLostAllPeers = false;
+  #isStopped = false;
   /** The peers whose link has shown their exit. The links forget that when gossip declares a peer dead. */
   readonly #exited = new Set<string>();
 
@@ -136,20 +139,37 @@ export class ClusterNode {
       },
     });
     const refreshSoon = (): void =>
-      void clock.schedule(clock.now(), () => this.membership.refresh());
+      void clock.schedule(clock.now(), () => this.#isStopped || this.membership.refresh());
+    const linkState = {
+      isLinked: (peer: string) => world.links.isUp(peer),
+      hasEnded: (peer: string) => world.links.hasEnded(peer),
+    };
     this.upstreams = new DirectUpstreams({
+      ...linkState,
+      // The next server can go on with stored session values, so these sessions need not wait.
+      absent:
+        config.application.kind === 'upstream' && config.application.proxyKeep === true
+          ? undefined
+          : new AbsentPeers({
+              ...linkState,
+              clock,
+              probeHost: hostProbeOf(world),
+              onChange: refreshSoon,
+            }),
       web: new AdoptedWebServers({
+        clock,
         http: () => world.httpServers,
         healthOf: (pool) => poolHealth(config, pool),
-        onProbed: (name, isReached) => (isReached ? refreshSoon() : this.#reportUnreachable(name)),
+        onProbed: (name, isReached) => {
+          refreshSoon();
+          if (!isReached) this.#reportUnreachable(name);
+        },
       }),
       self: config.name,
       instance,
       sip: () => world.sipServers,
       now: world.clock.now,
       onCutOff: refreshSoon,
-      isLinked: (peer) => world.links.isUp(peer),
-      hasEnded: (peer) => world.links.hasEnded(peer),
       isDisabled: (name) => this.state.instance(name)?.status === 'disabled',
       isDrained: (name) => this.state.instance(name)?.status === 'draining',
       healthOf: (name) => this.availability.localHealth(name),
@@ -383,6 +403,7 @@ export class ClusterNode {
    * subsystems, and `state` after them.
    */
   stop(): void {
+    this.#isStopped = true;
     const { affinity, calls, availability, sessions, servers, membership } = this;
     for (const each of [affinity, calls, availability, sessions, servers, membership]) each?.stop();
     for (const each of [this.keySelector, this.tables, this.tracking, this.legacy]) each.stop();

@@ -1,6 +1,6 @@
 import type { Extent, Health } from '../base/health.ts';
 import { viaTransports, type Server } from '../base/server.ts';
-import { formatHostPort, isLoopback, parseHostPort } from '../config/address.ts';
+import { formatHostPort, isLoopback, isWildcard, parseHostPort } from '../config/address.ts';
 import type { SipServer } from '../io/upstream-sip/server.ts';
 import type { SipServers } from './world.ts';
 import {
@@ -12,7 +12,8 @@ import {
   type Announcement,
 } from '../cluster/view/index.ts';
 import { featureLevels } from '../cluster/features.ts';
-import type { AdoptedWebServers } from './adopted-web-servers.ts';
+import { isServing, type AbsentPeers } from './absent-peers.ts';
+import { isAmbiguous, type AdoptedWebServers } from './adopted-web-servers.ts';
 import { withHandoversReady } from './handover.ts';
 import { detourLimits } from './limits.ts';
 import { tcpSentBy, udpSentByCandidates } from './shared-sent-by.ts';
@@ -25,7 +26,8 @@ export interface DirectUpstreamsOptions {
   readonly sip: () =>
     | Pick<SipServers, 'setServers' | 'healthOf' | 'localAddress' | 'acceptsSentBy'>
     | undefined;
-  readonly web?: Pick<AdoptedWebServers, 'follow' | 'isReached'>;
+  readonly web?: Pick<AdoptedWebServers, 'follow' | 'isReached' | 'hasFailed'>;
+  readonly absent?: AbsentPeers | undefined;
   /** Returns monotonic time in ms. */
   readonly now: () => number;
   /** Asks for a new cluster view, because a server whose peer has no link is to be adopted. */
@@ -55,6 +57,9 @@ export interface DirectUpstreamsOptions {
  * again. Until then, or if it died with its peer, its sessions fail over as usual. It keeps its routing keys
  * unless it was being drained; see `handover.ts`. Its web server is then adopted too, and a web server without a SIP
  * server takes the place of that.
+ *
+ * A server that only its own host can reach cannot be adopted. It stays in the view while its peer is awaited
+ * (`absent-peers.ts`), gets no new sessions, and the requests of its sessions wait.
  */
 export class DirectUpstreams {
   readonly #options: DirectUpstreamsOptions;
@@ -72,6 +77,9 @@ export class DirectUpstreams {
    * response to a probe.
    */
   #probed: readonly AnnouncedMember[] = [];
+  /** The members whose peer may be awaited, and those of them that this peer cannot adopt. */
+  #sidecars: readonly AnnouncedMember[] = [];
+  #confined: readonly AnnouncedMember[] = [];
   /** The live members without a link for which requests have had to wait, and the time at which the first one did. */
   readonly #awaited = new Map<string, { readonly sinceMs: number; isCutOff: boolean }>();
   /** The members that were ready or handing over before their peer stopped. They stay listed while it joins again. */
@@ -96,6 +104,7 @@ export class DirectUpstreams {
     );
     for (const name of this.#kept) if (!this.#wereReady.has(name)) this.#kept.delete(name);
     this.#update(members);
+    this.#followSidecars(members);
     const all = this.#withServers(members);
     return retainsKeys ? withHandoversReady(all) : all;
   }
@@ -104,6 +113,13 @@ export class DirectUpstreams {
   servesHttp(instance: string): boolean {
     const isReached = this.#options.web?.isReached(instance) === true;
     return isReached && this.#adopted.some(({ name }) => name === instance);
+  }
+
+  /** Whether HTTP requests with affinity should wait, because an instance's peer is absent and its web server may be alive. */
+  awaitsHttp(instance: string): boolean {
+    const { absent, web } = this.#options;
+    if (absent?.isAwaited(instance) !== true || web?.hasFailed(instance) === true) return false;
+    return this.#sidecars.some(({ name, announced }) => name === instance && announced?.webServer);
   }
 
   /** Returns whether this peer kept an instance on the ring while its peer was away, and resets that record. */
@@ -126,6 +142,7 @@ export class DirectUpstreams {
       sentBy: sentBys.get(member.name),
     });
     const adopted = this.#adopted.flatMap((member) => this.#asAdopted(member)).map(withSentBy);
+    adopted.push(...this.#confined.flatMap((member) => this.#asAwaited(member, members)));
     const servers = this.#servers.map((server) => withSentBy(this.#asMember(server)));
     if (servers.length + adopted.length === 0) return members;
     const adoptedNames = new Set(adopted.map(({ name }) => name));
@@ -143,7 +160,9 @@ export class DirectUpstreams {
    * cannot link to, so the first call starts a timeout: the server is adopted, and if that fails the waiting ends.
    */
   isExpected(instance: string): boolean {
-    const { sip, isLinked, now, onCutOff } = this.#options;
+    const { sip, isLinked, now, onCutOff, absent } = this.#options;
+    if (this.#confined.some(({ name }) => name === instance))
+      return absent?.isAwaited(instance) === true;
     if (!this.#reachable.has(instance) || isLinked(instance) || sip() === undefined) return false;
     const awaited = this.#awaited.get(instance) ?? { sinceMs: now(), isCutOff: false };
     this.#awaited.set(instance, awaited);
@@ -163,7 +182,7 @@ export class DirectUpstreams {
       (member) =>
         member.name !== self &&
         member.name !== instance &&
-        (isReached(member, here) || hasOnlyWebServer(member)) &&
+        isAdoptable(member, here, members) &&
         !isDisabled(member.name),
     );
     const living = servers.filter((member) => !hasGone(member) || workers.has(member.name));
@@ -185,8 +204,45 @@ export class DirectUpstreams {
     this.#probed = probed;
     if (!isSame) this.#open();
     const leaving = servers.filter((it) => probed.includes(it) || it.announced?.isHandingOver);
-    const kept = leaving.filter(({ name }) => this.#wereReady.has(name));
+    const adoptsAny = hasLevel(members, featureLevels.absentPeers);
+    const kept = leaving
+      .filter(
+        (it) =>
+          this.#wereReady.has(it.name) && isReached(it.announced?.webServer?.address, it, here),
+      )
+      .filter(
+        ({ name, announced }) =>
+          adoptsAny || announced?.isHandingOver || this.#options.web?.isReached(name),
+      );
     this.#options.web?.follow(hasLevel(members, featureLevels.webHandover) ? kept : [], members);
+  }
+
+  #followSidecars(members: readonly AnnouncedMember[]): void {
+    const { self, instance, isDisabled, absent } = this.#options;
+    const here = members.find(({ name }) => name === self)?.address;
+    this.#sidecars = (hasLevel(members, featureLevels.absentPeers) ? members : [])
+      .filter(
+        ({ name, state }) =>
+          name !== instance && state !== 'left' && this.#wereReady.has(name) && !isDisabled(name),
+      )
+      .filter(
+        (it) =>
+          instanceNameOf(it) === it.name &&
+          mainAddressOf(it) !== undefined &&
+          it.announced?.health !== 'gone',
+      );
+    this.#confined = this.#sidecars.filter((member) => !isAdoptable(member, here, members));
+    absent?.follow(this.#sidecars, members);
+  }
+
+  /** Returns the member that keeps the place of a server whose peer is dead or joining, if that peer is awaited. */
+  #asAwaited(
+    { name, address, announced }: AnnouncedMember,
+    members: readonly AnnouncedMember[],
+  ): AnnouncedMember[] {
+    if (announced === undefined || this.#options.absent?.isAwaited(name) !== true) return [];
+    if (members.some((member) => instanceNameOf(member) === name && isServing(member))) return [];
+    return [this.#inPlaceOf(name, address, announced, { health: 'avoided', extent: 'suspicion' })];
   }
 
   /**
@@ -276,12 +332,23 @@ export class DirectUpstreams {
     const health = hasOnlyWebServer(member) ? webHealth : this.#options.sip()?.healthOf(name);
     if (health === 'gone') this.#kept.delete(name);
     if (announced === undefined || health === undefined || health === 'gone') return [];
+    return [
+      this.#inPlaceOf(name, address, announced, { health, extent: this.#options.extentOf?.(name) }),
+    ];
+  }
+
+  #inPlaceOf(
+    name: string,
+    address: string,
+    announced: Announcement,
+    state: { health: Health; extent: Extent | undefined },
+  ): AnnouncedMember {
     const { weight, sipTransport, applications } = announced;
     const status = this.#statusOfAdopted(name, announced);
     const before = { status, weight, sipTransport, applications } as const;
-    const traits = traitsOf({ ...announced, health, extent: this.#options.extentOf?.(name) });
+    const traits = traitsOf({ ...announced, ...state });
     const seen = { ...before, ...traits, ...this.#standIn };
-    return [{ ...memberNamed(name, address), announced: seen }];
+    return { ...memberNamed(name, address), announced: seen };
   }
 
   /** The server of a peer that was drained before it left may resume its calls, but gets no new ones. */
@@ -334,12 +401,30 @@ function namesOf(members: readonly AnnouncedMember[]): string {
 }
 
 /**
- * Whether this peer can reach a member's SIP server. A loopback address is reachable only on the same host, which is
+ * Whether this peer can reach a server of a member. A loopback address is reachable only on the same host, which is
  * evident if the member gossips on this peer's address, or on that loopback address itself.
  */
-function isReached({ announced, address }: AnnouncedMember, here: string | undefined): boolean {
-  const host = parseHostPort(announced?.applications[0] ?? '')?.host;
-  return host !== undefined && (!isLoopback(host) || address === here || address === host);
+function isReached(
+  server: string | undefined,
+  { address }: AnnouncedMember,
+  here: string | undefined,
+): boolean {
+  const host = parseHostPort(server ?? '')?.host;
+  if (host === undefined) return false;
+  return !(isLoopback(host) || isWildcard(host)) || address === here || address === host;
+}
+
+function isAdoptable(
+  member: AnnouncedMember,
+  here: string | undefined,
+  members: readonly AnnouncedMember[],
+): boolean {
+  if (hasOnlyWebServer(member) && isAmbiguous(member.announced!.webServer!, members)) return false;
+  return isReached(mainAddressOf(member), member, here);
+}
+
+function mainAddressOf({ announced }: AnnouncedMember): string | undefined {
+  return announced?.applications[0] ?? announced?.webServer?.address;
 }
 
 function hasOnlyWebServer({ announced }: AnnouncedMember): boolean {

@@ -22,11 +22,11 @@ import { isAmbiguous } from './adopted-web-servers.ts';
  * `sailring handover` or `shutdown: handover`.
  */
 
-/** Returns the local web server, unless it needs this peer's session values or its address leads every host to itself. */
+/** Returns the local web server, unless it needs this peer's session values. */
 export function webServerOf({ application }: Config): WebServer | undefined {
   if (application.kind !== 'upstream' || application.proxyKeep === true) return undefined;
   const { http } = application;
-  if (http === undefined || isLoopback(http.host) || isWildcard(http.host)) return undefined;
+  if (http === undefined) return undefined;
   const address = formatHostPort(http.host, http.port).toLowerCase();
   return { address, protocol: http.protocol, isTls: http.tls?.enabled === true };
 }
@@ -59,7 +59,8 @@ function webObstacle(
   members: readonly AnnouncedMember[],
 ): string | undefined {
   const web = members.find(({ name }) => name === instance)?.announced?.webServer;
-  if (web === undefined) return `other peers cannot reach the HTTP server at ${host}`;
+  if (web === undefined || isLoopback(host) || isWildcard(host))
+    return `other peers cannot reach the HTTP server at ${host}`;
   if (isAmbiguous(web, members)) return `another peer's HTTP server is at ${web.address} too`;
   return level < featureLevels.webHandover ? 'a peer runs a release before 0.5.0' : undefined;
 }

@@ -274,13 +274,18 @@ export class HttpProxy {
     const peers = this.#peersOf(instance);
     if (peers.some((peer) => links.isUp(peer) || detours.viaForHttp(peer) !== undefined))
       return 'open';
+    const { upstreams, view } = this.#node;
+    const target = view().instances.get(instance);
+    // A request that was lost with the link goes to the adopted server next.
+    if (target?.isServer && upstreams.servesHttp(instance)) return 'open';
+    if (target !== undefined && upstreams.awaitsHttp(instance)) return 'awaited';
     return peers.every((peer) => detours.hasEnded(peer)) ? 'absent' : 'cut-off';
   }
 
   #doubtLinks(instance: string): boolean {
     const unlinked = this.#peersOf(instance).filter((peer) => !this.#node.world.links.isUp(peer));
     for (const peer of unlinked) this.#detours.doubt(peer);
-    return unlinked.length > 0;
+    return unlinked.length > 0 || this.#reachOf(instance) === 'awaited';
   }
 
   /** Returns the other live peers that serve an instance's sessions, if requests may wait for them or take a detour. */

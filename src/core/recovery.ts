@@ -3,7 +3,6 @@ import type { LostCallMode } from '../base/lost-calls.ts';
 import { Timer } from '../base/timer.ts';
 import { TokenBucket } from '../base/token-bucket.ts';
 import { featureLevels } from '../cluster/features.ts';
-import { parseHostPort } from '../config/address.ts';
 import { poolHealth, poolSettings } from '../config/index.ts';
 import { RepairLog } from '../diagnostics/overview/repair-log.ts';
 import { AcceptedByes } from '../recovery/accepted-byes.ts';
@@ -26,6 +25,7 @@ import type { SipRequest } from '../sip-proxy/request.ts';
 import { recoveredHeader } from '../sip-proxy/rewrite/trusted-headers.ts';
 import { hash64 } from '../sip/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import { hostProbeOf } from './host-probe.ts';
 import type { MediaService } from './media.ts';
 import type { SipFeature } from './sip-feature.ts';
 
@@ -43,9 +43,6 @@ const lossMessages: Readonly<Record<Loss, string>> = {
   silent: 'a server has lost its calls, because its host does not respond; check the host',
   ended: 'a server has ended a call whose BYE has reached no peer, so the peer sends that BYE',
 };
-
-/** The results of a host probe that show that nothing is there. */
-const silences: readonly (string | undefined)[] = ['no response', 'no route to host'];
 
 /** Connects `lostCalls` and `media.recover` to the rest of the peer. `recovery/parts.ts` has the overview. */
 export class Recovery implements SipFeature {
@@ -233,12 +230,7 @@ export class Recovery implements SipFeature {
       },
       probeHost: (instance, done) => {
         const written = linkOf(instance) ?? view().instances.get(instance)?.applications[0];
-        const { host: address, port = 0 } = parseHostPort(written ?? '') ?? {};
-        if (address === undefined || world.probePort === undefined) return done(undefined);
-        const flags = { isFloating: false, isRequired: false };
-        world.probePort({ ...flags, role: 'server', transport: 'tcp', address, port }, (cause) =>
-          done(!silences.includes(cause)),
-        );
+        hostProbeOf(world)(written ?? '', done);
       },
       declareDown: (instance) => world.sipServers?.declareDown(instance),
       ownerOf: (instance) => tables.ownersOf(instance)[0],

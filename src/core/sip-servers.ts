@@ -16,6 +16,7 @@ import type { ListenerNames } from '../sip-proxy/arrival.ts';
 import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import { hostProbeOf, type ProbeHost } from './host-probe.ts';
 import type { SipServers } from './world.ts';
 
 /** The sockets that face SIP servers; see `io/upstream-sip/upstream-sip.ts` and `testing/server-sockets.ts`. */
@@ -46,6 +47,7 @@ export interface SipServersOptions {
   readonly healthChanged: (instance: string) => void;
   /** Queries one peer, or else all, for the result of a sent-by test. Without it, each server's own responses decide. */
   readonly queryPeers?: (query: SentByQuery, passed: () => void, peer?: string) => void;
+  readonly probeHost?: ProbeHost;
   /** Returns a new token for the probes of a server. A client that could guess it could forge their responses. */
   readonly newToken: () => string;
   readonly clock: Clock;
@@ -73,6 +75,7 @@ export function sipServerOptionsOf(
       };
     },
     health: poolHealth(config, config.pool),
+    probeHost: hostProbeOf(node.world),
     healthChanged: (name) => node.healthChanged(name),
     queryPeers: (query, passed, peer) => {
       const others = peersOf(node.view()).filter((name) => name !== config.name);
@@ -257,6 +260,8 @@ export class MonitoredSipServers implements SipServers {
       log,
       open: (monitor) => sockets.open(server, monitor),
       resolve: () => sockets.resolve(created),
+      probeHost: (responded) =>
+        this.#options.probeHost?.(formatHostPort(host, port), (isUp) => isUp && responded()),
       queryPeers: (test, passed, peer) =>
         this.#options.queryPeers?.({ kind: 'find-sent-by', instance, test }, passed, peer),
       healthChanged: () => {

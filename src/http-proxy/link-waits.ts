@@ -10,16 +10,17 @@ import type { HttpRoute } from './route.ts';
  * Keeps a request with affinity from failing over while only the link to its instance's peer is down. Another instance
  * would start a new session, whose cookies would replace those of the intact one.
  *
- * The request waits until the link is back, a detour is found, or the peer is known to be dead. If none of these happens
+ * The request waits until the link is back, a detour is found, or the peer is given up. If none of these happens
  * in time, the request of a session gets 503, so that the client keeps its cookies for a peer that has a link. Any other
  * request then fails over, as it would in a network partition.
  */
 
 /**
  * Whether this peer can send to an instance over a link or a detour (`open`), or cannot although the instance's peer
- * lives (`cut-off`). `absent` means that no live peer serves the instance, so that waiting is useless.
+ * lives (`cut-off`). `awaited` means that its peer may return, for a time that has its own limit.
+ * `absent` means that no live peer serves the instance, so that waiting is useless.
  */
-export type Reach = 'open' | 'cut-off' | 'absent';
+export type Reach = 'open' | 'cut-off' | 'awaited' | 'absent';
 
 /** What happens to a request that has not reached its instance. */
 export type Verdict = 'stay' | 'fail-over' | 'reject';
@@ -69,7 +70,7 @@ export class LinkWaits {
     const outage = this.#outages.get(instance) ?? { sinceMs: nowMs, requests: new Set() };
     this.#outages.set(instance, outage);
     this.#timer.noLaterThan(nowMs + linkWaitLimits.checkIntervalMs);
-    const isLate = this.#isOver(Math.min(outage.sinceMs, request.sinceMs ?? nowMs));
+    const isLate = this.#isOver(instance, Math.min(outage.sinceMs, request.sinceMs ?? nowMs));
     if (isLate || this.#waiting >= linkWaitLimits.requestsMax) {
       counters.count('http_slow_links', isLate ? 'timeout' : 'full');
       return lastVerdict(request.route, instance);
@@ -101,7 +102,7 @@ export class LinkWaits {
   foresee(route: HttpRoute, instance: string): Verdict {
     if (this.#parts.reachOf(instance) === 'absent') return 'fail-over';
     const { sinceMs = Infinity } = this.#outages.get(instance) ?? {};
-    return this.#isOver(sinceMs) ? lastVerdict(route, instance) : 'stay';
+    return this.#isOver(instance, sinceMs) ? lastVerdict(route, instance) : 'stay';
   }
 
   /** Forgets a request that has ended. */
@@ -118,7 +119,8 @@ export class LinkWaits {
     this.#timer.stop();
   }
 
-  #isOver(sinceMs: number): boolean {
+  #isOver(instance: string, sinceMs: number): boolean {
+    if (this.#parts.reachOf(instance) === 'awaited') return false;
     return this.#parts.clock.now() - sinceMs >= linkWaitLimits.waitMs;
   }
 
@@ -126,8 +128,8 @@ export class LinkWaits {
     const { clock, reachOf } = this.#parts;
     const due: WaitingRequest[][] = [];
     for (const [instance, { sinceMs, requests }] of this.#outages) {
-      if (reachOf(instance) !== 'cut-off') this.#outages.delete(instance);
-      else if (!this.#isOver(sinceMs)) continue;
+      if (['open', 'absent'].includes(reachOf(instance))) this.#outages.delete(instance);
+      else if (!this.#isOver(instance, sinceMs)) continue;
       due.push([...requests]);
       this.#waiting -= requests.size;
       requests.clear();

@@ -121,8 +121,9 @@ describe('the web server of a sidecar peer', () => {
     );
   });
 
-  it('is not adopted after a crash', () => {
+  it('is not adopted after a crash beside a peer of 0.5.0', () => {
     const site = new WebSite({ config: configOf(ownHost) });
+    announceLevel(site.cluster, 'p3', featureLevels.webHandover);
     const cookie = site.sessionAt('p2');
     site.cluster.kill('p2', 'process', 500);
     site.run(1_000);

@@ -40,7 +40,7 @@ export interface Announcement {
   readonly sipTransport: 'UDP' | 'TCP' | 'TLS';
   /** The `host:port` of each of the instance's SIP servers, in lower case; empty for an embedded module. */
   readonly applications: readonly string[];
-  /** Omitted if the instance has no web server that other hosts could reach. */
+  /** Omitted if the instance has no web server that works without its peer. */
   readonly webServer?: WebServer | undefined;
   /** The suffix of the application's session IDs ({@link isJvmRoute}); omitted if they have none. */
   readonly jvmRoute?: string;

@@ -1,0 +1,84 @@
+import { healthLimits } from '../availability/limits.ts';
+import type { Clock } from '../base/clock.ts';
+import { instanceNameOf, isLiving, type AnnouncedMember } from '../cluster/view/index.ts';
+import type { ProbeHost } from './host-probe.ts';
+
+export interface AbsentPeersParts {
+  readonly clock: Clock;
+  readonly probeHost: ProbeHost;
+  readonly isLinked: (peer: string) => boolean;
+  readonly hasEnded: (peer: string) => boolean;
+  /** Asks for a new cluster view. */
+  readonly onChange: () => void;
+}
+
+interface Absence {
+  /** The peer's gossip state when its host was last probed. */
+  state?: AnnouncedMember['state'];
+  isHostUp?: boolean;
+  isOver?: true;
+}
+
+/**
+ * Decides for how long the sessions of a sidecar server wait for its peer. A peer that pauses or crashes says nothing
+ * about its server, so they wait for one SIP transaction, unless the whole host is silent.
+ */
+export class AbsentPeers {
+  readonly #parts: AbsentPeersParts;
+  /** The instances to which this peer has had a link. Those that are present have no absence. */
+  readonly #known = new Map<string, Absence | undefined>();
+
+  constructor(parts: AbsentPeersParts) {
+    this.#parts = parts;
+  }
+
+  isAwaited(instance: string): boolean {
+    const absence = this.#known.get(instance);
+    if (absence === undefined || absence.isOver) return false;
+    // The probe of a host that is off must not delay the failover beyond the verdict of gossip.
+    return absence.isHostUp ?? absence.state !== 'dead';
+  }
+
+  /** @param sidecars the members that are worth waiting for */
+  follow(sidecars: readonly AnnouncedMember[], members: readonly AnnouncedMember[]): void {
+    const { isLinked, hasEnded } = this.#parts;
+    const names = new Set(sidecars.map(({ name }) => name));
+    for (const name of this.#known.keys()) if (!names.has(name)) this.#known.delete(name);
+    const serving = members.filter(
+      (it) => isServing(it) && it.state === 'alive' && !hasEnded(it.name),
+    );
+    const processes = Map.groupBy(serving, instanceNameOf);
+    for (const member of sidecars) {
+      const own = processes.get(member.name) ?? [];
+      if (own.some(({ name }) => isLinked(name))) this.#known.set(member.name, undefined);
+      else if (own.length === 0 && this.#known.has(member.name)) this.#probe(member);
+    }
+  }
+
+  /** Each step towards the peer's death repeats the probe, because a host that shuts down ends its processes first. */
+  #probe({ name, state, announced }: AnnouncedMember): void {
+    const absence = this.#known.get(name) ?? this.#begin(name);
+    if (absence.state === state) return;
+    absence.state = state;
+    this.#parts.probeHost(announced!.link, (isUp = false) => {
+      absence.isHostUp = isUp;
+      this.#parts.onChange();
+    });
+  }
+
+  #begin(instance: string): Absence {
+    const { clock } = this.#parts;
+    const absence: Absence = {};
+    this.#known.set(instance, absence);
+    clock.schedule(clock.now() + healthLimits.pauseMsMax, () => {
+      absence.isOver = true;
+      if (this.#known.get(instance) === absence) this.#parts.onChange();
+    });
+    return absence;
+  }
+}
+
+/** Whether gossip takes a process for one that can deliver to its server. */
+export function isServing(member: AnnouncedMember): boolean {
+  return isLiving(member) && member.announced?.status !== 'joining';
+}

@@ -1,0 +1,109 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { healthLimits } from '../../src/availability/limits.ts';
+import { detourLimits } from '../../src/core/limits.ts';
+import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
+import { RegistrarSite } from './registrar-site.ts';
+import { WebSite } from './web-site.ts';
+
+const noticedMs = 3_000;
+
+/** Lets the peers' probes of a host find it running, or time out. */
+function setHosts({ running, clock }: SimulatedCluster<unknown>, areUp: boolean): void {
+  const probePort = (_: unknown, done: (cause: string) => void) =>
+    clock.after(areUp ? 1 : 2_000, () => done(areUp ? 'connection refused' : 'no response'));
+  for (const { core } of running) Object.assign(core.world, { probePort });
+}
+
+function webSite(isLoopback: boolean, isHostUp = true) {
+  const config = (peer: string) => ({
+    http: { listeners: [{ port: 8080 }] },
+    sip: { listeners: [] },
+    application: { kind: 'upstream', http: { host: isLoopback ? '127.0.0.1' : peer, port: 80 } },
+  });
+  const site = new WebSite({ config });
+  setHosts(site.cluster, isHostUp);
+  return { site, cluster: site.cluster, cookie: site.sessionAt('p2') };
+}
+
+const faults: Record<string, (cluster: SimulatedCluster<unknown>, forMs: number) => void> = {
+  pauses: (cluster, forMs) => cluster.standStill('p2', forMs, noticedMs),
+  crashes: (cluster, forMs) => {
+    cluster.kill('p2', 'process', noticedMs);
+    cluster.clock.after(forMs, () => cluster.join('p2'));
+  },
+};
+
+describe('a web session stays at its sidecar server', () => {
+  for (const isLoopback of [false, true])
+    for (const [name, strike] of Object.entries(faults))
+      for (const forMs of [1_000, 6_000, 30_000])
+        it(`${isLoopback ? 'on 127.0.0.1 ' : ''}if its peer ${name} for ${forMs} ms`, () => {
+          const { site, cluster, cookie } = webSite(isLoopback);
+          strike(cluster, forMs);
+          const pages = Array.from({ length: forMs / 100 + 20 }, () =>
+            site.fetch('p1', '/page', cookie),
+          );
+          site.run(2_000);
+          assert.deepEqual(
+            new Set(pages.map((it) => `${it.status} ${it.instance}`)),
+            new Set(['200 p2']),
+          );
+        });
+});
+
+describe('a web session fails over', () => {
+  it('after one transaction timeout without its peer, while new sessions do not wait', () => {
+    const { site, cluster, cookie } = webSite(true);
+    cluster.kill('p2', 'process', noticedMs);
+    const page = site.send('p1', '/page', cookie);
+    for (let at = 0; at < 100; at++) assert.equal(site.fetch('p1', '/page').status, 200);
+    site.run(healthLimits.pauseMsMax - 11_000);
+    assert.equal(page.status, undefined);
+    site.run(1_000 + noticedMs);
+    assert.equal(page.status, 200);
+  });
+
+  it('with the verdict of gossip if its host is off', () => {
+    const { site, cluster, cookie } = webSite(true, false);
+    cluster.kill('p2', 'host', noticedMs);
+    site.run(noticedMs + 500);
+    assert.equal(site.fetch('p1', '/page', cookie).status, 200);
+  });
+
+  it('at once if the port of its server is closed', () => {
+    const { site, cluster, cookie } = webSite(false);
+    site.stop('p2');
+    cluster.kill('p2', 'process', noticedMs);
+    site.run(100);
+    assert.equal(site.fetch('p1', '/page', cookie).status, 200);
+  });
+
+  it('when the address of its adopted server may have passed to another one', () => {
+    const { site, cluster, cookie } = webSite(false);
+    cluster.kill('p2', 'process', noticedMs);
+    site.run(detourLimits.webAdoptionMs - 1_000);
+    assert.equal(site.fetch('p1', '/page', cookie).instance, 'p2');
+    site.run(1_000 + noticedMs);
+    assert.match(site.fetch('p1', '/page', cookie).instance ?? '', /^p[13]$/u);
+  });
+});
+
+it('the calls for a registrar on 127.0.0.1 wait for its peer, and no others do', () => {
+  const site = new RegistrarSite('loopback', 1);
+  const users = Array.from({ length: 30 }, (_, at) => `user${at}`);
+  site.cluster.clock.run(15_000);
+  site.register(users);
+  const before = site.serversOf(users);
+  assert.ok(before.includes('p2'));
+  setHosts(site.cluster, true);
+  site.cluster.kill('p2', 'process', noticedMs);
+  site.cluster.clock.run(20_000);
+  assert.deepEqual(
+    site.serversOf(users),
+    before.map((it) => (it === 'p2' ? 'no server' : it)),
+  );
+  assert.ok(!site.serversOf(users.map((it) => `new-${it}`)).includes('no server'));
+  site.cluster.clock.run(healthLimits.pauseMsMax);
+  assert.ok(!site.serversOf(users).includes('no server'));
+});
