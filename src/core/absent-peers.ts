@@ -2,6 +2,7 @@ import { healthLimits } from '../availability/limits.ts';
 import type { Clock } from '../base/clock.ts';
 import { instanceNameOf, isLiving, type AnnouncedMember } from '../cluster/view/index.ts';
 import type { ProbeHost } from './host-probe.ts';
+import { detourLimits } from './limits.ts';
 
 export interface AbsentPeersParts {
   readonly clock: Clock;
@@ -34,9 +35,7 @@ export class AbsentPeers {
 
   isAwaited(instance: string): boolean {
     const absence = this.#known.get(instance);
-    if (absence === undefined || absence.isOver) return false;
-    // The probe of a host that is off must not delay the failover beyond the verdict of gossip.
-    return absence.isHostUp ?? absence.state !== 'dead';
+    return absence !== undefined && !absence.isOver && absence.isHostUp !== false;
   }
 
   /** @param sidecars the members that are worth waiting for */
@@ -70,10 +69,13 @@ export class AbsentPeers {
     const { clock } = this.#parts;
     const absence: Absence = {};
     this.#known.set(instance, absence);
-    clock.schedule(clock.now() + healthLimits.pauseMsMax, () => {
-      absence.isOver = true;
-      if (this.#known.get(instance) === absence) this.#parts.onChange();
-    });
+    const after = (delayMs: number, change: () => void): void =>
+      void clock.schedule(clock.now() + delayMs, () => {
+        change();
+        if (this.#known.get(instance) === absence) this.#parts.onChange();
+      });
+    after(detourLimits.hostResponseMs, () => (absence.isHostUp ??= false));
+    after(healthLimits.pauseMsMax, () => (absence.isOver = true));
     return absence;
   }
 }

@@ -142,7 +142,11 @@ export class DirectUpstreams {
       sentBy: sentBys.get(member.name),
     });
     const adopted = this.#adopted.flatMap((member) => this.#asAdopted(member)).map(withSentBy);
-    adopted.push(...this.#confined.flatMap((member) => this.#asAwaited(member, members)));
+    const unproven = this.#sidecars.filter(
+      (it) => hasOnlyWebServer(it) && this.awaitsHttp(it.name) && !this.servesHttp(it.name),
+    );
+    const awaited = [...new Set([...this.#confined, ...unproven])];
+    adopted.push(...awaited.flatMap((member) => this.#asAwaited(member, members)));
     const servers = this.#servers.map((server) => withSentBy(this.#asMember(server)));
     if (servers.length + adopted.length === 0) return members;
     const adoptedNames = new Set(adopted.map(({ name }) => name));

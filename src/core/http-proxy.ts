@@ -285,7 +285,10 @@ export class HttpProxy {
   #doubtLinks(instance: string): boolean {
     const unlinked = this.#peersOf(instance).filter((peer) => !this.#node.world.links.isUp(peer));
     for (const peer of unlinked) this.#detours.doubt(peer);
-    return unlinked.length > 0 || this.#reachOf(instance) === 'awaited';
+    return (
+      unlinked.length > 0 ||
+      (!this.#node.world.links.isUp(instance) && this.#node.upstreams.awaitsHttp(instance))
+    );
   }
 
   /** Returns the other live peers that serve an instance's sessions, if requests may wait for them or take a detour. */

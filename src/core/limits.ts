@@ -46,6 +46,8 @@ export const detourLimits = {
   adoptAfterMs: 2_000,
   /** The time after which these requests fail over, because the SIP server does not respond either. */
   expectedMs: 8_000,
+  /** The time for which sessions wait for the host of an absent peer to show that it runs. */
+  hostResponseMs: 300,
   /** The time for which the other peers deliver to the web server of a peer that has failed. */
   webAdoptionMs: 120_000,
 } as const;

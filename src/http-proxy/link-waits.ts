@@ -98,6 +98,11 @@ export class LinkWaits {
     return isHealthy ? lastVerdict(request.route, instance) : 'fail-over';
   }
 
+  /** Whether the loss of a link explains a reset, so that sending the request again adds no load to a failing server. */
+  blamesLink({ isBound }: HttpRoute, instance: string): boolean {
+    return isBound && this.#parts.doubtLinks(instance);
+  }
+
   /** Returns what would happen to a request with affinity that could not be sent now. */
   foresee(route: HttpRoute, instance: string): Verdict {
     if (this.#parts.reachOf(instance) === 'absent') return 'fail-over';

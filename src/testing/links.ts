@@ -99,7 +99,7 @@ export class SimulatedLinks {
     else if (this.#silent.delete(end)) {
       for (const other of this.#known.get(name) ?? []) this.#reportUp(name, other);
     }
-    this.#breakExchanges(name);
+    if (isSilent) this.#breakExchanges(name);
   }
 
   /** Takes down the link between two peers, and leaves their other links up. */

@@ -72,28 +72,11 @@ export const exceptions: readonly Exception[] = [
     },
   },
   {
-    // An INVITE waited at a paused peer, so no peer tracked it. The connections of its room failed over meanwhile, and a
-    // later caller followed them.
-    name: 'invite-at-paused-peer',
-    kinds: ['split-conference'],
-    covers: (suspect, { nemesis, workload }, violation) => {
-      const { instance, call, toMs } = suspect;
-      const hasRival = (pause: Outage): boolean =>
-        rivalsOf(suspect, violation).some(({ atMs }) => atMs >= pause.fromMs);
-      return (
-        workload.members.some(({ room }) => String(room) === call!.key) &&
-        nemesis
-          .during(['pause'], call!.atMs)
-          .some((it) => it.peers.includes(instance) && it.toMs <= toMs && hasRival(it))
-      );
-    },
-  },
-  {
     // The peer of a sidecar's web server was out of the ingress peer's reach, and had not handed the server over.
     name: 'web-peer-unreachable',
     kinds: ['session-moved'],
     covers: (suspect, evidence) =>
-      faultsAt(suspect, evidence, [...peerEnds, 'pause', ...divisions]).some(
+      faultsAt(suspect, evidence, ['power-cut', 'sigterm', ...divisions]).some(
         ({ kind, peers, fault }) => {
           if (!divisions.includes(kind))
             return (

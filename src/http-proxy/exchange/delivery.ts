@@ -247,8 +247,10 @@ export class Delivery {
     if (retry !== 'budgeted') return retry === 'free';
     // An upgrade request uses GET but is not idempotent, so it is not retried.
     if (framing.kind === 'tunnel' || !this.attempts.hasNext) return false;
-    const { retries, nowMs, counters } = this.#host.context;
-    if (retries.take(nowMs)) return true;
+    const { retries, nowMs, counters, pipeline } = this.#host.context;
+    const { route, instance } = this.attempts;
+    if (pipeline.linkWaits?.blamesLink(route, instance) === true || retries.take(nowMs))
+      return true;
     counters.count('http_retry_budget', 'exhausted');
     return false;
   }
