@@ -32,6 +32,9 @@ export const healthLimits = {
   probeAnswerMs: 32_000,
   /** For this time in ms, a test of a sent-by address is repeated on each tick. Afterwards it follows the keep-alives. */
   sentByRetriesMs: 2_000,
+  /** The defaults of `health.silentRequests` and `health.silentMs`. */
+  silentRequests: 5,
+  silentMs: 750,
   /** The default of `health.timeoutMs`. */
   httpProbeMs: 5_000,
   /** The default of `health.fall`. */

@@ -26,7 +26,7 @@ interface Absence {
  */
 export class AbsentPeers {
   readonly #parts: AbsentPeersParts;
-  /** The instances to which this peer has had a link. Those that are present have no absence. */
+  /** The instances that this peer has seen alive. Those that are present have no absence. */
   readonly #known = new Map<string, Absence | undefined>();
 
   constructor(parts: AbsentPeersParts) {
@@ -49,8 +49,9 @@ export class AbsentPeers {
     const processes = Map.groupBy(serving, instanceNameOf);
     for (const member of sidecars) {
       const own = processes.get(member.name) ?? [];
-      if (own.some(({ name }) => isLinked(name))) this.#known.set(member.name, undefined);
-      else if (own.length === 0 && this.#known.has(member.name)) this.#probe(member);
+      const isNew = isLiving(member) && !this.#known.has(member.name);
+      if (isNew || own.some(({ name }) => isLinked(name))) this.#known.set(member.name, undefined);
+      if (own.length === 0 && this.#known.has(member.name)) this.#probe(member);
     }
   }
 

@@ -1,3 +1,4 @@
+import { healthLimits } from '../availability/limits.ts';
 import type { Clock } from '../base/clock.ts';
 import { defaultProbePath, type HealthConfig } from '../config/sections/health.ts';
 import type { AnnouncedMember, WebServer } from '../cluster/view/index.ts';
@@ -18,7 +19,7 @@ interface Probe {
   readonly server: WebServer;
   readonly pool: string | undefined;
   /** Undefined until the probe has a result. */
-  isReached?: boolean;
+  result?: 'reached' | 'forbidden' | 'failed';
   isHandedOver: boolean;
 }
 
@@ -32,13 +33,18 @@ export class AdoptedWebServers {
   }
 
   isReached(instance: string): boolean {
-    if (this.#probes.get(instance)?.isReached !== true) return false;
+    if (this.#probes.get(instance)?.result !== 'reached') return false;
     return this.#parts.http().adoptedPoolOf(instance)?.isDown !== true;
   }
 
   /** Whether a web server has been tried in vain, so that its sessions need not wait for its peer. */
   hasFailed(instance: string): boolean {
-    return this.#probes.get(instance)?.isReached !== undefined && !this.isReached(instance);
+    const result = this.#probes.get(instance)?.result;
+    return result === 'failed' || (result === 'reached' && !this.isReached(instance));
+  }
+
+  stop(): void {
+    this.#probes.clear();
   }
 
   /** Probes the web servers of the given members, whose peers are gone or may soon be gone. */
@@ -61,22 +67,29 @@ export class AdoptedWebServers {
   }
 
   #probe(instance: string, probe: Probe): void {
+    if (this.#probes.get(instance) !== probe) return;
     const { clock } = this.#parts;
     const ignore = (): void => undefined;
-    const settle = (isReached: boolean): void => {
-      if (this.#probes.get(instance) !== probe) return;
-      probe.isReached = isReached;
-      this.#parts.onProbed(instance, isReached);
+    let isSettled = false;
+    const settle = (result: NonNullable<Probe['result']>): void => {
+      if (isSettled || this.#probes.get(instance) !== probe) return;
+      isSettled = true;
+      // A failed peer may never return. One failed probe then ends the adoption, before the address can pass to another server.
+      if (result === 'reached' && !probe.isHandedOver)
+        clock.schedule(clock.now() + detourLimits.webProbeMs, () => this.#probe(instance, probe));
+      if (probe.result === result) return;
+      probe.result = result;
+      this.#parts.onProbed(instance, result === 'reached');
     };
+    if (!probe.isHandedOver)
+      clock.schedule(clock.now() + healthLimits.httpProbeMs, () => settle('failed'));
     const response: ResponseReceiver = {
       ...{ data: ignore, end: ignore, pause: ignore, resume: ignore },
       // A server that admits only its own peer responds with 403.
-      head: ({ status }) => settle(status !== 403 && status < 500),
-      reset: () => probe.isReached ?? settle(false),
+      head: ({ status }) =>
+        settle(status === 403 ? 'forbidden' : status < 500 ? 'reached' : 'failed'),
+      reset: () => settle('failed'),
     };
-    // A peer that has crashed may never return, and the address may then pass to another server.
-    if (!probe.isHandedOver)
-      clock.schedule(clock.now() + detourLimits.webAdoptionMs, () => settle(false));
     const { path: target = defaultProbePath, host = probe.server.address } = this.#parts.healthOf(
       probe.pool,
     );
@@ -87,7 +100,7 @@ export class AdoptedWebServers {
     ]);
     const request = { method: 'HEAD', target, headers, framing: { kind: 'none' } } as const;
     const pool = this.#parts.http().adoptedPoolOf(instance);
-    if (pool === undefined) settle(false);
+    if (pool === undefined) settle('failed');
     else pool.serve(request, { ...emptyEnvelope, instance }, response).end([]);
   }
 }

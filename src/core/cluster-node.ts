@@ -87,6 +87,7 @@ export class ClusterNode {
   #peers: ReadonlyMap<string, LivingPeer> = new Map();
   #hasLostAllPeers = false;
   #isStopped = false;
+  readonly #adoptedWeb: AdoptedWebServers;
   /** The peers whose link has shown their exit. The links forget that when gossip declares a peer dead. */
   readonly #exited = new Set<string>();
 
@@ -144,6 +145,15 @@ export class ClusterNode {
       isLinked: (peer: string) => world.links.isUp(peer),
       hasEnded: (peer: string) => world.links.hasEnded(peer),
     };
+    this.#adoptedWeb = new AdoptedWebServers({
+      clock,
+      http: () => world.httpServers,
+      healthOf: (pool) => poolHealth(config, pool),
+      onProbed: (name, isReached) => {
+        refreshSoon();
+        if (!isReached) this.#reportUnreachable(name);
+      },
+    });
     this.upstreams = new DirectUpstreams({
       ...linkState,
       // The next server can go on with stored session values, so these sessions need not wait.
@@ -156,15 +166,7 @@ export class ClusterNode {
               probeHost: hostProbeOf(world),
               onChange: refreshSoon,
             }),
-      web: new AdoptedWebServers({
-        clock,
-        http: () => world.httpServers,
-        healthOf: (pool) => poolHealth(config, pool),
-        onProbed: (name, isReached) => {
-          refreshSoon();
-          if (!isReached) this.#reportUnreachable(name);
-        },
-      }),
+      web: this.#adoptedWeb,
       self: config.name,
       instance,
       sip: () => world.sipServers,
@@ -404,6 +406,7 @@ export class ClusterNode {
    */
   stop(): void {
     this.#isStopped = true;
+    this.#adoptedWeb.stop();
     const { affinity, calls, availability, sessions, servers, membership } = this;
     for (const each of [affinity, calls, availability, sessions, servers, membership]) each?.stop();
     for (const each of [this.keySelector, this.tables, this.tracking, this.legacy]) each.stop();

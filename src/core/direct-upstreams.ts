@@ -103,8 +103,8 @@ export class DirectUpstreams {
       members.filter((member) => retainsKeys && this.#wasReady(member)).map(({ name }) => name),
     );
     for (const name of this.#kept) if (!this.#wereReady.has(name)) this.#kept.delete(name);
-    this.#update(members);
     this.#followSidecars(members);
+    this.#update(members);
     const all = this.#withServers(members);
     return retainsKeys ? withHandoversReady(all) : all;
   }
@@ -208,32 +208,37 @@ export class DirectUpstreams {
     this.#probed = probed;
     if (!isSame) this.#open();
     const leaving = servers.filter((it) => probed.includes(it) || it.announced?.isHandingOver);
-    const adoptsAny = hasLevel(members, featureLevels.absentPeers);
-    const kept = leaving
-      .filter(
-        (it) =>
-          this.#wereReady.has(it.name) && isReached(it.announced?.webServer?.address, it, here),
-      )
-      .filter(
-        ({ name, announced }) =>
-          adoptsAny || announced?.isHandingOver || this.#options.web?.isReached(name),
-      );
+    const kept = leaving.filter(
+      (it) => this.#keepsWebServer(it) && isReached(it.announced?.webServer?.address, it, here),
+    );
     this.#options.web?.follow(hasLevel(members, featureLevels.webHandover) ? kept : [], members);
+  }
+
+  /** A web server is adopted after a handover or a failure of its peer, but not at the end of a drain. */
+  #keepsWebServer(member: AnnouncedMember): boolean {
+    const { name, state, announced } = member;
+    if (announced?.isHandingOver === true) return true;
+    if (announced?.status === 'draining' && state === 'alive' && !this.#options.hasEnded(name))
+      return false;
+    return (
+      this.#sidecars.includes(member) ||
+      (this.#wereReady.has(name) && this.#options.web?.isReached(name) === true)
+    );
   }
 
   #followSidecars(members: readonly AnnouncedMember[]): void {
     const { self, instance, isDisabled, absent } = this.#options;
     const here = members.find(({ name }) => name === self)?.address;
+    const before = new Set(this.#sidecars.map(({ name }) => name));
+    const hasSessions = ({ name, announced }: AnnouncedMember): boolean =>
+      announced?.status === 'joining'
+        ? before.has(name)
+        : announced?.status !== 'disabled' && announced?.health !== 'gone';
     this.#sidecars = (hasLevel(members, featureLevels.absentPeers) ? members : [])
-      .filter(
-        ({ name, state }) =>
-          name !== instance && state !== 'left' && this.#wereReady.has(name) && !isDisabled(name),
-      )
+      .filter(({ name, state }) => name !== instance && state !== 'left' && !isDisabled(name))
       .filter(
         (it) =>
-          instanceNameOf(it) === it.name &&
-          mainAddressOf(it) !== undefined &&
-          it.announced?.health !== 'gone',
+          instanceNameOf(it) === it.name && mainAddressOf(it) !== undefined && hasSessions(it),
       );
     this.#confined = this.#sidecars.filter((member) => !isAdoptable(member, here, members));
     absent?.follow(this.#sidecars, members);

@@ -4,8 +4,14 @@ import type { World } from './world.ts';
 /** Reports whether the host of a `host:port` runs, or undefined if that cannot be found out. */
 export type ProbeHost = (hostPort: string, done: (isUp: boolean | undefined) => void) => void;
 
-/** The results of a connection attempt that show that nothing is there. */
-const silences: readonly (string | undefined)[] = ['no response', 'no route to host'];
+/** What the result of a connection attempt says about its host. Other errors, such as an unknown name, say nothing. */
+const isUpAfter: ReadonlyMap<string | undefined, boolean> = new Map([
+  [undefined, true],
+  ['connection refused', true],
+  ['connection reset', true],
+  ['no response', false],
+  ['no route to host', false],
+]);
 
 /** A kernel accepts or refuses a connection whatever its processes do, so only a host that is off or cut off stays silent. */
 export function hostProbeOf(world: Pick<World, 'probePort'>): ProbeHost {
@@ -14,7 +20,7 @@ export function hostProbeOf(world: Pick<World, 'probePort'>): ProbeHost {
     if (address === undefined || world.probePort === undefined) return done(undefined);
     const flags = { isFloating: false, isRequired: false };
     world.probePort({ ...flags, role: 'server', transport: 'tcp', address, port }, (cause) =>
-      done(!silences.includes(cause)),
+      done(isUpAfter.get(cause)),
     );
   };
 }

@@ -67,6 +67,9 @@ export class HttpProxy {
       counters,
       view,
       reachOf: (instance) => this.#reachOf(instance),
+      isAwaited: (instance) =>
+        view().instances.has(instance) && node.upstreams.awaitsHttp(instance),
+      heldAt: ({ keyDigest }) => node.affinity.keyOverrides.heldAt(keyDigest, view()),
       doubtLinks: (instance) => this.#doubtLinks(instance),
     });
     detours.onSearched = () => linkWaits.checkNow();
@@ -278,7 +281,6 @@ export class HttpProxy {
     const target = view().instances.get(instance);
     // A request that was lost with the link goes to the adopted server next.
     if (target?.isServer && upstreams.servesHttp(instance)) return 'open';
-    if (target !== undefined && upstreams.awaitsHttp(instance)) return 'awaited';
     return peers.every((peer) => detours.hasEnded(peer)) ? 'absent' : 'cut-off';
   }
 

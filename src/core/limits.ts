@@ -48,8 +48,8 @@ export const detourLimits = {
   expectedMs: 8_000,
   /** The time for which sessions wait for the host of an absent peer to show that it runs. */
   hostResponseMs: 300,
-  /** The time for which the other peers deliver to the web server of a peer that has failed. */
-  webAdoptionMs: 120_000,
+  /** The interval at which the adopted web server of a failed peer is probed. */
+  webProbeMs: 2_000,
 } as const;
 
 export const floatingLimits = {

@@ -55,6 +55,11 @@ export interface SipServersOptions {
   readonly log: Log<'info' | 'warn'>;
 }
 
+/** An operator who has tuned the detection of silence relies on the failover time that follows from it. */
+function hasDefaultTimings({ silentMs, silentRequests }: HealthConfig): boolean {
+  return silentMs === healthLimits.silentMs && silentRequests === healthLimits.silentRequests;
+}
+
 /** Returns the options that real and simulated peers have in common. */
 export function sipServerOptionsOf(
   node: ClusterNode,
@@ -260,8 +265,10 @@ export class MonitoredSipServers implements SipServers {
       log,
       open: (monitor) => sockets.open(server, monitor),
       resolve: () => sockets.resolve(created),
-      probeHost: (responded) =>
-        this.#options.probeHost?.(formatHostPort(host, port), (isUp) => isUp && responded()),
+      probeHost: (responded) => {
+        if (hasDefaultTimings(server.health ?? health))
+          this.#options.probeHost?.(formatHostPort(host, port), (isUp) => isUp && responded());
+      },
       queryPeers: (test, passed, peer) =>
         this.#options.queryPeers?.({ kind: 'find-sent-by', instance, test }, passed, peer),
       healthChanged: () => {

@@ -10,17 +10,17 @@ import type { HttpRoute } from './route.ts';
  * Keeps a request with affinity from failing over while only the link to its instance's peer is down. Another instance
  * would start a new session, whose cookies would replace those of the intact one.
  *
- * The request waits until the link is back, a detour is found, or the peer is given up. If none of these happens
+ * The request waits until the link is back, a detour is found, or the peer is known to be dead. If none of these happens
  * in time, the request of a session gets 503, so that the client keeps its cookies for a peer that has a link. Any other
- * request then fails over, as it would in a network partition.
+ * request then fails over, as it would in a network partition. A session or a routing key in use also waits for as long
+ * as a sidecar peer that has paused or crashed is awaited.
  */
 
 /**
  * Whether this peer can send to an instance over a link or a detour (`open`), or cannot although the instance's peer
- * lives (`cut-off`). `awaited` means that its peer may return, for a time that has its own limit.
- * `absent` means that no live peer serves the instance, so that waiting is useless.
+ * lives (`cut-off`). `absent` means that no live peer serves the instance, so that waiting is useless.
  */
-export type Reach = 'open' | 'cut-off' | 'awaited' | 'absent';
+export type Reach = 'open' | 'cut-off' | 'absent';
 
 /** What happens to a request that has not reached its instance. */
 export type Verdict = 'stay' | 'fail-over' | 'reject';
@@ -31,6 +31,10 @@ export interface LinkWaitsParts {
   readonly view: () => ClusterView;
   /** Also starts the search for a detour, if one is needed. */
   readonly reachOf: (instance: string) => Reach;
+  /** Whether the instance's peer may return to a server that is still running. */
+  readonly isAwaited?: (instance: string) => boolean;
+  /** Returns the instance at which a route's routing key is known to be in use. */
+  readonly heldAt?: (route: HttpRoute) => string | undefined;
   /** Returns whether a link to the instance's live peer is down, and if so has its detour confirmed before the next use. */
   readonly doubtLinks: (instance: string) => boolean;
 }
@@ -65,12 +69,13 @@ export class LinkWaits {
   /** Decides about a request that could not be sent. If it stays, it waits until its `resume` is called. */
   unsent(request: WaitingRequest, instance: string): Verdict {
     const { clock, counters, reachOf } = this.#parts;
-    if (reachOf(instance) === 'absent') return 'fail-over';
+    const isKept = this.#isKept(request.route, instance);
+    if (!isKept && reachOf(instance) === 'absent') return 'fail-over';
     const nowMs = clock.now();
     const outage = this.#outages.get(instance) ?? { sinceMs: nowMs, requests: new Set() };
     this.#outages.set(instance, outage);
     this.#timer.noLaterThan(nowMs + linkWaitLimits.checkIntervalMs);
-    const isLate = this.#isOver(instance, Math.min(outage.sinceMs, request.sinceMs ?? nowMs));
+    const isLate = !isKept && this.#isOver(Math.min(outage.sinceMs, request.sinceMs ?? nowMs));
     if (isLate || this.#waiting >= linkWaitLimits.requestsMax) {
       counters.count('http_slow_links', isLate ? 'timeout' : 'full');
       return lastVerdict(request.route, instance);
@@ -105,9 +110,10 @@ export class LinkWaits {
 
   /** Returns what would happen to a request with affinity that could not be sent now. */
   foresee(route: HttpRoute, instance: string): Verdict {
+    if (this.#isKept(route, instance)) return 'stay';
     if (this.#parts.reachOf(instance) === 'absent') return 'fail-over';
     const { sinceMs = Infinity } = this.#outages.get(instance) ?? {};
-    return this.#isOver(instance, sinceMs) ? lastVerdict(route, instance) : 'stay';
+    return this.#isOver(sinceMs) ? lastVerdict(route, instance) : 'stay';
   }
 
   /** Forgets a request that has ended. */
@@ -124,8 +130,13 @@ export class LinkWaits {
     this.#timer.stop();
   }
 
-  #isOver(instance: string, sinceMs: number): boolean {
-    if (this.#parts.reachOf(instance) === 'awaited') return false;
+  #isKept(route: HttpRoute, instance: string): boolean {
+    const { isAwaited, heldAt } = this.#parts;
+    if (isAwaited?.(instance) !== true) return false;
+    return route.home?.instance === instance || heldAt?.(route) === instance;
+  }
+
+  #isOver(sinceMs: number): boolean {
     return this.#parts.clock.now() - sinceMs >= linkWaitLimits.waitMs;
   }
 
@@ -133,11 +144,14 @@ export class LinkWaits {
     const { clock, reachOf } = this.#parts;
     const due: WaitingRequest[][] = [];
     for (const [instance, { sinceMs, requests }] of this.#outages) {
-      if (['open', 'absent'].includes(reachOf(instance))) this.#outages.delete(instance);
-      else if (!this.#isOver(instance, sinceMs)) continue;
-      due.push([...requests]);
-      this.#waiting -= requests.size;
-      requests.clear();
+      const reach = reachOf(instance);
+      if (reach === 'cut-off' && !this.#isOver(sinceMs)) continue;
+      const released = [...requests].filter(
+        ({ route }) => reach === 'open' || !this.#isKept(route, instance),
+      );
+      for (const request of released) this.cancel(request, instance);
+      due.push(released);
+      if (reach !== 'cut-off' && requests.size === 0) this.#outages.delete(instance);
     }
     const { checkIntervalMs, idleCheckIntervalMs } = linkWaitLimits;
     const intervalMs = this.#waiting > 0 ? checkIntervalMs : idleCheckIntervalMs;

@@ -15,9 +15,10 @@ function setHosts({ running, clock }: SimulatedCluster<unknown>, areUp: boolean)
   for (const { core } of running) Object.assign(core.world, { probePort });
 }
 
-function webSite(isLoopback: boolean, isHostUp = true) {
+function webSite(isLoopback: boolean, isHostUp = true, path = '/') {
   const config = (peer: string) => ({
-    http: { listeners: [{ port: 8080 }] },
+    health: { path },
+    http: { affinityKeys: ['room'], listeners: [{ port: 8080 }] },
     sip: { listeners: [] },
     application: { kind: 'upstream', http: { host: isLoopback ? '127.0.0.1' : peer, port: 80 } },
   });
@@ -52,12 +53,26 @@ describe('a web session stays at its sidecar server', () => {
         });
 });
 
+for (const [name, isLoopback, path] of [
+  ['can be adopted', false, '/'],
+  ['is on 127.0.0.1', true, '/'],
+  ['admits only its own peer', false, '/forbidden'],
+] as const)
+  it(`a pause of its peer moves no session of a draining server that ${name}`, () => {
+    const { site, cluster, cookie } = webSite(isLoopback, true, path);
+    cluster.peer('p2').core.life.order({ status: 'draining' });
+    site.run(500);
+    cluster.standStill('p2', 6_000, noticedMs);
+    const pages = Array.from({ length: 80 }, () => site.fetch('p1', '/page', cookie));
+    assert.deepEqual(new Set(pages.map(({ instance }) => instance)), new Set(['p2']));
+  });
+
 describe('a web session fails over', () => {
   it('after one transaction timeout without its peer, while new sessions do not wait', () => {
     const { site, cluster, cookie } = webSite(true);
     cluster.kill('p2', 'process', noticedMs);
     const page = site.send('p1', '/page', cookie);
-    for (let at = 0; at < 100; at++) assert.equal(site.fetch('p1', '/page').status, 200);
+    for (let at = 0; at < 100; at++) assert.equal(site.fetch('p1', `/page?room=${at}`).status, 200);
     site.run(healthLimits.pauseMsMax - 11_000);
     assert.equal(page.status, undefined);
     site.run(1_000 + noticedMs);
@@ -82,9 +97,12 @@ describe('a web session fails over', () => {
   it('when the address of its adopted server may have passed to another one', () => {
     const { site, cluster, cookie } = webSite(false);
     cluster.kill('p2', 'process', noticedMs);
-    site.run(detourLimits.webAdoptionMs - 1_000);
+    site.run(300_000);
     assert.equal(site.fetch('p1', '/page', cookie).instance, 'p2');
-    site.run(1_000 + noticedMs);
+    site.stop('p2');
+    site.run(2 * detourLimits.webProbeMs);
+    site.start('p2');
+    site.run(10_000);
     assert.match(site.fetch('p1', '/page', cookie).instance ?? '', /^p[13]$/u);
   });
 });

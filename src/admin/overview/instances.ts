@@ -200,7 +200,10 @@ function callsOf({ name, peer, sip }: Instance, known: LocalKnowledge, load: Loa
 
 /** Returns the state of an instance that has failed with its peer. The peer's own problem has the advice. */
 function peerFinding({ name, peer }: Instance, known: LocalKnowledge): InstanceFinding | undefined {
-  if (peer === undefined || known.view.instances.get(name)?.isServer === true) return undefined;
+  const { instances, unavailable } = known.view;
+  const isAdopted =
+    instances.get(name)?.isServer === true && unavailable.get(name)?.extent !== 'suspicion';
+  if (peer === undefined || isAdopted) return undefined;
   const { state, forMs } = peer.row;
   if (state !== 'down' && state !== 'unreachable') return undefined;
   const cause = state === 'down' ? 'its peer is down' : 'the links of its peer are down';

@@ -43,12 +43,12 @@ export const health = z.strictObject({
     .int()
     .min(0)
     .max(1_000_000)
-    .default(5)
+    .default(healthLimits.silentRequests)
     .describe(
       'A SIP server gets no new sessions once this many requests were sent to it without any message in return, and `silentMs` has passed. 0 disables this check.',
     ),
   silentMs: milliseconds(250, 3_600_000)
-    .default(750)
+    .default(healthLimits.silentMs)
     .describe('Time that must have passed since the first of the `silentRequests`.'),
   statuses: z
     .array(z.int().min(300).max(699))
