@@ -52,6 +52,16 @@ async function received(peer: PeerProcess, count: number): Promise<void> {
   while ((await requests()) < before + count) await pause(50);
 }
 
+async function declaredDead(admin: string, peer: string): Promise<void> {
+  for (;;) {
+    const { members } = (await (await fetch(`http://${admin}/status`)).json()) as {
+      members: { name: string; state: string }[];
+    };
+    if (members.some(({ name, state }) => name === peer && state === 'dead')) return;
+    await pause(50);
+  }
+}
+
 /** Resolves when the system knows nothing of the process any more. */
 async function gone(pid: number): Promise<number> {
   for (;;) {
@@ -68,7 +78,7 @@ async function gone(pid: number): Promise<number> {
 function assertKept(
   outcomes: readonly Outcome[],
   visitors: readonly Visitor[],
-  lost: string,
+  lost?: string,
 ): void {
   const kept = outcomes.filter(({ owner, fault }) => owner !== lost && fault === undefined);
   for (const { owner, instance } of kept) assert.equal(instance, owner);
@@ -96,8 +106,7 @@ describe('200 requests a second with cookies, and their owner', () => {
       times.killedMs = performance.now();
       process.kill(victim.pid, 'SIGKILL');
       times.goneMs = await gone(victim.pid);
-      const admins = others.map(({ admin }) => admin);
-      await ringOf(admins, others.length);
+      for (const { admin } of others) await declaredDead(admin, victim.name);
       times.settledMs = performance.now();
       await received(others[0]!, 100);
     };
@@ -111,14 +120,12 @@ describe('200 requests a second with cookies, and their owner', () => {
     starvation.judge(t, () => {
       for (const outcome of failed) {
         assert.ok(outcome.startedMs <= times.goneMs, `failed after the kill: ${words([outcome])}`);
-        // Another peer that had handed it there asks the next instance: GET may be repeated.
+        // Another peer that had handed it there sends it to the server itself: GET may be repeated.
         assert.equal(outcome.ingress, victim.name, `was not with it: ${words([outcome])}`);
       }
-      assertKept(outcomes, visitors, victim.name);
+      assertKept(outcomes, visitors);
     });
-    const moved = outcomes.filter(({ owner }) => owner === victim.name).length;
-    assert.ok(moved > 0);
-    for (const { instance } of visitors) assert.notEqual(instance, victim.name);
+    assert.ok(visitors.some(({ instance }) => instance === victim.name));
   });
 
   it('drains and leaves: none fails', async (t) => {
