@@ -68,13 +68,13 @@ export class KeyPublisher {
     if (kind === 'connections') return instanceKeys.connectionsOf(instance, digest);
     const use = keys.get(instance)?.get(digest, clock.now());
     if (use === undefined || use.calls === 0) return undefined;
-    const [beganUnixMs, returnUnixMs] = [this.#unixMsOf(use.sinceMs), returnedUnixMs(instance)];
-    // No probe can show whether a ringing call has survived an outage, so it must not keep callers from a registrar.
-    const registrar = keyOverrides.registrations.reportOf(digest)?.instance ?? instance;
-    if (registrar !== instance && !use.answered && beganUnixMs < returnUnixMs) return undefined;
+    // Only the registrar can reach a phone, so a call that rings in vain elsewhere must not keep callers from it.
+    const registrar = keyOverrides.registrations.find(digest, this.#parts.view());
+    if (!use.answered && registrar !== undefined && registrar.instance !== instance)
+      return undefined;
     // Answered calls from before an outage may be gone too. They rank like ringing ones until their server has confirmed
     // them. If it cannot be asked, they only rank behind those that began elsewhere during the outage.
-    const sinceMs = Math.max(beganUnixMs, returnUnixMs);
+    const sinceMs = Math.max(this.#unixMsOf(use.sinceMs), returnedUnixMs(instance));
     return { basis: 'calls', sinceMs, isRinging: !use.answered || isUnverified(instance) };
   }
 

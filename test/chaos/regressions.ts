@@ -352,6 +352,17 @@ const table: readonly Regression[] = [
       ['server-crash', 15415, 2211, 2, 0],
     ],
   },
+  {
+    name: 'an INVITE fails over from a paused registrar, and rings on',
+    seed: 610011,
+    row: 'instances=remote,transport=tcp,sprayer=per-packet,key=rule,attempt=lost,web=rules',
+    hostCount: 4,
+    shutdown: 'drain',
+    faults: [
+      ['server-pause', 7049, 9266, 1, 3],
+      ['server-pause', 8866, 10480, 3, 0],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */
