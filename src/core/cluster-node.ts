@@ -242,6 +242,7 @@ export class ClusterNode {
       },
       isActive: (peer) => this.#isActive(peer),
       awayPeers: () => this.membership.awayPeers(),
+      isResuming: () => world.sip.stalls.isResuming(),
       onCopied: () => this.membership.checkJoin(),
     }));
     const { dispatcher } = this;

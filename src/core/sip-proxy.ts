@@ -204,6 +204,7 @@ export class SipProxy implements ApplicationOutlet {
         hasAwayPeers: () => membership.awayPeers().length > 0,
         isEnding: () => life.isEnding,
         isResuming: () => sockets.stalls.isResuming(),
+        isCatchingUp: () => node.tables.isCatchingUp(),
         signsWithOtherKey: (peer) => membership.signsWithUnknownKey(peer),
       },
       ports: node.floating === undefined ? ports : throughHolder(ports, node.floating, listeners),

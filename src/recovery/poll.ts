@@ -103,13 +103,14 @@ export class Poll {
   }
 
   /**
-   * A quorum has most of the hosts that may be running. Of two halves, it is the one with the first host. The same half must
-   * act on all instances, because a recovery continues in the shard of the new server.
+   * A quorum has all hosts that may be running, or else most of all hosts, because a peer that has exited may have restarted
+   * on the other side. Of two halves, it is the one with the first host. The same half must act on all instances, because
+   * a recovery continues in the shard of the new server.
    */
   #isQuorum(peers: readonly string[]): boolean {
-    const [hosts, running] = [new Set(peers.map(hostOf)), this.#runningHosts];
-    if (2 * hosts.size !== running.length) return 2 * hosts.size > running.length;
-    return hosts.has(running.sort()[0]!);
+    const [hosts, all] = [new Set(peers.map(hostOf)), [...new Set(this.#peers.map(hostOf))]];
+    if (this.#runningHosts.every((host) => hosts.has(host))) return true;
+    return 2 * hosts.size === all.length ? hosts.has(all.sort()[0]!) : 2 * hosts.size > all.length;
   }
 
   get #runningHosts(): string[] {

@@ -114,9 +114,12 @@ export class Repairs {
     if (attempt.isFirst && task.sequence !== undefined)
       standIn.acknowledge(call, sender, task.sequence);
     calls.update(call.instance, call.key, { task: { ...task, sequence: numbering.own } });
-    standIn.reinvite(call, sender, numbering.own, (response) => {
+    const isWanted = (): boolean =>
+      this.#unchanged(call)?.task?.sequence === numbering.own && attempt.mayAct();
+    standIn.reinvite(call, sender, { sequence: numbering.own, isWanted }, (response) => {
       const latest = this.#unchanged(call);
       if (latest === undefined) return attempt.end('done');
+      if (!isWanted()) return attempt.end('retry');
       if (response !== undefined && response.status < 300)
         this.#accepted(latest, task, response, otherSide[sender]);
       else if (!attempt.isLast && this.#mayPass(latest, task, response)) {

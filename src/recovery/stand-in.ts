@@ -46,7 +46,7 @@ const sequenceStep = 4;
  */
 type Responded = (response: SipMessage | undefined, sequence: number) => void;
 
-export interface NewOffer extends Required<Invite> {
+interface Offer {
   readonly sequence: number;
   /** Whether this peer still repairs the call. Otherwise another one may have found it a server already. */
   readonly isWanted: () => boolean;
@@ -56,7 +56,7 @@ interface UnsentInvite {
   readonly key: KeyDigest;
   readonly parts: UnsentRequest;
   readonly further?: readonly Field[];
-  readonly isWanted?: () => boolean;
+  readonly isWanted: () => boolean;
 }
 
 interface OpenInvite {
@@ -96,7 +96,7 @@ export class StandIn {
   }
 
   /** Offers an incoming call to the instance that now has its routing key. The callback may end the new dialog at once. */
-  offerAgain(call: Call, invite: NewOffer, responded: Responded): void {
+  offerAgain(call: Call, invite: Offer & Required<Invite>, responded: Responded): void {
     const { digest: key, sequence, isWanted } = invite;
     const { instance, answer } = call;
     const { uri, headers } = invite.offer;
@@ -114,9 +114,9 @@ export class StandIn {
   }
 
   /** Sends a re-INVITE in the name of one side, with that side's latest SDP. */
-  reinvite(call: Call, name: Side, sequence: number, responded: Responded): void {
+  reinvite(call: Call, name: Side, { sequence, isWanted }: Offer, responded: Responded): void {
     const { parts } = requestIn(this.#dialogOf(call, name, sequence), 'INVITE');
-    this.#invite(call, name, { key: digestOf(call), parts }, responded);
+    this.#invite(call, name, { key: digestOf(call), parts, isWanted }, responded);
   }
 
   acknowledge(call: Call, name: Side, sequence: number): void {
@@ -171,7 +171,7 @@ export class StandIn {
   }
 
   #invite(call: Call, name: Side, invite: UnsentInvite, responded: Responded): void {
-    const { key, parts: start, further = [], isWanted = (): boolean => true } = invite;
+    const { key, parts: start, further = [], isWanted } = invite;
     const { clock } = this.#parts;
     const [sdp, ownContact] = [call[`${name}Sdp`], call[`${name}Contact`]];
     const headers: Field[] = [
@@ -275,12 +275,12 @@ export class StandIn {
   /** Everything that the pipeline must know is in the request, because its retransmissions, CANCEL and ACK come this way too. */
   #inject(message: SipMessage, name: Side): void {
     const pipeline = this.#pipeline;
+    if (this.#isUnwanted(message)) return;
     if (name === 'server') {
       const own = [message.header('route') ?? '', `<${message.requestUri}>`].map(readRouteUri);
       const sender = own.find((uri) => uri?.beroute !== undefined)?.beroute;
       return pipeline.standIn(message, { sender: sender ?? pipeline.options.view().instance });
     }
-    if (this.#isUnwanted(message)) return;
     const keyDigest = sessionKeyOf({ message, arrival: { flow: moduleFlow } }) ?? noDigest;
     const isOfRule = ruleKeyOf({ keyDigest, reason: 'stamp' }, message) !== noDigest;
     pipeline.standIn(message, {

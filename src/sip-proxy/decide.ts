@@ -207,6 +207,8 @@ export class Decider {
     const { keys, view } = this.#options;
     const rejection = poolRejection(request, chosen, keys(), view());
     if (rejection !== undefined) return { kind: 'answer', answer: rejection };
+    // The routing key may have come into use elsewhere while this peer was paused.
+    if (beginsWithKey(chosen) && this.#options.peer.isCatchingUp()) return waitForInstance;
     if (this.#mayBeInUse(request, chosen)) return this.#findKey(request, transaction, chosen);
     const doubted = this.#doubtedHome(request, chosen);
     const isInUse = request.lookedUp?.isInUse;

@@ -221,6 +221,8 @@ export interface PeerState {
    * sessions to fail over.
    */
   readonly isResuming: () => boolean;
+  /** Whether this peer has yet to compare its tables with those of its neighbours after such a pause. */
+  readonly isCatchingUp: () => boolean;
   /**
    * Whether the given live peer signs with a stamp key that this peer lacks. This peer then cannot verify the Vias of
    * that peer.

@@ -363,6 +363,42 @@ const table: readonly Regression[] = [
       ['server-pause', 8866, 10480, 3, 0],
     ],
   },
+  {
+    name: 'an INVITE waits at a paused peer while its room moves',
+    seed: 90002,
+    row: 'transport=ws,sprayer=per-packet,key=rule,logs=on,media=anchored',
+    hostCount: 3,
+    shutdown: 'drain',
+    faults: [
+      ['partition', 5436, 7679, 2, 0],
+      ['vanish', 5899, 10937, 1, 2],
+      ['drain', 7042, 6999, 1, 0],
+      ['pause', 8090, 11910, 2, 1],
+      ['one-way-cut', 12478, 7354, 2, 1],
+      ['cut', 14715, 1931, 2, 0],
+      ['drain', 16046, 735, 0, 1],
+      ['engine-loss', 18756, 192, 2, 0],
+    ],
+  },
+  {
+    name: 'an unplugged peer has seen a second one exit, and an engine dies',
+    seed: 610001,
+    row: 'instances=remote,workers=2,transport=tls,sprayer=per-packet,caller=account,attempt=rejected,outbound=routed,logs=on,media=anchored,lostCalls=hang-up,web=rules',
+    hostCount: 3,
+    shutdown: 'handover',
+    lull: { atMs: 10000, forMs: 36628 },
+    faults: [
+      ['bad-frames', 3863, 1958, 0, 1],
+      ['engine-power-cut', 4259, 4059, 1, 0],
+      ['pause', 4290, 6615, 0, 1],
+      ['engine-full', 4306, 5835, 2, 0],
+      ['reload', 5920, 6625, 2, 1],
+      ['server-pause', 6394, 7780, 0, 1],
+      ['kill', 7821, 10780, 2, 0],
+      ['unplug', 8639, 43905, 0, 2],
+      ['cut', 51410, 5218, 2, 1],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */

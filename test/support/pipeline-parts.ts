@@ -360,6 +360,7 @@ export function pipelineOptions(
       hasAwayPeers: () => false,
       isEnding: () => false,
       isResuming: () => false,
+      isCatchingUp: () => false,
       signsWithOtherKey: () => false,
       ...overrides,
     },

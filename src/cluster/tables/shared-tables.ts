@@ -35,6 +35,8 @@ export interface SharedTablesParts extends Pick<TableSyncParts, 'counters' | 'li
   readonly isActive: (peer: string) => boolean;
   /** Returns the peers that are out of reach, and may return with the entries that they had. */
   readonly awayPeers: () => readonly string[];
+  /** Whether the process has just resumed after a pause. */
+  readonly isResuming?: () => boolean;
   /** Called when {@link SharedTables.isCopying} has become false. */
   readonly onCopied?: () => void;
 }
@@ -83,6 +85,7 @@ export class SharedTables {
       now: clock.now,
       counters,
       isUp: (peer) => links().isUp(peer),
+      isResuming: () => parts.isResuming?.() === true,
       hasMarks: () => this.#level >= featureLevels.tableCopies,
       send: (peer, mark) => this.#sync.mark(peer, mark),
       onCopied: () => parts.onCopied?.(),
@@ -114,6 +117,10 @@ export class SharedTables {
   /** Whether this peer has been absent, so that others route better until it has copied their tables. */
   get isOutdated(): boolean {
     return this.#copy.isOutdated;
+  }
+
+  isCatchingUp(): boolean {
+    return this.#copy.isCatchingUp();
   }
 
   define<Value>(definition: TableDefinition<Value>): SharedTable<Value> {

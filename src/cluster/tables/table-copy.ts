@@ -1,4 +1,5 @@
 import type { Counters } from '../../base/counters.ts';
+import { pauseLimits } from '../../base/limits.ts';
 import { tableLimits } from './limits.ts';
 
 /**
@@ -13,6 +14,7 @@ export interface TableCopyParts {
   readonly now: () => number;
   readonly counters: Counters;
   readonly isUp: (peer: string) => boolean;
+  readonly isResuming: () => boolean;
   /** Whether all peers respond to a {@link CopyMark}. Otherwise a copy lasts for `tableLimits.catchUpMs`. */
   readonly hasMarks: () => boolean;
   /** Sends a mark. Step 0 also starts a comparison. */
@@ -37,6 +39,7 @@ export class TableCopy {
   #isBehind = false;
   #behindAtMs = 0;
   #isOutdated = false;
+  #resumedAtMs = -Infinity;
 
   constructor(parts: TableCopyParts) {
     this.#parts = parts;
@@ -53,6 +56,12 @@ export class TableCopy {
    */
   get isOutdated(): boolean {
     return this.#isOutdated || this.#hasStalled;
+  }
+
+  /** Whether the copy after a pause is still running. Callers wait for it, so it counts only for `catchUpMs`. */
+  isCatchingUp(): boolean {
+    this.#notePause();
+    return this.isRunning && this.#parts.now() - this.#resumedAtMs < tableLimits.catchUpMs;
   }
 
   /** Whether this peer has received a shard that it has kept since a given time. */
@@ -85,6 +94,7 @@ export class TableCopy {
   /** Repeats the comparisons whose marks may have been lost, and gives up on neighbours that cannot respond. */
   tick(): void {
     const { now, isUp, hasMarks, counters } = this.#parts;
+    this.#notePause();
     if (this.#hasStalled) {
       this.#isOutdated = true;
       this.#restart();
@@ -105,6 +115,13 @@ export class TableCopy {
   get #hasStalled(): boolean {
     const stalledMs = this.#parts.now() - this.#tickedAtMs;
     return stalledMs >= tableLimits.absenceMsMin && this.#neighbours.length > 0;
+  }
+
+  #notePause(): void {
+    const { now, isResuming } = this.#parts;
+    if (!isResuming() || now() - this.#resumedAtMs < pauseLimits.resumingMsMax) return;
+    this.#resumedAtMs = now();
+    this.start(this.#neighbours, this.#placement);
   }
 
   #noteLinks(): void {
