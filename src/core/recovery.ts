@@ -128,6 +128,7 @@ export class Recovery implements SipFeature {
   readonly #onOutcome: RepairParts['onOutcome'] = (call, outcome, status, newInstance) => {
     const { instance, key } = call;
     const { clock } = this.#parts;
+    if (outcome === 'moved') this.#watches.get(instance)?.engines.verifyMove(call);
     this.repairLog.add(instance, outcome, clock.now());
     const repair = { atMs: clock.unixMs(), outcome, instance, newInstance, status };
     this.#node.sipLogs?.observer.repaired(readKey(key).name, repair);

@@ -65,6 +65,16 @@ export class EngineWatch {
     else if (isDue) this.#queryInTurn(call, anchored);
   }
 
+  /** Watches a call again as soon as its move has proved to work, because its engine may die once more. */
+  verifyMove(call: Call): void {
+    const anchored = this.#sessionOf(call);
+    if (anchored === undefined) return;
+    const { engine, callId, session } = anchored;
+    findAt(engine, { callId, session }, recoveryLimits.queryMs, (found) => {
+      if (typeof found !== 'string') this.#movedAtMs.delete(`${call.key} ${engine.name}`);
+    });
+  }
+
   /** Removes the entries of calls that have ended. */
   prune(): void {
     for (const key of this.#dueMs.keys())
@@ -112,16 +122,19 @@ export class EngineWatch {
   }
 
   /** Returns the session of a call, unless a repair is under way or has just failed. */
-  #anchoredOf({ key, answer, byes, task }: Call): Anchored | undefined {
+  #anchoredOf(call: Call): Anchored | undefined {
+    const anchored = call.byes !== undefined || call.task ? undefined : this.#sessionOf(call);
+    return this.#movedAtMs.has(`${call.key} ${anchored?.engine.name}`) ? undefined : anchored;
+  }
+
+  #sessionOf({ answer }: Call): Anchored | undefined {
     const { engines, changes, stamper } = this.#parts;
-    if (byes !== undefined || task) return undefined;
     const callId = Buffer.from(answer.callId).toString('latin1');
     const [anchor] = readAnchors(answer.routes.slice(0, 1), callId, stamper);
     if (anchor === undefined) return undefined;
     const { session } = anchor;
     const engine = engines.named(changes.of({ callId, session })?.engine ?? anchor.engine);
-    const hasFailedHere = this.#movedAtMs.has(`${key} ${engine?.name}`);
-    return engine === undefined || hasFailedHere ? undefined : { engine, callId, session };
+    return engine && { engine, callId, session };
   }
 
   /** Returns whether it has sent a query. */

@@ -24,11 +24,11 @@ export interface InstanceWatchParts
  */
 export class InstanceWatch {
   readonly queue: RepairQueue;
+  readonly engines: EngineWatch;
   readonly #instance: string;
   readonly #parts: InstanceWatchParts;
   readonly #poll: Poll;
   readonly #denials: Denials;
-  readonly #engines: EngineWatch;
   #sweep: Iterator<Call, undefined> | undefined;
   #checkedAtMs = -Infinity;
   #searchedAtMs = -Infinity;
@@ -44,7 +44,7 @@ export class InstanceWatch {
     this.queue = new RepairQueue(instance, parts, () => this.#standing);
     const isHandled = (key: string): boolean => this.queue.isLost(key);
     this.#denials = new Denials(instance, parts, (call, loss) => this.#lose(call, loss), isHandled);
-    this.#engines = new EngineWatch(instance, parts, this.#poll);
+    this.engines = new EngineWatch(instance, parts, this.#poll);
   }
 
   /** Does what is due, and returns the time of the next step. */
@@ -52,12 +52,12 @@ export class InstanceWatch {
     const { clock } = this.#parts;
     if (clock.now() >= this.#checkedAtMs + recoveryLimits.checkMs) this.#check();
     const isInDoubt = this.#isInDoubt;
-    const needsPoll = isInDoubt || this.queue.size > 0 || this.#engines.isBusy;
+    const needsPoll = isInDoubt || this.queue.size > 0 || this.engines.isBusy;
     this.#poll.watchLinks();
     if (needsPoll) this.#poll.run({ isInDoubt, mayProbe: this.#mayProbe });
     this.#judge(isInDoubt);
     this.#denials.step();
-    this.#engines.step();
+    this.engines.step();
     this.queue.step();
     // The response to the latest probe, or the error of a closed port, is due within moments.
     const hasJustProbed = clock.now() - this.#checkedAtMs < recoveryLimits.stepMs;
@@ -96,11 +96,12 @@ export class InstanceWatch {
   }
 
   get #standing(): Standing {
-    const { hasConsent, isSilent } = this.#poll;
+    const { hasConsent, isSilent, relinkedAtMs } = this.#poll;
     const isResponding = this.#isResponding;
-    const flowingMs = this.#parts.clock.now() - this.#engines.flowingAtMs;
+    const flowingMs = this.#parts.clock.now() - this.engines.flowingAtMs;
     return {
       hasConsent,
+      relinkedAtMs,
       isSilent: isSilent && !isResponding && flowingMs > recoveryLimits.settledMs,
       isResponding: this.#mayProbe ? isResponding : !this.#parts.senses.isSuspect(this.#instance),
     };
@@ -114,7 +115,7 @@ export class InstanceWatch {
       this.#probedSinceMs = Infinity;
     this.#checkedAtMs = clock.now();
     this.#sweepOn();
-    if (movesMedia() || this.#isInDoubt) this.#engines.check();
+    if (movesMedia() || this.#isInDoubt) this.engines.check();
     if (this.#oldestWatched === undefined) return;
     senses.testPort(instance);
     if (this.#mayProbe) this.#probedSinceMs = Math.min(this.#probedSinceMs, clock.now());
@@ -139,12 +140,12 @@ export class InstanceWatch {
       if (call === null) return;
       if (call === undefined) {
         this.#sweep = undefined;
-        this.#engines.prune();
+        this.engines.prune();
         return this.#denials.prune();
       }
       if (this.#forgetIfEnded(call)) continue;
       this.queue.add(call);
-      this.#engines.consider(call);
+      this.engines.consider(call);
       if (call.byes === undefined && this.#compare(call)) sent++;
     }
   }

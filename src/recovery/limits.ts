@@ -14,8 +14,8 @@ export const recoveryLimits = {
   answeredMs: 7 * 86_400_000,
   /** The time for which an accepted BYE is remembered. It exceeds one round of `callsPerCheck` through `callsMax`. */
   acceptedByeMs: 360_000,
-  /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls, and for which the BYE for a party is repeated. */
-  returnMs: 3_600_000,
+  /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls, and for which the BYE for a party is repeated. It outlasts an outage of an hour. */
+  returnMs: 7_200_000,
   /** The interval at which a server or an engine with saved calls is checked. */
   checkMs: 1_000,
   /** The interval of the steps while a server is in doubt, or while its calls are being repaired. */
@@ -46,16 +46,17 @@ export const recoveryLimits = {
   callsBurst: 10,
   /**
    * The pause after an attempt that may succeed later, and the time after which the last attempt begins. Only the BYE for a
-   * party goes on after that, at intervals that grow to the same time.
+   * party goes on after that, every `lateRetryMs`. Its CSeq numbers must last for `returnMs` at that rate.
    */
   retryMs: 1_000,
   giveUpMs: 30_000,
+  lateRetryMs: 8_000,
   /** The number of successive recoveries after which a call is hung up, if none of them has lasted for `stableMs`. */
   recoveriesMax: 3,
   stableMs: 60_000,
   /** The time after which an INVITE without a final response is cancelled. */
   answerMs: 30_000,
-  /** The pause before the audio of a call is moved again, and the interval at which its engine is queried about it. */
+  /** The pause after a move of a call's audio that has failed, and the interval at which its engine is queried about it. */
   moveAgainMs: 60_000,
   /** The number of offers in one recovery. Each party may change its SDP in its answer, and so cause a further one. */
   offersMax: 4,

@@ -25,6 +25,9 @@ export interface PollParts extends RecoveryParts {
 
 /** Polls all peers about one instance, and draws conclusions from their recent replies. Each host has one vote. */
 export class Poll {
+  /** The latest time at which a link has come up. */
+  relinkedAtMs = -Infinity;
+  #linkCount = Infinity;
   readonly #instance: string;
   readonly #parts: PollParts;
   readonly #replies = new Map<string, { readonly atMs: number; readonly testimony: Testimony }>();
@@ -46,6 +49,8 @@ export class Poll {
     const hasPaused = nowMs - this.#watchedAtMs > 2 * recoveryLimits.checkMs;
     this.#watchedAtMs = nowMs;
     const linked = this.#peers.filter((peer) => this.#isLinked(peer));
+    if (linked.length > this.#linkCount) this.relinkedAtMs = nowMs;
+    this.#linkCount = linked.length;
     if (hasPaused || !this.#isQuorum(linked)) this.#cutOffAtMs = nowMs;
   }
 

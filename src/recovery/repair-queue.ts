@@ -17,6 +17,7 @@ export interface RepairQueueParts extends RecoveryParts {
 export interface Standing {
   /** Whether the other peers agree that this one acts on the instance. */
   readonly hasConsent: boolean;
+  readonly relinkedAtMs: number;
   readonly isSilent: boolean;
   readonly isResponding: boolean;
 }
@@ -108,15 +109,19 @@ export class RepairQueue {
     const { clock, wake } = this.#parts;
     entry.dueMs = Infinity;
     const isFirst = entry.firstAtMs === undefined;
-    entry.firstAtMs ??= clock.now();
-    const lateMs = clock.now() - entry.firstAtMs - recoveryLimits.giveUpMs;
-    const nextMs = clock.now() + Math.min(lateMs, recoveryLimits.giveUpMs);
+    const beganAtMs = clock.now();
+    const elapsedMs = beganAtMs - (entry.firstAtMs ??= beganAtMs);
+    const { giveUpMs, lateRetryMs, callsPerSecond, checkMs } = recoveryLimits;
+    const isLast = elapsedMs >= giveUpMs;
+    // Repeated BYEs do not wait for their turn, so many of them need longer pauses.
+    const pauseMs = Math.min(giveUpMs, Math.max(lateRetryMs, (1_000 * this.size) / callsPerSecond));
+    const nextMs = isLast ? beganAtMs + pauseMs : 0;
     step({
-      isFirst,
-      isLast: lateMs >= 0,
-      elapsedMs: clock.now() - entry.firstAtMs,
+      ...{ isFirst, isLast, elapsedMs },
       mayAct: () => {
-        const { hasConsent, isSilent } = this.#standing();
+        const { hasConsent, isSilent, relinkedAtMs } = this.#standing();
+        // A peer that could not relay the answer to this attempt has ended its dialog, so no further response would come.
+        if (relinkedAtMs > beganAtMs + checkMs) return false;
         return hasConsent && (isSilent || entry.loss !== 'silent');
       },
       end: (result) => {

@@ -5,6 +5,7 @@ import type { CallTracker } from '../calls/call-tracker.ts';
 import { sdpOf } from '../media/sdp-body.ts';
 import { locateStamped } from '../routing/locate.ts';
 import type { Stamp } from '../routing/stamp.ts';
+import { anchorParameterIn } from '../sip-proxy/media/anchor.ts';
 import { readRouteUri, tagOf, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { recoveryLimits } from './limits.ts';
@@ -103,7 +104,7 @@ export class Repairs {
   /** Makes the offer that a call's task asks for. */
   offer(call: Call, task: Task, attempt: Attempt): void {
     const { calls, translations, standIn } = this.#parts;
-    const sender: Side = task.step % 2 === 0 ? 'party' : 'server';
+    const sender = senderOf(task.step);
     const translation = this.#translationOf(call);
     // The entries of a recovery may arrive in any order.
     if (translation === undefined) return attempt.end('retry');
@@ -113,6 +114,10 @@ export class Repairs {
     // A former owner may have died before the 2xx, whose sender would end the call without an ACK (RFC 3261 section 13.3.1.4).
     if (attempt.isFirst && task.sequence !== undefined)
       standIn.acknowledge(call, sender, task.sequence);
+    // If the engine has lost the session since the previous offer, this one opens ports that the other side does not know.
+    const isDelayed = task.sequence !== undefined || calls.ageMs(call) > recoveryLimits.retryMs;
+    const hasNewPorts =
+      task.step === 0 || (isDelayed && anchorParameterIn(call.answer.routes[0]!) !== '');
     calls.update(call.instance, call.key, { task: { ...task, sequence: numbering.own } });
     const isWanted = (): boolean =>
       this.#unchanged(call)?.task?.sequence === numbering.own && attempt.mayAct();
@@ -121,7 +126,7 @@ export class Repairs {
       if (latest === undefined) return attempt.end('done');
       if (!isWanted()) return attempt.end('retry');
       if (response !== undefined && response.status < 300)
-        this.#accepted(latest, task, response, otherSide[sender]);
+        this.#accepted(latest, task, response, hasNewPorts);
       else if (!attempt.isLast && this.#mayPass(latest, task, response)) {
         if (response?.status === 481) this.#restartMove(latest, task);
         return attempt.end('retry');
@@ -239,13 +244,14 @@ export class Repairs {
   }
 
   /** An answer that differs from its sender's former SDP must reach the other side too. */
-  #accepted(call: Call, { cause, step }: Task, response: SipMessage, responder: Side): void {
+  #accepted(call: Call, { cause, step }: Task, response: SipMessage, hasNewPorts: boolean): void {
+    const responder = otherSide[senderOf(step)];
     const [written, contact] = [sdpOf(response), contactOf(response)];
     const translation = responder === 'server' ? this.#translationOf(call) : undefined;
     const sdp = written && savedSdp(withOrigin(written, translation ?? {}));
     const hasChanged =
       Boolean(sdp) && withoutOrigin(sdp) !== withoutOrigin(call[`${responder}Sdp`]);
-    const goesOn = step === 0 || (hasChanged && step + 1 < recoveryLimits.offersMax);
+    const goesOn = (hasNewPorts || hasChanged) && step + 1 < recoveryLimits.offersMax;
     this.#parts.calls.update(call.instance, call.key, {
       ...(sdp !== undefined && { [`${responder}Sdp`]: sdp }),
       ...(contact !== undefined && { [`${responder}Contact`]: contact }),
@@ -312,6 +318,10 @@ const warnings: Partial<Record<Outcome, string>> = {
 /** Whether a server may still have the calls that it has lost, so that it needs a BYE for each if it returns. */
 function mayReturn(loss: Loss): boolean {
   return loss === 'silent' || loss === 'closed';
+}
+
+function senderOf(step: number): Side {
+  return step % 2 === 0 ? 'party' : 'server';
 }
 
 function isPassing(response: SipMessage | undefined): boolean {

@@ -191,21 +191,32 @@ export class StandIn {
         contact === undefined ? call : { ...call, [`${otherSide[name]}Contact`]: contact };
       this.acknowledge(refreshed, name, cseqNumber);
     };
-    const stopTimer = clock.schedule(clock.now() + recoveryLimits.answerMs, () => cancel());
+    const cancelAtMs = clock.now() + recoveryLimits.answerMs;
+    let isAbandoned = false;
+    // The response to a cancelled INVITE may never come, so the repair goes on without it.
+    const check = (): void => {
+      isAbandoned = !isWanted() || clock.now() >= cancelAtMs + recoveryLimits.checkMs;
+      if (isAbandoned || clock.now() >= cancelAtMs) cancel();
+      if (isAbandoned) responded(undefined, start.sequence);
+      else stopTimer = clock.schedule(clock.now() + recoveryLimits.checkMs, check);
+    };
+    let stopTimer = clock.schedule(clock.now() + recoveryLimits.checkMs, check);
     const cancel = this.#requests[name].send({
       key,
       parts: { ...start, headers, body: Buffer.from(sdp ?? '', 'latin1') },
       sending: (bytes) => {
         this.#openInvites.delete(branch);
         branch = messageOf(bytes).topVia?.branch ?? '';
-        this.#openInvites.set(branch, { knownTag, isWanted });
+        this.#openInvites.set(branch, { knownTag, isWanted: () => !isAbandoned && isWanted() });
       },
       further: acknowledge,
       answered: (response, { sequence }) => {
         stopTimer();
         this.#openInvites.delete(branch);
-        if (response !== undefined && response.status < 300) acknowledge(response);
-        responded(response, sequence);
+        const isAnswered = response !== undefined && response.status < 300;
+        if (isAnswered) acknowledge(response);
+        if (!isAbandoned) responded(response, sequence);
+        else if (isAnswered && tagOf(start.to) === undefined) this.endUnwanted(response);
       },
     });
   }
