@@ -70,6 +70,8 @@ export class InstanceRouter {
 
   /** Delivers a request to an instance. A request that has to wait for a lookup starts here again afterwards. */
   route(request: SipRequest): void {
+    if (this.#isLeftBehind(request))
+      return this.#tools.options.counters.count('sip_drops', 'stale');
     if (this.#queue.absorbs(request)) return;
     if (this.#held.isBehind(request)) return this.#held.hold(request);
     if (this.#awaitsLinks()) return this.#reject(request, waitForInstance);
@@ -78,6 +80,14 @@ export class InstanceRouter {
     if (request.leaveIfUnknown !== undefined && !hasKnownInvite(decision))
       return request.leaveIfUnknown();
     this.#carryOut(request, decision);
+  }
+
+  /** Whether the transaction table has moved an INVITE while this copy was waiting. The copy would undo that attempt. */
+  #isLeftBehind(request: SipRequest): boolean {
+    const { message, heldSinceMs, lookedUp, attempt } = request;
+    if (message.method !== 'INVITE' || (heldSinceMs ?? lookedUp) === undefined) return false;
+    const { id = '' } = this.#tools.table.destinationOf(request) ?? {};
+    return id !== '' && id !== attempt;
   }
 
   #carryOut(request: SipRequest, decision: SipRoute | Verdict): void {

@@ -455,6 +455,18 @@ const table: readonly Regression[] = [
       ['restart', 284638, 286, 0, 1],
     ],
   },
+  {
+    name: 'an INVITE fails over while its retransmission is held',
+    seed: 610026,
+    row: 'transport=ws,sprayer=per-packet,attempt=lost,logs=on,lostCalls=hang-up',
+    hostCount: 3,
+    shutdown: 'handover',
+    faults: [
+      ['vanish', 7668, 9404, 2, 1],
+      ['server-pause', 12439, 5484, 0, 2],
+      ['partition', 15156, 3352, 2, 0],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */

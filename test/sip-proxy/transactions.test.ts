@@ -564,3 +564,22 @@ describe('The transaction table', () => {
     assert.ok(bytes <= bytesMax && bytes > bytesMax - 70_000);
   });
 });
+
+describe('A held retransmission of an INVITE', () => {
+  it('is dropped once the transaction has moved to the next instance', (t) => {
+    const { a, run } = cluster();
+    const first = a.route({ via: tcpVia }, overTcp);
+    const invite = a.last.message;
+    a.unreachable.add(first);
+    t.mock.method(a, 'isSilent', (instance: string) => instance === first);
+    run(600);
+    assert.equal(a.counters.get('sip_slow_links', 'held'), 1);
+    respond(a, invite, 503);
+    const second = deliveries(a, 'INVITE')[1]!.message;
+    respond(a, second, 180);
+    run(1_000);
+    respond(a, second, 200);
+    assert.deepEqual(answers(a), [180, 200]);
+    assert.equal(deliveries(a, 'INVITE').length, 2);
+  });
+});
