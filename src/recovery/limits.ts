@@ -14,8 +14,8 @@ export const recoveryLimits = {
   answeredMs: 7 * 86_400_000,
   /** The time for which an accepted BYE is remembered. It exceeds one round of `callsPerCheck` through `callsMax`. */
   acceptedByeMs: 360_000,
-  /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls, and for which the BYE for a party is repeated. It outlasts an outage of an hour. */
-  returnMs: 7_200_000,
+  /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls, and for which the BYE for a party is repeated. */
+  returnMs: 3_600_000,
   /** The interval at which a server or an engine with saved calls is checked. */
   checkMs: 1_000,
   /** The interval of the steps while a server is in doubt, or while its calls are being repaired. */

@@ -1,4 +1,5 @@
 import { BoundedCache } from '../base/bounded-cache.ts';
+import { pauseLimits } from '../base/limits.ts';
 import { AdmissionQueue } from '../overload/admission-queue.ts';
 import type { Rejection, SipMessage } from '../sip/index.ts';
 import { Decider } from './decide.ts';
@@ -51,6 +52,8 @@ export class InstanceRouter {
   readonly #recent = new RecentRequests();
   /** The responses that an embedded module has sent during the delivery of an INVITE; undefined at other times. */
   #earlyResponses: SipResponse[] | undefined;
+  /** The time until which a link that is down may be so only because this peer was paused. */
+  #relinkingUntilMs = -Infinity;
 
   constructor(tools: Omit<RouterTools, 'retryBudgets'>) {
     const { options, waiting, directory, searcher } = tools;
@@ -134,8 +137,9 @@ export class InstanceRouter {
 
   /** The other peers close their links to a paused peer. Until those are back, its requests would fail over. */
   #awaitsLinks(): boolean {
-    const { peer, ports, view } = this.#tools.options;
-    if (!peer.isCatchingUp()) return false;
+    const { now, peer, ports, view } = this.#tools.options;
+    if (peer.isResuming()) this.#relinkingUntilMs = now() + pauseLimits.resumingMsMax;
+    if (now() >= this.#relinkingUntilMs) return false;
     return [...view().instances.keys()].some((instance) => ports.linkTo(instance) === 'down');
   }
 

@@ -67,7 +67,7 @@ describe('lostCalls: hang-up', () => {
     rig.finish();
   });
 
-  it('repeats a BYE that fails with longer pauses, for two hours', () => {
+  it('repeats a BYE that fails with longer pauses, for an hour', () => {
     const rig = new RecoverySite({ lostCalls: 'hang-up', peers: 1 });
     const phone = rig.phone('a');
     const call = phone.call('sip:room1@x');
@@ -80,13 +80,13 @@ describe('lostCalls: hang-up', () => {
       return rig.requestsAt('party', call.callId, 'BYE').length;
     };
     const early = countAfter(60_000);
-    // This request changes the saved call, which must restart neither the numbers nor the time limit.
+    // This request changes the saved call, which must restart neither the numbers nor the hour.
     rig.run(1_200_000);
     rig.restart(name);
     rig.run(10_000);
     rig.dialogOf(call).send('INFO', [], () => undefined);
     const all = countAfter(recoveryLimits.returnMs - 1_200_000);
-    assert.ok(early < all && all < 1_000, `${early} and ${all} BYEs`);
+    assert.ok(early < all && all < 500, `${early} and ${all} BYEs`);
     assert.equal(countAfter(600_000), all);
     const numbers = rig.requestsAt('party', call.callId, 'BYE').map(({ cseq }) => cseq);
     assert.ok(numbers.every((it, at) => it > (numbers[at - 1] ?? 0) && it < 2 ** 31));
