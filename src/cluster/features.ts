@@ -171,6 +171,8 @@ export const featureLevels = {
   plainPings: 7,
   /** An instance stays on the ring while its sidecar peer is briefly absent. An older peer would build another ring. */
   absentPeers: 7,
+  /** A request for another peer's flow takes a detour. An older third peer would respond with 430. */
+  flowDetours: 7,
   /** A server's response to a BYE keeps its call from being recovered. An older peer would not record that response. */
   acceptedByes: 7,
 } as const;

@@ -60,7 +60,9 @@ export class Core extends ClusterNode {
       sipRequest: (message, envelope) => sip.receiveRelayed(message, envelope),
       sipResponse: (message) => sip.pipeline?.receiveResponse(message),
       toApplication: (message) => sip.receiveForApplication(message),
-      toFlow: (message, flow, target) => {
+      toFlow: (message, named, target) => {
+        const flow = sip.detours.passToFlow(named, target, message);
+        if (flow === undefined) return;
         if (flow === callTableFlow) sip.observeCopy(message);
         else if (target?.trunk !== undefined)
           sip.pipeline?.sendToTrunk(message, { ...target, listener: flow });

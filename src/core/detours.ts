@@ -6,11 +6,12 @@ import { workersOf, type ClusterView } from '../cluster/view/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { hash64 } from '../sip/index.ts';
 import { peerByHash, peersOf } from '../sip-proxy/directory/entry-holders.ts';
+import type { SipTarget } from '../sip-proxy/sip-target.ts';
 import { detourLimits } from './limits.ts';
 import type { World } from './world.ts';
 
 export interface DetoursOptions {
-  readonly links: Pick<World['links'], 'isUp' | 'hasEnded' | 'sendSipRequest' | 'sendSipResponse'>;
+  readonly links: World['links'];
   readonly messenger: Messenger;
   readonly counters: Counters;
   readonly view: () => ClusterView;
@@ -29,13 +30,13 @@ interface Detour {
 }
 
 /**
- * Carries the SIP messages of existing calls, and HTTP requests with affinity, through a third peer while the link between
+ * Carries the SIP messages of existing calls and of flows, and HTTP requests with affinity, through a third peer while the link between
  * two live peers is down. Gossip probes indirectly, so it never declares such a peer dead, and the calls and sessions
  * must stay at its instance.
  *
  * The ingress peer queries the other peers for one that has a link to the target. That peer also notifies the target,
  * which then sends its responses the same way. A peer that has offered a detour to a target does not take one to it, so
- * no SIP message can circle. An HTTP response returns on the exchange of its request.
+ * no SIP message can circle for longer than a query takes. An HTTP response returns on the exchange of its request.
  */
 export class Detours {
   /** Called when a query for a detour has ended. */
@@ -62,10 +63,56 @@ export class Detours {
     return isSent;
   }
 
-  /** Sends a response through the third peer that has passed its request on. Returns false if there is none. */
+  /** Sends a response through a third peer, preferably the one that has passed its request on. Returns false if there is none. */
   sendResponse(peer: string, message: Buffer): boolean {
-    const via = this.#via(peer, detourLimits.responsesMs);
-    return via !== undefined && this.#options.links.sendSipResponse(via, message);
+    if (this.#hasOffered(peer)) return false;
+    const via = this.#via(peer, detourLimits.responsesMs) ?? this.wayTo(peer) ?? peer;
+    return via !== peer && this.#options.links.sendSipResponse(via, message);
+  }
+
+  /** Sends a request for another peer's flow through a third peer. Returns false if there is none. */
+  sendToFlow(peer: string, flow: string, target: SipTarget | undefined, message: Buffer): boolean {
+    const { links, counters } = this.#options;
+    const via = this.wayTo(peer) ?? peer;
+    const isSent =
+      via !== peer && links.sendToFlow(via, `${flow}@${hash64(peer)}`, target, message);
+    if (isSent) counters.count('sip_slow_links', 'detour');
+    return isSent;
+  }
+
+  /**
+   * Passes on a request of {@link sendToFlow}. Without a link, this peer can still send to an address, whereas the request for a
+   * connection is left to the ingress peer's next copy.
+   *
+   * @returns the flow on which this peer must send the request itself, if any
+   */
+  passToFlow(named: string, target: SipTarget | undefined, message: Buffer): string | undefined {
+    const { links, view } = this.#options;
+    const [flow = '', hash] = named.split('@');
+    if (hash === undefined) return flow;
+    const isSent = links.sendToFlow(peerByHash(view(), hash) ?? '', flow, target, message);
+    return isSent || target === undefined ? undefined : flow;
+  }
+
+  /**
+   * Returns the next peer on the way to a peer's flows. If only one link is down, any third host will do, so a message
+   * does not wait for a running query.
+   */
+  wayTo(peer: string): string | undefined {
+    const { links, view } = this.#options;
+    if (links.isUp(peer)) return peer;
+    if (view().level < featureLevels.flowDetours || !this.mayBeAlive(peer)) return undefined;
+    const confirmed = this.viaForHttp(peer);
+    if (confirmed !== undefined || !this.#mayFind(peer)) return confirmed;
+    const ends = [peer, view().self].map(hostOf);
+    const thirds = peersOf(view()).filter((name) => !ends.includes(hostOf(name)));
+    return [this.#entryOf(peer).via ?? peer, ...thirds].find((name) => links.isUp(name));
+  }
+
+  /** Whether neither gossip nor a closed port has shown that another peer is dead. */
+  mayBeAlive(peer: string): boolean {
+    const { links, view } = this.#options;
+    return peer !== view().self && !links.hasEnded(peer) && peersOf(view()).includes(peer);
   }
 
   /** Returns the third peer for an HTTP request to a peer without a link, or undefined if none is known yet. */
@@ -152,11 +199,13 @@ export class Detours {
 
   #via(peer: string, ageMsMax: number): string | undefined {
     const detour = this.#byPeer.get(peer);
-    if (detour === undefined) return undefined;
-    const nowMs = this.#options.now();
+    if (detour === undefined || this.#hasOffered(peer)) return undefined;
+    return this.#options.now() - detour.learnedAtMs < ageMsMax ? detour.via : undefined;
+  }
+
+  #hasOffered(peer: string): boolean {
     const offeredAtMs = this.#offeredAtMs.get(peer) ?? -Infinity;
-    const hasOffered = nowMs - offeredAtMs < detourLimits.responsesMs;
-    return hasOffered || nowMs - detour.learnedAtMs >= ageMsMax ? undefined : detour.via;
+    return this.#options.now() - offeredAtMs < detourLimits.responsesMs;
   }
 
   /** Returns the entry of a peer, and starts a query if the entry is due for one. */

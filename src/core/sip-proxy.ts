@@ -448,7 +448,9 @@ export class SipProxy implements ApplicationOutlet {
         else sockets.answer(flow, final);
       },
       sendOnFlow: (flow, target, message) => sockets.sendOnFlow(flow, target, message),
-      relayToFlow: (peer, flow, target, message) => links.sendToFlow(peer, flow, target, message),
+      relayToFlow: (...frame) => links.sendToFlow(...frame) || this.detours.sendToFlow(...frame),
+      wayTo: (peer) => this.detours.wayTo(peer),
+      mayBeAlive: (peer) => this.detours.mayBeAlive(peer),
       resolve: (destination, seed, found) => sockets.resolve(destination, seed, found),
       send: (target, message, failed) => sockets.send(target, message, failed),
       numberKnown: (number) => rules.numberKnown(number),

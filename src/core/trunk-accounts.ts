@@ -53,10 +53,6 @@ export class Accounts implements TrunkAccounts {
     });
   }
 
-  isLinked(peer: string): boolean {
-    return this.#node.world.links.isUp(peer);
-  }
-
   loginFailed(trunk: string, cause: 'rejected' | 'unsupported'): void {
     this.#loginFailures.set(trunk, { cause, atMs: this.#node.world.clock.now() });
     this.#log.warn(
@@ -96,13 +92,13 @@ export class Accounts implements TrunkAccounts {
 
   /** A peer counts while either gossip or its link shows that it lives, so that one broken link moves no registration. */
   #candidates(): Candidate[] {
-    const { config, life, membership, tables, view } = this.#node;
+    const { config, life, membership, tables, view, world } = this.#node;
     const isInformed = life.hasJoined && !life.isEnding && tables.isCaughtUp(globalShard);
     if (!isInformed || view().level < featureLevels.trunkAccounts) return [];
     const members = membership
       .members()
       .filter(
-        ({ name, state }) => name === config.name || state === 'alive' || this.isLinked(name),
+        ({ name, state }) => name === config.name || state === 'alive' || world.links.isUp(name),
       );
     const isLeaving = life.status === 'draining' || life.leftMs > 0;
     return livingPeers(members).map(({ name, announced: { status, floatingSince } }) => ({

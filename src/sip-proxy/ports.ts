@@ -93,7 +93,11 @@ export interface PipelinePorts extends Messenger {
    * @param target the destination for a UDP flow; a connection needs none
    */
   sendOnFlow(flow: FlowId, target: SipTarget | undefined, message: Buffer): boolean;
-  /** Sends a request on a flow of another peer. Returns false if there is no link to that peer. */
+  /** Returns another peer itself if its link is up, or else the third peer of a detour to it, if any. */
+  wayTo(peer: string): string | undefined;
+  /** Whether another peer may still hold its flows. */
+  mayBeAlive(peer: string): boolean;
+  /** Sends a request on a flow of another peer. Returns false if there is no way to that peer. */
   relayToFlow(peer: string, flow: FlowId, target: SipTarget | undefined, message: Buffer): boolean;
   /**
    * Resolves a destination by RFC 3263. A cached result is returned synchronously, and a failure as an empty list.
@@ -194,7 +198,6 @@ export interface TrunkAccounts {
   readonly bindings: Bindings;
   readonly rounds: InviteRounds;
   statusOf(trunk: Trunk): AccountStatus;
-  isLinked(peer: string): boolean;
   /** Reports that the peer could not answer a trunk's challenge. */
   loginFailed(trunk: string, cause: 'rejected' | 'unsupported'): void;
 }

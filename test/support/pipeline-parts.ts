@@ -197,6 +197,14 @@ export class RecordedPorts implements PipelinePorts {
     return 'up';
   }
 
+  wayTo(peer: string): string | undefined {
+    return this.unreachable.has(peer) ? undefined : peer;
+  }
+
+  mayBeAlive(peer: string): boolean {
+    return this.silent.has(peer);
+  }
+
   isExpected(instance: string): boolean {
     return this.expected.has(instance);
   }

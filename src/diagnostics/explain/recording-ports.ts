@@ -71,6 +71,9 @@ export class RecordingPorts implements PipelinePorts {
     return 'up';
   }
 
+  readonly wayTo = (peer: string): string => peer;
+  readonly mayBeAlive = (): boolean => true;
+
   isExpected(): boolean {
     return false;
   }

@@ -24,6 +24,7 @@ import {
   nextChallenges,
 } from '../trunks/account/challenged-requests.ts';
 import type { Challenges } from '../trunks/account/challenges.ts';
+import { watchRelay } from '../trunks/account/registered-path.ts';
 import { advertising } from '../trunks/advertised-names.ts';
 import { atLevel, isForeign } from '../trunks/trunk-dialogs.ts';
 import type { Trunk } from '../trunks/trunks.ts';
@@ -32,6 +33,7 @@ import { sendOut, type Outgoing } from './to-target.ts';
 
 /** The rejection of a request for a flow that no longer exists (RFC 5626 section 5.3). */
 export const flowGone: Rejection = { status: 430, reason: 'Flow Failed', cause: 'flow-gone' };
+const flowCutOff: Rejection = { ...flowGone, status: 480, reason: 'Temporarily Unavailable' };
 
 /** Whether a request arrived on the given flow. A UDP client has the same flow at every peer. */
 export function isFlowOf(
@@ -55,7 +57,6 @@ export function sendToFlow(
   options: PipelineOptions,
   outgoing: Outgoing,
 ): void {
-  const { reject } = outgoing;
   const { transport } = token;
   const isOutside = request.sender === undefined;
   const final = writeForFlow(token, request, options);
@@ -66,13 +67,9 @@ export function sendToFlow(
     options.events.sent(request, destination, trunkOf(request, options)?.name);
     if (!isOutside) copyToContact(request, token, final, options);
   } else if (!isOutside && mayReconnect(request.message, transport)) {
-    sendOut(request, options, { ...outgoing, reject: () => reject(request, flowGone) });
-  } else if (mayWaitForFlow(request, token, options)) {
-    options.counters.count('sip_drops', 'instance-silent');
-    // With an unreliable destination, the table retransmits for a sender on a connection.
-    const unreliable = soleDestination(false, () => undefined);
-    if (request.arrival.transport !== 'UDP') outgoing.table.track(request, unreliable);
-  } else reject(request, flowGone);
+    const reject = (): void => waitOrReject(request, token, options, outgoing, true);
+    sendOut(request, options, { ...outgoing, reject });
+  } else waitOrReject(request, token, options, outgoing);
 }
 
 /** @param challenges the challenges of a trunk that the attempt answers */
@@ -92,7 +89,9 @@ function flowDestination(
     outgoing.table.forget(nameOf(message));
     sendToFlow({ ...own, attempt: '' }, token, options, outgoing);
   };
-  const sole = soleDestination(token.transport !== 'UDP', send);
+  const relay = { transport: token.transport, sendingPeer: token.peer };
+  const isRelayLost = request.arrival.transport === 'UDP' ? undefined : watchRelay(relay, options);
+  const sole = { ...soleDestination(token.transport !== 'UDP', send), isRelayLost };
   const trunk = trunkOf(request, options);
   if (!answersChallenges(request, trunk)) return sole;
   return {
@@ -111,17 +110,35 @@ function flowDestination(
 }
 
 /**
- * Whether a request of a call is left to retransmissions, because the peer that holds the flow may only be slow or cut
- * off. After a 430, the client would never learn that its call has ended. A CANCEL waits even for a peer that was declared
- * dead, because no response to it would end its sender's wait for the INVITE (RFC 3261 section 9.1).
+ * Handles a request that has no way to its flow. While the flow's peer may be alive, a 430 would make a registrar delete a good
+ * binding, and a client would never learn that its call has ended. The request is therefore left to retransmissions, or gets 480
+ * if it is new and the link has long been down. A CANCEL waits even for a peer that was declared dead, because no response
+ * to it would end its sender's wait for the INVITE (RFC 3261 section 9.1).
+ *
+ * @param hasRedialled whether a new connection has failed. The table does not retransmit then, because each further one would restart its timers.
  */
-function mayWaitForFlow(
-  { message, arrival }: SipRequest,
+function waitOrReject(
+  request: SipRequest,
   { peer }: FlowToken,
-  { ports, names }: PipelineOptions,
-): boolean {
-  if (message.method === 'CANCEL') return peer !== names.self;
-  return message.toTag !== undefined && arrival.transport === 'UDP' && ports.isSilent(peer);
+  { ports, names, counters }: PipelineOptions,
+  { table, reject }: Outgoing,
+  hasRedialled = false,
+): void {
+  const { message, arrival } = request;
+  if (message.method !== 'CANCEL' || peer === names.self || hasRedialled) {
+    if (!ports.mayBeAlive(peer)) return reject(request, flowGone);
+    const isHopeless =
+      message.toTag === undefined
+        ? !ports.isSilent(peer)
+        : hasRedialled && arrival.transport !== 'UDP';
+    if (isHopeless) return reject(request, flowCutOff);
+  }
+  counters.count('sip_drops', 'instance-silent');
+  // The failed connection must not attract the sender's retransmissions.
+  if (hasRedialled && !followsAnother(message)) table.forget(nameOf(message));
+  // With an unreliable destination, the table retransmits for a sender on a connection.
+  const unreliable = soleDestination(false, () => undefined);
+  if (arrival.transport !== 'UDP') table.track(request, unreliable);
 }
 
 function writeForFlow(

@@ -37,8 +37,8 @@ export interface Destination {
   /** Whether a probe has confirmed the silence, for a destination that may be silent although it is healthy. */
   isUnresponsive?(): boolean;
   /**
-   * Set if another peer sends the request on its own connection. Returns true once after the link to that peer has
-   * failed, because the request may have been lost with it and nobody else retransmits it.
+   * Set if another peer sends the request on its own connection. Returns true once after the way to that peer has
+   * changed, because the request may have been lost with it and nobody else retransmits it.
    */
   readonly isRelayLost?: (() => boolean) | undefined;
   /** Whether another peer has moved the request to another instance. */

@@ -70,17 +70,17 @@ export function registerAccepted(
   request: Pick<SipRequest, 'message' | 'sender'>,
   response: SipMessage,
   target: SipTarget,
-  { accounts, names }: PipelineOptions,
+  { accounts, names, ports }: PipelineOptions,
 ): void {
   const lifetimeMs = grantedMs(request.message, response);
   const { trunk, sendingPeer = names.self } = target;
   if (lifetimeMs === undefined || trunk === undefined || request.sender === undefined) return;
-  const peer = accounts?.isLinked(sendingPeer) === true ? sendingPeer : names.self;
+  const peer = ports.wayTo(sendingPeer) === undefined ? names.self : sendingPeer;
   const binding = { peer, target, contact: '', lifetimeMs };
   accounts?.bindings.set(trunk, request.sender, binding, response);
 }
 
-/** Returns ports that send a request through its target's `sendingPeer`, or directly if there is no link to that peer. */
+/** Returns ports that send a request through its target's `sendingPeer`, or directly if there is no way to that peer. */
 export function throughRegistrant(ports: PipelinePorts, self: string): PipelinePorts {
   return {
     ...ports,
@@ -95,17 +95,16 @@ export function throughRegistrant(ports: PipelinePorts, self: string): PipelineP
 
 /** Returns the `isRelayLost` of a target that gets its requests on another peer's connection. */
 export function watchRelay(
-  { transport, sendingPeer }: SipTarget,
-  { accounts, names }: PipelineOptions,
+  { transport, sendingPeer = '' }: Pick<SipTarget, 'transport' | 'sendingPeer'>,
+  { ports, names }: PipelineOptions,
 ): (() => boolean) | undefined {
-  if (transport === 'UDP' || sendingPeer === undefined || sendingPeer === names.self)
-    return undefined;
-  if (accounts?.isLinked(sendingPeer) !== true) return undefined;
-  let isReported = false;
+  if (transport === 'UDP' || sendingPeer === '' || sendingPeer === names.self) return undefined;
+  let way = ports.wayTo(sendingPeer);
+  if (way === undefined) return undefined;
   return () => {
-    if (isReported) return false;
-    isReported = !accounts.isLinked(sendingPeer);
-    return isReported;
+    const former = way;
+    way &&= ports.wayTo(sendingPeer);
+    return way !== former;
   };
 }
 
