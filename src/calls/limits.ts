@@ -29,11 +29,11 @@ export const dialogLimits = {
   /** The time after which a confirmed call is considered ended if neither a request nor a probe has renewed it. */
   confirmedMs: 86_400_000,
   /**
-   * The number of calls for which the peer remembers that a client reconnected on another flow. With more
-   * than twice as many, the oldest are forgotten, and requests for them go to their original flow again.
+   * The number of calls for which the peer remembers that a client reconnected on another flow. Above it,
+   * the oldest are forgotten, and requests for them go to their original flow again.
    */
   movedFlowsMax: 32_768,
-  /** The number of such clients in one call. Above it, the one that has been silent for longest is forgotten. */
+  /** The number of such clients in one call. Above it, the one that moved first is forgotten. */
   movedPartiesMax: 4,
   /**
    * The number of clients with a registered WebSocket that one peer keeps for the cluster, and of replaced WebSockets.

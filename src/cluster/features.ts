@@ -173,6 +173,8 @@ export const featureLevels = {
   absentPeers: 7,
   /** A request for another peer's flow takes a detour. An older third peer would respond with 430. */
   flowDetours: 7,
+  /** Peers share the flows to which clients have moved during their calls. */
+  movedFlows: 7,
   /** A server's response to a BYE keeps its call from being recovered. An older peer would not record that response. */
   acceptedByes: 7,
 } as const;

@@ -29,6 +29,7 @@ import { InstanceWindows } from '../overload/sip-windows.ts';
 import { readReturnPath, readUnverified } from '../sip-proxy/rewrite/return-path.ts';
 import { moduleArrival, moduleFlow } from '../sip-proxy/module-flow.ts';
 import { Pipeline } from '../sip-proxy/pipeline.ts';
+import { MovedFlows } from '../sip-proxy/flows/moved-flows.ts';
 import { SharedFlows } from '../sip-proxy/flows/shared-flows.ts';
 import type {
   FlowRegistry,
@@ -114,9 +115,10 @@ export class SipProxy implements ApplicationOutlet {
     const values = sessions?.values;
     const count = (reason: string): void => world.counters.count('sessions', reason);
     this.#stored = values && new StoredValueMessages({ values, stamper, count, pool: config.pool });
+    const movedFlows = new MovedFlows({ tables: node.tables, clock, counters });
     this.services = this.features.reduce<StageServices>(
       (all, { services }) => ({ ...all, ...services }),
-      { sessionValues: this.#stored, flowRegistry: flowRegistryOf(node) },
+      { sessionValues: this.#stored, flowRegistry: flowRegistryOf(node), movedFlows },
     );
   }
 

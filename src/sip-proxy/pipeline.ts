@@ -6,7 +6,6 @@ import type { Arrival } from './arrival.ts';
 import { Directory } from './directory/directory.ts';
 import { mayHaveCopies } from './directory/rejections.ts';
 import { Searcher } from './directory/search.ts';
-import { MovedFlows } from './flows/moved-flows.ts';
 import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
 import { acknowledgesOwnAnswer, sendOwnResponse } from './local-response.ts';
@@ -91,7 +90,7 @@ export class Pipeline {
       directory,
       divertedInvites,
       transactions: table,
-      movedFlows: new MovedFlows(options.stamper),
+      movedFlows: services.movedFlows,
       registeredFlows: new RegisteredFlows(options, services.flowRegistry),
       router: new InstanceRouter({
         ...tools,

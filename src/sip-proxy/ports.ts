@@ -164,6 +164,11 @@ export interface StageServices {
   /** Handles the response to a gateway probe or to the cluster's own REGISTER, and returns false for any other response. */
   readonly takesProbeResponse?: (response: SipMessage, arrival: Arrival | undefined) => boolean;
   readonly trunkAdmission?: TrunkAdmission | undefined;
+  /** See `flows/moved-flows.ts`. */
+  readonly movedFlows?: {
+    follow(request: SipRequest, options: PipelineOptions): SipRequest;
+    learn(request: SipMessage, token?: string): void;
+  };
   readonly flowRegistry?: FlowRegistry | undefined;
   readonly recovery?: (options: PipelineOptions) => RecoveryStages | undefined;
 }

@@ -61,7 +61,9 @@ export class RelayedRequests {
     const tooOld = this.#tooOld(message);
     if (tooOld !== undefined) return this.#drop(tooOld);
     if (divertedInvites.isLateCopy(message, envelope)) return this.#drop('duplicate-invite');
-    movedFlows.learn(message, envelope.flow);
+    // The envelope may be faster than the shared table, but only the ingress peer can prove a return to the first flow.
+    if (envelope.flow !== undefined || view().level < featureLevels.movedFlows)
+      movedFlows?.learn(message, envelope.flow);
     const isOurs = isForOwnInstance(message, envelope, view());
     const isDelivered = isOurs && ports.deliver(bytes, envelope, message, names.self);
     if (!isDelivered) return this.undelivered(bytes, view().instance);

@@ -3,7 +3,6 @@ import { banStage } from './bans/ban-stage.ts';
 import { internalListenerStage, routeStage, validationStage } from './classify.ts';
 import type { Directory } from './directory/directory.ts';
 import { farEndStage } from './flows/learn-far-end.ts';
-import type { MovedFlows } from './flows/moved-flows.ts';
 import type { RegisteredFlows } from './flows/registered-flows.ts';
 import type { InstanceRouter } from './instance-router.ts';
 import { mediaWait } from './media/anchoring.ts';
@@ -27,7 +26,7 @@ export interface StageParts {
   readonly directory: Directory;
   readonly transactions: TransactionTable;
   readonly divertedInvites: DivertedInvites;
-  readonly movedFlows: MovedFlows;
+  readonly movedFlows: StageServices['movedFlows'];
   readonly registeredFlows: RegisteredFlows;
   readonly outgoing: Outgoing;
   readonly router: InstanceRouter;
@@ -121,7 +120,7 @@ export function listStages(
     // These stages send a message on.
     {
       name: forwardingStage,
-      request: (request) => registeredFlows.follow(movedFlows.follow(request, options)),
+      request: (request) => registeredFlows.follow(movedFlows?.follow(request, options) ?? request),
     },
     recovery?.route,
     {

@@ -11,7 +11,7 @@ import {
 import type { FlowRegistry } from '../ports.ts';
 
 /** The name of a flow or of a client, and the Unix time in ms of a REGISTER. */
-type Dated = readonly [name: string, atUnixMs: number];
+type Dated = readonly [name: string, atUnixMs: number, detail?: string];
 
 /** The position of each member of a {@link Dated}. */
 const at = { name: 0, atUnixMs: 1 } as const;
@@ -51,7 +51,7 @@ export class SharedFlows implements FlowRegistry {
     this.#recent = tables.define<readonly Dated[]>({
       name: 'registered-flows',
       ...common,
-      merge: mergeFlows,
+      merge: (known, other) => mergeLatest(known, other, dialogLimits.clientFlowsMax),
       onChange: ({ key, value = [], before = [] }) => {
         // A repeated REGISTER changes only a time.
         if (value.every(([flow], index) => flow === before[index]?.[at.name])) return;
@@ -98,14 +98,22 @@ export class SharedFlows implements FlowRegistry {
   }
 }
 
-function newestFirst([name, atMs]: Dated, [otherName, otherAtMs]: Dated): number {
-  return otherAtMs - atMs || Number(name < otherName) - Number(name > otherName);
+function newestFirst(one: Dated, other: Dated): number {
+  const [text, otherText] = [one.join(' '), other.join(' ')];
+  return (
+    other[at.atUnixMs] - one[at.atUnixMs] || Number(text < otherText) - Number(text > otherText)
+  );
 }
 
-function mergeFlows(known: readonly Dated[], other: readonly Dated[]): readonly Dated[] {
+/** Keeps the latest entry of each name, the newest first. */
+export function mergeLatest<T extends Dated>(
+  known: readonly T[],
+  other: readonly T[],
+  max: number,
+): readonly T[] {
   const merged = [...known, ...other]
     .sort(newestFirst)
     .filter(([flow], index, all) => all.findIndex(([name]) => name === flow) === index)
-    .slice(0, dialogLimits.clientFlowsMax);
+    .slice(0, max);
   return merged.every((each, index) => each === known[index]) ? known : merged;
 }

@@ -108,6 +108,18 @@ function registrations(seed: number, watch: Watch): void {
   }
 }
 
+function movedFlow(seed: number, watch: Watch): void {
+  const site = siteOf(seed, {});
+  for (const server of site.servers.values()) server.behaviour = () => ({ ringMs: 10 });
+  watch(site.cluster);
+  const browser = site.client('ann', 'WS');
+  const { dialogs } = browser.call('sip:lobby@example.com');
+  site.cluster.clock.run(500);
+  browser.transactions.pool.clear();
+  for (const dialog of dialogs.values()) dialog.send('INFO', [], () => undefined);
+  site.cluster.clock.run(500);
+}
+
 /** A routing key is published to all peers if it is in use at an instance that does not own it. */
 function displacedKeys(seed: number, watch: Watch): void {
   const servers = new RoomServers();
@@ -248,6 +260,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     recovery,
     largeSequences,
     registrations,
+    movedFlow,
     displacedKeys,
     bans,
     trunks,

@@ -12,6 +12,7 @@ import {
   sipNamesOf,
   stamperOf,
 } from '../../support/pipeline-parts.ts';
+import { loneTracker } from '../../support/lone-tracker.ts';
 import { connected, PipelinePeer } from '../../support/pipeline-peer.ts';
 import { request } from '../../support/sip-text.ts';
 
@@ -23,8 +24,13 @@ const inner: Arrival = arrivalOf({
   listener: listenerNames({ type: 'internal', advertised: '10.0.0.1:5090' }),
 });
 
-/** Peer `a` alone has an application, so that each call is served there. */
-function cluster(): Readonly<Record<string, PipelinePeer>> {
+function newFlows(parts = loneTracker()): MovedFlows {
+  let unixMs = 0;
+  return new MovedFlows({ ...parts, clock: { unixMs: () => ++unixMs } });
+}
+
+/** Peer `a` alone has an application, so that each call is served there. Without `shared`, the cluster has level 6. */
+function cluster(shared?: MovedFlows): Readonly<Record<string, PipelinePeer>> {
   const own = new Set(['sip.example.net:5060', '10.0.0.1:5090']);
   const listeners = (['UDP', 'TCP', 'TLS', 'WSS'] as const).map((transport) =>
     listenerNames({ transport }),
@@ -32,7 +38,10 @@ function cluster(): Readonly<Record<string, PipelinePeer>> {
   return connected(
     ['a', 'b', 'c'].map((name) => {
       const view = clusterView(name, { a: 'ready', b: 'draining', c: 'draining' });
-      return new PipelinePeer(name, view, { names: sipNamesOf(name, { own, listeners }) });
+      return new PipelinePeer(name, shared ? view : { ...view, level: 6 }, {
+        movedFlows: shared ?? newFlows(),
+        names: sipNamesOf(name, { own, listeners }),
+      });
     }),
   );
 }
@@ -115,44 +124,81 @@ describe('a phone that comes back in mid-call', () => {
   });
 });
 
-describe('the memory of flows that calls have moved to', () => {
-  const update = parsed(request({ method: 'UPDATE', toTag: 't' }));
+describe('a phone that began its call without a flow token', () => {
+  const hidden = 'sip:bob@100.64.7.9';
+  function isFollowed({
+    uri = hidden,
+    contact = hidden,
+    hasRoute = true,
+    address = '203.0.113.9',
+  }): boolean {
+    const { a, b } = cluster(newFlows());
+    const first = arrivalOf({ address: '203.0.113.8', port: 5060 });
+    b!.route({ via: ['SIP/2.0/UDP 203.0.113.8;branch=z9hG4bKfirst'] }, first);
+    const routes = b!.last.message.headers('record-route').map((value) => `Route: ${value}`);
+    const extra = [`Contact: <${contact}>`, ...(hasRoute ? routes.toReversed() : [])];
+    b!.hear({ method: 'UPDATE', toTag: 't', cseq: 2, extra }, arrivalOf({ address }));
+    a!.hear({ method: 'BYE', uri, fromTag: 't', toTag: 'from1', extra: routes }, inner);
+    return a!.onFlows.at(-1)?.target?.address === address;
+  }
 
-  it('believes no token that the cluster did not sign for the call', () => {
-    const flows = new MovedFlows(stamperOf());
-    flows.learn(update, 'fl~c~t1-9~k1.AAAAAAAAAAAAAAAAAAAAAA');
-    assert.equal(flows.of(parsed(request({ fromTag: 't', toTag: 'from1' }))), undefined);
+  it('is followed behind NAT', () => assert.ok(isFollowed({})));
+
+  for (const [what, change] of Object.entries({
+    'the server has kept its target': { uri: 'sip:bob@203.0.113.8' },
+    'the target needs TLS': { uri: `${hidden};transport=tls` },
+    'its Contact is public': { uri: 'sip:203.0.113.7', contact: 'sip:203.0.113.7' },
+    'its request has no stamp': { hasRoute: false },
+    'its source may be a sprayer': { address: '10.9.9.9' },
+  }))
+    it(`is not followed if ${what}`, () => assert.ok(!isFollowed(change)));
+});
+
+describe('the table of moved flows', () => {
+  const update = (callId: string, fromTag = 'from1') =>
+    parsed(request({ callId, method: 'UPDATE', fromTag, toTag: 't' }));
+
+  function moved() {
+    const parts = loneTracker();
+    const flows = newFlows(parts);
+    const { a, b, c } = cluster(flows);
+    const phone = new Phone('TCP');
+    const first = arrivalOf({ transport: 'TCP', flow: 't1-5' });
+    phone.call(b!, first);
+    phone.refresh('UPDATE', c!, arrivalOf({ transport: 'TCP', flow: 't1-9' }));
+    const { callId } = b!.last.message;
+    return { ...parts, flows, phone, first, b: b!, callId, flow: () => phone.reached(a!)[1] };
+  }
+
+  it('returns to the first flow only for a request with its token', () => {
+    const { phone, first, b, flow } = moved();
+    b.route({ method: 'INFO', toTag: 't', cseq: 3 });
+    assert.equal(flow(), 't1-9');
+    phone.refresh('INFO', b, first);
+    assert.equal(flow(), 't1-5');
   });
 
-  it('keeps other calls when a client invents From tags for its own call', () => {
-    const flows = new MovedFlows(stamperOf(), 2);
-    const learn = (callId: string, fromTag: string): void => {
-      const token = dialogToken('c', `t1-${callId}`, callId, stamperOf());
-      flows.learn(parsed(request({ callId, method: 'UPDATE', fromTag, toTag: 't' })), token);
-    };
-    const flowOf = (callId: string, toTag: string): string | undefined =>
-      flows.of(parsed(request({ callId, toTag })))?.flow;
-    learn('1', 'caller');
-    learn('1', 'callee');
-    const tags = Array.from({ length: 20 }, (_, at) => `tag${at}`);
-    for (const tag of tags) learn('2', tag);
-    assert.deepEqual([flowOf('1', 'caller'), flowOf('1', 'callee')], ['t1-1', 't1-1']);
-    assert.deepEqual(
-      tags.filter((tag) => flowOf('2', tag)),
-      tags.slice(-dialogLimits.movedPartiesMax),
-    );
+  it('uses no token that the cluster did not sign for the call', () => {
+    const { flows, callId, flow } = moved();
+    flows.learn(update(callId), dialogToken('c', 't1-7', 'other', stamperOf()));
+    assert.equal(flow(), 't1-5');
   });
 
-  it('forgets the oldest above its limit', () => {
-    const flows = new MovedFlows(stamperOf(), 2);
-    const calls = ['1', '2', '3', '4', '5'];
-    for (const callId of calls) {
-      const token = dialogToken('c', `t1-${callId}`, callId, stamperOf());
-      flows.learn(parsed(request({ callId, method: 'UPDATE', toTag: 't' })), token);
+  it('limits the parties of each call separately', () => {
+    const { flows, callId, flow } = moved();
+    for (const [call, expected] of [
+      ['other', 't1-9'],
+      [callId, 't1-5'],
+    ] as const) {
+      for (let at = 0; at < dialogLimits.movedPartiesMax; at++)
+        flows.learn(update(call, `tag${at}`), 'token');
+      assert.equal(flow(), expected);
     }
-    const known = calls.map(
-      (callId) => flows.of(parsed(request({ callId, toTag: 'from1' })))?.flow,
-    );
-    assert.deepEqual(known, [undefined, undefined, 't1-3', 't1-4', 't1-5']);
+  });
+
+  it('forgets the oldest call above its limit', () => {
+    const { flows, counters, flow } = moved();
+    for (let at = 0; at < dialogLimits.movedFlowsMax; at++) flows.learn(update(`${at}`), 'token');
+    assert.deepEqual([flow(), counters.get('shared_tables', 'flows-full')], ['t1-5', 1]);
   });
 });
