@@ -4,6 +4,7 @@ import { LimitedLog } from '../base/limited-log.ts';
 import { dialogLimits } from '../calls/limits.ts';
 import type { Direction } from '../calls/dialogs.ts';
 import { featureLevels } from '../cluster/features.ts';
+import { livingPeers, type ClusterView } from '../cluster/view/index.ts';
 import { formatHostPort } from '../config/address.ts';
 import { applicationSources } from '../config/index.ts';
 import { HopLog } from '../diagnostics/overview/hop-log.ts';
@@ -163,9 +164,10 @@ export class SipProxy implements ApplicationOutlet {
       now: clock.now,
     });
     const ports = throughRegistrant(this.#ports(), name);
+    const names = sipNames(name, sip.publicAddress, [...sip.aliases, ...aliases], allListeners);
     const options: PipelineOptions = {
       windows,
-      names: sipNames(name, sip.publicAddress, [...sip.aliases, ...aliases], allListeners),
+      names: world.sipServers ? { ...names, ofPeers: internalAddressesOf(node) } : names,
       stamper: node.stamper,
       counters,
       config,
@@ -363,6 +365,11 @@ export class SipProxy implements ApplicationOutlet {
     const log = new LimitedLog(this.#world.log, clock.now);
     const peer: Partial<SipEvents> = {
       sentBy: (instance, message) => this.#observe(instance, message, 'from'),
+      sent: ({ message: { method, toTag, callId }, sender = '' }) => {
+        const isNewCall = method === 'INVITE' && toTag === undefined;
+        if (isNewCall && this.#node.view().instances.get(sender)?.isServer === true)
+          this.pipeline?.searcher.serverHasCall(callId, sender);
+      },
       missedBye: (instance, bye) => tracking.missedBye(instance, bye),
       registered: (response) => {
         if (readReturnPath(response, stamper)?.ingressPeer === config.name)
@@ -559,6 +566,18 @@ export class SipProxy implements ApplicationOutlet {
 /** Whether only the chosen instance can serve a request. Other new sessions take no detour, because any instance will do. */
 function isBound({ toTag, method }: SipMessage, { reason }: Envelope): boolean {
   return toTag !== undefined || method === 'CANCEL' || reason === 'memory' || reason === 'claim';
+}
+
+/** Lists the peers' `sip.internal` addresses. On loopback, a peer of one host may have the address of another host's server. */
+function internalAddressesOf({ view, membership }: ClusterNode): () => ReadonlySet<string> {
+  let known: { view: ClusterView; addresses: Set<string> } | undefined;
+  return () => {
+    if (known?.view === view()) return known.addresses;
+    const peers = livingPeers(membership.members()).map(({ announced }) => announced);
+    known = { view: view(), addresses: new Set(peers.map((it) => it.sipInternal.toLowerCase())) };
+    for (const server of peers.flatMap((it) => it.applications)) known.addresses.delete(server);
+    return known.addresses;
+  };
 }
 
 /** Keeps the registered flows in the shared tables, or announces them while the cluster has older peers. */

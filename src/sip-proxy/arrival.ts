@@ -62,6 +62,8 @@ export interface SipNames {
   readonly isPublicShared: boolean;
   /** Every `host:port` that means this cluster, in lower case: the public address, the aliases and the listeners. */
   readonly own: Set<string>;
+  /** The internal addresses of all live peers. A server may send a request to one peer although its Route names another. */
+  readonly ofPeers?: () => ReadonlySet<string>;
   /** The part of {@link own} that trunks advertise, to which a reload may add. */
   readonly ofTrunks: Set<string>;
   /** The listeners that serve clients, in the order of the configuration. */
@@ -111,12 +113,12 @@ function bracketed(host: string): string {
  * 19.1.2). It also matches port 5060, because the names of a cluster behind a TLS terminator have that port.
  */
 export function isOwn(
-  { own }: SipNames,
+  { own, ofPeers }: SipNames,
   { hostPort, scheme, parameters }: Pick<RouteUri, 'hostPort' | 'scheme' | 'parameters'>,
 ): boolean {
   if (own.has(hostPort)) return true;
   const lower = hostPort.toLowerCase();
-  if (own.has(lower)) return true;
+  if (own.has(lower) || ofPeers?.().has(lower) === true) return true;
   if (hasPort(lower)) return false;
   if (own.has(`${lower}:5060`)) return true;
   const transport = uriParameter(parameters, 'transport')?.toLowerCase();

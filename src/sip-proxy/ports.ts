@@ -138,7 +138,7 @@ export interface PipelineOptions {
   readonly memory: TransactionMemory;
   /** The number of calls of each instance, for `least-calls`. */
   readonly callCounts: CallCounts;
-  /** For each call that this peer has routed to a remote server, the name of that server, by `callName`. */
+  /** For each call that this peer has routed to or from a remote server, the name of that server, by `callName`. */
   readonly callsAtServers: BoundedCache<string>;
   /** The routing keys that are held at an instance other than their owner on the ring. */
   readonly keyOverrides: KeyOverrides;

@@ -40,7 +40,7 @@ export const peerWait: WaitKind = {
 export class Searcher {
   readonly #options: PipelineOptions;
   readonly #queue: WaitQueue;
-  /** For each call that this peer delivered to a remote server, the name of that server, by {@link callName}. */
+  /** For each call that this peer forwarded to or from a remote server, the name of that server, by {@link callName}. */
   readonly #atServers: BoundedCache<string>;
   /** Limits the number of peers that searches query per second. */
   readonly #rate = new SharedRateLimiter(transactionLimits.searchQueriesPerSecond);
@@ -191,7 +191,7 @@ export class Searcher {
     return this.#options.tracked.holderOf(digest);
   }
 
-  /** Records that this peer delivered a call to a remote server, which has no peer of its own to answer queries. */
+  /** Records that this peer forwarded a call to or from a remote server, which has no peer of its own to answer queries. */
   serverHasCall(callId: string, server: string): void {
     this.#atServers.set(callName(callId), server);
   }
