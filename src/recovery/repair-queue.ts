@@ -116,12 +116,14 @@ export class RepairQueue {
     // Repeated BYEs do not wait for their turn, so many of them need longer pauses.
     const pauseMs = Math.min(giveUpMs, Math.max(lateRetryMs, (1_000 * this.size) / callsPerSecond));
     const nextMs = isLast ? beganAtMs + pauseMs : 0;
+    const mayRestart = this.#standing().relinkedAtMs <= entry.firstAtMs + checkMs;
     step({
       ...{ isFirst, isLast, elapsedMs },
       mayAct: () => {
         const { hasConsent, isSilent, relinkedAtMs } = this.#standing();
         // A peer that could not relay the answer to this attempt has ended its dialog, so no further response would come.
-        if (relinkedAtMs > beganAtMs + checkMs) return false;
+        // Only one attempt gives way, or a flapping link would prevent the repair.
+        if (mayRestart && relinkedAtMs > beganAtMs + checkMs) return false;
         return hasConsent && (isSilent || entry.loss !== 'silent');
       },
       end: (result) => {

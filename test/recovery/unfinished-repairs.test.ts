@@ -15,6 +15,22 @@ describe('a repair starts again', () => {
     rig.untilAudio([call!], 8_000);
   });
 
+  it('only once if a link keeps flapping', () => {
+    const rig = new RecoverySite();
+    const [call] = rig.conference(1);
+    const { name } = rig.legOf(call!);
+    const owner = rig.ownerOf(name);
+    const other = ['p1', 'p2', 'p3'].findLast((it) => it !== owner)!;
+    const { links, clock } = rig.site.cluster.peer(owner).environment;
+    rig.behaviour = () => ({ ringMs: 8_000 });
+    rig.crash(name);
+    for (let atMs = 5_000; atMs < 30_000; atMs += 6_000) {
+      clock.after(atMs, () => links.cut(owner, other));
+      clock.after(atMs + 300, () => links.join(owner, other));
+    }
+    rig.untilAudio([call!], 20_000);
+  });
+
   it('soon after a long series of failed BYEs', () => {
     const rig = new RecoverySite({ lostCalls: 'hang-up', peers: 1 });
     const phone = rig.phone('a');

@@ -37,6 +37,13 @@ for (const method of ['INVITE', 'UPDATE', 'INFO']) {
       cluster.clock.run(400);
       assert.equal(server.received[0]!.byeStatus, 200);
       assert.ok(latest === moved);
+      const isKept = (): boolean =>
+        [...cluster.peer('p3').core.tables.snapshot().values()].some((entries) =>
+          [...entries.keys()].some((key) => key.startsWith('moved-flows')),
+        );
+      assert.ok(isKept());
+      cluster.clock.run(120_000);
+      assert.ok(!isKept(), 'an ended call makes room for others');
     });
   }
 }

@@ -24,7 +24,6 @@ import {
   nextChallenges,
 } from '../trunks/account/challenged-requests.ts';
 import type { Challenges } from '../trunks/account/challenges.ts';
-import { watchRelay } from '../trunks/account/registered-path.ts';
 import { advertising } from '../trunks/advertised-names.ts';
 import { atLevel, isForeign } from '../trunks/trunk-dialogs.ts';
 import type { Trunk } from '../trunks/trunks.ts';
@@ -89,8 +88,7 @@ function flowDestination(
     outgoing.table.forget(nameOf(message));
     sendToFlow({ ...own, attempt: '' }, token, options, outgoing);
   };
-  const relay = { transport: token.transport, sendingPeer: token.peer };
-  const isRelayLost = request.arrival.transport === 'UDP' ? undefined : watchRelay(relay, options);
+  const isRelayLost = watchWay(request, token, options);
   const sole = { ...soleDestination(token.transport !== 'UDP', send), isRelayLost };
   const trunk = trunkOf(request, options);
   if (!answersChallenges(request, trunk)) return sole;
@@ -106,6 +104,25 @@ function flowDestination(
       answering.send(stored);
       return true;
     },
+  };
+}
+
+/**
+ * Returns the `isRelayLost` of a request that nobody retransmits. It waits for a new way, because a paused peer may still
+ * deliver the first copy. Other methods are not repeated, because a client could act on them twice (RFC 3261 timer J).
+ */
+function watchWay(
+  { arrival, message }: SipRequest,
+  { peer, transport }: FlowToken,
+  { ports, names }: PipelineOptions,
+): (() => boolean) | undefined {
+  if (peer === names.self || [arrival.transport, transport].includes('UDP')) return undefined;
+  if (!['INVITE', 'CANCEL', 'BYE'].includes(message.method)) return undefined;
+  let way = ports.wayTo(peer);
+  return () => {
+    const former = way;
+    way = ports.wayTo(peer);
+    return way !== undefined && way !== former;
   };
 }
 
