@@ -11,7 +11,8 @@ import {
 import type { FlowRegistry } from '../ports.ts';
 
 /** The name of a flow or of a client, and the Unix time in ms of a REGISTER. */
-type Dated = readonly [name: string, atUnixMs: number, detail?: string];
+type Dated = readonly [name: string, atUnixMs: number];
+type Detailed = readonly [...Dated, detail?: string];
 
 /** The position of each member of a {@link Dated}. */
 const at = { name: 0, atUnixMs: 1 } as const;
@@ -98,7 +99,7 @@ export class SharedFlows implements FlowRegistry {
   }
 }
 
-function newestFirst(one: Dated, other: Dated): number {
+function newestFirst(one: Detailed, other: Detailed): number {
   const [text, otherText] = [one.join(' '), other.join(' ')];
   return (
     other[at.atUnixMs] - one[at.atUnixMs] || Number(text < otherText) - Number(text > otherText)
@@ -106,7 +107,7 @@ function newestFirst(one: Dated, other: Dated): number {
 }
 
 /** Keeps the latest entry of each name, the newest first. */
-export function mergeLatest<T extends Dated>(
+export function mergeLatest<T extends Detailed>(
   known: readonly T[],
   other: readonly T[],
   max: number,
