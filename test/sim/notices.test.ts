@@ -31,7 +31,8 @@ class Hosts {
       config: () => ({ ...config, cluster: { probePaths: false } }),
     }).cluster;
     const probePort = (port: ProbedPort, done: (cause?: string) => void) => {
-      this.probes++;
+      // The probe of an absent peer's host does not belong to the search for blocked ports.
+      if (port.role !== 'server') this.probes++;
       done(this.accepts(port) ? undefined : 'no response');
     };
     for (const name of names) {
