@@ -5,6 +5,8 @@ import { setTimeout as hold } from 'node:timers/promises';
 import { GossipProcess } from '../support/gossip-process.ts';
 import { startPeerProcess } from '../support/peers.ts';
 import { SerfAgent, type SerfMember } from '../support/serf-agent.ts';
+import { StarvationWatch } from '../support/starvation.ts';
+import { suite } from '../support/suite.ts';
 import { requireTool } from '../support/tools.ts';
 import { MixedCluster } from './mixed-cluster.ts';
 
@@ -17,11 +19,18 @@ const crashSeenMs = 12_000;
 
 const soakMs = process.env['SAILRING_FULL'] === '1' ? 600_000 : 20_000;
 
-/** A scenario with a cluster of its own; all of them run side by side, most of the time waiting. */
-function scenario(name: string, run: (t: TestContext) => Promise<void>): void {
-  it(name, { timeout: soakMs + 60_000 }, async (t) => {
-    if (requireTool('serf', t)) await run(t);
+type Steps = (t: TestContext) => Promise<void>;
+
+/** Defines a test with a cluster of its own. An agent rightly complains about a member that gets no processor time. */
+function scenario(name: string, run: Steps): void {
+  it(name, { timeout: soakMs + 300_000 }, async (t) => {
+    if (requireTool('serf', t)) await new StarvationWatch(t).judgeSteps(t, () => run(t));
   });
+}
+
+/** Defines a test of the failure detector's timing. For each commit, `test/sim/gossip/` checks that on virtual time. */
+function beforeRelease(name: string, run: Steps): void {
+  if (suite === 'release') scenario(name, run);
 }
 
 /** Waits, and tells in the report of the tests how long that took. */
@@ -66,7 +75,8 @@ async function standsStillUnnoticed(
   }
 }
 
-describe('with agents of serf, a peer', { concurrency: true }, () => {
+// More clusters at a time would starve each other while their processes start.
+describe('with agents of serf, a peer', { concurrency: 3 }, () => {
   scenario('joins four by dialling one, shows its tags, is reached, and leaves', async (t) => {
     const peer = { tags: { zone: 'east', state: 'ready' } };
     const cluster = await MixedCluster.start(t, { peers: 1, agents: 4, seed: 'agent', peer });
@@ -116,35 +126,38 @@ describe('with agents of serf, a peer', { concurrency: true }, () => {
     for (const peer of cluster.peers.slice(0, 3)) await peer.sees('a1', 'left');
   });
 
-  scenario('that is killed and starts again is back at once; dead ones are seen', async (t) => {
-    const cluster = await MixedCluster.start(t, { peers: 1, agents: 4, seed: 'agent' });
-    const [a1, , , a4] = cluster.agents;
-    let [p1] = cluster.peers;
-    const startAgain = async (): Promise<void> => {
-      const { epoch } = (await a1!.member('p1'))!.tags;
-      p1 = await GossipProcess.start(t, 'p1', { port: p1!.port, seeds: [a1!.seed] });
-      const back = cluster.agents.map(async (agent) => {
-        const isNew = (member?: SerfMember): boolean =>
-          member?.status === 'alive' && member.tags['epoch'] !== epoch;
-        await agent.shows('p1', isNew, 'the new epoch');
-        await p1!.sees(agent.name, 'alive');
-      });
-      await timed(t, 'the new process is known to four agents', Promise.all(back));
-    };
-    await p1!.kill();
-    await startAgain();
-    cluster.nobodyFailedBut();
-    await p1!.kill();
-    const failed = cluster.agents.map((agent) => agent.sees('p1', 'failed', crashSeenMs));
-    await timed(t, 'it has failed for four agents', Promise.all(failed));
-    await startAgain();
-    a4!.signal('SIGKILL');
-    await timed(t, 'an agent is dead for it', p1!.sees('a4', 'dead', crashSeenMs));
-    for (const agent of cluster.agents.slice(0, 3)) await agent.sees('a4', 'failed');
-    cluster.nobodyFailedBut('p1', 'a4');
-  });
+  beforeRelease(
+    'that is killed and starts again is back at once; dead ones are seen',
+    async (t) => {
+      const cluster = await MixedCluster.start(t, { peers: 1, agents: 4, seed: 'agent' });
+      const [a1, , , a4] = cluster.agents;
+      let [p1] = cluster.peers;
+      const startAgain = async (): Promise<void> => {
+        const { epoch } = (await a1!.member('p1'))!.tags;
+        p1 = await GossipProcess.start(t, 'p1', { port: p1!.port, seeds: [a1!.seed] });
+        const back = cluster.agents.map(async (agent) => {
+          const isNew = (member?: SerfMember): boolean =>
+            member?.status === 'alive' && member.tags['epoch'] !== epoch;
+          await agent.shows('p1', isNew, 'the new epoch');
+          await p1!.sees(agent.name, 'alive');
+        });
+        await timed(t, 'the new process is known to four agents', Promise.all(back));
+      };
+      await p1!.kill();
+      await startAgain();
+      cluster.nobodyFailedBut();
+      await p1!.kill();
+      const failed = cluster.agents.map((agent) => agent.sees('p1', 'failed', crashSeenMs));
+      await timed(t, 'it has failed for four agents', Promise.all(failed));
+      await startAgain();
+      a4!.signal('SIGKILL');
+      await timed(t, 'an agent is dead for it', p1!.sees('a4', 'dead', crashSeenMs));
+      for (const agent of cluster.agents.slice(0, 3)) await agent.sees('a4', 'failed');
+      cluster.nobodyFailedBut('p1', 'a4');
+    },
+  );
 
-  scenario('sees agents die, and they see it, in clusters of three', async (t) => {
+  beforeRelease('sees agents die, and they see it, in clusters of three', async (t) => {
     const [{ peers, agents }, other] = await Promise.all([
       MixedCluster.start(t, { peers: 2, agents: 1, seed: 'peer' }),
       MixedCluster.start(t, { peers: 1, agents: 2, seed: 'agent' }),
@@ -159,7 +172,7 @@ describe('with agents of serf, a peer', { concurrency: true }, () => {
     ]);
   });
 
-  scenario('of four sees the one agent die', async (t) => {
+  beforeRelease('of four sees the one agent die', async (t) => {
     const cluster = await MixedCluster.start(t, { peers: 4, agents: 1, seed: 'peer' });
     cluster.agents[0]!.signal('SIGKILL');
     const seen = Promise.all(cluster.peers.map((peer) => peer.sees('a1', 'dead', crashSeenMs)));
@@ -167,12 +180,12 @@ describe('with agents of serf, a peer', { concurrency: true }, () => {
     cluster.nobodyFailedBut('a1');
   });
 
-  scenario('that stands still for 2 and 4 s is not held for dead', async (t) => {
+  beforeRelease('that stands still for 2 and 4 s is not held for dead', async (t) => {
     const cluster = await MixedCluster.start(t, { peers: 1, agents: 4, seed: 'agent' });
     await standsStillUnnoticed(t, cluster, cluster.peers[0]!);
   });
 
-  scenario('that stands still for 8 s is held for dead and comes back', async (t) => {
+  beforeRelease('that stands still for 8 s is held for dead and comes back', async (t) => {
     const cluster = await MixedCluster.start(t, { peers: 1, agents: 4, seed: 'agent' });
     const [p1] = cluster.peers;
     p1!.signal('SIGSTOP');
@@ -185,7 +198,7 @@ describe('with agents of serf, a peer', { concurrency: true }, () => {
     assert.deepEqual(p1!.said('a member failed'), []);
   });
 
-  scenario('sees an agent that stands still, and takes it back', async (t) => {
+  beforeRelease('sees an agent that stands still, and takes it back', async (t) => {
     const cluster = await MixedCluster.start(t, { peers: 4, agents: 1, seed: 'peer' });
     const [a1] = cluster.agents;
     await standsStillUnnoticed(t, cluster, a1!);

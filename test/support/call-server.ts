@@ -20,6 +20,8 @@ export class CallServer {
   readonly #calls = new Map<string, Call>();
   /** Requests inside calls that began at another server. */
   readonly strays: string[] = [];
+  /** The Call-ID of each BYE, in the order of arrival. */
+  readonly ended: string[] = [];
 
   /** Calls that began here. */
   get calls(): number {
@@ -53,6 +55,7 @@ export class CallServer {
     const isProbe = method === 'OPTIONS' || request.includes('sip:dialog-probe@');
     if (!isProbe && call === undefined) this.strays.push(request);
     if (method === 'ACK' && call !== undefined) call.isAcknowledged = true;
+    if (method === 'BYE') this.ended.push(id);
     if (method === 'ACK' || method === 'BYE') clearTimeout(call?.copy);
     if (method !== 'ACK') this.#send(this.#answer(request), source);
   }
