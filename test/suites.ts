@@ -25,7 +25,7 @@ const longComputations = [
 ];
 
 /** The quick suite runs a sample of these simulations, and the other suites run them whole. */
-const sampled = ['chaos/chaos', 'scenarios/scenarios'];
+const sampled = ['chaos/{chaos,single-faults}', 'scenarios/scenarios'];
 
 /** These files take seconds on real sockets, or start real peers, which rightly fail over if the machine stalls. */
 const slowInRealTime = [
@@ -59,13 +59,23 @@ const beforeRelease = [
   'e2e/rolling-restart',
   // `chaos/chaos` checks web sessions while peers join and leave, and `e2e/http-pools-browser` still runs Chromium.
   'e2e/http-browser',
+  // `chaos/single-faults` kills a peer during calls, and `docs/first-steps` and `e2e/processes` still kill real ones.
+  'e2e/kill',
+  // `chaos/single-faults` and `sim/restart` end calls while a peer is away or has just started.
+  'e2e/{newcomer,returning-peer}',
+  // `cluster/state/` and `core/shared-state` spread the state and the rules, and `io/state/` tests the file.
+  'e2e/cluster-state',
+  // `sim/pools-older-peer` has the same cluster.
+  'e2e/pools-older-peer',
   // `chaos/chaos` plays histories with the same faults, and judges them by the same checks.
   'chaos/real-processes',
   // `scenarios/scenarios` plays the same scenarios, and `e2e/generated-site` runs the files of `sailring init`.
   'scenarios/real-processes',
   // The quick suite runs the same tests at a smaller size.
-  'io/http/{hostile-clients,smuggling-mutations}.slow',
+  'io/http/{aborted-exchanges,hostile-clients,smuggling-mutations}.slow',
   'io/{link,state,upstream-http}/*.slow',
+  // `e2e/http-memory` sends long bodies over the same path, and `e2e/sessions` follows cookies through real peers.
+  'e2e/{cookies,streaming}',
   // This file downloads packages, so a fault of the registry would reject a good commit.
   'installed-package',
 ];
@@ -102,7 +112,7 @@ const sharedProcesses = [
  * processes start first, so that the longest simulation does not run alone at the end.
  */
 const sharedSimulations = [
-  'scenarios/*',
+  '{chaos,scenarios}/*',
   'sim/[a-h]*',
   'sim/[i-z]*',
   'sim/overload/*',

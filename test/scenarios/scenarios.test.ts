@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { fnv1aText } from '../../src/base/fnv1a.ts';
-import { suite } from '../support/suite.ts';
+import { bySuite, suite } from '../support/suite.ts';
 import { includes } from './covering.ts';
 import { rareRows, unexplained, unseenFaults } from './known-faults.ts';
-import { nameOf, rowNamed, rowsWithout } from './options.ts';
+import { nameOf, rowNamed, rowsWithout, type Row } from './options.ts';
 import { simulate } from './play.ts';
 import { scenarioNamed, scenarios } from './scenarios.ts';
 
@@ -17,6 +17,10 @@ const {
 } = process.env;
 const seed = Number(process.env['SAILRING_SEED'] ?? 1);
 const violationsShownMax = 20;
+const isSelected = names !== undefined || strength !== undefined;
+/** The first rows of a scenario cover the most pairs, and those of all scenarios together cover every pair. */
+const rowsMax = isSelected ? Infinity : bySuite({ full: 6, release: Infinity });
+const played: Row[] = [];
 
 for (const scenario of names?.split(',').map(scenarioNamed) ?? scenarios) {
   const { name, without } = scenario;
@@ -24,10 +28,11 @@ for (const scenario of names?.split(',').map(scenarioNamed) ?? scenarios) {
   const rows =
     rowName === undefined
       ? [
-          ...rowsWithout(without, Number(strength ?? 2), fnv1aText(name) + seed),
+          ...rowsWithout(without, Number(strength ?? 2), fnv1aText(name) + seed).slice(0, rowsMax),
           ...(rareRows[name] ?? []).map(rowNamed),
         ]
       : [rowNamed(rowName)].filter((row) => !without.some((it) => includes(row, it)));
+  played.push(...rows);
   describe(name, () => {
     for (const row of suite === 'quick' ? rows.slice(0, 1) : rows) {
       it(nameOf(row), async () => {
@@ -50,4 +55,15 @@ for (const scenario of names?.split(',').map(scenarioNamed) ?? scenarios) {
 const isPartial = names !== undefined || rowName !== undefined || seed !== 1 || suite === 'quick';
 it('every entry of known-faults.ts is still needed', { skip: isPartial }, () => {
   assert.deepEqual(unseenFaults(), []);
+});
+
+it('every possible pair of values is played in some scenario', { skip: isPartial }, () => {
+  const pairsOf = (row: Row): string[] => {
+    const values = Object.entries(row).map((entry) => entry.join('='));
+    return values.flatMap((one) => values.map((other) => `${one},${other}`));
+  };
+  const missing = new Set(rowsWithout([]).flatMap(pairsOf)).difference(
+    new Set(played.flatMap(pairsOf)),
+  );
+  assert.deepEqual([...missing], []);
 });
