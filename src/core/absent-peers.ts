@@ -5,6 +5,8 @@ import type { ProbeHost } from './host-probe.ts';
 import { detourLimits } from './limits.ts';
 
 export interface AbsentPeersParts {
+  /** The name of the local instance. */
+  readonly instance: string;
   readonly clock: Clock;
   readonly probeHost: ProbeHost;
   readonly isLinked: (peer: string) => boolean;
@@ -21,8 +23,8 @@ interface Absence {
 }
 
 /**
- * Decides for how long the sessions of a sidecar server wait for its peer. A peer that pauses or crashes says nothing
- * about its server, so they wait for one SIP transaction, unless the whole host is silent.
+ * Decides for how long requests wait for a peer that has paused or crashed. Its sidecar server may be alive, and after a
+ * pause so are its clients' connections. They therefore wait for one SIP transaction, unless the whole host is silent.
  */
 export class AbsentPeers {
   readonly #parts: AbsentPeersParts;
@@ -38,18 +40,20 @@ export class AbsentPeers {
     return absence !== undefined && !absence.isOver && absence.isHostUp !== false;
   }
 
-  /** @param sidecars the members that are worth waiting for */
-  follow(sidecars: readonly AnnouncedMember[], members: readonly AnnouncedMember[]): void {
-    const { isLinked, hasEnded } = this.#parts;
-    const names = new Set(sidecars.map(({ name }) => name));
+  follow(members: readonly AnnouncedMember[]): void {
+    const { instance, isLinked, hasEnded } = this.#parts;
+    const peers = members.filter(
+      (it) => it.name === instanceNameOf(it) && it.name !== instance && it.state !== 'left',
+    );
+    const names = new Set(peers.map(({ name }) => name));
     for (const name of this.#known.keys()) if (!names.has(name)) this.#known.delete(name);
     const serving = members.filter(
       (it) => isServing(it) && it.state === 'alive' && !hasEnded(it.name),
     );
     const processes = Map.groupBy(serving, instanceNameOf);
-    for (const member of sidecars) {
+    for (const member of peers) {
       const own = processes.get(member.name) ?? [];
-      const isNew = isLiving(member) && !this.#known.has(member.name);
+      const isNew = isServing(member) && !this.#known.has(member.name);
       if (isNew || own.some(({ name }) => isLinked(name))) this.#known.set(member.name, undefined);
       if (own.length === 0 && this.#known.has(member.name)) this.#probe(member);
     }
@@ -60,7 +64,7 @@ export class AbsentPeers {
     const absence = this.#known.get(name) ?? this.#begin(name);
     if (absence.state === state) return;
     absence.state = state;
-    this.#parts.probeHost(announced!.link, (isUp = false) => {
+    this.#parts.probeHost(announced?.link ?? '', (isUp = false) => {
       absence.isHostUp = isUp;
       this.#parts.onChange();
     });

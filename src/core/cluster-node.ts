@@ -57,6 +57,7 @@ export class ClusterNode {
   readonly messenger: Messenger;
   readonly dispatcher: MessageDispatcher;
   readonly state: SharedState;
+  readonly absent: AbsentPeers;
   readonly upstreams: DirectUpstreams;
   readonly servers: RemoteServers;
   readonly membership: Membership;
@@ -154,18 +155,20 @@ export class ClusterNode {
         if (!isReached) this.#reportUnreachable(name);
       },
     });
+    this.absent = new AbsentPeers({
+      ...linkState,
+      instance,
+      clock,
+      probeHost: hostProbeOf(world),
+      onChange: refreshSoon,
+    });
     this.upstreams = new DirectUpstreams({
       ...linkState,
       // The next server can go on with stored session values, so these sessions need not wait.
       absent:
         config.application.kind === 'upstream' && config.application.proxyKeep === true
           ? undefined
-          : new AbsentPeers({
-              ...linkState,
-              clock,
-              probeHost: hostProbeOf(world),
-              onChange: refreshSoon,
-            }),
+          : this.absent,
       web: this.#adoptedWeb,
       self: config.name,
       instance,
@@ -209,6 +212,7 @@ export class ClusterNode {
       stamper: this.stamper,
       messenger,
       state: this.state,
+      absent: this.absent,
       upstreams: this.upstreams,
       tables: () => this.tables,
       health: () => this.availability.localHealth(instance),

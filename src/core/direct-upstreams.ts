@@ -27,7 +27,7 @@ export interface DirectUpstreamsOptions {
     | Pick<SipServers, 'setServers' | 'healthOf' | 'localAddress' | 'acceptsSentBy'>
     | undefined;
   readonly web?: Pick<AdoptedWebServers, 'follow' | 'isReached' | 'hasFailed'>;
-  readonly absent?: AbsentPeers | undefined;
+  readonly absent?: Pick<AbsentPeers, 'isAwaited'> | undefined;
   /** Returns monotonic time in ms. */
   readonly now: () => number;
   /** Asks for a new cluster view, because a server whose peer has no link is to be adopted. */
@@ -227,7 +227,7 @@ export class DirectUpstreams {
   }
 
   #followSidecars(members: readonly AnnouncedMember[]): void {
-    const { self, instance, isDisabled, absent } = this.#options;
+    const { self, instance, isDisabled } = this.#options;
     const here = members.find(({ name }) => name === self)?.address;
     const before = new Set(this.#sidecars.map(({ name }) => name));
     const hasSessions = ({ name, announced }: AnnouncedMember): boolean =>
@@ -241,7 +241,6 @@ export class DirectUpstreams {
           instanceNameOf(it) === it.name && mainAddressOf(it) !== undefined && hasSessions(it),
       );
     this.#confined = this.#sidecars.filter((member) => !isAdoptable(member, here, members));
-    absent?.follow(this.#sidecars, members);
   }
 
   /** Returns the member that keeps the place of a server whose peer is dead or joining, if that peer is awaited. */

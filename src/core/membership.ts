@@ -36,6 +36,7 @@ import {
 import { joinsRunningCluster, Minority, RampUp } from '../ring/index.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { Stamper } from '../routing/stamp.ts';
+import type { AbsentPeers } from './absent-peers.ts';
 import type { DirectUpstreams } from './direct-upstreams.ts';
 import { webServerOf } from './handover.ts';
 import { peerLimits } from './limits.ts';
@@ -67,6 +68,7 @@ export interface MembershipOptions {
   readonly stamper: Stamper;
   readonly messenger: Messenger;
   readonly state: Pick<SharedState, 'bytes' | 'announced' | 'isCaughtUp' | 'flags' | 'received'>;
+  readonly absent: Pick<AbsentPeers, 'follow'>;
   readonly upstreams: Pick<DirectUpstreams, 'withInstances'>;
   readonly tables: () => Pick<SharedTables, 'isCopying' | 'isOutdated'>;
   /** Returns the health of the local instance. */
@@ -344,7 +346,8 @@ export class Membership {
 
   /** Updates the view after a change to the members, the links or the direct upstreams. */
   refresh(members: readonly AnnouncedMember[] = this.members()): void {
-    const { config, world, upstreams, onView, onPeers } = this.#options;
+    const { config, world, absent, upstreams, onView, onPeers } = this.#options;
+    absent.follow(members);
     this.#keeper.membersChanged(upstreams.withInstances(members), this.#now());
     this.#timers.ring.set(this.#keeper.dueMs);
     const living = livingPeers(members);

@@ -44,6 +44,7 @@ import { sourceNetworks } from '../sip-proxy/trunks/trunks.ts';
 import { throughRegistrant } from '../sip-proxy/trunks/account/registered-path.ts';
 import type { ApplicationOutlet } from './application.ts';
 import { Bans } from './bans.ts';
+import { hostOf } from '../cluster/tables/index.ts';
 import { poolHealth } from '../config/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { Detours } from './detours.ts';
@@ -459,7 +460,7 @@ export class SipProxy implements ApplicationOutlet {
       sendOnFlow: (flow, target, message) => sockets.sendOnFlow(flow, target, message),
       relayToFlow: (...frame) => links.sendToFlow(...frame) || this.detours.sendToFlow(...frame),
       wayTo: (peer) => this.detours.wayTo(peer),
-      mayBeAlive: (peer) => this.detours.mayBeAlive(peer),
+      flowsAt: (peer) => this.#flowsAt(peer),
       resolve: (destination, seed, found) => sockets.resolve(destination, seed, found),
       send: (target, message, failed) => sockets.send(target, message, failed),
       numberKnown: (number) => rules.numberKnown(number),
@@ -496,6 +497,15 @@ export class SipProxy implements ApplicationOutlet {
     calls.delivered(instance);
     paths.toServer++;
     return true;
+  }
+
+  #flowsAt(peer: string): 'awaited' | 'cut-off' | 'gone' {
+    const { absent, tables } = this.#node;
+    if (absent.isAwaited(hostOf(peer)) && !this.#node.hasEnded(peer)) return 'awaited';
+    if (!this.detours.mayBeAlive(peer)) return 'gone';
+    const isRecent = this.#world.links.isSilent(peer) || this.detours.isSearching(peer);
+    // The other peers have closed their links if this one has paused.
+    return isRecent || tables.isCatchingUp() ? 'awaited' : 'cut-off';
   }
 
   #deliverLocally(message: Buffer, envelope: Envelope, request: SipMessage): boolean {

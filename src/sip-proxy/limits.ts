@@ -158,7 +158,7 @@ export const slowLinkLimits = {
   /** The total size of these requests. */
   heldBytesMax: 16_777_216,
   /** The time after which a held request gets 503, and a CANCEL for an absent instance 481. It is shorter than the sender's own timeout of 32 s. */
-  heldMsMax: 24_000,
+  heldMsMax: 31_000,
   /** The interval at which held requests are routed again. */
   retryMs: 250,
   /** The time for which a request of an unknown transaction or call waits for a peer whose queries time out. */

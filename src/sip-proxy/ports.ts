@@ -95,8 +95,8 @@ export interface PipelinePorts extends Messenger {
   sendOnFlow(flow: FlowId, target: SipTarget | undefined, message: Buffer): boolean;
   /** Returns another peer itself if its link is up, or else the third peer of a detour to it, if any. */
   wayTo(peer: string): string | undefined;
-  /** Whether another peer may still hold its flows. */
-  mayBeAlive(peer: string): boolean;
+  /** Returns whether the flows of a peer that is out of reach may soon be reached again, have long been cut off, or are gone. */
+  flowsAt(peer: string): 'awaited' | 'cut-off' | 'gone';
   /** Sends a request on a flow of another peer. Returns false if there is no way to that peer. */
   relayToFlow(peer: string, flow: FlowId, target: SipTarget | undefined, message: Buffer): boolean;
   /**

@@ -116,6 +116,7 @@ async function start(
     world,
     stamper: stamperOf(),
     state: shared,
+    absent: { follow: () => undefined },
     upstreams: { withInstances: (members) => members },
     health: () => places.health ?? 'up',
     onView: () => undefined,

@@ -115,8 +115,8 @@ describe('a CANCEL of an unknown transaction', () => {
     return [reached.size, statuses];
   }
 
-  it('reaches all servers after a change in the cluster, and gets a single 481 after 24 s', () => {
-    const results = [23_000, 32_000].map((waitMs) => {
+  it('reaches all servers after a change in the cluster, and gets a single 481 after 31 s', () => {
+    const results = [30_000, 32_000].map((waitMs) => {
       const site = siteWith({});
       site.kill('p3', 'process');
       site.cluster.clock.run(5_000);

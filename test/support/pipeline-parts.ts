@@ -201,8 +201,8 @@ export class RecordedPorts implements PipelinePorts {
     return this.unreachable.has(peer) ? undefined : peer;
   }
 
-  mayBeAlive(peer: string): boolean {
-    return this.silent.has(peer);
+  flowsAt(peer: string): 'awaited' | 'gone' {
+    return this.silent.has(peer) ? 'awaited' : 'gone';
   }
 
   isExpected(instance: string): boolean {

@@ -72,7 +72,7 @@ export class RecordingPorts implements PipelinePorts {
   }
 
   readonly wayTo = (peer: string): string => peer;
-  readonly mayBeAlive = (): boolean => true;
+  readonly flowsAt = (): 'awaited' => 'awaited';
 
   isExpected(): boolean {
     return false;

@@ -143,10 +143,11 @@ function waitOrReject(
 ): void {
   const { message, arrival } = request;
   if (message.method !== 'CANCEL' || peer === names.self || hasRedialled) {
-    if (!ports.mayBeAlive(peer)) return reject(request, flowGone);
+    const flows = ports.flowsAt(peer);
+    if (flows === 'gone') return reject(request, flowGone);
     const isHopeless =
       message.toTag === undefined
-        ? !ports.isSilent(peer)
+        ? flows === 'cut-off'
         : hasRedialled && arrival.transport !== 'UDP';
     if (isHopeless) return reject(request, flowCutOff);
   }
