@@ -19,6 +19,8 @@ export type ViolationKind =
   | 'caller-misses-registrar'
   | 'session-moved'
   | 'new-call-fails'
+  | 'request-fails'
+  | 'page-fails'
   | 'tables-differ'
   | 'count-too-low'
   | 'count-too-high'

@@ -4,9 +4,8 @@ import { ruleFile } from '../scenarios/rig/plan.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
 import { SimulatedDeployment } from '../scenarios/rig/simulated-deployment.ts';
 import type { SimulatedEngine } from '../sim/site/simulated-engine.ts';
-import { peerOf } from '../sim/site/site.ts';
 import { StrictAgent } from '../sim/site/strict-agent.ts';
-import type { Barrier } from '../sim/site/wire.ts';
+import { hostOf, type Barrier } from '../sim/site/wire.ts';
 import { Dice, type Fault, type History } from './history.ts';
 
 /** A fault as it happened. */
@@ -78,11 +77,6 @@ async function divide(stage: Stage): Promise<void> {
   const side = stage.peers.flatMap((peer) => site.processesOf(peer));
   site.cluster.divide(side, stage.forMs, partitionNoticedMs);
   await stage.rig.pass(stage.forMs);
-}
-
-/** Returns the host of an endpoint. The sidecar server `p1-app` and the worker process `p1.2` are both on `p1`. */
-function hostOf(endpoint: string): string {
-  return peerOf(endpoint.replace(/-app$/u, ''));
 }
 
 /** Blocks SIP between different hosts while another part of a fault lasts. */

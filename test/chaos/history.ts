@@ -23,6 +23,8 @@ export type Lull = Pick<Fault, 'atMs' | 'forMs'>;
 export interface History {
   /** Whether `health.probeCalls` keeps its default. */
   readonly isUnprobed?: boolean;
+  /** Whether the sidecar servers listen on 127.0.0.1. */
+  readonly isLoopback?: boolean;
   readonly seed: number;
   readonly row: Row;
   readonly hostCount: number;
@@ -49,6 +51,8 @@ export interface Choices {
   readonly longKinds?: readonly FaultKind[];
   /** Some histories get one fault of each of these lists in addition. */
   readonly furtherKinds?: readonly (readonly FaultKind[])[];
+  /** Whether some histories have servers on 127.0.0.1, and some a pause of 12 to 40 s. */
+  readonly hasVariants?: boolean;
   readonly busyMs: number;
 }
 
@@ -62,6 +66,8 @@ const furtherShare = 0.25;
 const hourShare = 0.16;
 /** An hour takes several seconds to simulate, so the seeds that run for each commit have none. */
 const firstHourSeed = 13;
+/** The share of the suitable histories that have each variant. */
+const variantShare = 1 / 3;
 const clockErrorsMs = [3_000, 20_000, 300_000, 3_600_000];
 
 /** A stream of random choices. Each purpose has its own, so that removing a fault does not change the workload. */
@@ -118,7 +124,33 @@ export function historyOf(seed: number, choices: Choices): History {
     .toSorted((one, other) => one.atMs - other.atMs)
     .map((fault, index) => ({ ...fault, index }));
   const hasOffice = seed % 2 === 0 && lull === undefined;
-  return { seed, row, hostCount, shutdown, hasOffice, busyMs, faults, ...(lull && { lull }) };
+  const history = {
+    seed,
+    row,
+    hostCount,
+    shutdown,
+    hasOffice,
+    busyMs,
+    faults,
+    ...(lull && { lull }),
+  };
+  return choices.hasVariants === true ? varied(history, further) : history;
+}
+
+function varied(history: History, dice: Dice): History {
+  const { row, faults, lull, busyMs } = history;
+  const isLoopback =
+    dice.chance(variantShare) && row.instances === 'sidecar' && row.workers === '1';
+  const pause = faults.find(({ kind }) => kind === 'pause' || kind === 'server-pause');
+  if (pause === undefined || lull !== undefined || !dice.chance(variantShare))
+    return { ...history, isLoopback };
+  const forMs = dice.between(12_000, 40_000);
+  return {
+    ...history,
+    isLoopback,
+    faults: faults.with(pause.index, { ...pause, forMs }),
+    busyMs: Math.max(busyMs, pause.atMs + forMs),
+  };
 }
 
 /** Converts a moment of the busy time into one of a history with a lull. */
@@ -168,6 +200,7 @@ function longOutage(
   return [{ kind: dice.pick(longKinds), atMs, forMs, ...targetsOf(dice, hostCount) }, lull];
 }
 
-export function describeSite({ seed, row, hostCount, shutdown }: History): string {
-  return `seed ${seed}: ${hostCount} hosts, ${nameOf(row)}, shutdown=${shutdown}`;
+export function describeSite({ seed, row, hostCount, shutdown, isLoopback }: History): string {
+  const servers = isLoopback === true ? ' with servers on 127.0.0.1' : '';
+  return `seed ${seed}: ${hostCount} hosts${servers}, ${nameOf(row)}, shutdown=${shutdown}`;
 }

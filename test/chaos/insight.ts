@@ -53,6 +53,10 @@ export interface Insight {
     callId: string,
     toMs: number,
   ): boolean | undefined;
+  /** Whether a process has ended with the last copy of a ban. */
+  wasBanLost(): boolean | undefined;
+  /** Whether a message of a client up to a certain time, in one call or in any, went to or came from a peer. */
+  wasConnected(client: string, peer: string, toMs: number, callId?: string): boolean | undefined;
   /** Whether the peers have a call as ringing. */
   isRinging(instance: string, callId: string): boolean | undefined;
   /** Returns the peers at which browsers sent requests at a certain time. */
@@ -75,6 +79,8 @@ export function noInsight(): Insight {
     refusedByeAtMs: unknown,
     hasHandled: unknown,
     wasLost: unknown,
+    wasBanLost: unknown,
+    wasConnected: unknown,
     isRinging: unknown,
     webIngressAt: unknown,
     selectCounted: unknown,
@@ -135,6 +141,17 @@ export class SimulatorInsight implements Insight {
     const key = table === 'calls' ? callName(callId) : digest;
     const lostAtMs = this.#lostAtMs.get(`${instance} ${table} ${key}`);
     return lostAtMs !== undefined && lostAtMs <= toMs;
+  }
+
+  wasBanLost(): boolean {
+    return [...this.#lostAtMs.keys()].some((name) => name.split(' ')[1] === 'bans');
+  }
+
+  wasConnected(client: string, peer: string, toMs: number, callId?: string): boolean {
+    return this.#hops
+      .filter(({ subject, atMs }) => atMs <= toMs && subject === (callId ?? subject))
+      .map(({ from, to }) => [from, to].map((end) => peerOf(end.split(' ')[0]!)))
+      .some((ends) => ends.includes(client) && ends.includes(peer));
   }
 
   isRinging(instance: string, callId: string): boolean {

@@ -31,6 +31,7 @@ import { Workload } from './workload.ts';
 
 export interface Outcome {
   readonly history: History;
+  readonly evidence: Evidence;
   readonly outages: readonly Outage[];
   /** The violations that no exception covers. */
   readonly violations: readonly Violation[];
@@ -62,6 +63,7 @@ export const simulatedChoices: Choices = {
   engineKinds: engineFaults,
   longKinds: longFaults,
   furtherKinds: [clockFaults, ['vanish']],
+  hasVariants: true,
   busyMs: 20_000,
 };
 
@@ -129,12 +131,12 @@ export async function play(
     else violations.push(verdict);
   }
   const trace = (callId: string): string => rig.journal.describeCall(callId);
-  return { history, outages: nemesis.outages, violations, excuses, trace };
+  return { history, evidence, outages: nemesis.outages, violations, excuses, trace };
 }
 
 export async function simulate(history: History): Promise<Outcome> {
-  const { seed, row, hostCount, shutdown, losesFrame } = history;
-  const plan = planOf(row, { ...simulatedPremises, hostCount });
+  const { seed, row, hostCount, shutdown, losesFrame, isLoopback } = history;
+  const plan = planOf(row, { ...simulatedPremises, hostCount, isLoopback });
   // The guarantees about calls whose end no peer has seen need probes.
   plan.config['health'] = history.isUnprobed ? {} : { probeCalls: true };
   // With the default quiet period, every shutdown would end with the second signal.

@@ -11,6 +11,8 @@ export const advertisedName = 'sbc.example.com';
 export interface Premises {
   /** The number of hosts with an instance in the pool that the scenarios use. */
   readonly hostCount: number;
+  /** Whether sidecar servers listen on 127.0.0.1, where only their own peer reaches them. */
+  readonly isLoopback?: boolean | undefined;
   /** The IP addresses of the carrier's two gateways. */
   readonly gatewayHosts: readonly [string, string];
   /** Whether time is virtual, so that a duration can be compared with the one that a peer has measured. */

@@ -18,9 +18,9 @@ import { VirtualTime } from '../../../src/testing/virtual-time.ts';
 import { WebEntry } from '../../../src/testing/web-entry.ts';
 import { withPrefixes } from '../../dcr/prefixes.ts';
 import { AccountCarrier } from '../../sim/site/account-carrier.ts';
-import { peerOf, Site } from '../../sim/site/site.ts';
+import { insideOf, peerOf, Site } from '../../sim/site/site.ts';
 import type { StrictAgent } from '../../sim/site/strict-agent.ts';
-import { splitAddress } from '../../sim/site/wire.ts';
+import { loopback, splitAddress } from '../../sim/site/wire.ts';
 import { rulesOf } from '../../sim/tenants.ts';
 import { RoomClient, RoomServers } from '../../sim/web-rooms.ts';
 import {
@@ -93,6 +93,7 @@ export class SimulatedDeployment implements Deployment {
       peers: isRemote ? plan.hostCount : pools.length,
       remoteServers: isRemote ? pools.length : 0,
       isEmbedded: plan.instances === 'embedded',
+      isLoopback: plan.isLoopback,
       engines: plan.engineCount,
       hasSdp: plan.lostCalls !== 'ignore',
       workers: plan.workers,
@@ -232,7 +233,7 @@ export class SimulatedDeployment implements Deployment {
     const server = this.site.servers.get(instance)!;
     server.crash();
     if (this.plan.lostCalls !== 'ignore') this.observer?.callsLost(instance, this.nowMs);
-    if (death === 'process') this.site.wire.close('UDP', server.address);
+    if (death === 'process') this.site.wire.close('UDP', server.address, server);
     else this.#offHosts.add(instance);
     this.#deadServers.add(instance);
     this.#rooms.stopHttp(instance);
@@ -326,7 +327,7 @@ export class SimulatedDeployment implements Deployment {
   #startMonitors({ name, core }: SimulatedPeer<unknown>): void {
     const probePort: ProbePort = ({ role, transport, address }, done) => {
       const { clock } = core.world;
-      const host = address.replace('10.0.1.', 'p').replace('10.0.2.', 's');
+      const host = address.replace(loopback, name).replace('10.0.1.', 'p').replace('10.0.2.', 's');
       // The servers use UDP, so only the probe of a server's host connects to them.
       if (role === 'server' && transport === 'tcp') {
         if (this.#reachesKernel(peerOf(name), peerOf(host)))
@@ -455,7 +456,7 @@ function poolOf(plan: Plan, name: string): string {
 function configOf(plan: Plan, peer: string, weights: ReadonlyMap<string, number>): ConfigKeys {
   const pools = hostPools(plan);
   const pool = poolOf(plan, peer);
-  const host = `10.0.1.${numberOf(peer)}`;
+  const host = insideOf(numberOf(peer), plan);
   const list = pools.map((each, at) => {
     const address = `10.0.2.${at + 1}`;
     const name = `s${at + 1}`;

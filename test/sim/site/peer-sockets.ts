@@ -13,7 +13,15 @@ import { publicAddress } from '../../../src/testing/configs.ts';
 import type { SimulatedPeer, SipIo } from '../../../src/testing/peer.ts';
 import type { ServerNetwork } from '../../../src/testing/server-sockets.ts';
 import type { SimulatedEngine } from './simulated-engine.ts';
-import { ChannelPool, splitAddress, type Channel, type Endpoint, type Wire } from './wire.ts';
+import {
+  ChannelPool,
+  hostOf,
+  loopback,
+  splitAddress,
+  type Channel,
+  type Endpoint,
+  type Wire,
+} from './wire.ts';
 
 /** The port of each listener, on the public address and on each peer's own address. */
 export const listenerPorts = { UDP: 5060, TCP: 5060, TLS: 5061, WS: 8080 } as const;
@@ -191,7 +199,9 @@ export class PeerSockets {
     const { transport } = channel;
     const source = splitAddress(channel.remote);
     const [instance] =
-      [...this.#options.servers].find(([, at]) => at.startsWith(`${source.address}:`)) ?? [];
+      source.address === loopback
+        ? [hostOf(this.#peer.name)]
+        : ([...this.#options.servers].find(([, at]) => at.startsWith(`${source.address}:`)) ?? []);
     if (bytes.toString('latin1', 0, 4) === 'SIP/')
       return serverSockets.receiveResponse(bytes, instance, transport);
     const flow =

@@ -14,7 +14,7 @@ import {
 } from './peer-sockets.ts';
 import { mediaKeys, SimulatedEngine } from './simulated-engine.ts';
 import { StrictAgent } from './strict-agent.ts';
-import { Wire } from './wire.ts';
+import { loopback, Wire } from './wire.ts';
 
 /**
  * How a shared address reaches the peers: one holder that is replaced when it dies, a random peer per packet, or one
@@ -27,6 +27,8 @@ export interface SiteOptions {
   readonly peers: number;
   /** The number of remote servers. With 0, each peer has a sidecar server, which dies with it. */
   readonly remoteServers: number;
+  /** Whether each sidecar server and its peer reach each other on 127.0.0.1. */
+  readonly isLoopback?: boolean | undefined;
   readonly serverTransport: 'UDP' | 'TCP';
   readonly publicSpread: Spread;
   /** Where remote servers send their initial requests. A sidecar server always uses its own peer. */
@@ -87,7 +89,7 @@ export class Site {
     const addresses = new Map(
       Array.from({ length: serverCount }, (_, index) =>
         isSidecar
-          ? [`p${index + 1}`, `10.0.1.${index + 1}:5080`]
+          ? [`p${index + 1}`, `${insideOf(index + 1, options)}:5080`]
           : [`s${index + 1}`, `10.0.2.${index + 1}:5080`],
       ),
     );
@@ -107,7 +109,7 @@ export class Site {
       };
       for (const [index, [name, address]] of [...addresses].entries()) {
         const isFixed = isSidecar || options.serverSpread === 'fixed';
-        const proxy = isFixed ? `10.0.1.${(index % peers) + 1}:5070` : internalAddress;
+        const proxy = isFixed ? `${insideOf((index % peers) + 1, options)}:5070` : internalAddress;
         this.servers.set(name, new StrictAgent({ ...common, name: `${name}-app`, address, proxy }));
       }
       return wire;
@@ -230,10 +232,9 @@ export class Site {
   start(peer: string): void {
     const { remoteServers, isEmbedded, serverTransport: transport } = this.#options;
     if (remoteServers === 0 && isEmbedded !== true && !this.servers.has(peer)) {
-      const [address, proxy] = [5080, 5070].map((port) => `10.0.1.${peer.slice(1)}:${port}`) as [
-        string,
-        string,
-      ];
+      const [address, proxy] = [5080, 5070].map(
+        (port) => `${insideOf(peer.slice(1), this.#options)}:${port}`,
+      ) as [string, string];
       const common = {
         transport,
         wire: this.wire,
@@ -316,13 +317,21 @@ export function peerOf(process: string): string {
   return process.split('.')[0]!;
 }
 
+/** Returns the IP address of a numbered peer towards the servers, which is also that of its sidecar server. */
+export function insideOf(
+  host: number | string,
+  { isLoopback }: Pick<SiteOptions, 'isLoopback'>,
+): string {
+  return isLoopback === true ? loopback : `10.0.1.${host}`;
+}
+
 function configOf(
   peer: string,
   servers: ReadonlyMap<string, string>,
   options: SiteOptions,
 ): ConfigKeys {
   const transport = options.serverTransport.toLowerCase();
-  const host = `10.0.1.${peer.slice(1)}`;
+  const host = insideOf(peer.slice(1), options);
   const list = [...servers].map(([name, sip]) => ({ name, sip, transport }));
   const instances =
     options.remoteServers === 0

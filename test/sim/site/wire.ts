@@ -43,6 +43,18 @@ export function splitAddress(hostPort: string): { address: string; port: number 
   return { address, port: Number(port) };
 }
 
+/** Returns the host of an endpoint. The sidecar server `p1-app` and the worker process `p1.2` are both on `p1`. */
+export function hostOf(endpoint: string): string {
+  return endpoint.replace(/-app$|\..*/u, '');
+}
+
+export const loopback = '127.0.0.1';
+
+/** Each host has a loopback address of its own. */
+function listenerKey(transport: SipTransport, address: string, user: () => Endpoint): string {
+  return `${transport} ${address} ${address.startsWith(loopback) ? hostOf(user().name) : ''}`;
+}
+
 /**
  * Simulates datagrams and connections on virtual time. TCP, TLS and WebSocket differ only in their names: each is
  * ordered and reliable until one of its ends dies. An address without a listener refuses, and an address whose listener
@@ -70,19 +82,22 @@ export class Wire {
 
   /** @param choose returns the receiver of each datagram or new connection */
   listen(transport: SipTransport, address: string, choose: (source: string) => Endpoint): void {
-    this.#listeners.set(`${transport} ${address}`, choose);
+    this.#listeners.set(
+      listenerKey(transport, address, () => choose('')),
+      choose,
+    );
   }
 
   /** Whether a message from an endpoint to an address causes a transport error. */
   refuses(from: Endpoint, transport: SipTransport, address: string): boolean {
-    const choose = this.#listeners.get(`${transport} ${address}`);
+    const choose = this.#listeners.get(listenerKey(transport, address, () => from));
     if (choose === undefined) return true;
     return this.barriers.size > 0 && this.#fateOf(from, choose('')) === 'refused';
   }
 
-  /** Closes a port, so that its address refuses. */
-  close(transport: SipTransport, address: string): void {
-    this.#listeners.delete(`${transport} ${address}`);
+  /** Closes a port, so that its address refuses. A port on the loopback address needs its owner. */
+  close(transport: SipTransport, address: string, owner?: Endpoint): void {
+    this.#listeners.delete(listenerKey(transport, address, () => owner!));
   }
 
   /** Returns a channel from `local` to `remote`. A connection gets an ephemeral port, and queues until it is open. */
@@ -122,7 +137,7 @@ export class Wire {
     failed?: () => void,
   ): void {
     const { clock, random } = this.#environment;
-    const receiver = this.#listeners.get(`UDP ${to}`)?.(local);
+    const receiver = this.#listeners.get(listenerKey('UDP', to, () => from))?.(local);
     const hop = this.#trace(from, receiver?.name ?? to, 'UDP', bytes);
     const isLost = this.datagramCount++ === this.lostDatagram || random() < this.weather.loss;
     const fate = this.#fateOf(from, receiver);
@@ -143,7 +158,7 @@ export class Wire {
     const deadlineMs = clock.nowMs + sipSocketLimits.connectTimeoutMs;
     const attempt = (): void => {
       if (!owner.isRunning) return;
-      const receiver = this.#listeners.get(`${transport} ${remote}`)?.(source);
+      const receiver = this.#listeners.get(listenerKey(transport, remote, () => owner))?.(source);
       const fate = this.#fateOf(owner, receiver);
       if ((receiver?.isRunning === false || fate === 'lost') && clock.nowMs < deadlineMs) {
         clock.after(synRetransmissionMs, attempt);

@@ -1,0 +1,48 @@
+import { mediaLimits } from '../../../src/media/limits.ts';
+import type { Evidence, Suspect } from '../evidence.ts';
+import { engineFaults, type FaultKind, type Outage } from '../faults.ts';
+import { noticeMs, passOnMs, type Consequence } from './circumstances.ts';
+
+/** The engine of a call failed. The instance of a suspect is that engine. `lost-call-checks.ts` still demands the repair by `media.recover`. */
+export const engineEnded: readonly Consequence[] = [
+  {
+    // The engine of the call had got the offer. It then ended, or was silent for as long as an answer may wait. The
+    // answer passes unchanged, and the next offer repairs the call.
+    kinds: ['no-audio', 'answer-not-relayed', 'answer-differs'],
+    covers: (suspect, evidence) =>
+      engineFaultsAt(suspect, evidence, ['engine-crash', 'engine-power-cut', 'engine-pause']).some(
+        ({ kind, fromMs, toMs }) =>
+          kind === 'engine-pause'
+            ? toMs - fromMs >= mediaLimits.answerMs - mediaLimits.tickMs &&
+              sentAtMs(suspect, evidence) <= toMs + noticeMs
+            : fromMs >= suspect.fromMs,
+      ),
+  },
+  {
+    // An engine that got the offer failed or recovered between two copies of it, so they got different sessions. The
+    // receiver uses its first copy, and the other session is released.
+    kinds: ['offer-differs'],
+    covers: ({ call, fromMs, toMs }, { rig, nemesis }) =>
+      nemesis.during(engineFaults, fromMs - noticeMs, toMs).length > 0 &&
+      rig.deployment.engines.flatMap(({ history }) =>
+        history.filter(({ callId }) => callId === call!.callId),
+      ).length > 1,
+  },
+];
+
+/** Returns the earliest time at which the last message of a suspect was sent, because a paused server reads it late. */
+function sentAtMs({ call, toMs }: Suspect, { nemesis }: Evidence): number {
+  const pauses = nemesis
+    .during(['server-pause'], toMs - passOnMs, toMs)
+    .filter(({ server }) => server === call!.from);
+  return Math.min(toMs, ...pauses.map(({ fromMs }) => fromMs));
+}
+
+/** Returns the faults that struck the engine of a suspect in its period. */
+function engineFaultsAt(
+  { instance, fromMs, toMs }: Suspect,
+  { nemesis }: Evidence,
+  kinds: readonly FaultKind[],
+): Outage[] {
+  return nemesis.during(kinds, fromMs, toMs).filter(({ engine }) => engine?.name === instance);
+}

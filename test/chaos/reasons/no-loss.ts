@@ -1,0 +1,44 @@
+import { mediaLimits } from '../../../src/media/limits.ts';
+import { cookieMs } from '../../sim/site/simulated-engine.ts';
+import { noticeMs, ofFailover, type Consequence } from './circumstances.ts';
+
+/** The time that a handover needs. A second signal ends it earlier. */
+const handoverMs = 2_000;
+
+/** The findings of the checks that harm nobody, or that an operator has asked for. */
+export const noLoss: readonly Consequence[] = [
+  {
+    // An SDP arrived when the engine no longer had what it needs: a BYE, a 481, a final failure, a CANCEL or another callee's 200
+    // had taken the session, or the cached reply to the first copy of an offer or answer had expired.
+    kinds: ['answer-not-relayed', 'answer-differs', 'offer-differs'],
+    covers: ({ call, fromMs, toMs }, { rig }, { kind }) =>
+      (kind !== 'answer-not-relayed' && toMs - fromMs >= cookieMs) ||
+      rig.journal.exchanges.some(({ callId, method, message, sent, responses }) => {
+        if (callId !== call!.callId || sent === undefined) return false;
+        if (method === 'BYE') return sent.atMs < toMs;
+        if (method === 'CANCEL') return sent.atMs + 1_000 * mediaLimits.lingerSeconds < toMs;
+        const finals = responses.filter((it) => it.message.status >= 200 && it.atMs <= toMs);
+        const statuses = finals.map((it) => it.message.status);
+        if (message.tag('to') !== undefined) return method === 'INVITE' && statuses.includes(481);
+        if (kind === 'offer-differs') return statuses.includes(487);
+        return new Set(finals.map((it) => it.message.tag('to'))).size > 1;
+      }),
+  },
+  {
+    // A shutdown without a handover takes the peer's web server out of service, and on 127.0.0.1 also its SIP server.
+    kinds: [...ofFailover, 'session-moved'],
+    covers: ({ instance, fromMs, toMs }, { nemesis, rig: { plan } }, { kind }) =>
+      nemesis
+        .during(['sigterm'], fromMs - noticeMs, toMs)
+        .filter(({ peers }) => peers.includes(instance))
+        .some(({ fault, stoppedMs }) => {
+          if (kind !== 'session-moved')
+            return plan.isLoopback === true && stoppedMs <= toMs + noticeMs;
+          return (
+            plan.isLoopback === true ||
+            plan.config['shutdown'] !== 'handover' ||
+            fault.forMs < handoverMs
+          );
+        }),
+  },
+];

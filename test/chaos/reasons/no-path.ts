@@ -1,0 +1,140 @@
+import { slowLinkLimits } from '../../../src/sip-proxy/limits.ts';
+import { divisions, peerEnds, sipBlocks } from '../faults.ts';
+import {
+  hasHandled,
+  lastCopyMs,
+  noticeMs,
+  ofFailover,
+  rivalsOf,
+  wasDeclaredDown,
+  type Consequence,
+} from './circumstances.ts';
+
+/** The shortest division after which gossip declares a peer dead. */
+const declaredDownMsMin = 2_000;
+/** The time between the last two copies of a BYE. */
+const copyIntervalMs = 4_000;
+/** The time after which gossip forgets a dead peer. */
+const forgottenMs = 3_600_000;
+/** The time within which an outgoing call leaves a gateway that does not respond. */
+const gatewaySilenceMs = 8_000;
+
+/** No path existed for a whole transaction, or two sides were divided. */
+export const noPath: readonly Consequence[] = [
+  {
+    // A request failed over, because its instance was on the other side. A CANCEL is lost only if that lasts for its
+    // whole transaction.
+    kinds: ofFailover,
+    covers: (suspect, evidence, violation) => {
+      const { fromMs, toMs } = suspect;
+      const isSidecar = evidence.rig.plan.instances === 'sidecar';
+      const isDivided = evidence.nemesis
+        .during(isSidecar ? ['partition', ...sipBlocks] : sipBlocks, fromMs - noticeMs, toMs)
+        .filter((it) => violation.kind !== 'left-ringing' || it.toMs >= fromMs + lastCopyMs)
+        .some(
+          (it) =>
+            it.kind === 'firewall' || Math.min(it.toMs, toMs) - it.fromMs >= declaredDownMsMin,
+        );
+      return isDivided && wasDeclaredDown(suspect, evidence, violation);
+    },
+  },
+  {
+    // A web request entered on the other side of its sidecar server.
+    kinds: ['session-moved'],
+    covers: ({ instance, fromMs, toMs }, { nemesis, insight }) =>
+      nemesis
+        .during(divisions, fromMs - noticeMs, toMs)
+        .some(({ peers }) =>
+          insight
+            .webIngressAt(fromMs)
+            ?.some((it) => peers.includes(it) !== peers.includes(instance)),
+        ),
+  },
+  {
+    // The entry that says where the calls of a conference are could not reach the peer that routed the next caller. That
+    // peer's own choice was another instance, or it had no link to its choice for longer than a caller may wait.
+    kinds: ['split-conference'],
+    covers: (suspect, { nemesis, insight }, violation) => {
+      const { instance, toMs } = suspect;
+      const routings = rivalsOf(suspect, violation).flatMap(
+        ({ callId }) => insight.routingsOf(callId) ?? [],
+      );
+      return routings.some(({ atMs, key }) => {
+        if (key === undefined || atMs > toMs || atMs < suspect.call!.atMs) return false;
+        // With entries for two instances, the peer may have missed the one that ranks them anew.
+        if (key.published.join() === instance) return false;
+        const kinds = key.withinReach.includes(instance) ? [] : divisions;
+        const isHidden = nemesis.during(['bad-frames', ...kinds], atMs - noticeMs, atMs).length > 0;
+        const isOutOfReach = nemesis
+          .during([...divisions, 'cut', 'one-way-cut'], atMs)
+          .filter((it) => divisions.includes(it.kind) || it.peers.includes(instance))
+          .some((it) => it.toMs - it.fromMs >= declaredDownMsMin);
+        return isHidden && (key.home !== instance || isOutOfReach);
+      });
+    },
+  },
+  {
+    // The peers that knew an INVITE stayed on the other side for as long as the 481 to its CANCEL is withheld. After an
+    // hour, no peer can tell the other side from peers that were removed, so it waits for none.
+    kinds: ['left-ringing'],
+    covers: ({ call, method, fromMs }, { nemesis }) =>
+      method === 'CANCEL' &&
+      nemesis
+        .during(divisions, call!.atMs, fromMs)
+        .some(
+          (it) =>
+            it.toMs + noticeMs >= fromMs + slowLinkLimits.heldMsMax ||
+            fromMs - it.fromMs >= forgottenMs,
+        ),
+  },
+  {
+    // The peer with a client's connection stayed on the other side for the whole transaction of a server's CANCEL.
+    kinds: ['left-ringing'],
+    covers: ({ call, fromMs, toMs }, evidence) =>
+      evidence.rig.plan.transport !== 'UDP' &&
+      call!.from.role === 'server' &&
+      evidence.nemesis
+        .during(divisions, fromMs, fromMs + noticeMs)
+        .filter((it) => it.toMs + noticeMs >= fromMs + lastCopyMs)
+        .some(({ peers }) => peers.some((it) => hasHandled(evidence, it, call!, 0, toMs))),
+  },
+  {
+    // The network blocked a request or its response for the whole transaction, or blocked its only copy on a connection.
+    // If the block ends just before the last copy of a server's BYE, and the server's own peer is down by then, no copy had a path either.
+    kinds: ['bye-missed', 'bye-misses-carrier', 'left-ringing'],
+    covers: ({ instance, call, fromMs, toMs }, { rig, nemesis, insight }, { kind }) => {
+      const refusedAtMs =
+        kind === 'bye-misses-carrier' ? insight.refusedByeAtMs(instance, call!.callId) : undefined;
+      const lastMs = Math.min(toMs, fromMs + lastCopyMs, refusedAtMs ?? Infinity);
+      const isLastLost =
+        kind === 'bye-misses-carrier' &&
+        lastMs === fromMs + lastCopyMs &&
+        nemesis.during(peerEnds, lastMs).some(({ peers }) => peers.includes(instance));
+      const endMs = isLastLost ? lastMs - copyIntervalMs : lastMs;
+      return nemesis
+        .during(sipBlocks, fromMs, endMs)
+        .filter((block) => rig.plan.transport !== 'UDP' || block.toMs >= endMs)
+        .some(
+          (block) =>
+            (block.kind === 'unplug' && block.peers.includes(instance)) ||
+            insight.wasBlocked(
+              call!.callId,
+              Math.max(fromMs, block.fromMs),
+              Math.min(endMs, block.toMs),
+            ),
+        );
+    },
+  },
+  {
+    // A gateway's responses to an outgoing call arrived on the other side of a partition, so the call failed over.
+    kinds: ['answered-twice', 'left-ringing'],
+    covers: ({ call }, { nemesis, workload }) => {
+      const period = [call!.atMs, call!.atMs + gatewaySilenceMs] as const;
+      // Two broken links can leave no third peer between two others.
+      const isDivided =
+        nemesis.during(divisions, ...period).length > 0 ||
+        nemesis.during(['cut', 'one-way-cut'], ...period).length > 1;
+      return call!.from.role === 'server' && workload.attemptsOf(call!).length > 1 && isDivided;
+    },
+  },
+];

@@ -1,0 +1,48 @@
+import { transactionLimits } from '../../../src/sip/limits.ts';
+import type { Binding } from '../../scenarios/rig/rig.ts';
+import { peerEnds, sipBlocks } from '../faults.ts';
+import { hasHandled, resetMs, type Consequence } from './circumstances.ts';
+
+/** The only TCP, TLS or WebSocket connection to a client ended, with its peer or in an outage. */
+export const onlyConnection: readonly Consequence[] = [
+  {
+    // The requests in flight are lost, and a server's CANCEL cannot reach the client.
+    kinds: ['bye-missed', 'left-ringing'],
+    covers: ({ call, method, fromMs, toMs }, evidence) => {
+      const { rig, nemesis } = evidence;
+      if (rig.plan.transport === 'UDP') return false;
+      // A client can send a later request on a new connection, but no peer can reach a client without one.
+      if (call!.from.role !== 'server' || method === 'BYE')
+        return (
+          toMs === Infinity &&
+          nemesis
+            .during(peerEnds, fromMs - resetMs, fromMs + transactionLimits.timeoutMs)
+            .some(({ peers: [peer = ''], stoppedMs }) =>
+              hasHandled(evidence, peer, call!, fromMs, stoppedMs + resetMs),
+            )
+        );
+      if (nemesis.during(sipBlocks, call!.atMs - resetMs, fromMs).length > 0) return true;
+      return nemesis
+        .during(peerEnds, call!.atMs, toMs)
+        .some(({ peers: [peer = ''] }) => hasHandled(evidence, peer, call!, 0, toMs));
+    },
+  },
+  {
+    // A request of a call fails if a party has lost the connection on which it has called or registered.
+    kinds: ['request-fails'],
+    covers: ({ call, toMs }, evidence) => {
+      const { rig, nemesis, insight } = evidence;
+      if (rig.plan.transport === 'UDP') return false;
+      const { from, target, callId } = call!;
+      const phone = 'phone' in target ? (target as Binding).phone : undefined;
+      const clients = from.role === 'server' ? (phone ? [phone] : rig.deployment.gateways) : [from];
+      return nemesis
+        .during(peerEnds, phone ? 0 : call!.atMs - resetMs, toMs)
+        .some(({ peers: [peer = ''], stoppedMs }) =>
+          clients.some(({ name }) =>
+            insight.wasConnected(name, peer, stoppedMs + resetMs, phone ? undefined : callId),
+          ),
+        );
+    },
+  },
+];

@@ -1,0 +1,82 @@
+import type { Evidence, Suspect, ViolationKind } from '../evidence.ts';
+import { divisions, peerEnds, type FaultKind } from '../faults.ts';
+import type { TrackedCall } from '../workload.ts';
+import { hasHandled, noticeMs, passOnMs, type Consequence } from './circumstances.ts';
+
+const linkFaults: readonly FaultKind[] = [...divisions, 'cut', 'one-way-cut', 'bad-frames'];
+
+/** The violations that follow if the peers do not know of a running call or a registration. */
+const ofMissingRecord: readonly ViolationKind[] = [
+  'count-too-low',
+  'live-call-ended',
+  'split-conference',
+  'caller-misses-conference',
+  'connection-misses-room',
+  'caller-misses-registrar',
+];
+
+/** The only copy of a fact ended with its peer. */
+export const onlyCopy: readonly Consequence[] = [
+  {
+    // The last copy of the entry of a running call or a registration ended with its peer. That peer had just written
+    // it, was cut off from the others, or was the last of the keepers.
+    kinds: ofMissingRecord,
+    covers: ({ instance, call, method, toMs, isPhantom }, evidence, { kind }) => {
+      if (isPhantom === true) return false;
+      const table = method === 'REGISTER' ? 'bindings' : 'calls';
+      const untilMs = kind === 'split-conference' ? toMs : Infinity;
+      return wasLost(table, { instance, call: call!, toMs: untilMs }, evidence);
+    },
+  },
+  {
+    // The entry of a ringing call was lost, so its CANCEL found no instance.
+    kinds: ['left-ringing'],
+    covers: ({ instance, call, method, toMs }, evidence) =>
+      method === 'CANCEL' && wasLost('calls', { instance, call: call!, toMs }, evidence),
+  },
+  {
+    // An INVITE failed over from a paused server, and the peer that would have cancelled the first copy ended.
+    kinds: ['answered-twice', 'left-ringing'],
+    covers: ({ instance, call }, { nemesis, insight, workload }) =>
+      workload.attemptsOf(call!).length > 1 &&
+      nemesis
+        .during(['server-pause'], call!.atMs)
+        .filter(({ server }) => server?.name === instance)
+        .some(({ toMs }) =>
+          nemesis
+            .during(peerEnds, call!.atMs, toMs)
+            .some(
+              ({ peers: [peer = ''] }) => insight.hasHandled(peer, call!.callId, 0, toMs) !== false,
+            ),
+        ),
+  },
+  {
+    kinds: ['wrong-bans'],
+    covers: (_, { insight }) => insight.wasBanLost() === true,
+  },
+];
+
+function wasLost(
+  table: 'calls' | 'bindings',
+  { instance, call, toMs }: Required<Pick<Suspect, 'instance' | 'call' | 'toMs'>>,
+  evidence: Evidence,
+): boolean {
+  return (
+    evidence.insight.wasLost(table, instance, call.callId, toMs) ??
+    endedWithEvent(call, toMs, evidence)
+  );
+}
+
+/** Whether a peer handled a message of a call just before it ended, or while it was cut off until it ended. */
+function endedWithEvent(call: TrackedCall, untilMs: number, evidence: Evidence): boolean {
+  const { nemesis } = evidence;
+  return nemesis.during(peerEnds, call.atMs, untilMs).some(({ peers: [peer = ''], stoppedMs }) => {
+    const cuts = nemesis
+      .during([...linkFaults, 'pause'], stoppedMs - noticeMs, stoppedMs)
+      .filter(
+        ({ kind, peers }) => peers.includes(peer) || ['bad-frames', ...divisions].includes(kind),
+      );
+    const sinceMs = Math.min(stoppedMs, ...cuts.map(({ fromMs }) => fromMs)) - passOnMs;
+    return stoppedMs <= untilMs && hasHandled(evidence, peer, call, sinceMs, stoppedMs);
+  });
+}

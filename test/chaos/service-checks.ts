@@ -1,0 +1,77 @@
+import type { Party } from '../scenarios/rig/deployment.ts';
+import type { Exchange } from '../scenarios/rig/journal.ts';
+import type { Evidence, Violation } from './evidence.ts';
+import { serverEnds } from './faults.ts';
+import type { TrackedCall } from './workload.ts';
+
+/* Judges what callers and browsers get during a fault, whereas `checks.ts` judges what the fault leaves behind. */
+
+/** The time for which two calls must overlap to belong to one conference. */
+const overlapMs = 500;
+
+export function* serviceViolations(evidence: Evidence): Iterable<Violation> {
+  const { rig, workload, nemesis } = evidence;
+  const exchanges = Map.groupBy(rig.journal.exchanges, ({ callId }) => callId);
+  const hasLostServer = (call: TrackedCall): boolean => {
+    const parties = [call.from, ...workload.legsOf(call).map(({ party }) => party)];
+    return nemesis
+      .during(serverEnds, call.atMs, Infinity)
+      .some(({ server, fromMs }) => fromMs >= call.atMs && parties.includes(server!));
+  };
+  const calls = workload.calls.filter((call) => !hasLostServer(call));
+  for (const call of calls) yield* failedRequests(evidence, call, exchanges.get(call.callId)!);
+  yield* missedConferences(evidence, calls);
+  for (const [path, { status }] of rig.journal.pages)
+    if (status !== 200) yield { kind: 'page-fails', text: `${path} got ${status}` };
+}
+
+/** Each call is answered or cancelled, each answer is acknowledged, and each request inside a dialog succeeds. */
+function* failedRequests(
+  { workload }: Evidence,
+  call: TrackedCall,
+  exchanges: readonly Exchange[],
+): Iterable<Violation> {
+  const { callId } = call;
+  const failure = ({ method, atMs, final, sent }: Exchange, result: string): Violation => ({
+    kind: 'request-fails',
+    text: `the ${method} that ${sent!.party.name} sent in ${callId} at ${Math.round(atMs)} ms ${result}`,
+    suspects: [
+      { instance: sent!.party.name, fromMs: atMs, toMs: final?.atMs ?? Infinity, call, method },
+    ],
+    callId,
+  });
+  const { status } = call.call;
+  if (status !== 200 && status !== 487) return yield failure(exchanges[0]!, `got ${status}`);
+  if (workload.legsOf(call).some(({ dialog }) => dialog.endedBy === 'missing-ack'))
+    return yield failure(exchanges[0]!, 'was answered, but not acknowledged');
+  for (const exchange of exchanges) {
+    const { method, message, sent, final } = exchange;
+    if (sent === undefined || method === 'ACK' || message.tag('to') === undefined) continue;
+    const isCrossed = exchanges.some(
+      (it) => it !== exchange && it.method === 'BYE' && it.atMs <= (final ?? sent).atMs,
+    );
+    if (final?.message.status !== 200 && !isCrossed)
+      yield failure(exchange, `got ${final?.message.status}`);
+  }
+}
+
+/** Each caller reaches a server that has the answered calls of its routing key. */
+function* missedConferences(
+  { workload }: Evidence,
+  calls: readonly TrackedCall[],
+): Iterable<Violation> {
+  const members = calls
+    .filter(({ key }) => key !== undefined)
+    .flatMap((call) => workload.legsOf(call).map((leg) => ({ ...leg, call })))
+    .filter(({ dialog }) => dialog.wasAnswered);
+  for (const { party, dialog, call } of members) {
+    const { atMs } = dialog.invite!;
+    const homes: Party[] = members
+      .filter((it) => it.call.key === call.key && it.dialog.invite!.atMs < call.atMs - overlapMs)
+      .filter((it) => (it.dialog.endedAtMs ?? Infinity) > atMs + overlapMs)
+      .map((it) => it.party);
+    if (homes.length === 0 || homes.includes(party)) continue;
+    const text = `${call.callId} reached ${party.name} at ${Math.round(atMs)} ms, while ${call.key} was at ${homes[0]!.name}`;
+    yield { kind: 'caller-misses-conference', text, callId: call.callId };
+  }
+}
