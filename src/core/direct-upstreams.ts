@@ -24,7 +24,10 @@ export interface DirectUpstreamsOptions {
   /** The name of the local instance. */
   readonly instance: string;
   readonly sip: () =>
-    | Pick<SipServers, 'setServers' | 'healthOf' | 'localAddress' | 'acceptsSentBy'>
+    | Pick<
+        SipServers,
+        'setServers' | 'healthOf' | 'closedPortOf' | 'localAddress' | 'acceptsSentBy'
+      >
     | undefined;
   readonly web?: Pick<AdoptedWebServers, 'follow' | 'isReached' | 'hasFailed'>;
   readonly absent?: Pick<AbsentPeers, 'isAwaited'> | undefined;
@@ -54,11 +57,11 @@ export interface DirectUpstreamsOptions {
  * Both appear in the cluster view as ordinary members with `isServer` set, so routing needs no special case.
  *
  * An adopted upstream joins the view only after it has responded to a probe, and leaves it when its own peer is linked
- * again. Until then, or if it died with its peer, its sessions fail over as usual. It keeps its routing keys
+ * again. If it died with its peer, its sessions fail over as usual. It keeps its routing keys
  * unless it was being drained; see `handover.ts`. Its web server is then adopted too, and a web server without a SIP
  * server takes the place of that.
  *
- * A server that only its own host can reach cannot be adopted. It stays in the view while its peer is awaited
+ * A server that only its own host can reach, or that has yet to respond, stays in the view while its peer is awaited
  * (`absent-peers.ts`), gets no new sessions, and the requests of its sessions wait.
  */
 export class DirectUpstreams {
@@ -142,10 +145,7 @@ export class DirectUpstreams {
       sentBy: sentBys.get(member.name),
     });
     const adopted = this.#adopted.flatMap((member) => this.#asAdopted(member)).map(withSentBy);
-    const unproven = this.#sidecars.filter(
-      (it) => hasOnlyWebServer(it) && this.awaitsHttp(it.name) && !this.servesHttp(it.name),
-    );
-    const awaited = [...new Set([...this.#confined, ...unproven])];
+    const awaited = this.#sidecars.filter((member) => this.#isOutOfReach(member));
     adopted.push(...awaited.flatMap((member) => this.#asAwaited(member, members)));
     const servers = this.#servers.map((server) => withSentBy(this.#asMember(server)));
     if (servers.length + adopted.length === 0) return members;
@@ -165,8 +165,8 @@ export class DirectUpstreams {
    */
   isExpected(instance: string): boolean {
     const { sip, isLinked, now, onCutOff, absent } = this.#options;
-    if (this.#confined.some(({ name }) => name === instance))
-      return absent?.isAwaited(instance) === true;
+    const sidecar = this.#sidecars.find(({ name }) => name === instance);
+    if (sidecar && absent?.isAwaited(instance) === true && this.#isOutOfReach(sidecar)) return true;
     if (!this.#reachable.has(instance) || isLinked(instance) || sip() === undefined) return false;
     const awaited = this.#awaited.get(instance) ?? { sinceMs: now(), isCutOff: false };
     this.#awaited.set(instance, awaited);
@@ -241,6 +241,15 @@ export class DirectUpstreams {
           instanceNameOf(it) === it.name && mainAddressOf(it) !== undefined && hasSessions(it),
       );
     this.#confined = this.#sidecars.filter((member) => !isAdoptable(member, here, members));
+  }
+
+  /** Whether this peer can neither deliver to a sidecar server nor has found it dead. */
+  #isOutOfReach(member: AnnouncedMember): boolean {
+    const { name } = member;
+    if (this.#confined.includes(member)) return true;
+    if (hasOnlyWebServer(member)) return this.awaitsHttp(name) && !this.servesHttp(name);
+    const sip = this.#options.sip();
+    return sip?.healthOf(name) === 'gone' && sip.closedPortOf(name) === undefined;
   }
 
   /** Returns the member that keeps the place of a server whose peer is dead or joining, if that peer is awaited. */

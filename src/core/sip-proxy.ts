@@ -205,6 +205,7 @@ export class SipProxy implements ApplicationOutlet {
           world.sipServers?.healthOf(instance) === 'up' && !calls.isFull(instance),
         mayLackPeers: () =>
           node.isAnyPeerAway ||
+          node.tables.isCopying ||
           (config.gossip.seeds.length > 0 && this.pipeline?.directory.isAlone === true),
         hasAwayPeers: () => membership.awayPeers().length > 0,
         isEnding: () => life.isEnding,

@@ -47,6 +47,7 @@ class Given {
           this.opened = servers.map(({ instance }) => instance);
         },
         healthOf: (instance: string) => this.health.get(instance),
+        closedPortOf: () => undefined,
         acceptsSentBy: (_instance: string, sentBy: string) => this.accepts(sentBy),
         localAddress: '10.0.0.1:5070',
       }) as Partial<SipServers> as SipServers,
