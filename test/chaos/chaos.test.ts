@@ -11,16 +11,28 @@ import { regressions } from './regressions.ts';
 const isPartial = 'SAILRING_CHAOS_SEEDS' in process.env || suite === 'quick';
 
 describe('the guarantees hold ten seconds after overlapping faults', () => {
-  const drawn = seedsOf(bySuite({ quick: 2, full: 4, release: 60 }))
-    .map((seed) => selectedHistory(seed, simulatedChoices))
-    .map((history) => [describeSite(history), history] as const);
-  // A history of ten hosts takes as long as three others.
-  const fixed = [...regressions].filter(([, it]) => it.hostCount < 10 || suite === 'release');
-  for (const [name, history] of [...drawn, ...(isPartial ? [] : fixed)]) {
-    it(name, async () => {
+  for (const seed of seedsOf(bySuite({ quick: 2, full: 4, release: 60 }))) {
+    const history = selectedHistory(seed, simulatedChoices);
+    it(describeSite(history), async () => {
       const outcome = await simulate(history);
       const [first] = outcome.violations;
       if (first) assert.fail(report(await shrink(outcome, first.kind), 'chaos.test.ts'));
+    });
+  }
+});
+
+describe('the guarantees hold in a stored history', { skip: isPartial }, () => {
+  for (const [name, history] of regressions) {
+    // Ten hosts or an outage of an hour take as long as several other histories.
+    const isLong = history.hostCount >= 10 || (history.lull?.forMs ?? 0) > 3_000_000;
+    if (isLong && suite !== 'release') continue;
+    it(name, async () => {
+      const outcome = await simulate(history);
+      assert.equal(outcome.violations.length, 0, report(outcome));
+      const skipped = history.faults.filter(
+        (it) => !outcome.outages.some(({ fault }) => fault === it),
+      );
+      assert.deepEqual(skipped, [], 'a fault found no target, so the history has lost its meaning');
     });
   }
 });

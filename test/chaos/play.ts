@@ -18,6 +18,7 @@ import {
 } from './faults.ts';
 import { afterLull, describeSite, historyOf, type Choices, type History } from './history.ts';
 import { SimulatorInsight, type Insight } from './insight.ts';
+import { storedForm } from './stored-history.ts';
 import { Workload } from './workload.ts';
 
 /*
@@ -45,6 +46,8 @@ export interface Outcome {
 const recoveryMs = 10_000;
 /** The time by which a fault may outlast its plan, because a peer is slow to stop or to start. */
 const overrunMsMax = 70_000;
+/** The longest time for which the port of a server may be closed without any request that finds it so. */
+const unnoticedMsMax = 6_000;
 const violationsShownMax = 8;
 
 /** The sessions of an embedded module move between instances, which `test/sim/sessions.test.ts` checks. */
@@ -93,10 +96,15 @@ export function selectedHistory(
   const history = historyOf(seed, { ...choices, rows });
   const kept = process.env['SAILRING_CHAOS_FAULTS']?.split(',');
   const faults = history.faults.filter(({ index }) => kept?.includes(String(index)) ?? true);
-  // Only a probe finds a call whose parties have vanished, that has ended in a long outage, or whose host has rebooted in seconds.
+  // Only a probe finds a call whose parties have vanished, that has ended in a long outage, or whose server is back in seconds.
   const needsProbes =
     history.lull !== undefined ||
-    history.faults.some(({ kind }) => kind === 'vanish' || kind === 'power-cut');
+    history.faults.some(
+      ({ kind, forMs }) =>
+        kind === 'vanish' ||
+        kind === 'power-cut' ||
+        (kind === 'server-crash' && forMs < unnoticedMsMax),
+    );
   return { ...history, faults, isUnprobed: seed % 4 === 3 && !needsProbes };
 }
 
@@ -167,8 +175,8 @@ export async function shrink(failed: Outcome, kind: ViolationKind): Promise<Outc
   return { ...failed, violations };
 }
 
-/** Describes a failure, with the command that repeats it. */
-export function report({ history, outages, violations, trace }: Outcome, file: string): string {
+/** Describes a failure, with the command that repeats a drawn history in its test file. */
+export function report({ history, outages, violations, trace }: Outcome, file?: string): string {
   const faults = history.faults.map(({ index }) => index).join() || 'none';
   const variables = `SAILRING_CHAOS_FIRST=${history.seed} SAILRING_CHAOS_SEEDS=1 SAILRING_ROW=${nameOf(history.row)} SAILRING_CHAOS_FAULTS=${faults}`;
   const { callId } = violations[0] ?? {};
@@ -176,7 +184,10 @@ export function report({ history, outages, violations, trace }: Outcome, file: s
     describeSite(history),
     ...outages.map((outage) => `  fault ${outage.fault.index}: ${describeOutage(outage)}`),
     ...violations.slice(0, violationsShownMax).map(({ kind, text }) => `  ${kind}: ${text}`),
-    `Repeat this with: ${variables} npm test -- test/chaos/${file}`,
+    ...(file === undefined
+      ? []
+      : [`Repeat this with: ${variables} npm test -- test/chaos/${file}`]),
+    `Keep it in regressions.ts as: ${JSON.stringify(storedForm(history))}`,
     ...(callId === undefined ? [] : [trace(callId)]),
   ].join('\n');
 }

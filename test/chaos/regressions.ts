@@ -1,19 +1,8 @@
-import { rowNamed } from '../scenarios/options.ts';
-import type { FaultKind } from './faults.ts';
 import type { History } from './history.ts';
+import { restored, type StoredHistory } from './stored-history.ts';
 
-/** A history that each commit plays, usually because it once revealed a defect. The seed still selects the workload, but the faults are fixed. */
-interface Regression extends Pick<History, 'seed' | 'hostCount' | 'shutdown' | 'lull'> {
+interface Regression extends StoredHistory {
   readonly name: string;
-  readonly row: string;
-  readonly faults: readonly [
-    FaultKind,
-    atMs: number,
-    forMs: number,
-    target: number,
-    other: number,
-    aheadMs?: number,
-  ][];
 }
 
 const table: readonly Regression[] = [
@@ -135,7 +124,7 @@ const table: readonly Regression[] = [
       ['bad-frames', 3055, 11741, 0, 2],
       ['power-cut', 4502, 9700, 1, 2],
       ['kill', 6493, 691, 2, 1],
-      ['kill', 8090, 3828, 0, 1],
+      ['kill', 11000, 3828, 0, 1],
     ],
   },
   {
@@ -467,20 +456,20 @@ const table: readonly Regression[] = [
       ['partition', 15156, 3352, 2, 0],
     ],
   },
+  {
+    name: 'a peer resumes with a web request for a server that it has yet to adopt',
+    seed: 700041,
+    hostCount: 4,
+    shutdown: 'handover',
+    row: 'pool=only-named,key=rule,media=anchored,lostCalls=recover,web=rules',
+    faults: [
+      ['pause', 3580, 15081, 0, 2],
+      ['kill', 4125, 7160, 3, 2],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */
 export const regressions: ReadonlyMap<string, History> = new Map(
-  table.map(({ name, row, faults, ...site }) => [
-    name,
-    {
-      ...site,
-      row: rowNamed(row),
-      hasOffice: site.seed % 2 === 0 && site.lull === undefined,
-      busyMs: 20_000,
-      faults: faults.map(([kind, atMs, forMs, target, other, aheadMs], index) => {
-        return { index, kind, atMs, forMs, target, other, ...(aheadMs && { aheadMs }) };
-      }),
-    },
-  ]),
+  table.map(({ name, ...stored }) => [name, restored(stored)]),
 );

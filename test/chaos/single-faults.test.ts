@@ -1,55 +1,83 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { rowNamed } from '../scenarios/options.ts';
-import { bySuite } from '../support/suite.ts';
-import type { FaultKind } from './faults.ts';
+import { bySuite, seedsBySuite } from '../support/suite.ts';
+import { excuse } from './exceptions.ts';
+import {
+  allKinds,
+  divisions,
+  engineFaults,
+  peerEnds,
+  sipBlocks,
+  type FaultKind,
+} from './faults.ts';
+import type { History } from './history.ts';
 import { report, simulate } from './play.ts';
+import { serviceViolations } from './service-checks.ts';
 
-/* Plays each fault alone. Only what lived in a process that has ended may be lost. */
+/*
+ * Plays each fault alone in each layout, and judges the service during it and the state after it. Only what lived in a
+ * process that has ended may be lost, as the table in docs/concepts/failures.md says.
+ */
 
-const allowed = ['connection-lost', 'record-lost'];
-const faults: readonly [FaultKind, forMs: number][] = [
-  ['pause', 6_000],
-  ['pause', 30_000],
-  ['restart', 1_000],
-  ['kill', 30_000],
-  ['server-pause', 15_000],
-  ['server-pause', 30_000],
-  ['cut', 12_000],
-  ['one-way-cut', 12_000],
-];
-const transports = bySuite({ quick: ['udp'], full: ['udp'], release: ['udp', 'tcp'] });
+const layouts = ['sidecar', 'loopback', 'remote'] as const;
+const lengthsMs: Partial<Record<FaultKind, readonly number[]>> = {
+  pause: [6_000, 30_000],
+  'server-pause': [15_000, 30_000],
+  kill: [30_000],
+  restart: [1_000],
+};
+/** A division breaks several links at once, and vanishing callers end their own calls. `chaos.test.ts` plays these. */
+const compound: readonly FaultKind[] = [...divisions, ...sipBlocks, 'vanish'];
+const faults = allKinds
+  .filter((kind) => !compound.includes(kind))
+  .flatMap((kind) => (lengthsMs[kind] ?? [8_000]).map((forMs) => ({ kind, forMs })));
+/** Each fault meets each of these in one layout, and with three seeds in all layouts. */
+const clients = ['transport=udp,sprayer=per-packet', 'transport=tcp,caller=trunk', 'transport=ws'];
 
-for (const instances of ['sidecar', 'remote'])
-  for (const transport of transports)
-    describe(`with ${instances} servers and ${transport}, one fault loses nothing`, () => {
-      const row = rowNamed(`instances=${instances},transport=${transport},key=rule`);
-      for (const [kind, forMs] of bySuite({
-        quick: faults.slice(0, 1),
-        full: faults,
-        release: faults,
-      }))
-        it(`${kind} for ${forMs} ms`, async () => {
-          const fault = { index: 0, kind, forMs, atMs: 6_000, target: 1, other: 2 };
-          const site = {
-            row,
+function reasonsFor(kind: FaultKind): string[] {
+  if (peerEnds.includes(kind)) return ['connection-lost', 'record-lost'];
+  return engineFaults.includes(kind) ? ['engine-failed'] : [];
+}
+
+async function losesNothing(history: History): Promise<void> {
+  const outcome = await simulate(history);
+  const { evidence, outages } = outcome;
+  const verdicts = [...serviceViolations(evidence)].map((it) => excuse(it, evidence));
+  const violations = [
+    ...outcome.violations,
+    ...verdicts.flatMap((it) => (Array.isArray(it) ? [] : it)),
+  ];
+  assert.equal(outages.length, 1);
+  assert.equal(violations.length, 0, report({ ...outcome, violations }));
+  const reasons = [...outcome.excuses, ...verdicts.filter((it) => Array.isArray(it)).flat()];
+  assert.deepEqual(
+    reasons.filter((it) => !reasonsFor(outages[0]!.kind).includes(it)),
+    [],
+  );
+}
+
+for (const seed of seedsBySuite({ full: 1, release: 3 }))
+  for (const [column, layout] of layouts.entries())
+    describe(`one fault loses nothing with ${layout} servers and seed ${seed}`, () => {
+      const played = bySuite({ quick: faults.slice(column, column + 1), full: faults });
+      for (const [line, { kind, forMs }] of played.entries()) {
+        const client = clients[(seed + column + line) % clients.length]!;
+        const instances = layout === 'remote' ? layout : 'sidecar';
+        const media = engineFaults.includes(kind) ? ',media=anchored' : '';
+        const targets = { target: seed % 3, other: (seed + 1) % 3 };
+        const clockError = kind.startsWith('clock') && { aheadMs: 300_000 };
+        it(`${kind} for ${forMs} ms, ${client}`, () =>
+          losesNothing({
+            seed,
+            row: rowNamed(`instances=${instances},key=rule,${client}${media}`),
             hostCount: 3,
-            shutdown: 'drain',
+            isLoopback: layout === 'loopback',
+            shutdown: 'handover',
             hasOffice: false,
             isUnprobed: true,
-          } as const;
-          const outcome = await simulate({
-            ...site,
-            seed: 1,
             busyMs: 8_000 + forMs,
-            faults: [fault],
-          });
-          assert.equal(outcome.outages.length, 1);
-          assert.equal(outcome.violations.length, 0, report(outcome, 'single-faults.test.ts'));
-          const hasEnded = kind === 'restart' || kind === 'kill';
-          assert.deepEqual(
-            [...outcome.excuses].filter((it) => !(hasEnded && allowed.includes(it))),
-            [],
-          );
-        });
+            faults: [{ index: 0, kind, forMs, atMs: 6_000, ...targets, ...clockError }],
+          }));
+      }
     });

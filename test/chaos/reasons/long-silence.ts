@@ -1,6 +1,6 @@
 import { slowLinkLimits } from '../../../src/sip-proxy/limits.ts';
 import type { Evidence, Suspect } from '../evidence.ts';
-import { peerEnds } from '../faults.ts';
+import { divisions, peerEnds } from '../faults.ts';
 import { noticeMs, ofFailover, type Consequence } from './circumstances.ts';
 
 /** A server was silent for 32 s. One on 127.0.0.1 is also silent while its peer is. */
@@ -13,7 +13,8 @@ export const longSilence: readonly Consequence[] = [
 
 /** Returns the longest silence of a suspect's server that reaches into its period. Faults that follow closely add up. */
 function silentMsOf({ instance, fromMs, toMs }: Suspect, { nemesis, rig }: Evidence): number {
-  const ofPeer = rig.plan.isLoopback === true ? ([...peerEnds, 'pause'] as const) : [];
+  const ofPeer =
+    rig.plan.isLoopback === true ? ([...peerEnds, ...divisions, 'pause'] as const) : [];
   const silences = nemesis
     .during(['server-pause', ...ofPeer], 0, toMs)
     .filter(({ server, peers }) => server?.name === instance || peers.includes(instance));

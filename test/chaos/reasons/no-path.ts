@@ -5,6 +5,7 @@ import {
   lastCopyMs,
   noticeMs,
   ofFailover,
+  passOnMs,
   rivalsOf,
   wasDeclaredDown,
   type Consequence,
@@ -97,6 +98,16 @@ export const noPath: readonly Consequence[] = [
         .during(divisions, fromMs, fromMs + noticeMs)
         .filter((it) => it.toMs + noticeMs >= fromMs + lastCopyMs)
         .some(({ peers }) => peers.some((it) => hasHandled(evidence, it, call!, 0, toMs))),
+  },
+  {
+    // A request waited for its whole transaction at a paused peer, which was its sender's or receiver's only way.
+    kinds: ['bye-missed', 'bye-misses-carrier', 'left-ringing'],
+    covers: ({ call, fromMs }, evidence) =>
+      (call!.from.role === 'server' || evidence.rig.plan.transport !== 'UDP') &&
+      evidence.nemesis
+        .during(['pause'], fromMs, fromMs + passOnMs)
+        .filter(({ toMs }) => toMs + passOnMs >= fromMs + slowLinkLimits.heldMsMax)
+        .some(({ peers: [peer = ''], toMs }) => hasHandled(evidence, peer, call!, 0, toMs)),
   },
   {
     // The network blocked a request or its response for the whole transaction, or blocked its only copy on a connection.
