@@ -11,6 +11,7 @@ export interface AbsentPeersParts {
   readonly probeHost: ProbeHost;
   readonly isLinked: (peer: string) => boolean;
   readonly hasEnded: (peer: string) => boolean;
+  readonly isLongAbsent: (peer: string) => boolean;
   /** Asks for a new cluster view. */
   readonly onChange: () => void;
 }
@@ -20,6 +21,8 @@ interface Absence {
   state?: AnnouncedMember['state'];
   isHostUp?: boolean;
   isOver?: true;
+  /** Whether the absence began before this peer started, so that only the other peers know its age. */
+  isOld?: true;
 }
 
 /**
@@ -28,7 +31,7 @@ interface Absence {
  */
 export class AbsentPeers {
   readonly #parts: AbsentPeersParts;
-  /** The instances that this peer has seen alive. Those that are present have no absence. */
+  /** The instances that have been serving. Those that are present have no absence. */
   readonly #known = new Map<string, Absence | undefined>();
 
   constructor(parts: AbsentPeersParts) {
@@ -37,6 +40,7 @@ export class AbsentPeers {
 
   isAwaited(instance: string): boolean {
     const absence = this.#known.get(instance);
+    if (absence?.isOld && this.#parts.isLongAbsent(instance)) return false;
     return absence !== undefined && !absence.isOver && absence.isHostUp !== false;
   }
 
@@ -53,8 +57,10 @@ export class AbsentPeers {
     const processes = Map.groupBy(serving, instanceNameOf);
     for (const member of peers) {
       const own = processes.get(member.name) ?? [];
-      const isNew = isServing(member) && !this.#known.has(member.name);
-      if (isNew || own.some(({ name }) => isLinked(name))) this.#known.set(member.name, undefined);
+      const isNew = member.announced?.status !== 'joining' && !this.#known.has(member.name);
+      if (isNew && !isLiving(member)) this.#begin(member.name).isOld = true;
+      else if (isNew || own.some(({ name }) => isLinked(name)))
+        this.#known.set(member.name, undefined);
       if (own.length === 0 && this.#known.has(member.name)) this.#probe(member);
     }
   }

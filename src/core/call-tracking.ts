@@ -8,6 +8,7 @@ import type { ClosedPort } from '../calls/server-history.ts';
 import { hostOf, type SharedTables } from '../cluster/tables/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { LevelSwitch } from '../legacy/level-switch.ts';
+import { isOfStandIn } from '../recovery/messages.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { SipMessage } from '../sip/index.ts';
 import type { LifeCycle } from './life-cycle.ts';
@@ -47,6 +48,8 @@ export class CallTracking {
   observe(instance: string, message: SipMessage, direction: Direction, envelope?: Envelope): void {
     const { instance: own, tracker, legacy, view } = this.#node;
     const { announcers } = legacy;
+    // The re-INVITE of a repair may overtake the call's first 2xx, so only the repair can judge its 481.
+    if (message.status === 481 && isOfStandIn(message)) return;
     if (instance === own) {
       if (message.method === 'BYE') announcers?.ownBye(message);
       return tracker.own.observe(message, direction, envelope);

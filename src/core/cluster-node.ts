@@ -160,6 +160,7 @@ export class ClusterNode {
       instance,
       clock,
       probeHost: hostProbeOf(world),
+      isLongAbsent: (peer) => this.tables.isLongAbsent(peer),
       onChange: refreshSoon,
     });
     this.upstreams = new DirectUpstreams({

@@ -35,8 +35,8 @@ interface Detour {
  * must stay at its instance.
  *
  * The ingress peer queries the other peers for one that has a link to the target. That peer also notifies the target,
- * which then sends its responses the same way. A peer that has offered a detour to a target does not take one to it, so
- * no SIP message can circle for longer than a query takes. An HTTP response returns on the exchange of its request.
+ * which then sends its responses the same way. A peer that has offered a detour to a target takes only a later one to it,
+ * so no SIP message can circle for longer than a query takes. An HTTP response returns on the exchange of its request.
  */
 export class Detours {
   /** Called when a query for a detour has ended. */
@@ -65,7 +65,10 @@ export class Detours {
 
   /** Sends a response through a third peer, preferably the one that has passed its request on. Returns false if there is none. */
   sendResponse(peer: string, message: Buffer): boolean {
-    if (this.#hasOffered(peer)) return false;
+    if (this.#hasOffered(peer)) {
+      this.#refreshed(peer);
+      return false;
+    }
     const via = this.#via(peer, detourLimits.responsesMs) ?? this.wayTo(peer) ?? peer;
     return via !== peer && this.#options.links.sendSipResponse(via, message);
   }
@@ -203,9 +206,11 @@ export class Detours {
     return this.#options.now() - detour.learnedAtMs < ageMsMax ? detour.via : undefined;
   }
 
+  /** Whether this peer's recent offer of a way to a peer is later than what it knows of other ways. */
   #hasOffered(peer: string): boolean {
     const offeredAtMs = this.#offeredAtMs.get(peer) ?? -Infinity;
-    return this.#options.now() - offeredAtMs < detourLimits.responsesMs;
+    const isLatest = offeredAtMs >= (this.#byPeer.get(peer)?.learnedAtMs ?? -Infinity);
+    return isLatest && this.#options.now() - offeredAtMs < detourLimits.responsesMs;
   }
 
   /** Returns the entry of a peer, and starts a query if the entry is due for one. */

@@ -60,7 +60,16 @@ export async function* accountTraffic(evidence: Evidence): AsyncIterable<Violati
     overviews: [await deployment.overview()],
   };
   yield* violationsOf('wrong-number', ownNumbers(traffic));
-  yield* violationsOf('wrong-cseq', ownSequences(traffic));
+  for (const violation of violationsOf('wrong-cseq', ownSequences(traffic))) {
+    const calls = evidence.workload.calls.filter(({ callId }) => callId === violation.callId);
+    const suspects = calls.map((call) => ({
+      instance: '',
+      fromMs: call.atMs,
+      toMs: Infinity,
+      call,
+    }));
+    yield { ...violation, suspects };
+  }
   yield* violationsOf('password-leaks', secretPassword({ ...traffic, ...written }));
   yield* byesToCarrier(evidence);
 }

@@ -3,7 +3,7 @@ import { dialogLimits } from '../../src/calls/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { accountTraffic, registeredCalls } from './account-checks.ts';
 import type { Evidence, Suspect, Violation } from './evidence.ts';
-import { peerEnds, serverEnds } from './faults.ts';
+import { peerEnds, serverEnds, type FaultKind } from './faults.ts';
 import { liveCalls, lostCalls, wasTaken } from './lost-call-checks.ts';
 import { anchoredMedia, refreshMedia } from './media-checks.ts';
 import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
@@ -28,7 +28,7 @@ const newCallersPerKey = 2;
 export async function* check(evidence: Evidence): Violations {
   const { rig, workload, insight } = evidence;
   yield* lostCalls(evidence);
-  yield* sameTables(evidence);
+  yield* sameTables(evidence, longestMs(evidence, ['pause']));
   yield* rightCounts(evidence, []);
   yield* rightTrunkCounts(evidence);
   yield* splitConferences(evidence);
@@ -58,7 +58,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* rightCounts(evidence, all);
   yield* rightTrunkCounts(evidence);
   yield* drainsEnd(evidence, all);
-  yield* sameTables(evidence, longestDelayMs(evidence));
+  yield* sameTables(evidence, longestMs(evidence, ['pause', 'bad-frames']));
   for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
   yield* liveCalls(evidence);
   yield* bannedRequests(evidence);
@@ -237,12 +237,12 @@ async function* webSessions({ workload, nemesis }: Evidence): Violations {
 // --- tables and counts
 
 /** A peer that was paused or got a late frame stores an entry late, so its copy expires that much later. */
-function longestDelayMs({ nemesis }: Evidence): number {
-  const delays = nemesis.during(['pause', 'bad-frames'], 0, Infinity);
+function longestMs({ nemesis }: Evidence, kinds: readonly FaultKind[]): number {
+  const delays = nemesis.during(kinds, 0, Infinity);
   return Math.max(0, ...delays.map(({ fromMs, toMs }) => toMs - fromMs));
 }
 
-async function* sameTables({ rig, insight }: Evidence, delayMs = 0): Violations {
+async function* sameTables({ rig, insight }: Evidence, delayMs: number): Violations {
   // An entry that is just expiring, or on its way, differs only until the next sweep.
   const before = new Set(insight.tableDifferences());
   if (before.size === 0) return;

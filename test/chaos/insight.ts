@@ -39,6 +39,8 @@ export interface Insight {
   routingsOf(callId: string): readonly Routing[] | undefined;
   /** Whether a SIP message of a call that was sent in a period did not arrive. */
   wasBlocked(callId: string, fromMs: number, toMs: number): boolean | undefined;
+  /** Whether a response of a call could not pass a hop in a period. */
+  wasResponseStranded(callId: string, fromMs: number, toMs: number): boolean | undefined;
   /** Returns the time at which a closed port made a server give up its BYE (RFC 3261 section 18.4). */
   refusedByeAtMs(instance: string, callId: string): number | undefined;
   /** Whether a message of a call was sent to or by a peer at some time of a period. */
@@ -76,6 +78,7 @@ export function noInsight(): Insight {
     bannedRequests: [],
     routingsOf: unknown,
     wasBlocked: unknown,
+    wasResponseStranded: unknown,
     refusedByeAtMs: unknown,
     hasHandled: unknown,
     wasLost: unknown,
@@ -110,13 +113,12 @@ export class SimulatorInsight implements Insight {
   }
 
   wasBlocked(callId: string, fromMs: number, toMs: number): boolean {
-    return this.#hops.some(
-      ({ subject, leg, atMs, fate }) =>
-        subject === callId &&
-        leg === 'outside' &&
-        fromMs <= atMs &&
-        atMs <= toMs &&
-        fate !== 'arrived',
+    return this.#failedHops(callId, fromMs, toMs).some(({ leg }) => leg === 'outside');
+  }
+
+  wasResponseStranded(callId: string, fromMs: number, toMs: number): boolean {
+    return this.#failedHops(callId, fromMs, toMs).some(
+      ({ message }) => message?.isRequest === false,
     );
   }
 
@@ -197,6 +199,13 @@ export class SimulatorInsight implements Insight {
 
   get #hops(): readonly Hop[] {
     return this.#deployment.site.cluster.trace.hops;
+  }
+
+  #failedHops(callId: string, fromMs: number, toMs: number): Hop[] {
+    return this.#hops.filter(
+      ({ subject, atMs, fate }) =>
+        subject === callId && fromMs <= atMs && atMs <= toMs && fate !== 'arrived',
+    );
   }
 
   #watch(process: Process): void {

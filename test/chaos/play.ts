@@ -161,18 +161,16 @@ export async function simulate(history: History): Promise<Outcome> {
   return { ...outcome, trace: (callId) => trace.ofCall(callId) };
 }
 
-/** Removes faults for as long as a violation of one kind remains. */
+/** Removes each fault in turn without which a violation of one kind remains. */
 export async function shrink(failed: Outcome, kind: ViolationKind): Promise<Outcome> {
-  const { history } = failed;
-  for (const fault of history.faults) {
-    const outcome = await simulate({
-      ...history,
-      faults: history.faults.filter((it) => it !== fault),
-    });
-    if (outcome.violations.some((it) => it.kind === kind)) return shrink(outcome, kind);
+  let least = failed;
+  for (const fault of failed.history.faults) {
+    const faults = least.history.faults.filter((it) => it !== fault);
+    const outcome = await simulate({ ...least.history, faults });
+    if (outcome.violations.some((it) => it.kind === kind)) least = outcome;
   }
-  const violations = failed.violations.toSorted((a, b) => +(b.kind === kind) - +(a.kind === kind));
-  return { ...failed, violations };
+  const violations = least.violations.toSorted((a, b) => +(b.kind === kind) - +(a.kind === kind));
+  return { ...least, violations };
 }
 
 /** Describes a failure, with the command that repeats a drawn history in its test file. */

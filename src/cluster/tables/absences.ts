@@ -33,6 +33,10 @@ export class Absences {
     });
   }
 
+  has(peer: string): boolean {
+    return this.#table.get(globalShard, peer) !== undefined;
+  }
+
   /** Must be called periodically. Returns the time at which the latest absence was recorded, or -Infinity. */
   update(away: readonly string[], isCopying: boolean, nowMs: number): number {
     const table = this.#table;

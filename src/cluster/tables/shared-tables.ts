@@ -123,6 +123,11 @@ export class SharedTables {
     return this.#copy.isCatchingUp();
   }
 
+  /** Whether some peer has missed another one for `tableLimits.absenceMsMin`. */
+  isLongAbsent(peer: string): boolean {
+    return this.#absences.has(peer);
+  }
+
   define<Value>(definition: TableDefinition<Value>): SharedTable<Value> {
     const { name } = definition;
     if (this.#tables.has(name)) throw new Error(`the shared table ${name} is already defined`);

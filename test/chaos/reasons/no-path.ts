@@ -1,4 +1,5 @@
 import { slowLinkLimits } from '../../../src/sip-proxy/limits.ts';
+import type { Evidence } from '../evidence.ts';
 import { divisions, peerEnds, sipBlocks } from '../faults.ts';
 import {
   hasHandled,
@@ -17,8 +18,8 @@ const declaredDownMsMin = 2_000;
 const copyIntervalMs = 4_000;
 /** The time after which gossip forgets a dead peer. */
 const forgottenMs = 3_600_000;
-/** The time within which an outgoing call leaves a gateway that does not respond. */
-const gatewaySilenceMs = 8_000;
+/** The time within which a call leaves a gateway or server that does not respond. */
+const failoverMsMax = 8_000;
 
 /** No path existed for a whole transaction, or two sides were divided. */
 export const noPath: readonly Consequence[] = [
@@ -137,15 +138,38 @@ export const noPath: readonly Consequence[] = [
     },
   },
   {
-    // A gateway's responses to an outgoing call arrived on the other side of a partition, so the call failed over.
+    // The responses to an INVITE arrived on the other side, so the call failed over.
     kinds: ['answered-twice', 'left-ringing'],
-    covers: ({ call }, { nemesis, workload }) => {
-      const period = [call!.atMs, call!.atMs + gatewaySilenceMs] as const;
-      // Two broken links can leave no third peer between two others.
-      const isDivided =
-        nemesis.during(divisions, ...period).length > 0 ||
-        nemesis.during(['cut', 'one-way-cut'], ...period).length > 1;
-      return call!.from.role === 'server' && workload.attemptsOf(call!).length > 1 && isDivided;
+    covers: ({ call }, evidence) => {
+      const { workload, insight } = evidence;
+      const period = [call!.atMs, call!.atMs + failoverMsMax] as const;
+      return (
+        workload.attemptsOf(call!).length > 1 &&
+        wasDivided(evidence, ...period) &&
+        insight.wasResponseStranded(call!.callId, ...period) === true
+      );
     },
   },
+  {
+    // An INVITE could not reach a carrier, but the ACK of the peer's own failure response could.
+    kinds: ['wrong-cseq'],
+    covers: ({ call }, { nemesis, insight }, { text }) =>
+      text.includes(' ACK ') &&
+      nemesis
+        .during(sipBlocks, call!.atMs, Infinity)
+        .some(({ fromMs, toMs }) => insight.wasBlocked(call!.callId, fromMs, toMs)),
+  },
 ];
+
+/** A broken link also divides two peers if other faults leave no third peer between them. */
+function wasDivided({ nemesis, rig }: Evidence, fromMs: number, toMs: number): boolean {
+  const cuts = nemesis.during(['cut', 'one-way-cut'], fromMs, toMs);
+  const stops = nemesis.during([...peerEnds, 'pause'], fromMs, toMs);
+  const isNoWay = (third: string, ends: readonly string[]): boolean =>
+    stops.some(({ peers }) => peers.includes(third)) ||
+    cuts.some(({ peers }) => peers.includes(third) && peers.some((it) => ends.includes(it)));
+  return (
+    nemesis.during(divisions, fromMs, toMs).length > 0 ||
+    cuts.some(({ peers }) => rig.deployment.peers.every((it) => isNoWay(it, peers)))
+  );
+}

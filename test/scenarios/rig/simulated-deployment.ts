@@ -324,8 +324,8 @@ export class SimulatedDeployment implements Deployment {
     return running.find(({ isStill, core }) => !isStill && core.life.hasJoined) ?? running[0]!;
   }
 
-  #startMonitors({ name, core }: SimulatedPeer<unknown>): void {
-    const probePort: ProbePort = ({ role, transport, address }, done) => {
+  #portProbeOf({ name, core }: SimulatedPeer<unknown>): ProbePort {
+    return ({ role, transport, address }, done) => {
       const { clock } = core.world;
       const host = address.replace(loopback, name).replace('10.0.1.', 'p').replace('10.0.2.', 's');
       // The servers use UDP, so only the probe of a server's host connects to them.
@@ -338,7 +338,9 @@ export class SimulatedDeployment implements Deployment {
       const { isRunning, isStill } = this.site.cluster.peer(host);
       clock.after(1, () => done(isRunning && !isStill ? undefined : 'no response'));
     };
-    Object.assign(core.world, { probePort });
+  }
+
+  #startMonitors({ core }: SimulatedPeer<unknown>): void {
     core.sip.trunks.sources.start(
       (_, found) => found({ addresses: this.plan.gatewayHosts }),
       () => undefined,
@@ -372,6 +374,7 @@ export class SimulatedDeployment implements Deployment {
 
   #host(peer: SimulatedPeer<unknown>): Hosted<unknown> {
     this.#processes.push(peer);
+    Object.assign(peer.core.world, { probePort: this.#portProbeOf(peer) });
     const write = (...line: unknown[]): void => void this.#logs.push(JSON.stringify(line));
     Object.assign(peer.core.world.log, { info: write, warn: write });
     if (this.plan.instances !== 'embedded') {
