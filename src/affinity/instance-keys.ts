@@ -89,7 +89,7 @@ export class InstanceKeys {
   }
 
   deleteRegistration(instance: string, digest: KeyDigest): void {
-    this.#bindings.delete(instance, digest);
+    this.#bindings.deleteKnown(instance, digest);
   }
 
   /** Returns a registration with its remaining lifetime. */

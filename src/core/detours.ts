@@ -126,6 +126,12 @@ export class Detours {
     return via !== undefined && isCurrent && links.isUp(via) ? via : undefined;
   }
 
+  /** Must be called when a link has come up, because the queries that found no detour say nothing about the network now. */
+  peerUp(): void {
+    for (const detour of this.#byPeer.values())
+      if (detour.via === undefined) detour.learnedAtMs = -Infinity;
+  }
+
   /** Keeps HTTP requests off the detour to a peer until a new query has confirmed or replaced it. */
   doubt(peer: string): void {
     const detour = this.#byPeer.get(peer);

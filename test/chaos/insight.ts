@@ -23,6 +23,8 @@ interface KeyKnowledge {
   readonly digest: KeyDigest;
   /** The instance that the ring and the published entries named, if it accepted new sessions. */
   readonly home: string | undefined;
+  /** Whether a use of the routing key, and not the ring, led to `home`. */
+  readonly isUsedAtHome: boolean;
   /** The instances whose calls with this routing key were published at this peer. */
   readonly published: readonly string[];
   /** The instances whose calls with this routing key were known to this peer or to one within its reach. */
@@ -254,6 +256,7 @@ export class SimulatorInsight implements Insight {
     return {
       digest,
       home: acceptsNewSessions(view, home) ? home : undefined,
+      isUsedAtHome: home !== keyOverrides.ownerOf(digest, view),
       published: holds.map(({ instance }) => instance),
       withinReach: withinReach.map(({ instance }) => instance),
     };

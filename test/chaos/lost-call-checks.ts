@@ -93,9 +93,12 @@ export function* liveCalls(evidence: Evidence): Iterable<Violation> {
       yield { kind: 'live-call-hung-up', text, callId };
     }
     for (const leg of evidence.workload.legsOf(call).filter(isRecovered)) {
-      const { atMs } = leg.dialog.invite!;
+      const { atMs, message } = leg.dialog.invite!;
       const holder = plan.lostCalls === 'recover' ? holderAt(atMs) : servers[0];
       if (holder === undefined) continue;
+      // A paused server reads the first copy of an INVITE that has failed over, and that a peer then cancels.
+      const isCopy = isRecovered(holder) && holder.dialog.invite!.message.cseq === message.cseq;
+      if (isCopy && !leg.dialog.wasAnswered) continue;
       const text = `${leg.party.name} got ${callId} at ${Math.round(atMs)} ms, while ${holder.party.name} had it`;
       yield { kind: 'live-call-duplicated', text, callId };
     }

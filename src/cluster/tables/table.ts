@@ -104,6 +104,14 @@ export class SharedTable<Value> {
     this.set(shard, key, null);
   }
 
+  /** Deletes only the version that this peer has read, so that a later write which it has not received yet survives. */
+  deleteKnown(shard: string, key: string): void {
+    const entry = this.#keptSection(shard)?.live.get(key);
+    if (entry === undefined) return;
+    const tombstone = { version: entry.version, value: null, changedAtMs: this.#host.now() };
+    this.#write(entry.shard, key, tombstone, true);
+  }
+
   /** Removes a live entry without a tombstone. That lasts only in a shard that no other peer keeps. */
   forget(shard: string, key: string): void {
     const entry = this.#keptSection(shard)?.live.get(key);

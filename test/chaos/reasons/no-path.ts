@@ -65,7 +65,8 @@ export const noPath: readonly Consequence[] = [
         if (key === undefined || atMs > toMs || atMs < suspect.call!.atMs) return false;
         // With entries for two instances, the peer may have missed the one that ranks them anew.
         if (key.published.join() === instance) return false;
-        const kinds = key.withinReach.includes(instance) ? [] : divisions;
+        // A routing key that was in use on both sides has two homes until the tables have met.
+        const kinds = key.withinReach.includes(instance) && !key.isUsedAtHome ? [] : divisions;
         const isHidden = nemesis.during(['bad-frames', ...kinds], atMs - noticeMs, atMs).length > 0;
         const isOutOfReach = nemesis
           .during([...divisions, 'cut', 'one-way-cut'], atMs)
@@ -139,7 +140,7 @@ export const noPath: readonly Consequence[] = [
   },
   {
     // The responses to an INVITE arrived on the other side, so the call failed over.
-    kinds: ['answered-twice', 'left-ringing'],
+    kinds: ['answered-twice', 'left-ringing', 'count-too-low'],
     covers: ({ call }, evidence) => {
       const { workload, insight } = evidence;
       const period = [call!.atMs, call!.atMs + failoverMsMax] as const;
@@ -149,6 +150,15 @@ export const noPath: readonly Consequence[] = [
         insight.wasResponseStranded(call!.callId, ...period) === true
       );
     },
+  },
+  {
+    // The response to a peer's own BYE arrived on the other side, where it was taken for a server's.
+    kinds: ['wrong-cseq'],
+    covers: ({ call }, { nemesis, insight }, { text }) =>
+      /got \d{3} \d+ BYE/u.test(text) &&
+      nemesis
+        .during(divisions, call!.atMs, Infinity)
+        .some(({ fromMs, toMs }) => insight.wasResponseStranded(call!.callId, fromMs, toMs)),
   },
   {
     // An INVITE could not reach a carrier, but the ACK of the peer's own failure response could.
