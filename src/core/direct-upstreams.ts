@@ -118,6 +118,12 @@ export class DirectUpstreams {
     return isReached && this.#adopted.some(({ name }) => name === instance);
   }
 
+  /** Whether SIP requests should wait, because an instance's peer is absent and this peer cannot take its place. */
+  awaitsSip(instance: string): boolean {
+    if (this.#options.absent?.isAwaited(instance) !== true) return false;
+    return this.#sidecars.some((member) => member.name === instance && this.#isOutOfReach(member));
+  }
+
   /** Whether HTTP requests with affinity should wait, because an instance's peer is absent and its web server may be alive. */
   awaitsHttp(instance: string): boolean {
     const { absent, web } = this.#options;
@@ -164,9 +170,8 @@ export class DirectUpstreams {
    * cannot link to, so the first call starts a timeout: the server is adopted, and if that fails the waiting ends.
    */
   isExpected(instance: string): boolean {
-    const { sip, isLinked, now, onCutOff, absent } = this.#options;
-    const sidecar = this.#sidecars.find(({ name }) => name === instance);
-    if (sidecar && absent?.isAwaited(instance) === true && this.#isOutOfReach(sidecar)) return true;
+    const { sip, isLinked, now, onCutOff } = this.#options;
+    if (this.awaitsSip(instance)) return true;
     if (!this.#reachable.has(instance) || isLinked(instance) || sip() === undefined) return false;
     const awaited = this.#awaited.get(instance) ?? { sinceMs: now(), isCutOff: false };
     this.#awaited.set(instance, awaited);

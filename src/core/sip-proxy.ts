@@ -492,6 +492,7 @@ export class SipProxy implements ApplicationOutlet {
       if (isSent) paths.toPeer++;
       return isSent;
     }
+    if (this.#node.upstreams.awaitsSip(instance)) return false;
     const final = this.#sanitized(message, request);
     if (sipServers?.deliver(instance, final) !== true) return false;
     tracking.observe(instance, request, 'to', envelope);

@@ -541,6 +541,22 @@ const table: readonly Regression[] = [
       ['rules', 313726, 5551, 0, 2],
     ],
   },
+  {
+    name: 'a peer adopts a paused server while a caller waits',
+    seed: 710584,
+    hostCount: 4,
+    shutdown: 'handover',
+    busyMs: 21145,
+    row: 'transport=tcp,pool=only-named,key=rule,media=anchored,lostCalls=hang-up,web=rules',
+    faults: [
+      ['packet-loss', 4434, 8573, 1, 0],
+      ['server-pause', 7908, 13237, 3, 0],
+      ['cut', 9761, 1562, 1, 3],
+      ['sigterm', 10024, 6160, 1, 2],
+      ['partition', 12048, 7952, 1, 0],
+      ['packet-loss', 17839, 1181, 0, 3],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */

@@ -1,6 +1,6 @@
 import { mediaLimits } from '../../../src/media/limits.ts';
 import type { Evidence, Suspect } from '../evidence.ts';
-import { engineFaults, type FaultKind, type Outage } from '../faults.ts';
+import { engineFaults, type FaultKind, type Nemesis, type Outage } from '../faults.ts';
 import { noticeMs, passOnMs, type Consequence } from './circumstances.ts';
 
 /** The engine of a call failed. The instance of a suspect is that engine. `lost-call-checks.ts` still demands the repair by `media.recover`. */
@@ -14,7 +14,7 @@ export const engineEnded: readonly Consequence[] = [
         ({ kind, fromMs, toMs }) =>
           kind === 'engine-pause'
             ? toMs - fromMs >= mediaLimits.answerMs - mediaLimits.tickMs &&
-              sentAtMs(suspect, evidence) <= toMs + noticeMs
+              sentAtMs(suspect.toMs, evidence.nemesis) <= toMs + noticeMs
             : fromMs >= suspect.fromMs,
       ),
   },
@@ -23,19 +23,19 @@ export const engineEnded: readonly Consequence[] = [
     // receiver uses its first copy, and the other session is released.
     kinds: ['offer-differs'],
     covers: ({ call, fromMs, toMs }, { rig, nemesis }) =>
-      nemesis.during(engineFaults, fromMs - noticeMs, toMs).length > 0 &&
+      nemesis.during(engineFaults, sentAtMs(fromMs, nemesis) - noticeMs, toMs).length > 0 &&
       rig.deployment.engines.flatMap(({ history }) =>
         history.filter(({ callId }) => callId === call!.callId),
       ).length > 1,
   },
 ];
 
-/** Returns the earliest time at which the last message of a suspect was sent, because a paused server reads it late. */
-function sentAtMs({ call, toMs }: Suspect, { nemesis }: Evidence): number {
+/** Returns the earliest time at which a message was sent, because a paused server reads it only when it resumes. */
+function sentAtMs(readAtMs: number, nemesis: Nemesis): number {
   const pauses = nemesis
-    .during(['server-pause'], toMs - passOnMs, toMs)
-    .filter(({ server }) => server === call!.from);
-  return Math.min(toMs, ...pauses.map(({ fromMs }) => fromMs));
+    .during(['server-pause'], readAtMs - passOnMs, readAtMs)
+    .filter(({ toMs }) => toMs <= readAtMs + passOnMs);
+  return Math.min(readAtMs, ...pauses.map(({ fromMs }) => fromMs));
 }
 
 /** Returns the faults that struck the engine of a suspect in its period. */

@@ -1,4 +1,5 @@
 import { mediaLimits } from '../../../src/media/limits.ts';
+import { transactionLimits } from '../../../src/sip/limits.ts';
 import { cookieMs } from '../../sim/site/simulated-engine.ts';
 import { noticeMs, ofFailover, type Consequence } from './circumstances.ts';
 
@@ -8,11 +9,12 @@ const handoverMs = 2_000;
 /** The findings of the checks that harm nobody, or that an operator has asked for. */
 export const noLoss: readonly Consequence[] = [
   {
-    // An SDP arrived when the engine no longer had what it needs: a BYE, a 481, a final failure, a CANCEL or another callee's 200
+    // An SDP arrived when the engine no longer had what it needs: a BYE, a 481, a final failure, a timeout, a CANCEL or another callee's 200
     // had taken the session, or the cached reply to the first copy of an offer or answer had expired.
     kinds: ['answer-not-relayed', 'answer-differs', 'offer-differs'],
     covers: ({ call, fromMs, toMs }, { rig }, { kind }) =>
       (kind !== 'answer-not-relayed' && toMs - fromMs >= cookieMs) ||
+      (call!.call.status === 408 && toMs - fromMs >= transactionLimits.timeoutMs) ||
       rig.journal.exchanges.some(({ callId, method, message, sent, responses }) => {
         if (callId !== call!.callId || sent === undefined) return false;
         if (method === 'BYE') return sent.atMs < toMs;

@@ -41,6 +41,23 @@ export const noPath: readonly Consequence[] = [
     },
   },
   {
+    // A request waited for its whole transaction on the other side of a sidecar server that it could not reach directly.
+    kinds: ['bye-missed', 'left-ringing'],
+    covers: ({ instance, call, fromMs }, evidence) => {
+      const { nemesis, rig } = evidence;
+      const endMs = fromMs + slowLinkLimits.heldMsMax;
+      const entries = rig.deployment.peers.filter((it) =>
+        hasHandled(evidence, it, call!, fromMs, endMs),
+      );
+      return nemesis
+        .during(rig.plan.isLoopback === true ? divisions : ['unplug', 'firewall'], fromMs)
+        .filter(({ toMs }) => toMs + noticeMs >= endMs && rig.plan.instances === 'sidecar')
+        .some(({ peers }) =>
+          entries.every((it) => peers.includes(it) !== peers.includes(instance) || it === instance),
+        );
+    },
+  },
+  {
     // A web request entered on the other side of its sidecar server.
     kinds: ['session-moved'],
     covers: ({ instance, fromMs, toMs }, { nemesis, insight }) =>
