@@ -20,6 +20,10 @@ interface Absence {
   /** The peer's gossip state when its host was last probed. */
   state?: AnnouncedMember['state'];
   isHostUp?: boolean;
+  /** The address of the peer's link port, whether that is open, and the time of its latest probe. */
+  link: string;
+  isPortOpen?: boolean;
+  probedAtMs: number;
   isOver?: true;
   /** Whether the absence began before this peer started, so that only the other peers know its age. */
   isOld?: true;
@@ -44,8 +48,24 @@ export class AbsentPeers {
     return absence !== undefined && !absence.isOver && absence.isHostUp !== false;
   }
 
+  /**
+   * Whether the process of an awaited peer still exists, and with it its connections. A watchdog may kill it at any time,
+   * so the question repeats the probe.
+   */
+  isPaused(instance: string): boolean {
+    const { clock, probeHost } = this.#parts;
+    const absence = this.#known.get(instance);
+    if (absence === undefined || absence.isPortOpen === false || !this.isAwaited(instance))
+      return false;
+    if (clock.now() - absence.probedAtMs >= detourLimits.portProbeMs) {
+      absence.probedAtMs = clock.now();
+      probeHost(absence.link, (_, isOpen = false) => (absence.isPortOpen = isOpen));
+    }
+    return true;
+  }
+
   follow(members: readonly AnnouncedMember[]): void {
-    const { instance, isLinked, hasEnded } = this.#parts;
+    const { instance, hasEnded } = this.#parts;
     const peers = members.filter(
       (it) => it.name === instanceNameOf(it) && it.name !== instance && it.state !== 'left',
     );
@@ -55,14 +75,17 @@ export class AbsentPeers {
       (it) => isServing(it) && it.state === 'alive' && !hasEnded(it.name),
     );
     const processes = Map.groupBy(serving, instanceNameOf);
-    for (const member of peers) {
-      const own = processes.get(member.name) ?? [];
-      const isNew = member.announced?.status !== 'joining' && !this.#known.has(member.name);
-      if (isNew && !isLiving(member)) this.#begin(member.name).isOld = true;
-      else if (isNew || own.some(({ name }) => isLinked(name)))
-        this.#known.set(member.name, undefined);
-      if (own.length === 0 && this.#known.has(member.name)) this.#probe(member);
-    }
+    for (const member of peers) this.#update(member, processes.get(member.name) ?? []);
+  }
+
+  /** @param serving the processes of the peer that can deliver to its server */
+  #update(member: AnnouncedMember, serving: readonly AnnouncedMember[]): void {
+    const { name, announced } = member;
+    const isNew = announced?.status !== 'joining' && !this.#known.has(name);
+    if (isNew && !isLiving(member)) this.#begin(name).isOld = true;
+    else if (isNew || serving.some((it) => this.#parts.isLinked(it.name)))
+      this.#known.set(name, undefined);
+    if (serving.length === 0 && this.#known.has(name)) this.#probe(member);
   }
 
   /** Each step towards the peer's death repeats the probe, because a host that shuts down ends its processes first. */
@@ -70,7 +93,9 @@ export class AbsentPeers {
     const absence = this.#known.get(name) ?? this.#begin(name);
     if (absence.state === state) return;
     absence.state = state;
-    this.#parts.probeHost(announced?.link ?? '', (isUp = false) => {
+    absence.link = announced?.link ?? '';
+    this.#parts.probeHost(absence.link, (isUp = false, isOpen = false) => {
+      absence.isPortOpen = isOpen;
       absence.isHostUp = isUp;
       this.#parts.onChange();
     });
@@ -78,7 +103,7 @@ export class AbsentPeers {
 
   #begin(instance: string): Absence {
     const { clock } = this.#parts;
-    const absence: Absence = {};
+    const absence: Absence = { link: '', probedAtMs: clock.now() };
     this.#known.set(instance, absence);
     const after = (delayMs: number, change: () => void): void =>
       void clock.schedule(clock.now() + delayMs, () => {

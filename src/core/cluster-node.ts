@@ -394,7 +394,6 @@ export class ClusterNode {
     if (this.upstreams.takeKept(peer))
       this.messenger.notify(peer, { kind: 'server-adopted', instance: peer });
     this.membership.peerUp();
-    this.sip.detours.peerUp();
     this.tables.peerUp(peer);
     this.audit.peersChanged();
     this.legacy.announcers?.peerUp(peer);

@@ -83,6 +83,11 @@ export class Core extends ClusterNode {
     };
   }
 
+  override peerUp(peer: string): void {
+    this.sip.peerUp(peer);
+    super.peerUp(peer);
+  }
+
   /**
    * Updates the subsystems that cache configuration values, after a reload has changed the given configuration keys.
    */

@@ -1,8 +1,11 @@
 import { parseHostPort } from '../config/address.ts';
 import type { World } from './world.ts';
 
-/** Reports whether the host of a `host:port` runs, or undefined if that cannot be found out. */
-export type ProbeHost = (hostPort: string, done: (isUp: boolean | undefined) => void) => void;
+/** Reports whether the host of a `host:port` runs, or undefined if that cannot be found out, and whether the port is open. */
+export type ProbeHost = (
+  hostPort: string,
+  done: (isUp: boolean | undefined, isOpen?: boolean) => void,
+) => void;
 
 /** What the result of a connection attempt says about its host. Other errors, such as an unknown name, say nothing. */
 const isUpAfter: ReadonlyMap<string | undefined, boolean> = new Map([
@@ -20,7 +23,7 @@ export function hostProbeOf(world: Pick<World, 'probePort'>): ProbeHost {
     if (address === undefined || world.probePort === undefined) return done(undefined);
     const flags = { isFloating: false, isRequired: false };
     world.probePort({ ...flags, role: 'server', transport: 'tcp', address, port }, (cause) =>
-      done(isUpAfter.get(cause)),
+      done(isUpAfter.get(cause), cause === undefined),
     );
   };
 }

@@ -51,6 +51,7 @@ import { Detours } from './detours.ts';
 import { throughHolder } from './floating.ts';
 import { MediaService } from './media.ts';
 import { Recovery } from './recovery.ts';
+import { ResumedResponses } from './resumed-responses.ts';
 import type { SipFeature } from './sip-feature.ts';
 import { TrunkService } from './trunk-service.ts';
 import type { World } from './world.ts';
@@ -75,6 +76,7 @@ export class SipProxy implements ApplicationOutlet {
   readonly detours: Detours;
   readonly #node: ClusterNode;
   readonly #world: World;
+  readonly #resumed: ResumedResponses;
   /**
    * Handles the `proxy-keep` headers of SIP messages; undefined unless the upstream application stores session values
    * in its peer.
@@ -103,6 +105,7 @@ export class SipProxy implements ApplicationOutlet {
       hops,
     ];
     const { messenger, view } = node;
+    this.#resumed = new ResumedResponses(clock, counters);
     this.detours = new Detours({
       // A real peer builds its links after the core.
       get links() {
@@ -263,6 +266,12 @@ export class SipProxy implements ApplicationOutlet {
     const response = this.#node.servers.heartbeat(message, address, true);
     if (response === undefined) this.pipeline?.receive(message, arrival, this.#sender(instance));
     else this.#world.sipServers?.answer(flow, { message: response, transport, address, port });
+  }
+
+  /** Must be called when a link to a peer has come up. */
+  peerUp(peer: string): void {
+    this.detours.peerUp();
+    for (const message of this.#resumed.of(peer)) this.#world.links.sendSipResponse(peer, message);
   }
 
   /** Receives a response from a SIP server. `instance` is as for {@link serverRequest}. */
@@ -437,8 +446,10 @@ export class SipProxy implements ApplicationOutlet {
         return linked.some((peer) => links.isCongested(peer)) ? 'congested' : 'up';
       },
       isExpected: (instance) => upstreams.isExpected(instance),
-      relayResponse: (peer, message) =>
-        links.sendSipResponse(peer, message) || this.detours.sendResponse(peer, message),
+      relayResponse: (peer, message) => {
+        if (this.#node.tables.isCatchingUp()) this.#resumed.keep(peer, message);
+        return links.sendSipResponse(peer, message) || this.detours.sendResponse(peer, message);
+      },
       deliverResponse: (instance, shown, received, isFailedOver = false) => {
         const changed = recovery.running?.edge.responseToServer(shown);
         const [message, response] = [changed?.bytes ?? shown, changed ?? received];
@@ -503,7 +514,7 @@ export class SipProxy implements ApplicationOutlet {
 
   #flowsAt(peer: string): 'awaited' | 'cut-off' | 'gone' {
     const { absent, tables } = this.#node;
-    if (absent.isAwaited(hostOf(peer)) && !this.#node.hasEnded(peer)) return 'awaited';
+    if (!this.#node.hasEnded(peer) && absent.isPaused(hostOf(peer))) return 'awaited';
     if (!this.detours.mayBeAlive(peer)) return 'gone';
     const isRecent = this.#world.links.isSilent(peer) || this.detours.isSearching(peer);
     // The other peers have closed their links if this one has paused.

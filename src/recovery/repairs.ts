@@ -280,7 +280,7 @@ export class Repairs {
   #rejected(call: Call, task: Task, response: SipMessage | undefined): void {
     if (joinsNewServer(task)) return this.#drop(call, 'unreachable', true, response);
     this.#parts.calls.update(call.instance, call.key, { task: null });
-    if (response?.status === 481) this.#stopCounting(call);
+    if (response?.status === 481 && !this.#mayPass(call, task, response)) this.#stopCounting(call);
     if (task.step <= 1) this.#report(call, 'not-moved', response);
   }
 

@@ -440,8 +440,14 @@ async function* drainsEnd({ rig }: Evidence, drained: readonly string[]): Violat
 /** Every process bans the guesser and the mistyped account, and the other phones of the office can register. */
 async function* rightBans({ rig, workload: { office } }: Evidence): Violations {
   if (office === undefined) return;
-  const suspects = [{ instance: '', fromMs: 0, toMs: rig.deployment.nowMs }];
-  for (const text of await office.wrongBans()) yield { kind: 'wrong-bans', text, suspects };
+  for (const text of await office.wrongBans()) {
+    const [found = ''] = text.split(' instead of ');
+    const missing = [office.guesser.host!, office.mistyped.host!].filter(
+      (it) => !found.includes(`${it} `),
+    );
+    const suspects = missing.map((instance) => ({ instance, fromMs: 0, toMs: Infinity }));
+    yield { kind: 'wrong-bans', text, suspects, amount: Math.max(1, missing.length) };
+  }
   const requests = office.phones.map((phone) => office.refresh(phone));
   await rig.deployment.until(() => requests.every(({ status }) => status), transactionMs);
   for (const { status } of requests.filter((it) => it.status !== 200))

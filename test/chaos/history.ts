@@ -25,6 +25,7 @@ export interface History {
   readonly isUnprobed?: boolean;
   /** Whether the sidecar servers listen on 127.0.0.1. */
   readonly isLoopback?: boolean;
+  readonly serverTransport?: 'TCP';
   readonly seed: number;
   readonly row: Row;
   readonly hostCount: number;

@@ -11,6 +11,7 @@ import type { ServerCall } from './server-calls.ts';
 /** The view of an ingress peer at the moment in which it received or routed a request. */
 export interface Routing {
   readonly atMs: number;
+  readonly peer: string;
   readonly method: string;
   /** The instances that the peer had declared down. */
   readonly down: readonly string[];
@@ -57,10 +58,10 @@ export interface Insight {
     callId: string,
     toMs: number,
   ): boolean | undefined;
-  /** Whether a process has ended with the last copy of a ban. */
-  wasBanLost(): boolean | undefined;
-  /** Whether a message of a client up to a certain time, in one call or in any, went to or came from a peer. */
-  wasConnected(client: string, peer: string, toMs: number, callId?: string): boolean | undefined;
+  /** Whether a process has ended with the last copy of an entry whose key begins with a text, in any shard. */
+  wasEntryLost(table: string, keyStart: string): boolean | undefined;
+  /** Whether a message with a Call-ID has passed between a client and a peer up to a certain time. */
+  wasConnected(client: string, peer: string, toMs: number, callId: string): boolean | undefined;
   /** Whether the peers have a call as ringing. */
   isRinging(instance: string, callId: string): boolean | undefined;
   /** Returns the peers at which browsers sent requests at a certain time. */
@@ -84,7 +85,7 @@ export function noInsight(): Insight {
     refusedByeAtMs: unknown,
     hasHandled: unknown,
     wasLost: unknown,
-    wasBanLost: unknown,
+    wasEntryLost: unknown,
     wasConnected: unknown,
     isRinging: unknown,
     webIngressAt: unknown,
@@ -147,13 +148,13 @@ export class SimulatorInsight implements Insight {
     return lostAtMs !== undefined && lostAtMs <= toMs;
   }
 
-  wasBanLost(): boolean {
-    return [...this.#lostAtMs.keys()].some((name) => name.split(' ')[1] === 'bans');
+  wasEntryLost(table: string, keyStart: string): boolean {
+    return [...this.#lostAtMs.keys()].some((name) => name.includes(` ${table} ${keyStart}`));
   }
 
-  wasConnected(client: string, peer: string, toMs: number, callId?: string): boolean {
+  wasConnected(client: string, peer: string, toMs: number, callId: string): boolean {
     return this.#hops
-      .filter(({ subject, atMs }) => atMs <= toMs && subject === (callId ?? subject))
+      .filter(({ subject, atMs }) => atMs <= toMs && subject === callId)
       .map(({ from, to }) => [from, to].map((end) => peerOf(end.split(' ')[0]!)))
       .some((ends) => ends.includes(client) && ends.includes(peer));
   }
@@ -240,7 +241,10 @@ export class SimulatorInsight implements Insight {
     const { servers, nowMs: atMs } = this.#deployment;
     const down = servers.map(({ name }) => name).filter((name) => isDown(name, process.view));
     const key = digest && { key: this.#knowledgeOf(process, digest) };
-    this.#routings.set(callId, [...this.routingsOf(callId), { atMs, method, down, ...key }]);
+    this.#routings.set(callId, [
+      ...this.routingsOf(callId),
+      { atMs, peer: peerOf(process.name), method, down, ...key },
+    ]);
   }
 
   #knowledgeOf({ name, core, view }: Process, digest: KeyDigest): KeyKnowledge {

@@ -174,7 +174,8 @@ function faultOf(evidence: Evidence, { call, party, servers }: Ends): Violation 
   const open = servers.filter(isOpen);
   const places = servers.map((it) => `${it.party.name} (${it.dialog.endedBy ?? it.dialog.state})`);
   const text = `${callId} is ${party.dialog.state} at ${party.party.name}, and has reached ${places.join(' and ')}`;
-  const silent: Violation = { kind: 'lost-call-silent', text, callId };
+  const suspects = [{ instance: servers[0]!.party.name, fromMs: call.atMs, toMs: Infinity, call }];
+  const silent: Violation = { kind: 'lost-call-silent', text, suspects, callId };
   if (!isOpen(party)) return isEndedByPeer(party) && open.length > 0 ? silent : undefined;
   if (open.length > 1) return silent;
   // A server that has ended a call has not lost it. Other checks follow its BYE.
@@ -189,7 +190,7 @@ function faultOf(evidence: Evidence, { call, party, servers }: Ends): Violation 
       engine!.history.some((it) => it.callId === callId && it.endedAtMs === fromMs),
     );
   const wasMoved = rig.journal.exchanges.some((it) => it.callId === callId && it.message.standIn);
-  return hasLostSession || wasMoved ? { kind: 'moved-call-silent', text, callId } : undefined;
+  return hasLostSession || wasMoved ? { ...silent, kind: 'moved-call-silent' } : undefined;
 }
 
 function hasLeft({ endedBy }: Dialog): boolean {

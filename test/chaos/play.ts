@@ -143,8 +143,8 @@ export async function play(
 }
 
 export async function simulate(history: History): Promise<Outcome> {
-  const { seed, row, hostCount, shutdown, losesFrame, isLoopback } = history;
-  const plan = planOf(row, { ...simulatedPremises, hostCount, isLoopback });
+  const { seed, row, hostCount, shutdown, losesFrame, isLoopback, serverTransport } = history;
+  const plan = planOf(row, { ...simulatedPremises, hostCount, isLoopback, serverTransport });
   // The guarantees about calls whose end no peer has seen need probes.
   plan.config['health'] = history.isUnprobed ? {} : { probeCalls: true };
   // With the default quiet period, every shutdown would end with the second signal.

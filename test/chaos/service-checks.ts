@@ -30,7 +30,7 @@ function* failedRequests(
   { workload }: Evidence,
   call: TrackedCall,
   exchanges: readonly Exchange[],
-): Iterable<Violation> {
+): Generator<Violation, void, void> {
   const { callId } = call;
   const failure = ({ method, atMs, final, sent }: Exchange, result: string): Violation => ({
     kind: 'request-fails',
@@ -50,7 +50,7 @@ function* failedRequests(
     const isCrossed = exchanges.some(
       (it) => it !== exchange && it.method === 'BYE' && it.atMs <= (final ?? sent).atMs,
     );
-    if (final?.message.status !== 200 && !isCrossed)
+    if (!(isCrossed ? [200, 481, 487] : [200]).includes(final?.message.status ?? 408))
       yield failure(exchange, `got ${final?.message.status}`);
   }
 }

@@ -57,27 +57,47 @@ async function losesNothing(history: History): Promise<void> {
   );
 }
 
+function historyWith(
+  { kind, forMs }: (typeof faults)[number],
+  layout: string,
+  options: string,
+  seed: number,
+): History {
+  const instances = layout === 'remote' ? layout : 'sidecar';
+  const media = engineFaults.includes(kind) ? ',media=anchored' : '';
+  const targets = { target: seed % 3, other: (seed + 1) % 3 };
+  const clockError = kind.startsWith('clock') && { aheadMs: 300_000 };
+  return {
+    seed,
+    row: rowNamed(`instances=${instances},key=rule,${options}${media}`),
+    hostCount: 3,
+    isLoopback: layout === 'loopback',
+    shutdown: 'handover',
+    hasOffice: false,
+    isUnprobed: true,
+    busyMs: 8_000 + forMs,
+    faults: [{ index: 0, kind, forMs, atMs: 6_000, ...targets, ...clockError }],
+  };
+}
+
 for (const seed of seedsBySuite({ full: 1, release: 3 }))
   for (const [column, layout] of layouts.entries())
     describe(`one fault loses nothing with ${layout} servers and seed ${seed}`, () => {
       const played = bySuite({ quick: faults.slice(column, column + 1), full: faults });
-      for (const [line, { kind, forMs }] of played.entries()) {
+      for (const [line, fault] of played.entries()) {
+        const { kind, forMs } = fault;
         const client = clients[(seed + column + line) % clients.length]!;
-        const instances = layout === 'remote' ? layout : 'sidecar';
-        const media = engineFaults.includes(kind) ? ',media=anchored' : '';
-        const targets = { target: seed % 3, other: (seed + 1) % 3 };
-        const clockError = kind.startsWith('clock') && { aheadMs: 300_000 };
         it(`${kind} for ${forMs} ms, ${client}`, () =>
-          losesNothing({
-            seed,
-            row: rowNamed(`instances=${instances},key=rule,${client}${media}`),
-            hostCount: 3,
-            isLoopback: layout === 'loopback',
-            shutdown: 'handover',
-            hasOffice: false,
-            isUnprobed: true,
-            busyMs: 8_000 + forMs,
-            faults: [{ index: 0, kind, forMs, atMs: 6_000, ...targets, ...clockError }],
-          }));
+          losesNothing(historyWith(fault, layout, client, seed)));
+        // With connections on both sides, no party retransmits.
+        if (kind === 'pause' || kind === 'cut' || kind === 'server-crash')
+          it(`${kind} for ${forMs} ms, with TCP to the servers`, () =>
+            losesNothing({
+              ...historyWith(fault, layout, 'transport=tcp', seed),
+              serverTransport: 'TCP',
+            }));
+        if (layout === 'sidecar' && (kind === 'pause' || kind === 'restart'))
+          it(`${kind} for ${forMs} ms, with worker processes`, () =>
+            losesNothing(historyWith(fault, layout, `${client},workers=2`, seed)));
       }
     });

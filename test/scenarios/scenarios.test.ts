@@ -62,8 +62,11 @@ it('every possible pair of values is played in some scenario', { skip: isPartial
     const values = Object.entries(row).map((entry) => entry.join('='));
     return values.flatMap((one) => values.map((other) => `${one},${other}`));
   };
-  const missing = new Set(rowsWithout([]).flatMap(pairsOf)).difference(
-    new Set(played.flatMap(pairsOf)),
+  const covered = new Set(played.flatMap(pairsOf));
+  const missing = new Set(
+    rowsWithout([])
+      .flatMap(pairsOf)
+      .filter((pair) => !covered.has(pair)),
   );
   assert.deepEqual([...missing], []);
 });

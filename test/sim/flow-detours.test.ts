@@ -133,3 +133,35 @@ for (const transport of ['UDP', 'TCP'] as const) {
     assert.equal(rig.send(caller, 'BYE')?.status, 200);
   });
 }
+
+describe('a phone at a paused peer', () => {
+  function pause(serverTransport: 'UDP' | 'TCP') {
+    const rig = start({ serverTransport });
+    const { cluster } = rig;
+    const probePort = (_: unknown, done: (cause?: string) => void) =>
+      cluster.clock.after(1, () =>
+        done(cluster.peer('p2').isRunning ? undefined : 'connection refused'),
+      );
+    for (const { core } of cluster.running) Object.assign(core.world, { probePort });
+    rig.site.pause('p2', 10_000);
+    rig.run(5_000);
+    return rig;
+  }
+
+  for (const transport of ['UDP', 'TCP'] as const) {
+    it(`gets a call from a server on ${transport} when the peer resumes`, () => {
+      const { run, call } = pause(transport);
+      const placed = call();
+      run(10_000);
+      assert.equal(placed.status, 200);
+    });
+
+    it(`gives a server on ${transport} its 430 within a second if the peer is then killed`, () => {
+      const { site, run, call } = pause(transport);
+      site.killPeer('p2', 'process');
+      const placed = call();
+      run(1_000);
+      assert.equal(placed.status, 430);
+    });
+  }
+});

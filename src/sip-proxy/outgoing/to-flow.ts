@@ -65,10 +65,23 @@ export function sendToFlow(
     const destination = token.target === undefined ? token.peer : hostPortOf(token.target);
     options.events.sent(request, destination, trunkOf(request, options)?.name);
     if (!isOutside) copyToContact(request, token, final, options);
-  } else if (!isOutside && mayReconnect(request.message, transport)) {
+  } else if (
+    !isOutside &&
+    mayReconnect(request.message, transport) &&
+    !mustWait(request, token, options)
+  ) {
     const reject = (): void => waitOrReject(request, token, options, outgoing, true);
     sendOut(request, options, { ...outgoing, reject });
   } else waitOrReject(request, token, options, outgoing);
+}
+
+/** A sender on a connection does not retransmit, so a new connection that fails would cost the chance of the old one. */
+function mustWait(
+  { arrival }: SipRequest,
+  { peer }: FlowToken,
+  { ports }: PipelineOptions,
+): boolean {
+  return arrival.transport !== 'UDP' && ports.flowsAt(peer) === 'awaited';
 }
 
 /** @param challenges the challenges of a trunk that the attempt answers */
@@ -117,7 +130,7 @@ function watchWay(
   { ports, names }: PipelineOptions,
 ): (() => boolean) | undefined {
   if (peer === names.self || [arrival.transport, transport].includes('UDP')) return undefined;
-  if (!['INVITE', 'CANCEL', 'BYE'].includes(message.method)) return undefined;
+  if (!['INVITE', 'CANCEL', 'BYE', 'UPDATE'].includes(message.method)) return undefined;
   let way = ports.wayTo(peer);
   return () => {
     const former = way;

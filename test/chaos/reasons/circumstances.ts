@@ -1,5 +1,4 @@
 import type { Evidence, Suspect, Violation, ViolationKind } from '../evidence.ts';
-import type { Routing } from '../insight.ts';
 import type { TrackedCall } from '../workload.ts';
 
 /** The kinds of violation that follow from a physical reason, with the test of whether that reason has struck a suspect. */
@@ -49,15 +48,16 @@ export function rivalsOf(suspect: Suspect, { suspects = [] }: Violation): Tracke
   return rivals.map(({ call }) => call!);
 }
 
-/** Whether a peer that routed a request of the suspect's period had declared its instance down. */
-export function wasDeclaredDown(
+/** Returns the peers that routed a request of the suspect's period while they had declared its instance down. */
+export function doubtersOf(
   suspect: Suspect,
   { insight }: Evidence,
   violation: Violation,
-): boolean {
+): string[] {
   const { instance, call, fromMs, toMs } = suspect;
   const calls = violation.kind === 'split-conference' ? rivalsOf(suspect, violation) : [call!];
-  const hadItDown = ({ atMs, down }: Routing): boolean =>
-    fromMs <= atMs && atMs <= toMs && down.includes(instance);
-  return calls.some(({ callId }) => insight.routingsOf(callId)?.some(hadItDown) === true);
+  return calls
+    .flatMap(({ callId }) => insight.routingsOf(callId) ?? [])
+    .filter(({ atMs, down }) => fromMs <= atMs && atMs <= toMs && down.includes(instance))
+    .map(({ peer }) => peer);
 }

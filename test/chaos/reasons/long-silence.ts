@@ -1,13 +1,15 @@
-import { slowLinkLimits } from '../../../src/sip-proxy/limits.ts';
 import type { Evidence, Suspect } from '../evidence.ts';
 import { divisions, peerEnds } from '../faults.ts';
 import { noticeMs, ofFailover, type Consequence } from './circumstances.ts';
+
+/** A request gets its response a second before its sender gives up. */
+const patienceMs = 31_000;
 
 /** A server was silent for 32 s. One on 127.0.0.1 is also silent while its peer is. */
 export const longSilence: readonly Consequence[] = [
   {
     kinds: [...ofFailover, 'session-moved'],
-    covers: (suspect, evidence) => silentMsOf(suspect, evidence) >= slowLinkLimits.heldMsMax,
+    covers: (suspect, evidence) => silentMsOf(suspect, evidence) >= patienceMs,
   },
 ];
 
@@ -20,9 +22,10 @@ function silentMsOf({ instance, fromMs, toMs }: Suspect, { nemesis, rig }: Evide
     .filter(({ server, peers }) => server?.name === instance || peers.includes(instance));
   let [sinceMs, untilMs, longestMs] = [0, -Infinity, 0];
   for (const silence of silences) {
-    if (silence.fromMs > untilMs) sinceMs = silence.fromMs;
-    untilMs = Math.max(untilMs, silence.toMs + noticeMs);
-    if (untilMs >= fromMs) longestMs = Math.max(longestMs, Math.min(untilMs, toMs) - sinceMs);
+    if (silence.fromMs > untilMs + noticeMs) sinceMs = silence.fromMs;
+    untilMs = Math.max(untilMs, silence.toMs);
+    if (untilMs + noticeMs >= fromMs)
+      longestMs = Math.max(longestMs, Math.min(untilMs, toMs) - sinceMs);
   }
   return longestMs;
 }

@@ -15,9 +15,10 @@ export const noLoss: readonly Consequence[] = [
     covers: ({ call, fromMs, toMs }, { rig }, { kind }) =>
       (kind !== 'answer-not-relayed' && toMs - fromMs >= cookieMs) ||
       (call!.call.status === 408 && toMs - fromMs >= transactionLimits.timeoutMs) ||
-      rig.journal.exchanges.some(({ callId, method, message, sent, responses }) => {
-        if (callId !== call!.callId || sent === undefined) return false;
-        if (method === 'BYE') return sent.atMs < toMs;
+      rig.journal.exchanges.some(({ callId, method, message, sent, responses, atMs }) => {
+        if (callId !== call!.callId) return false;
+        if (method === 'BYE' && (sent ?? message.standIn) !== undefined) return atMs < toMs;
+        if (sent === undefined) return false;
         if (method === 'CANCEL') return sent.atMs + 1_000 * mediaLimits.lingerSeconds < toMs;
         const finals = responses.filter((it) => it.message.status >= 200 && it.atMs <= toMs);
         const statuses = finals.map((it) => it.message.status);
@@ -27,7 +28,8 @@ export const noLoss: readonly Consequence[] = [
       }),
   },
   {
-    // A shutdown without a handover takes the peer's web server out of service, and on 127.0.0.1 also its SIP server.
+    // A shutdown without a handover takes the peer's web server out of service. On 127.0.0.1 no handover is possible, and
+    // the SIP server goes too.
     kinds: [...ofFailover, 'session-moved'],
     covers: ({ instance, fromMs, toMs }, { nemesis, rig: { plan } }, { kind }) =>
       nemesis

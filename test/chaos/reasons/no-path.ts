@@ -2,13 +2,13 @@ import { slowLinkLimits } from '../../../src/sip-proxy/limits.ts';
 import type { Evidence } from '../evidence.ts';
 import { divisions, peerEnds, sipBlocks } from '../faults.ts';
 import {
+  doubtersOf,
   hasHandled,
   lastCopyMs,
   noticeMs,
   ofFailover,
   passOnMs,
   rivalsOf,
-  wasDeclaredDown,
   type Consequence,
 } from './circumstances.ts';
 
@@ -28,16 +28,21 @@ export const noPath: readonly Consequence[] = [
     // whole transaction.
     kinds: ofFailover,
     covers: (suspect, evidence, violation) => {
-      const { fromMs, toMs } = suspect;
+      const { instance, fromMs, toMs } = suspect;
+      const doubters = doubtersOf(suspect, evidence, violation);
       const isSidecar = evidence.rig.plan.instances === 'sidecar';
-      const isDivided = evidence.nemesis
+      return evidence.nemesis
         .during(isSidecar ? ['partition', ...sipBlocks] : sipBlocks, fromMs - noticeMs, toMs)
+        .filter(({ kind, peers }) =>
+          doubters.some(
+            (it) => kind === 'sip-outage' || peers.includes(it) !== peers.includes(instance),
+          ),
+        )
         .filter((it) => violation.kind !== 'left-ringing' || it.toMs >= fromMs + lastCopyMs)
         .some(
           (it) =>
             it.kind === 'firewall' || Math.min(it.toMs, toMs) - it.fromMs >= declaredDownMsMin,
         );
-      return isDivided && wasDeclaredDown(suspect, evidence, violation);
     },
   },
   {

@@ -35,12 +35,20 @@ export const onlyConnection: readonly Consequence[] = [
       if (rig.plan.transport === 'UDP') return false;
       const { from, target, callId } = call!;
       const phone = 'phone' in target ? (target as Binding).phone : undefined;
+      const register =
+        phone &&
+        rig.journal.exchanges.findLast(
+          (it) =>
+            it.method === 'REGISTER' &&
+            it.sent?.party === phone &&
+            (it.final?.atMs ?? Infinity) <= call!.atMs,
+        );
       const clients = from.role === 'server' ? (phone ? [phone] : rig.deployment.gateways) : [from];
       return nemesis
         .during(peerEnds, phone ? 0 : call!.atMs - resetMs, toMs)
         .some(({ peers: [peer = ''], stoppedMs }) =>
           clients.some(({ name }) =>
-            insight.wasConnected(name, peer, stoppedMs + resetMs, phone ? undefined : callId),
+            insight.wasConnected(name, peer, stoppedMs + resetMs, register?.callId ?? callId),
           ),
         );
     },

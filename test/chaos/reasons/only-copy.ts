@@ -1,3 +1,4 @@
+import { callName } from '../../../src/calls/call-names.ts';
 import type { Evidence, Suspect, ViolationKind } from '../evidence.ts';
 import { divisions, peerEnds, type FaultKind } from '../faults.ts';
 import type { TrackedCall } from '../workload.ts';
@@ -52,7 +53,13 @@ export const onlyCopy: readonly Consequence[] = [
   },
   {
     kinds: ['wrong-bans'],
-    covers: (_, { insight }) => insight.wasBanLost() === true,
+    covers: ({ instance: source }, { insight }) => insight.wasEntryLost('bans', source) === true,
+  },
+  {
+    // Without its saved dialog, no peer can hang up or recover a call.
+    kinds: ['lost-call-silent', 'moved-call-silent'],
+    covers: ({ call }, { insight }) =>
+      insight.wasEntryLost('saved-calls', callName(call!.callId)) === true,
   },
 ];
 

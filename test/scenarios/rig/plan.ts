@@ -11,6 +11,8 @@ export const advertisedName = 'sbc.example.com';
 export interface Premises {
   /** The number of hosts with an instance in the pool that the scenarios use. */
   readonly hostCount: number;
+  /** Only simulated servers can use TCP. */
+  readonly serverTransport?: 'TCP' | undefined;
   /** Whether sidecar servers listen on 127.0.0.1, where only their own peer reaches them. */
   readonly isLoopback?: boolean | undefined;
   /** The IP addresses of the carrier's two gateways. */
@@ -23,7 +25,7 @@ export interface Premises {
 export interface Plan extends Premises {
   instances: 'sidecar' | 'remote' | 'embedded';
   workers: number;
-  /** The transport of the phones and gateways. Servers use UDP. */
+  /** The transport of the phones and gateways. By default, servers use UDP. */
   transport: ClientTransport;
   sprayer: 'per-packet' | 'per-flow';
   /** The pool in which all requests must be served. */

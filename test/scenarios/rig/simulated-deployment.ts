@@ -97,7 +97,7 @@ export class SimulatedDeployment implements Deployment {
       engines: plan.engineCount,
       hasSdp: plan.lostCalls !== 'ignore',
       workers: plan.workers,
-      serverTransport: 'UDP',
+      serverTransport: plan.serverTransport ?? 'UDP',
       publicSpread: plan.sprayer === 'per-packet' ? 'random' : 'by-source',
       serverSpread: 'fixed',
       // With the public address as their source, the carrier's responses arrive at any peer.
@@ -233,8 +233,11 @@ export class SimulatedDeployment implements Deployment {
     const server = this.site.servers.get(instance)!;
     server.crash();
     if (this.plan.lostCalls !== 'ignore') this.observer?.callsLost(instance, this.nowMs);
-    if (death === 'process') this.site.wire.close('UDP', server.address, server);
+    if (death === 'process')
+      this.site.wire.close(this.plan.serverTransport ?? 'UDP', server.address, server);
     else this.#offHosts.add(instance);
+    if (death === 'process' && this.plan.serverTransport === 'TCP')
+      this.site.wire.resetConnections();
     this.#deadServers.add(instance);
     this.#rooms.stopHttp(instance);
   }
@@ -325,13 +328,17 @@ export class SimulatedDeployment implements Deployment {
   }
 
   #portProbeOf({ name, core }: SimulatedPeer<unknown>): ProbePort {
-    return ({ role, transport, address }, done) => {
+    return ({ role, transport, address, port }, done) => {
       const { clock } = core.world;
       const host = address.replace(loopback, name).replace('10.0.1.', 'p').replace('10.0.2.', 's');
-      // The servers use UDP, so only the probe of a server's host connects to them.
+      // The probe of a host goes to a server's port, or to the link port of a peer.
       if (role === 'server' && transport === 'tcp') {
+        const isOpen =
+          port === 5080
+            ? this.plan.serverTransport === 'TCP'
+            : this.site.cluster.peer(host).isRunning;
         if (this.#reachesKernel(peerOf(name), peerOf(host)))
-          clock.after(1, () => done('connection refused'));
+          clock.after(1, () => done(isOpen ? undefined : 'connection refused'));
         else clock.after(pathLimits.timeoutMs, () => done('no response'));
         return;
       }
@@ -460,16 +467,21 @@ function configOf(plan: Plan, peer: string, weights: ReadonlyMap<string, number>
   const pools = hostPools(plan);
   const pool = poolOf(plan, peer);
   const host = insideOf(numberOf(peer), plan);
+  const transport = plan.serverTransport?.toLowerCase();
   const list = pools.map((each, at) => {
     const address = `10.0.2.${at + 1}`;
     const name = `s${at + 1}`;
     const weight = weights.get(name);
-    return { name, sip: `${address}:5080`, http: `${address}:8080`, pool: each, weight };
+    return { name, sip: `${address}:5080`, http: `${address}:8080`, pool: each, weight, transport };
   });
   const instances = {
     sidecar: {
       pool,
-      application: { kind: 'upstream', sip: { host, port: 5080 }, http: { host, port: 8081 } },
+      application: {
+        kind: 'upstream',
+        sip: { host, port: 5080, transport },
+        http: { host, port: 8081 },
+      },
     },
     remote: { instances: { ...(plan.config['instances'] as object), list } },
     embedded: { pool, application: { kind: 'embedded', module: 'demo' } },

@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import type { Clock } from '../../src/base/clock.ts';
+import type { Counters } from '../../src/base/counters.ts';
+import { detourLimits } from '../../src/core/limits.ts';
+import { ResumedResponses } from '../../src/core/resumed-responses.ts';
+
+it('the responses after a pause are kept for their peer, up to a limit and for a while', (t) => {
+  const [count, schedule] = [t.mock.fn(), t.mock.fn<Clock['schedule']>()];
+  const responses = new ResumedResponses({ now: () => 0, schedule }, {
+    count,
+  } as unknown as Counters);
+  for (let at = 0; at <= detourLimits.resumedResponsesMax; at++)
+    responses.keep(at === 0 ? 'p1' : 'p2', Buffer.from(String(at)));
+  assert.deepEqual(responses.of('p1').map(String), ['0']);
+  assert.equal(responses.of('p2').length, detourLimits.resumedResponsesMax - 1);
+  assert.deepEqual(
+    count.mock.calls.map((call) => call.arguments),
+    [['sip_slow_links', 'responses-full']],
+  );
+  schedule.mock.calls[0]!.arguments[1]();
+  assert.deepEqual(responses.of('p2'), []);
+});
