@@ -83,11 +83,6 @@ export class Core extends ClusterNode {
     };
   }
 
-  override peerUp(peer: string): void {
-    this.sip.peerUp(peer);
-    super.peerUp(peer);
-  }
-
   /**
    * Updates the subsystems that cache configuration values, after a reload has changed the given configuration keys.
    */
@@ -120,6 +115,7 @@ export class Core extends ClusterNode {
 
   override peerUp(peer: string): void {
     super.peerUp(peer);
+    this.sip.peerUp(peer);
     this.world.sipServers?.peerUp(peer);
     this.http.issuerReplicas.peerUp();
   }

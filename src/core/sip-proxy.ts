@@ -514,11 +514,13 @@ export class SipProxy implements ApplicationOutlet {
 
   #flowsAt(peer: string): 'awaited' | 'cut-off' | 'gone' {
     const { absent, tables } = this.#node;
-    if (!this.#node.hasEnded(peer) && absent.isPaused(hostOf(peer))) return 'awaited';
-    if (!this.detours.mayBeAlive(peer)) return 'gone';
-    const isRecent = this.#world.links.isSilent(peer) || this.detours.isSearching(peer);
+    if (peer === this.#node.config.name || this.#node.hasEnded(peer)) return 'gone';
     // The other peers have closed their links if this one has paused.
-    return isRecent || tables.isCatchingUp() ? 'awaited' : 'cut-off';
+    if (tables.isCatchingUp() || absent.isPaused(hostOf(peer))) return 'awaited';
+    if (!this.detours.mayBeAlive(peer)) return 'gone';
+    return this.#world.links.isSilent(peer) || this.detours.isSearching(peer)
+      ? 'awaited'
+      : 'cut-off';
   }
 
   #deliverLocally(message: Buffer, envelope: Envelope, request: SipMessage): boolean {

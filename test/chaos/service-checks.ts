@@ -21,8 +21,10 @@ export function* serviceViolations(evidence: Evidence): Iterable<Violation> {
   const calls = workload.calls.filter((call) => !hasLostServer(call));
   for (const call of calls) yield* failedRequests(evidence, call, exchanges.get(call.callId)!);
   yield* missedConferences(evidence, calls);
-  for (const [path, { status }] of rig.journal.pages)
-    if (status !== 200) yield { kind: 'page-fails', text: `${path} got ${status}` };
+  for (const period of workload.failedVisits) {
+    const text = `a browser got no page at ${Math.round(period.fromMs)} ms`;
+    yield { kind: 'page-fails', text, suspects: [{ instance: '', ...period }] };
+  }
 }
 
 /** Each call is answered or cancelled, each answer is acknowledged, and each request inside a dialog succeeds. */
@@ -72,6 +74,7 @@ function* missedConferences(
       .map((it) => it.party);
     if (homes.length === 0 || homes.includes(party)) continue;
     const text = `${call.callId} reached ${party.name} at ${Math.round(atMs)} ms, while ${call.key} was at ${homes[0]!.name}`;
-    yield { kind: 'caller-misses-conference', text, callId: call.callId };
+    const suspects = [{ instance: homes[0]!.name, fromMs: call.atMs, toMs: atMs, call }];
+    yield { kind: 'split-conference', text, suspects, callId: call.callId };
   }
 }

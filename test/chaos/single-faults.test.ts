@@ -93,7 +93,12 @@ for (const seed of seedsBySuite({ full: 1, release: 3 }))
         if (kind === 'pause' || kind === 'cut' || kind === 'server-crash')
           it(`${kind} for ${forMs} ms, with TCP to the servers`, () =>
             losesNothing({
-              ...historyWith(fault, layout, 'transport=tcp', seed),
+              ...historyWith(
+                fault,
+                layout,
+                layout === 'loopback' ? 'transport=ws' : 'transport=tcp',
+                seed,
+              ),
               serverTransport: 'TCP',
             }));
         if (layout === 'sidecar' && (kind === 'pause' || kind === 'restart'))

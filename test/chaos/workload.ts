@@ -87,6 +87,7 @@ export class Workload {
   readonly members: Member[] = [];
   readonly subscribers: Subscriber[] = [];
   readonly sessions: WebSession[] = [];
+  readonly failedVisits: { readonly fromMs: number; readonly toMs: number }[] = [];
   office: Office | undefined;
   readonly #rig: Rig;
   readonly #nemesis: Nemesis;
@@ -178,6 +179,7 @@ export class Workload {
     const fromMs = this.#rig.deployment.nowMs;
     const instance = await browser.visit(path);
     if (instance !== undefined) visits.push({ instance, fromMs, toMs: this.#rig.deployment.nowMs });
+    else this.failedVisits.push({ fromMs, toMs: this.#rig.deployment.nowMs });
     return instance;
   }
 

@@ -6,7 +6,10 @@ import { detourLimits } from '../../src/core/limits.ts';
 import { ResumedResponses } from '../../src/core/resumed-responses.ts';
 
 it('the responses after a pause are kept for their peer, up to a limit and for a while', (t) => {
-  const [count, schedule] = [t.mock.fn(), t.mock.fn<Clock['schedule']>()];
+  const [count, schedule] = [
+    t.mock.fn<(name: string, reason: string) => void>(),
+    t.mock.fn<Clock['schedule']>(),
+  ];
   const responses = new ResumedResponses({ now: () => 0, schedule }, {
     count,
   } as unknown as Counters);

@@ -45,4 +45,15 @@ export const noLoss: readonly Consequence[] = [
           );
         }),
   },
+  {
+    // A peer that shuts down responds to new calls with 503, so that their senders try another address.
+    kinds: ['request-fails'],
+    covers: ({ call, toMs }, evidence) =>
+      call!.call.status === 503 &&
+      evidence.nemesis
+        .during(['sigterm'], toMs)
+        .some(({ peers: [peer = ''] }) =>
+          evidence.insight.wasConnected(call!.from.agent.name, peer, toMs, call!.callId),
+        ),
+  },
 ];

@@ -53,4 +53,11 @@ export const onlyConnection: readonly Consequence[] = [
         );
     },
   },
+  {
+    kinds: ['page-fails'],
+    covers: ({ fromMs, toMs }, { nemesis, insight }) =>
+      nemesis
+        .during(peerEnds, fromMs, toMs)
+        .some(({ peers: [peer = ''] }) => insight.webIngressAt(fromMs)?.includes(peer)),
+  },
 ];
