@@ -222,7 +222,11 @@ describe('the one command of continuous integration', () => {
       ...background.flat(),
     ];
     const [quick, full] = [filesOf(planOf('quick')), filesOf(planOf('release'))];
-    const sampled = ['test/chaos/chaos.test.ts', 'test/scenarios/scenarios.test.ts'];
+    const sampled = [
+      'test/chaos/chaos.test.ts',
+      'test/chaos/single-faults.test.ts',
+      'test/scenarios/scenarios.test.ts',
+    ];
     const all = globSync('test/**/*.test.ts', { cwd: root });
     assert.deepEqual([...quick, ...full].sort(), [...all, ...sampled].sort());
     assert.ok(!quick.includes('test/e2e/mixed-versions.test.ts'));

@@ -65,6 +65,14 @@ const beforeRelease = [
   'e2e/{newcomer,returning-peer}',
   // `cluster/state/` and `core/shared-state` spread the state and the rules, and `io/state/` tests the file.
   'e2e/cluster-state',
+  // `core/membership` loses the majority, and `replication/stored-values` the server of a session.
+  'e2e/{kept-values,minority}',
+  // `sip-proxy/calls` routes the requests that name another call.
+  'e2e/belonging',
+  // `testing/registrar-example` takes the same module through a crash and a drain.
+  'docs/registrar-example',
+  // The scenarios have sidecar servers, and `e2e/sip-servers` and `e2e/sessions` still run real ones.
+  'e2e/upstream',
   // `sim/pools-older-peer` has the same cluster.
   'e2e/pools-older-peer',
   // `chaos/chaos` plays histories with the same faults, and judges them by the same checks.

@@ -53,7 +53,8 @@ async function sum(cluster: ClusterAddresses, name: string, reason: string): Pro
 
 const transports = [
   ['UDP', 'udp', []],
-  ['TCP', 'tcp', ['-t', 'tn', '-max_socket', '200']],
+  // With a connection for each call, SIPp 3.6.1 can stop sending on one of them.
+  ['TCP', 'tcp', ['-t', 't1']],
 ] as const;
 
 describe('SIP through the per-packet sprayer', () => {

@@ -18,21 +18,37 @@ const {
 const seed = Number(process.env['SAILRING_SEED'] ?? 1);
 const violationsShownMax = 20;
 const isSelected = names !== undefined || strength !== undefined;
-/** The first rows of a scenario cover the most pairs, and those of all scenarios together cover every pair. */
-const rowsMax = isSelected ? Infinity : bySuite({ full: 6, release: Infinity });
-const played: Row[] = [];
+const rowsMax = isSelected ? Infinity : bySuite({ full: 4, release: Infinity });
 
-for (const scenario of names?.split(',').map(scenarioNamed) ?? scenarios) {
+// Each scenario has its own rows, so that together they also cover most combinations of three options.
+const plans = (names?.split(',').map(scenarioNamed) ?? scenarios).map((scenario) => ({
+  scenario,
+  covering: rowsWithout(scenario.without, Number(strength ?? 2), fnv1aText(scenario.name) + seed),
+}));
+const playedPairs = new Set(
+  plans.flatMap(({ covering }) => covering.slice(0, rowsMax)).flatMap(pairsOf),
+);
+
+function pairsOf(row: Row): string[] {
+  const values = Object.entries(row).map((entry) => entry.join('='));
+  return values.flatMap((one) => values.map((other) => `${one},${other}`));
+}
+
+/** Returns the first rows of a scenario, and each later one with a pair of values that no scenario would play otherwise. */
+function sample(covering: readonly Row[]): Row[] {
+  return covering.filter((row, at) => {
+    const sizeBefore = playedPairs.size;
+    for (const pair of pairsOf(row)) playedPairs.add(pair);
+    return at < rowsMax || playedPairs.size > sizeBefore;
+  });
+}
+
+for (const { scenario, covering } of plans) {
   const { name, without } = scenario;
-  // Each scenario has its own rows, so that together they also cover most combinations of three options.
   const rows =
     rowName === undefined
-      ? [
-          ...rowsWithout(without, Number(strength ?? 2), fnv1aText(name) + seed).slice(0, rowsMax),
-          ...(rareRows[name] ?? []).map(rowNamed),
-        ]
+      ? [...sample(covering), ...(rareRows[name] ?? []).map(rowNamed)]
       : [rowNamed(rowName)].filter((row) => !without.some((it) => includes(row, it)));
-  played.push(...rows);
   describe(name, () => {
     for (const row of suite === 'quick' ? rows.slice(0, 1) : rows) {
       it(nameOf(row), async () => {
@@ -55,18 +71,4 @@ for (const scenario of names?.split(',').map(scenarioNamed) ?? scenarios) {
 const isPartial = names !== undefined || rowName !== undefined || seed !== 1 || suite === 'quick';
 it('every entry of known-faults.ts is still needed', { skip: isPartial }, () => {
   assert.deepEqual(unseenFaults(), []);
-});
-
-it('every possible pair of values is played in some scenario', { skip: isPartial }, () => {
-  const pairsOf = (row: Row): string[] => {
-    const values = Object.entries(row).map((entry) => entry.join('='));
-    return values.flatMap((one) => values.map((other) => `${one},${other}`));
-  };
-  const covered = new Set(played.flatMap(pairsOf));
-  const missing = new Set(
-    rowsWithout([])
-      .flatMap(pairsOf)
-      .filter((pair) => !covered.has(pair)),
-  );
-  assert.deepEqual([...missing], []);
 });

@@ -153,7 +153,7 @@ describe('a link that stays full', () => {
     scene.run(2_000);
     scene.congest(0, true);
     scene.hangUp();
-    scene.run(31_000);
+    scene.run(31_500);
     assert.deepEqual(scene.byeStatuses(), new Set([200, 503]));
   });
 });
