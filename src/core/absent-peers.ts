@@ -20,10 +20,10 @@ interface Absence {
   /** The peer's gossip state when its host was last probed. */
   state?: AnnouncedMember['state'];
   isHostUp?: boolean;
-  /** The address of the peer's link port, whether that is open, and the time of its latest probe. */
+  /** The address of the peer's link port, whether that is closed, and whether it is probed at intervals. */
   link: string;
-  isPortOpen?: boolean;
-  probedAtMs: number;
+  isPortClosed?: boolean;
+  isWatched?: true;
   isOver?: true;
   /** Whether the absence began before this peer started, so that only the other peers know its age. */
   isOld?: true;
@@ -48,19 +48,12 @@ export class AbsentPeers {
     return absence !== undefined && !absence.isOver && absence.isHostUp !== false;
   }
 
-  /**
-   * Whether the process of an awaited peer still exists, and with it its connections. A watchdog may kill it at any time,
-   * so the question repeats the probe.
-   */
+  /** Whether the process of an awaited peer still exists, and with it its connections. */
   isPaused(instance: string): boolean {
-    const { clock, probeHost } = this.#parts;
     const absence = this.#known.get(instance);
-    if (absence === undefined || absence.isPortOpen === false || !this.isAwaited(instance))
+    if (absence === undefined || absence.isPortClosed === true || !this.isAwaited(instance))
       return false;
-    if (clock.now() - absence.probedAtMs >= detourLimits.portProbeMs) {
-      absence.probedAtMs = clock.now();
-      probeHost(absence.link, (_, isOpen = false) => (absence.isPortOpen = isOpen));
-    }
+    if (!absence.isWatched) this.#watchPort(instance, absence);
     return true;
   }
 
@@ -95,15 +88,28 @@ export class AbsentPeers {
     absence.state = state;
     absence.link = announced?.link ?? '';
     this.#parts.probeHost(absence.link, (isUp = false, isOpen = false) => {
-      absence.isPortOpen = isOpen;
+      absence.isPortClosed = isUp && !isOpen;
       absence.isHostUp = isUp;
       this.#parts.onChange();
     });
   }
 
+  /** A watchdog may kill a paused peer at any time. */
+  #watchPort(instance: string, absence: Absence): void {
+    const { clock, probeHost } = this.#parts;
+    absence.isWatched = true;
+    probeHost(absence.link, (isUp = false, isOpen = false) => {
+      absence.isPortClosed = isUp && !isOpen;
+      clock.schedule(clock.now() + detourLimits.portProbeMs, () => {
+        if (this.#known.get(instance) === absence && this.isPaused(instance))
+          this.#watchPort(instance, absence);
+      });
+    });
+  }
+
   #begin(instance: string): Absence {
     const { clock } = this.#parts;
-    const absence: Absence = { link: '', probedAtMs: clock.now() };
+    const absence: Absence = { link: '' };
     this.#known.set(instance, absence);
     const after = (delayMs: number, change: () => void): void =>
       void clock.schedule(clock.now() + delayMs, () => {

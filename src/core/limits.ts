@@ -48,7 +48,7 @@ export const detourLimits = {
   expectedMs: 8_000,
   /** The time for which sessions wait for the host of an absent peer to show that it runs. */
   hostResponseMs: 300,
-  /** The shortest interval between two probes of a paused peer's link port, while requests wait for its flows. */
+  /** The interval between two probes of a paused peer's link port, once a request has waited for its flows. */
   portProbeMs: 1_000,
   /** The number of responses that a peer keeps after a pause until its links are back, and the time for which it does. */
   resumedResponsesMax: 4_096,

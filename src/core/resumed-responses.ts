@@ -1,10 +1,11 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
+import { messageOf } from '../sip-proxy/transactions/transaction.ts';
 import { detourLimits } from './limits.ts';
 
 /**
  * Keeps the responses that a peer relays just after a pause. The other peers may have closed their links meanwhile, and
- * a sender on a connection does not repeat its response (RFC 3261 section 17.2). A second copy does no harm.
+ * a sender on a connection does not repeat its response (RFC 3261 section 17.2).
  */
 export class ResumedResponses {
   readonly #clock: Clock;
@@ -17,6 +18,9 @@ export class ResumedResponses {
   }
 
   keep(peer: string, message: Buffer): void {
+    const { status, cseqMethod } = messageOf(message);
+    // The caller may get the first copy directly. A late 2xx or 5xx could then make the ingress peer end or retry its call.
+    if (cseqMethod === 'INVITE' && [2, 5].includes(Math.floor(status / 100))) return;
     const { resumedResponsesMax, resumedResponsesMs } = detourLimits;
     if (this.#kept.length >= resumedResponsesMax)
       return this.#counters.count('sip_slow_links', 'responses-full');

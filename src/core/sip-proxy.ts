@@ -518,9 +518,10 @@ export class SipProxy implements ApplicationOutlet {
     // The other peers have closed their links if this one has paused.
     if (tables.isCatchingUp() || absent.isPaused(hostOf(peer))) return 'awaited';
     if (!this.detours.mayBeAlive(peer)) return 'gone';
-    return this.#world.links.isSilent(peer) || this.detours.isSearching(peer)
-      ? 'awaited'
-      : 'cut-off';
+    const { links } = this.#world;
+    // The link may have returned while a new connection to the client was being tried.
+    const isBack = links.isUp(peer) && !links.isCongested(peer);
+    return isBack || links.isSilent(peer) || this.detours.isSearching(peer) ? 'awaited' : 'cut-off';
   }
 
   #deliverLocally(message: Buffer, envelope: Envelope, request: SipMessage): boolean {

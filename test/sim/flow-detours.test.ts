@@ -156,11 +156,12 @@ describe('a phone at a paused peer', () => {
       assert.equal(placed.status, 200);
     });
 
-    it(`gives a server on ${transport} its 430 within a second if the peer is then killed`, () => {
+    it(`gives a server on ${transport} its 430 with the next copy if the peer is then killed`, () => {
       const { site, run, call } = pause(transport);
-      site.killPeer('p2', 'process');
       const placed = call();
-      run(1_000);
+      run(2_000);
+      site.killPeer('p2', 'process');
+      run(2_000);
       assert.equal(placed.status, 430);
     });
   }

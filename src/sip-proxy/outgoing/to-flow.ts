@@ -65,23 +65,10 @@ export function sendToFlow(
     const destination = token.target === undefined ? token.peer : hostPortOf(token.target);
     options.events.sent(request, destination, trunkOf(request, options)?.name);
     if (!isOutside) copyToContact(request, token, final, options);
-  } else if (
-    !isOutside &&
-    mayReconnect(request.message, transport) &&
-    !mustWait(request, token, options)
-  ) {
+  } else if (!isOutside && mayReconnect(request.message, transport)) {
     const reject = (): void => waitOrReject(request, token, options, outgoing, true);
     sendOut(request, options, { ...outgoing, reject });
   } else waitOrReject(request, token, options, outgoing);
-}
-
-/** A sender on a connection does not retransmit, so a new connection that fails would cost the chance of the old one. */
-function mustWait(
-  { arrival }: SipRequest,
-  { peer }: FlowToken,
-  { ports }: PipelineOptions,
-): boolean {
-  return arrival.transport !== 'UDP' && ports.flowsAt(peer) === 'awaited';
 }
 
 /** @param challenges the challenges of a trunk that the attempt answers */
@@ -145,7 +132,8 @@ function watchWay(
  * if it is new and the link has long been down. A CANCEL waits even for a peer that was declared dead, because no response
  * to it would end its sender's wait for the INVITE (RFC 3261 section 9.1).
  *
- * @param hasRedialled whether a new connection has failed. The table does not retransmit then, because each further one would restart its timers.
+ * @param hasRedialled whether a new connection has failed. Each further one restarts the table's timers, so the table
+ *   retransmits only while the flows are awaited.
  */
 function waitOrReject(
   request: SipRequest,
@@ -158,11 +146,8 @@ function waitOrReject(
   if (message.method !== 'CANCEL' || peer === names.self || hasRedialled) {
     const flows = ports.flowsAt(peer);
     if (flows === 'gone') return reject(request, flowGone);
-    const isHopeless =
-      message.toTag === undefined
-        ? flows === 'cut-off'
-        : hasRedialled && arrival.transport !== 'UDP';
-    if (isHopeless) return reject(request, flowCutOff);
+    const isHopeless = message.toTag === undefined || (hasRedialled && arrival.transport !== 'UDP');
+    if (flows === 'cut-off' && isHopeless) return reject(request, flowCutOff);
   }
   counters.count('sip_drops', 'instance-silent');
   // The failed connection must not attract the sender's retransmissions.

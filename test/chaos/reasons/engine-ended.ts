@@ -1,6 +1,7 @@
 import { mediaLimits } from '../../../src/media/limits.ts';
 import type { Evidence, Suspect } from '../evidence.ts';
-import { engineFaults, type FaultKind, type Nemesis, type Outage } from '../faults.ts';
+import { engineFaults, type FaultKind, type Outage } from '../faults.ts';
+import type { TrackedCall } from '../workload.ts';
 import { noticeMs, passOnMs, type Consequence } from './circumstances.ts';
 
 /** The engine of a call failed. The instance of a suspect is that engine. `lost-call-checks.ts` still demands the repair by `media.recover`. */
@@ -14,7 +15,7 @@ export const engineEnded: readonly Consequence[] = [
         ({ kind, fromMs, toMs }) =>
           kind === 'engine-pause'
             ? toMs - fromMs >= mediaLimits.answerMs - mediaLimits.tickMs &&
-              sentAtMs(suspect.toMs, evidence.nemesis) <= toMs + noticeMs
+              sentAtMs(suspect.toMs, suspect.call!, evidence) <= toMs + noticeMs
             : fromMs >= suspect.fromMs,
       ),
   },
@@ -22,19 +23,21 @@ export const engineEnded: readonly Consequence[] = [
     // An engine that got the offer failed or recovered between two copies of it, so they got different sessions. The
     // receiver uses its first copy, and the other session is released.
     kinds: ['offer-differs'],
-    covers: ({ call, fromMs, toMs }, { rig, nemesis }) =>
-      nemesis.during(engineFaults, sentAtMs(fromMs, nemesis) - noticeMs, toMs).length > 0 &&
-      rig.deployment.engines.flatMap(({ history }) =>
+    covers: ({ call, fromMs, toMs }, evidence) =>
+      evidence.nemesis.during(engineFaults, sentAtMs(fromMs, call!, evidence) - noticeMs, toMs)
+        .length > 0 &&
+      evidence.rig.deployment.engines.flatMap(({ history }) =>
         history.filter(({ callId }) => callId === call!.callId),
       ).length > 1,
   },
 ];
 
 /** Returns the earliest time at which a message was sent, because a paused server reads it only when it resumes. */
-function sentAtMs(readAtMs: number, nemesis: Nemesis): number {
+function sentAtMs(readAtMs: number, call: TrackedCall, { nemesis, workload }: Evidence): number {
+  const parties = [call.from, ...workload.legsOf(call).map(({ party }) => party)];
   const pauses = nemesis
     .during(['server-pause'], readAtMs - passOnMs, readAtMs)
-    .filter(({ toMs }) => toMs <= readAtMs + passOnMs);
+    .filter(({ server, toMs }) => parties.includes(server!) && toMs <= readAtMs + passOnMs);
   return Math.min(readAtMs, ...pauses.map(({ fromMs }) => fromMs));
 }
 

@@ -56,7 +56,12 @@ export const noPath: readonly Consequence[] = [
       );
       return nemesis
         .during(rig.plan.isLoopback === true ? divisions : ['unplug', 'firewall'], fromMs)
-        .filter(({ toMs }) => toMs + noticeMs >= endMs && rig.plan.instances === 'sidecar')
+        .filter(
+          ({ toMs }) =>
+            toMs + noticeMs >= endMs &&
+            rig.plan.instances === 'sidecar' &&
+            entries.some((it) => it !== instance),
+        )
         .some(({ peers }) =>
           entries.every((it) => peers.includes(it) !== peers.includes(instance) || it === instance),
         );
