@@ -62,7 +62,7 @@ export interface DirectUpstreamsOptions {
  * server takes the place of that.
  *
  * A server that only its own host can reach, or that has yet to respond, stays in the view while its peer is awaited
- * (`absent-peers.ts`), gets no new sessions, and the requests of its sessions wait.
+ * (`absent-peers.ts`). It gets no new sessions, and the requests of its sessions wait.
  */
 export class DirectUpstreams {
   readonly #options: DirectUpstreamsOptions;

@@ -68,7 +68,7 @@ export function sendToFlow(
   } else if (!isOutside && mayReconnect(request.message, transport)) {
     const reject = (): void => waitOrReject(request, token, options, outgoing, true);
     sendOut(request, options, { ...outgoing, reject });
-  } else waitOrReject(request, token, options, outgoing);
+  } else waitOrReject(request, token, options, outgoing, false);
 }
 
 /** @param challenges the challenges of a trunk that the attempt answers */
@@ -140,7 +140,7 @@ function waitOrReject(
   { peer }: FlowToken,
   { ports, names, counters }: PipelineOptions,
   { table, reject }: Outgoing,
-  hasRedialled = false,
+  hasRedialled: boolean,
 ): void {
   const { message, arrival } = request;
   if (message.method !== 'CANCEL' || peer === names.self || hasRedialled) {
