@@ -71,7 +71,7 @@ services:
   sipp:
     profiles: [sipp]
     build: { context: deploy, dockerfile: sipp.Dockerfile }
-    command: ['-sn', 'uac', '-r', '50', '-m', '200', '-nostdin', '172.28.0.10:5060']
+    command: ['-sn', 'uac', '-r', '50', '-m', '200', '-nd', '-nostdin', '172.28.0.10:5060']
     networks: [cluster]
     # It does not depend on the peers, because `run` would restart a peer that you have stopped.
     depends_on: [sprayer]

@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { createSocket } from 'node:dgram';
+import { on, once } from 'node:events';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
+import { messageOf } from '../../src/sip-proxy/transactions/transaction.ts';
+import { buildResponse } from '../../src/sip/index.ts';
 import { startCluster } from '../support/cluster.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { requireTool } from '../support/tools.ts';
@@ -50,5 +54,36 @@ describe('The commands of docs/get-started/demo.md', () => {
     const survivor = cluster.peers.find(({ name }) => name !== before)!;
     const shown = await shell(page.commands('sailring status'), survivor.admin);
     assert.match(shown, /INVITE/, 'sailring trace lists the calls');
+  });
+
+  // A retransmitted INVITE enters at another peer, and the 200 may overtake the 180 that it draws.
+  it('keep a caller whose 180 arrives after the 200', async (t) => {
+    if (!requireTool('sipp', t)) return;
+    const server = createSocket('udp4').bind(0, '127.0.0.1');
+    t.after(() => server.close());
+    await once(server, 'listening');
+    const address = `127.0.0.1:${server.address().port}`;
+    const [call = ''] = page.commands('sipp -sn uac').split('\n');
+    assert.ok(new ManualPage('../README.md').commands('sipp -sn uac').includes(call));
+    const oneCall = call.replace('127.0.0.1:5060', address).replace('-m 3', '-m 1');
+    const sipp = spawn('sipp', oneCall.replace('-bg', '-nostdin').split(' ').slice(1), {
+      stdio: 'ignore',
+    });
+    t.after(() => sipp.kill('SIGKILL'));
+
+    let invite;
+    for await (const [bytes, { port }] of on(server, 'message')) {
+      const message = messageOf(bytes);
+      const send = (datagram) => server.send(datagram, port, '127.0.0.1');
+      if (invite === undefined) {
+        invite = message;
+        send(buildResponse(invite, { status: 200, toTag: 'callee' }));
+      } else if (message.method === 'ACK') {
+        send(buildResponse(invite, { status: 180, toTag: 'callee' }));
+        send(String(bytes).replaceAll('ACK', 'INFO'));
+      } else if (message.method !== 'INVITE') {
+        return assert.equal(`${message.status} ${message.cseqMethod}`, '200 INFO');
+      }
+    }
   });
 });

@@ -74,7 +74,7 @@ function toTry({ sip, http, peers }: ClusterAddresses, { rules, home }: Trial): 
     '',
     ...[
       '# three callers dial 42 and stay for ten minutes; the conference page lists them (also in a browser)',
-      `sipp -sn uac ${sip.udp} -s 42 -m 3 -d 600000 -bg`,
+      `sipp -sn uac ${sip.udp} -s 42 -m 3 -d 600000 -aa -nd -bg`,
       look,
       '',
       '# the conference calls a phone',
