@@ -177,4 +177,6 @@ export const featureLevels = {
   movedFlows: 7,
   /** A server's response to a BYE keeps its call from being recovered. An older peer would not record that response. */
   acceptedByes: 7,
+  /** The directory records an INVITE that found no media engine. An older peer would take that entry for an instance. */
+  sharedRejections: 7,
 } as const;

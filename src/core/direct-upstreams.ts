@@ -1,3 +1,4 @@
+import { healthLimits } from '../availability/limits.ts';
 import type { Extent, Health } from '../base/health.ts';
 import { viaTransports, type Server } from '../base/server.ts';
 import { formatHostPort, isLoopback, isWildcard, parseHostPort } from '../config/address.ts';
@@ -67,8 +68,8 @@ export interface DirectUpstreamsOptions {
 export class DirectUpstreams {
   readonly #options: DirectUpstreamsOptions;
   #servers: readonly Server[] = [];
-  /** The names of the live members whose SIP server this peer can reach. */
-  #reachable: ReadonlySet<string> = new Set();
+  /** The names of the live members whose SIP server is awaited while their link is down. */
+  #awaitable: ReadonlySet<string> = new Set();
   /**
    * The members whose peer is gone but whose SIP server this peer can reach, and therefore delivers to directly
    * (adopts).
@@ -168,14 +169,17 @@ export class DirectUpstreams {
    * Whether the link to an instance's peer has just gone down and this peer may soon adopt its server. In-dialog
    * requests for that instance should then wait instead of failing over. Gossip never reports a peer that only this one
    * cannot link to, so the first call starts a timeout: the server is adopted, and if that fails the waiting ends.
+   * A server on 127.0.0.1 cannot be adopted, and is awaited for as long as a paused one.
    */
   isExpected(instance: string): boolean {
     const { sip, isLinked, now, onCutOff } = this.#options;
     if (this.awaitsSip(instance)) return true;
-    if (!this.#reachable.has(instance) || isLinked(instance) || sip() === undefined) return false;
+    if (!this.#awaitable.has(instance) || isLinked(instance) || sip() === undefined) return false;
     const awaited = this.#awaited.get(instance) ?? { sinceMs: now(), isCutOff: false };
     this.#awaited.set(instance, awaited);
     const waitedMs = now() - awaited.sinceMs;
+    if (this.#confined.some(({ name }) => name === instance))
+      return waitedMs < healthLimits.pauseMsMax;
     if (!awaited.isCutOff && waitedMs >= detourLimits.adoptAfterMs) {
       awaited.isCutOff = true;
       onCutOff();
@@ -195,10 +199,11 @@ export class DirectUpstreams {
         !isDisabled(member.name),
     );
     const living = servers.filter((member) => !hasGone(member) || workers.has(member.name));
-    this.#reachable = new Set(living.filter((it) => !hasOnlyWebServer(it)).map(({ name }) => name));
+    living.push(...this.#confined.filter((it) => it.state === 'alive' && !hasEnded(it.name)));
+    this.#awaitable = new Set(living.filter((it) => !hasOnlyWebServer(it)).map(({ name }) => name));
     for (const name of this.#awaited.keys()) {
       const processes = [name, ...(workers.get(name) ?? []).map((worker) => worker.name)];
-      if (!this.#reachable.has(name) || processes.some(isLinked)) this.#awaited.delete(name);
+      if (!this.#awaitable.has(name) || processes.some(isLinked)) this.#awaited.delete(name);
     }
     // A server is left to its further worker processes while these serve, unless requests have waited for them in vain.
     const isAway = (worker: AnnouncedMember): boolean =>

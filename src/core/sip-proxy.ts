@@ -209,6 +209,7 @@ export class SipProxy implements ApplicationOutlet {
         mayLackPeers: () =>
           node.isAnyPeerAway ||
           node.tables.isCopying ||
+          membership.members().length < config.gossip.seeds.length ||
           (config.gossip.seeds.length > 0 && this.pipeline?.directory.isAlone === true),
         hasAwayPeers: () => membership.awayPeers().length > 0,
         isEnding: () => life.isEnding,

@@ -85,12 +85,11 @@ export class InstanceRouter {
     this.#carryOut(request, decision);
   }
 
-  /** Whether the transaction table has moved an INVITE while this copy was waiting. The copy would undo that attempt. */
+  /** Whether an INVITE has been moved or answered while this copy was waiting. The copy would begin another call. */
   #isLeftBehind(request: SipRequest): boolean {
-    const { message, heldSinceMs, lookedUp, attempt } = request;
+    const { message, heldSinceMs, lookedUp } = request;
     if (message.method !== 'INVITE' || (heldSinceMs ?? lookedUp) === undefined) return false;
-    const { id = '' } = this.#tools.table.destinationOf(request) ?? {};
-    return id !== '' && id !== attempt;
+    return this.#tools.table.hasOvertaken(request);
   }
 
   #carryOut(request: SipRequest, decision: SipRoute | Verdict): void {

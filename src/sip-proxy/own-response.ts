@@ -1,9 +1,14 @@
-import type { SipMessage } from '../sip/index.ts';
+import type { Rejection, SipMessage } from '../sip/index.ts';
 
 /** The prefix of the To tag in a peer's own responses, by which the peer recognises their ACKs. */
 export const ownTagPrefix = 'sr-';
 export const noProgressTag = 'no-progress';
 export const noInstanceReason = 'No instance available';
+export const noEngine: Rejection = {
+  status: 500,
+  reason: 'No media engine available',
+  cause: 'no-media-engine',
+};
 
 /**
  * Recognises an error that a peer has generated, although it returns like the response of a server. A response in a

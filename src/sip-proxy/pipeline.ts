@@ -11,6 +11,7 @@ import { InstanceRouter } from './instance-router.ts';
 import { acknowledgesOwnAnswer, sendOwnResponse } from './local-response.ts';
 import { moduleArrival } from './module-flow.ts';
 import { TargetHistory } from './outgoing/target-history.ts';
+import { noEngine } from './own-response.ts';
 import { isResuming } from './pause.ts';
 import type { PipelineOptions, StageServices } from './ports.ts';
 import { noRoutes } from './recognise.ts';
@@ -255,8 +256,7 @@ export class Pipeline {
     return {
       listed,
       requests: new StageChain(stages, ({ request }) => request, {
-        end: (request, verdict) =>
-          this.#end(request, this.#isUnderWay(request, verdict) ? duplicate : verdict),
+        end: (request, verdict) => this.#endAtStage(request, verdict),
         waiting,
       }),
       responses: new StageChain(stages, ({ response }) => response, {
@@ -293,6 +293,14 @@ export class Pipeline {
   #repeat(response: SipMessage): void {
     const reason = returnResponse(response, this.options);
     if (reason !== undefined) this.#drop(reason);
+  }
+
+  #endAtStage(request: SipRequest, verdict: Verdict): void {
+    const end = (isRejected: boolean): void => this.#end(request, isRejected ? verdict : duplicate);
+    if (this.#isUnderWay(request, verdict)) end(false);
+    else if (verdict.kind === 'answer' && verdict.answer === noEngine)
+      this.directory.rejectAllCopies(request, noEngine, end);
+    else end(true);
   }
 
   /**

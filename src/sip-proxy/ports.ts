@@ -218,7 +218,7 @@ export interface PeerState {
    * the instance's HTTP server, whose failure must not make carriers avoid the cluster.
    */
   readonly acceptsCalls: (instance: string) => boolean;
-  /** Whether a peer is out of reach, or this one has seeds and knows no other, as after a start during a partition. */
+  /** Whether a peer is out of reach, or this one knows fewer than its seeds suggest, as after a start during a partition. */
   readonly mayLackPeers: () => boolean;
   /** Whether a peer that gossip has not forgotten yet has failed or has no link. */
   readonly hasAwayPeers: () => boolean;

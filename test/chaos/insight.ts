@@ -44,6 +44,8 @@ export interface Insight {
   wasBlocked(callId: string, fromMs: number, toMs: number): boolean | undefined;
   /** Whether a response of a call could not pass a hop in a period. */
   wasResponseStranded(callId: string, fromMs: number, toMs: number): boolean | undefined;
+  /** Whether a peer has sent an INVITE to a new destination after it had received the ACK of its 2xx. */
+  hasFailedOverAfterAck(callId: string): boolean | undefined;
   /** Returns the time at which a closed port made a server give up its BYE (RFC 3261 section 18.4). */
   refusedByeAtMs(instance: string, callId: string): number | undefined;
   /** Whether a message of a call was sent to or by a peer at some time of a period. */
@@ -82,6 +84,7 @@ export function noInsight(): Insight {
     routingsOf: unknown,
     wasBlocked: unknown,
     wasResponseStranded: unknown,
+    hasFailedOverAfterAck: unknown,
     refusedByeAtMs: unknown,
     hasHandled: unknown,
     wasLost: unknown,
@@ -123,6 +126,23 @@ export class SimulatorInsight implements Insight {
     return this.#failedHops(callId, fromMs, toMs).some(
       ({ message }) => message?.isRequest === false,
     );
+  }
+
+  hasFailedOverAfterAck(callId: string): boolean {
+    const hops = this.#hops.filter(({ subject }) => subject === callId);
+    const invites = hops.filter(({ message }) => message?.method === 'INVITE' && !message.toTag);
+    const [first] = invites;
+    const ack = hops.find(
+      ({ message, from, to, fate }) =>
+        message?.method === 'ACK' &&
+        message.topVia?.branch !== first?.message?.topVia?.branch &&
+        from === first?.from &&
+        to === first.to &&
+        fate === 'arrived',
+    );
+    return invites
+      .filter((hop) => hop === invites.find(({ to }) => to === hop.to))
+      .some(({ from, atMs }) => from === ack?.to.split(' ')[0] && atMs > ack.atMs);
   }
 
   refusedByeAtMs(instance: string, callId: string): number | undefined {

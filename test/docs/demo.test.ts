@@ -72,9 +72,10 @@ describe('The commands of docs/get-started/demo.md', () => {
     t.after(() => sipp.kill('SIGKILL'));
 
     let invite;
-    for await (const [bytes, { port }] of on(server, 'message')) {
+    const datagrams = on(server, 'message') as AsyncIterable<[Buffer, { port: number }]>;
+    for await (const [bytes, { port }] of datagrams) {
       const message = messageOf(bytes);
-      const send = (datagram) => server.send(datagram, port, '127.0.0.1');
+      const send = (datagram: Buffer | string): void => server.send(datagram, port, '127.0.0.1');
       if (invite === undefined) {
         invite = message;
         send(buildResponse(invite, { status: 200, toTag: 'callee' }));

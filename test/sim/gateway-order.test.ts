@@ -8,10 +8,10 @@ const hosts = ['203.0.113.1', '203.0.113.2', '203.0.113.3'];
 const uri = 'sip:100@acme.trunk.invalid';
 
 /** Starts three peers, of which a random one gets each packet of a server. */
-function siteWith(keys: object) {
+function siteWith(keys: object, options = {}) {
   const site = new Site({
     ...{ seed: 1, peers: 3, remoteServers: 2, serverTransport: 'UDP' },
-    ...{ publicSpread: 'random', serverSpread: 'random' },
+    ...{ publicSpread: 'random', serverSpread: 'random', ...options },
     config: { trunks: [{ name: 'acme', sources: hosts, gateways: hosts, ...keys }] },
   });
   const gateways = site.carrier('acme.example', 'UDP', ['gw1', 'gw2', 'gw3'], hosts);
@@ -67,6 +67,21 @@ describe('balance: round-robin', () => {
     calls(5);
     assert.deepEqual(counts(), [5, 5, 5]);
   });
+});
+
+it('An answered call does not fail over if its responses arrive on the other side of a partition', () => {
+  const { site, gateways, run, calls, counts } = siteWith(
+    {},
+    { publicSpread: 'floating', serverSpread: 'fixed', sendsFromOwnAddress: false },
+  );
+  for (const gateway of gateways) gateway.behaviour = () => ({ ringMs: 10 });
+  site.moveAddresses();
+  site.cluster.divide(['p1'], 60_000, 3_000);
+  run(5_000);
+  calls(5);
+  run(20_000);
+  assert.deepEqual(counts(), [5, 0, 0]);
+  assert.ok(gateways[0]!.received.every(({ state }) => state === 'established'));
 });
 
 describe('A gateway that sends Retry-After', () => {

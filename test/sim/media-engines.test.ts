@@ -51,6 +51,18 @@ for (const [name, strike] of Object.entries(faults)) {
   });
 }
 
+it('no rejected call reaches a server if the engines return between two copies of its INVITE', () => {
+  const media = new MediaSite();
+  for (const engine of media.engines) engine.freeze(3_000);
+  const calls = Array.from({ length: 50 }, () => media.call());
+  media.run(10_000);
+  assert.deepEqual(new Set(calls.map(({ status }) => status)), new Set([500, 200]));
+  assert.deepEqual(
+    new Set(media.atServers.map((message) => message.one('call-id'))),
+    new Set(calls.filter(({ status }) => status === 200).map(({ callId }) => callId)),
+  );
+});
+
 describe('an engine that rejects calls', () => {
   const statusOf = ({ site }: MediaSite): unknown =>
     site.cluster.peer('p1').core.sip.media.status!.engines.map((it) => it.cause ?? it.state);

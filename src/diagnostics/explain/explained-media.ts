@@ -3,7 +3,7 @@ import type { Engines } from '../../media/engines.ts';
 import { sdpOf } from '../../media/sdp-body.ts';
 import { anchorsOfRoutes, type Anchor } from '../../sip-proxy/media/anchor.ts';
 import { planSession } from '../../sip-proxy/media/plan.ts';
-import { noEngine } from '../../sip-proxy/media/requests.ts';
+import { noEngine } from '../../sip-proxy/own-response.ts';
 import type { MediaAnchoring, PipelineOptions, PipelinePorts } from '../../sip-proxy/ports.ts';
 import type { SipRequest } from '../../sip-proxy/request.ts';
 import type { Outcome, SipResponse } from '../../sip-proxy/stage.ts';

@@ -9,7 +9,7 @@ import {
   type SipMessage,
 } from '../../sip/index.ts';
 import { followsAnother } from '../classify.ts';
-import { transactionAt } from '../deliver.ts';
+import { transactionAt, transactionOf } from '../deliver.ts';
 import { isFreeChoice, type Envelope } from '../../routing/envelope.ts';
 import { BoundedCache, own } from '../../base/bounded-cache.ts';
 import { callName } from '../../calls/call-names.ts';
@@ -122,6 +122,31 @@ export class Directory {
     this.#queryHolders({ transaction, proposed }, first[0], new Set(others), (found, slow) => {
       isCertain = slow.length === 0;
       settle(found);
+    });
+  }
+
+  /**
+   * Agrees on a rejection whose cause other peers may not see. They would admit a copy without a query, so all get the entry.
+   * @param decided receives false if another copy of the INVITE has been delivered
+   */
+  rejectAllCopies(
+    request: SipRequest,
+    rejection: Rejection,
+    decided: (isRejected: boolean) => void,
+  ): void {
+    const { message, sender } = request;
+    const { level, pools } = this.#options.view();
+    const isIncoming =
+      mayHaveCopies(request) && sender === undefined && message.toTag === undefined;
+    if (!isIncoming || level < featureLevels.sharedRejections) return decided(true);
+    const transaction = transactionOf(request, pools !== undefined);
+    const entry = {
+      instance: rejectionName(message, rejection),
+      keyDigest: this.#digestsOf(message)[0]!,
+    };
+    this.proposeRejection(request, transaction, rejection, (known) => {
+      if (known === undefined) this.correct(transaction, entry);
+      decided(known === undefined);
     });
   }
 
@@ -282,7 +307,7 @@ export class Directory {
     return isValid;
   }
 
-  /** Replaces an entry at all peers, after this peer has found that its own assignment was a duplicate. */
+  /** Replaces an entry at all peers. */
   correct(transaction: string, assignment: Assignment): void {
     const { view, ports } = this.#options;
     if (!this.store(transaction, assignment)) return;

@@ -10,7 +10,7 @@ import {
 import type { Relayed } from '../../media/sessions.ts';
 import { noOffer, transportAt } from '../../media/transport.ts';
 import type { Rejection, SipMessage } from '../../sip/index.ts';
-import { noInstance } from '../deliver.ts';
+import { noEngine } from '../own-response.ts';
 import type { SipRequest } from '../request.ts';
 import { anchorParameterIn, anchorsOfRoutes, sessionIdOf, sideOf, type Anchor } from './anchor.ts';
 import { withSource } from './behind-nat.ts';
@@ -32,11 +32,6 @@ export interface Anchored {
 
 type Done = (result: Anchored | Rejection) => void;
 
-export const noEngine: Rejection = {
-  ...noInstance,
-  reason: 'No media engine available',
-  cause: 'no-media-engine',
-};
 const badSdp: Rejection = { status: 488, reason: 'Invalid SDP', cause: 'media-sdp' };
 const largeSdp: Rejection = { status: 413, reason: 'SDP Too Large', cause: 'media-sdp-too-large' };
 

@@ -1,10 +1,12 @@
-import { BoundedCache } from '../../base/bounded-cache.ts';
+import { BoundedCache, own } from '../../base/bounded-cache.ts';
 import { SourceQuota } from '../../base/source-quota.ts';
 import { Timer } from '../../base/timer.ts';
+import { callOf } from '../../calls/call-names.ts';
 import {
   attemptParameter,
   buildResponse,
   isChallenge,
+  routesOf,
   viaParameter,
   type Rejection,
   type SipMessage,
@@ -17,6 +19,7 @@ import { isEmergencyCall } from '../emergency-call.ts';
 import { usableVia } from '../flows/client-address.ts';
 import { forwardingLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
+import { hasDialogStamp } from '../recognise.ts';
 import { chargedAddress, type SipRequest } from '../request.ts';
 import { branchOf } from '../rewrite/branch.ts';
 import { readReturnPath } from '../rewrite/return-path.ts';
@@ -77,6 +80,8 @@ export class TransactionTable {
   readonly #options: PipelineOptions;
   readonly #host: TableHost;
   readonly #byName = new Map<string, Transaction>();
+  /** The latest initial INVITE of each call. */
+  readonly #byCall = new Map<string, Transaction>();
   readonly #timers = new TransactionTimers<Transaction>();
   readonly #timer: Timer;
   readonly #own: OwnRequests;
@@ -149,6 +154,14 @@ export class TransactionTable {
       : Math.min(transaction.endAt - timeoutMs, this.#options.now());
   }
 
+  /** Whether an INVITE has been moved or answered since this copy of it was made. */
+  hasOvertaken(request: SipRequest): boolean {
+    const transaction = this.#of(request, nameOf(request.message));
+    if (transaction === undefined) return false;
+    const { id } = transaction.running.destination;
+    return transaction.isAnswered || (id !== '' && id !== request.attempt);
+  }
+
   isCancelled(request: SipRequest): boolean {
     return this.#of(request, nameOf(request.message))?.isCancelled === true;
   }
@@ -190,7 +203,10 @@ export class TransactionTable {
     if (this.#byName.size === 0) return received;
     const branch = branchOf(received.message, usableVia(received.message));
     const transaction = this.#of(received, branch);
-    if (transaction === undefined) return received;
+    if (transaction === undefined) {
+      if (received.message.method === 'ACK') this.#ackOfDialog(received.message);
+      return received;
+    }
     const request = transaction.adopt(received);
     return this.#absorbs(transaction, request) ? undefined : request;
   }
@@ -349,6 +365,7 @@ export class TransactionTable {
     if (transaction.room === undefined)
       return this.#options.counters.count('sip_transactions', 'table-full');
     this.#byName.set(transaction.name, transaction);
+    if (transaction.call !== '') this.#byCall.set(transaction.call, transaction);
     this.#startTimers(transaction);
   }
 
@@ -420,6 +437,19 @@ export class TransactionTable {
     return transaction.running.client !== undefined || sendIfPinned(transaction, request);
   }
 
+  /** During a partition, other peers may forward all responses to an INVITE. Only its ACK then shows that it was answered. */
+  #ackOfDialog(ack: SipMessage): void {
+    const transaction = this.#byCall.get(callOf(ack));
+    if (transaction?.status !== 0) return;
+    // The ACK of another fork's failure has only the Routes of its INVITE (RFC 3261 section 17.1.1.3).
+    const { stamper } = this.#options;
+    if (!routesOf(ack).some(({ uri }) => hasDialogStamp(uri, ack.callId, stamper))) return;
+    const { fromTag, cseqNumber } = transaction.request(this.#options).message;
+    if (ack.fromTag !== fromTag || ack.cseqNumber !== cseqNumber) return;
+    transaction.acknowledgedTag ??= own(ack.toTag ?? '');
+    this.respondedElsewhere(transaction.name);
+  }
+
   #cancelRequest(transaction: Transaction, request: SipRequest): boolean {
     const { running, attempts } = transaction;
     transaction.isCancelled = true;
@@ -482,7 +512,8 @@ export class TransactionTable {
     if (!transaction.isInvite) return true;
     this.#own.response(transaction, attempt, response);
     if (response.status < 200) this.#own.cancel(transaction, attempt);
-    else if (response.status < 300) this.#own.hangUp(transaction, attempt, response);
+    else if (response.status < 300 && response.toTag !== transaction.acknowledgedTag)
+      this.#own.hangUp(transaction, attempt, response);
     return true;
   }
 
@@ -577,7 +608,7 @@ export class TransactionTable {
    */
   #leaveStalled(transaction: Transaction): void {
     const { running } = transaction;
-    if (transaction.isCancelled && running.hasResponded) return;
+    if (transaction.isAnswered || (transaction.isCancelled && running.hasResponded)) return;
     const request = transaction.request(this.#options);
     const hasMoved =
       wasMovedByOtherPeer(transaction) ||
@@ -699,7 +730,7 @@ export class TransactionTable {
       return;
     this.#options.counters.count('sip_transactions', 'request-retransmitted');
     const request = transaction.request(this.#options);
-    if (!sendIfPinned(transaction, request)) this.#host.route(request);
+    if (!sendIfPinned(transaction, request) && !transaction.isAnswered) this.#host.route(request);
   }
 
   #checkSilence(transaction: Transaction, nowMs: number): void {
@@ -723,7 +754,7 @@ export class TransactionTable {
       const isGone = this.#byName.get(transaction.name) !== transaction;
       const isUnchanged = transaction.running === running && transaction.status === 0;
       if (isGone || !isUnchanged || running.hasResponded) return;
-      if (transaction.isCancelled || transaction.hasYielded) return;
+      if (transaction.isCancelled || transaction.hasYielded || transaction.isAnswered) return;
       if (isOurs) running.destination.failOver(transaction.request(this.#options), 'silence');
       else this.#yield(transaction);
     });
@@ -754,6 +785,7 @@ export class TransactionTable {
   #delete(transaction: Transaction): void {
     if (this.#byName.get(transaction.name) !== transaction) return;
     this.#byName.delete(transaction.name);
+    if (this.#byCall.get(transaction.call) === transaction) this.#byCall.delete(transaction.call);
     this.#quota.release(transaction.room!);
     this.#timers.remove(transaction);
   }

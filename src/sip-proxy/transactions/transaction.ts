@@ -1,4 +1,5 @@
 import type { Reservation } from '../../base/source-quota.ts';
+import { callOf } from '../../calls/call-names.ts';
 import {
   parseSipMessage,
   type ClientTransaction,
@@ -80,6 +81,8 @@ const ofOneCopy = {
 export class Transaction implements Timed {
   readonly name: string;
   readonly isInvite: boolean;
+  /** The name of the call that an initial INVITE begins; empty for other requests. */
+  readonly call: string;
   readonly context: RequestContext;
   readonly attempts: Attempt[];
   /** The attempt whose responses are forwarded to the sender. */
@@ -105,6 +108,8 @@ export class Transaction implements Timed {
   /** Whether the sender has had a provisional response, after which it stops retransmitting an INVITE. */
   isProceeding = false;
   isCancelled = false;
+  /** The To tag of a 2xx that has bypassed this peer, and that the sender has acknowledged. */
+  acknowledgedTag: string | undefined;
   /** Whether the peer is waiting for other peers to confirm that none of them forwards the same request. */
   isTakingOver = false;
   /** Whether this peer has left the failover to another one, and only ends its own attempt. */
@@ -121,6 +126,7 @@ export class Transaction implements Timed {
     const { message } = request;
     this.name = name;
     this.isInvite = message.method === 'INVITE';
+    this.call = this.isInvite && message.toTag === undefined ? callOf(message) : '';
     const context = { ...request, ...ofOneCopy };
     this.context = context;
     this.running = attemptAt(destination);
@@ -131,6 +137,10 @@ export class Transaction implements Timed {
   /** An estimate of the memory that the transaction occupies without its final response. */
   get bytes(): number {
     return this.#text.length + forwardingLimits.overheadBytes;
+  }
+
+  get isAnswered(): boolean {
+    return this.acknowledgedTag !== undefined;
   }
 
   /** Whether the sender uses a connection, and so neither retransmits requests nor loses responses. */

@@ -1,6 +1,8 @@
 import { slowLinkLimits } from '../../../src/sip-proxy/limits.ts';
 import type { Evidence } from '../evidence.ts';
 import { divisions, peerEnds, sipBlocks } from '../faults.ts';
+import { wasTaken } from '../lost-call-checks.ts';
+import { isRecovered } from '../workload.ts';
 import {
   doubtersOf,
   hasHandled,
@@ -57,8 +59,8 @@ export const noPath: readonly Consequence[] = [
       return nemesis
         .during(rig.plan.isLoopback === true ? divisions : ['unplug', 'firewall'], fromMs)
         .filter(
-          ({ toMs }) =>
-            toMs + noticeMs >= endMs &&
+          (division) =>
+            nemesis.endOf(division) + noticeMs >= endMs &&
             rig.plan.instances === 'sidecar' &&
             entries.some((it) => it !== instance),
         )
@@ -113,7 +115,7 @@ export const noPath: readonly Consequence[] = [
         .during(divisions, call!.atMs, fromMs)
         .some(
           (it) =>
-            it.toMs + noticeMs >= fromMs + slowLinkLimits.heldMsMax ||
+            nemesis.endOf(it) + noticeMs >= fromMs + slowLinkLimits.heldMsMax ||
             fromMs - it.fromMs >= forgottenMs,
         ),
   },
@@ -125,7 +127,7 @@ export const noPath: readonly Consequence[] = [
       call!.from.role === 'server' &&
       evidence.nemesis
         .during(divisions, fromMs, fromMs + noticeMs)
-        .filter((it) => it.toMs + noticeMs >= fromMs + lastCopyMs)
+        .filter((it) => evidence.nemesis.endOf(it) + noticeMs >= fromMs + lastCopyMs)
         .some(({ peers }) => peers.some((it) => hasHandled(evidence, it, call!, 0, toMs))),
   },
   {
@@ -166,7 +168,7 @@ export const noPath: readonly Consequence[] = [
     },
   },
   {
-    // The responses to an INVITE arrived on the other side, so the call failed over.
+    // The responses to an INVITE arrived on the other side, so the call failed over before its ingress peer saw an ACK.
     kinds: ['answered-twice', 'left-ringing', 'count-too-low'],
     covers: ({ call }, evidence) => {
       const { workload, insight } = evidence;
@@ -174,18 +176,47 @@ export const noPath: readonly Consequence[] = [
       return (
         workload.attemptsOf(call!).length > 1 &&
         wasDivided(evidence, ...period) &&
+        insight.hasFailedOverAfterAck(call!.callId) === false &&
         insight.wasResponseStranded(call!.callId, ...period) === true
       );
     },
   },
   {
-    // The response to a peer's own BYE arrived on the other side, where it was taken for a server's.
-    kinds: ['wrong-cseq'],
-    covers: ({ call }, { nemesis, insight }, { text }) =>
-      /got \d{3} \d+ BYE/u.test(text) &&
-      nemesis
-        .during(divisions, call!.atMs, Infinity)
-        .some(({ fromMs, toMs }) => insight.wasResponseStranded(call!.callId, fromMs, toMs)),
+    // Both sides got a copy of an INVITE, and one of them had no server or engine for it.
+    kinds: ['left-ringing'],
+    covers: ({ call }, evidence) => {
+      const period = [call!.atMs, call!.atMs + failoverMsMax] as const;
+      const entries = evidence.rig.deployment.peers.filter((it) =>
+        hasHandled(evidence, it, call!, ...period),
+      );
+      return (
+        call!.call.status === 500 &&
+        evidence.nemesis
+          .during(divisions, ...period)
+          .filter(({ toMs }) => toMs >= period[0] + 2 * declaredDownMsMin)
+          .some(({ peers }) => new Set(entries.map((it) => peers.includes(it))).size > 1)
+      );
+    },
+  },
+  {
+    // A server's BYE entered on one side, so the other side took the call for lost and recovered it.
+    kinds: ['bye-misses-carrier'],
+    covers: ({ call, fromMs }, { workload, nemesis }) =>
+      workload
+        .legsOf(call!)
+        .filter(isRecovered)
+        .map(({ dialog }) => dialog.invite!.atMs)
+        .some(
+          (atMs) =>
+            atMs > fromMs && nemesis.during(divisions, fromMs).some((it) => it.toMs >= atMs),
+        ),
+  },
+  {
+    // The host of a server was cut off for so long that the peers have hung up its call and released the media session.
+    kinds: ['no-audio'],
+    covers: ({ call }, evidence) =>
+      evidence.rig.plan.lostCalls === 'hang-up' &&
+      evidence.workload.legsOf(call!).some(({ party }) => wasTaken(evidence, call!, party)),
   },
   {
     // An INVITE could not reach a carrier, but the ACK of the peer's own failure response could.

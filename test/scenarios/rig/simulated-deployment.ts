@@ -492,6 +492,8 @@ function configOf(plan: Plan, peer: string, weights: ReadonlyMap<string, number>
     { transport: 'tcp' },
     { transport: 'tcp', port: 5061, advertise: 'tls:10.0.0.100:5061' },
   ];
-  const own = { weight: weights.get(peer), gossip: { seeds: ['127.0.0.1:7000'] } };
+  // `sailring init` lists the hosts of a site as seeds, and the smallest site here has three.
+  const seeds = ['127.0.0.1:7000', '127.0.0.1:7001', '127.0.0.1:7002'];
+  const own = { weight: weights.get(peer), gossip: { seeds } };
   return { ...plan.config, ...instances, ...own, sip: { ...plan.config.sip, listeners } };
 }
