@@ -189,11 +189,12 @@ export class Recovery implements SipFeature {
     const { callsBurst, callsPerSecond } = recoveryLimits;
     const log = new LimitedLog(world.log, world.clock.now);
     const loggedAtMs = new Map<Loss, number>();
+    const { engines, changes } = this.#media;
+    const parts = { ...this.#parts, tracker, stamper, engines, changes };
     return {
-      ...{ ...this.#parts, tracker, stamper, probes: audit.probes, wake: this.#wake },
+      ...{ ...parts, probes: audit.probes, wake: this.#wake },
       ...{ senses: this.#senses, witness: this.#witness },
-      ...{ engines: this.#media.engines, changes: this.#media.changes },
-      repairs: new Repairs({ ...this.#parts, standIn, tracker, log, onOutcome: this.#onOutcome }),
+      repairs: new Repairs({ ...parts, standIn, log, onOutcome: this.#onOutcome }),
       pace: new TokenBucket(callsBurst, callsPerSecond, world.clock.now()),
       links: () => world.links,
       awayPeers: () => membership.awayPeers(),

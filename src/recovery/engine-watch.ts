@@ -67,7 +67,7 @@ export class EngineWatch {
 
   /** Watches a call again as soon as its move has proved to work, because its engine may die once more. */
   verifyMove(call: Call): void {
-    const anchored = this.#sessionOf(call);
+    const anchored = sessionOf(call, this.#parts);
     if (anchored === undefined) return;
     const { engine, callId, session } = anchored;
     findAt(engine, { callId, session }, recoveryLimits.queryMs, (found) => {
@@ -123,18 +123,9 @@ export class EngineWatch {
 
   /** Returns the session of a call, unless a repair is under way or has just failed. */
   #anchoredOf(call: Call): Anchored | undefined {
-    const anchored = call.byes !== undefined || call.task ? undefined : this.#sessionOf(call);
+    const anchored =
+      call.byes !== undefined || call.task ? undefined : sessionOf(call, this.#parts);
     return this.#movedAtMs.has(`${call.key} ${anchored?.engine.name}`) ? undefined : anchored;
-  }
-
-  #sessionOf({ answer }: Call): Anchored | undefined {
-    const { engines, changes, stamper } = this.#parts;
-    const callId = Buffer.from(answer.callId).toString('latin1');
-    const [anchor] = readAnchors(answer.routes.slice(0, 1), callId, stamper);
-    if (anchor === undefined) return undefined;
-    const { session } = anchor;
-    const engine = engines.named(changes.of({ callId, session })?.engine ?? anchor.engine);
-    return engine && { engine, callId, session };
   }
 
   /** Returns whether it has sent a query. */
@@ -171,4 +162,15 @@ export class EngineWatch {
     if (packets > (sample.serverPackets ?? Infinity)) this.flowingAtMs = this.#parts.clock.now();
     sample.serverPackets = packets;
   }
+}
+
+/** Returns the media session of a call, with the engine that has it now. */
+export function sessionOf({ answer }: Call, parts: EngineWatchParts): Anchored | undefined {
+  const { engines, changes, stamper } = parts;
+  const callId = Buffer.from(answer.callId).toString('latin1');
+  const [anchor] = readAnchors(answer.routes.slice(0, 1), callId, stamper);
+  if (anchor === undefined) return undefined;
+  const { session } = anchor;
+  const engine = engines.named(changes.of({ callId, session })?.engine ?? anchor.engine);
+  return engine && { engine, callId, session };
 }

@@ -5,12 +5,11 @@ import type { CallTracker } from '../calls/call-tracker.ts';
 import { sdpOf } from '../media/sdp-body.ts';
 import { locateStamped } from '../routing/locate.ts';
 import type { Stamp } from '../routing/stamp.ts';
-import { anchorParameterIn } from '../sip-proxy/media/anchor.ts';
 import { readRouteUri, tagOf, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
+import { sessionOf, type EngineWatchParts } from './engine-watch.ts';
 import { recoveryLimits } from './limits.ts';
 import { contactOf, otherSide, savedSdp, timerOf } from './messages.ts';
-import type { RecoveryParts } from './parts.ts';
 import {
   keyOf,
   readKey,
@@ -51,7 +50,7 @@ export interface Attempt {
   end(result: 'done' | 'retry'): void;
 }
 
-export interface RepairParts extends RecoveryParts {
+export interface RepairParts extends EngineWatchParts {
   readonly standIn: StandIn;
   readonly tracker: Pick<CallTracker, 'of'>;
   readonly log: Log<'info' | 'warn'>;
@@ -116,8 +115,10 @@ export class Repairs {
       standIn.acknowledge(call, sender, task.sequence);
     // If the engine has lost the session since the previous offer, this one opens ports that the other side does not know.
     const isDelayed = task.sequence !== undefined || calls.ageMs(call) > recoveryLimits.retryMs;
-    const hasNewPorts =
-      task.step === 0 || (isDelayed && anchorParameterIn(call.answer.routes[0]!) !== '');
+    const engine = sessionOf(call, this.#parts)?.engine;
+    const hasNewPorts = task.step === 0 || (isDelayed && engine !== undefined);
+    const hasMovedAgain = (): boolean =>
+      task.step > 0 && sessionOf(call, this.#parts)?.engine !== engine;
     calls.update(call.instance, call.key, { task: { ...task, sequence: numbering.own } });
     const isWanted = (): boolean =>
       this.#unchanged(call)?.task?.sequence === numbering.own && attempt.mayAct();
@@ -125,9 +126,10 @@ export class Repairs {
       const latest = this.#unchanged(call);
       if (latest === undefined) return attempt.end('done');
       if (!isWanted()) return attempt.end('retry');
-      if (response !== undefined && response.status < 300)
+      if (response !== undefined && response.status < 300) {
         this.#accepted(latest, task, response, hasNewPorts);
-      else if (!attempt.isLast && this.#mayPass(latest, task, response)) {
+        if (hasMovedAgain()) this.#restartMove(latest, task);
+      } else if (!attempt.isLast && this.#mayPass(latest, task, response)) {
         if (response?.status === 481) this.#restartMove(latest, task);
         return attempt.end('retry');
       } else this.#rejected(latest, task, response);
@@ -266,7 +268,7 @@ export class Repairs {
     return !joinsNewServer(task) && (this.#isNew(call) || !this.isRouted(call));
   }
 
-  /** A 481 releases the new media session, so the server needs another one if the caller only awaits the first 2xx. */
+  /** The server needs new ports if the next engine has failed too, or if the 481 of a caller that awaits the first 2xx has released them. */
   #restartMove(call: Call, { cause }: Task): void {
     if (cause === 'engine')
       this.#parts.calls.update(call.instance, call.key, { task: { cause, step: 0 } });

@@ -9,6 +9,7 @@ import {
 import { readAnsweredAt } from './flows/client-address.ts';
 import { digestOf } from '../routing/routing-key.ts';
 import type { PipelineOptions, PipelinePorts } from './ports.ts';
+import { unwantedBranch } from './rewrite/branch.ts';
 import { stateLength } from './rewrite/rewrite.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import {
@@ -118,6 +119,7 @@ function returnForOtherPeer(
   const isHandled = table?.responseOfOtherPeer(message, lost === undefined) === true;
   if (isHandled || lost === undefined) return undefined;
   if (isChallengeForPeer(message)) return 'unanswered-challenge';
+  if (message.secondVia?.branch?.startsWith(unwantedBranch) === true) return 'abandoned-attempt';
   return leave(message, lost, options, table);
 }
 

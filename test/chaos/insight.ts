@@ -44,6 +44,10 @@ export interface Insight {
   wasBlocked(callId: string, fromMs: number, toMs: number): boolean | undefined;
   /** Whether a response of a call could not pass a hop in a period. */
   wasResponseStranded(callId: string, fromMs: number, toMs: number): boolean | undefined;
+  /** Whether a peer has found no connection or no engine for a re-INVITE. */
+  wasReInviteRejected(callId: string): boolean | undefined;
+  /** Returns the peers to which a caller has sent the copies of its INVITE. */
+  ingressPeersOf(callId: string): readonly string[] | undefined;
   /** Whether a peer has sent an INVITE to a new destination after it had received the ACK of its 2xx. */
   hasFailedOverAfterAck(callId: string): boolean | undefined;
   /** Returns the time at which a closed port made a server give up its BYE (RFC 3261 section 18.4). */
@@ -84,6 +88,8 @@ export function noInsight(): Insight {
     routingsOf: unknown,
     wasBlocked: unknown,
     wasResponseStranded: unknown,
+    wasReInviteRejected: unknown,
+    ingressPeersOf: unknown,
     hasFailedOverAfterAck: unknown,
     refusedByeAtMs: unknown,
     hasHandled: unknown,
@@ -126,6 +132,24 @@ export class SimulatorInsight implements Insight {
     return this.#failedHops(callId, fromMs, toMs).some(
       ({ message }) => message?.isRequest === false,
     );
+  }
+
+  wasReInviteRejected(callId: string): boolean {
+    return this.#hops
+      .filter(({ subject, message }) => subject === callId && message?.cseqMethod === 'INVITE')
+      .filter(({ message }) => message!.cseqNumber > 1)
+      .some(({ message, fate, to }) =>
+        message!.isRequest
+          ? fate === 'refused' && /\((?:TCP|TLS)\)/u.test(to)
+          : /^SIP\/2.0 (?:430|500 No media)/u.test(message!.text),
+      );
+  }
+
+  ingressPeersOf(callId: string): readonly string[] {
+    return this.#hops
+      .filter(({ subject, message }) => subject === callId && message?.method === 'INVITE')
+      .filter(({ from, message }, _, [first]) => from === first!.from && !message!.toTag)
+      .map(({ to }) => peerOf(to.split(' ')[0]!));
   }
 
   hasFailedOverAfterAck(callId: string): boolean {

@@ -616,6 +616,39 @@ const table: readonly Regression[] = [
       ['pause', 12413, 7587, 1, 0],
     ],
   },
+  {
+    name: 'the next engine fails during a move',
+    seed: 711192,
+    hostCount: 3,
+    shutdown: 'drain',
+    row: 'transport=tls,sprayer=per-packet,pool=only-named,key=rule,caller=trunk,attempt=lost,logs=on,media=anchored,lostCalls=recover,web=rules',
+    faults: [
+      ['clock-skew', 0, 5984, 1, 0, -3000],
+      ['restart', 3893, 688, 0, 1],
+      ['engine-pause', 8411, 6445, 2, 0],
+      ['packet-loss', 9719, 650, 2, 1],
+      ['bad-frames', 12172, 2128, 1, 0],
+      ['engine-crash', 13534, 4629, 1, 2],
+      ['packet-loss', 18327, 1673, 1, 2],
+    ],
+  },
+  {
+    name: "the response to a peer's own BYE arrives beyond a partition",
+    seed: 711348,
+    hostCount: 5,
+    shutdown: 'drain',
+    busyMs: 40926,
+    isLoopback: true,
+    row: 'sprayer=per-packet,pool=named,caller=account,attempt=stalled,outbound=routed,from=account,media=anchored,lostCalls=hang-up',
+    faults: [
+      ['one-way-cut', 3023, 4918, 1, 0],
+      ['partition', 4030, 10978, 4, 3],
+      ['cut', 4052, 10827, 4, 0],
+      ['kill', 10271, 9015, 1, 4],
+      ['bad-frames', 14551, 5449, 1, 2],
+      ['server-pause', 17026, 23900, 1, 2],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */

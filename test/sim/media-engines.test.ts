@@ -58,7 +58,7 @@ it('no rejected call reaches a server if the engines return between two copies o
   media.run(10_000);
   assert.deepEqual(new Set(calls.map(({ status }) => status)), new Set([500, 200]));
   assert.deepEqual(
-    new Set(media.atServers.map((message) => message.one('call-id'))),
+    new Set(media.atServers.map((message) => message.first('call-id'))),
     new Set(calls.filter(({ status }) => status === 200).map(({ callId }) => callId)),
   );
 });

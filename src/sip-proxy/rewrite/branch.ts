@@ -3,6 +3,9 @@ import { hash64, hasMagicCookie, type SipMessage, type Via } from '../../sip/ind
 /** The prefix of the branch in every Via that the cluster adds. */
 export const ownBranch = 'z9hG4bKsr';
 
+/** The prefix of the branch below our Via in the ACK and BYE with which a peer ends an unwanted dialog. */
+export const unwantedBranch = 'z9hG4bKunwanted';
+
 /** The latest result, because several steps of the pipeline need the branch of the same request. */
 const last: { via: Via | undefined; branch: string } = { via: undefined, branch: '' };
 

@@ -11,7 +11,7 @@ import {
 } from '../../sip/index.ts';
 import { forwardingLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
-import { branchOf } from '../rewrite/branch.ts';
+import { branchOf, unwantedBranch } from '../rewrite/branch.ts';
 import { usableVia } from '../flows/client-address.ts';
 import { messageOf, type Attempt, type Transaction } from './transaction.ts';
 
@@ -76,7 +76,8 @@ export class OwnRequests {
     const partsOf = (method: string): RequestParts => ({
       ...requestIn({ ...dialog, routes }, method).parts,
       sentBy,
-      branch: `z9hG4bK${hash64(transaction.name, attempt.destination.id, dialog.remoteTag, method)}`,
+      branch:
+        unwantedBranch + hash64(transaction.name, attempt.destination.id, dialog.remoteTag, method),
     });
     const send = this.#senderFor(transaction, attempt);
     send(buildRequest(partsOf('ACK')));

@@ -28,6 +28,12 @@ export const noLoss: readonly Consequence[] = [
       }),
   },
   {
+    // A peer has rejected a re-INVITE itself. Like any stateless proxy, it forwards the ACK, which the carrier ignores.
+    kinds: ['wrong-cseq'],
+    covers: ({ call }, { insight }, { text }) =>
+      text.includes(' ACK ') && insight.wasReInviteRejected(call!.callId) === true,
+  },
+  {
     // A shutdown without a handover takes the peer's web server out of service. On 127.0.0.1 no handover is possible, and
     // the SIP server goes too.
     kinds: [...ofFailover, 'session-moved'],

@@ -182,34 +182,37 @@ export const noPath: readonly Consequence[] = [
     },
   },
   {
-    // Both sides got a copy of an INVITE, and one of them had no server or engine for it.
-    kinds: ['left-ringing'],
-    covers: ({ call }, evidence) => {
-      const period = [call!.atMs, call!.atMs + failoverMsMax] as const;
-      const entries = evidence.rig.deployment.peers.filter((it) =>
-        hasHandled(evidence, it, call!, ...period),
-      );
+    // Both sides had a copy of an INVITE, and one of them rejected its copy or sent it to another server.
+    kinds: ['left-ringing', 'answered-twice'],
+    covers: ({ call }, { nemesis, insight, workload }) => {
+      const entries = insight.ingressPeersOf(call!.callId) ?? [];
       return (
-        call!.call.status === 500 &&
-        evidence.nemesis
-          .during(divisions, ...period)
-          .filter(({ toMs }) => toMs >= period[0] + 2 * declaredDownMsMin)
+        (call!.call.status === 500 || workload.attemptsOf(call!).length > 1) &&
+        nemesis
+          .during(divisions, call!.atMs, call!.atMs + failoverMsMax)
+          .filter(({ toMs }) => toMs >= call!.atMs + 2 * declaredDownMsMin)
           .some(({ peers }) => new Set(entries.map((it) => peers.includes(it))).size > 1)
       );
     },
   },
   {
-    // A server's BYE entered on one side, so the other side took the call for lost and recovered it.
-    kinds: ['bye-misses-carrier'],
-    covers: ({ call, fromMs }, { workload, nemesis }) =>
-      workload
+    // One side recovered a call, and its BYE entered on the other side before or after that.
+    kinds: ['bye-missed', 'bye-misses-carrier'],
+    covers: ({ call, fromMs }, evidence) => {
+      const { workload, nemesis } = evidence;
+      const isAt = (peers: readonly string[], atMs: number): boolean =>
+        peers.some((it) => hasHandled(evidence, it, call!, atMs - passOnMs, atMs + passOnMs));
+      return workload
         .legsOf(call!)
         .filter(isRecovered)
         .map(({ dialog }) => dialog.invite!.atMs)
-        .some(
-          (atMs) =>
-            atMs > fromMs && nemesis.during(divisions, fromMs).some((it) => it.toMs >= atMs),
-        ),
+        .some((atMs) =>
+          nemesis
+            .during(divisions, fromMs)
+            .filter((it) => it.fromMs <= atMs && atMs <= it.toMs)
+            .some(({ peers }) => isAt(peers, fromMs) || isAt(peers, atMs)),
+        );
+    },
   },
   {
     // The host of a server was cut off for so long that the peers have hung up its call and released the media session.
@@ -219,13 +222,12 @@ export const noPath: readonly Consequence[] = [
       evidence.workload.legsOf(call!).some(({ party }) => wasTaken(evidence, call!, party)),
   },
   {
-    // An INVITE could not reach a carrier, but the ACK of the peer's own failure response could.
-    kinds: ['wrong-cseq'],
-    covers: ({ call }, { nemesis, insight }, { text }) =>
-      text.includes(' ACK ') &&
+    // No re-INVITE could reach the party for as long as a move of its audio is tried.
+    kinds: ['moved-call-silent'],
+    covers: ({ call }, { nemesis, insight }) =>
       nemesis
         .during(sipBlocks, call!.atMs, Infinity)
-        .some(({ fromMs, toMs }) => insight.wasBlocked(call!.callId, fromMs, toMs)),
+        .some(({ fromMs, toMs }) => insight.wasBlocked(call!.callId, fromMs, toMs - lastCopyMs)),
   },
 ];
 
