@@ -64,10 +64,10 @@ export class Core extends ClusterNode {
         const flow = sip.detours.passToFlow(named, target, message);
         if (flow === undefined) return;
         if (flow === callTableFlow) sip.observeCopy(message);
-        else if (target?.trunk !== undefined)
-          sip.pipeline?.sendToTrunk(message, { ...target, listener: flow });
         else if (sip.pipeline?.isOldInvite(message) === true)
           counters.count('sip_drops', 'stood-still');
+        else if (target?.trunk !== undefined)
+          sip.pipeline?.sendToTrunk(message, { ...target, listener: flow });
         else if (!world.sip.sendOnFlow(flow, target, message)) sip.pipeline?.flowGone(message);
       },
       note: dispatcher.note,

@@ -67,8 +67,10 @@ export class HttpProxy {
       counters,
       view,
       reachOf: (instance) => this.#reachOf(instance),
+      // After its own pause, this peer may find a link closed before it knows of that peer's absence.
       isAwaited: (instance) =>
-        view().instances.has(instance) && node.upstreams.awaitsHttp(instance),
+        view().instances.has(instance) &&
+        (node.upstreams.awaitsHttp(instance) || node.tables.isCatchingUp()),
       heldAt: ({ keyDigest }) => node.affinity.keyOverrides.heldAt(keyDigest, view()),
       doubtLinks: (instance) => this.#doubtLinks(instance),
     });

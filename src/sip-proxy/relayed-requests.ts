@@ -89,7 +89,7 @@ export class RelayedRequests {
   }
 
   /**
-   * Whether a new call for a client has waited while this peer was paused, and its sender or ingress peer retransmits it.
+   * Whether a new call for a client or trunk has waited while this peer was paused, and its sender or ingress peer retransmits it.
    * The call may have ended meanwhile, so that nobody would cancel this copy.
    */
   isOldInvite(bytes: Buffer): boolean {

@@ -649,6 +649,37 @@ const table: readonly Regression[] = [
       ['server-pause', 17026, 23900, 1, 2],
     ],
   },
+  {
+    name: 'a sidecar peer dies just before a paused one resumes',
+    seed: 711500,
+    hostCount: 3,
+    shutdown: 'drain',
+    lull: { atMs: 10000, forMs: 94020 },
+    isLoopback: true,
+    row: 'sprayer=per-packet,pool=named,key=rule,caller=account,from=account,logs=on,media=anchored,lostCalls=recover,web=rules',
+    faults: [
+      ['partition', 7579, 4725, 0, 2],
+      ['pause', 107964, 5313, 2, 0],
+      ['kill', 112984, 1036, 0, 2],
+    ],
+  },
+  {
+    name: 'a call to a trunk waits at a paused registrant',
+    seed: 711688,
+    hostCount: 3,
+    shutdown: 'handover',
+    busyMs: 42783,
+    row: 'instances=remote,transport=tls,key=rule,caller=account,attempt=lost,from=account,logs=on,media=anchored,web=rules',
+    faults: [
+      ['one-way-cut', 3377, 6297, 2, 0],
+      ['pause', 5690, 37093, 2, 1],
+      ['pause', 8858, 3345, 2, 0],
+      ['drain', 14213, 2430, 1, 2],
+      ['engine-slow', 14247, 3893, 1, 0],
+      ['pause', 15152, 2998, 0, 2],
+      ['power-cut', 18315, 1685, 1, 2],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */

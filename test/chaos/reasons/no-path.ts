@@ -2,7 +2,6 @@ import { slowLinkLimits } from '../../../src/sip-proxy/limits.ts';
 import type { Evidence } from '../evidence.ts';
 import { divisions, peerEnds, sipBlocks } from '../faults.ts';
 import { wasTaken } from '../lost-call-checks.ts';
-import { isRecovered } from '../workload.ts';
 import {
   doubtersOf,
   hasHandled,
@@ -196,17 +195,15 @@ export const noPath: readonly Consequence[] = [
     },
   },
   {
-    // One side recovered a call, and its BYE entered on the other side before or after that.
+    // One side recovered a call or moved its audio, and its BYE entered on the other side before or after that.
     kinds: ['bye-missed', 'bye-misses-carrier'],
     covers: ({ call, fromMs }, evidence) => {
-      const { workload, nemesis } = evidence;
+      const { rig, nemesis } = evidence;
       const isAt = (peers: readonly string[], atMs: number): boolean =>
         peers.some((it) => hasHandled(evidence, it, call!, atMs - passOnMs, atMs + passOnMs));
-      return workload
-        .legsOf(call!)
-        .filter(isRecovered)
-        .map(({ dialog }) => dialog.invite!.atMs)
-        .some((atMs) =>
+      return rig.journal.exchanges
+        .filter((it) => it.callId === call!.callId && it.method === 'INVITE' && it.message.standIn)
+        .some(({ atMs }) =>
           nemesis
             .during(divisions, fromMs)
             .filter((it) => it.fromMs <= atMs && atMs <= it.toMs)
