@@ -1,7 +1,7 @@
 import { mediaLimits } from '../../../src/media/limits.ts';
 import { transactionLimits } from '../../../src/sip/limits.ts';
 import { cookieMs } from '../../sim/site/simulated-engine.ts';
-import { noticeMs, ofFailover, type Consequence } from './circumstances.ts';
+import { noticeMs, ofFailover, rivalsOf, type Consequence } from './circumstances.ts';
 
 /** The time that a handover needs. A second signal ends it earlier. */
 const handoverMs = 2_000;
@@ -32,6 +32,17 @@ export const noLoss: readonly Consequence[] = [
     kinds: ['wrong-cseq'],
     covers: ({ call }, { insight }, { text }) =>
       text.includes(' ACK ') && insight.wasReInviteRejected(call!.callId) === true,
+  },
+  {
+    // A call went to its callee's registrar, while calls from an outage of that server were still ringing elsewhere.
+    kinds: ['split-conference'],
+    covers: (suspect, { rig }, violation) =>
+      suspect === violation.suspects!.at(-1) &&
+      rivalsOf(suspect, violation).every(({ call }) => call.dialogs.size === 0) &&
+      rig.journal.exchanges
+        .filter(({ method, atMs }) => method === 'REGISTER' && atMs < suspect.toMs)
+        .findLast(({ message }) => message.first('to').includes(`:${suspect.call!.key}@`))
+        ?.copies.at(-1)?.party.name === suspect.instance,
   },
   {
     // A shutdown without a handover takes the peer's web server out of service. On 127.0.0.1 no handover is possible, and

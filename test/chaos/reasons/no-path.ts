@@ -1,3 +1,4 @@
+import { recoveryLimits } from '../../../src/recovery/limits.ts';
 import { slowLinkLimits } from '../../../src/sip-proxy/limits.ts';
 import type { Evidence } from '../evidence.ts';
 import { divisions, peerEnds, sipBlocks } from '../faults.ts';
@@ -217,6 +218,15 @@ export const noPath: readonly Consequence[] = [
     covers: ({ call }, evidence) =>
       evidence.rig.plan.lostCalls === 'hang-up' &&
       evidence.workload.legsOf(call!).some(({ party }) => wasTaken(evidence, call!, party)),
+  },
+  {
+    // Such a server did not return while the peers kept the BYE for it.
+    kinds: ['lost-call-silent'],
+    covers: ({ instance, call }, evidence) =>
+      evidence.nemesis
+        .during(['unplug'], call!.atMs, Infinity)
+        .filter(({ peers }) => peers.includes(instance))
+        .some(({ fromMs, toMs }) => toMs - fromMs >= recoveryLimits.returnMs),
   },
   {
     // No re-INVITE could reach the party for as long as a move of its audio is tried.

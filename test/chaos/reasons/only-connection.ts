@@ -54,6 +54,24 @@ export const onlyConnection: readonly Consequence[] = [
     },
   },
   {
+    // A ringing phone cannot repeat its 180, so the record of its call ends with Timer C (RFC 3261 section 16.8).
+    kinds: ['live-call-ended'],
+    covers: ({ call }, { rig, nemesis, insight, workload }) =>
+      rig.plan.transport !== 'UDP' &&
+      call!.call.dialogs.size === 0 &&
+      nemesis
+        .during(peerEnds, call!.atMs, Infinity)
+        .some(({ peers: [peer = ''], stoppedMs }) =>
+          workload
+            .legsOf(call!)
+            .some(
+              ({ party }) =>
+                party.role !== 'server' &&
+                insight.wasConnected(party.name, peer, stoppedMs, call!.callId),
+            ),
+        ),
+  },
+  {
     kinds: ['page-fails'],
     covers: ({ fromMs, toMs }, { nemesis, insight }) =>
       nemesis
