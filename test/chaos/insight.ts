@@ -44,8 +44,8 @@ export interface Insight {
   wasBlocked(callId: string, fromMs: number, toMs: number): boolean | undefined;
   /** Whether a response of a call could not pass a hop in a period. */
   wasResponseStranded(callId: string, fromMs: number, toMs: number): boolean | undefined;
-  /** Whether a peer has found no connection or no engine for a re-INVITE. */
-  wasReInviteRejected(callId: string): boolean | undefined;
+  /** Whether the network has dropped a re-INVITE, or a peer has found no connection or no engine for it. */
+  wasReInviteLost(callId: string): boolean | undefined;
   /** Returns the peers to which a caller has sent the copies of its INVITE. */
   ingressPeersOf(callId: string): readonly string[] | undefined;
   /** Whether a peer has sent an INVITE to a new destination after it had received the ACK of its 2xx. */
@@ -88,7 +88,7 @@ export function noInsight(): Insight {
     routingsOf: unknown,
     wasBlocked: unknown,
     wasResponseStranded: unknown,
-    wasReInviteRejected: unknown,
+    wasReInviteLost: unknown,
     ingressPeersOf: unknown,
     hasFailedOverAfterAck: unknown,
     refusedByeAtMs: unknown,
@@ -134,13 +134,13 @@ export class SimulatorInsight implements Insight {
     );
   }
 
-  wasReInviteRejected(callId: string): boolean {
+  wasReInviteLost(callId: string): boolean {
     return this.#hops
       .filter(({ subject, message }) => subject === callId && message?.cseqMethod === 'INVITE')
       .filter(({ message }) => message!.cseqNumber > 1)
-      .some(({ message, fate, to }) =>
+      .some(({ message, fate, leg }) =>
         message!.isRequest
-          ? fate === 'refused' && /\((?:TCP|TLS)\)/u.test(to)
+          ? leg === 'outside' && fate !== 'arrived'
           : /^SIP\/2.0 (?:430|500 No media)/u.test(message!.text),
       );
   }

@@ -28,10 +28,11 @@ export const noLoss: readonly Consequence[] = [
       }),
   },
   {
-    // A peer has rejected a re-INVITE itself. Like any stateless proxy, it forwards the ACK, which the carrier ignores.
+    // A carrier ignores the ACK of a re-INVITE that has not reached it. A peer forwards the ACK of its own rejection, and
+    // acknowledges the last offer of a former owner in case it was accepted.
     kinds: ['wrong-cseq'],
     covers: ({ call }, { insight }, { text }) =>
-      text.includes(' ACK ') && insight.wasReInviteRejected(call!.callId) === true,
+      text.includes(' ACK ') && insight.wasReInviteLost(call!.callId) === true,
   },
   {
     // A call went to its callee's registrar, while calls from an outage of that server were still ringing elsewhere.
