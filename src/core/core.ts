@@ -10,6 +10,7 @@ import {
 } from '../diagnostics/trace/index.ts';
 import type { LinkHandler } from '../io/link/link.ts';
 import { compareRings } from '../routing/ring-comparison.ts';
+import { transactionLimits } from '../sip/limits.ts';
 import type { Ban } from '../sip-proxy/bans/ban-list.ts';
 import { callTableFlow } from '../sip-proxy/flows/flow-id.ts';
 import { ClusterNode } from './cluster-node.ts';
@@ -63,8 +64,11 @@ export class Core extends ClusterNode {
       toFlow: (message, named, target) => {
         const flow = sip.detours.passToFlow(named, target, message);
         if (flow === undefined) return;
+        // A call to a trunk may not be retransmitted, so it passes for as long as its ingress peer can cancel it.
+        const mayBeOld =
+          target?.trunk === undefined || world.sip.stalls.isResuming(transactionLimits.timeoutMs);
         if (flow === callTableFlow) sip.observeCopy(message);
-        else if (sip.pipeline?.isOldInvite(message) === true)
+        else if (mayBeOld && sip.pipeline?.isOldInvite(message) === true)
           counters.count('sip_drops', 'stood-still');
         else if (target?.trunk !== undefined)
           sip.pipeline?.sendToTrunk(message, { ...target, listener: flow });

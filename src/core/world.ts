@@ -127,7 +127,7 @@ export interface SipSockets extends Pick<PipelinePorts, 'sendOnFlow' | 'send' | 
   readonly floating?: FloatingSockets | undefined;
   readonly load: OwnLoad;
   /** Reports whether input may have been queued while the process was stalled. */
-  readonly stalls: { isResuming(): boolean };
+  readonly stalls: { isResuming(stallMsMin?: number): boolean };
 }
 
 /** The part of the SIP sockets that concerns floating addresses; see `floating.ts`. */

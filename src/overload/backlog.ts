@@ -46,6 +46,7 @@ export class Backlog implements OwnLoad {
   #congestedUntilMs = -Infinity;
   /** The end of the last stall, or `-Infinity` once the input that was queued meanwhile has been read. */
   #resumedMs = -Infinity;
+  #stallMs = 0;
 
   /** @param delayMsMax the value of `sip.overload.eventLoopDelayMs`; with 0, only stalls are detected */
   constructor(delayMsMax: number, now: () => number) {
@@ -81,11 +82,13 @@ export class Backlog implements OwnLoad {
   /**
    * Whether the messages that are read now may have waited during a stall so long that sessions have failed over, for
    * example after SIGSTOP or a VM migration.
+   *
+   * @param stallMsMin ignores shorter stalls
    */
-  isResuming(): boolean {
+  isResuming(stallMsMin = 0): boolean {
     const nowMs = this.#now();
     this.#detectStall(nowMs);
-    return nowMs - this.#resumedMs < pauseLimits.resumingMsMax;
+    return nowMs - this.#resumedMs < pauseLimits.resumingMsMax && this.#stallMs >= stallMsMin;
   }
 
   /**
@@ -131,7 +134,9 @@ export class Backlog implements OwnLoad {
 
   #detectStall(nowMs: number): void {
     const sinceMs = Math.max(this.#readUpToMs.streams, this.#resumedMs);
-    if (nowMs - sinceMs >= pauseLimits.stallMs) this.#resumedMs = nowMs;
+    if (nowMs - sinceMs < pauseLimits.stallMs) return;
+    this.#resumedMs = nowMs;
+    this.#stallMs = nowMs - sinceMs;
   }
 
   #wasLate(nowMs: number): void {

@@ -2,6 +2,8 @@ import { noDigest } from '../base/key-digest.ts';
 import type { Log } from '../base/log.ts';
 import { dialogOf } from '../calls/call-names.ts';
 import type { CallTracker } from '../calls/call-tracker.ts';
+import { RecentNames } from '../calls/recent-names.ts';
+import type { Engine } from '../media/engine.ts';
 import { sdpOf } from '../media/sdp-body.ts';
 import { locateStamped } from '../routing/locate.ts';
 import type { Stamp } from '../routing/stamp.ts';
@@ -64,6 +66,7 @@ const passingStatuses: readonly number[] = [408, 430, 480, 482, 491, 500, 503, 5
 /** The steps that repair one call. Each saves its result, so that the next step can run at any peer. */
 export class Repairs {
   readonly #parts: RepairParts;
+  #restarted: RecentNames | undefined;
 
   constructor(parts: RepairParts) {
     this.#parts = parts;
@@ -117,8 +120,6 @@ export class Repairs {
     const isDelayed = task.sequence !== undefined || calls.ageMs(call) > recoveryLimits.retryMs;
     const engine = sessionOf(call, this.#parts)?.engine;
     const hasNewPorts = task.step === 0 || (isDelayed && engine !== undefined);
-    const hasMovedAgain = (): boolean =>
-      task.step > 0 && sessionOf(call, this.#parts)?.engine !== engine;
     calls.update(call.instance, call.key, { task: { ...task, sequence: numbering.own } });
     const isWanted = (): boolean =>
       this.#unchanged(call)?.task?.sequence === numbering.own && attempt.mayAct();
@@ -128,7 +129,7 @@ export class Repairs {
       if (!isWanted()) return attempt.end('retry');
       if (response !== undefined && response.status < 300) {
         this.#accepted(latest, task, response, hasNewPorts);
-        if (hasMovedAgain()) this.#restartMove(latest, task);
+        this.#restartIfMoved(latest, task, engine);
       } else if (!attempt.isLast && this.#mayPass(latest, task, response)) {
         if (response?.status === 481) this.#restartMove(latest, task);
         return attempt.end('retry');
@@ -272,6 +273,18 @@ export class Repairs {
   #restartMove(call: Call, { cause }: Task): void {
     if (cause === 'engine')
       this.#parts.calls.update(call.instance, call.key, { task: { cause, step: 0 } });
+  }
+
+  /** A move restarts only once, because engines that fail in turn would keep it going for ever. */
+  #restartIfMoved(call: Call, task: Task, former: Engine | undefined): void {
+    const nowMs = this.#parts.clock.now();
+    if (task.step === 0 || sessionOf(call, this.#parts)?.engine === former) return;
+    const restarted = (this.#restarted ??= new RecentNames(
+      recoveryLimits.callsMax,
+      recoveryLimits.moveAgainMs,
+    ));
+    if (!restarted.has(nowMs, call.key)) this.#restartMove(call, task);
+    restarted.add(nowMs, call.key);
   }
 
   /** Whether the first 2xx of a call may still be retransmitted. */

@@ -1,4 +1,5 @@
 import { Counters } from '../base/counters.ts';
+import { pauseLimits } from '../base/limits.ts';
 import { RequestCounts } from '../base/request-counts.ts';
 import type { ClusterView, InstanceStatus } from '../cluster/view/index.ts';
 import { copyKey, differentKeys, isReloadable, type Config } from '../config/index.ts';
@@ -354,7 +355,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
         },
         isApplication: () => true,
         load: this.load,
-        stalls: { isResuming: () => this.isResuming },
+        stalls: { isResuming: (msMin: number = pauseLimits.stallMs) => this.stallMs >= msMin },
       },
       sipServers: undefined,
       httpServers: {

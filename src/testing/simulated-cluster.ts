@@ -1,5 +1,4 @@
 import { ringChangeLimits } from '../ring/limits.ts';
-import { pauseLimits } from '../base/limits.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import type { Algorithm } from '../base/algorithm.ts';
 import type { Config } from '../config/index.ts';
@@ -263,7 +262,7 @@ export class SimulatedCluster<Application> {
     this.clock.after(durationMs, () => {
       if (!peer.isRunning) return;
       this.#links.silence(name, false);
-      peer.goOn(durationMs >= pauseLimits.stallMs);
+      peer.goOn(durationMs);
       peer.core.membership.announce();
     });
   }

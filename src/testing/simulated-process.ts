@@ -13,11 +13,8 @@ export function inThisProcess(action: () => void): () => void {
 /** A simulated process, which can run, stall, resume and end. */
 export class SimulatedProcess {
   isRunning = true;
-  /**
-   * True while the process runs the actions that were queued during a stall. It is set only if the stall was so long
-   * that the process's sessions failed over to other instances.
-   */
-  isResuming = false;
+  /** The length of a stall while the process runs the actions that were queued during it, and otherwise 0. */
+  stallMs = 0;
   /** The actions that wait for the end of a stall; undefined unless the process is stalled. */
   #backlog: (() => void)[] | undefined;
 
@@ -36,15 +33,12 @@ export class SimulatedProcess {
     this.#backlog ??= [];
   }
 
-  /**
-   * Ends a stall.
-   * @param wasMissed whether the stall was long enough for sessions to fail over
-   */
-  goOn(wasMissed = false): void {
+  /** Ends a stall. */
+  goOn(stallMs = 0): void {
     const backlog = this.#backlog ?? [];
     this.#backlog = undefined;
-    this.isResuming = wasMissed;
+    this.stallMs = stallMs;
     for (const action of backlog) this.run(action);
-    this.isResuming = false;
+    this.stallMs = 0;
   }
 }

@@ -441,12 +441,21 @@ async function* drainsEnd({ rig }: Evidence, drained: readonly string[]): Violat
 async function* rightBans({ rig, workload: { office } }: Evidence): Violations {
   if (office === undefined) return;
   for (const text of await office.wrongBans()) {
-    const [found = ''] = text.split(' instead of ');
+    const [found = '', expected = ''] = text.split(' instead of ');
+    const isSurplus = /\[(.*)\]/u
+      .exec(found)![1]!
+      .split(',')
+      .some((ban) => !expected.includes(ban));
     const missing = [office.guesser.host!, office.mistyped.host!].filter(
       (it) => !found.includes(`${it} `),
     );
     const suspects = missing.map((instance) => ({ instance, fromMs: 0, toMs: Infinity }));
-    yield { kind: 'wrong-bans', text, suspects, amount: Math.max(1, missing.length) };
+    yield {
+      kind: 'wrong-bans',
+      text,
+      suspects,
+      amount: Math.max(1, missing.length + Number(isSurplus)),
+    };
   }
   const requests = office.phones.map((phone) => office.refresh(phone));
   await rig.deployment.until(() => requests.every(({ status }) => status), transactionMs);

@@ -1,6 +1,7 @@
 import type { KeyDigest } from '../../src/base/key-digest.ts';
 import { callName } from '../../src/calls/call-names.ts';
 import { acceptsNewSessions, type ClusterView } from '../../src/cluster/view/index.ts';
+import { isOfStandIn } from '../../src/recovery/messages.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import type { SimulatedPeer } from '../../src/testing/peer.ts';
 import type { Hop } from '../../src/testing/trace.ts';
@@ -46,6 +47,8 @@ export interface Insight {
   wasResponseStranded(callId: string, fromMs: number, toMs: number): boolean | undefined;
   /** Whether the network has dropped a re-INVITE, or a peer has found no connection or no engine for it. */
   wasReInviteLost(callId: string): boolean | undefined;
+  /** Returns the copies of the INVITEs that the peers have sent to repair a call. */
+  repairsOf(callId: string): readonly { atMs: number; peer: string; isLost: boolean }[] | undefined;
   /** Returns the peers to which a caller has sent the copies of its INVITE. */
   ingressPeersOf(callId: string): readonly string[] | undefined;
   /** Whether a peer has sent an INVITE to a new destination after it had received the ACK of its 2xx. */
@@ -89,6 +92,7 @@ export function noInsight(): Insight {
     wasBlocked: unknown,
     wasResponseStranded: unknown,
     wasReInviteLost: unknown,
+    repairsOf: unknown,
     ingressPeersOf: unknown,
     hasFailedOverAfterAck: unknown,
     refusedByeAtMs: unknown,
@@ -143,6 +147,13 @@ export class SimulatorInsight implements Insight {
           ? leg === 'outside' && fate !== 'arrived'
           : /^SIP\/2.0 (?:430|500 No media)/u.test(message!.text),
       );
+  }
+
+  repairsOf(callId: string): ReturnType<Insight['repairsOf']> {
+    return this.#hops
+      .filter(({ subject, leg }) => subject === callId && leg === 'outside')
+      .filter(({ message }) => message?.method === 'INVITE' && isOfStandIn(message))
+      .map(({ atMs, from, fate }) => ({ atMs, peer: peerOf(from), isLost: fate !== 'arrived' }));
   }
 
   ingressPeersOf(callId: string): readonly string[] {

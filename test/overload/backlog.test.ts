@@ -126,6 +126,16 @@ describe('the backlog of a process', () => {
     assert.equal(loop.backlog.isResuming(), true);
   });
 
+  it('tells a long stall from a short one', () => {
+    const loop = new Loop(0);
+    loop.turns(1, 1, false);
+    loop.nowMs += 10_000;
+    assert.deepEqual(
+      [loop.backlog.isResuming(9_000), loop.backlog.isResuming(11_000)],
+      [true, false],
+    );
+  });
+
   it('reports a stall until the sockets are empty, but for a limited time', () => {
     for (const [count, hasUnread] of [
       [1, false],

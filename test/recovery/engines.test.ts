@@ -23,6 +23,32 @@ function anchoredSite(movesMedia = true, lostCalls = 'ignore') {
 }
 
 describe('media.recover', () => {
+  it('stops moving a call if each engine fails between the two offers of a move', () => {
+    const { rig, engine, struck } = anchoredSite();
+    const { callId } = struck[0]!;
+    let firstOfferAt: unknown;
+    for (const each of rig.site.engines) {
+      const receive = each.receive.bind(each);
+      each.receive = (datagram, reply, refuse) => {
+        const text = datagram.toString('latin1');
+        const isOffer = text.includes('7:command5:offer') && text.includes(callId);
+        const isOfServer = text.includes(
+          /^c=.*/mu.exec(rig.legOf(struck[0]!).dialog.localSdp!)![0],
+        );
+        if (isOffer && !isOfServer) firstOfferAt = each;
+        if (!isOffer || !isOfServer || firstOfferAt !== each)
+          return receive(datagram, reply, refuse);
+        const error = `${text.split(' ')[0]} d12:error-reason8:No ports6:result5:errore`;
+        rig.site.cluster.clock.after(1, () => reply(Buffer.from(error)));
+      };
+    }
+    engine.crash();
+    engine.start();
+    rig.run(10_000);
+    // Besides the restart, a query that has crossed a move may cause one more.
+    assert.ok([2, 3].includes(rig.requestsAt('party', callId, 'INVITE').length));
+  });
+
   for (const [fault, limitMs] of [
     ['process', 5_000],
     ['host', 10_000],

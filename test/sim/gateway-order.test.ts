@@ -69,11 +69,14 @@ describe('balance: round-robin', () => {
   });
 });
 
+const behindOneAddress = {
+  publicSpread: 'floating',
+  serverSpread: 'fixed',
+  sendsFromOwnAddress: false,
+};
+
 it('An answered call does not fail over if its responses arrive on the other side of a partition', () => {
-  const { site, gateways, run, calls, counts } = siteWith(
-    {},
-    { publicSpread: 'floating', serverSpread: 'fixed', sendsFromOwnAddress: false },
-  );
+  const { site, gateways, run, calls, counts } = siteWith({}, behindOneAddress);
   for (const gateway of gateways) gateway.behaviour = () => ({ ringMs: 10 });
   site.moveAddresses();
   site.cluster.divide(['p1'], 60_000, 3_000);
@@ -82,6 +85,20 @@ it('An answered call does not fail over if its responses arrive on the other sid
   run(20_000);
   assert.deepEqual(counts(), [5, 0, 0]);
   assert.ok(gateways[0]!.received.every(({ state }) => state === 'established'));
+});
+
+it('A call that is answered after such a failover has begun leaves no gateway ringing', () => {
+  const { site, gateways, run, calls } = siteWith({}, behindOneAddress);
+  gateways[0]!.behaviour = () => ({ ringMs: 6_000 });
+  site.moveAddresses();
+  site.cluster.divide(['p1'], 12_000, 3_000);
+  run(5_000);
+  calls(1);
+  run(60_000);
+  assert.deepEqual(
+    gateways.map(({ received }) => received[0]?.state),
+    ['established', 'ended', 'ended'],
+  );
 });
 
 describe('A gateway that sends Retry-After', () => {

@@ -63,6 +63,23 @@ it('no rejected call reaches a server if the engines return between two copies o
   );
 });
 
+it('the second fork of a call gets 500 if the engines have failed since the first', (t) => {
+  const media = new MediaSite();
+  const { transactions } = media.phone;
+  const { mock } = t.mock.method(transactions, 'request');
+  media.behaviour = () => ({ rejection: 486 });
+  media.call();
+  for (const engine of media.engines) engine.crash();
+  const statuses: number[] = [];
+  transactions.request(
+    mock.calls[0]!.arguments[0],
+    transactions.newBranch(),
+    (it) => void statuses.push(it),
+  );
+  media.run(5_000);
+  assert.deepEqual(statuses, [500]);
+});
+
 describe('an engine that rejects calls', () => {
   const statusOf = ({ site }: MediaSite): unknown =>
     site.cluster.peer('p1').core.sip.media.status!.engines.map((it) => it.cause ?? it.state);

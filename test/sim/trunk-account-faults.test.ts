@@ -28,6 +28,15 @@ describe('a trunk with an account', () => {
     assert.ok(rig.atServers.every(({ status }) => status !== 407));
   });
 
+  it('completes a call that has waited at its registrant during a short pause', () => {
+    const rig = new TrunkSite({ transport: 'TCP', serverSpread: 'fixed' });
+    const server = otherServer(rig);
+    rig.site.pause(rig.registrant, 2_600);
+    const call = rig.callOut(server);
+    rig.run(10_000);
+    assert.equal(call.status, 200);
+  });
+
   it('registers again if a peer has registered during a partition and lost its record of that', () => {
     const rig = new TrunkSite();
     const { registrant } = rig;

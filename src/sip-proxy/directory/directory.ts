@@ -12,7 +12,7 @@ import { followsAnother } from '../classify.ts';
 import { transactionAt, transactionOf } from '../deliver.ts';
 import { isFreeChoice, type Envelope } from '../../routing/envelope.ts';
 import { BoundedCache, own } from '../../base/bounded-cache.ts';
-import { callName } from '../../calls/call-names.ts';
+import { callName, callOf, inviteOf } from '../../calls/call-names.ts';
 import { forwardingLimits } from '../limits.ts';
 import { isKeyDigest } from '../../ring/index.ts';
 import { fallbackKey } from '../../routing/routing-key.ts';
@@ -127,7 +127,7 @@ export class Directory {
 
   /**
    * Agrees on a rejection whose cause other peers may not see. They would admit a copy without a query, so all get the entry.
-   * @param decided receives false if another copy of the INVITE has been delivered
+   * @param decided receives false if another copy of the INVITE is open at an instance
    */
   rejectAllCopies(
     request: SipRequest,
@@ -135,7 +135,8 @@ export class Directory {
     decided: (isRejected: boolean) => void,
   ): void {
     const { message, sender } = request;
-    const { level, pools } = this.#options.view();
+    const { view, tracked } = this.#options;
+    const { level, pools } = view();
     const isIncoming =
       mayHaveCopies(request) && sender === undefined && message.toTag === undefined;
     if (!isIncoming || level < featureLevels.sharedRejections) return decided(true);
@@ -146,7 +147,11 @@ export class Directory {
     };
     this.proposeRejection(request, transaction, rejection, (known) => {
       if (known === undefined) this.correct(transaction, entry);
-      decided(known === undefined);
+      // An entry may be that of an earlier fork, whereas the call table knows the branch.
+      decided(
+        known === undefined ||
+          tracked.instancesWithInvite(callOf(message), inviteOf(message)).length === 0,
+      );
     });
   }
 
@@ -302,8 +307,10 @@ export class Directory {
   store(transaction: string, assignment: Assignment): boolean {
     const { memory, now, counters } = this.#options;
     const isValid = isWellFormed(transaction, assignment);
-    if (isValid) memory.set(transaction, assignment, now());
-    else counters.count('sip_directory', 'malformed');
+    if (!isValid) counters.count('sip_directory', 'malformed');
+    // A CANCEL must still find the copy that was delivered.
+    else if (!isRejectionEntry(assignment) || this.recall(transaction) === undefined)
+      memory.set(transaction, assignment, now());
     return isValid;
   }
 

@@ -204,7 +204,7 @@ export class TransactionTable {
     const branch = branchOf(received.message, usableVia(received.message));
     const transaction = this.#of(received, branch);
     if (transaction === undefined) {
-      if (received.message.method === 'ACK') this.#ackOfDialog(received.message);
+      if (received.message.method === 'ACK') this.#ackOfDialog(received);
       return received;
     }
     const request = transaction.adopt(received);
@@ -438,8 +438,9 @@ export class TransactionTable {
   }
 
   /** During a partition, other peers may forward all responses to an INVITE. Only its ACK then shows that it was answered. */
-  #ackOfDialog(ack: SipMessage): void {
-    const transaction = this.#byCall.get(callOf(ack));
+  #ackOfDialog(request: SipRequest): void {
+    const ack = request.message;
+    const transaction = this.#of(request, this.#byCall.get(callOf(ack))?.name ?? '');
     if (transaction?.status !== 0) return;
     // The ACK of another fork's failure has only the Routes of its INVITE (RFC 3261 section 17.1.1.3).
     const { stamper } = this.#options;
@@ -448,6 +449,8 @@ export class TransactionTable {
     if (ack.fromTag !== fromTag || ack.cseqNumber !== cseqNumber) return;
     transaction.acknowledgedTag ??= own(ack.toTag ?? '');
     this.respondedElsewhere(transaction.name);
+    // An earlier attempt may have answered. If it was this one, the CANCEL has no effect (RFC 3261 section 9.2).
+    if (transaction.attempts.length > 1) this.cancel(transaction.name);
   }
 
   #cancelRequest(transaction: Transaction, request: SipRequest): boolean {

@@ -198,18 +198,17 @@ export const noPath: readonly Consequence[] = [
   {
     // One side recovered a call or moved its audio, and its BYE entered on the other side before or after that.
     kinds: ['bye-missed', 'bye-misses-carrier'],
-    covers: ({ call, fromMs }, evidence) => {
-      const { rig, nemesis } = evidence;
-      const isAt = (peers: readonly string[], atMs: number): boolean =>
-        peers.some((it) => hasHandled(evidence, it, call!, atMs - passOnMs, atMs + passOnMs));
-      return rig.journal.exchanges
-        .filter((it) => it.callId === call!.callId && it.method === 'INVITE' && it.message.standIn)
-        .some(({ atMs }) =>
-          nemesis
-            .during(divisions, fromMs)
-            .filter((it) => it.fromMs <= atMs && atMs <= it.toMs)
-            .some(({ peers }) => isAt(peers, fromMs) || isAt(peers, atMs)),
-        );
+    covers: ({ call, fromMs }, { nemesis, insight }) => {
+      const entry = insight
+        .routingsOf(call!.callId)
+        ?.find(({ method, atMs }) => method === 'BYE' && atMs >= fromMs);
+      if (entry === undefined) return false;
+      return (insight.repairsOf(call!.callId) ?? []).some(({ atMs, peer }) =>
+        nemesis
+          .during(divisions, entry.atMs)
+          .filter((it) => it.fromMs <= atMs && atMs <= it.toMs)
+          .some(({ peers }) => peers.includes(peer) !== peers.includes(entry.peer)),
+      );
     },
   },
   {
@@ -223,6 +222,11 @@ export const noPath: readonly Consequence[] = [
     // Such a server did not return while the peers kept the BYE for it.
     kinds: ['lost-call-silent'],
     covers: ({ instance, call }, evidence) =>
+      wasTaken(
+        evidence,
+        call!,
+        evidence.rig.deployment.servers.find(({ name }) => name === instance)!,
+      ) &&
       evidence.nemesis
         .during(['unplug'], call!.atMs, Infinity)
         .filter(({ peers }) => peers.includes(instance))
@@ -232,9 +236,11 @@ export const noPath: readonly Consequence[] = [
     // No re-INVITE could reach the party for as long as a move of its audio is tried.
     kinds: ['moved-call-silent'],
     covers: ({ call }, { nemesis, insight }) =>
-      nemesis
-        .during(sipBlocks, call!.atMs, Infinity)
-        .some(({ fromMs, toMs }) => insight.wasBlocked(call!.callId, fromMs, toMs - lastCopyMs)),
+      (insight.repairsOf(call!.callId) ?? [])
+        .filter(({ isLost }) => isLost)
+        .some(({ atMs }) =>
+          nemesis.during(sipBlocks, atMs).some(({ toMs }) => toMs >= atMs + lastCopyMs),
+        ),
   },
 ];
 

@@ -60,7 +60,7 @@ export const onlyConnection: readonly Consequence[] = [
       rig.plan.transport !== 'UDP' &&
       call!.call.dialogs.size === 0 &&
       nemesis
-        .during(peerEnds, call!.atMs, Infinity)
+        .during(peerEnds, call!.atMs, rig.deployment.nowMs - transactionLimits.inviteTimeoutMs)
         .some(({ peers: [peer = ''], stoppedMs }) =>
           workload
             .legsOf(call!)
