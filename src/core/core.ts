@@ -57,6 +57,10 @@ export class Core extends ClusterNode {
     );
     dispatcher.serve(traceRequest, (query) => answerTo(query, this.trace));
     dispatcher.serve(reportRequest, this.monitor.report);
+    // A call to a trunk may not be retransmitted, so it passes for as long as its ingress peer can cancel it.
+    const isOldInvite = (message: Buffer, trunk: string | undefined): boolean =>
+      (trunk === undefined || world.sip.stalls.isResuming(transactionLimits.timeoutMs)) &&
+      sip.pipeline?.isOldInvite(message) === true;
     this.linkHandler = {
       sipRequest: (message, envelope) => sip.receiveRelayed(message, envelope),
       sipResponse: (message) => sip.pipeline?.receiveResponse(message),
@@ -64,12 +68,8 @@ export class Core extends ClusterNode {
       toFlow: (message, named, target) => {
         const flow = sip.detours.passToFlow(named, target, message);
         if (flow === undefined) return;
-        // A call to a trunk may not be retransmitted, so it passes for as long as its ingress peer can cancel it.
-        const mayBeOld =
-          target?.trunk === undefined || world.sip.stalls.isResuming(transactionLimits.timeoutMs);
         if (flow === callTableFlow) sip.observeCopy(message);
-        else if (mayBeOld && sip.pipeline?.isOldInvite(message) === true)
-          counters.count('sip_drops', 'stood-still');
+        else if (isOldInvite(message, target?.trunk)) counters.count('sip_drops', 'stood-still');
         else if (target?.trunk !== undefined)
           sip.pipeline?.sendToTrunk(message, { ...target, listener: flow });
         else if (!world.sip.sendOnFlow(flow, target, message)) sip.pipeline?.flowGone(message);

@@ -119,8 +119,13 @@ function returnForOtherPeer(
   const isHandled = table?.responseOfOtherPeer(message, lost === undefined) === true;
   if (isHandled || lost === undefined) return undefined;
   if (isChallengeForPeer(message)) return 'unanswered-challenge';
-  if (message.secondVia?.branch?.startsWith(unwantedBranch) === true) return 'abandoned-attempt';
+  if (isOfUnwantedDialog(message)) return 'abandoned-attempt';
   return leave(message, lost, options, table);
+}
+
+/** The sender of the INVITE has seen neither such a dialog nor the BYE with which a peer ends it. */
+function isOfUnwantedDialog({ secondVia }: SipMessage): boolean {
+  return secondVia?.branch?.startsWith(unwantedBranch) === true;
 }
 
 /** Over UDP, the failure of an INVITE is retransmitted until its ACK arrives (RFC 3261 section 17.2.1). */
