@@ -135,8 +135,8 @@ export class Backlog implements OwnLoad {
   #detectStall(nowMs: number): void {
     const sinceMs = Math.max(this.#readUpToMs.streams, this.#resumedMs);
     if (nowMs - sinceMs < pauseLimits.stallMs) return;
+    this.#stallMs = nowMs - this.#readUpToMs.streams;
     this.#resumedMs = nowMs;
-    this.#stallMs = nowMs - sinceMs;
   }
 
   #wasLate(nowMs: number): void {

@@ -1,27 +1,10 @@
 import type { Engine } from '../media/engine.ts';
-import type { Engines } from '../media/engines.ts';
 import { packetsFrom } from '../media/quality.ts';
 import { findAt, type Found } from '../media/queries.ts';
-import type { Session } from '../media/session.ts';
-import type { SessionChanges } from '../media/session-changes.ts';
-import type { Stamper } from '../routing/stamp.ts';
-import { readAnchors } from '../sip-proxy/media/anchor.ts';
 import { recoveryLimits } from './limits.ts';
-import type { RecoveryParts } from './parts.ts';
+import { sessionOf, type Anchored, type MediaParts } from './media-session.ts';
 import type { Poll } from './poll.ts';
 import type { Call } from './saved-calls.ts';
-
-export interface EngineWatchParts extends RecoveryParts {
-  readonly engines: Pick<Engines, 'named' | 'ranked' | 'all'>;
-  readonly changes: Pick<SessionChanges, 'of'>;
-  readonly stamper: Stamper;
-}
-
-interface Anchored {
-  readonly engine: Engine;
-  readonly callId: string;
-  readonly session: Session;
-}
 
 /**
  * Finds the calls of one instance whose media engine has lost their session. It queries each engine about one call at
@@ -32,7 +15,7 @@ export class EngineWatch {
   /** The latest time at which an engine was still receiving audio from the server, which is then alive whatever the peers find. */
   flowingAtMs = -Infinity;
   readonly #instance: string;
-  readonly #parts: EngineWatchParts;
+  readonly #parts: MediaParts;
   readonly #poll: Poll;
   /** One call at each engine, and the number of packets that its server had sent at the latest query. */
   readonly #samples = new Map<Engine, { readonly key: string; serverPackets?: number }>();
@@ -43,7 +26,7 @@ export class EngineWatch {
   readonly #movedAtMs = new Map<string, number>();
   #pacedAtMs = 0;
 
-  constructor(instance: string, parts: EngineWatchParts, poll: Poll) {
+  constructor(instance: string, parts: MediaParts, poll: Poll) {
     this.#instance = instance;
     this.#parts = parts;
     this.#poll = poll;
@@ -162,15 +145,4 @@ export class EngineWatch {
     if (packets > (sample.serverPackets ?? Infinity)) this.flowingAtMs = this.#parts.clock.now();
     sample.serverPackets = packets;
   }
-}
-
-/** Returns the media session of a call, with the engine that has it now. */
-export function sessionOf({ answer }: Call, parts: EngineWatchParts): Anchored | undefined {
-  const { engines, changes, stamper } = parts;
-  const callId = Buffer.from(answer.callId).toString('latin1');
-  const [anchor] = readAnchors(answer.routes.slice(0, 1), callId, stamper);
-  if (anchor === undefined) return undefined;
-  const { session } = anchor;
-  const engine = engines.named(changes.of({ callId, session })?.engine ?? anchor.engine);
-  return engine && { engine, callId, session };
 }

@@ -1,15 +1,15 @@
 import type { CallTracker } from '../calls/call-tracker.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { Denials, type DenialsParts } from './denials.ts';
-import { EngineWatch, type EngineWatchParts } from './engine-watch.ts';
+import { EngineWatch } from './engine-watch.ts';
 import { recoveryLimits } from './limits.ts';
+import type { MediaParts } from './media-session.ts';
 import { Poll, type PollParts } from './poll.ts';
 import { RepairQueue, type RepairQueueParts, type Standing } from './repair-queue.ts';
 import type { Loss } from './repairs.ts';
 import { readKey, type Call } from './saved-calls.ts';
 
-export interface InstanceWatchParts
-  extends PollParts, RepairQueueParts, DenialsParts, EngineWatchParts {
+export interface InstanceWatchParts extends PollParts, RepairQueueParts, DenialsParts, MediaParts {
   /** Whether `health.probeCalls` is set for an instance. */
   readonly probesCalls: (instance: string) => boolean;
   readonly tracker: Pick<CallTracker, 'of' | 'history'>;

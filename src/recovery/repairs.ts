@@ -9,8 +9,8 @@ import { locateStamped } from '../routing/locate.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { readRouteUri, tagOf, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
-import { sessionOf, type EngineWatchParts } from './engine-watch.ts';
 import { recoveryLimits } from './limits.ts';
+import { sessionOf, type MediaParts } from './media-session.ts';
 import { contactOf, otherSide, savedSdp, timerOf } from './messages.ts';
 import {
   keyOf,
@@ -52,7 +52,7 @@ export interface Attempt {
   end(result: 'done' | 'retry'): void;
 }
 
-export interface RepairParts extends EngineWatchParts {
+export interface RepairParts extends MediaParts {
   readonly standIn: StandIn;
   readonly tracker: Pick<CallTracker, 'of'>;
   readonly log: Log<'info' | 'warn'>;

@@ -127,7 +127,7 @@ export class Directory {
 
   /**
    * Agrees on a rejection whose cause other peers may not see. They would admit a copy without a query, so all get the entry.
-   * @param decided receives false if another copy of the INVITE is open at an instance
+   * @param decided receives false if another copy of the INVITE may be open at an instance
    */
   rejectAllCopies(
     request: SipRequest,
@@ -135,8 +135,7 @@ export class Directory {
     decided: (isRejected: boolean) => void,
   ): void {
     const { message, sender } = request;
-    const { view, tracked } = this.#options;
-    const { level, pools } = view();
+    const { level, pools } = this.#options.view();
     const isIncoming =
       mayHaveCopies(request) && sender === undefined && message.toTag === undefined;
     if (!isIncoming || level < featureLevels.sharedRejections) return decided(true);
@@ -147,12 +146,15 @@ export class Directory {
     };
     this.proposeRejection(request, transaction, rejection, (known) => {
       if (known === undefined) this.correct(transaction, entry);
-      // An entry may be that of an earlier fork, whereas the call table knows the branch.
-      decided(
-        known === undefined ||
-          tracked.instancesWithInvite(callOf(message), inviteOf(message)).length === 0,
-      );
+      decided(known === undefined || this.#lacksInvite(known.instance, message));
     });
+  }
+
+  /** An entry may be that of an earlier fork. Only a keeper of the instance's calls knows the branches that are open there. */
+  #lacksInvite(instance: string, invite: SipMessage): boolean {
+    const { tracked, names } = this.#options;
+    const open = tracked.instancesWithInvite(callOf(invite), inviteOf(invite));
+    return open.length === 0 && tracked.keepersOf(instance).includes(names.self);
   }
 
   /**

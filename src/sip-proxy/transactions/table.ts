@@ -449,8 +449,10 @@ export class TransactionTable {
     if (ack.fromTag !== fromTag || ack.cseqNumber !== cseqNumber) return;
     transaction.acknowledgedTag ??= own(ack.toTag ?? '');
     this.respondedElsewhere(transaction.name);
-    // An earlier attempt may have answered. If it was this one, the CANCEL has no effect (RFC 3261 section 9.2).
-    if (transaction.attempts.length > 1) this.cancel(transaction.name);
+    // An attempt that seemed silent may have answered. If it was the running one, the CANCEL has no effect (RFC 3261 section 9.2).
+    const { attempts, running, isCancelled } = transaction;
+    if (!isCancelled && attempts.some((it) => it !== running && !it.hasResponded))
+      this.cancel(transaction.name);
   }
 
   #cancelRequest(transaction: Transaction, request: SipRequest): boolean {

@@ -241,7 +241,7 @@ describe('a server that freezes at low traffic', () => {
     const [frozen] = site.site.servers.values();
     site.run(2_000);
     frozen!.standStill();
-    site.site.cluster.clock.after(20_000, () => frozen!.goOn(false));
+    site.site.cluster.clock.after(20_000, () => frozen!.goOn());
     const calls = site.offerCalls(1 / site.capacity, 15_000);
     site.run(20_000);
     const { ringingTwice, ...others } = site.finish();
