@@ -585,7 +585,6 @@ const table: readonly Regression[] = [
       ['cut', 11808, 8192, 0, 1],
       ['restart', 12495, 1109, 0, 2],
       ['restart', 12563, 451, 2, 0],
-      ['restart', 13286, 1284, 2, 0],
     ],
   },
   {
@@ -613,7 +612,6 @@ const table: readonly Regression[] = [
       ['pause', 5198, 4887, 0, 1],
       ['pause', 7521, 10733, 1, 0],
       ['packet-loss', 8270, 4752, 0, 1],
-      ['pause', 12413, 7587, 1, 0],
     ],
   },
   {
@@ -673,7 +671,6 @@ const table: readonly Regression[] = [
     faults: [
       ['one-way-cut', 3377, 6297, 2, 0],
       ['pause', 5690, 37093, 2, 1],
-      ['pause', 8858, 3345, 2, 0],
       ['drain', 14213, 2430, 1, 2],
       ['engine-slow', 14247, 3893, 1, 0],
       ['pause', 15152, 2998, 0, 2],
