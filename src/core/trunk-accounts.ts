@@ -63,6 +63,20 @@ export class Accounts implements TrunkAccounts {
     );
   }
 
+  isKnown(trunk: string): boolean {
+    const { tables } = this.#node;
+    if (tables.isCatchingUp()) return false;
+    return this.bindings.of(trunk, clusterOwner) !== undefined || tables.isCaughtUp(globalShard);
+  }
+
+  isMoving(trunk: string, isRegistrantReachable: boolean): boolean {
+    const { peer, failures } = this.registrant.attemptAt(trunk) ?? {};
+    // After a failure, the next attempt may be minutes away.
+    if (failures !== 0) return false;
+    const hasSuccessor = peer !== (this.bindings.of(trunk, clusterOwner)?.peer ?? peer);
+    return hasSuccessor || !isRegistrantReachable || this.#node.tables.isCatchingUp();
+  }
+
   statusOf(trunk: Trunk): AccountStatus {
     const { name, register } = trunk;
     const hasOlderPeers = this.#node.view().level < featureLevels.trunkAccounts;

@@ -81,7 +81,7 @@ export class Pipeline {
       respond: (response) => this.#repeat(response),
       answer: (request, rejection) => this.#answer(request, rejection),
       takeOver: (name, done) =>
-        this.otherPeers.takeOver(name, (isOurs) => guard(() => done(isOurs))),
+        this.otherPeers.takeOver(name, (...reply) => guard(() => done(...reply))),
       guard,
     }));
     const otherPeers = (this.otherPeers = new OtherPeers(options, table, directory, searcher));

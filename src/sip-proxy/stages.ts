@@ -16,6 +16,7 @@ import { sessionValueStage } from './session-values.ts';
 import { handled, type SipStage } from './stage.ts';
 import type { DivertedInvites } from './transactions/diverted-invites.ts';
 import type { TransactionTable } from './transactions/table.ts';
+import { catchUpStage } from './trunks/account/catch-up-stage.ts';
 import { serviceRouteStage } from './trunks/account/service-route.ts';
 import { trunkLimitStage } from './trunks/limits/limit-stage.ts';
 import { translationStage } from './trunks/translation/translation-stage.ts';
@@ -67,6 +68,7 @@ export function listStages(
     trustedHeaderStage,
     sourceHeaderStage(options),
     trunkStage(options, services.takesProbeResponse),
+    catchUpStage(options),
     serviceRouteStage(options),
     translationStage(options),
     trunkLimitStage(options, services.trunkAdmission),

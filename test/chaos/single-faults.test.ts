@@ -101,6 +101,12 @@ for (const seed of seedsBySuite({ full: 1, release: 3 }))
               ),
               serverTransport: 'TCP',
             }));
+        if (kind === 'pause' || kind === 'cut' || peerEnds.includes(kind))
+          it(`${kind} for ${forMs} ms, with a registered trunk`, () => {
+            const options = `transport=${layout === 'remote' ? 'tcp' : 'udp'},caller=account`;
+            // Each layout has another target, so one of them is the registrant.
+            return losesNothing(historyWith(fault, layout, options, seed + column));
+          });
         if (layout === 'sidecar' && (kind === 'pause' || kind === 'restart'))
           it(`${kind} for ${forMs} ms, with worker processes`, () =>
             losesNothing(historyWith(fault, layout, `${client},workers=2`, seed)));

@@ -63,6 +63,33 @@ it('no rejected call reaches a server if the engines return between two copies o
   );
 });
 
+it('a peer that reaches no engine rejects no call that rings through another peer', () => {
+  const media = new MediaSite({}, { peers: 12 });
+  media.behaviour = () => ({ ringMs: 4_000 });
+  const deaf = media.site.cluster.peer('p1');
+  const run = deaf.run.bind(deaf);
+  let isReply = false;
+  deaf.run = (step) => (isReply ? undefined : run(step));
+  for (const engine of media.engines) {
+    const receive = engine.receive.bind(engine);
+    engine.receive = (datagram, reply, refused) => {
+      const marked: typeof reply = (bytes) => {
+        isReply = true;
+        reply(bytes);
+        isReply = false;
+      };
+      receive(datagram, marked, refused);
+    };
+  }
+  const calls = Array.from({ length: 60 }, () => media.call());
+  media.run(12_000);
+  assert.ok(deaf.counters.get('media_commands', 'timeout') > 0);
+  assert.deepEqual(
+    new Set(media.atServers.map((message) => message.first('call-id'))),
+    new Set(calls.filter(({ status }) => status === 200).map(({ callId }) => callId)),
+  );
+});
+
 it('the second fork of a call gets 500 if the engines have failed since the first', (t) => {
   const media = new MediaSite();
   const { transactions } = media.phone;

@@ -28,14 +28,45 @@ describe('a trunk with an account', () => {
     assert.ok(rig.atServers.every(({ status }) => status !== 407));
   });
 
-  it('completes a call that has waited at its registrant during a short pause', () => {
-    const rig = new TrunkSite({ transport: 'TCP', serverSpread: 'fixed' });
-    const server = otherServer(rig);
-    rig.site.pause(rig.registrant, 2_600);
-    const call = rig.callOut(server);
-    rig.run(10_000);
-    assert.equal(call.status, 200);
-  });
+  for (const transport of ['UDP', 'TCP'] as const)
+    for (const fault of [2_600, 3_500, 6_000, 20_000, 'process', 'host'] as const) {
+      const what = typeof fault === 'number' ? `a pause of ${fault} ms` : `a crash of the ${fault}`;
+      it(`completes the calls over ${transport} that begin during ${what} of the registrant`, () => {
+        const rig = new TrunkSite({ transport, serverSpread: 'fixed' });
+        const servers = [otherServer(rig)];
+        if (typeof fault === 'number') {
+          servers.push(Number(rig.registrant.slice(1)) - 1);
+          rig.site.pause(rig.registrant, fault);
+        } else rig.site.killPeer(rig.registrant, fault);
+        const calls = Array.from({ length: 12 }).flatMap(() => {
+          rig.run(400);
+          return servers.map((server) => rig.callOut(server));
+        });
+        rig.run(30_000);
+        assert.deepEqual(
+          calls.map(({ status }) => status),
+          calls.map(() => 200),
+        );
+        const received = rig.gateways.flatMap((gateway) => gateway.received);
+        assert.equal(received.length, calls.length);
+      });
+    }
+
+  for (const [successor, waitMs] of [
+    ['is rejected', 1_000],
+    ['gets no response', accountLimits.successorMs + 2_000],
+  ] as const)
+    it(`sends a call without a new registration if the successor ${successor}`, () => {
+      const rig = new TrunkSite({ serverSpread: 'fixed' });
+      const server = otherServer(rig);
+      rig.carrier.needsRegistration = false;
+      rig.carrier.registerReply = () => [successor === 'is rejected' ? 403 : 100];
+      rig.site.killPeer(rig.registrant, 'process');
+      rig.run(5_000);
+      const call = rig.callOut(server);
+      rig.run(waitMs);
+      assert.equal(call.status, 200);
+    });
 
   it('registers again if a peer has registered during a partition and lost its record of that', () => {
     const rig = new TrunkSite();
@@ -136,6 +167,23 @@ describe('a trunk with an account', () => {
     rig.run(9_000);
     for (const { core } of rig.site.cluster.running)
       assert.equal(core.sip.pipeline!.transactions.ringing.size, 0);
+  });
+
+  it("leaves a proxy's challenged fork ringing when another fork is acknowledged", (t) => {
+    const rig = new TrunkSite({ serverSpread: 'fixed' });
+    const server = rig.servers[0]!;
+    const { transactions } = server;
+    const { mock } = t.mock.method(transactions, 'request');
+    const [other] = rig.site.carrier('other.example', 'UDP', ['other'], ['203.0.113.77']);
+    other!.behaviour = () => ({ ringMs: 500 });
+    rig.gateways[0]!.behaviour = () => ({});
+    const call = server.call('sip:1@other.example');
+    rig.run(50);
+    const fork = { ...mock.calls[0]!.arguments[0], uri: 'sip:1@acme.trunk.invalid' };
+    const statuses: number[] = [];
+    transactions.request(fork, transactions.newBranch(), (it) => void statuses.push(it));
+    rig.run(3_000);
+    assert.deepEqual([call.status, statuses.at(-1)], [200, 180]);
   });
 
   it('responds 487 if the challenge crosses a CANCEL', () => {

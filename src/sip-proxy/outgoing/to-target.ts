@@ -17,11 +17,8 @@ import {
   nextChallenges,
 } from '../trunks/account/challenged-requests.ts';
 import { accountLimits } from '../trunks/account/limits.ts';
-import {
-  onRegisteredPath,
-  registerAccepted,
-  watchRelay,
-} from '../trunks/account/registered-path.ts';
+import { onRegisteredPath, registerAccepted } from '../trunks/account/registered-path.ts';
+import { SendingPeer } from '../trunks/account/sending-peer.ts';
 import { advertising } from '../trunks/advertised-names.ts';
 import { dialledTrunk, trunkRejection } from '../trunks/dialled-trunk.ts';
 import { onNextTrunk } from '../trunks/outbound-routes.ts';
@@ -251,6 +248,7 @@ interface Plan {
   readonly hops: readonly Hop[];
   readonly policy: FailoverPolicy;
   readonly progress: RouteProgress;
+  readonly beganAtMs: number;
   /** The number of hops that have got the request. A slow hop can become the running one again, after later ones. */
   triedCount: number;
 }
@@ -264,7 +262,8 @@ function planOf(request: SipRequest, hops: readonly Hop[], progress: RouteProgre
     request.route !== undefined && dialsEmergency(request)
       ? { ...usual, statuses: [...usual.statuses, ...emergencyStatuses] }
       : usual;
-  return { hops: hops.slice(0, policy.attemptsMax), policy, progress, triedCount: 0 };
+  const beganAtMs = progress.options.now();
+  return { hops: hops.slice(0, policy.attemptsMax), policy, progress, beganAtMs, triedCount: 0 };
 }
 
 /** A trunk's policy applies to initial requests, because only the machine that has a dialog can serve its requests. */
@@ -285,6 +284,10 @@ function beginNext(request: SipRequest, plan: Plan): boolean {
   );
   new TargetDestination(hop, plan, request).begin(request);
   return true;
+}
+
+function hasNextHop(request: SipRequest, { hops, triedCount, progress }: Plan): boolean {
+  return triedCount < hops.length || onNextTrunk(request, progress.trunkAt) !== undefined;
 }
 
 /** Whether a further hop of a plan, or a further trunk of its route, does not fail its probes. */
@@ -308,6 +311,7 @@ class TargetDestination implements Destination {
   /** The hop that is used, which differs from the resolved one if the request goes over TCP because of its size. */
   readonly #hop: Hop;
   readonly #plan: Plan;
+  readonly #sendingPeer: SendingPeer | undefined;
   readonly #isLoggingIn: boolean;
   /** The request, if it is a server's REGISTER at a trunk. The table must keep its transaction, so that its result is seen. */
   readonly #register: SipRequest | undefined;
@@ -315,9 +319,7 @@ class TargetDestination implements Destination {
   readonly #outgoing: Outgoing;
 
   constructor(hop: Hop, plan: Plan, request: SipRequest) {
-    const { hops, policy, triedCount, progress } = plan;
-    const hasNext =
-      triedCount < hops.length || onNextTrunk(request, progress.trunkAt) !== undefined;
+    const { hops, policy, progress } = plan;
     this.id = hop.id;
     this.isReliable = hop.target.transport !== 'UDP';
     // The last target keeps the statuses too, because the table then tracks the responses of all attempts alike.
@@ -327,9 +329,11 @@ class TargetDestination implements Destination {
     this.#isLoggingIn = answersChallenges(request, hop.trunk);
     this.failoverStatuses = this.#isLoggingIn ? [...challengeStatuses, ...statuses] : statuses;
     this.#register = isRegister ? detached(request) : undefined;
-    this.silenceMs = (hasNext && policy.responseMs) || Infinity;
+    this.silenceMs = (hasNextHop(request, plan) && policy.responseMs) || Infinity;
     this.progressMs = policy.progressMs || Infinity;
-    this.isRelayLost = watchRelay(hop.target, progress.options);
+    if (hop.target.sendingPeer !== undefined)
+      this.#sendingPeer = new SendingPeer(request, hop.target, plan.beganAtMs, progress.options);
+    this.isRelayLost = this.#sendingPeer?.hasNewWay;
     this.#hop = hop;
     this.#plan = plan;
     this.#options = progress.options;
@@ -355,9 +359,17 @@ class TargetDestination implements Destination {
     options.counters.count('sip_outgoing', 'resolved');
     // Any other request has been reported when its attempt began.
     if (request.message.method === 'CANCEL') reportSent(request, this.#hop, options);
-    options.ports.send(this.#hop.target, writeFor(this.#hop, request, options), () =>
-      this.#sendFailed(request),
-    );
+    this.#transmit(writeFor(this.#hop, request, options), () => this.#sendFailed(request));
+  }
+
+  #transmit(message: Buffer, failed: () => void): void {
+    if (this.#sendingPeer === undefined)
+      this.#options.ports.send(this.#hop.target, message, failed);
+    else this.#sendingPeer.send(message, failed);
+  }
+
+  isUnresponsive(silentPeers: readonly string[] = []): boolean {
+    return this.#sendingPeer?.hasTriedFor(this.silenceMs, silentPeers) ?? true;
   }
 
   #sendFailed(request: SipRequest): void {
@@ -414,6 +426,7 @@ class TargetDestination implements Destination {
   }
 
   responded(response: SipMessage): void {
+    this.#sendingPeer?.responded();
     if (this.#register !== undefined && response.status >= 200 && response.status < 300)
       registerAccepted(this.#register, response, this.#hop.target, this.#options);
     // Only a request with several targets has attempt IDs.
@@ -429,7 +442,7 @@ class TargetDestination implements Destination {
     const { table } = this.#outgoing;
     table.track(request, this);
     const isTracked = table.destinationOf(request) === this;
-    this.#options.ports.send(this.#hop.target, final, () => {
+    this.#transmit(final, () => {
       if (!isTracked || table.isWaitingFor(request, this)) failed();
     });
   }

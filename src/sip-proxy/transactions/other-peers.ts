@@ -12,6 +12,8 @@ import type { PipelineOptions } from '../ports.ts';
 import { branchOf } from '../rewrite/branch.ts';
 import type { TransactionTable } from './table.ts';
 
+type Replied = (isYes: boolean, silentPeers?: readonly string[]) => void;
+
 /**
  * Only the ingress peer has the state of a transaction, but a retransmission or a CANCEL may enter at any peer. The
  * peers therefore query each other in three rare situations, and never for an ordinary call:
@@ -49,9 +51,9 @@ export class OtherPeers {
   }
 
   /** Implements `TableHost.takeOver`. */
-  takeOver(branch: string, done: (isOurs: boolean) => void): void {
+  takeOver(branch: string, done: Replied): void {
     const query = { kind: 'claim-forwarded', branch, peer: this.#options.names.self } as const;
-    this.#query(query, (isKept) => done(!isKept));
+    this.#query(query, (isKept, silentPeers) => done(!isKept, silentPeers));
   }
 
   /**
@@ -98,10 +100,10 @@ export class OtherPeers {
   }
 
   /** Calls back with true if any other peer answers yes. */
-  #query(query: ForwardingQuery, done: (isYes: boolean) => void): void {
+  #query(query: ForwardingQuery, done: Replied): void {
     const view = this.#options.view();
     if (view.level < featureLevels.transactionState) return done(false);
     const others = peersOf(view).filter((peer) => peer !== view.self);
-    this.#searcher.search(others, query, (found) => done(found !== undefined));
+    this.#searcher.search(others, query, (found, silent) => done(found !== undefined, silent));
   }
 }

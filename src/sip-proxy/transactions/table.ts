@@ -60,7 +60,7 @@ export interface TableHost {
   /** Sends a response of the peer itself. */
   answer(request: SipRequest, rejection: Rejection): void;
   /** Calls back with true unless another peer forwards the same request and is further ahead with it. */
-  takeOver(name: string, done: (isOurs: boolean) => void): void;
+  takeOver(name: string, done: (isOurs: boolean, silentPeers?: readonly string[]) => void): void;
   /** Runs a step, and catches its exceptions. */
   guard(step: () => void): void;
 }
@@ -397,11 +397,8 @@ export class TransactionTable {
   /** Starts Timers A and B, or E and F, of the running attempt (RFC 3261 section 17.1). */
   #startTimers(transaction: Transaction): void {
     const nowMs = this.#options.now();
-    const { isReliable, isRelayLost, silenceMs, progressMs } = transaction.running.destination;
-    // A UDP sender retransmits by itself, but its intervals have grown during the earlier attempts.
-    const retransmits =
-      isRelayLost !== undefined ||
-      (!isReliable && (transaction.isSenderReliable || transaction.attempts.length > 1));
+    const { isRelayLost, silenceMs, progressMs } = transaction.running.destination;
+    const retransmits = isRelayLost !== undefined || transaction.needsRetransmissions;
     transaction.intervalMs = t1Ms;
     transaction.retransmitAt = retransmits ? nowMs + t1Ms : Infinity;
     transaction.failOverAt = nowMs + silenceMs;
@@ -731,8 +728,8 @@ export class TransactionTable {
 
   #retransmit(transaction: Transaction): void {
     const { destination, hasResponded } = transaction.running;
-    if (destination.isRelayLost !== undefined && (hasResponded || !destination.isRelayLost()))
-      return;
+    const isWatched = destination.isRelayLost !== undefined && !transaction.needsRetransmissions;
+    if (isWatched && (hasResponded || !destination.isRelayLost())) return;
     this.#options.counters.count('sip_transactions', 'request-retransmitted');
     const request = transaction.request(this.#options);
     if (!sendIfPinned(transaction, request) && !transaction.isAnswered) this.#host.route(request);
@@ -754,15 +751,23 @@ export class TransactionTable {
   #leaveSilent(transaction: Transaction): void {
     const { running } = transaction;
     transaction.isTakingOver = true;
-    this.#host.takeOver(transaction.name, (isOurs) => {
+    this.#host.takeOver(transaction.name, (isOurs, silentPeers) => {
       transaction.isTakingOver = false;
       const isGone = this.#byName.get(transaction.name) !== transaction;
       const isUnchanged = transaction.running === running && transaction.status === 0;
       if (isGone || !isUnchanged || running.hasResponded) return;
       if (transaction.isCancelled || transaction.hasYielded || transaction.isAnswered) return;
-      if (isOurs) running.destination.failOver(transaction.request(this.#options), 'silence');
+      if (isOurs) this.#failOverSilent(transaction, silentPeers);
       else this.#yield(transaction);
     });
+  }
+
+  /** The query may have shown that the silence is that of the peer through which a target is reached. */
+  #failOverSilent(transaction: Transaction, silentPeers?: readonly string[]): void {
+    const { destination } = transaction.running;
+    if (destination.isPinned && destination.isUnresponsive?.(silentPeers) === false)
+      this.#checkSilence(transaction, this.#options.now());
+    else destination.failOver(transaction.request(this.#options), 'silence');
   }
 
   /** Leaves the failover to another peer. An instance responds to the peer that sent the first copy, which may be this one. */

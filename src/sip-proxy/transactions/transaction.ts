@@ -35,11 +35,14 @@ export interface Destination {
    * @returns false if no destination is left
    */
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean;
-  /** Whether a probe has confirmed the silence, for a destination that may be silent although it is healthy. */
-  isUnresponsive?(): boolean;
   /**
-   * Set if another peer sends the request on its own connection. Returns true once after the way to that peer has
-   * changed, because the request may have been lost with it and nobody else retransmits it.
+   * Whether the silence is confirmed, for a destination that may be silent although it is healthy.
+   * @param silentPeers the peers that have just missed a query
+   */
+  isUnresponsive?(silentPeers?: readonly string[]): boolean;
+  /**
+   * Set if another peer may send the request. Returns true if the way has changed since the latest copy, which may have
+   * been lost with it.
    */
   readonly isRelayLost?: (() => boolean) | undefined;
   /** Whether another peer has moved the request to another instance. */
@@ -146,6 +149,13 @@ export class Transaction implements Timed {
   /** Whether the sender uses a connection, and so neither retransmits requests nor loses responses. */
   get isSenderReliable(): boolean {
     return this.context.arrival.transport !== 'UDP';
+  }
+
+  /** A UDP sender retransmits by itself, but its intervals have grown during any earlier attempts. */
+  get needsRetransmissions(): boolean {
+    return (
+      !this.running.destination.isReliable && (this.isSenderReliable || this.attempts.length > 1)
+    );
   }
 
   /**

@@ -32,7 +32,7 @@ export function onRegisteredPath(
 }
 
 /** A server's REGISTER follows only its own registration, because each server may have its own account. */
-function bindingOf(
+export function bindingOf(
   { message, sender }: SipRequest,
   trunk: string,
   { accounts, view }: PipelineOptions,
@@ -90,21 +90,6 @@ export function throughRegistrant(ports: PipelinePorts, self: string): PipelineP
         sendingPeer !== self && ports.relayToFlow(sendingPeer, listener, target, message);
       if (!isRelayed) ports.send(target, message, failed);
     },
-  };
-}
-
-/** Returns the `isRelayLost` of a target that gets its requests on another peer's connection. */
-export function watchRelay(
-  { transport, sendingPeer = '' }: Pick<SipTarget, 'transport' | 'sendingPeer'>,
-  { ports, names }: PipelineOptions,
-): (() => boolean) | undefined {
-  if (transport === 'UDP' || sendingPeer === '' || sendingPeer === names.self) return undefined;
-  let way = ports.wayTo(sendingPeer);
-  if (way === undefined) return undefined;
-  return () => {
-    const former = way;
-    way &&= ports.wayTo(sendingPeer);
-    return way !== former;
   };
 }
 
