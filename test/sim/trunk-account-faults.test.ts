@@ -68,6 +68,28 @@ describe('a trunk with an account', () => {
       assert.equal(call.status, 200);
     });
 
+  for (const [number, waitMs] of [
+    ['112', 5_000],
+    ['100', accountLimits.successorMs + 6_000],
+  ] as const)
+    it(`takes a call to ${number} to the next trunk if both the registrant and its carrier fail`, () => {
+      const spare = { name: 'spare', sources: ['198.51.100.9'], gateways: ['198.51.100.9'] };
+      const rig = new TrunkSite({
+        serverSpread: 'fixed',
+        others: [spare],
+        keys: { outbound: [{ trunks: ['acme', 'spare'] }] },
+      });
+      const [gateway] = rig.site.carrier('spare.example', 'UDP', ['spare'], spare.gateways);
+      gateway!.behaviour = () => ({ ringMs: 10 });
+      const server = rig.servers[otherServer(rig)]!;
+      for (const silent of rig.gateways) silent.admits = () => false;
+      rig.site.killPeer(rig.registrant, 'process');
+      rig.run(100);
+      const call = server.call(`sip:${number}@${server.proxy}`);
+      rig.run(waitMs);
+      assert.equal(call.status, 200);
+    });
+
   it('registers again if a peer has registered during a partition and lost its record of that', () => {
     const rig = new TrunkSite();
     const { registrant } = rig;

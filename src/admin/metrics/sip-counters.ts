@@ -68,7 +68,7 @@ export const sipCounters: CounterTexts = {
     abandoned-attempt duplicate-invite flow-lost instance-silent keep-alive no-listener-for-target not-a-response not-serving not-the-application
     own-ack pong response-not-ours response-without-via retransmitted-while-asking source-port-0 source-rate
     still-queued banned-account banned-manually banned-source
-    stale stale-relayed stood-still too-many-asks unanswerable unanswered-challenge unknown-destination unknown-flow user-agent waiting-for-enum waiting-for-media ${badMessages}
+    stale stale-relayed stood-still awaits-registration too-many-asks unanswerable unanswered-challenge unknown-destination unknown-flow user-agent waiting-for-enum waiting-for-media ${badMessages}
     ${badStreams} ${rejectedAcks}`,
   sip_failovers: `SIP requests that failed over to another instance, by cause or original routing reason.
     given-back untaken rejected silent window-full ${decisions}`,
@@ -77,7 +77,7 @@ export const sipCounters: CounterTexts = {
   sip_handshake_failures: `Connections to SIP listeners that failed in the PROXY protocol, TLS or WebSocket handshake.
     ${handshakes} upgrade-malformed upgrade-missing upgrade-reset upgrade-subprotocol upgrade-timeout`,
   sip_outgoing: `Outbound SIP requests from applications, by how their destination was reached.
-    flow redialled resolved next-target next-trunk copy-to-contact cancel-unmatched awaits-registration`,
+    flow redialled resolved next-target next-trunk copy-to-contact cancel-unmatched`,
   sip_progress_timeouts: `New calls that were cancelled after failover.progressMs, and went to the next server or gateway, or were rejected with 408.
     failed-over rejected`,
   sip_received: `SIP messages received by transport, and keep-alives.

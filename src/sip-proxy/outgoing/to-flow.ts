@@ -88,8 +88,8 @@ function flowDestination(
     outgoing.table.forget(nameOf(message));
     sendToFlow({ ...own, attempt: '' }, token, options, outgoing);
   };
-  const isRelayLost = watchWay(request, token, options);
-  const sole = { ...soleDestination(token.transport !== 'UDP', send), isRelayLost };
+  const needsResend = watchWay(request, token, options);
+  const sole = { ...soleDestination(token.transport !== 'UDP', send), needsResend };
   const trunk = trunkOf(request, options);
   if (!answersChallenges(request, trunk)) return sole;
   return {
@@ -108,7 +108,7 @@ function flowDestination(
 }
 
 /**
- * Returns the `isRelayLost` of a request that nobody retransmits. It waits for a new way, because a paused peer may still
+ * Returns the `needsResend` of a request that nobody retransmits. It waits for a new way, because a paused peer may still
  * deliver the first copy. Other methods are not repeated, because a client could act on them twice (RFC 3261 timer J).
  */
 function watchWay(

@@ -307,7 +307,7 @@ class TargetDestination implements Destination {
   readonly failoverStatuses: readonly number[];
   readonly silenceMs: number;
   readonly progressMs: number;
-  readonly isRelayLost: Destination['isRelayLost'];
+  readonly needsResend: Destination['needsResend'];
   /** The hop that is used, which differs from the resolved one if the request goes over TCP because of its size. */
   readonly #hop: Hop;
   readonly #plan: Plan;
@@ -333,7 +333,7 @@ class TargetDestination implements Destination {
     this.progressMs = policy.progressMs || Infinity;
     if (hop.target.sendingPeer !== undefined)
       this.#sendingPeer = new SendingPeer(request, hop.target, plan.beganAtMs, progress.options);
-    this.isRelayLost = this.#sendingPeer?.hasNewWay;
+    this.needsResend = this.#sendingPeer?.hasNewPath;
     this.#hop = hop;
     this.#plan = plan;
     this.#options = progress.options;
@@ -366,6 +366,10 @@ class TargetDestination implements Destination {
     if (this.#sendingPeer === undefined)
       this.#options.ports.send(this.#hop.target, message, failed);
     else this.#sendingPeer.send(message, failed);
+  }
+
+  isHeld(): boolean {
+    return this.#sendingPeer?.isHeld === true;
   }
 
   isUnresponsive(silentPeers: readonly string[] = []): boolean {

@@ -173,7 +173,7 @@ export class TransactionTable {
     const isNeeded =
       destination.isReliable === (arrival.transport === 'UDP') ||
       mayBeLeft(destination) ||
-      destination.isRelayLost !== undefined ||
+      destination.needsResend !== undefined ||
       (destination.isPinned && message.method === 'INVITE');
     if (!isNeeded && this.#byName.size === 0) return;
     const name = nameOf(message);
@@ -397,8 +397,8 @@ export class TransactionTable {
   /** Starts Timers A and B, or E and F, of the running attempt (RFC 3261 section 17.1). */
   #startTimers(transaction: Transaction): void {
     const nowMs = this.#options.now();
-    const { isRelayLost, silenceMs, progressMs } = transaction.running.destination;
-    const retransmits = isRelayLost !== undefined || transaction.needsRetransmissions;
+    const { needsResend, silenceMs, progressMs } = transaction.running.destination;
+    const retransmits = needsResend !== undefined || transaction.needsRetransmissions;
     transaction.intervalMs = t1Ms;
     transaction.retransmitAt = retransmits ? nowMs + t1Ms : Infinity;
     transaction.failOverAt = nowMs + silenceMs;
@@ -699,8 +699,7 @@ export class TransactionTable {
     if (nowMs >= transaction.failOverAt) return this.#checkSilence(transaction, nowMs);
     // `#passesThrough` stops a timer without rescheduling the transaction.
     if (nowMs < transaction.retransmitAt) return this.#schedule(transaction);
-    const isCapped = !transaction.isInvite || transaction.status !== 0;
-    transaction.intervalMs = Math.min(2 * transaction.intervalMs, isCapped ? t2Ms : Infinity);
+    transaction.intervalMs = nextIntervalMs(transaction);
     transaction.retransmitAt = nowMs + transaction.intervalMs;
     this.#schedule(transaction);
     if (transaction.status !== 0) this.#repeatFinal(transaction);
@@ -728,8 +727,8 @@ export class TransactionTable {
 
   #retransmit(transaction: Transaction): void {
     const { destination, hasResponded } = transaction.running;
-    const isWatched = destination.isRelayLost !== undefined && !transaction.needsRetransmissions;
-    if (isWatched && (hasResponded || !destination.isRelayLost())) return;
+    const isWatched = destination.needsResend !== undefined && !transaction.needsRetransmissions;
+    if (isWatched && (hasResponded || !destination.needsResend())) return;
     this.#options.counters.count('sip_transactions', 'request-retransmitted');
     const request = transaction.request(this.#options);
     if (!sendIfPinned(transaction, request) && !transaction.isAnswered) this.#host.route(request);
@@ -762,7 +761,7 @@ export class TransactionTable {
     });
   }
 
-  /** The query may have shown that the silence is that of the peer through which a target is reached. */
+  /** Does not fail over if the relaying peer has missed the query, because the target may never have received the request. */
   #failOverSilent(transaction: Transaction, silentPeers?: readonly string[]): void {
     const { destination } = transaction.running;
     if (destination.isPinned && destination.isUnresponsive?.(silentPeers) === false)
@@ -805,6 +804,12 @@ export class TransactionTable {
 export function nameOf(message: SipMessage): string {
   const branch = branchOf(message, usableVia(message));
   return message.method === 'CANCEL' ? cancelName(branch) : branch;
+}
+
+/** Doubles the interval of Timer A, E or G, unless the request is being held back. */
+function nextIntervalMs({ isInvite, status, intervalMs, running }: Transaction): number {
+  if (status === 0 && running.destination.isHeld?.() === true) return t1Ms;
+  return Math.min(2 * intervalMs, !isInvite || status !== 0 ? t2Ms : Infinity);
 }
 
 function cancelName(branch: string): string {

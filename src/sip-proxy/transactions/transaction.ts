@@ -41,10 +41,12 @@ export interface Destination {
    */
   isUnresponsive?(silentPeers?: readonly string[]): boolean;
   /**
-   * Set if another peer may send the request. Returns true if the way has changed since the latest copy, which may have
-   * been lost with it.
+   * Set if another peer may send the request. Returns true if that peer or the link to it has changed since the latest
+   * transmission.
    */
-  readonly isRelayLost?: (() => boolean) | undefined;
+  readonly needsResend?: (() => boolean) | undefined;
+  /** Whether `send` holds the request back at the moment. */
+  isHeld?(): boolean;
   /** Whether another peer has moved the request to another instance. */
   hasMoved?(): boolean;
   /** Observes a response of the destination. */

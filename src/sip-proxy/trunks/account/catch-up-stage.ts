@@ -4,6 +4,7 @@ import type { PipelineOptions } from '../../ports.ts';
 import type { SipStage } from '../../stage.ts';
 import type { WaitKind } from '../../waiting.ts';
 import { dialledTrunk } from '../dialled-trunk.ts';
+import { hasFasterTrunk } from './sending-peer.ts';
 
 const catchUpWait: WaitKind = {
   dropReason: 'stood-still',
@@ -11,7 +12,7 @@ const catchUpWait: WaitKind = {
   bytesMax: slowLinkLimits.heldBytesMax,
 };
 
-/** Holds the new calls through a trunk after a start or pause of this peer, until it knows who has registered there. */
+/** Holds the new calls through a trunk after a start or pause of this peer, until it knows which peer has the registration. */
 export function catchUpStage({
   trunks,
   accounts,
@@ -30,6 +31,7 @@ export function catchUpStage({
     request: (request) => {
       const trunk = request.message.method === 'INVITE' ? (dialledTrunk(request) ?? '') : '';
       if (!registering.has(trunk) || accounts.isKnown(trunk)) return request;
+      if (hasFasterTrunk(request, { trunks })) return request;
       return {
         kind: 'wait',
         start: (resume) => wait(trunk, now() + tableLimits.catchUpMs, () => resume(request)),

@@ -12,8 +12,8 @@ export const accountLimits = {
   checkMs: 500,
   /** If the responsible peer does not register, each further peer waits this much longer before it does. */
   standInMs: 2_000,
-  /** The time for which a request waits while another peer takes the registration over. */
-  successorMs: 7_000,
+  /** The time for which a request waits while another peer takes the registration over. It is below `hangCheckMs`. */
+  successorMs: 5_000,
   /** The time after which a REGISTER without a final response goes to the next gateway. */
   nextGatewayMs: 4_000,
   /** The number of 3xx responses that one attempt to register follows, and of the Contacts that it tries for each. */

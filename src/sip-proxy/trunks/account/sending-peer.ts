@@ -1,3 +1,4 @@
+import { dialsEmergency } from '../../emergency-call.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { SipRequest } from '../../request.ts';
 import type { SipTarget } from '../../sip-target.ts';
@@ -14,8 +15,8 @@ export class SendingPeer {
   #target: SipTarget;
   #followsRegistration: boolean;
   readonly #waitsUntilMs: number;
-  /** The way that the latest copy of the request has taken, and since when. It is undefined while the request waits. */
-  #way: string | undefined;
+  /** The path that the latest copy of the request has taken, and since when. It is undefined while the request waits. */
+  #path: string | undefined;
   #sinceMs = Infinity;
 
   /** @param beganAtMs the time of the request's first attempt at the trunk */
@@ -23,21 +24,28 @@ export class SendingPeer {
     const { trunk = '' } = target;
     this.#options = options;
     this.#target = target;
-    this.#waitsUntilMs = beganAtMs + accountLimits.successorMs;
+    this.#waitsUntilMs = hasFasterTrunk(request, options)
+      ? -Infinity
+      : beganAtMs + accountLimits.successorMs;
     this.#followsRegistration =
+      options.trunks?.named(trunk)?.register !== undefined &&
       request.message.toTag === undefined &&
       request.message.method !== 'REGISTER' &&
       bindingOf(request, trunk, options) === options.accounts?.bindings.of(trunk, clusterOwner);
   }
 
-  /** Sends a request, unless it has to wait. A retransmission then brings it here again. */
+  /** Sends a request, unless it has to wait. The transaction's retransmission timer then calls this again. */
   send(message: Buffer, failed: () => void): void {
     const { ports, counters, now } = this.#options;
-    const way = this.#findWay();
-    if (way !== this.#way) this.#sinceMs = now();
-    this.#way = way;
-    if (way === undefined) counters.count('sip_outgoing', 'awaits-registration');
-    else ports.send(this.#target, message, failed);
+    const path = this.#findPath();
+    if (path !== this.#path) this.#sinceMs = now();
+    this.#path = path;
+    if (path !== undefined) ports.send(this.#target, message, failed);
+    else counters.count('sip_drops', 'awaits-registration');
+  }
+
+  get isHeld(): boolean {
+    return this.#findPath() === undefined;
   }
 
   /** The CANCEL and the ACK of an INVITE must come from the address of that INVITE. */
@@ -45,22 +53,24 @@ export class SendingPeer {
     this.#followsRegistration = false;
   }
 
-  /** Whether the request must be sent again, because it has waited or may have been lost with its way. */
-  readonly hasNewWay = (): boolean => (this.#findWay() ?? this.#way) !== this.#way;
+  /** Whether the request must be sent again, because it has waited, or the sending peer or its link has changed. */
+  readonly hasNewPath = (): boolean => (this.#findPath() ?? this.#path) !== this.#path;
 
-  /** Whether the request has been on a working way for a given time, so that a silence is the gateway's. */
+  /** Whether the request has been on a working path for a given time, so that a silence is the gateway's. */
   hasTriedFor(durationMs: number, silentPeers: readonly string[]): boolean {
-    if (this.#way !== '' && silentPeers.includes(this.#target.sendingPeer ?? '')) return false;
-    const isUnchanged = this.#way !== undefined && this.#way === this.#findWay();
+    if (this.#waitsUntilMs + durationMs <= this.#options.now()) return true;
+    if (this.#path !== '' && silentPeers.includes(this.#target.sendingPeer ?? '')) return false;
+    const isUnchanged = this.#path !== undefined && this.#path === this.#findPath();
     return isUnchanged && this.#sinceMs + durationMs <= this.#options.now();
   }
 
   /** Names the sending peer and the link to it. The result is empty for this peer, and undefined if the request waits. */
-  #findWay(): string | undefined {
+  #findPath(): string | undefined {
     const { accounts, names, ports, now } = this.#options;
     const { trunk = '' } = this.#target;
     if (this.#followsRegistration && accounts !== undefined) {
-      const { peer = names.self } = accounts.bindings.of(trunk, clusterOwner) ?? {};
+      const { peer = this.#target.sendingPeer ?? names.self } =
+        accounts.bindings.of(trunk, clusterOwner) ?? {};
       const isReachable = peer === names.self || ports.wayTo(peer) !== undefined;
       if (now() < this.#waitsUntilMs && accounts.isMoving(trunk, isReachable)) return undefined;
       this.#target = { ...this.#target, sendingPeer: peer };
@@ -69,4 +79,13 @@ export class SendingPeer {
     const link = ports.wayTo(sendingPeer);
     return link === undefined ? '' : `${sendingPeer} ${link}`;
   }
+}
+
+/** An emergency call does not wait for a registration if a rejection would take it to a working trunk. */
+export function hasFasterTrunk(
+  request: SipRequest,
+  { trunks }: Pick<PipelineOptions, 'trunks'>,
+): boolean {
+  const further = request.route?.trunks.slice(request.route.at + 1) ?? [];
+  return further.some((name) => !trunks?.failsProbes(name)) && dialsEmergency(request);
 }
