@@ -69,12 +69,12 @@ export class Accounts implements TrunkAccounts {
     return this.bindings.of(trunk, clusterOwner) !== undefined || tables.isCaughtUp(globalShard);
   }
 
-  isMoving(trunk: string, isRegistrantReachable: boolean): boolean {
+  isMoving(trunk: string, hasRegistrantFailed: boolean): boolean {
     const { peer, failures } = this.registrant.attemptAt(trunk) ?? {};
     // After a failure, the next attempt may be minutes away.
     if (failures !== 0) return false;
     const hasSuccessor = peer !== (this.bindings.of(trunk, clusterOwner)?.peer ?? peer);
-    return hasSuccessor || !isRegistrantReachable || this.#node.tables.isCatchingUp();
+    return hasSuccessor || hasRegistrantFailed || this.#node.tables.isCatchingUp();
   }
 
   statusOf(trunk: Trunk): AccountStatus {

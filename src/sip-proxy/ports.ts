@@ -206,7 +206,7 @@ export interface TrunkAccounts {
   /** Whether this peer has the current state of the cluster's registration at a trunk. */
   isKnown(trunk: string): boolean;
   /** Whether another peer is about to have the cluster's registration, or may have taken it during a pause of this one. */
-  isMoving(trunk: string, isRegistrantReachable: boolean): boolean;
+  isMoving(trunk: string, hasRegistrantFailed: boolean): boolean;
   /** Reports that the peer could not answer a trunk's challenge. */
   loginFailed(trunk: string, cause: 'rejected' | 'unsupported'): void;
 }

@@ -54,7 +54,8 @@ export class SendingPeer {
   }
 
   /** Whether the request must be sent again, because it has waited, or the sending peer or its link has changed. */
-  readonly hasNewPath = (): boolean => (this.#findPath() ?? this.#path) !== this.#path;
+  readonly hasNewPath = (): boolean =>
+    this.#path !== '' && (this.#findPath() ?? this.#path) !== this.#path;
 
   /** Whether the request has been on a working path for a given time, so that a silence is the gateway's. */
   hasTriedFor(durationMs: number, silentPeers: readonly string[]): boolean {
@@ -64,6 +65,14 @@ export class SendingPeer {
     return isUnchanged && this.#sinceMs + durationMs <= this.#options.now();
   }
 
+  /** A peer that has lost only its links keeps the registration. */
+  #mayHaveFailed(peer: string): boolean {
+    const { names, ports } = this.#options;
+    return (
+      peer !== names.self && ports.wayTo(peer) === undefined && ports.flowsAt(peer) !== 'cut-off'
+    );
+  }
+
   /** Names the sending peer and the link to it. The result is empty for this peer, and undefined if the request waits. */
   #findPath(): string | undefined {
     const { accounts, names, ports, now } = this.#options;
@@ -71,8 +80,8 @@ export class SendingPeer {
     if (this.#followsRegistration && accounts !== undefined) {
       const { peer = this.#target.sendingPeer ?? names.self } =
         accounts.bindings.of(trunk, clusterOwner) ?? {};
-      const isReachable = peer === names.self || ports.wayTo(peer) !== undefined;
-      if (now() < this.#waitsUntilMs && accounts.isMoving(trunk, isReachable)) return undefined;
+      if (now() < this.#waitsUntilMs && accounts.isMoving(trunk, this.#mayHaveFailed(peer)))
+        return undefined;
       this.#target = { ...this.#target, sendingPeer: peer };
     }
     const { sendingPeer = names.self } = this.#target;
