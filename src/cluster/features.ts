@@ -179,4 +179,6 @@ export const featureLevels = {
   acceptedByes: 7,
   /** The directory records an INVITE that found no media engine. An older peer would take that entry for an instance. */
   sharedRejections: 7,
+  /** A peer sends its own 100 Trying. An older peer would not report a response or CANCEL that passes it. */
+  ownTrying: 7,
 } as const;

@@ -36,9 +36,14 @@ export function subscribePipeline(
     answerOf(pipeline()?.searcher.instanceOfKey(digest), digest),
   );
   // The `Answer` frame has no boolean, so any assignment means yes.
-  for (const kind of ['cancel-forwarded', 'claim-forwarded', 'call-moved'] as const) {
+  for (const kind of [
+    'cancel-forwarded',
+    'claim-forwarded',
+    'find-response',
+    'call-moved',
+  ] as const) {
     dispatcher.answer(kind, (query) =>
-      pipeline()?.otherPeers.answer(query) === true ? answerOf('yes') : undefined,
+      pipeline()?.answerPeer(query) === true ? answerOf('yes') : undefined,
     );
   }
 }

@@ -87,8 +87,9 @@ export class InstanceRouter {
 
   /** Whether an INVITE has been moved or answered while this copy was waiting. The copy would begin another call. */
   #isLeftBehind(request: SipRequest): boolean {
-    const { message, heldSinceMs, lookedUp } = request;
-    if (message.method !== 'INVITE' || (heldSinceMs ?? lookedUp) === undefined) return false;
+    const { message, heldSinceMs, queuedSinceMs, lookedUp } = request;
+    if (message.method !== 'INVITE' || (heldSinceMs ?? queuedSinceMs ?? lookedUp) === undefined)
+      return false;
     return this.#tools.table.hasOvertaken(request);
   }
 

@@ -55,6 +55,10 @@ export const forwardingLimits = {
   /** The interval at which a call without a response checks its server's health, and for how long a call over UDP does. */
   silenceCheckMs: 250,
   hangCheckMs: 6_000,
+  /** The time without a response after which the peer sends its own 100 Trying for a new call. */
+  tryingMs: 1_000,
+  /** The number of times that a failure is repeated after that 100 Trying. It is small, because the source may be forged. */
+  failureRepeats: 3,
   /** A target that was silent or unreachable is tried last for this long. */
   avoidedMs: 30_000,
   /** The number of such targets that a peer remembers. The cache has two generations of this size. */

@@ -33,7 +33,7 @@ export function answerRequest(
   return buildResponse(arrival === undefined ? request : withSource(request, arrival), {
     status: rejection.status,
     reason: rejection.reason,
-    toTag: ownTag(request),
+    ...(rejection.status > 100 && { toTag: ownTag(request) }),
     ...(rejection.headers === undefined ? {} : { headers: rejection.headers }),
   });
 }
@@ -60,6 +60,16 @@ export function sendOwnResponse(
     return 'amplification';
   ports.answer(arrival.flow, answer.target, answer.response);
   return undefined;
+}
+
+export function sendTrying(
+  { message, arrival }: SipRequest,
+  { counters, ports }: PipelineOptions,
+): void {
+  const answer = answerTarget(message, arrival, { status: 100, reason: 'Trying', cause: 'trying' });
+  if (answer === undefined) return;
+  counters.count('sip_transactions', 'own-trying');
+  ports.answer(arrival.flow, answer.target, answer.response);
 }
 
 /**
@@ -159,7 +169,8 @@ function ownTag(request: SipMessage): string {
   return ownTagPrefix + sha256Of16(request.callId).slice(0, tagCharacters);
 }
 
-function withSource(request: SipMessage, arrival: Arrival): SipMessage {
+/** Returns a request with its source in the top Via. */
+export function withSource(request: SipMessage, arrival: Arrival): SipMessage {
   const via = request.topVia;
   if (via === undefined) return request;
   const edits = new Edits(request);

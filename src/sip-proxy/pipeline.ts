@@ -1,8 +1,10 @@
 import { emergencyNumbersOf } from '../base/emergency-numbers.ts';
+import type { ForwardingQuery } from '../cluster/messages/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import type { Arrival } from './arrival.ts';
+import { waitForInstance } from './deliver.ts';
 import { Directory } from './directory/directory.ts';
 import { mayHaveCopies } from './directory/rejections.ts';
 import { Searcher } from './directory/search.ts';
@@ -21,10 +23,17 @@ import { returnResponse } from './return-response.ts';
 import { applicationOf } from './sender.ts';
 import type { SipTarget } from './sip-target.ts';
 import { orderOnly, StageChain, type SipResponse, type SipStage, type Verdict } from './stage.ts';
-import { forwardingStage, listStages, progressStage, type StageParts } from './stages.ts';
+import {
+  forwardingStage,
+  listStages,
+  progressStage,
+  tryingStage,
+  type StageParts,
+} from './stages.ts';
 import { DivertedInvites } from './transactions/diverted-invites.ts';
 import { OtherPeers } from './transactions/other-peers.ts';
-import { TransactionTable } from './transactions/table.ts';
+import { SilentCalls } from './transactions/silent-calls.ts';
+import { nameOf, TransactionTable } from './transactions/table.ts';
 import { admitToTrunk } from './trunks/limits/limit-stage.ts';
 import { Waiting } from './waiting.ts';
 
@@ -90,6 +99,10 @@ export class Pipeline {
     this.#parts = {
       directory,
       divertedInvites,
+      silentCalls: new SilentCalls(options, {
+        ...tools,
+        retransmit: (request) => this.#stages.requests.runFrom(tryingStage, request),
+      }),
       transactions: table,
       movedFlows: services.movedFlows,
       registeredFlows: new RegisteredFlows(options, services.flowRegistry),
@@ -151,6 +164,15 @@ export class Pipeline {
     this.transactions.stop();
     this.divertedInvites.stop();
     this.#parts.router.stop();
+    this.#parts.silentCalls.stop();
+  }
+
+  /** Answers another peer's query about a forwarded request with yes or no. */
+  answerPeer(query: ForwardingQuery): boolean {
+    const { silentCalls } = this.#parts;
+    if (query.kind === 'find-response') return silentCalls.hasResponded(query.branch);
+    const isCancelled = query.kind === 'cancel-forwarded' && silentCalls.cancel(query.branch);
+    return isCancelled || this.otherPeers.answer(query);
   }
 
   /**
@@ -324,12 +346,21 @@ export class Pipeline {
 
   #end(request: SipRequest, verdict: Verdict): void {
     if (verdict.kind === 'answer') return this.#answer(request, verdict.answer);
+    if (verdict !== waitForInstance) this.#parts.silentCalls.dropped(request.message);
     this.options.events.dropped(request, verdict.reason);
     this.#drop(verdict.reason);
   }
 
   #answer(request: SipRequest, rejection: Rejection): void {
     this.transactions.ringing.rejected(request.message);
+    const { message, arrival } = request;
+    if (message.method === 'INVITE') {
+      const repeat = (): void => void sendOwnResponse(request, rejection, this.options);
+      this.#parts.silentCalls.responded(
+        nameOf(message),
+        arrival.transport === 'UDP' ? repeat : undefined,
+      );
+    }
     request.media?.rejected(request.message, rejection.status);
     const reason = sendOwnResponse(request, rejection, this.options);
     if (reason !== undefined) this.#drop(reason);

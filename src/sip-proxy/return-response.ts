@@ -19,7 +19,8 @@ import {
   type ReturnPath,
 } from './rewrite/return-path.ts';
 import { withoutRetryAfter } from './transactions/retry-after.ts';
-import type { TransactionTable } from './transactions/table.ts';
+import type { SilentCalls } from './transactions/silent-calls.ts';
+import { withoutAttempt, type TransactionTable } from './transactions/table.ts';
 import { isChallengeForPeer } from './trunks/account/challenged-requests.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { isApplicationFlow, isWebSocketFlow } from './flows/flow-id.ts';
@@ -31,26 +32,26 @@ import type { InstanceView } from '../cluster/view/index.ts';
  * Forwards a response along the return path in our Via: to the peer that holds the flow, or out on the flow. The
  * response leaves the cluster only if this cluster signed that Via, regardless of its source (RFC 3261 section 16.11).
  *
- * @param table sees the responses of other peers' requests, because this peer may have forwarded a copy
+ * @param tables see the responses of other peers' requests, because this peer may have forwarded a copy
  * @param isFromApplication whether an application that this peer serves has sent the response
  * @returns the reason if the response was dropped
  */
 export function returnResponse(
   response: SipMessage,
   options: PipelineOptions,
-  table?: ResponseTable,
+  tables?: ResponseTables,
   isFromApplication = false,
 ): string | undefined {
   const message = withoutRetryAfter(response);
-  const peer = isFromApplication ? verifyingPeer(message, options, table) : undefined;
+  const peer = isFromApplication ? verifyingPeer(message, options, tables) : undefined;
   if (peer !== undefined && relay(peer, message.bytes, options)) return undefined;
   if (isBadResponse(message)) return 'bad-response';
   const path = readReturnPath(message, options.stamper);
   if (path === undefined) return passUnread(message, options) ? undefined : 'response-not-ours';
-  if (path.ingressPeer === options.names.self) return leave(message, path, options, table);
+  if (path.ingressPeer === options.names.self) return leave(message, path, options, tables);
   const relayed = isFromApplication ? message : forIngressPeer(response, options);
   const isRelayed = peer === undefined && relayVerified(relayed, path, options);
-  return returnForOtherPeer(message, isRelayed ? undefined : path, options, table);
+  return returnForOtherPeer(message, isRelayed ? undefined : path, options, tables);
 }
 
 /** The ingress peer reads a gateway's Retry-After before it removes the header, which an older peer might not do. */
@@ -58,7 +59,13 @@ function forIngressPeer(response: SipMessage, { view }: PipelineOptions): SipMes
   return view().level >= featureLevels.gatewayPauses ? response : withoutRetryAfter(response);
 }
 
-type ResponseTable = Pick<TransactionTable, 'hasTransactionOf' | 'responseOfOtherPeer' | 'ringing'>;
+interface ResponseTables {
+  readonly transactions: Pick<
+    TransactionTable,
+    'hasTransactionOf' | 'responseOfOtherPeer' | 'ringing'
+  >;
+  readonly silentCalls: Pick<SilentCalls, 'responded'>;
+}
 
 /**
  * Returns the other peer to which an application's response can be relayed unchecked. The ingress peer validates and
@@ -67,13 +74,13 @@ type ResponseTable = Pick<TransactionTable, 'hasTransactionOf' | 'responseOfOthe
 function verifyingPeer(
   message: SipMessage,
   { names, view }: PipelineOptions,
-  table: ResponseTable | undefined,
+  tables: ResponseTables | undefined,
 ): string | undefined {
   const peer = message.topVia === undefined ? '' : readUnverified(message.topVia).ingressPeer;
   if (peer === '' || peer === names.self || view().level < featureLevels.shortReturnPath) {
     return undefined;
   }
-  return table?.hasTransactionOf(message) === true ? undefined : peer;
+  return tables?.transactions.hasTransactionOf(message) === true ? undefined : peer;
 }
 
 /** Sends a response to the sender of its request, after a media engine has seen its SDP. */
@@ -81,11 +88,17 @@ function leave(
   message: SipMessage,
   path: ReturnPath,
   options: PipelineOptions,
-  table: ResponseTable | undefined,
+  tables: ResponseTables | undefined,
 ): string | undefined {
-  if (options.media === undefined) return popAndSend(message, path, options, table);
+  const { cseqMethod, status, topVia, secondVia } = message;
+  if (cseqMethod === 'INVITE' && secondVia !== undefined) {
+    const mayBeLost = status >= 300 && secondVia.transport === 'UDP';
+    const repeat = mayBeLost ? () => leave(message, path, options, undefined) : undefined;
+    tables?.silentCalls.responded(withoutAttempt(topVia?.branch ?? ''), repeat);
+  }
+  if (options.media === undefined) return popAndSend(message, path, options, tables);
   options.media.response(message, (anchored) => {
-    const reason = popAndSend(anchored, path, options, table);
+    const reason = popAndSend(anchored, path, options, tables);
     if (reason !== undefined) options.counters.count('sip_drops', reason);
   });
   return undefined;
@@ -95,12 +108,12 @@ function popAndSend(
   message: SipMessage,
   path: ReturnPath,
   options: PipelineOptions,
-  table: ResponseTable | undefined,
+  tables: ResponseTables | undefined,
 ): string | undefined {
   const popped = popOwnVia(message);
   if (popped === undefined) return 'response-without-via';
   if (path.ingressPeer !== options.names.self) return answerForLostPeer(popped, path, options);
-  table?.ringing.responded(popped.next, message);
+  tables?.transactions.ringing.responded(popped.next, message);
   answerHere(popped, path, options);
   return undefined;
 }
@@ -110,17 +123,17 @@ function returnForOtherPeer(
   message: SipMessage,
   lost: ReturnPath | undefined,
   options: PipelineOptions,
-  table: ResponseTable | undefined,
+  tables: ResponseTables | undefined,
 ): string | undefined {
   // A paused peer has lost its links, but the ingress peer may be alive and have moved the call.
   if (lost && isRepeatedFailure(message) && options.peer.isResuming()) return 'stood-still';
   // This peer may have sent the request to a trunk for its ingress peer.
-  if (message.topVia !== undefined) table?.ringing.responded(message.topVia, message);
-  const isHandled = table?.responseOfOtherPeer(message, lost === undefined) === true;
+  if (message.topVia !== undefined) tables?.transactions.ringing.responded(message.topVia, message);
+  const isHandled = tables?.transactions.responseOfOtherPeer(message, lost === undefined) === true;
   if (isHandled || lost === undefined) return undefined;
   if (isChallengeForPeer(message)) return 'unanswered-challenge';
   if (isOfUnwantedDialog(message)) return 'abandoned-attempt';
-  return leave(message, lost, options, table);
+  return leave(message, lost, options, tables);
 }
 
 /** The sender of the INVITE has seen neither such a dialog nor the BYE with which a peer ends it. */

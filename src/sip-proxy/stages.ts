@@ -15,6 +15,8 @@ import { sourceHeaderStage, trustedHeaderStage } from './rewrite/trusted-headers
 import { sessionValueStage } from './session-values.ts';
 import { handled, type SipStage } from './stage.ts';
 import type { DivertedInvites } from './transactions/diverted-invites.ts';
+import { withViasOf } from './transactions/missing-vias.ts';
+import { cancelWait, type SilentCalls } from './transactions/silent-calls.ts';
 import type { TransactionTable } from './transactions/table.ts';
 import { catchUpStage } from './trunks/account/catch-up-stage.ts';
 import { serviceRouteStage } from './trunks/account/service-route.ts';
@@ -26,6 +28,7 @@ import { trunkStage } from './trunks/trunk-stage.ts';
 export interface StageParts {
   readonly directory: Directory;
   readonly transactions: TransactionTable;
+  readonly silentCalls: SilentCalls;
   readonly divertedInvites: DivertedInvites;
   readonly movedFlows: StageServices['movedFlows'];
   readonly registeredFlows: RegisteredFlows;
@@ -35,6 +38,9 @@ export interface StageParts {
 
 /** The first stage that a request passes again when the peer retransmits it. */
 export const forwardingStage = 'flows';
+
+/** The first stage that an INVITE passes again when the peer retransmits it for its caller. */
+export const tryingStage = 'trying';
 
 /** The stage at which a response goes on after it has waited for the delivery of its INVITE. */
 export const progressStage = 'progress';
@@ -68,6 +74,17 @@ export function listStages(
     trustedHeaderStage,
     sourceHeaderStage(options),
     trunkStage(options, services.takesProbeResponse),
+    {
+      name: tryingStage,
+      waitsFor: cancelWait,
+      request: (request) => parts.silentCalls.request(request),
+      response: (response) => {
+        const { message } = response;
+        if (message.status !== 100 || message.secondVia !== undefined) return response;
+        const request = transactions.requestOf(message);
+        return request ? { ...response, message: withViasOf(request, message) } : response;
+      },
+    },
     catchUpStage(options),
     serviceRouteStage(options),
     translationStage(options),
@@ -141,7 +158,7 @@ export function listStages(
     {
       name: 'return-path',
       response: ({ message, sender }) => {
-        const reason = returnResponse(message, options, transactions, sender !== undefined);
+        const reason = returnResponse(message, options, parts, sender !== undefined);
         return reason === undefined ? handled : { kind: 'drop', reason };
       },
     },

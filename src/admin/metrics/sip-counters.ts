@@ -83,7 +83,7 @@ export const sipCounters: CounterTexts = {
   sip_received: `SIP messages received by transport, and keep-alives.
     udp tcp tls ws wss keep-alive pong stun`,
   sip_refusals: `SIP requests to which the peer responded itself, by cause.
-    options options-not-ready shutting-down heartbeat cancel call-recovered call-recovering trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
+    options options-not-ready shutting-down heartbeat cancel no-response call-recovered call-recovering trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
   sip_resends: `Requests on a broken outgoing connection that were resent or failed again, or were not kept for resending.
     resent failed limit`,
   sip_requests: `SIP requests routed to an instance, by routing reason.
@@ -97,7 +97,7 @@ export const sipCounters: CounterTexts = {
   sip_slow_links: `Requests that were held or sent through a third peer, duplicate INVITEs that were cancelled, diverted INVITEs that were forgotten early, withheld 481 responses to a CANCEL, and responses that could not be kept after a pause.
     held detour duplicate-cancelled diverted-forgotten stray-cancel responses-full`,
   sip_transactions: `Actions of the soft transaction state, and requests that got no state because the table was full.
-    request-retransmitted response-retransmitted late-answer table-full`,
+    request-retransmitted response-retransmitted late-answer own-trying table-full`,
   sip_floating: `Moves of the floating addresses, datagrams that another host had to send from them, and hosts that hold them at once.
     gained lost relayed no-holder connection-closed conflict`,
   sip_trunk_limits: `New calls that waited for a limit of their trunk, that passed it as emergency calls, whose emergency mark was ignored, or whose coordinator did not respond, and entries that were evicted from a full table.

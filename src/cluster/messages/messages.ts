@@ -335,6 +335,8 @@ export type ForwardingQuery =
   | { readonly kind: 'cancel-forwarded'; readonly branch: string }
   /** `peer` wants to try the next target. Yes means that the receiver keeps the transaction, so `peer` must not. */
   | { readonly kind: 'claim-forwarded'; readonly branch: string; readonly peer: string }
+  /** The sender may send its own 100 Trying. Yes means that the receiver has forwarded a response to the INVITE. */
+  | { readonly kind: 'find-response'; readonly branch: string }
   /** The INVITE has failed over to another instance. Yes means that the receiver has seen its CANCEL. */
   | {
       readonly kind: 'call-moved';

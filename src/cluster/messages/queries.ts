@@ -132,6 +132,13 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
       return { kind: 'claim-forwarded', branch, peer: assignment.instance };
     },
   },
+  'find-response': {
+    prefix: 'y',
+    level: featureLevels.ownTrying,
+    encode: ({ branch }) => bare(branch),
+    decode: (branch) =>
+      branchPattern.test(branch) ? { kind: 'find-response', branch } : undefined,
+  },
   'call-moved': {
     prefix: 'm',
     level: featureLevels.transactionState,

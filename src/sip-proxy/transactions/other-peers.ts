@@ -16,9 +16,10 @@ type Replied = (isYes: boolean, silentPeers?: readonly string[]) => void;
 
 /**
  * Only the ingress peer has the state of a transaction, but a retransmission or a CANCEL may enter at any peer. The
- * peers therefore query each other in three rare situations, and never for an ordinary call:
+ * peers therefore query each other in four rare situations, and never for an ordinary call:
  *
  * - A CANCEL arrives for an INVITE that another peer has forwarded to a target of its own choice.
+ * - A new call has had no response for a second; see `silent-calls.ts`.
  * - A peer is about to give up a silent or stalled target, whose responses may be going to another peer.
  * - A call has failed over to another instance. A CANCEL that crossed the rejection has reached only the old instance,
  *   so a peer that has seen such a CANCEL says so in its reply. A call that has avoided the owner of its routing key is
@@ -48,6 +49,19 @@ export class OtherPeers {
   cancel(cancel: SipMessage, done: (isCancelled: boolean) => void): void {
     const branch = branchOf(cancel, usableVia(cancel));
     this.#query({ kind: 'cancel-forwarded', branch }, done);
+  }
+
+  /** Finds out whether another peer has forwarded a response to an INVITE. A no is certain if all peers have given it. */
+  findResponse(branch: string, done: (isFound: boolean, isCertain: boolean) => void): void {
+    const { view, peer, ports } = this.#options;
+    const others = peersOf(view()).filter((name) => name !== view().self);
+    // These queries count as a source of their own, so that they leave room for those of a failover.
+    if (others.length === 0) done(false, !peer.hasAwayPeers());
+    else if (!this.#searcher.maySearch(others.length, 'find-response')) done(false, false);
+    else
+      ports.query(others, { kind: 'find-response', branch }, (found, silent = []) =>
+        done(found !== undefined, silent.length === 0 && !peer.hasAwayPeers()),
+      );
   }
 
   /** Implements `TableHost.takeOver`. */
@@ -80,7 +94,7 @@ export class OtherPeers {
   }
 
   /** Answers another peer's query with yes or no. */
-  answer(query: ForwardingQuery): boolean {
+  answer(query: Exclude<ForwardingQuery, { kind: 'find-response' }>): boolean {
     switch (query.kind) {
       case 'cancel-forwarded':
         return this.#table.cancel(query.branch);

@@ -43,9 +43,9 @@ import { noProgressTag } from '../own-response.ts';
  * - Where a connection meets UDP, the peer retransmits requests and final responses, because the party on the
  *   connection sends each message only once (RFC 3261 section 17).
  *
- * The ingress peer keeps state only for the requests that may need one of these. It never sends 100 Trying, so a UDP
- * sender keeps retransmitting until the destination itself has responded. If the peer dies or the table is full,
- * stateless routing therefore still carries the call.
+ * The ingress peer keeps state only for INVITEs, and for the requests that may need one of these. The table sends no
+ * 100 Trying, so it can rely on the retransmissions of a UDP sender, or of `silent-calls.ts` in its place. If the peer
+ * dies or the table is full, stateless routing therefore still carries the call.
  *
  * `to-instance.ts` and `../outgoing/to-target.ts` choose the destinations, `own-requests.ts` cancels and acknowledges
  * attempts, and `other-peers.ts` handles the requests of a transaction that enter the cluster elsewhere.
@@ -69,6 +69,8 @@ export interface TableHost {
 export const cancelAccepted: Rejection = { status: 200, reason: 'OK', cause: 'cancel' };
 
 const noProgress = { status: 408, reason: 'No Progress After Trying', toTag: noProgressTag };
+
+const nowhere: Destination = { ...soleDestination(true, () => undefined), id: '.nowhere' };
 
 const { t1Ms, t2Ms } = sipTimers;
 const { timeoutMs, inviteTimeoutMs } = transactionLimits;
@@ -154,12 +156,13 @@ export class TransactionTable {
       : Math.min(transaction.endAt - timeoutMs, this.#options.now());
   }
 
-  /** Whether an INVITE has been moved or answered since this copy of it was made. */
+  /** Whether an INVITE has been moved, answered or rejected since this copy of it was made. */
   hasOvertaken(request: SipRequest): boolean {
     const transaction = this.#of(request, nameOf(request.message));
     if (transaction === undefined) return false;
     const { id } = transaction.running.destination;
-    return transaction.isAnswered || (id !== '' && id !== request.attempt);
+    const isOver = transaction.isAnswered || transaction.rejection !== undefined;
+    return isOver || (id !== '' && id !== request.attempt);
   }
 
   isCancelled(request: SipRequest): boolean {
@@ -174,7 +177,7 @@ export class TransactionTable {
       destination.isReliable === (arrival.transport === 'UDP') ||
       mayBeLeft(destination) ||
       destination.needsResend !== undefined ||
-      (destination.isPinned && message.method === 'INVITE');
+      message.method === 'INVITE';
     if (!isNeeded && this.#byName.size === 0) return;
     const name = nameOf(message);
     const known = this.#of(request, name);
@@ -228,6 +231,12 @@ export class TransactionTable {
     const ingressPeer = readReturnPath(response, this.#options.stamper)?.ingressPeer;
     if (attempt === undefined || ingressPeer !== this.#options.names.self) return false;
     return this.#receive(transaction, attempt, response);
+  }
+
+  /** Returns the request to which a response belongs, if the table has it. */
+  requestOf(response: SipMessage): SipRequest | undefined {
+    const branch = withoutAttempt(response.topVia?.branch ?? '');
+    return this.#ofResponse(response, branch)?.request(this.#options);
   }
 
   /** Whether the table has a transaction with the branch of a response. */
@@ -285,6 +294,10 @@ export class TransactionTable {
     if (this.#inherited.peek(name) === undefined) this.#inherited.set(name, 'responded');
   }
 
+  wasBypassed(name: string): boolean {
+    return this.#inherited.peek(name) !== undefined;
+  }
+
   /** Records that a CANCEL is sent to all targets, because no live peer has the state of its INVITE. */
   cancelledWithoutState({ message }: SipRequest): void {
     this.#hasCancelledWithoutState = true;
@@ -305,6 +318,22 @@ export class TransactionTable {
     if (transaction.attempts.length === 1) return this.#delete(transaction);
     this.#complete(transaction, rejection.status);
     transaction.rejection = rejection;
+  }
+
+  /**
+   * Rejects an INVITE that has had no response, and cancels it if its destination responds later. If it has not been
+   * forwarded, an attempt without a destination absorbs the copies that are still waiting.
+   */
+  abandon(request: SipRequest, rejection: Rejection): void {
+    if (this.destinationOf(request) === undefined) this.track(request, nowhere);
+    const transaction = this.#of(request, nameOf(request.message));
+    if (transaction === undefined) return this.#host.answer(request, rejection);
+    transaction.isCancelled = transaction.running.hasTimedOut = true;
+    transaction.rejection = rejection;
+    this.#own.cancel(transaction, transaction.running);
+    this.#probeIfSilent(transaction);
+    this.#complete(transaction, rejection.status);
+    this.#host.answer(transaction.request(this.#options), rejection);
   }
 
   /** Gives up a transaction whose responses are no longer forwarded to its sender. */
@@ -337,7 +366,7 @@ export class TransactionTable {
     if ((this.#inherited.peek(name) ?? this.#settled.peek(name)) !== undefined) return true;
     if (transaction === undefined) return false;
     const { running, attempts, isTakingOver } = transaction;
-    const isAhead = running.hasResponded || attempts.length > 1;
+    const isAhead = running.hasResponded || running.hasTimedOut || attempts.length > 1;
     if (isAhead || (isTakingOver && this.#options.names.self < otherPeer)) return true;
     this.#yield(transaction);
     return false;
@@ -817,7 +846,7 @@ function cancelName(branch: string): string {
 }
 
 /** Removes the ID of the attempt, which follows a dot, from our branch. */
-function withoutAttempt(branch: string): string {
+export function withoutAttempt(branch: string): string {
   const dot = branch.indexOf('.');
   return dot < 0 ? branch : branch.slice(0, dot);
 }

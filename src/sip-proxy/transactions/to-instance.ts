@@ -69,7 +69,7 @@ export function trackDelivery(
   const failover = policyOf(request, route, options);
   const isReliable = isReliableTo(instance, request, options);
   const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
-  if (isSameKind && failover === noFailover) return;
+  if (isSameKind && request.message.method !== 'INVITE') return;
   const running = laterAttemptOf(request, table);
   const rejectedBy = running?.rejectedBy ?? none;
   const isRetry = running?.isRetry ?? budgetOf(route, tools)?.continuesRetry(request.message);

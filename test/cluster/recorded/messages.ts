@@ -332,6 +332,10 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
     '0a1d5a1b0801121778303132333435363738396162636465666768696a6b6c',
   ],
   [
+    { kind: 'find-response', branch },
+    '0a1d5a1b0801121779303132333435363738396162636465666768696a6b6c',
+  ],
+  [
     { kind: 'claim-forwarded', branch, peer: 'a' },
     '0a225a200801121778303132333435363738396162636465666768696a6b6c1a030a0161',
   ],

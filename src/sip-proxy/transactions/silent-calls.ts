@@ -1,0 +1,240 @@
+import { BoundedCache } from '../../base/bounded-cache.ts';
+import { SourceQuota, type Reservation } from '../../base/source-quota.ts';
+import { Timer } from '../../base/timer.ts';
+import { featureLevels } from '../../cluster/features.ts';
+import type { Rejection, SipMessage } from '../../sip/index.ts';
+import { sipTimers, transactionLimits } from '../../sip/limits.ts';
+import { TransactionTimers, type Timed } from '../../sip/transaction-timers.ts';
+import { usableVia } from '../flows/client-address.ts';
+import { forwardingLimits } from '../limits.ts';
+import { sendTrying } from '../local-response.ts';
+import { moduleFlow } from '../module-flow.ts';
+import type { PipelineOptions } from '../ports.ts';
+import { chargedAddress, type SipRequest } from '../request.ts';
+import { branchOf } from '../rewrite/branch.ts';
+import type { Outcome, StageWaitKind } from '../stage.ts';
+import type { OtherPeers } from './other-peers.ts';
+import { cancelAccepted, type TransactionTable } from './table.ts';
+import { detached } from './transaction.ts';
+
+/*
+ * Sends 100 Trying for a new call that has had no response for a second, because carriers give up a silent destination.
+ * It is not sent earlier, since the caller's retransmission is what carries a call past a crashed peer.
+ *
+ * After a provisional response, the caller stops its Timers A and B, and may cancel (RFC 3261 sections 9.1 and 17.1.1.2).
+ * Until a real response arrives, this peer therefore retransmits the INVITE into the later stages, and ends it with 487
+ * or 408. That response may pass another peer, which has had a copy of the INVITE, so each step begins with a query.
+ */
+
+export interface SilentCallTools {
+  readonly table: TransactionTable;
+  readonly otherPeers: OtherPeers;
+  /** Runs a request through the stages again, beginning with {@link SilentCalls.request}. */
+  readonly retransmit: (request: SipRequest) => void;
+  readonly guard: (step: () => void) => void;
+}
+
+interface SilentCall extends Timed {
+  /** The branch of our Via. */
+  readonly name: string;
+  readonly sinceMs: number;
+  readonly room: Reservation;
+  request: SipRequest;
+  hasSentTrying: boolean;
+}
+
+/** A CANCEL waits for the peers that may have sent 100 Trying. */
+export const cancelWait: StageWaitKind = {
+  appliesTo: ({ message }) => message.method === 'CANCEL',
+  dropReason: 'retransmitted-while-asking',
+  messagesMax: transactionLimits.asksMax,
+};
+
+const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause: 'cancel' };
+const timedOut: Rejection = { status: 408, reason: 'Request Timeout', cause: 'no-response' };
+
+const { timeoutMs, inviteTimeoutMs } = transactionLimits;
+/** The times of Timers A and G, counted from the first transmission. */
+const retransmissionsMs = [1, 3, 7, 15, 31, 63].map((factor) => factor * sipTimers.t1Ms);
+const stepsMs = [...retransmissionsMs, timeoutMs, inviteTimeoutMs];
+
+/** The initial INVITEs that have entered the cluster at this peer, until their first response. */
+export class SilentCalls {
+  readonly #options: PipelineOptions;
+  readonly #tools: SilentCallTools;
+  readonly #calls = new Map<string, SilentCall>();
+  /** The recent INVITEs for which any peer may have sent 100 Trying, or this one has forwarded a response. */
+  readonly #states = new BoundedCache<'trying' | 'responded'>(forwardingLimits.callsRemembered);
+  /** The INVITEs whose failure response is being retransmitted. */
+  readonly #unacknowledged = new Set<string>();
+  readonly #quota = new SourceQuota(forwardingLimits.transactionsMax, forwardingLimits.bytesMax);
+  readonly #timers = new TransactionTimers<SilentCall>();
+  readonly #timer: Timer;
+
+  constructor(options: PipelineOptions, tools: SilentCallTools) {
+    this.#options = options;
+    this.#tools = tools;
+    this.#timer = new Timer(options, () => this.#wake());
+  }
+
+  stop(): void {
+    this.#timer.stop();
+    this.#unacknowledged.clear();
+  }
+
+  request(request: SipRequest): Outcome<SipRequest> {
+    const { message, arrival } = request;
+    if (message.method === 'ACK') this.#acknowledged(message);
+    if (message.toTag !== undefined || arrival.flow === moduleFlow) return request;
+    if (message.method === 'CANCEL') return this.#cancelRequest(request);
+    if (message.method !== 'INVITE') return request;
+    const call = this.#calls.get(nameOf(message));
+    if (call === undefined) this.#begin(request);
+    else if (call.hasSentTrying && call.request !== request) sendTrying(request, this.#options);
+    return request;
+  }
+
+  /**
+   * Records that the sender of an INVITE gets a response other than the peer's own 100 Trying.
+   * @param repeat sends a failure over UDP again. Its origin may rely on the retransmissions that the caller has stopped.
+   */
+  responded(name: string, repeat?: () => void): void {
+    const state = this.#states.peek(name);
+    if (state === 'responded') return;
+    this.#settle(name);
+    if (state === undefined || repeat === undefined) return;
+    const { now, schedule } = this.#options;
+    const delaysMs = retransmissionsMs.slice(0, forwardingLimits.failureRepeats);
+    this.#unacknowledged.add(name);
+    for (const delayMs of delaysMs)
+      schedule(now() + delayMs, () => {
+        if (this.#unacknowledged.has(name)) this.#tools.guard(repeat);
+        if (delayMs === delaysMs.at(-1)) this.#unacknowledged.delete(name);
+      });
+  }
+
+  /**
+   * Leaves a dropped INVITE to its sender's retransmissions, which may reach a peer that can serve it. An earlier stage
+   * also drops the ACK of the peer's own response.
+   */
+  dropped(message: SipMessage): void {
+    if (message.topVia === undefined) return;
+    if (message.method === 'ACK') this.#acknowledged(message);
+    else if (this.#calls.get(nameOf(message))?.hasSentTrying === false)
+      this.#delete(nameOf(message));
+  }
+
+  /** Answers a peer that is about to act for a caller. Returns true if that caller has had a response. */
+  hasResponded(name: string): boolean {
+    if (this.#states.peek(name) === 'responded' || this.#tools.table.wasBypassed(name)) return true;
+    this.#states.set(name, 'trying');
+    return false;
+  }
+
+  /** Ends a call with 487. Returns false unless this peer has it, and the caller has only had a peer's 100 Trying. */
+  cancel(name: string): boolean {
+    const call = this.#states.peek(name) === 'trying' ? this.#calls.get(name) : undefined;
+    if (call !== undefined) this.#tools.table.abandon(call.request, terminated);
+    return call !== undefined;
+  }
+
+  #begin(request: SipRequest): void {
+    const { view, now, counters } = this.#options;
+    const name = nameOf(request.message);
+    if (view().level < featureLevels.ownTrying || this.#states.peek(name) === 'responded') return;
+    const room = this.#quota.reserve(chargedAddress(request), request.message.bytes.length);
+    if (room === undefined) return counters.count('sip_transactions', 'table-full');
+    const sinceMs = now();
+    const call = { name, sinceMs, room, request, hasSentTrying: false, dueAt: 0, queueIndex: -1 };
+    this.#calls.set(name, call);
+    this.#schedule(call, sinceMs + forwardingLimits.tryingMs);
+  }
+
+  #acknowledged(ack: SipMessage): void {
+    if (this.#unacknowledged.size > 0) this.#unacknowledged.delete(nameOf(ack));
+  }
+
+  #cancelRequest(request: SipRequest): Outcome<SipRequest> {
+    const name = nameOf(request.message);
+    const forward = (): SipRequest => {
+      this.#settle(name);
+      return request;
+    };
+    if (this.#states.peek(name) !== 'trying') return forward();
+    return {
+      kind: 'wait',
+      otherwise: forward,
+      start: (resume) =>
+        this.#query(name, (hasResponded) => {
+          if (hasResponded) return resume(forward());
+          // The 200 precedes the 487 if this peer has the call, because simple callers expect that order.
+          if (this.#calls.has(name)) resume({ kind: 'answer', answer: cancelAccepted });
+          this.cancel(name);
+          this.#tools.otherPeers.cancel(request.message, (isCancelled) =>
+            resume(isCancelled ? { kind: 'answer', answer: cancelAccepted } : forward()),
+          );
+        }),
+    };
+  }
+
+  #wake(): void {
+    const { now, peer } = this.#options;
+    for (let due = this.#timers.takeDue(now()); due; due = this.#timers.takeDue(now())) {
+      const call = due;
+      // After a pause, the responses may be in the sockets, and the other peers have closed their links.
+      if (peer.isResuming() || peer.isCatchingUp()) {
+        this.#schedule(call, now() + forwardingLimits.silenceCheckMs);
+        if (call.request.arrival.transport === 'UDP') this.dropped(call.request.message);
+      } else this.#query(call.name, (...reply) => this.#step(call, ...reply));
+    }
+    this.#timer.noLaterThan(this.#timers.nextDueAt);
+  }
+
+  #query(name: string, done: (hasResponded: boolean, isCertain: boolean) => void): void {
+    const { otherPeers, guard } = this.#tools;
+    otherPeers.findResponse(name, (isFound, isCertain) =>
+      guard(() => done(isFound || this.hasResponded(name), isCertain)),
+    );
+  }
+
+  #step(call: SilentCall, hasResponded: boolean, isCertain: boolean): void {
+    if (this.#calls.get(call.name) !== call) return;
+    if (hasResponded) return this.#settle(call.name);
+    const ageMs = Math.round(this.#options.now() - call.sinceMs);
+    // The call may be ringing through a peer that is out of reach, so it then gets the time of Timer C.
+    if (ageMs >= (isCertain ? timeoutMs : inviteTimeoutMs))
+      return this.#tools.table.abandon(call.request, timedOut);
+    this.#schedule(call, call.sinceMs + stepsMs.find((stepMs) => stepMs > ageMs)!);
+    if (!call.hasSentTrying) {
+      call.hasSentTrying = true;
+      call.request = detached(call.request);
+      sendTrying(call.request, this.#options);
+    } else if (call.request.arrival.transport === 'UDP' && ageMs < timeoutMs) {
+      this.#options.counters.count('sip_transactions', 'request-retransmitted');
+      this.#tools.retransmit(call.request);
+    }
+  }
+
+  #schedule(call: SilentCall, atMs: number): void {
+    this.#timers.schedule(call, atMs);
+    this.#timer.noLaterThan(atMs);
+  }
+
+  #settle(name: string): void {
+    this.#states.set(name, 'responded');
+    this.#delete(name);
+  }
+
+  #delete(name: string): void {
+    const call = this.#calls.get(name);
+    if (call === undefined) return;
+    this.#calls.delete(name);
+    this.#timers.remove(call);
+    this.#quota.release(call.room);
+  }
+}
+
+/** Returns the branch of our Via, which an INVITE shares with its CANCEL and with the ACK of its failure. */
+function nameOf(message: SipMessage): string {
+  return branchOf(message, usableVia(message));
+}
