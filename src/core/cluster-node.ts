@@ -22,6 +22,7 @@ import {
   type LivingPeer,
 } from '../cluster/view/index.ts';
 import { instanceOf, type Config } from '../config/index.ts';
+import { remoteSipSettings } from '../config/sections/remote-settings.ts';
 import { logReportsRequest, SipLogs } from '../diagnostics/logs/sip-logs.ts';
 import { LevelSwitch } from '../legacy/level-switch.ts';
 import { replicationRequest } from '../replication/index.ts';
@@ -179,6 +180,7 @@ export class ClusterNode {
       isDisabled: (name) => this.state.instance(name)?.status === 'disabled',
       isDrained: (name) => this.state.instance(name)?.status === 'draining',
       healthOf: (name) => this.availability.localHealth(name),
+      nodesOf: (name) => remoteSipSettings(config, name, false).extraServerNodes,
       extentOf: (name) => this.availability.localExtent(name),
       isHttpDown,
     });

@@ -2,6 +2,7 @@ import { healthLimits } from '../availability/limits.ts';
 import type { Extent, Health } from '../base/health.ts';
 import { viaTransports, type Server } from '../base/server.ts';
 import { formatHostPort, isLoopback, isWildcard, parseHostPort } from '../config/address.ts';
+import { applicationAddresses } from '../config/sections/application.ts';
 import type { SipServer } from '../io/upstream-sip/server.ts';
 import type { SipServers } from './world.ts';
 import {
@@ -46,6 +47,8 @@ export interface DirectUpstreamsOptions {
   readonly isDrained?: (instance: string) => boolean;
   /** Returns the health of a remote server, combined from all availability sources. */
   readonly healthOf: (instance: string) => Health;
+  /** Returns the `extraServerNodes` of a remote server. */
+  readonly nodesOf?: (instance: string) => readonly string[];
   readonly extentOf?: (instance: string) => Extent | undefined;
   readonly isHttpDown?: (instance: string) => true | undefined;
 }
@@ -337,6 +340,8 @@ export class DirectUpstreams {
     const { name, status = 'ready', weight } = server;
     const { host = '', port = 0, transport = 'udp' } = server.sip ?? {};
     const { healthOf, extentOf, isHttpDown } = this.#options;
+    const extraServerNodes = this.#options.nodesOf?.(name) ?? [];
+    const [, ...nodes] = applicationAddresses({ host, port, extraServerNodes });
     const announced: Announcement = {
       ...traitsOf({ ...server, health: healthOf(name), extent: extentOf?.(name) }),
       ...traitsOf({ isHttpDown: isHttpDown?.(name) }),
@@ -344,7 +349,7 @@ export class DirectUpstreams {
       status,
       weight,
       sipTransport: viaTransports[transport],
-      applications: host === '' ? [] : [formatHostPort(host, port).toLowerCase()],
+      applications: host === '' ? [] : [formatHostPort(host, port).toLowerCase(), ...nodes],
     };
     return { ...memberNamed(name, host), announced };
   }

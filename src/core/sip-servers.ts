@@ -11,12 +11,13 @@ import { formatHostPort } from '../config/address.ts';
 import type { HealthConfig } from '../config/config.ts';
 import { poolHealth } from '../config/index.ts';
 import { remoteSipSettings } from '../config/sections/remote-settings.ts';
-import type { SipServer } from '../io/upstream-sip/server.ts';
+import type { ServerNode, SipServer } from '../io/upstream-sip/server.ts';
 import type { ListenerNames } from '../sip-proxy/arrival.ts';
 import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { hostProbeOf, type ProbeHost } from './host-probe.ts';
+import { ServerPorts } from './server-ports.ts';
 import type { SipServers } from './world.ts';
 
 /** The sockets that face SIP servers; see `io/upstream-sip/upstream-sip.ts` and `testing/server-sockets.ts`. */
@@ -26,6 +27,8 @@ export interface SipServerSockets extends Pick<
 > {
   /** Creates the transport to a server. The sockets report its traffic and its errors to `monitor`. */
   open(server: SipServer, monitor: SipMonitor): SipServerTransport;
+  /** Sends a message to one of a server's `extraServerNodes`. An error there says nothing about the server's health. */
+  sendToNode(server: SipServer, node: ServerNode, message: Buffer): void;
   /** Resolves the host name of a server again. */
   resolve(monitor: SipMonitor): void;
   /** Receives the monitors by instance, in order of precedence, and the number of remote and adopted servers. */
@@ -103,6 +106,7 @@ export class MonitoredSipServers implements SipServers {
   readonly #monitors = new Map<string, SipMonitor>();
   /** Every monitor once, with the server for which it was created. */
   readonly #servers = new Map<SipMonitor, SipServer>();
+  readonly #ports = new ServerPorts();
   readonly #timer: Timer;
   /** The servers of the last call of `setServers`. */
   #remote: readonly SipServer[] = [];
@@ -157,7 +161,9 @@ export class MonitoredSipServers implements SipServers {
 
   sendProbe(instance: string, build: (viaStart: string) => Buffer): void {
     const monitor = this.#isStopped ? undefined : this.#monitors.get(instance);
-    monitor?.sender.probe(build(`SIP/2.0/${monitor.transport} ${this.localAddress}`));
+    if (monitor === undefined) return;
+    const probe = build(`SIP/2.0/${monitor.transport} ${this.localAddress}`);
+    if (!this.#sendsToNode(monitor, probe)) monitor.sender.probe(probe);
   }
 
   signsOfLife(instance: string): SipMonitor | undefined {
@@ -214,7 +220,10 @@ export class MonitoredSipServers implements SipServers {
 
   /** Sends a fully rewritten request. Returns false if it was not sent, for example to a down or unknown server. */
   deliver(instance: string, message: Buffer): boolean {
-    return !this.#isStopped && this.#monitors.get(instance)?.deliver(message) === true;
+    const monitor = this.#isStopped ? undefined : this.#monitors.get(instance);
+    return (
+      monitor !== undefined && (this.#sendsToNode(monitor, message) || monitor.deliver(message))
+    );
   }
 
   /**
@@ -223,7 +232,8 @@ export class MonitoredSipServers implements SipServers {
    */
   deliverResponse(instance: string, message: Buffer): boolean {
     const monitor = this.#isStopped ? undefined : this.#monitors.get(instance);
-    return monitor?.sender.deliverResponse(message) === true;
+    if (monitor === undefined) return false;
+    return this.#sendsToNode(monitor, message) || monitor.sender.deliverResponse(message);
   }
 
   answer(flow: string, target: ResponseTarget): void {
@@ -234,6 +244,15 @@ export class MonitoredSipServers implements SipServers {
     this.#isStopped = true;
     this.#timer.stop();
     return this.#options.sockets.stop();
+  }
+
+  /** Sends a message that belongs to a further port of a running server, and returns false for any other. */
+  #sendsToNode(monitor: SipMonitor, message: Buffer): boolean {
+    const server = this.#servers.get(monitor)!;
+    const node = this.#ports.nodeFor(server, message);
+    if (node === undefined || monitor.isRefusing) return false;
+    this.#options.sockets.sendToNode(server, node, message);
+    return true;
   }
 
   #add(servers: readonly SipServer[]): void {

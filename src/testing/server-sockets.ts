@@ -1,7 +1,7 @@
 import type { SipMonitor, SipServerTransport } from '../availability/sip-monitor.ts';
 import type { Core } from '../core/core.ts';
 import type { SipServerSockets } from '../core/sip-servers.ts';
-import type { SipServer } from '../io/upstream-sip/server.ts';
+import type { ServerNode, SipServer } from '../io/upstream-sip/server.ts';
 import { hasStatusLine } from '../sip/index.ts';
 import type { Arrival, ListenerNames } from '../sip-proxy/arrival.ts';
 import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
@@ -66,6 +66,10 @@ export class SimulatedServerSockets implements SipServerSockets {
       probe: (probe) => network.probe(server, probe, () => peer.run(() => monitor.refused(reason))),
       stop: () => undefined,
     };
+  }
+
+  sendToNode(server: SipServer, node: ServerNode, message: Buffer): void {
+    this.#network.send({ ...server, ...node }, message, () => undefined);
   }
 
   resolve(): void {

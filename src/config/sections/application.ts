@@ -124,7 +124,7 @@ export const upstreamSip = z.strictObject({
     .max(4)
     .default([])
     .describe(
-      "Additional `ip` or `ip:port` addresses from which the server sends; the port defaults to `port`. Messages from them are trusted as the application's, so no other sender may use them.",
+      "Additional `ip` or `ip:port` addresses from which the server sends; the port defaults to `port`. Messages from them are trusted as the application's, so no other sender may use them. In-dialog requests go to the one that the server's Contact names.",
     ),
   tls: upstreamTls.exactOptional().describe('Certificates for `transport: tls`.'),
 });
@@ -349,7 +349,9 @@ export function resolveApplication(
  * Returns the `host:port` of all SIP servers of an upstream application, in the canonical form that sockets report. The
  * main server comes first, followed by `extraServerNodes`. An entry without a port gets the main server's port.
  */
-export function applicationAddresses(sip: UpstreamSipConfig): readonly string[] {
+export function applicationAddresses(
+  sip: Pick<UpstreamSipConfig, 'host' | 'port' | 'extraServerNodes'>,
+): readonly string[] {
   return [
     formatHostPort(canonicalHost(sip.host), sip.port),
     ...sip.extraServerNodes.map((node) => {

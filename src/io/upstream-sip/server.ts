@@ -22,6 +22,9 @@ export interface SipServer extends MonitoredServer {
   readonly health?: HealthConfig;
 }
 
+/** An entry of `extraServerNodes`. */
+export type ServerNode = Pick<SipServer, 'host' | 'port'>;
+
 interface SocketTransport extends SipServerTransport {
   /** Connects the UDP socket to the server's current address, which may have changed. */
   connectSocket?(): Promise<void>;
@@ -33,6 +36,8 @@ export class UpstreamSipServer {
   readonly monitor: SipMonitor;
   readonly addresses: UpstreamAddresses;
   readonly sender: SocketTransport;
+  /** The TCP or TLS transports to the `extraServerNodes` that have had messages, by `host:port`. */
+  readonly nodeSenders = new Map<string, SipServerTransport>();
   /** Whether a DNS lookup is running. A missing address during the lookup does not count against the server. */
   isResolving = false;
 

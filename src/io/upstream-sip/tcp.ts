@@ -25,7 +25,7 @@ export interface UpstreamSipTcpOptions {
   readonly connections: UpstreamSipConnections;
   /** Opens a TLS connection to the server. It is undefined for plain TCP. */
   readonly connectTls?: ((options: TcpNetConnectOpts) => TLSSocket) | undefined;
-  readonly server: SipMonitor;
+  readonly server: Pick<SipMonitor, 'instance' | 'isRefusing' | 'health' | 'connected' | 'refused'>;
   readonly counters: Counters;
   /** Called with a message that was accepted but could not be sent after all. */
   readonly refused: (message: Buffer) => void;

@@ -15,7 +15,7 @@ import type { SenderPlace } from './application-sender.ts';
 import { UpstreamSipConnections, type ConnectionEnd } from './connections.ts';
 import { UpstreamSipOpenUdp } from './open-udp.ts';
 import { ServerIndex } from './server-index.ts';
-import { UpstreamSipServer, type SipServer } from './server.ts';
+import { UpstreamSipServer, type ServerNode, type SipServer } from './server.ts';
 import { UpstreamSipTcp } from './tcp.ts';
 import { UpstreamSipUdp } from './udp.ts';
 import { isApplicationTcpFlow, applicationUdpFlow } from '../../sip-proxy/flows/flow-id.ts';
@@ -143,6 +143,15 @@ export class UpstreamSip {
     return created.sender;
   }
 
+  sendToNode(server: SipServer, node: ServerNode, message: Buffer): void {
+    if (server.transport === 'udp') return this.#open.send(message, node.host, node.port);
+    const upstream = this.#all.find((it) => it.server === server)!;
+    const address = formatHostPort(node.host, node.port);
+    const sender = upstream.nodeSenders.get(address) ?? this.#streamTo(node, upstream);
+    upstream.nodeSenders.set(address, sender);
+    sender.deliver(message);
+  }
+
   /** Resolves the host name of a server again. */
   resolve(monitor: SipMonitor): void {
     void this.#servers.get(monitor)!.resolve();
@@ -188,7 +197,8 @@ export class UpstreamSip {
     this.#isStopped = true;
     this.#tls.stop();
     clearInterval(this.#resolveTimer);
-    for (const { sender } of this.#all) sender.stop();
+    for (const { sender, nodeSenders } of this.#all)
+      for (const each of [sender, ...nodeSenders.values()]) each.stop();
     await Promise.all([this.#connections.stop(), this.#open.stop()]);
   }
 
@@ -206,10 +216,7 @@ export class UpstreamSip {
       },
     };
     if (monitor.transport !== 'UDP') {
-      const connectTls =
-        monitor.transport === 'TLS'
-          ? (target: TcpNetConnectOpts) => this.#tls.connect(server.server, 'sip', target)
-          : undefined;
+      const connectTls = this.#tlsConnectorOf(server.server);
       return new UpstreamSipTcp({ ...options, connections: this.#connections, connectTls });
     }
     return new UpstreamSipUdp({
@@ -219,6 +226,27 @@ export class UpstreamSip {
       receive: this.#takeDatagram,
     });
   };
+
+  /** If a further port accepts no connection, its messages go to the server's main address. */
+  #streamTo(node: ServerNode, { server, addresses, sender }: UpstreamSipServer): UpstreamSipTcp {
+    const ignore = (): void => undefined;
+    const { instance } = server;
+    return new UpstreamSipTcp({
+      ...this.#options,
+      ...node,
+      addresses,
+      connections: this.#connections,
+      connectTls: this.#tlsConnectorOf(server),
+      server: { instance, isRefusing: false, health: 'up', connected: ignore, refused: ignore },
+      refused: (message) => void (this.#isStopped || sender.deliver(message)),
+    });
+  }
+
+  #tlsConnectorOf(server: SipServer): ((target: TcpNetConnectOpts) => TLSSocket) | undefined {
+    return server.transport === 'tls'
+      ? (target) => this.#tls.connect(server, 'sip', target)
+      : undefined;
+  }
 
   /** The server of another peer gets the certificate of the first TLS server, because it has no settings here. */
   #tlsFor(address: string): ((socket: Socket) => TLSSocket) | undefined {
