@@ -47,17 +47,32 @@ const national: readonly (readonly [numbers: string, countries: string])[] = [
   ['105 106 116', 'PE'],
 ];
 
+/** Universal numbers that may also reach help in a country. They give its trunks no precedence. */
+const secondary = { 110: 'EE TR PE', 118: 'CR', 119: 'CO', 999: 'CN GH' };
+
+/** Returns the numbers that must never be taken for extensions in a country, or none if the country is not listed. */
+export function reservedNumbersIn(country = ''): string[] {
+  const rows = Object.entries(secondary).filter(([, all]) => all.split(' ').includes(country));
+  return [...emergencyNumbersIn(country), ...rows.map(([number]) => number)];
+}
+
 /** @param country an ISO 3166 code */
 export function emergencyNumbersIn(country: string | undefined): string[] {
   const row = national.find(([, countries]) => countries.split(' ').includes(country ?? ''));
   return row?.[0].split(' ') ?? [];
 }
 
-/** Returns the emergency numbers of a site: the universal ones, those of its trunks' countries, and the configured ones. */
+/** Returns the emergency numbers of a site: the universal ones, those of its own and its trunks' countries, and the configured ones. */
 export function emergencyNumbersOf(
   trunks: readonly { readonly numbers?: { readonly country: string } | undefined }[] = [],
   configured: readonly string[] = [],
+  country?: string,
 ): ReadonlySet<string> {
   const ofCountries = trunks.flatMap(({ numbers }) => emergencyNumbersIn(numbers?.country));
-  return new Set([...universal.split(' '), ...ofCountries, ...configured]);
+  return new Set([
+    ...universal.split(' '),
+    ...emergencyNumbersIn(country),
+    ...ofCountries,
+    ...configured,
+  ]);
 }

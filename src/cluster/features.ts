@@ -169,6 +169,8 @@ export const featureLevels = {
   lostCalls: 6,
   /** A peer that is polled about a server sends it a plain OPTIONS. An older peer would send an INFO, which some servers do not survive. */
   plainPings: 7,
+  /** Only the site's emergency numbers take the routes, also if they name a trunk. An older peer would send their CANCEL elsewhere. */
+  emergencyRoutes: 7,
   /** An instance stays on the ring while its sidecar peer is briefly absent. An older peer would build another ring. */
   absentPeers: 7,
   /** A request for another peer's flow takes a detour. An older third peer would respond with 430. */

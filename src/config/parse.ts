@@ -4,6 +4,7 @@ import { env } from 'node:process';
 import { FileTooLargeError, readBoundedFileSync } from './bounded-file.ts';
 import type { Config } from './config.ts';
 import { ineffectiveKeys } from './ineffective-keys.ts';
+import { missingNumberKeys } from './missing-number-keys.ts';
 import { configLimits } from './limits.ts';
 import type { ConfigError, Problem } from './problem.ts';
 import { type ConfigWorld, readLimited, Resolver } from './resolve.ts';
@@ -99,7 +100,11 @@ export function parseConfig(
   const config = resolveSettings(shape.settings, resolver);
   const errors = [...checkRelations({ ...shape.settings, name: config.name }), ...resolver.errors];
   if (errors.length > 0) return rejected(locate(errors));
-  const warnings = [...values.warnings, ...ineffectiveKeys(config, values.content)];
+  const warnings = [
+    ...values.warnings,
+    ...ineffectiveKeys(config, values.content),
+    ...missingNumberKeys(config),
+  ];
   return { ok: true, config, warnings: source.problems(warnings), locate };
 }
 

@@ -16,6 +16,7 @@ const sharedKeys = [
     'sip.protection.ban',
     'trunks',
     'outbound',
+    'sip.country',
     'sip.emergencyNumbers',
     'application.proxyKeep',
     'rules.mergeSimilarKeys',

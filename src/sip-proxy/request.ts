@@ -43,6 +43,8 @@ export interface TrunkRoute {
   /** The names of the trunks in the order in which the call tries them, and the position of the present one. */
   readonly trunks: readonly string[];
   readonly at: number;
+  /** In an emergency call that names a trunk, the position after that trunk and its `fallback`, where the spare trunks begin. */
+  readonly sparesAt?: number;
   /** What the route is for, such as `the prefix +44`. */
   readonly reason: string;
   /** The country in which all trunks read the server's national numbers, so that they all call the same party. */

@@ -1,6 +1,7 @@
 import type { FailoverPolicy } from '../base/failover-policy.ts';
 import type { FallbackKey } from '../base/fallback-key.ts';
 import type { MediaSetting } from '../base/media-profile.ts';
+import type { NumberPlan } from '../base/number-formats.ts';
 
 /**
  * The configuration keys that the SIP pipeline reads. The pipeline receives the peer's running `Config` object, so it
@@ -22,6 +23,7 @@ export interface PipelineConfig {
     readonly protection: { readonly droppedUserAgents: readonly string[] };
     /** The header in which servers receive the source address of a request from outside. */
     readonly sourceHeader?: string;
+    readonly country?: NumberPlan['country'];
     readonly emergencyNumbers?: readonly string[];
     /** `internal` is the `host:port` at which the servers reach whichever peer holds the floating addresses. */
     readonly floating?: { readonly internal?: string };

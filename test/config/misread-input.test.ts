@@ -132,3 +132,26 @@ describe('a key that has no effect', () => {
     assert.equal(ofFailover({ silenceMs: 0, statuses: [] }, pools), '');
   });
 });
+
+describe('a key that numbers may need', () => {
+  const trunk = (name: string, numbers?: object) => ({ name, gateways: ['192.0.2.1'], numbers });
+
+  it('is sip.country, unless the trunks of the routes agree on one', () => {
+    const trunks = [trunk('a', { country: 'GB' }), trunk('b')];
+    const outbound = [{ prefixes: ['+44'], trunks: ['a'] }, { trunks: ['b'] }];
+    assert.match(warningsOf({ trunks, outbound }), /set sip\.country/u);
+    assert.equal(warningsOf({ trunks, outbound: [outbound[0]] }), '');
+    const sip = { listeners: [{ transport: 'udp' }], country: 'GB' };
+    assert.equal(warningsOf({ trunks, outbound, sip }), '');
+    assert.match(linesOf(`sip:\n${listeners}  country: UK\n${application}`)[0], /not a country/u);
+  });
+
+  it('is incomingPrefix, if a trunk with a prefix receives calls', () => {
+    const ofKeys = (keys: object): string =>
+      warningsOf({
+        trunks: [{ ...trunk('a', { country: 'GB', ...keys }), sources: ['192.0.2.1'] }],
+      });
+    assert.match(ofKeys({ prefix: '99901' }), /incomingPrefix: '99901'/u);
+    assert.equal(ofKeys({ prefix: '99901', incomingPrefix: '' }), '');
+  });
+});

@@ -62,7 +62,7 @@ const repairing = (lostCalls: Plan['lostCalls']): Value => ({
 const accountKeys = {
   credentials: account,
   register: true,
-  numbers: { country: 'GB', format: 'national', prefix: dialPrefix },
+  numbers: { country: 'GB', format: 'national', prefix: dialPrefix, incomingPrefix: dialPrefix },
   advertise: advertisedName,
   // Without the registration, half of the calls would go to the other gateway.
   balance: 'round-robin',
@@ -234,6 +234,7 @@ const table = {
           transport: plan.transport.toLowerCase(),
         });
         plan.config['outbound'] = [{ prefixes: ['+44'], trunks: ['spare', plan.trunk] }];
+        plan.config.sip['country'] = 'GB';
         plan.hasRoutes = true;
       },
       excludes: [{ caller: 'phone' }, { caller: 'trunk' }, { transport: 'ws' }],

@@ -533,3 +533,120 @@ it("a redirected call reaches its new host, which gets no secret outside the tru
   assert.deepEqual([rig.dial(user, host, route).status, [...secrets]], [200, ['']]);
   assert.equal(rig.dial(user, 'other.example;rd=AAAAAAAAAAA', route).status, 302);
 });
+
+describe("another country's emergency number", () => {
+  const unknown = { numbers: undefined };
+  for (const [site, globex, keys, leaving] of [
+    ['all trunks name their countries', {}, {}, '112 911 999'],
+    ['the site names its country', unknown, { sip: { country: 'GB' } }, '112 911 999'],
+    ['the site is in France', {}, { sip: { country: 'FR' } }, '15 112 119 911 999'],
+    ['a trunk is in Colombia', { numbers: { country: 'CO' } }, {}, '112 119 911 999'],
+    ['it is configured', {}, { sip: { emergencyNumbers: ['110'] } }, '110 112 911 999'],
+    ['a trunk may be anywhere', unknown, {}, '110 112 119 911 999'],
+    ['a country is not in the list', { numbers: { country: 'LK' } }, {}, '110 112 119 911 999'],
+  ] as const)
+    it(`leaves only ${leaving} to the carriers if ${site}`, () => {
+      const rig = new TwoCarriers({}, globex, { outbound, ...keys });
+      const users = ['15', '110', '112', '119', '911', '999'];
+      assert.equal(users.filter((it) => rig.fateOf(rig.dial(it)) !== 'server').join(' '), leaving);
+    });
+});
+
+describe('an emergency call', () => {
+  const named = 'acme.trunk.invalid';
+  const reject = (agents: StrictAgent[], rejection: number): void =>
+    agents.forEach((it) => (it.behaviour = () => ({ rejection })));
+
+  it('tries the next trunk after any rejection that the server cannot repair', () => {
+    const rig = new TwoCarriers();
+    for (const status of [380, 400, 410, 486, 501, 600, 606, 302, 422]) {
+      reject(rig.gateways, status);
+      const fate = [302, 422].includes(status) ? status : 'globex';
+      for (const host of [undefined, named]) assert.equal(rig.fateOf(rig.dial('999', host)), fate);
+    }
+  });
+
+  it('leaves a named trunk that is silent or unknown', () => {
+    const rig = new TwoCarriers();
+    assert.equal(rig.fateOf(rig.dial('911', named)), 'acme');
+    for (const gateway of rig.gateways) gateway.admits = () => false;
+    const route = `Route: <sip:${rig.servers[0]!.proxy};lr;trunk=acme>`;
+    assert.equal(rig.fateOf(rig.dial('999', 'acme.example', [route])), 'globex');
+    assert.equal(rig.fateOf(rig.dial('911', 'typo.trunk.invalid')), 'globex');
+    reject([rig.globex], 403);
+    const call = rig.dial('999', named);
+    rig.run(40_000);
+    assert.equal(call.status, 408);
+  });
+
+  for (const omitsTrying of [true, false])
+    it(`is not lost to another trunk if the named one is slow to ${omitsTrying ? 'respond' : 'ring'}`, () => {
+      const rig = new TwoCarriers({ ...withoutAccount, failover: { progressMs: 3_000 } });
+      rig.carrier.needsPassword = false;
+      rig.gateways[0]!.behaviour = () => ({ omitsTrying, delayMs: 5_000, ringMs: 10 });
+      reject([rig.globex], 403);
+      assert.equal(rig.dial('999', named).status, 200);
+    });
+
+  it('is not assumed for a busy extension of a named PBX', () => {
+    const routes = [{ prefixes: ['112'], trunks: [] }, { trunks: ['globex'] }];
+    const rig = new TwoCarriers({}, { numbers: undefined }, { outbound: routes });
+    reject(rig.gateways, 486);
+    const fates = ['110', '112', '911'].map((it) => rig.fateOf(rig.dial(it, named)));
+    assert.deepEqual(fates, [486, 486, 'globex']);
+  });
+});
+
+it('with sip.country, all forms of a number and of a prefix match', () => {
+  const routes = [
+    { prefixes: ['0044', '0033'], trunks: ['acme'] },
+    { prefixes: ['020', '+44161'], trunks: [] },
+    { trunks: ['globex'] },
+  ];
+  const keys = { outbound: routes, sip: { country: 'GB' } } as const;
+  const rig = new TwoCarriers({}, { numbers: undefined }, keys);
+  for (const [fate, users] of Object.entries({
+    acme: ['01134960123', '+441134960123', '441134960123', '+33199001234'],
+    server: [london, '02079460123', '00442079460123', '01614960000'],
+    globex: ['0012025550123'],
+  }))
+    for (const user of users) assert.equal(rig.fateOf(rig.dial(user)), fate, user);
+});
+
+it("the rule for tenants leaves a number at a peer's address to the routes", () => {
+  const rules = rulesOf(`<user-centric-rules><sip-pools>
+    <request-uri return="constant.barred"><match>^sip:.449</match></request-uri>
+    <header name="To" return="request.to.uri.host"><exist/></header>
+  </sip-pools></user-centric-rules>`);
+  const pools = { 'blue.example': { fallback: 'default' } };
+  const rig = new TwoCarriers({}, {}, { outbound, pools }, { rules });
+  const server = rig.servers[0]!;
+  const to = `sip:${london}@blue.example`;
+  const ofTenant = server.call(`sip:${london}@${server.proxy}`, undefined, { to });
+  const calls = [ofTenant, rig.dial(london), rig.dial('+449098790123')];
+  assert.deepEqual(
+    calls.map((it) => rig.fateOf(it)),
+    ['server', 'acme', 404],
+  );
+});
+
+for (const [incomingPrefix, users] of [
+  ['99901', { '99901442079460123': london, '+99901442079460123': london, '99901201': '201' }],
+  ['12#', { '12%23442079460123': london, '12#+442079460123': london, '442079460123': london }],
+  ['9', { '911': '911', '9911': '911', '919876543210': '+919876543210' }],
+  [undefined, { '99901442079460123': '99901442079460123' }],
+] as const)
+  it(`the incomingPrefix ${incomingPrefix} is removed only for the server`, () => {
+    const numbers = { country: 'GB', format: 'digits', prefix: '99901', incomingPrefix };
+    const rig = new TrunkSite({ trunk: { ...registering, numbers } });
+    for (const [user, number] of Object.entries(users)) {
+      rig.atServers.length = 0;
+      const call = rig.gateways[0]!.call(`sip:${user}@example.com`);
+      rig.establish(call);
+      const invite = rig.atServers[0]!;
+      assert.deepEqual(
+        [invite.uri, uriOf(invite.first('to')), uriOf(call.response!.first('to'))],
+        [number, number, user].map((it) => `sip:${it}@example.com`),
+      );
+    }
+  });

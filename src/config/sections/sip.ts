@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { lostCallModes } from '../../base/lost-calls.ts';
 import { algorithms } from '../../base/algorithm.ts';
 import { fallbackKeys } from '../../base/fallback-key.ts';
+import { isCountry } from '../../base/number-formats.ts';
 import { banDefaults } from '../../sip-proxy/bans/limits.ts';
 import { sipLimits } from '../../sip/limits.ts';
 import {
@@ -263,12 +264,20 @@ export const sip = z.strictObject({
       'What happens to the answered calls of a server that has died: nothing, a BYE to the other party, or a new INVITE to another server. It must be the same on all peers.',
     )
     .meta({ reloadable: true }),
+  country: z
+    .string()
+    .refine(isCountry, { error: 'is not a country; write its code in capitals, such as GB or US' })
+    .exactOptional()
+    .describe(
+      'Two-letter ISO 3166 code of the country whose national and emergency numbers your servers dial.',
+    )
+    .meta({ reloadable: true }),
   emergencyNumbers: z
     .array(pattern(/^\+?\d{2,15}$/u, "is not a number; write digits in quotes, such as '933'"))
     .max(trunkConfigLimits.emergencyNumbersMax)
     .exactOptional()
     .describe(
-      "Emergency numbers besides 112, 911 and those of the countries in the trunks' `numbers`.",
+      "Emergency numbers besides 112, 911 and those of the countries in `country` and the trunks' `numbers`.",
     )
     .meta({ reloadable: true }),
   registrationAffinity: z

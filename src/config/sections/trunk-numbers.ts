@@ -30,6 +30,12 @@ export const trunkNumbers = z.strictObject({
   )
     .exactOptional()
     .describe("The carrier's technical prefix, which precedes the number in the Request-URI."),
+  incomingPrefix: pattern(
+    /^[\d*#]{0,16}$/u,
+    'is not a prefix; write up to 16 of the characters 0-9 * # in quotes',
+  )
+    .exactOptional()
+    .describe('Technical prefix to remove from the Request-URI and To of incoming calls.'),
 });
 
 type NumberSettings = Parsed<typeof trunkNumbers>;

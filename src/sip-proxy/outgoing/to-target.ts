@@ -21,7 +21,7 @@ import { onRegisteredPath, registerAccepted } from '../trunks/account/registered
 import { SendingPeer } from '../trunks/account/sending-peer.ts';
 import { advertising } from '../trunks/advertised-names.ts';
 import { dialledTrunk, trunkRejection } from '../trunks/dialled-trunk.ts';
-import { onNextTrunk } from '../trunks/outbound-routes.ts';
+import { alternativesTo, onNextTrunk } from '../trunks/outbound-routes.ts';
 import { trunkDialogRejection, trunkOfTarget } from '../trunks/trunk-dialogs.ts';
 import type { Trunk } from '../trunks/trunks.ts';
 import { writeFor, type Hop } from './leg.ts';
@@ -87,10 +87,13 @@ interface RouteProgress {
 
 /** Ends a request that no further trunk accepts. A silent target may only be slow, so the request keeps waiting for it. */
 function giveUp(request: SipRequest, rejection: Rejection, progress: RouteProgress): void {
+  if (!resumeSilent(request, progress)) progress.outgoing.reject(request, rejection);
+}
+
+function resumeSilent(request: SipRequest, progress: RouteProgress): boolean {
   const { outgoing, silent } = progress;
   progress.silent = undefined;
-  if (request.route === undefined || !outgoing.table.resume(request, silent))
-    outgoing.reject(request, rejection);
+  return request.route !== undefined && outgoing.table.resume(request, silent);
 }
 
 /** @param isDue whether the request is still to be sent when its targets are known */
@@ -253,15 +256,20 @@ interface Plan {
   triedCount: number;
 }
 
-/** With these responses, a carrier may say that the account has no credit or no emergency service. */
-const emergencyStatuses = [402, 403, 404, 408, 480, 484, 488, 500, 502, 503, 504, 603];
+/** A server repeats its call after a redirection, a challenge or a 422 (RFC 4028 section 7.3). All other failures are final. */
+const emergencyStatuses = Array.from({ length: 320 }, (_, at) => 380 + at).filter(
+  (status) => !isChallenge(status) && status !== 422,
+);
+
+function isRoutedEmergency(request: SipRequest): boolean {
+  return request.route !== undefined && dialsEmergency(request);
+}
 
 function planOf(request: SipRequest, hops: readonly Hop[], progress: RouteProgress): Plan {
   const usual = policyOf(request.message, hops[0]?.trunk);
-  const policy =
-    request.route !== undefined && dialsEmergency(request)
-      ? { ...usual, statuses: [...usual.statuses, ...emergencyStatuses] }
-      : usual;
+  const policy = isRoutedEmergency(request)
+    ? { ...usual, statuses: [...usual.statuses, ...emergencyStatuses] }
+    : usual;
   const beganAtMs = progress.options.now();
   return { hops: hops.slice(0, policy.attemptsMax), policy, progress, beganAtMs, triedCount: 0 };
 }
@@ -295,7 +303,7 @@ function hasWorkingHop({ route }: SipRequest, { hops, triedCount, progress }: Pl
   const { trunks } = progress.options;
   const isUp = ({ target }: Hop): boolean =>
     !trunks?.isDown(target.trunk ?? '', hostPortOf(target));
-  const further = route?.trunks.slice(progress.trunkAt + 1) ?? [];
+  const further = alternativesTo(progress.trunkAt, route);
   return hops.slice(triedCount).some(isUp) || further.some((name) => !trunks?.failsProbes(name));
 }
 
@@ -394,10 +402,17 @@ class TargetDestination implements Destination {
     this.#recordFailure(cause, rejection);
     if (cause === 'silence' && !isRepeatable(request.message)) return false;
     // A slow carrier is a better chance for an emergency call than one that is down.
-    const isSlowEmergency =
-      cause === 'no-progress' && request.route !== undefined && dialsEmergency(request);
+    const isSlowEmergency = cause === 'no-progress' && isRoutedEmergency(request);
     if (isSlowEmergency && !hasWorkingHop(request, this.#plan)) return false;
-    return beginNext(request, this.#plan);
+    return cause === 'status' ? this.#afterRejection(request) : beginNext(request, this.#plan);
+  }
+
+  /** The rejection of the last spare trunk must not end a call that the named trunk may still answer. */
+  #afterRejection(request: SipRequest): boolean {
+    if (beginNext(request, this.#plan)) return true;
+    const { progress } = this.#plan;
+    const isSpare = progress.trunkAt >= (request.route?.sparesAt ?? Infinity);
+    return isSpare && progress.silent !== this && resumeSilent(request, progress);
   }
 
   #failsProbes(): boolean {

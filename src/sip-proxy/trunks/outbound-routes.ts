@@ -1,6 +1,14 @@
-import { emergencyNumbersIn } from '../../base/emergency-numbers.ts';
-import { toE164, type NumberPlan } from '../../base/number-formats.ts';
+import { emergencyNumbersIn, reservedNumbersIn } from '../../base/emergency-numbers.ts';
+import {
+  fromE164,
+  internationalPrefix,
+  toE164,
+  type NumberPlan,
+} from '../../base/number-formats.ts';
 import { defaultPool } from '../../base/pool.ts';
+import { featureLevels } from '../../cluster/features.ts';
+import { viewOfPool } from '../../cluster/view/index.ts';
+import { HeaderId } from '../../sip/index.ts';
 import { isOwn } from '../arrival.ts';
 import { followsAnother } from '../classify.ts';
 import { dialledNumber, dialsEmergency } from '../emergency-call.ts';
@@ -10,6 +18,7 @@ import type { SipRequest, TrunkRoute } from '../request.ts';
 import { RuleSubject } from '../rule-subject.ts';
 import type { OutboundRoute } from '../settings.ts';
 import { dialledTrunk, namedTrunk } from './dialled-trunk.ts';
+import { hostIn, isSameHost, rangeOf } from './translation/user-parts.ts';
 import type { Trunk, Trunks } from './trunks.ts';
 
 /*
@@ -30,9 +39,14 @@ export function routeOf(request: SipRequest, options: PipelineOptions): TrunkRou
   if (trunks === undefined || request.sender === undefined || !beginsCall(request))
     return undefined;
   if (isRoutedByNumber(request, options)) return byNumber(request, trunks, options);
-  const named = trunks.named(dialledTrunk(request));
-  if (named?.fallback === undefined || named.fallback.length === 0) return undefined;
-  return routeThrough([named.name], `calls to ${named.name}`, trunks, named.numbers?.country);
+  const name = dialledTrunk(request);
+  return name === undefined ? undefined : byName(name, request, trunks, options);
+}
+
+/** Returns the trunks after a position for which an emergency call may give up a trunk that is only slow. A spare might reject it. */
+export function alternativesTo(at: number, route: TrunkRoute | undefined): readonly string[] {
+  const { trunks = [], sparesAt = 0 } = route ?? {};
+  return trunks.slice(at + 1, at < sparesAt ? sparesAt : undefined);
 }
 
 /** Returns a request as it goes to the trunk after a position in its route, or undefined if there is none. */
@@ -64,57 +78,114 @@ export function isRoutedByNumber(request: SipRequest, { config, names }: Pipelin
   );
 }
 
+function byName(
+  name: string,
+  request: SipRequest,
+  trunks: Trunks,
+  options: PipelineOptions,
+): TrunkRoute | undefined {
+  const own = routeThrough(
+    [name],
+    `calls to ${name}`,
+    trunks,
+    trunks.named(name)?.numbers?.country,
+  );
+  const hasSpares =
+    dialsEmergency(request) && options.view().level >= featureLevels.emergencyRoutes;
+  const spares = hasSpares ? (byNumber(request, trunks, options)?.trunks ?? []) : [];
+  const all = [...new Set([...own.trunks, ...spares])];
+  return all.length > 1 ? { ...own, trunks: all, sparesAt: own.trunks.length } : undefined;
+}
+
 function byNumber(
   request: SipRequest,
   trunks: Trunks,
   options: PipelineOptions,
 ): TrunkRoute | undefined {
-  const { outbound = [] } = options.config;
+  const { outbound = [], sip } = options.config;
   const dialled = dialledNumber(request.message);
   // The route for all other numbers comes first, because the servers are in its country.
   const trunksOf = (routes: readonly OutboundRoute[]): Trunk[] =>
     routes.flatMap((it) => it.trunks).flatMap((name) => trunks.named(name) ?? []);
   const general = trunksOf(outbound.filter(({ prefixes }) => prefixes === undefined));
   const used = [...general, ...trunksOf(outbound)];
-  const domestic = general.length > 0 ? general : used;
-  const country = domestic.find(({ numbers }) => numbers !== undefined)?.numbers?.country;
-  const [prefix, listed] = fullNumber.test(dialled)
-    ? longestMatch(outbound, formsOf(dialled, country), request)
-    : [dialled, outbound.find((it) => it.prefixes?.includes(dialled))];
-  if (listed?.trunks.length === 0) return undefined;
-  if (dialsEmergency(request))
-    return routeThrough(
-      forEmergency(dialled, listed, general, used),
-      'emergency calls',
-      trunks,
-      country,
-    );
+  const country = sip.country ?? firstCountryOf(general.length > 0 ? general : used);
+  const [prefix, listed] = longestMatch(request, options, country);
+  if (used.length === 0 || listed?.trunks.length === 0) return undefined;
+  if (listed === undefined ? isLocalEmergency(request, used, options) : dialsEmergency(request)) {
+    const names = forEmergency(dialled, listed, general, used);
+    return routeThrough(names, 'emergency calls', trunks, country);
+  }
   if (listed === undefined || selectsPool(request, options)) return undefined;
   const reason = prefix === '' ? 'all other numbers' : `the prefix ${prefix}`;
   return routeThrough(listed.trunks, reason, trunks, country);
 }
 
+function firstCountryOf(trunks: readonly Trunk[]): TrunkRoute['country'] {
+  return trunks.find(({ numbers }) => numbers !== undefined)?.numbers?.country;
+}
+
+/** Returns a rank that grows with the length of a prefix, or -Infinity if it does not match the dialled number. */
+type Measure = (prefix: string) => number;
+
 /** A server may dial the national form of a number, and may leave the `+` out. */
-function formsOf(dialled: string, country: NumberPlan['country'] | undefined): string[] {
+function asDialled(dialled: string, country: TrunkRoute['country']): Measure {
   const e164 = country && toE164(dialled, country, 'national');
-  return [dialled, e164 ?? dialled.replace(/^(?:00|(?=[1-9]))/u, '+')];
+  const forms = [dialled, e164 ?? dialled.replace(/^(?:00|(?=[1-9]))/u, '+')];
+  return (prefix) => (forms.some((it) => it.startsWith(prefix)) ? prefix.length : -Infinity);
+}
+
+/** Measures each prefix by the digits that it leaves. In Britain, 020, 004420 and +4420 are then the same prefix. */
+function inOneForm(dialled: string, country: NumberPlan['country']): Measure {
+  const e164 = toE164(dialled, country, 'national');
+  if (e164 === undefined) return asDialled(dialled, country);
+  const national = fromE164(e164, country, 'national');
+  const international = fromE164(e164, country, 'international');
+  const abroad = internationalPrefix(country);
+  return (prefix) => {
+    // The international prefix alone stands for foreign numbers only.
+    const local = prefix === abroad ? [national] : [national, international];
+    const forms = [e164, ...(prefix.startsWith('0') ? local : []), dialled];
+    const form = forms.find((it) => it.startsWith(prefix));
+    return form === undefined ? -Infinity : prefix.length - form.length;
+  };
 }
 
 /** An emergency number in `prefixes` stands only for itself. */
 function longestMatch(
-  outbound: readonly OutboundRoute[],
-  forms: readonly string[],
-  { emergencyNumbers }: SipRequest,
+  { message, emergencyNumbers }: SipRequest,
+  { config: { outbound = [], sip } }: PipelineOptions,
+  country: TrunkRoute['country'],
 ): readonly [prefix: string, route: OutboundRoute | undefined] {
-  let best: readonly [string, OutboundRoute | undefined] = [
-    '',
-    outbound.find((it) => !it.prefixes),
-  ];
+  const dialled = dialledNumber(message);
+  if (!fullNumber.test(dialled))
+    return [dialled, outbound.find((it) => it.prefixes?.includes(dialled))];
+  const measure = sip.country ? inOneForm(dialled, sip.country) : asDialled(dialled, country);
+  let best = { prefix: '', rank: -Infinity, route: outbound.find((it) => !it.prefixes) };
   for (const route of outbound)
-    for (const prefix of route.prefixes?.filter((it) => emergencyNumbers?.has(it) !== true) ?? [])
-      if (prefix.length > best[0].length && forms.some((it) => it.startsWith(prefix)))
-        best = [prefix, route];
-  return best;
+    for (const prefix of route.prefixes ?? []) {
+      const rank = measure(prefix);
+      if (rank > best.rank && !emergencyNumbers?.has(prefix)) best = { prefix, rank, route };
+    }
+  return [best.prefix, best.route];
+}
+
+/** Another country's emergency number, such as 110 in Britain, is an extension. If the site's numbers are in doubt, it is not. */
+function isLocalEmergency(
+  request: SipRequest,
+  used: readonly Trunk[],
+  { config: { sip }, trunks, view }: PipelineOptions,
+): boolean {
+  const countriesOf = (some: readonly Trunk[] = []): (string | undefined)[] =>
+    some.map(({ numbers }) => numbers?.country ?? sip.country).concat(sip.country ?? []);
+  const national = countriesOf(trunks?.all).flatMap(reservedNumbersIn);
+  const emergencyNumbers = new Set(['112', '911', ...national, ...(sip.emergencyNumbers ?? [])]);
+  if (dialsEmergency({ message: request.message, emergencyNumbers })) return true;
+  // A trunk outside the routes may be a PBX that has such an extension.
+  const named = namedTrunk(request);
+  if (named !== undefined && !used.some(({ name }) => name === named)) return false;
+  const isUnknown = countriesOf(used).some((it) => reservedNumbersIn(it).length === 0);
+  return (isUnknown || view().level < featureLevels.emergencyRoutes) && dialsEmergency(request);
 }
 
 /** An emergency call may try every trunk of the routes. Those that may be in a country with its number come early. */
@@ -132,12 +203,19 @@ function forEmergency(
   return [...(listed?.trunks ?? []), ...[...local, ...used].map(({ name }) => name)];
 }
 
-/** A call for which the rules select a pool is for our own servers. */
+/**
+ * A call for which the rules select a pool is for our own servers. A rule that names pools after domains also yields a
+ * peer's address, which is no pool. Any other unknown pool keeps its 404, because a rule may bar numbers that way.
+ */
 function selectsPool(request: SipRequest, options: PipelineOptions): boolean {
   const keys = options.keys();
   if (!keys.hasSipPools) return false;
   const subject = new RuleSubject(request, keys, options.view());
-  return keys.sipPool(Object.assign(subject, { prefixDigitsMin: ownDigitsMin })) !== defaultPool;
+  const pool = keys.sipPool(Object.assign(subject, { prefixDigitsMin: ownDigitsMin }));
+  if (typeof pool !== 'string' || viewOfPool(options.view(), pool)) return pool !== defaultPool;
+  const { message } = request;
+  const to = hostIn(message, ...rangeOf(message, HeaderId.to));
+  return !isSameHost(pool, to?.text) && !isSameHost(pool, nextHopOf(request)?.hostPort);
 }
 
 /** Appends the `fallback` of each trunk. A trunk whose gateways all fail their probes comes last, as such a gateway does. */
@@ -146,9 +224,8 @@ function routeThrough(
   reason: string,
   trunks: Trunks,
   country: TrunkRoute['country'],
-): TrunkRoute | undefined {
+): TrunkRoute {
   const isDown = (name: string): number => Number(trunks.failsProbes(name));
-  if (names.length === 0) return undefined;
   const all = new Set([...names, ...names.flatMap((name) => trunks.named(name)?.fallback ?? [])]);
   return {
     trunks: [...all].sort((one, other) => isDown(one) - isDown(other)),

@@ -56,7 +56,9 @@ export interface Trunk {
     readonly contactUser: string;
     readonly expiresMs: number;
   };
-  readonly numbers?: (NumberPlan & { readonly prefix?: string }) | undefined;
+  readonly numbers?:
+    | (NumberPlan & { readonly prefix?: string; readonly incomingPrefix?: string })
+    | undefined;
 }
 
 /** Returns the `host` or `host:port` of each gateway. */

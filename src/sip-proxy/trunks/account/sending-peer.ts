@@ -5,6 +5,7 @@ import type { SipTarget } from '../../sip-target.ts';
 import { clusterOwner } from './bindings.ts';
 import { accountLimits } from './limits.ts';
 import { bindingOf } from './registered-path.ts';
+import { alternativesTo } from '../outbound-routes.ts';
 
 /**
  * Chooses the peer from which one attempt at a registered trunk leaves. A carrier may reject a call from any address but
@@ -95,6 +96,6 @@ export function hasFasterTrunk(
   request: SipRequest,
   { trunks }: Pick<PipelineOptions, 'trunks'>,
 ): boolean {
-  const further = request.route?.trunks.slice(request.route.at + 1) ?? [];
+  const further = alternativesTo(request.route?.at ?? 0, request.route);
   return further.some((name) => !trunks?.failsProbes(name)) && dialsEmergency(request);
 }

@@ -114,6 +114,21 @@ export function calledUser(user: UserPart | undefined, trunk: Trunk): string {
   return lacksPrefix(user.text, prefix) ? prefix + user.text : '';
 }
 
+/** Returns the called user of a carrier's request for the servers, or an empty string if it stays. */
+export function incomingCallee(user: UserPart | undefined, trunk: Trunk): string {
+  const { format, incomingPrefix = '' } = trunk.numbers ?? {};
+  const whole = converted(user, trunk, 'in', format);
+  if (user === undefined || incomingPrefix === '' || isAccount(user, trunk)) return whole;
+  const dialled = numberIn(user).replace(/^\+/u, '');
+  const text = dialled.slice(incomingPrefix.length);
+  if (!dialled.startsWith(incomingPrefix) || !/^\+?\d+$/u.test(text)) return whole;
+  if (lacksPrefix(dialled, incomingPrefix)) return whole;
+  const rest = converted({ ...user, text }, trunk, 'in', format) || text;
+  // To often lacks the prefix, and its number may begin with the same digits.
+  const { isValidPhoneNumber: isValid } = numberLibrary();
+  return isValid(whole) && !isValid(rest) ? whole : rest;
+}
+
 /** Whether `prefix` is a country code or an international prefix, which must not precede a short number. */
 function beginsFullNumbers(prefix: string, country: NumberPlan['country']): boolean {
   const international = internationalPrefix(country);
@@ -122,7 +137,7 @@ function beginsFullNumbers(prefix: string, country: NumberPlan['country']): bool
   return prefix === numberLibrary().getCountryCallingCode(country);
 }
 
-/** Whether a user is a number to which the server has not added the prefix itself. The 9 of 911 is not a prefix. */
+/** Whether a user is a number to which its sender has not added the prefix. The 9 of 911 is not a prefix. */
 function lacksPrefix(user: string, prefix: string): boolean {
   const digits = /^\d+(?=;|$)/u.exec(user)?.[0];
   if (digits === undefined) return false;

@@ -2,7 +2,7 @@ import { HeaderId, type Edits, type SipMessage } from '../../../sip/index.ts';
 import { isTrunkHost } from '../dialled-trunk.ts';
 import { carrierDomain } from '../gateways.ts';
 import type { Trunk } from '../trunks.ts';
-import { calledUser, converted, convertFields, dialling } from './numbers.ts';
+import { calledUser, converted, convertFields, dialling, incomingCallee } from './numbers.ts';
 import {
   isSameHost,
   nameIn,
@@ -26,10 +26,12 @@ export interface Parties {
 
 export function translateIncoming(edits: Edits, message: SipMessage, trunk: Trunk): Parties {
   const isDialling = dialling.has(message.method);
-  const { format, callerFormat } = trunk.numbers ?? {};
   const [target, from, to] = rangesOf(message);
-  const userOf = (range: Range, expected = format): string =>
-    isDialling ? converted(userIn(message, ...range), trunk, 'in', expected) : '';
+  const userOf = (range: Range): string =>
+    isDialling ? incomingCallee(userIn(message, ...range), trunk) : '';
+  const caller = isDialling
+    ? converted(userIn(message, ...from), trunk, 'in', trunk.numbers?.callerFormat)
+    : '';
   // A carrier that sends every call to the registered Contact names the number only in To.
   const usesTo =
     trunk.calledNumber === 'to' &&
@@ -42,7 +44,7 @@ export function translateIncoming(edits: Edits, message: SipMessage, trunk: Trun
     const [outside, inside] = change(edits, message, range, { user, host: '' });
     return [inside, outside];
   };
-  return { caller: partyOf(from, userOf(from, callerFormat)), callee: partyOf(to, userOf(to)) };
+  return { caller: partyOf(from, caller), callee: partyOf(to, userOf(to)) };
 }
 
 /** @param routedHost the host that the server wrote into the Request-URI, if a route has replaced it */
