@@ -62,14 +62,18 @@ export function transcodes(flags: readonly string[] = []): boolean {
   return flags.some((flag) => /transcod|^codec-(?:accept|consume)/u.test(flag));
 }
 
-/** Reads `mediaOptions.flags`. `NAME=VALUE` is a member of the command, unless it names a codec. Only offers change codecs. */
+/**
+ * Reads `mediaOptions.flags`. `NAME=VALUE` replaces a member of the command. Options for codecs and SRTP become the flag
+ * `NAME-VALUE` instead, which adds to the peer's own options. Only offers change codecs.
+ */
 export function operatorFlags(written: readonly string[] = [], type: 'offer' | 'answer'): FlagSet {
   const all = written
-    .map((flag) => flag.replace(/^(codec-\w+|transcode)=/u, '$1-'))
+    .map((flag) => flag.replace(/^(codec-\w+|transcode|SDES|OSRTP)=/u, '$1-'))
     .filter((flag) => type === 'offer' || !/^(?:codec-)?(?:transcode|mask)-/u.test(flag));
   const members = all.flatMap((flag) => {
     const [, name, value] = /^([\w-]+)=(.*)/u.exec(flag) ?? [];
-    return name === undefined ? [] : [[name, value] as const];
+    // rtpengine 10.5 ignores `rtcp-mux` unless it is a list.
+    return name === undefined ? [] : [[name, name === 'rtcp-mux' ? [value] : value] as const];
   });
   return { ...Object.fromEntries(members), flags: all.filter((flag) => !/^[\w-]+=/u.test(flag)) };
 }

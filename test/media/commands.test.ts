@@ -81,6 +81,18 @@ describe('an offer to an engine', () => {
     assert.doesNotMatch(String(flagsWith(['codec-transcode-PCMA'])), /allow-asymmetric-codecs/u);
   });
 
+  it("keeps the peer's SRTP options beside those of the operator", () => {
+    const receiver = readTransport('0s');
+    const offerWith = (...flags: string[]) => offer(browser, { receiver, options: { flags } });
+    assert.deepEqual(offerWith('SDES=pad', 'OSRTP=accept'), offerWith('SDES-pad', 'OSRTP-accept'));
+    assert.match(String(offerWith('SDES=pad')['SDES']), /no-NULL/u);
+  });
+
+  it("has the operator's rtcp-mux as a list", () => {
+    const options = { flags: ['rtcp-mux=offer'] };
+    assert.deepEqual(offer(browser, { options })['rtcp-mux'], ['offer']);
+  });
+
   it("has the operator's flags, whose values replace those of the peer", () => {
     const flags = ['ICE=force', 'codec-mask=all', 'codec-set-opus/48000/2/fmtp=a', 'record-call'];
     const command = offer(browser, { options: { flags } });
