@@ -85,11 +85,24 @@ function silentSides(state: SessionState, unixMs: number): Side[] {
     nowSeconds - (numberOf(state.reply[member]) ?? Infinity);
   if (secondsSince('last signal') < startSeconds) return [];
   const hasSent = (media: Dictionary): boolean => {
-    const { packets, errors } = dictionaryOf(streamsOf(media)[0]?.['stats']);
-    if ((numberOf(errors) ?? 0) > droppedPacketsMax) return false;
+    const [stream = {}] = streamsOf(media);
+    if (isDropped(stream)) return false;
+    const { packets } = dictionaryOf(stream['stats']);
     return hasCodec(media) || (numberOf(packets) ?? 0) > rtcpPerSecondMax * secondsSince('created');
   };
   return sides.filter((side) => !audioOf(state, side).some(hasSent));
+}
+
+/**
+ * A packet that the engine cannot decrypt counts only as an error. One with an unlisted payload type, such as comfort
+ * noise, does no harm, and counts as both an error and a packet. rtpengine 10.5 also counts the drops of
+ * `strict-source` in both ways, so with that flag any error may be a drop.
+ */
+function isDropped({ stats, flags }: Dictionary): boolean {
+  const { packets, errors } = dictionaryOf(stats);
+  const isStrict = listOf(flags).map(textOf).includes('strict source address');
+  const harmlessMax = isStrict ? 0 : (numberOf(packets) ?? 0);
+  return (numberOf(errors) ?? 0) > Math.max(droppedPacketsMax, harmlessMax);
 }
 
 /**

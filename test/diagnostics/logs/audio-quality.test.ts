@@ -44,6 +44,18 @@ for (const [version, mos] of [
       assert.equal(counters.get('media_silent', 'outside'), 1);
     });
 
+    it('tells dropped packets from those of an unlisted payload type', () => {
+      const { inside } = silent.medias;
+      const [stream] = inside[0]!['streams'] as object[];
+      const silentWith = (packets: number, errors: number, flags: Buffer[] = []): unknown => {
+        const streams = [{ ...stream, stats: { packets, errors }, flags }];
+        return silentIn({ medias: { inside, outside: [{ ...inside[0], streams }] } });
+      };
+      assert.equal(silentWith(1_000, 900), undefined);
+      assert.equal(silentWith(100, 900), 'caller');
+      assert.equal(silentWith(1_000, 300, [Buffer.from('strict source address')]), 'caller');
+    });
+
     it('marks a call without any audio, unless it is short', () => {
       const medias = { ...silent.medias, inside: silent.medias.outside };
       assert.deepEqual([silentIn({ medias }), silentIn({ medias }, 4)], ['both', undefined]);
