@@ -389,3 +389,18 @@ it('1,000 calls with cancellations, failures and packet loss leave no session', 
     );
   assert.ok(media.engines.flatMap(({ history }) => history).length >= calls.length);
 });
+
+it('a client on a connection is offered the address family of its Contact', () => {
+  const media = new MediaSite();
+  const options = { to: uri, headers: ['Supported: path'] };
+  media.site.client('callee', 'TCP').send('REGISTER', 'sip:example.com', options, () => undefined);
+  media.run();
+  const headers = media.atServers[0]!.all('path').map((path) => `Route: ${path}`);
+  const families = ['[2001:db8::5]:5060', '192.168.1.5', 'abc.invalid'].map((host) => {
+    const { callId } = media.servers[0]!.call(`sip:user@${host}`, undefined, { headers });
+    media.run();
+    const commands = media.engines.flatMap((engine) => engine.commands);
+    return textOf(commands.find((it) => textOf(it['call-id']) === callId)?.['address-family']);
+  });
+  assert.deepEqual(families, ['IP6', 'IP4', 'IP4']);
+});

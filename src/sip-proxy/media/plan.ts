@@ -14,7 +14,7 @@ import { tagOfDigest } from '../../ring/index.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import type { ListenerNames, SipTransport } from '../arrival.ts';
 import { pipelineLimits } from '../limits.ts';
-import { findTargets, listenerFor } from '../outgoing/next-hop.ts';
+import { findTargets, listenerFor, nextHopOf } from '../outgoing/next-hop.ts';
 import { exitOf } from '../outgoing/outgoing.ts';
 import { listenerOfFlow } from '../outgoing/to-flow.ts';
 import type { PipelineOptions } from '../ports.ts';
@@ -30,6 +30,8 @@ interface OutsideParty {
   readonly listener?: ListenerNames | undefined;
   readonly transport?: SipTransport;
   readonly address?: string | undefined;
+  /** The host and port in the URI at which a client is called. */
+  readonly contact?: string | undefined;
 }
 
 /**
@@ -71,10 +73,9 @@ export function planSession(
   const pool = options.view().instances.get(sender ?? '')?.pool ?? defaultPool;
   if (exit !== 'target') {
     const { transport, target } = exit;
-    return plan(
-      { transport, address: target?.address, listener: listenerOfFlow(exit, options.names) },
-      pool,
-    );
+    const listener = listenerOfFlow(exit, options.names);
+    const contact = nextHopOf(request)?.hostPort;
+    return plan({ transport, address: target?.address, listener, contact }, pool);
   }
   const isRoutable = findTargets(request, options, ([target]) => {
     const listener = target && listenerFor(target, options.names);
@@ -128,10 +129,13 @@ function settingOf({ trunk, listener, transport }: OutsideParty): MediaSetting {
   );
 }
 
-/** The token of a connection has no address, and a listener on `::` also accepts IPv4. */
-function isV6({ address, listener }: OutsideParty, { names }: PipelineOptions): boolean {
+/** The token of a connection has no address, and a listener on `::` also accepts IPv4, so the client's Contact counts too. */
+function isV6(
+  { address, listener, contact = '' }: OutsideParty,
+  { names }: PipelineOptions,
+): boolean {
   if (address !== undefined) return address.includes(':') && !address.includes('.');
-  return (listener?.own ?? names.publicAddress).startsWith('[');
+  return contact.startsWith('[') || (listener?.own ?? names.publicAddress).startsWith('[');
 }
 
 function areServersV6({ view }: PipelineOptions): boolean {
