@@ -45,6 +45,28 @@ export function withoutMidExtension(sdp: string): string {
   return sdp.replaceAll(/^a=extmap:\S+ urn:ietf:params:rtp-hdrext:sdes:mid\r\n/gmu, '');
 }
 
+/** Replaces the SRTP keys of each stream with those of the same stream in another SDP. */
+export function withKeysOf(sdp: string, other: string): string {
+  const keys = keysBySection(other);
+  return sdp
+    .replaceAll(/^a=crypto:.*\r?\n?/gmu, '')
+    .split(/^(?=m=)/mu)
+    .map((section, at) => [section.trimEnd(), ...(keys[at] ?? []), ''].join('\r\n'))
+    .join('');
+}
+
+/** Returns the `a=crypto` lines of an offer whose tags an answer has accepted (RFC 4568 section 5.1.2). */
+export function chosenKeys(offer: string, answer: string): string {
+  const tags = keysBySection(answer).map(([line]) => line?.split(' ')[0]);
+  return keysBySection(offer)
+    .map((lines, at) => lines.find((line) => line.split(' ')[0] === tags[at]))
+    .join();
+}
+
+function keysBySection(sdp: string): string[][] {
+  return sdp.split(/^(?=m=)/mu).map((section) => section.match(/^a=crypto:.*/gmu) ?? []);
+}
+
 /** An engine counts the versions that it writes from the first SDP that it sees, and ignores those of later ones. */
 export function withVersionStep(sdp: string, step: number): string {
   return sdp.replace(

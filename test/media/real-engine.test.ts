@@ -446,7 +446,7 @@ const cases: Record<string, Case> = {
 
 async function openSite(t: TestContext, media = {}, mediaOptions = {}): Promise<EngineSite> {
   const site = new EngineSite(t);
-  await site.open(t, media, mediaOptions);
+  await site.open(t, media, { mediaOptions });
   return site;
 }
 
@@ -509,5 +509,28 @@ it('rtpengine transcodes with mediaOptions.flags', async (t) => {
       far.talk();
       return near.heard.endsWith(' 8') && far.heard.endsWith(' 0');
     });
+  });
+});
+
+it('rtpengine relays an answer with another SRTP suite than the early media', async (t) => {
+  if (!requireTool('rtpengine', t)) return;
+  const site = new EngineSite(t);
+  await site.open(t, {}, { media: 'srtp' });
+  await new StarvationWatch(t).judgeSteps(t, async () => {
+    const { phone, server } = site;
+    for (const earlyTag of ['other', 'callee']) {
+      const [near, far] = [await phone.stream({ protocol: 'RTP/SAVP' }), await server.stream()];
+      const leg = server.newLeg(`sip:phone@${phone.address}`);
+      const invite = await site.send(server, leg, 'INVITE', server.sdp(far));
+      const [suite] = /a=crypto:\d+ \S+_32/u.exec(bodyOf(invite))!;
+      const early = phone.sdp(near).replace(/a=crypto:\d+ \S+/u, suite);
+      await site.respond(phone, invite, 183, early, earlyTag);
+      near.connect(bodyOf(invite));
+      const ok = await site.respond(phone, invite, 200, phone.sdp(near), 'callee');
+      assert.doesNotMatch(bodyOf(ok), /crypto/u);
+      far.connect(bodyOf(ok));
+      await site.hear(near, far);
+      await site.hangUp(server, legOf(ok));
+    }
   });
 });

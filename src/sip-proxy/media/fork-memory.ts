@@ -6,8 +6,11 @@ import type { Session } from '../../media/session.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import { partyOf } from './anchor.ts';
 
-/** `offer` is the caller's SDP, `early` that of one callee's provisional response, and `sent` the latest one that the caller has got. */
-type Kind = 'offer' | 'early' | 'sent';
+/**
+ * `offer` is the caller's SDP, and `keys` the engine's version of it if that has SRTP keys. `early` is the SDP of one
+ * callee's provisional response, and `sent` the latest one that the caller has got.
+ */
+type Kind = 'offer' | 'keys' | 'early' | 'sent';
 
 /** The callee whose media a session carries, and its latest response that has counted. */
 export interface Callee {

@@ -150,6 +150,8 @@ function offer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: Do
     if (typeof result === 'string') return done(rejectionOf(result));
     const engine = result.engine.name;
     if (!isInitial) parts.forks.follow(carried.message, session, false);
+    else if (result.sdp.includes('a=crypto:'))
+      parts.forks.keep('keys', carried.message, session, result.sdp);
     const hasMoved = !isInitial && engine !== home;
     done({ sdp: result.sdp, anchors: [{ engine, session, isInitial, hasMoved, hasOffer: true }] });
   });

@@ -1,3 +1,5 @@
+import type { Engine } from '../../media/engine.ts';
+import { chosenKeys, withKeysOf } from '../../media/sdp-edits.ts';
 import { isConfirmed, isOrphan, sessionName, type Session } from '../../media/session.ts';
 import type { Relayed } from '../../media/sessions.ts';
 import { Edits, HeaderId, isChallenge, routeValues, type SipMessage } from '../../sip/index.ts';
@@ -80,8 +82,8 @@ export function editsOfLoser(
 }
 
 function answer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: Done): void {
-  const { engines, sessions, forks } = parts;
-  const { message, cookie } = carried;
+  const { engines, sessions } = parts;
+  const { message } = carried;
   const { session, isInitial = false, hasMoved = false } = anchor;
   const engine = engines.named(anchor.engine);
   if (engine === undefined) return done('no-session');
@@ -90,24 +92,49 @@ function answer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: D
       if (hasMoved && message.status >= 200) settleAt(anchor.engine, message, session, parts);
       done(result);
     });
-  const offered = forks.recall('offer', message, session);
-  if (!isInitial || offered === undefined || !changesCodecs(carried, session, parts)) return send();
-  // The first answer has narrowed the engine's codecs down, and the next one may choose another codec of the offer.
-  const repeated = { callId: message.callId, session, sdp: offered, from: session.callerSide };
-  const role = { type: 'offer', isLater: false, label: undefined, cookie: `${cookie}r` } as const;
-  sessions.sendTo(engine, { ...repeated, ...role }, send);
+  if (isInitial && changesChoice(carried, session, parts))
+    repeatOffer(carried, session, engine, parts, send);
+  else send();
 }
 
-/** Another fork may use any codec, and a gateway may play its early media with another one than it answers with. */
-function changesCodecs(
+/**
+ * Prepares the engine for a further answer, because the first one has narrowed its codecs and SRTP suites down.
+ *
+ * The engine generates new keys for the suites that it had discarded, but the callee has the original ones. No command sets
+ * a key. The engine does adopt the keys in an offer, though, and retains them when the caller's real offer follows.
+ */
+function repeatOffer(
+  { message, sdp: answered, cookie }: Carried,
+  session: Session,
+  engine: Engine,
+  { sessions, forks }: AnchoringParts,
+  done: () => void,
+): void {
+  const offered = forks.recall('offer', message, session);
+  if (offered === undefined) return done();
+  const call = { callId: message.callId, session, from: session.callerSide };
+  const role = { type: 'offer', isLater: false, label: undefined } as const;
+  const send = (sdp: string, step: string, next: Done): void =>
+    sessions.sendTo(engine, { ...call, ...role, sdp, cookie: cookie + step }, next);
+  send(offered, 'r', (result) => {
+    const original = forks.recall('keys', message, session);
+    if (original === undefined || typeof result === 'string') return done();
+    if (chosenKeys(result.sdp, answered) === chosenKeys(original, answered)) return done();
+    send(withKeysOf(offered, original), 'k', () => send(offered, 'o', done));
+  });
+}
+
+/** Another fork may use any codec and SRTP suite, and a gateway may play its early media with others than it answers with. */
+function changesChoice(
   { message, sdp }: Carried,
   session: Session,
   { forks }: AnchoringParts,
 ): boolean {
   if (forks.hasOtherCallee(message, session)) return true;
-  const codecsOf = (text: string): string => String(text.match(/(?<=^m=\S+ \S+ ).*/gmu));
+  const choiceOf = (text: string): string =>
+    String(text.match(/(?<=^m=\S+ \S+ ).*|^a=crypto:\d+/gmu));
   const early = forks.recall('early', message, session) ?? sdp;
-  return forks.calleeOf(message, session)?.isFinal === false && codecsOf(early) !== codecsOf(sdp);
+  return forks.calleeOf(message, session)?.isFinal === false && choiceOf(early) !== choiceOf(sdp);
 }
 
 /** Handles a late offer, which the ACK or a PRACK will answer (RFC 3261 section 13.2.1). */

@@ -22,7 +22,7 @@ export class EngineSite extends LoopbackSite {
   readonly #engines = new Map<number, SiteProcess>();
   readonly #admins: string[] = [];
 
-  async open(t: TestContext, media = {}, mediaOptions = {}): Promise<void> {
+  async open(t: TestContext, media = {}, listenerKeys = {}): Promise<void> {
     const ports = await freeSipPorts(4);
     const [address, network] = ['127.0.0.1', this.#network];
     this.phone = new Party(await bind(`${network}.10`), ports.slice(0, 2));
@@ -37,7 +37,7 @@ export class EngineSite extends LoopbackSite {
         instances: { list: [{ name: 'server', sip: this.server.address }] },
         sip: {
           publicAddress: `${address}:${ports[0]}`,
-          listeners: [{ transport: 'udp', address, port: ports[at], mediaOptions }],
+          listeners: [{ transport: 'udp', address, port: ports[at], ...listenerKeys }],
           internal: { address, port: ports[at + 2] },
           // The parties retransmit only late, so the peers must shed nothing on a busy machine.
           overload: { windows: false, eventLoopDelayMs: 0 },
