@@ -2,7 +2,7 @@ import { floatingLimits } from './limits.ts';
 
 /**
  * Finds out whether keepalived runs on this host. A standby gets no traffic, so the only evidence that it could take the
- * floating addresses over is that keepalived keeps checking its peer at `/readyz?for=floating`.
+ * floating addresses over is that keepalived keeps checking its peer at `/readyz?for=floating` while it has a VRRP socket.
  */
 export class KeepalivedChecks {
   readonly #startedMs: number;

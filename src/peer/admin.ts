@@ -23,6 +23,7 @@ import { callsSource } from '../admin/overview/call-counts.ts';
 import { clusterNotices, type ClusterNotice } from '../admin/notices.ts';
 import { overviewPages, overviewSource, ownWarnings } from '../admin/overview/cluster-overview.ts';
 import { packageVersion } from '../cli/package.ts';
+import { lacksVrrpSocket } from '../io/vrrp-socket.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { isOptionalHttpServer, livingPeers, memberStatus } from '../cluster/view/index.ts';
 import type { Core } from '../core/core.ts';
@@ -100,7 +101,10 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
     bans: () => core.bans(),
     overview: () => (exportsProblems(core) ? overview({ hasHistory: false }) : undefined),
     measureLinks: (): void => links.measure(),
-    floatingChecked: (): void => core.floating?.checks.checked(clock.now()),
+    floatingChecked: (): void => {
+      if (core.floating !== undefined && !lacksVrrpSocket())
+        core.floating.checks.checked(clock.now());
+    },
     drain: (): void => life.drain(),
     undrain: (): void => life.undrain(),
     handover: (): string | undefined => life.handOver(),

@@ -269,11 +269,11 @@ describe('A host without keepalived', () => {
     assert.deepEqual((await rig.look()).floating!.standbys, ['p2', 'p3']);
     rig.keepalived = ['p1', 'p2'];
     assert.deepEqual(await rig.problemsAfter(floatingLimits.checkSilenceMs + 2_000), [
-      'warning: keepalived is not running on p3, which cannot take the floating addresses',
+      'warning: keepalived is not running on p3 or cannot send VRRP, so the floating addresses cannot move there',
     ]);
     rig.keepalived = ['p1'];
     assert.deepEqual(await rig.problemsAfter(floatingLimits.checkSilenceMs + 2_000), [
-      'warning: only p1 can take the floating addresses: keepalived is not running on p2, p3',
+      'warning: only p1 can take the floating addresses: keepalived is not running on p2, p3 or cannot send VRRP',
     ]);
     assert.deepEqual((await rig.look()).floating!.standbys, []);
     for (const name of rig.site.processesOf('p1')) rig.site.cluster.peer(name).core.life.drain();

@@ -47,13 +47,13 @@ export function judgeFloating(
 
 function keepalivedProblems(idle: readonly string[], able: readonly string[]): Problem[] {
   if (idle.length === 0) return [];
-  const cause = `keepalived is not running on ${namesText(idle)}`;
+  const cause = `keepalived is not running on ${namesText(idle)} or cannot send VRRP`;
   const text =
     able.length === 1
       ? `only ${able[0]!} can take the floating addresses: ${cause}`
-      : `${cause}, which cannot take the floating addresses`;
+      : `${cause}, so the floating addresses cannot move there`;
   const advice =
-    'Start keepalived there. If it is running, read its log: its check must request /readyz?for=floating from the peer.';
+    'Start keepalived there. If it is running, read its log: unicast_src_ip must be an address of that host, and the check must request /readyz?for=floating from the peer.';
   return [{ severity: 'warning', kind: 'floating', subject: idle[0]!, text, advice }];
 }
 
