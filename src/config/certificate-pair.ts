@@ -182,6 +182,11 @@ export function linkCertificateError(
   };
 }
 
+/** A certificate without an extended key usage allows every use (RFC 5280 section 4.2.1.12). */
+export function allowsClientAuth({ keyUsage }: Partial<X509Certificate>): boolean {
+  return keyUsage?.includes('1.3.6.1.5.5.7.3.2') ?? true;
+}
+
 /** Returns whether the chain leads to a self-signed root among the CAs, as TLS requires. */
 export function isSignedBy(
   chain: readonly X509Certificate[],

@@ -1,6 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { readBoundedFileSync } from './bounded-file.ts';
 import {
+  allowsClientAuth,
   expiresSoon,
   isSignedBy,
   lastToExpire,
@@ -63,7 +64,7 @@ function checkFiles(config: Config, now: number): TlsFileCheck {
     if (tls !== undefined) check.server(['http', 'listeners', at, 'tls'], tls);
   check.etcd(config);
   check.upstreams(config);
-  for (const [at, { tls }] of config.trunks.entries()) check.client(['trunks', at, 'tls'], tls);
+  check.trunks(config);
   return check;
 }
 
@@ -71,6 +72,8 @@ class TlsFileCheck {
   readonly errors: ConfigError[] = [];
   readonly warnings: ConfigError[] = [];
   readonly #now: number;
+  /** The certificate files that do not allow client authentication. */
+  readonly #serverOnly = new Set<string>();
 
   constructor(now: number) {
     this.#now = now;
@@ -127,6 +130,21 @@ class TlsFileCheck {
     }
   }
 
+  trunks({ trunks, sip }: Config): void {
+    const listeners = sip.listeners.filter(
+      (it) => it.transport === 'tls' && it.type !== 'internal',
+    );
+    for (const [at, { tls, transport }] of trunks.entries()) {
+      this.client(['trunks', at, 'tls'], tls);
+      const files = listeners.map((listener) => tls?.certificate ?? listener.tls?.certificate);
+      const file = files.find((it) => this.#serverOnly.has(it ?? ''));
+      if (transport !== 'tls' || file === undefined) continue;
+      const message = `the certificate in ${file} does not allow client authentication, so the peer connects without it if a gateway rejects it`;
+      const remedy = "if the carrier needs one that does, set the trunk's tls.certificate";
+      this.warnings.push(valueError(['trunks', at], message, remedy));
+    }
+  }
+
   /** Checks the CA file and the client certificate of outgoing connections. */
   client(path: KeyPath, files: Partial<Record<'ca' | 'certificate' | 'key', string>> = {}): void {
     const { ca, certificate, key } = files;
@@ -158,6 +176,7 @@ class TlsFileCheck {
   ): X509Certificate | undefined {
     const own = this.#pair(path, files)?.[0];
     if (own === undefined) return undefined;
+    if (!allowsClientAuth(own)) this.#serverOnly.add(files.certificate);
     const at = [...path, 'certificate'];
     const found = validityError(files.certificate, own, this.#now);
     if (found === undefined) this.#warnOfExpiry(at, files.certificate, own);

@@ -62,6 +62,23 @@ describe('a check of TLS files', { skip: withoutOpenssl }, () => {
     return made.path(name);
   }
 
+  it('warns if a TLS trunk would present a certificate without client authentication', () => {
+    const tls = made.issue('public', 'ours', 'DNS:a.example', { days: 90, usage: 'serverAuth' });
+    const trunks = [{ transport: 'tls' }, { transport: 'tls', tls: own }, {}].map((trunk, at) => ({
+      name: `t${at}`,
+      gateways: [`192.0.2.${at + 1}:5061`],
+      ...trunk,
+    }));
+    const sip = { listeners: [{ transport: 'udp' }, { transport: 'tls', port: 5061, tls }] };
+    const more = `\nsip: ${JSON.stringify(sip)}\ntrunks: ${JSON.stringify(trunks)}`;
+    const file = written('trunks.yaml', readFileSync(load({}).file), more);
+    const loaded = loadConfig(file);
+    assert.ok(loaded.ok, JSON.stringify(loaded));
+    const { warnings } = checkTlsFiles(file, loaded.config, Date.now());
+    assert.equal(warnings.length, 1);
+    assert.match(warnings[0]!.message, /public\.pem does not allow client authentication/u);
+  });
+
   it('finds nothing wrong with files that fit, as people save them', () => {
     const [certificate, key] = [readFileSync(own.certificate), readFileSync(own.key)];
     const ca = made.ca('ours');

@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import type { FileError, Read } from '../../config/certificate-pair.ts';
+import { allowsClientAuth, type FileError, type Read } from '../../config/certificate-pair.ts';
 import type { ServerTlsConfig } from '../../config/config.ts';
 import {
   fileError,
@@ -26,6 +26,7 @@ interface Loaded {
   /** The TLS contexts for SNI, indexed by lower-case server name. */
   readonly named: ReadonlyMap<string, SecureContext>;
   readonly outgoing: SecureContext;
+  readonly anonymous: SecureContext | undefined;
 }
 
 /** The result of checking the TLS files for changes. */
@@ -62,6 +63,11 @@ export class TlsCredentials {
   /** The TLS context for outgoing connections: this listener's certificate and the CAs that verify servers. */
   get outgoing(): SecureContext {
     return this.#current.outgoing;
+  }
+
+  /** The same context without the certificate; undefined if that allows client authentication. */
+  get anonymous(): SecureContext | undefined {
+    return this.#current.anonymous;
   }
 
   /** Returns unread credentials for outgoing connections, in which the given files replace this listener's. */
@@ -160,6 +166,8 @@ export class TlsCredentials {
         ...(ca === undefined ? {} : { ca: authorities.get(ca)!.content }),
       };
     };
+    const outgoing = contextOf(this.#files, this.#serverCa);
+    const isForClients = allowsClientAuth(pairs.get(nameOf(this.#files))!.certificate);
     return {
       signature,
       pairs,
@@ -171,7 +179,8 @@ export class TlsCredentials {
           createSecureContext(contextOf(server, clientCa)),
         ]),
       ),
-      outgoing: createSecureContext(contextOf(this.#files, this.#serverCa)),
+      outgoing: createSecureContext(outgoing),
+      anonymous: isForClients ? undefined : createSecureContext({ ca: outgoing.ca, minVersion }),
     };
   }
 }

@@ -10,7 +10,7 @@ import { numericLookup } from '../address.ts';
 import { checkSipServer } from '../sip-server-identity.ts';
 import type { StreamListener } from './stream-listener.ts';
 import { detectDeadConnection } from './tcp-liveness.ts';
-import { TlsFailureLog } from './tls-failure-log.ts';
+import { certificateAlert, TlsFailureLog } from './tls-failure-log.ts';
 import type { TransportContext } from './transport-context.ts';
 import { TrunkCredentials } from './trunk-credentials.ts';
 import { UnconfirmedRequests, type PendingMessage } from './unconfirmed-requests.ts';
@@ -26,6 +26,9 @@ interface TlsPlan {
   readonly acceptsWildcards: boolean;
   /** Identifies the server name and the trust settings. Requests share a connection only if it is equal. */
   readonly name: string;
+  /** Whether the certificate is left out, and whether the server has rejected it. */
+  isAnonymous?: boolean;
+  isRejected?: boolean;
 }
 
 interface ConnectPlan {
@@ -46,7 +49,7 @@ type Connected = (socket: Socket, tcp: Socket) => (waiting: PendingMessage) => v
 
 interface ConnectAttempt {
   readonly socket: Socket;
-  readonly target: ConnectTarget;
+  readonly plan: ConnectPlan;
   readonly waiting: PendingMessage[];
   readonly timer: NodeJS.Timeout;
   isTimedOut: boolean;
@@ -117,6 +120,7 @@ export class Connector {
         request.failed();
       });
     }
+    if (plan.tls !== undefined) plan.tls.isAnonymous = request.isAnonymous === true;
     // A host that has gained a floating address must not reuse a connection from its own address.
     const source = listener.sourceFor(target.address) ?? '';
     const key = `${listener.flow} ${source} ${target.address} ${target.port} ${plan.tls?.name ?? ''}`;
@@ -159,7 +163,8 @@ export class Connector {
   }
 
   /** Registers a new connection for requests, and recovers its unconfirmed requests when it closes. */
-  #keep(key: string, { listener, target }: ConnectPlan, socket: Socket): OpenConnection {
+  #keep(key: string, plan: ConnectPlan, socket: Socket): OpenConnection {
+    const { listener, target } = plan;
     const { limits, counters } = this.#context;
     const unconfirmed = new UnconfirmedRequests(this.#context);
     const connection = listener.keep(this.#table.nameFlow(listener.flow), socket, target, {
@@ -175,12 +180,24 @@ export class Connector {
       for (const request of unconfirmed.take(
         isOrderly ? limits.crossingMs : limits.unconfirmedMs,
       )) {
+        if (this.#retriesAnonymously(plan, request)) continue;
         counters.count('sip_resends', request.isResent === true ? 'failed' : 'resent');
         if (request.isResent === true) request.failed();
         else this.#send(listener, target, { ...request, isResent: true });
       }
     });
     return open;
+  }
+
+  /** Some carriers need a certificate and ignore its key usage, so only a rejection shows that it must be left out. */
+  #retriesAnonymously(
+    { listener, target, tls, isReconnect }: ConnectPlan,
+    request: PendingMessage,
+  ): boolean {
+    if (!tls?.isRejected || tls.isAnonymous || !tls.credentials.anonymous || isReconnect)
+      return false;
+    this.#send(listener, target, { ...request, isAnonymous: true });
+    return true;
   }
 
   /**
@@ -230,9 +247,10 @@ export class Connector {
   #connect(
     attempts: Map<string, ConnectAttempt>,
     key: string,
-    { listener, target, tls }: ConnectPlan,
+    plan: ConnectPlan,
     connected: Connected,
   ): ConnectAttempt | undefined {
+    const { listener, target, tls } = plan;
     const { limits, counters } = this.#context;
     if (this.#isStopped || attempts.size >= limits.dialsMax) return undefined;
     const localAddress = listener.sourceFor(target.address);
@@ -256,7 +274,7 @@ export class Connector {
     );
     const attempt: ConnectAttempt = {
       socket,
-      target,
+      plan,
       waiting: [],
       timer,
       isTimedOut: false,
@@ -266,6 +284,7 @@ export class Connector {
     const failed = (): void => this.#failed(attempts, key, attempt);
     const recordError = (error: NodeJS.ErrnoException): void => {
       attempt.fault ??= error;
+      if (tls !== undefined) tls.isRejected ||= certificateAlert.test(error.code ?? '');
       // With TLS 1.3, a server rejects our certificate only after the handshake has finished on this side.
       if (isTlsFailure(socket, error)) this.#tlsFailures.report(target, error);
     };
@@ -289,9 +308,10 @@ export class Connector {
     if (this.#isStopped) return;
     const { counters, limits, now } = this.#context;
     counters.count('sip_dials', failureReason(attempt));
-    if (attempt.target.isOptional === true)
+    if (attempt.plan.target.isOptional === true)
       this.#unreached.set(key, now() + limits.optionalRetryMs);
-    for (const { failed } of attempt.waiting) failed();
+    for (const request of attempt.waiting)
+      if (!this.#retriesAnonymously(attempt.plan, request)) request.failed();
   }
 }
 
@@ -301,9 +321,10 @@ function write({ connection, unconfirmed }: OpenConnection, request: PendingMess
 }
 
 function secure(tls: TlsPlan, serverName: string, tcp: Socket): TLSSocket {
+  const { outgoing, anonymous = outgoing } = tls.credentials;
   return connectTls({
     socket: tcp,
-    secureContext: tls.credentials.outgoing,
+    secureContext: tls.isAnonymous ? anonymous : outgoing,
     // RFC 6066 section 3 does not allow an IP address as the SNI name.
     servername: isIP(serverName) === 0 ? serverName : '',
     rejectUnauthorized: true,

@@ -2,6 +2,8 @@ import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { SipTarget } from '../../sip-proxy/sip-target.ts';
 import type { TransportContext } from './transport-context.ts';
 
+export const certificateAlert = /ALERT.*(CERTIFICATE|UNKNOWN_CA)/;
+
 /** Pairs of a pattern for error codes and the advice for them. The first match applies. */
 const remedies: readonly (readonly [RegExp, string])[] = [
   [
@@ -17,7 +19,7 @@ const remedies: readonly (readonly [RegExp, string])[] = [
     "check this host's clock, and ask the server's operator to renew the certificate",
   ],
   [
-    /ALERT.*(CERTIFICATE|UNKNOWN_CA)/,
+    certificateAlert,
     "the server rejected this peer's certificate; set one that it trusts as the trunk's tls.certificate or the listener's",
   ],
   [

@@ -7,6 +7,8 @@ export interface PendingMessage {
   readonly failed: () => void;
   /** Set once the message has been lost with one connection. It is not sent a third time. */
   readonly isResent?: boolean;
+  /** Set once the server has rejected a certificate that does not allow client authentication. */
+  readonly isAnonymous?: boolean;
 }
 
 interface Written {

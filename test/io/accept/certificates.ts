@@ -44,10 +44,15 @@ export class Certificates {
     file: string,
     authority: string,
     names: string,
-    { days = 1, commonName = file }: { days?: number; commonName?: string } = {},
+    {
+      days = 1,
+      commonName = file,
+      usage,
+    }: { days?: number; usage?: string; commonName?: string } = {},
   ): Pair {
     const extensions = this.path(`${file}.cnf`);
-    writeFileSync(extensions, names === '' ? '' : `subjectAltName=${names}\n`);
+    const lines = [names && `subjectAltName=${names}`, usage && `extendedKeyUsage=${usage}`];
+    writeFileSync(extensions, lines.join('\n'));
     const key = this.path(`${file}.key`);
     const certificate = this.path(`${file}.pem`);
     this.#openssl(

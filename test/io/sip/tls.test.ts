@@ -6,6 +6,7 @@ import { copyFileSync, writeFileSync } from 'node:fs';
 import { readFileSync } from 'node:fs';
 import { connect as connectTcp } from 'node:net';
 import type { AddressInfo } from 'node:net';
+import { createInterface } from 'node:readline';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import {
   connect,
@@ -430,6 +431,58 @@ describe('SIP over TLS', { skip: withoutOpenssl }, () => {
       assert.match(String(rig.warnings[0]!['remedy']), /serverCa/);
       assert.match(String(rig.warnings[1]!['fault']), /but client\.example\.org/);
     });
+
+    function serverOnlyRig(t: TestContext): Promise<ListenerRig> {
+      const pair = made.issue('public', 'ours', 'DNS:own.example.org', { usage: 'serverAuth' });
+      return bind(t, pair, { connections: { serverCa: made.path('ours.pem') } });
+    }
+
+    it('presents a certificate without client authentication to a server that accepts it', async (t) => {
+      const rig = await serverOnlyRig(t);
+      const lenient = { requestCert: true, rejectUnauthorized: false };
+      const { target, accepted } = await far(t, { ...named(server), ...lenient });
+      rig.listeners.send(target, Buffer.from(text), unexpected);
+      assert.equal((await accepted.take()).getPeerCertificate().subject.CN, 'public');
+    });
+
+    /** Node's own server sends no alert when it rejects a certificate. */
+    async function strictServer(t: TestContext, ...options: string[]) {
+      const files = [
+        '-cert',
+        server.certificate,
+        '-key',
+        server.key,
+        '-CAfile',
+        made.path('ours.pem'),
+      ];
+      const child = spawn('openssl', [
+        's_server',
+        '-accept',
+        `${host}:0`,
+        '-verify_return_error',
+        ...files,
+        ...options,
+      ]);
+      t.after(() => child.kill());
+      const lines = new Inbox<string>();
+      createInterface(child.stdout).on('line', (line) => lines.put(line));
+      const printed = async (start: string): Promise<string> => {
+        const line = await lines.take();
+        return line.startsWith(start) ? line : printed(start);
+      };
+      const port = Number((await printed('ACCEPT')).split(':')[1]);
+      const target: SipTarget = { transport: 'TLS', address: host, port, serverName: host };
+      return { target, printed };
+    }
+
+    for (const version of ['-tls1_2', '-tls1_3'])
+      it(`tries once without such a certificate if a server with ${version} rejects it`, async (t) => {
+        const rig = await serverOnlyRig(t);
+        const optional = await strictServer(t, version, '-verify', '1');
+        rig.listeners.send(optional.target, Buffer.from(text), unexpected);
+        await optional.printed('Call-ID');
+        await failure(rig, (await strictServer(t, version, '-Verify', '1')).target);
+      });
 
     it('reports that a server rejects the client certificate', async (t) => {
       const rig = await rigFor(t);
