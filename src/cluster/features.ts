@@ -183,4 +183,6 @@ export const featureLevels = {
   sharedRejections: 7,
   /** A peer sends its own 100 Trying. An older peer would not report a response or CANCEL that passes it. */
   ownTrying: 7,
+  /** `rampUp` applies to remote servers. An older peer would build another ring. */
+  serverRampUp: 7,
 } as const;

@@ -40,6 +40,7 @@ import { LifeCycle } from './life-cycle.ts';
 import { Membership } from './membership.ts';
 import { OverloadWatch } from './overload-watch.ts';
 import { RemoteServers } from './remote-servers.ts';
+import { ServerRampUp } from './server-ramp-up.ts';
 import { SharedState } from './shared-state.ts';
 import type { World } from './world.ts';
 import { poolHealth, poolSettings } from '../config/index.ts';
@@ -89,6 +90,7 @@ export class ClusterNode {
   #peers: ReadonlyMap<string, LivingPeer> = new Map();
   #hasLostAllPeers = false;
   #isStopped = false;
+  readonly #rampUp: ServerRampUp;
   readonly #adoptedWeb: AdoptedWebServers;
   /** The peers whose link has shown their exit. The links forget that when gossip declares a peer dead. */
   readonly #exited = new Set<string>();
@@ -183,6 +185,7 @@ export class ClusterNode {
       nodesOf: (name) => remoteSipSettings(config, name, false).extraServerNodes,
       extentOf: (name) => this.availability.localExtent(name),
       isHttpDown,
+      withShares: (servers) => this.#rampUp.withShares(servers),
     });
     this.servers = new RemoteServers({
       ...common,
@@ -252,6 +255,8 @@ export class ClusterNode {
       isResuming: () => world.sip.stalls.isResuming(),
       onCopied: () => this.membership.checkJoin(),
     }));
+    const isInCluster = (): boolean => hasJoined() && this.membership.minority === undefined;
+    this.#rampUp = new ServerRampUp({ ...common, tables, isInCluster, onChange: refreshSoon });
     const { dispatcher } = this;
     const affinity = (this.affinity = new Affinity({
       ...{ ...common, tables, dispatcher },
@@ -418,6 +423,7 @@ export class ClusterNode {
     const { affinity, calls, availability, sessions, servers, membership } = this;
     for (const each of [affinity, calls, availability, sessions, servers, membership]) each?.stop();
     for (const each of [this.keySelector, this.tables, this.tracking, this.legacy]) each.stop();
+    this.#rampUp.timer.stop();
     this.audit.stop();
     this.overload.stop();
     this.sipLogs?.stop();

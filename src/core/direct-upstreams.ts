@@ -51,6 +51,7 @@ export interface DirectUpstreamsOptions {
   readonly nodesOf?: (instance: string) => readonly string[];
   readonly extentOf?: (instance: string) => Extent | undefined;
   readonly isHttpDown?: (instance: string) => true | undefined;
+  readonly withShares?: (servers: readonly AnnouncedMember[]) => AnnouncedMember[];
 }
 
 /**
@@ -157,7 +158,9 @@ export class DirectUpstreams {
     const adopted = this.#adopted.flatMap((member) => this.#asAdopted(member)).map(withSentBy);
     const awaited = this.#sidecars.filter((member) => this.#isOutOfReach(member));
     adopted.push(...awaited.flatMap((member) => this.#asAwaited(member, members)));
-    const servers = this.#servers.map((server) => withSentBy(this.#asMember(server)));
+    let servers = this.#servers.map((server) => withSentBy(this.#asMember(server)));
+    if (hasLevel(members, featureLevels.serverRampUp))
+      servers = this.#options.withShares?.(servers) ?? servers;
     if (servers.length + adopted.length === 0) return members;
     const adoptedNames = new Set(adopted.map(({ name }) => name));
     const living = new Set(members.filter(isLiving).map(({ name }) => name));

@@ -147,8 +147,11 @@ export class ViewKeeper {
       ({ name, pool }) => !wanted.has(name) || wanted.get(name)?.pool !== pool,
     );
     // All peers learn of new remote servers at the same moment and in one list, so the ring rebuild need not wait for
-    // further changes.
-    const hasNewServer = this.#members.some(({ name, isServer }) => isServer && !known.has(name));
+    // further changes. A server that ramps up would have its full weight during that wait.
+    const hasNewServer = this.#members.some(
+      ({ name, isServer, announced }) =>
+        isServer && (!known.has(name) || announced?.share !== undefined),
+    );
     return isDeparture || hasNewServer ? 'departure' : 'other';
   }
 

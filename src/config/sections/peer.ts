@@ -96,7 +96,11 @@ export const peerKeys = {
     .default(true)
     .describe('Keeps recent requests in memory for `sailring trace`, including caller and callee.'),
   ...shareKeys,
-  rampUp: rampUp.prefault({}).describe('Slow start for an instance that joins a running cluster.'),
+  rampUp: rampUp
+    .prefault({})
+    .describe(
+      'Slow start for an instance that joins a running cluster, and a remote server that returns.',
+    ),
   dataDir: filePath
     .exactOptional()
     .describe(

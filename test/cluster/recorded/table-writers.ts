@@ -212,6 +212,16 @@ function web(seed: number, watch: Watch): void {
   site.run(5_000);
 }
 
+function rampUp(seed: number, watch: Watch): void {
+  const config = { rampUp: { loadIncreaseFactor: 0.5, periodMs: 10_000 } };
+  const { cluster } = siteOf(seed, { config });
+  watch(cluster);
+  for (const status of ['draining', 'enabled'] as const) {
+    void cluster.peer('p1').core.state.setInstance('s1', { status });
+    cluster.clock.run(1_000);
+  }
+}
+
 function absence(seed: number, watch: Watch): void {
   const { cluster } = siteOf(seed, {});
   watch(cluster);
@@ -265,6 +275,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     bans,
     trunks,
     web,
+    rampUp,
     absence,
   ])
     script(seed, watch);
