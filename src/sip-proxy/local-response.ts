@@ -17,7 +17,7 @@ import { asReceived, type SipRequest } from './request.ts';
 import { recordSource } from './rewrite/received-parameter.ts';
 import { sha256Of16 } from '../routing/sha256.ts';
 import type { ResponseTarget } from './sip-target.ts';
-import { ownTagPrefix } from './own-response.ts';
+import { ownTagPrefix, timedOut } from './own-response.ts';
 
 /** The number of digest characters in the To tag. It is small, so that a short request gets a short response. */
 const tagCharacters = 11;
@@ -51,7 +51,8 @@ export function sendOwnResponse(
   const { message, arrival } = request;
   if (message.method === 'ACK') return `ack-${rejection.cause}`;
   counters.count('sip_refusals', rejection.cause);
-  events.rejected(request, rejection);
+  // Records and metrics show a timeout as the silence of the destination.
+  if (rejection !== timedOut) events.rejected(request, rejection);
   const answer = answerTarget(asReceived(request), arrival, rejection);
   if (answer === undefined) return 'unanswerable';
   // A UDP source address may be forged, so the response may not be much larger than the request.

@@ -4,6 +4,7 @@ import type { Rejection, SipMessage } from '../sip/index.ts';
 export const ownTagPrefix = 'sr-';
 export const noProgressTag = 'no-progress';
 export const noInstanceReason = 'No instance available';
+export const timedOut: Rejection = { status: 408, reason: 'Request Timeout', cause: 'no-response' };
 export const noEngine: Rejection = {
   status: 500,
   reason: 'No media engine available',

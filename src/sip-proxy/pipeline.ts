@@ -287,7 +287,11 @@ export class Pipeline {
         waiting,
       }),
       editors: stages.flatMap(({ edit }) => edit ?? []),
-      emergencyNumbers: emergencyNumbersOf(trunks?.all, config.sip.emergencyNumbers),
+      emergencyNumbers: emergencyNumbersOf(
+        trunks?.all,
+        config.sip.emergencyNumbers,
+        config.sip.country,
+      ),
     };
   }
 

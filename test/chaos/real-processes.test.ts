@@ -18,6 +18,7 @@ const choices: Choices = {
     { workers: '2' },
     { key: 'none' },
     { media: 'anchored' },
+    { server: 'freeswitch' },
   ]),
   hostCounts: [3],
   kinds: [

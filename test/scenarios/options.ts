@@ -271,6 +271,11 @@ const table = {
       invariants: [mediaInvariants],
     },
   },
+  server: {
+    plain: {},
+    /** A 100 Trying has only the top Via, and a second port places the calls and alone knows their dialogs. */
+    freeswitch: { ...set({ callingPort: 5082 }), excludes: [{ instances: 'embedded' }] },
+  },
   lostCalls: { ignore: {}, 'hang-up': repairing('hang-up'), recover: repairing('recover') },
   web: {
     plain: {},

@@ -209,6 +209,10 @@ class Audit {
   #onAnswered(hop: Hop, message: SipMessage): void {
     const source = this.#sources.get(`${message.cseqMethod} ${transactionAt(message, 0)}`);
     if (source === undefined) return this.#fault(hop, 'the response to no request');
+    // After its own 100 Trying, a peer makes the caller's five remaining retransmissions.
+    const arrivals = this.#arrivals.get(requestName(source, 0))!;
+    if (message.status === 100 && arrivals > 1)
+      this.#arrivals.set(requestName(source, 0), arrivals + 5);
     const isFailedOver = this.#apps.has(hop.to) && this.#homes.get(message.callId) !== hop.from;
     const [vias, expected] = [viasOf(message), viasOf(source)];
     if (isFailedOver) this.#same(hop, 'the number of Vias', [vias.length], [expected.length]);

@@ -100,25 +100,25 @@ describe('An outgoing call with two targets', () => {
     const { a, run } = cluster();
     a.hear(outgoing, fromServer);
     run(1_900);
-    assert.deepEqual(sentLines(a), [`INVITE ${east}`]);
+    assert.deepEqual(sentLines(a), [`INVITE ${east}`, `INVITE ${east}`]);
     run(200);
     a.hear({ ...outgoing, callId: 'next' }, fromServer);
-    assert.deepEqual(sentLines(a).slice(1), [`INVITE ${west}`, `INVITE ${west}`]);
+    assert.deepEqual(sentLines(a).slice(2), [`INVITE ${west}`, `INVITE ${west}`]);
   });
 
   it('cancels the first target if it rings late, and hangs up if it answers', () => {
     const { a, run } = cluster();
     a.hear(outgoing, fromServer);
     run(2_100);
-    respond(a, sent(a, 1), 180);
+    respond(a, sent(a, -1), 180);
     respond(a, sent(a, 0), 180);
     respond(a, sent(a, 0), 200);
-    assert.deepEqual(sentLines(a).slice(2), [`CANCEL ${east}`, `ACK ${east}`, `BYE ${east}`]);
-    respond(a, sent(a, 2), 200);
-    respond(a, sent(a, 4), 200);
+    assert.deepEqual(sentLines(a).slice(3), [`CANCEL ${east}`, `ACK ${east}`, `BYE ${east}`]);
+    respond(a, sent(a, 3), 200);
+    respond(a, sent(a, 5), 200);
     run(10_000);
-    assert.equal(a.sent.length, 5);
-    assert.deepEqual(answers(a), [180]);
+    assert.equal(a.sent.length, 6);
+    assert.deepEqual(answers(a), [100, 180]);
   });
 
   it('is reported once for each target, although the silent one gets retransmissions', () => {
@@ -128,9 +128,9 @@ describe('An outgoing call with two targets', () => {
     });
     a.hear(outgoing, fromServer);
     run(2_100);
-    respond(a, sent(a, 1), 180);
+    respond(a, sent(a, -1), 180);
     run(10_000);
-    assert.ok(sentLines(a).lastIndexOf(`INVITE ${east}`) > 1);
+    assert.ok(sentLines(a).lastIndexOf(`INVITE ${east}`) > 2);
     assert.deepEqual(reported, [`${east}:5060`, `${west}:5060`]);
   });
 
@@ -139,7 +139,7 @@ describe('An outgoing call with two targets', () => {
     a.hear(outgoing, fromServer);
     run(2_100);
     respond(a, sent(a, 0), 200);
-    assert.deepEqual(answers(a), [200]);
+    assert.deepEqual(answers(a), [100, 200]);
   });
 
   it('passes on the 503 of a slow first target if the second has had the call already', () => {
@@ -147,7 +147,7 @@ describe('An outgoing call with two targets', () => {
     a.hear(outgoing, fromServer);
     run(2_100);
     for (const status of [100, 503]) respond(a, sent(a, 0), status);
-    assert.deepEqual(answers(a), [100, 503]);
+    assert.deepEqual(answers(a), [100, 100, 503]);
   });
 
   it('is cancelled at the running target when the CANCEL enters at another peer', () => {
@@ -348,7 +348,7 @@ describe("A trunk's failover policy", () => {
     const counts = [500, 0].map((responseMs) => {
       const { a, run } = dial({ responseMs });
       run(responseMs || 10_000);
-      return a.sent.length;
+      return new Set(sentLines(a)).size;
     });
     assert.deepEqual(counts, [2, 1]);
   });
@@ -492,7 +492,8 @@ describe('Where a connection meets UDP', () => {
     it(`the peer retransmits a ${method} on the timers of RFC 3261, and then forgets it`, () => {
       const { a, run } = cluster();
       a.route({ method, via: tcpVia }, overTcp);
-      run(33_000);
+      // The 408 to an INVITE is kept for a further transaction timeout.
+      run(method === 'INVITE' ? 65_000 : 33_000);
       assert.equal(a.delivered.length, copies);
       assert.deepEqual([a.pipeline.transactions.size, a.pipeline.transactions.bytes], [0, 0]);
     });

@@ -236,15 +236,22 @@ export class UpstreamSip {
       ...node,
       addresses,
       connections: this.#connections,
-      connectTls: this.#tlsConnectorOf(server),
+      // The certificate names the server's host, whereas a node is an IP address.
+      connectTls: this.#tlsConnectorOf(server, {
+        ...node,
+        requestedName: server.tls?.serverName ?? server.host,
+      }),
       server: { instance, isRefusing: false, health: 'up', connected: ignore, refused: ignore },
       refused: (message) => void (this.#isStopped || sender.deliver(message)),
     });
   }
 
-  #tlsConnectorOf(server: SipServer): ((target: TcpNetConnectOpts) => TLSSocket) | undefined {
+  #tlsConnectorOf(
+    server: SipServer,
+    node?: ServerNode & { requestedName: string },
+  ): ((target: TcpNetConnectOpts) => TLSSocket) | undefined {
     return server.transport === 'tls'
-      ? (target) => this.#tls.connect(server, 'sip', target)
+      ? (target) => this.#tls.connect({ ...server, ...node }, 'sip', target)
       : undefined;
   }
 

@@ -9,6 +9,7 @@ import { usableVia } from '../flows/client-address.ts';
 import { forwardingLimits } from '../limits.ts';
 import { sendTrying } from '../local-response.ts';
 import { moduleFlow } from '../module-flow.ts';
+import { timedOut } from '../own-response.ts';
 import type { PipelineOptions } from '../ports.ts';
 import { chargedAddress, type SipRequest } from '../request.ts';
 import { branchOf } from '../rewrite/branch.ts';
@@ -24,6 +25,7 @@ import { detached } from './transaction.ts';
  * After a provisional response, the caller stops its Timers A and B, and may cancel (RFC 3261 sections 9.1 and 17.1.1.2).
  * Until a real response arrives, this peer therefore retransmits the INVITE into the later stages, and ends it with 487
  * or 408. That response may pass another peer, which has had a copy of the INVITE, so each step begins with a query.
+ * If a peer misses the first query, only the caller's next retransmission proves that it has had no response.
  */
 
 export interface SilentCallTools {
@@ -51,7 +53,6 @@ export const cancelWait: StageWaitKind = {
 };
 
 const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause: 'cancel' };
-const timedOut: Rejection = { status: 408, reason: 'Request Timeout', cause: 'no-response' };
 
 const { timeoutMs, inviteTimeoutMs } = transactionLimits;
 /** The times of Timers A and G, counted from the first transmission. */
@@ -90,7 +91,8 @@ export class SilentCalls {
     if (message.method !== 'INVITE') return request;
     const call = this.#calls.get(nameOf(message));
     if (call === undefined) this.#begin(request);
-    else if (call.hasSentTrying && call.request !== request) sendTrying(request, this.#options);
+    else if (call.request !== request && this.#states.peek(call.name) === 'trying')
+      this.#sendTrying(call, request);
     return request;
   }
 
@@ -141,13 +143,23 @@ export class SilentCalls {
   #begin(request: SipRequest): void {
     const { view, now, counters } = this.#options;
     const name = nameOf(request.message);
-    if (view().level < featureLevels.ownTrying || this.#states.peek(name) === 'responded') return;
+    const state = this.#states.peek(name);
+    if (view().level < featureLevels.ownTrying || state === 'responded') return;
     const room = this.#quota.reserve(chargedAddress(request), request.message.bytes.length);
     if (room === undefined) return counters.count('sip_transactions', 'table-full');
-    const sinceMs = now();
+    // A copy that follows a query is the caller's second retransmission.
+    const sinceMs = now() - (state === 'trying' ? retransmissionsMs[1]! : 0);
     const call = { name, sinceMs, room, request, hasSentTrying: false, dueAt: 0, queueIndex: -1 };
     this.#calls.set(name, call);
     this.#schedule(call, sinceMs + forwardingLimits.tryingMs);
+    if (state === 'trying') this.#sendTrying(call, request);
+  }
+
+  #sendTrying(call: SilentCall, copy: SipRequest): void {
+    if (!call.hasSentTrying) call.request = detached(call.request);
+    call.hasSentTrying = true;
+    this.#scheduleStep(call);
+    sendTrying(copy, this.#options);
   }
 
   #acknowledged(ack: SipMessage): void {
@@ -165,10 +177,12 @@ export class SilentCalls {
       kind: 'wait',
       otherwise: forward,
       start: (resume) =>
-        this.#query(name, (hasResponded) => {
+        this.#query(name, (hasResponded, isCertain) => {
           if (hasResponded) return resume(forward());
+          // The call may be ringing through a peer that has missed the query.
+          if (!isCertain) resume(request);
           // The 200 precedes the 487 if this peer has the call, because simple callers expect that order.
-          if (this.#calls.has(name)) resume({ kind: 'answer', answer: cancelAccepted });
+          else if (this.#calls.has(name)) resume({ kind: 'answer', answer: cancelAccepted });
           this.cancel(name);
           this.#tools.otherPeers.cancel(request.message, (isCancelled) =>
             resume(isCancelled ? { kind: 'answer', answer: cancelAccepted } : forward()),
@@ -200,19 +214,26 @@ export class SilentCalls {
   #step(call: SilentCall, hasResponded: boolean, isCertain: boolean): void {
     if (this.#calls.get(call.name) !== call) return;
     if (hasResponded) return this.#settle(call.name);
-    const ageMs = Math.round(this.#options.now() - call.sinceMs);
+    const isUdp = call.request.arrival.transport === 'UDP';
+    if (!call.hasSentTrying)
+      return isCertain || !isUdp ? this.#sendTrying(call, call.request) : this.#delete(call.name);
+    const ageMs = this.#ageOf(call);
     // The call may be ringing through a peer that is out of reach, so it then gets the time of Timer C.
     if (ageMs >= (isCertain ? timeoutMs : inviteTimeoutMs))
       return this.#tools.table.abandon(call.request, timedOut);
-    this.#schedule(call, call.sinceMs + stepsMs.find((stepMs) => stepMs > ageMs)!);
-    if (!call.hasSentTrying) {
-      call.hasSentTrying = true;
-      call.request = detached(call.request);
-      sendTrying(call.request, this.#options);
-    } else if (call.request.arrival.transport === 'UDP' && ageMs < timeoutMs) {
-      this.#options.counters.count('sip_transactions', 'request-retransmitted');
-      this.#tools.retransmit(call.request);
-    }
+    this.#scheduleStep(call);
+    if (!isUdp || ageMs >= timeoutMs) return;
+    this.#options.counters.count('sip_transactions', 'request-retransmitted');
+    this.#tools.retransmit(call.request);
+  }
+
+  #ageOf({ sinceMs }: SilentCall): number {
+    return Math.round(this.#options.now() - sinceMs);
+  }
+
+  #scheduleStep(call: SilentCall): void {
+    const stepMs = stepsMs.find((it) => it > this.#ageOf(call)) ?? inviteTimeoutMs;
+    this.#schedule(call, call.sinceMs + stepMs);
   }
 
   #schedule(call: SilentCall, atMs: number): void {

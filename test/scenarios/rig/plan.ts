@@ -24,6 +24,8 @@ export interface Premises {
 /** The description of a site. Each option fills in its part, and a deployment builds the site from it. */
 export interface Plan extends Premises {
   instances: 'sidecar' | 'remote' | 'embedded';
+  /** If this is set, the simulated servers imitate FreeSWITCH, and call from this port. */
+  callingPort?: number;
   workers: number;
   /** The transport of the phones and gateways. By default, servers use UDP. */
   transport: ClientTransport;

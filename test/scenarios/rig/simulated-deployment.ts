@@ -369,6 +369,8 @@ export class SimulatedDeployment implements Deployment {
   }
 
   #partyOf(name: string, agent: StrictAgent | ModuleAgent): Party {
+    const { callingPort } = this.plan;
+    if (callingPort !== undefined && 'proxy' in agent) agent.imitateFreeSwitch(callingPort);
     return {
       name,
       agent,
@@ -474,16 +476,20 @@ function configOf(plan: Plan, peer: string, weights: ReadonlyMap<string, number>
     const weight = weights.get(name);
     return { name, sip: `${address}:5080`, http: `${address}:8080`, pool: each, weight, transport };
   });
+  const nodesAt = (address: string): { extraServerNodes: string[] } => ({
+    extraServerNodes: plan.callingPort === undefined ? [] : [`${address}:${plan.callingPort}`],
+  });
+  const overrides = list.map(({ name, sip }) => ({ name, sip: nodesAt(sip.split(':')[0]!) }));
   const instances = {
     sidecar: {
       pool,
       application: {
         kind: 'upstream',
-        sip: { host, port: 5080, transport },
+        sip: { host, port: 5080, transport, ...nodesAt(host) },
         http: { host, port: 8081 },
       },
     },
-    remote: { instances: { ...(plan.config['instances'] as object), list } },
+    remote: { instances: { ...(plan.config['instances'] as object), list, overrides } },
     embedded: { pool, application: { kind: 'embedded', module: 'demo' } },
   }[plan.instances];
   // The simulator has its own sockets. These listeners only let a trunk name their transports, without a certificate.

@@ -10,7 +10,7 @@ import {
   type Timers,
 } from './strict-transactions.ts';
 import { destinationOf, TextMessage, uriOf } from './text-message.ts';
-import { splitAddress, type Channel, type Endpoint, type Transports } from './wire.ts';
+import { ChannelPool, splitAddress, type Channel, type Endpoint, type Transports } from './wire.ts';
 
 /** The reaction of a user agent to a new call. By default it sends 100 and 180, and never answers. */
 export interface Behaviour {
@@ -134,6 +134,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   intercepts: ((message: TextMessage, channel: Channel) => boolean) | undefined;
   /** Without a capacity, the user agent serves each request at once. */
   capacity: Capacity | undefined;
+  /** The address from which the user agent calls, and which alone knows the dialogs of those calls. */
+  #callingAddress: string;
   readonly #options: StrictAgentOptions;
   /** The dialogs by Call-ID, local tag and remote tag, with the INVITE transaction on the callee's side. */
   readonly #dialogs = new Map<string, KnownDialog>();
@@ -153,7 +155,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     super();
     const { name, address, wire, clock } = options;
     this.name = name;
-    this.address = address;
+    this.address = this.#callingAddress = address;
     this.proxy = options.proxy;
     this.#options = options;
     this.transactions = new StrictTransactions(this, address, wire, clock);
@@ -165,6 +167,23 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const { transport, address, wire } = this.#options;
     this.isRunning = true;
     if (transport !== 'WS') wire.listen(transport, address, () => this);
+  }
+
+  /** Makes each 100 Trying lack all Vias but the first, and makes the user agent call from a second port. */
+  imitateFreeSwitch(port: number): void {
+    const { wire, transport } = this.#options;
+    const address = (this.#callingAddress = `${splitAddress(this.address).address}:${port}`);
+    const isRunning = (): boolean => this.isRunning;
+    const second: Endpoint = {
+      name: this.name,
+      get isRunning() {
+        return isRunning();
+      },
+      receive: (bytes, channel) => this.run(() => this.#receive(bytes, channel, address)),
+    };
+    wire.listen(transport, address, () => second);
+    this.transactions.hasShortTrying = true;
+    this.transactions.secondPort = { address, pool: new ChannelPool(wire, second, address) };
   }
 
   /** Stops the user agent, and ends its dialogs and transactions without a message. */
@@ -189,11 +208,17 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     this.run(() => this.#receive(bytes, channel));
   }
 
-  #receive(bytes: Buffer, channel: Channel): void {
+  #receive(bytes: Buffer, channel: Channel, local = this.address): void {
     const message = new TextMessage(bytes);
     if (!this.admits(message, channel.transport)) return;
     if (this.intercepts?.(message, channel) === true) return;
-    if (message.status > 0) return this.transactions.receiveResponse(message);
+    if (message.status > 0) return this.transactions.receiveResponse(message, local);
+    if (local !== this.#addressFor(message.first('call-id'), message.tag('to'))) {
+      const { transactions } = this;
+      if (message.method !== 'ACK')
+        transactions.respond(transactions.accept(message, channel), 481, 'other-port');
+      return;
+    }
     if (this.capacity === undefined) return this.#serve(message, channel);
     const { serviceMs, queuedMax, weigh } = this.capacity;
     const { nowMs } = this.#options.clock;
@@ -213,7 +238,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const headers = [
       `From: <sip:${this.user ?? this.name}@${address}>;tag=${tag}`,
       `Call-ID: ${callId}`,
-      this.#contact,
+      this.#contactAt(this.#callingAddress),
       ...(challenge === undefined ? [] : [`Authorization: Digest nonce=${challenge.tag('to')}`]),
     ];
     const destination = [transport, proxy] as const;
@@ -226,6 +251,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       headers: [...headers, ...further],
       sdp: this.#newSdp(transport === 'WS' ? 'UDP/TLS/RTP/SAVPF' : undefined),
       destination,
+      source: this.#callingAddress,
     };
     const repeated = [...headers, ...further.filter((line) => line.startsWith('Route:'))];
     const branch = transactions.newBranch();
@@ -285,7 +311,16 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   }
 
   get #contact(): string {
-    const { address, transport } = this.#options;
+    return this.#contactAt(this.address);
+  }
+
+  /** Returns the address that knows a dialog. The Call-ID of an own call contains the local tag. */
+  #addressFor(callId: string, localTag = ''): string {
+    return callId === `call-${localTag}` ? this.#callingAddress : this.address;
+  }
+
+  #contactAt(address = this.address): string {
+    const { transport } = this.#options;
     return `Contact: <sip:${this.name}@${address};transport=${transport.toLowerCase()}>`;
   }
 
@@ -303,7 +338,10 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   #answered(call: Call, response: TextMessage, isUnwanted: boolean, localSdp?: string): void {
     const { transactions } = this;
     const routes = response.all('record-route').toReversed();
-    const request = inDialog(response, response.first('from'), response.first('to'), routes);
+    const request = {
+      ...inDialog(response, response.first('from'), response.first('to'), routes),
+      source: this.#callingAddress,
+    };
     const { cseq } = response;
     transactions.transmit({ ...request, method: 'ACK', cseq }, transactions.newBranch());
     const remoteTag = response.tag('to')!;
@@ -325,7 +363,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const { transactions } = this;
     let nextCseq = bye.cseq;
     const send: Dialog['send'] = (method, further, responded) => {
-      const contact = method === 'BYE' ? [] : [this.#contact];
+      const contact = method === 'BYE' ? [] : [this.#contactAt(bye.source)];
       const headers = [...bye.headers, ...contact, ...further];
       const request = { ...bye, method, cseq: nextCseq++, headers, sdp: dialog.localSdp };
       transactions.request(request, transactions.newBranch(), (status, response) => {
@@ -372,7 +410,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       return transactions.respond(transaction, 481, '');
     known.invite = transaction;
     known.dialog.remoteSdp = request.body;
-    transactions.respond(transaction, 200, '', [this.#contact], known.dialog.localSdp);
+    const contact = this.#contactAt(this.#addressFor(callId, request.tag('to')));
+    transactions.respond(transaction, 200, '', [contact], known.dialog.localSdp);
   }
 
   #replyTo(transaction: ServerTransaction, dialog: Dialog | undefined): void {

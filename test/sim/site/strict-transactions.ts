@@ -28,6 +28,8 @@ export interface Request {
   /** The offer of an INVITE, which its CANCEL and ACK leave out. */
   readonly sdp?: string | undefined;
   readonly destination: readonly [SipTransport, string];
+  /** The local address, if the user agent has two. */
+  readonly source?: string;
 }
 
 export interface ServerTransaction {
@@ -48,6 +50,9 @@ export class StrictTransactions {
   headers: readonly string[] = [];
   /** Called for every message that is sent, including retransmissions. */
   onSend: ((bytes: Buffer) => void) | undefined;
+  /** Whether a 100 Trying has only the top Via. */
+  hasShortTrying = false;
+  secondPort: { readonly address: string; readonly pool: ChannelPool } | undefined;
   readonly #owner: Process;
   readonly #address: string;
   readonly #clock: Timers;
@@ -84,11 +89,11 @@ export class StrictTransactions {
 
   /** Sends a request once, without a transaction. */
   transmit(request: Request, branch: string, failed?: () => void): void {
-    const { method, uri, cseq, to, headers, destination } = request;
+    const { method, uri, cseq, to, headers, destination, source = this.#address } = request;
     const bytes = serialize(
       [
         `${method} ${uri} SIP/2.0`,
-        `Via: SIP/2.0/${destination[0]} ${this.#address};branch=${branch}`,
+        `Via: SIP/2.0/${destination[0]} ${source};branch=${branch}`,
         'Max-Forwards: 70',
         `To: ${to}`,
         `CSeq: ${cseq} ${method}`,
@@ -98,7 +103,8 @@ export class StrictTransactions {
       method === 'INVITE' ? request.sdp : undefined,
     );
     this.onSend?.(bytes);
-    this.pool.to(...destination).send(bytes, failed);
+    const { pool } = source === this.secondPort?.address ? this.secondPort : this;
+    pool.to(...destination).send(bytes, failed);
   }
 
   /** Starts a client transaction. It passes on every 2xx to an INVITE, and acknowledges failures itself. */
@@ -123,9 +129,9 @@ export class StrictTransactions {
   }
 
   /** Passes a response to its transaction, unless its Via is not ours alone (RFC 3261 sections 8.1.3.3 and 18.1.2). */
-  receiveResponse(response: TextMessage): void {
+  receiveResponse(response: TextMessage, local = this.#address): void {
     const { sentBy, branch } = response.via;
-    if (sentBy !== this.#address || response.all('via').length > 1) return;
+    if (sentBy !== local || response.all('via').length > 1) return;
     this.#clients.get(`${branch} ${response.method}`)?.(response);
   }
 
@@ -153,7 +159,10 @@ export class StrictTransactions {
     transaction.response = serialize(
       [
         `SIP/2.0 ${status} Status`,
-        ...request.all('via').map((via) => `Via: ${via}`),
+        ...request
+          .all('via')
+          .slice(0, status === 100 && this.hasShortTrying ? 1 : undefined)
+          .map((via) => `Via: ${via}`),
         ...['From', 'Call-ID', 'CSeq'].map(
           (name) => `${name}: ${request.first(name.toLowerCase())}`,
         ),
