@@ -90,6 +90,14 @@ export function liveDialogsOf([legs]: Call): string[] {
   return live.map((leg) => leg.slice(1, idLength));
 }
 
+/** Returns the `inviteOf` each incoming INVITE that has had no response. */
+export function silentInvitesOf([legs]: Call): string[] {
+  const silent = split(legs).filter(
+    (leg) => leg.startsWith('i') && leg[idLength] === stages.trying,
+  );
+  return silent.map((leg) => leg.slice(1, idLength));
+}
+
 export function isAnswered([legs]: Call): boolean {
   return legs.startsWith('d');
 }

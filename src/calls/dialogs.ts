@@ -11,6 +11,7 @@ import {
   at,
   isAnswered,
   liveDialogsOf,
+  silentInvitesOf,
   stageOf,
   withLease,
   withLegs,
@@ -246,7 +247,7 @@ export class Dialogs {
     const name = callOf(message);
     if (isChallenge(status)) this.#challenge(name);
     if (cseqMethod !== 'INVITE') return;
-    if (status < 200) this.#rang(name, legOf(kind, inviteOf(message), stages.ringing));
+    if (status < 200) this.#proceeded(name, message, kind);
     else if (status < 300) this.#answered(name, message, kind);
     else {
       const stage = isChallenge(status) ? stages.challenged : stages.rejected;
@@ -274,6 +275,14 @@ export class Dialogs {
     if (!calls.keeps(this.instance)) return;
     this.#challenged ??= new RecentNames(dialogLimits.challengedMax, transactionLimits.timeoutMs);
     this.#challenged.add(clock.now(), name);
+  }
+
+  /** The 100 Trying of FreeSWITCH lacks the caller's Via, so it counts for the INVITEs that await a response. */
+  #proceeded(name: string, response: SipMessage, kind: 'i' | 'o'): void {
+    const invite = inviteOf(response);
+    const isAnonymous = invite === '' && response.status === 100 && kind === 'i';
+    for (const each of isAnonymous ? silentInvitesOf(this.get(name) ?? withLegs('')) : [invite])
+      this.#rang(name, legOf(kind, each, stages.ringing));
   }
 
   /** Each provisional response restarts Timer C (RFC 3261 section 16.7). Those that follow closely add nothing. */

@@ -157,7 +157,18 @@ export class Saving {
     const answer = isInvite ? this.#answerOf(instance, response, sender) : undefined;
     if (answer === undefined) return { timer };
     const ranked = [-response.cseqNumber, -unixMs, answer] as const;
-    return sender === 'server' ? { timer, answerSent: ranked } : { timer, answerReceived: ranked };
+    if (sender === 'server') return { timer, answerSent: ranked };
+    return { timer, answerReceived: ranked, ...this.#callingPortOf(instance, response) };
+  }
+
+  /** The 2xx of an outgoing call lacks the server's Contact. If it has several ports, its Via shows which one has the dialog. */
+  #callingPortOf(instance: string, { secondVia: via }: SipMessage): SavedCall {
+    const [main, ...further] = this.#parts.view().instances.get(instance)?.applications ?? [];
+    if (via === undefined || further.length === 0 || via.sentBy === main) return {};
+    const contact = `<sip:${via.sentBy};transport=${via.transport.toLowerCase()}>`;
+    return contact.length > recoveryLimits.dialogBytesMax
+      ? {}
+      : { serverContact: [-1, 0, own(contact)] };
   }
 
   /** Returns undefined unless the server is a user agent whose requests pass the cluster first. */

@@ -337,3 +337,37 @@ describe('Applications without a SIP server', () => {
 function nowhere(): Promise<readonly string[]> {
   return Promise.reject(new Error('not found'));
 }
+
+describe('A server with a further port', () => {
+  const to = (address: string, method: string, transport: string, toTag?: string): Buffer =>
+    request({ method, uri: `sip:gw@${address};transport=${transport}`, ...(toTag && { toTag }) });
+
+  it('gets only its in-dialog requests there, also if its Contact has a public address', async (t) => {
+    const [main, further] = [await udpNode(t, '127.0.0.1'), await udpNode(t, '127.0.0.1')];
+    const { port } = further.address();
+    const node = `127.0.0.1:${port}`;
+    const { sip } = await started(t, { port: main.address().port, extraServerNodes: [node] });
+    for (const [socket, message] of [
+      [further, to(node, 'BYE', 'udp', 'a')],
+      [further, to(`192.0.2.1:${port}`, 'ACK', 'udp', 'a')],
+      [main, to(node, 'BYE', 'tcp', 'a')],
+      [main, to(node, 'INVITE', 'udp')],
+      [main, to(node, 'ACK', 'udp', 'of-failure')],
+    ] as const) {
+      const delivered = datagram(socket);
+      assert.ok(sip.deliver(instance, message));
+      assert.equal(await delivered, message.toString('latin1'));
+    }
+  });
+
+  it('gets them on a further connection, or on the main one if that port is closed', async (t) => {
+    const [main, further] = [await tcpNode(t), await tcpNode(t)];
+    const extraServerNodes = [`127.0.0.1:${further.port}`, '127.0.0.1:9'];
+    const { sip } = await started(t, { transport: 'tcp', port: main.port, extraServerNodes });
+    for (const [at, { accepted }] of [further, main].entries()) {
+      const bye = to(extraServerNodes[at]!, 'BYE', 'tcp', 'a');
+      assert.ok(sip.deliver(instance, bye));
+      assert.equal(await readText(await accepted.take(), bye.length), bye.toString('latin1'));
+    }
+  });
+});
