@@ -40,8 +40,8 @@ const { waitMsMax, retryMs, retriesMax, releasedShare } = admissionQueueLimits;
 
 /**
  * Absorbs a burst of new sessions. They wait here and not at the instance, so that BYEs, emergency calls and the calls
- * of other routing keys still find a short queue there. The peer sends no 100 Trying, so a UDP caller keeps
- * retransmitting, and its call survives the loss of this peer.
+ * of other routing keys still find a short queue there. The caller gets no 100 Trying in the first second, so
+ * its retransmission lets a call survive the loss of this peer.
  */
 export class AdmissionQueue {
   readonly #options: PipelineOptions;

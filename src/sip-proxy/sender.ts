@@ -56,9 +56,12 @@ function sentByAt(host: string, message: SipMessage): string {
 export function staysInside(
   hop: RouteUri,
   names: SipNames,
-  { applications, departed }: ClusterView,
+  { applications, departed, instances }: ClusterView,
 ): boolean {
   const address = withPort(hop.hostPort);
+  const instance = instances.get(applications.get(address) ?? '');
+  // Inside the cluster, a new call for a remote server's further port would reach its main port.
+  if (instance?.isServer === true && instance.applications.indexOf(address) > 0) return false;
   return applications.has(address) || departed.has(address) || isOwn(names, hop);
 }
 

@@ -25,7 +25,7 @@ function scene(
   const calls = Array.from({ length: 12 }, () => phone.call('sip:100@example.com'));
   return {
     ...{ site, servers, phone, calls, heard },
-    run: (durationMs: number) => site.cluster.clock.run(durationMs),
+    run: (durationMs: number): void => site.cluster.clock.run(durationMs),
     legs: () => servers.flatMap(({ received }) => received),
     /** Returns the different sequences of statuses that the calls have had, without repetitions. */
     statuses: (method = 'INVITE') => {

@@ -588,12 +588,25 @@ describe('an emergency call', () => {
       assert.equal(rig.dial('999', named).status, 200);
     });
 
+  for (const spare of [{ rejection: 407 }, { rejection: 302 }, { delayMs: 900_000 }])
+    it(`returns to a slow named trunk from a spare with ${JSON.stringify(spare)}`, () => {
+      const rig = new TwoCarriers({ ...withoutAccount, gateways: ['203.0.113.1'] });
+      rig.carrier.needsPassword = false;
+      rig.gateways[0]!.behaviour = () => ({ omitsTrying: true, delayMs: 3_000, ringMs: 10 });
+      rig.globex.behaviour = () => spare;
+      assert.equal(rig.dial('999', named).status, 200);
+      assert.deepEqual(
+        rig.globex.received.map(({ state }) => state),
+        ['ended'],
+      );
+    });
+
   it('is not assumed for a busy extension of a named PBX', () => {
     const routes = [{ prefixes: ['112'], trunks: [] }, { trunks: ['globex'] }];
     const rig = new TwoCarriers({}, { numbers: undefined }, { outbound: routes });
     reject(rig.gateways, 486);
-    const fates = ['110', '112', '911'].map((it) => rig.fateOf(rig.dial(it, named)));
-    assert.deepEqual(fates, [486, 486, 'globex']);
+    const fates = ['110', '999', '112', '911'].map((it) => rig.fateOf(rig.dial(it, named)));
+    assert.deepEqual(fates, [486, 486, 486, 'globex']);
   });
 });
 

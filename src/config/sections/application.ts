@@ -124,7 +124,7 @@ export const upstreamSip = z.strictObject({
     .max(4)
     .default([])
     .describe(
-      "Additional `ip` or `ip:port` addresses from which the server sends; the port defaults to `port`. Messages from them are trusted as the application's, so no other sender may use them. In-dialog requests go to the one that the server's Contact names.",
+      "Additional `ip` or `ip:port` addresses from which the server sends; the port defaults to `port`. Messages from them are trusted as the application's, so no other sender may use them. In-dialog requests go to the one that the server's Contact names, if it names `transport` too.",
     ),
   tls: upstreamTls.exactOptional().describe('Certificates for `transport: tls`.'),
 });

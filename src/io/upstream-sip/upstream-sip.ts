@@ -242,7 +242,9 @@ export class UpstreamSip {
         requestedName: server.tls?.serverName ?? server.host,
       }),
       server: { instance, isRefusing: false, health: 'up', connected: ignore, refused: ignore },
-      refused: (message) => void (this.#isStopped || sender.deliver(message)),
+      refused: (message) => {
+        if (!this.#isStopped) sender.deliver(message);
+      },
     });
   }
 

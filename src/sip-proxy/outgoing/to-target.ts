@@ -252,13 +252,15 @@ interface Plan {
   readonly policy: FailoverPolicy;
   readonly progress: RouteProgress;
   readonly beganAtMs: number;
+  readonly isSpare: boolean;
   /** The number of hops that have got the request. A slow hop can become the running one again, after later ones. */
   triedCount: number;
 }
 
-/** A server repeats its call after a redirection, a challenge or a 422 (RFC 4028 section 7.3). All other failures are final. */
-const emergencyStatuses = Array.from({ length: 320 }, (_, at) => 380 + at).filter(
-  (status) => !isChallenge(status) && status !== 422,
+const failureStatuses = Array.from({ length: 400 }, (_, at) => 300 + at);
+/** A server repeats its call after a redirection, a challenge or a 422 (RFC 4028 section 7.3), but cannot do so for a spare trunk. */
+const emergencyStatuses = failureStatuses.filter(
+  (it) => it >= 380 && !isChallenge(it) && it !== 422,
 );
 
 function isRoutedEmergency(request: SipRequest): boolean {
@@ -267,11 +269,20 @@ function isRoutedEmergency(request: SipRequest): boolean {
 
 function planOf(request: SipRequest, hops: readonly Hop[], progress: RouteProgress): Plan {
   const usual = policyOf(request.message, hops[0]?.trunk);
+  const isSpare = progress.trunkAt >= (request.route?.sparesAt ?? Infinity);
+  const further = isSpare ? failureStatuses : emergencyStatuses;
   const policy = isRoutedEmergency(request)
-    ? { ...usual, statuses: [...usual.statuses, ...emergencyStatuses] }
+    ? { ...usual, statuses: [...usual.statuses, ...further] }
     : usual;
   const beganAtMs = progress.options.now();
-  return { hops: hops.slice(0, policy.attemptsMax), policy, progress, beganAtMs, triedCount: 0 };
+  return {
+    hops: hops.slice(0, policy.attemptsMax),
+    policy,
+    progress,
+    beganAtMs,
+    isSpare,
+    triedCount: 0,
+  };
 }
 
 /** A trunk's policy applies to initial requests, because only the machine that has a dialog can serve its requests. */
@@ -312,6 +323,7 @@ class TargetDestination implements Destination {
   readonly id: string;
   readonly isReliable: boolean;
   readonly isPinned = true;
+  readonly isSpare: boolean;
   readonly failoverStatuses: readonly number[];
   readonly silenceMs: number;
   readonly progressMs: number;
@@ -329,6 +341,7 @@ class TargetDestination implements Destination {
   constructor(hop: Hop, plan: Plan, request: SipRequest) {
     const { hops, policy, progress } = plan;
     this.id = hop.id;
+    this.isSpare = plan.isSpare;
     this.isReliable = hop.target.transport !== 'UDP';
     // The last target keeps the statuses too, because the table then tracks the responses of all attempts alike.
     const isRegister = request.message.method === 'REGISTER' && hop.trunk !== undefined;
@@ -398,21 +411,23 @@ class TargetDestination implements Destination {
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
     if (cause === 'silence' && !this.#failsProbes()) this.#plan.progress.silent = this;
     if (this.#isLoggingIn && rejection !== undefined && isChallenge(rejection.status))
-      return this.#answer(request, rejection);
+      return this.#answer(request, rejection) || this.#returnsToSilent(request, rejection);
     this.#recordFailure(cause, rejection);
     if (cause === 'silence' && !isRepeatable(request.message)) return false;
-    // A slow carrier is a better chance for an emergency call than one that is down.
-    const isSlowEmergency = cause === 'no-progress' && isRoutedEmergency(request);
-    if (isSlowEmergency && !hasWorkingHop(request, this.#plan)) return false;
-    return cause === 'status' ? this.#afterRejection(request) : beginNext(request, this.#plan);
+    if (cause === 'no-progress' && this.#isBestChance(request)) return false;
+    return beginNext(request, this.#plan) || this.#returnsToSilent(request, rejection);
+  }
+
+  /** A slow carrier is a better chance for an emergency call than one that is down. */
+  #isBestChance(request: SipRequest): boolean {
+    return isRoutedEmergency(request) && !hasWorkingHop(request, this.#plan);
   }
 
   /** The rejection of the last spare trunk must not end a call that the named trunk may still answer. */
-  #afterRejection(request: SipRequest): boolean {
-    if (beginNext(request, this.#plan)) return true;
+  #returnsToSilent(request: SipRequest, rejection: SipMessage | undefined): boolean {
     const { progress } = this.#plan;
-    const isSpare = progress.trunkAt >= (request.route?.sparesAt ?? Infinity);
-    return isSpare && progress.silent !== this && resumeSilent(request, progress);
+    if (rejection === undefined || !this.isSpare) return false;
+    return progress.silent !== this && resumeSilent(request, progress);
   }
 
   #failsProbes(): boolean {

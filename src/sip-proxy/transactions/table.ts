@@ -210,7 +210,9 @@ export class TransactionTable {
       if (received.message.method === 'ACK') this.#ackOfDialog(received);
       return received;
     }
-    const request = transaction.adopt(received);
+    // The context of an INVITE that was never forwarded lacks the results of some stages.
+    const request =
+      transaction.running.destination === nowhere ? received : transaction.adopt(received);
     return this.#absorbs(transaction, request) ? undefined : request;
   }
 
@@ -527,6 +529,7 @@ export class TransactionTable {
     }
     attempt.destination.responded?.(response);
     if (isRevived(transaction, attempt, response)) {
+      if (transaction.running.hasResponded) this.#own.cancel(transaction, transaction.running);
       transaction.running = attempt;
       attempt.destination.revived?.(transaction.request(this.#options));
     }
@@ -891,8 +894,9 @@ function attemptOf({ attempts, hasYielded }: Transaction, via: Via): Attempt | u
  */
 function isRevived(transaction: Transaction, attempt: Attempt, { status }: SipMessage): boolean {
   const { running } = transaction;
-  if (transaction.status !== 0 || running.hasResponded || attempt.hasResponded) return false;
-  if (attempt.hasTimedOut) return false;
+  if (transaction.status !== 0 || attempt.hasResponded || attempt.hasTimedOut) return false;
+  const yields = running.destination.isSpare === true && !running.hasProgressed && status < 300;
+  if (running.hasResponded && !yields) return false;
   // Other peers have been told the new instance of a call, so only a pinned destination can be revived.
   return attempt.destination.isPinned && !transaction.isCancelled && status < 500;
 }

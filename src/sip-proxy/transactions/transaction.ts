@@ -21,6 +21,8 @@ export interface Destination {
    * Otherwise they are routed like any request.
    */
   readonly isPinned: boolean;
+  /** Whether an earlier destination that was only slow gets the call back until this one rings. */
+  readonly isSpare?: boolean;
   /** The time without any response after which the next destination is tried; `Infinity` for never. */
   readonly silenceMs: number;
   /** The time after 100 Trying without a further response after which an INVITE is given up; `Infinity` for never. */

@@ -178,12 +178,13 @@ function isLocalEmergency(
 ): boolean {
   const countriesOf = (some: readonly Trunk[] = []): (string | undefined)[] =>
     some.map(({ numbers }) => numbers?.country ?? sip.country).concat(sip.country ?? []);
-  const national = countriesOf(trunks?.all).flatMap(reservedNumbersIn);
+  // A trunk outside the routes may be a PBX that has extensions such as 100 or 101.
+  const named = namedTrunk(request);
+  const mayBePbx = named !== undefined && !used.some(({ name }) => name === named);
+  const national = mayBePbx ? [] : countriesOf(trunks?.all).flatMap(reservedNumbersIn);
   const emergencyNumbers = new Set(['112', '911', ...national, ...(sip.emergencyNumbers ?? [])]);
   if (dialsEmergency({ message: request.message, emergencyNumbers })) return true;
-  // A trunk outside the routes may be a PBX that has such an extension.
-  const named = namedTrunk(request);
-  if (named !== undefined && !used.some(({ name }) => name === named)) return false;
+  if (mayBePbx) return false;
   const isUnknown = countriesOf(used).some((it) => reservedNumbersIn(it).length === 0);
   return (isUnknown || view().level < featureLevels.emergencyRoutes) && dialsEmergency(request);
 }
