@@ -170,7 +170,7 @@ export class Pipeline {
   /** Answers another peer's query about a forwarded request with yes or no. */
   answerPeer(query: ForwardingQuery): boolean {
     const { silentCalls } = this.#parts;
-    if (query.kind === 'find-response') return silentCalls.hasResponded(query.branch);
+    if (query.kind === 'find-response') return silentCalls.answer(query.branch);
     const isCancelled = query.kind === 'cancel-forwarded' && silentCalls.cancel(query.branch);
     return isCancelled || this.otherPeers.answer(query);
   }

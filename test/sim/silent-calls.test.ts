@@ -39,11 +39,12 @@ function scene(
 for (const transport of ['UDP', 'TCP'] as const)
   describe(`a call over ${transport} without a response`, () => {
     it('gets 100 Trying after a second, and 408 after 32 s', () => {
-      const { run, statuses } = scene(transport, { isSilent: true });
+      const { run, statuses, heard } = scene(transport, { isSilent: true });
       const seen = [forwardingLimits.tryingMs - 10, 50, 30_900, 200].map(
         (ms) => (run(ms), statuses()),
       );
       assert.deepEqual(seen, [[''], ['100'], ['100'], ['100 408']]);
+      assert.equal(heard.filter(({ status }) => status === 100).length, 12);
     });
 
     it('is retransmitted until its server gets it', () => {

@@ -601,6 +601,19 @@ describe('an emergency call', () => {
       );
     });
 
+  for (const late of [{ rejection: 503, delayMs: 500 }, { delayMs: 900_000 }])
+    it(`stays at a spare after a late 100 Trying and ${JSON.stringify(late)}`, () => {
+      const rig = new TwoCarriers({ ...withoutAccount, gateways: ['203.0.113.1'] });
+      const gateway = rig.gateways[0]!;
+      rig.carrier.needsPassword = false;
+      gateway.behaviour = () => late;
+      gateway.admits = ({ method }) => method !== 'INVITE' || rig.globex.received.length > 0;
+      rig.globex.behaviour = () => ({ delayMs: 6_000, ringMs: 10 });
+      const call = rig.dial('999', named);
+      rig.run(10_000);
+      assert.deepEqual([call.status, gateway.received.map(({ state }) => state)], [200, ['ended']]);
+    });
+
   it('is not assumed for a busy extension of a named PBX', () => {
     const routes = [{ prefixes: ['112'], trunks: [] }, { trunks: ['globex'] }];
     const rig = new TwoCarriers({}, { numbers: undefined }, { outbound: routes });

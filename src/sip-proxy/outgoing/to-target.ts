@@ -409,7 +409,7 @@ class TargetDestination implements Destination {
   }
 
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
-    if (cause === 'silence' && !this.#failsProbes()) this.#plan.progress.silent = this;
+    if (cause === 'silence') this.#rememberSilence();
     if (this.#isLoggingIn && rejection !== undefined && isChallenge(rejection.status))
       return this.#answer(request, rejection) || this.#returnsToSilent(request, rejection);
     this.#recordFailure(cause, rejection);
@@ -428,6 +428,11 @@ class TargetDestination implements Destination {
     const { progress } = this.#plan;
     if (rejection === undefined || !this.isSpare) return false;
     return progress.silent !== this && resumeSilent(request, progress);
+  }
+
+  #rememberSilence(): void {
+    const { progress } = this.#plan;
+    if (!this.#failsProbes() && !(this.isSpare && progress.silent)) progress.silent = this;
   }
 
   #failsProbes(): boolean {

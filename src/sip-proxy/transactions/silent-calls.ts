@@ -127,7 +127,14 @@ export class SilentCalls {
   }
 
   /** Answers a peer that is about to act for a caller. Returns true if that caller has had a response. */
-  hasResponded(name: string): boolean {
+  answer(name: string): boolean {
+    // One peer is enough to retransmit. This one keeps the call only because its copy may have to be cancelled.
+    const call = this.#calls.get(name);
+    if (call?.hasSentTrying === false) this.#schedule(call, call.sinceMs + timeoutMs);
+    return this.#hasResponded(name);
+  }
+
+  #hasResponded(name: string): boolean {
     if (this.#states.peek(name) === 'responded' || this.#tools.table.wasBypassed(name)) return true;
     this.#states.set(name, 'trying');
     return false;
@@ -199,7 +206,8 @@ export class SilentCalls {
       if (peer.isResuming() || peer.isCatchingUp()) {
         this.#schedule(call, now() + forwardingLimits.silenceCheckMs);
         if (call.request.arrival.transport === 'UDP') this.dropped(call.request.message);
-      } else this.#query(call.name, (...reply) => this.#step(call, ...reply));
+      } else if (!call.hasSentTrying && this.#ageOf(call) >= timeoutMs) this.#delete(call.name);
+      else this.#query(call.name, (...reply) => this.#step(call, ...reply));
     }
     this.#timer.noLaterThan(this.#timers.nextDueAt);
   }
@@ -207,7 +215,7 @@ export class SilentCalls {
   #query(name: string, done: (hasResponded: boolean, isCertain: boolean) => void): void {
     const { otherPeers, guard } = this.#tools;
     otherPeers.findResponse(name, (isFound, isCertain) =>
-      guard(() => done(isFound || this.hasResponded(name), isCertain)),
+      guard(() => done(isFound || this.#hasResponded(name), isCertain)),
     );
   }
 

@@ -528,17 +528,21 @@ export class TransactionTable {
       return attempt.isCancelled;
     }
     attempt.destination.responded?.(response);
-    if (isRevived(transaction, attempt, response)) {
-      if (transaction.running.hasResponded) this.#own.cancel(transaction, transaction.running);
-      transaction.running = attempt;
-      attempt.destination.revived?.(transaction.request(this.#options));
-    }
-    const isHandled =
-      attempt === transaction.running && !attempt.hasTimedOut && !wasMovedByOtherPeer(transaction)
-        ? this.#ofRunning(transaction, response)
-        : this.#ofAbandoned(transaction, attempt, response);
+    // Either attempt may still fail, so both go on until one of them rings.
+    if (response.status === 100 && attempt !== transaction.running && isAtSpare(transaction))
+      return true;
+    if (isRevived(transaction, attempt, response)) this.#revive(transaction, attempt);
+    const isHandled = isWanted(transaction, attempt)
+      ? this.#ofRunning(transaction, response)
+      : this.#ofAbandoned(transaction, attempt, response);
     attempt.hasResponded = true;
     return isHandled;
+  }
+
+  #revive(transaction: Transaction, attempt: Attempt): void {
+    if (transaction.running.hasResponded) this.#own.cancel(transaction, transaction.running);
+    transaction.running = attempt;
+    attempt.destination.revived?.(transaction.request(this.#options));
   }
 
   /** Makes sure that an attempt which is no longer wanted neither rings nor becomes a call. */
@@ -879,6 +883,12 @@ function wasMovedByOtherPeer({ hasYielded, running }: Transaction): boolean {
   return hasYielded && running.destination.hasMoved?.() === true;
 }
 
+function isWanted(transaction: Transaction, attempt: Attempt): boolean {
+  return (
+    attempt === transaction.running && !attempt.hasTimedOut && !wasMovedByOtherPeer(transaction)
+  );
+}
+
 function attemptOf({ attempts, hasYielded }: Transaction, via: Via): Attempt | undefined {
   const dot = via.branch?.indexOf('.') ?? -1;
   const mayHaveNumber = attempts.length > 1 || hasYielded;
@@ -895,10 +905,20 @@ function attemptOf({ attempts, hasYielded }: Transaction, via: Via): Attempt | u
 function isRevived(transaction: Transaction, attempt: Attempt, { status }: SipMessage): boolean {
   const { running } = transaction;
   if (transaction.status !== 0 || attempt.hasResponded || attempt.hasTimedOut) return false;
-  const yields = running.destination.isSpare === true && !running.hasProgressed && status < 300;
-  if (running.hasResponded && !yields) return false;
+  if (running.hasResponded && !isAtSpare(transaction)) return false;
+  if ([running, attempt].some((it) => it.destination.isSpare) && isRejection(status)) return false;
   // Other peers have been told the new instance of a call, so only a pinned destination can be revived.
   return attempt.destination.isPinned && !transaction.isCancelled && status < 500;
+}
+
+function isRejection(status: number): boolean {
+  return status >= 300 && !isChallenge(status);
+}
+
+function isAtSpare({ running, status, isCancelled }: Transaction): boolean {
+  return (
+    running.destination.isSpare === true && !running.hasProgressed && status === 0 && !isCancelled
+  );
 }
 
 /** Whether a failover policy may make the peer give up a destination. */

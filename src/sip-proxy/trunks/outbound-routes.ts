@@ -180,7 +180,9 @@ function isLocalEmergency(
     some.map(({ numbers }) => numbers?.country ?? sip.country).concat(sip.country ?? []);
   // A trunk outside the routes may be a PBX that has extensions such as 100 or 101.
   const named = namedTrunk(request);
-  const mayBePbx = named !== undefined && !used.some(({ name }) => name === named);
+  const mayBePbx =
+    named !== undefined &&
+    !used.some(({ name, fallback = [] }) => [name, ...fallback].includes(named));
   const national = mayBePbx ? [] : countriesOf(trunks?.all).flatMap(reservedNumbersIn);
   const emergencyNumbers = new Set(['112', '911', ...national, ...(sip.emergencyNumbers ?? [])]);
   if (dialsEmergency({ message: request.message, emergencyNumbers })) return true;
