@@ -180,6 +180,8 @@ export class SilentCalls {
       return request;
     };
     if (this.#states.peek(name) !== 'trying') return forward();
+    // A client on a connection sends no copies to other peers.
+    const isOnlyHere = request.arrival.transport !== 'UDP' && request.sender === undefined;
     return {
       kind: 'wait',
       otherwise: forward,
@@ -187,7 +189,7 @@ export class SilentCalls {
         this.#query(name, (hasResponded, isCertain) => {
           if (hasResponded) return resume(forward());
           // The call may be ringing through a peer that has missed the query.
-          if (!isCertain) resume(request);
+          if (!isCertain && !isOnlyHere) resume(request);
           // The 200 precedes the 487 if this peer has the call, because simple callers expect that order.
           else if (this.#calls.has(name)) resume({ kind: 'answer', answer: cancelAccepted });
           this.cancel(name);
