@@ -124,7 +124,7 @@ function repeatOffer(
   });
 }
 
-/** Another fork may use any codec and SRTP suite, and a gateway may play its early media with others than it answers with. */
+/** Another fork may use any codec and SRTP suite, and a gateway may change both between its early media and its answer. */
 function changesChoice(
   { message, sdp }: Carried,
   session: Session,

@@ -3,7 +3,7 @@ import { withSource } from '../local-response.ts';
 import type { SipRequest } from '../request.ts';
 
 /**
- * Completes a 100 Trying that has only our Via. FreeSWITCH omits the others, because a stateful proxy does not forward
+ * Completes a 100 Trying that has only our Via. FreeSWITCH omits the lower Vias, because a stateful proxy does not forward
  * that response (RFC 3261 section 16.7 step 5).
  */
 export function withViasOf({ message, arrival }: SipRequest, trying: SipMessage): SipMessage {

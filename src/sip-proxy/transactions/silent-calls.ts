@@ -20,7 +20,7 @@ import { detached } from './transaction.ts';
 
 /*
  * Sends 100 Trying for a new call that has had no response for a second, because carriers give up a silent destination.
- * It is not sent earlier, since the caller's retransmission is what carries a call past a crashed peer.
+ * It is not sent earlier, since the caller's retransmission carries a call past a crashed peer.
  *
  * After a provisional response, the caller stops its Timers A and B, and may cancel (RFC 3261 sections 9.1 and 17.1.1.2).
  * Until a real response arrives, this peer therefore retransmits the INVITE into the later stages, and ends it with 487
