@@ -183,6 +183,8 @@ export const featureLevels = {
   sharedRejections: 7,
   /** A peer sends its own 100 Trying. An older peer would not report a response or CANCEL that passes it. */
   ownTrying: 7,
+  /** A relayed INVITE counts as a use of its routing key. An older peer does not know the query for it. */
+  relayedKeys: 7,
   /** `rampUp` applies to remote servers. An older peer would build another ring. */
   serverRampUp: 7,
 } as const;

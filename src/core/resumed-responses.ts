@@ -17,16 +17,21 @@ export class ResumedResponses {
     this.#counters = counters;
   }
 
-  keep(peer: string, message: Buffer): void {
-    const { status, cseqMethod } = messageOf(message);
-    // The caller may get the first copy directly. A late 2xx or 5xx could then make the ingress peer end or retry its call.
-    if (cseqMethod === 'INVITE' && [2, 5].includes(Math.floor(status / 100))) return;
+  /** Returns true if the response must wait for the link, instead of going to the caller directly. */
+  keep(peer: string, message: Buffer): boolean {
+    const { status, cseqMethod, secondVia } = messageOf(message);
+    // A late 2xx or 5xx could make the ingress peer end or retry a call, so it must take only one of the two ways.
+    const isDecisive = cseqMethod === 'INVITE' && [2, 5].includes(Math.floor(status / 100));
+    if (isDecisive && secondVia?.transport === 'UDP') return false;
     const { resumedResponsesMax, resumedResponsesMs } = detourLimits;
-    if (this.#kept.length >= resumedResponsesMax)
-      return this.#counters.count('sip_slow_links', 'responses-full');
+    if (this.#kept.length >= resumedResponsesMax) {
+      this.#counters.count('sip_slow_links', 'responses-full');
+      return false;
+    }
     if (this.#kept.length === 0)
       this.#clock.schedule(this.#clock.now() + resumedResponsesMs, () => (this.#kept = []));
     this.#kept.push({ peer, message: Buffer.from(message) });
+    return isDecisive;
   }
 
   /** Returns the responses to send again, because the link to a peer has come up. */

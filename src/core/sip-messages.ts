@@ -35,6 +35,9 @@ export function subscribePipeline(
   dispatcher.answer('find-key', ({ digest }) =>
     answerOf(pipeline()?.searcher.instanceOfKey(digest), digest),
   );
+  dispatcher.answer('find-relayed', ({ instance, digest }) =>
+    answerOf(pipeline()?.searcher.hasRelayed(instance, digest) === true ? instance : undefined),
+  );
   // The `Answer` frame has no boolean, so any assignment means yes.
   for (const kind of [
     'cancel-forwarded',

@@ -448,8 +448,9 @@ export class SipProxy implements ApplicationOutlet {
       },
       isExpected: (instance) => upstreams.isExpected(instance),
       relayResponse: (peer, message) => {
-        if (this.#node.tables.isCatchingUp()) this.#resumed.keep(peer, message);
-        return links.sendSipResponse(peer, message) || this.detours.sendResponse(peer, message);
+        const waits = this.#node.tables.isCatchingUp() && this.#resumed.keep(peer, message);
+        const isSent = links.sendSipResponse(peer, message);
+        return isSent || this.detours.sendResponse(peer, message) || waits;
       },
       deliverResponse: (instance, shown, received, isFailedOver = false) => {
         const changed = recovery.running?.edge.responseToServer(shown);
@@ -501,8 +502,10 @@ export class SipProxy implements ApplicationOutlet {
       const isSent =
         links.sendSipRequest(peer, message, envelope) ||
         (isBound(request, envelope) && this.detours.sendRequest(peer, message, envelope));
-      if (isSent) paths.toPeer++;
-      return isSent;
+      if (!isSent) return false;
+      paths.toPeer++;
+      this.pipeline?.searcher.relayed(request, envelope);
+      return true;
     }
     if (this.#node.upstreams.awaitsSip(instance)) return false;
     const final = this.#sanitized(message, request);

@@ -5,10 +5,11 @@ import type { Counters } from '../../src/base/counters.ts';
 import { detourLimits } from '../../src/core/limits.ts';
 import { ResumedResponses } from '../../src/core/resumed-responses.ts';
 
-function response(status: number): Buffer {
+function response(status: number, transport = 'UDP'): Buffer {
   const lines = [
     `SIP/2.0 ${status} Reason`,
     'Via: SIP/2.0/TCP a;branch=z9hG4bK1',
+    `Via: SIP/2.0/${transport} caller;branch=z9hG4bK2`,
     'From: <sip:a@a>;tag=1',
     'To: <sip:b@b>;tag=2',
     'Call-ID: c',
@@ -37,4 +38,6 @@ it('the responses after a pause are kept for their peer, up to a limit and for a
   );
   schedule.mock.calls[0]!.arguments[1]();
   assert.deepEqual(responses.of('p2'), []);
+  assert.equal(responses.keep('p1', response(503, 'WS')), true);
+  assert.deepEqual(responses.of('p1'), [response(503, 'WS')]);
 });

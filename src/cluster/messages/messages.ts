@@ -307,6 +307,11 @@ export interface KeyUseQuery {
   readonly instance: string;
 }
 
+/** Queries whether the receiver has recently relayed a new call with a routing key to an instance. */
+export interface RelayedKeyQuery extends Omit<KeyUseQuery, 'kind'> {
+  readonly kind: 'find-relayed';
+}
+
 /** Queries which instance is the primary of a replicated session. */
 export interface PrimaryQuery {
   readonly kind: 'find-primary';
@@ -387,6 +392,7 @@ export type Query =
   | InviteQuery
   | RoutingKeyQuery
   | KeyUseQuery
+  | RelayedKeyQuery
   | PrimaryQuery
   | IssuerQuery
   | DetourQuery

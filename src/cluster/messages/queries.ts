@@ -51,6 +51,15 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
       return { kind: 'find-use', digest, instance: assignment.instance };
     },
   },
+  'find-relayed': {
+    prefix: 'r',
+    level: featureLevels.relayedKeys,
+    encode: ({ digest, instance }) => fields(digest, instance, ''),
+    decode(digest, assignment) {
+      if (!isKeyDigest(digest) || assignment === undefined) return undefined;
+      return { kind: 'find-relayed', digest, instance: assignment.instance };
+    },
+  },
   // The sender omits the peers that cannot replicate, so that the others keep their sessions in a mixed cluster.
   'find-primary': {
     prefix: 'h',

@@ -276,6 +276,10 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
   [{ kind: 'find-call', call }, '0a145a120801120e6335696e7262396b39326b636c73'],
   [{ kind: 'find-key', digest }, '0a1d5a1b080112176b4d3370596f7066314f5f385541656f765f6765693041'],
   [
+    { kind: 'find-relayed', digest, instance: 'b' },
+    '0a225a2008011217724d3370596f7066314f5f385541656f765f67656930411a030a0162',
+  ],
+  [
     { kind: 'find-use', digest, instance: 'b' },
     '0a225a2008011217754d3370596f7066314f5f385541656f765f67656930411a030a0162',
   ],
