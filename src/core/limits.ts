@@ -50,7 +50,7 @@ export const detourLimits = {
   hostResponseMs: 300,
   /** The interval between two probes of a paused peer's link port, once a request has waited for its flows. */
   portProbeMs: 1_000,
-  /** The number of responses that a peer keeps after a pause until its links are back, and the time for which it does. */
+  /** The number of responses that a peer keeps until its links are back, and the time for which it does after its own pause. */
   resumedResponsesMax: 4_096,
   resumedResponsesMs: 8_000,
   /** The interval at which the adopted web server of a failed peer is probed. */

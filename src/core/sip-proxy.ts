@@ -272,6 +272,7 @@ export class SipProxy implements ApplicationOutlet {
   /** Must be called when a link to a peer has come up. */
   peerUp(peer: string): void {
     this.detours.peerUp();
+    this.pipeline?.peerUp(peer);
     for (const message of this.#resumed.of(peer)) this.#world.links.sendSipResponse(peer, message);
   }
 
@@ -447,11 +448,7 @@ export class SipProxy implements ApplicationOutlet {
         return linked.some((peer) => links.isCongested(peer)) ? 'congested' : 'up';
       },
       isExpected: (instance) => upstreams.isExpected(instance),
-      relayResponse: (peer, message) => {
-        const waits = this.#node.tables.isCatchingUp() && this.#resumed.keep(peer, message);
-        const isSent = links.sendSipResponse(peer, message);
-        return isSent || this.detours.sendResponse(peer, message) || waits;
-      },
+      relayResponse: (peer, message) => this.#relayResponse(peer, message),
       deliverResponse: (instance, shown, received, isFailedOver = false) => {
         const changed = recovery.running?.edge.responseToServer(shown);
         const [message, response] = [changed?.bytes ?? shown, changed ?? received];
@@ -484,6 +481,15 @@ export class SipProxy implements ApplicationOutlet {
           'internal error while processing a SIP message; the message was dropped',
         ),
     };
+  }
+
+  #relayResponse(peer: string, message: Buffer): boolean {
+    const { tables, absent } = this.#node;
+    const isSent =
+      this.#world.links.sendSipResponse(peer, message) || this.detours.sendResponse(peer, message);
+    // Just after a pause, a link accepts messages although the other peer has closed it.
+    if (tables.isCatchingUp()) return this.#resumed.keep(peer, message) || isSent;
+    return isSent || (absent.isPaused(hostOf(peer)) && this.#resumed.keepForPaused(peer, message));
   }
 
   /** Implements {@link PipelinePorts.deliver}. */

@@ -167,6 +167,12 @@ export class Pipeline {
     this.#parts.silentCalls.stop();
   }
 
+  /** Must be called when a link to a peer has come up. */
+  peerUp(peer: string): void {
+    for (const branch of this.#parts.silentCalls.proceeding())
+      this.otherPeers.announceTrying(peer, branch);
+  }
+
   /** Answers another peer's query about a forwarded request with yes or no. */
   answerPeer(query: ForwardingQuery): boolean {
     const { silentCalls } = this.#parts;

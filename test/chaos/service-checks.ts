@@ -49,12 +49,18 @@ function* failedRequests(
   for (const exchange of exchanges) {
     const { method, message, sent, final } = exchange;
     if (sent === undefined || method === 'ACK' || message.tag('to') === undefined) continue;
-    const isCrossed = exchanges.some(
-      (it) => it !== exchange && it.method === 'BYE' && it.atMs <= (final ?? sent).atMs,
-    );
-    if (!(isCrossed ? [200, 481, 487] : [200]).includes(final?.message.status ?? 408))
+    if (!expectedStatuses(exchange, exchanges).includes(final?.message.status ?? 408))
       yield failure(exchange, `got ${final?.message.status}`);
   }
+}
+
+/** A request may fail if the call is hung up meanwhile. After its sender's own BYE, it is out of order (RFC 3261 section 12.2.2). */
+function expectedStatuses(exchange: Exchange, all: readonly Exchange[]): number[] {
+  const { atMs } = exchange.final ?? exchange.sent!;
+  const byes = all.filter((it) => it !== exchange && it.method === 'BYE' && it.atMs <= atMs);
+  if (byes.length === 0) return [200];
+  const isOvertaken = byes.some(({ sent }) => sent?.party === exchange.sent!.party);
+  return isOvertaken ? [200, 481, 487, 500] : [200, 481, 487];
 }
 
 /** Each caller reaches a server that has the answered calls of its routing key. */

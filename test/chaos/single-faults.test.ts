@@ -112,3 +112,29 @@ for (const seed of seedsBySuite({ full: 1, release: 3 }))
             losesNothing(historyWith(fault, layout, `${client},workers=2`, seed)));
       }
     });
+
+/** The histories in which a fault strikes at a moment that the first seeds miss. */
+const rareMoments: readonly (readonly [name: string, History])[] = [
+  ['the first INVITE of a conference waits in a paused peer', longPause(24)],
+  ['no party repeats that INVITE', { ...longPause(24), serverTransport: 'TCP' }],
+  ['a cancelled call is answered in a pause', { ...longPause(55), serverTransport: 'TCP' }],
+  [
+    'a 487 on a connection finds its ingress peer paused',
+    historyWith({ kind: 'pause', forMs: 6_000 }, 'remote', 'transport=tcp,caller=account', 12),
+  ],
+  [
+    'a registration is due when its former registrant resumes',
+    historyWith({ kind: 'pause', forMs: 6_000 }, 'sidecar', 'caller=account', 5),
+  ],
+  [
+    'the CANCEL of a waiting call enters at a restarted peer',
+    historyWith({ kind: 'kill', forMs: 30_000 }, 'loopback', 'caller=account', 13),
+  ],
+];
+
+function longPause(seed: number): History {
+  return historyWith({ kind: 'pause', forMs: 30_000 }, 'loopback', 'transport=ws', seed);
+}
+
+for (const [name, history] of bySuite({ quick: [], full: rareMoments }))
+  it(`nothing is lost if ${name}`, () => losesNothing(history));

@@ -36,7 +36,7 @@ it('the responses after a pause are kept for their peer, up to a limit and for a
     count.mock.calls.map((call) => call.arguments),
     [['sip_slow_links', 'responses-full']],
   );
-  schedule.mock.calls[0]!.arguments[1]();
+  for (const call of schedule.mock.calls) call.arguments[1]();
   assert.deepEqual(responses.of('p2'), []);
   assert.equal(responses.keep('p1', response(503, 'WS')), true);
   assert.deepEqual(responses.of('p1'), [response(503, 'WS')]);

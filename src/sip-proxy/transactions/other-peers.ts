@@ -64,6 +64,16 @@ export class OtherPeers {
       );
   }
 
+  /** Repeats the query of {@link findResponse} for a peer that has missed it, because the CANCEL may enter there. */
+  announceTrying(peer: string, branch: string): void {
+    this.#searcher.search(
+      [peer],
+      { kind: 'find-response', branch },
+      () => undefined,
+      'find-response',
+    );
+  }
+
   /** Implements `TableHost.takeOver`. */
   takeOver(branch: string, done: Replied): void {
     const query = { kind: 'claim-forwarded', branch, peer: this.#options.names.self } as const;

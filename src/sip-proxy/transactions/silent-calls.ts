@@ -134,6 +134,11 @@ export class SilentCalls {
     return this.#hasResponded(name);
   }
 
+  /** Returns the names of the calls for which this peer has sent 100 Trying. */
+  proceeding(): string[] {
+    return [...this.#calls.values()].filter((it) => it.hasSentTrying).map(({ name }) => name);
+  }
+
   #hasResponded(name: string): boolean {
     if (this.#states.peek(name) === 'responded' || this.#tools.table.wasBypassed(name)) return true;
     this.#states.set(name, 'trying');

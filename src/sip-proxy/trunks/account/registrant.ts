@@ -153,6 +153,8 @@ export class Registrant {
     const registering = this.#parts.trunks.all.filter(registers);
     if (registering.length + this.#work.size === 0) return;
     timer.set(tools.clock.now() + accountLimits.checkMs);
+    // Another peer may have taken the registration over while this one was paused.
+    if (this.#parts.tables.isCatchingUp()) return;
     for (const [name, work] of this.#work) {
       if (!work.isBusy) this.#withdrawOutdated(name, work);
       if (!work.isBusy) this.#giveWay(name, work, tools.clock.now());
