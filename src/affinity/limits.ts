@@ -18,8 +18,8 @@ export const leaseLimits = {
   /** The time for which the answer to a query for a routing key is reused, and the number of such answers. */
   answerMs: 2_000,
   answersMax: 16_384,
-  /** The number of routing keys of relayed INVITEs that a peer remembers. The oldest give way. */
-  relayedKeysMax: 65_536,
+  /** The number of routing keys of relayed INVITEs that a peer remembers in each of two generations. */
+  relayedKeysMax: 8_192,
   /** The interval at which what is published about a routing key is renewed. */
   repeatMs: 120_000,
   /**

@@ -18,12 +18,31 @@ export class ResumedResponses {
     this.#counters = counters;
   }
 
-  /** Returns true if the response must wait for the link, instead of going to the caller directly. */
-  keep(peer: string, message: Buffer, forMs: number = detourLimits.resumedResponsesMs): boolean {
+  /**
+   * Keeps a response even if a link has accepted it, because the other peer may have closed that link.
+   * @returns false if the response is to go to the caller directly
+   */
+  afterOwnPause(peer: string, message: Buffer, isSent: boolean): boolean {
     const { status, cseqMethod, secondVia } = messageOf(message);
-    // A late 2xx or 5xx could make the ingress peer end or retry a call, so it must take only one of the two ways.
-    const isDecisive = cseqMethod === 'INVITE' && [2, 5].includes(Math.floor(status / 100));
-    if (isDecisive && secondVia?.transport === 'UDP') return false;
+    // A late final response could make the ingress peer end or retry a call, so it must take only one of the two ways.
+    const isDecisive = cseqMethod === 'INVITE' && status >= 200;
+    if (isDecisive && !isSent && secondVia?.transport === 'UDP') return false;
+    return (this.#keep(peer, message, detourLimits.resumedResponsesMs) && isDecisive) || isSent;
+  }
+
+  /** Keeps a final response that has reached neither its ingress peer nor the caller, unless its sender repeats it. */
+  dropped(peer: string, message: Buffer): void {
+    const { status, cseqMethod, topVia } = messageOf(message);
+    if (topVia?.transport !== 'UDP' && status >= (cseqMethod === 'INVITE' ? 300 : 200))
+      this.#keep(peer, message, healthLimits.pauseMsMax);
+  }
+
+  /** Returns the responses to send again, because the link to a peer has come up. */
+  of(peer: string): Buffer[] {
+    return [...this.#kept].filter((it) => it.peer === peer).map(({ message }) => message);
+  }
+
+  #keep(peer: string, message: Buffer, forMs: number): boolean {
     if (this.#kept.size >= detourLimits.resumedResponsesMax) {
       this.#counters.count('sip_slow_links', 'responses-full');
       return false;
@@ -31,18 +50,6 @@ export class ResumedResponses {
     const entry = { peer, message: Buffer.from(message) };
     this.#kept.add(entry);
     this.#clock.schedule(this.#clock.now() + forMs, () => this.#kept.delete(entry));
-    return isDecisive;
-  }
-
-  /** Like {@link keep}, for an ingress peer that is still paused. Only a final response that nobody repeats needs the room. */
-  keepForPaused(peer: string, message: Buffer): boolean {
-    const { status, cseqMethod, topVia } = messageOf(message);
-    if (topVia?.transport === 'UDP' || status < (cseqMethod === 'INVITE' ? 300 : 200)) return false;
-    return this.keep(peer, message, healthLimits.pauseMsMax);
-  }
-
-  /** Returns the responses to send again, because the link to a peer has come up. */
-  of(peer: string): Buffer[] {
-    return [...this.#kept].filter((it) => it.peer === peer).map(({ message }) => message);
+    return true;
   }
 }

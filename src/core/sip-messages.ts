@@ -36,7 +36,9 @@ export function subscribePipeline(
     answerOf(pipeline()?.searcher.instanceOfKey(digest), digest),
   );
   dispatcher.answer('find-relayed', ({ instance, digest }) =>
-    answerOf(pipeline()?.searcher.hasRelayed(instance, digest) === true ? instance : undefined),
+    answerOf(
+      pipeline()?.searcher.relayedKeys.has(instance, digest) === true ? instance : undefined,
+    ),
   );
   // The `Answer` frame has no boolean, so any assignment means yes.
   for (const kind of [

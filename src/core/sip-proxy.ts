@@ -449,6 +449,9 @@ export class SipProxy implements ApplicationOutlet {
       },
       isExpected: (instance) => upstreams.isExpected(instance),
       relayResponse: (peer, message) => this.#relayResponse(peer, message),
+      keepResponse: (peer, message) => {
+        if (this.#flowsAt(peer) === 'awaited') this.#resumed.dropped(peer, message);
+      },
       deliverResponse: (instance, shown, received, isFailedOver = false) => {
         const changed = recovery.running?.edge.responseToServer(shown);
         const [message, response] = [changed?.bytes ?? shown, changed ?? received];
@@ -484,18 +487,16 @@ export class SipProxy implements ApplicationOutlet {
   }
 
   #relayResponse(peer: string, message: Buffer): boolean {
-    const { tables, absent } = this.#node;
     const isSent =
       this.#world.links.sendSipResponse(peer, message) || this.detours.sendResponse(peer, message);
-    // Just after a pause, a link accepts messages although the other peer has closed it.
-    if (tables.isCatchingUp()) return this.#resumed.keep(peer, message) || isSent;
-    return isSent || (absent.isPaused(hostOf(peer)) && this.#resumed.keepForPaused(peer, message));
+    if (!this.#node.tables.isCatchingUp() || this.#node.hasEnded(peer)) return isSent;
+    return this.#resumed.afterOwnPause(peer, message, isSent);
   }
 
   /** Implements {@link PipelinePorts.deliver}. */
   #deliver(message: Buffer, envelope: Envelope, request: SipMessage, peer: string): boolean {
     const { membership, sessions, calls, tracking } = this.#node;
-    const { links, sipServers, counters } = this.#world;
+    const { sipServers, counters } = this.#world;
     const { view } = membership;
     const { instance } = envelope;
     if (instance === view.instance) {
@@ -503,30 +504,34 @@ export class SipProxy implements ApplicationOutlet {
       const locally = (): boolean => this.#deliverLocally(message, envelope, request);
       return sessions.sip(message, envelope, request, locally);
     }
-    const paths = counters.requests.paths.sip;
-    if (view.instances.get(instance)?.isServer !== true) {
-      const isSent =
-        links.sendSipRequest(peer, message, envelope) ||
-        (isBound(request, envelope) && this.detours.sendRequest(peer, message, envelope));
-      if (!isSent) return false;
-      paths.toPeer++;
-      this.pipeline?.searcher.relayed(request, envelope);
-      return true;
-    }
+    if (view.instances.get(instance)?.isServer !== true)
+      return this.#relay(message, envelope, request, peer);
     if (this.#node.upstreams.awaitsSip(instance)) return false;
     const final = this.#sanitized(message, request);
     if (sipServers?.deliver(instance, final) !== true) return false;
     tracking.observe(instance, request, 'to', envelope);
     calls.delivered(instance);
-    paths.toServer++;
+    counters.requests.paths.sip.toServer++;
+    return true;
+  }
+
+  #relay(message: Buffer, envelope: Envelope, request: SipMessage, peer: string): boolean {
+    const { links, counters } = this.#world;
+    const isSent =
+      links.sendSipRequest(peer, message, envelope) ||
+      (isBound(request, envelope) && this.detours.sendRequest(peer, message, envelope));
+    if (!isSent) return false;
+    counters.requests.paths.sip.toPeer++;
+    if (this.#node.view().level >= featureLevels.relayedKeys)
+      this.pipeline?.searcher.relayedKeys.add(request, envelope);
     return true;
   }
 
   #flowsAt(peer: string): 'awaited' | 'cut-off' | 'gone' {
-    const { absent, tables } = this.#node;
+    const { absent, life, tables } = this.#node;
     if (peer === this.#node.config.name || this.#node.hasEnded(peer)) return 'gone';
-    // The other peers have closed their links if this one has paused.
-    if (tables.isCatchingUp() || absent.isPaused(hostOf(peer))) return 'awaited';
+    // The other peers have closed their links if this one has paused, and have none yet if it has just started.
+    if (tables.isCatchingUp() || !life.hasJoined || absent.isPaused(hostOf(peer))) return 'awaited';
     if (!this.detours.mayBeAlive(peer)) return 'gone';
     const { links } = this.#world;
     // The link may have returned while a new connection to the client was being tried.

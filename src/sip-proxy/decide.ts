@@ -23,6 +23,7 @@ import {
 import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
 import type { Directory, Holders } from './directory/directory.ts';
+import { dialsEmergency } from './emergency-call.ts';
 import { isFreeChoice } from '../routing/envelope.ts';
 import { fallbackKey, type Key, type PendingKey } from '../routing/routing-key.ts';
 import { LeastCalls, RoundRobin } from '../routing/selection.ts';
@@ -352,9 +353,11 @@ export class Decider {
   }
 
   #findUse(request: SipRequest, transaction: string, home: Assignment): SipDecision {
-    this.#searcher.findUse(request, transaction, home, (isInUse) =>
-      this.#resume(request, { transaction, isInUse }),
-    );
+    const resume = (isInUse: boolean): void => this.#resume(request, { transaction, isInUse });
+    // An emergency call needs any server now, and not the server of an earlier call with its routing key.
+    const wouldWait = this.#options.view().unavailable.get(home.instance)?.extent !== 'http';
+    if (wouldWait && dialsEmergency(request)) resume(false);
+    else this.#searcher.findUse(request, transaction, home, resume);
     return handled;
   }
 

@@ -7,6 +7,7 @@ import type { Arrival } from './arrival.ts';
 import { waitForInstance } from './deliver.ts';
 import { Directory } from './directory/directory.ts';
 import { mayHaveCopies } from './directory/rejections.ts';
+import { RelayedKeys } from './directory/relayed-keys.ts';
 import { Searcher } from './directory/search.ts';
 import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
@@ -83,7 +84,8 @@ export class Pipeline {
     const guard = (step: () => void): void => this.#guard(step);
     const reject = (request: SipRequest, verdict: Verdict): void => this.#reject(request, verdict);
     const waiting = (this.waiting = new Waiting(options, guard));
-    const searcher = (this.searcher = new Searcher(options, waiting));
+    const relayedKeys = new RelayedKeys((branch) => this.transactions.isSilent(branch));
+    const searcher = (this.searcher = new Searcher(options, waiting, relayedKeys));
     const directory = (this.directory = new Directory(options, searcher));
     const table = (this.transactions = new TransactionTable(options, {
       route: (request) => this.#stages.requests.runFrom(forwardingStage, request),

@@ -69,6 +69,8 @@ export interface PipelinePorts extends Messenger {
   isExpected(instance: string): boolean;
   /** Relays a response to the peer that holds its flow. Returns false if there is no link to that peer. */
   relayResponse(peer: string, message: Buffer): boolean;
+  /** Relays a response that only its ingress peer can handle, if that peer returns from a pause. */
+  keepResponse(peer: string, message: Buffer): void;
   /**
    * Sends a rewritten response to the application of an instance. Returns false if nothing was sent.
    *

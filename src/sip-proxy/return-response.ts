@@ -112,7 +112,13 @@ function popAndSend(
 ): string | undefined {
   const popped = popOwnVia(message);
   if (popped === undefined) return 'response-without-via';
-  if (path.ingressPeer !== options.names.self) return answerForLostPeer(popped, path, options);
+  if (path.ingressPeer !== options.names.self) {
+    const reason = answerForLostPeer(popped, path, options);
+    // A media engine may have rewritten the body, which it must not see again.
+    if (reason !== undefined && message.body.length === 0)
+      options.ports.keepResponse(path.ingressPeer, message.bytes);
+    return reason;
+  }
   tables?.transactions.ringing.responded(popped.next, message);
   answerHere(popped, path, options);
   return undefined;
@@ -129,11 +135,17 @@ function returnForOtherPeer(
   if (lost && isRepeatedFailure(message) && options.peer.isResuming()) return 'stood-still';
   // This peer may have sent the request to a trunk for its ingress peer.
   if (message.topVia !== undefined) tables?.transactions.ringing.responded(message.topVia, message);
-  const isHandled = tables?.transactions.responseOfOtherPeer(message, lost === undefined) === true;
-  if (isHandled || lost === undefined) return undefined;
+  const fate = tables?.transactions.responseOfOtherPeer(message, lost === undefined);
+  if (fate === 'handled' || lost === undefined) return undefined;
+  const reason = fate ?? reasonToWithhold(message);
+  if (reason === undefined) return leave(message, lost, options, tables);
+  options.ports.keepResponse(lost.ingressPeer, message.bytes);
+  return reason;
+}
+
+function reasonToWithhold(message: SipMessage): string | undefined {
   if (isChallengeForPeer(message)) return 'unanswered-challenge';
-  if (isOfUnwantedDialog(message)) return 'abandoned-attempt';
-  return leave(message, lost, options, tables);
+  return isOfUnwantedDialog(message) ? 'abandoned-attempt' : undefined;
 }
 
 /** The sender of the INVITE has seen neither such a dialog nor the BYE with which a peer ends it. */

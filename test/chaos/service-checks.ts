@@ -59,7 +59,9 @@ function expectedStatuses(exchange: Exchange, all: readonly Exchange[]): number[
   const { atMs } = exchange.final ?? exchange.sent!;
   const byes = all.filter((it) => it !== exchange && it.method === 'BYE' && it.atMs <= atMs);
   if (byes.length === 0) return [200];
-  const isOvertaken = byes.some(({ sent }) => sent?.party === exchange.sent!.party);
+  const isOvertaken =
+    exchange.replies.some(({ message }) => message.status === 500) &&
+    byes.some((it) => it.sent?.party === exchange.sent!.party && it.atMs > exchange.atMs);
   return isOvertaken ? [200, 481, 487, 500] : [200, 481, 487];
 }
 

@@ -130,6 +130,10 @@ const rareMoments: readonly (readonly [name: string, History])[] = [
     'the CANCEL of a waiting call enters at a restarted peer',
     historyWith({ kind: 'kill', forMs: 30_000 }, 'loopback', 'caller=account', 13),
   ],
+  [
+    'a server calls a phone through a peer that is still joining',
+    historyWith({ kind: 'power-cut', forMs: 8_000 }, 'remote', 'transport=ws', 19),
+  ],
 ];
 
 function longPause(seed: number): History {

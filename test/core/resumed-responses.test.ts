@@ -27,9 +27,9 @@ it('the responses after a pause are kept for their peer, up to a limit and for a
   const responses = new ResumedResponses({ now: () => 0, schedule }, {
     count,
   } as unknown as Counters);
-  for (const status of [200, 503]) responses.keep('p1', response(status));
+  for (const status of [200, 480, 503]) responses.afterOwnPause('p1', response(status), false);
   for (let at = 0; at <= detourLimits.resumedResponsesMax; at++)
-    responses.keep(at === 0 ? 'p1' : 'p2', response(487));
+    responses.dropped(at === 0 ? 'p1' : 'p2', response(487));
   assert.deepEqual(responses.of('p1'), [response(487)]);
   assert.equal(responses.of('p2').length, detourLimits.resumedResponsesMax - 1);
   assert.deepEqual(
@@ -38,6 +38,6 @@ it('the responses after a pause are kept for their peer, up to a limit and for a
   );
   for (const call of schedule.mock.calls) call.arguments[1]();
   assert.deepEqual(responses.of('p2'), []);
-  assert.equal(responses.keep('p1', response(503, 'WS')), true);
+  assert.equal(responses.afterOwnPause('p1', response(503, 'WS'), false), true);
   assert.deepEqual(responses.of('p1'), [response(503, 'WS')]);
 });

@@ -3,7 +3,10 @@ import { describe, it } from 'node:test';
 import { healthLimits } from '../../src/availability/limits.ts';
 import { detourLimits } from '../../src/core/limits.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
+import { rulesOf } from '../dcr/request.ts';
 import { RegistrarSite } from './registrar-site.ts';
+import { Site } from './site/site.ts';
+import { registering, TrunkSite } from './site/trunk-site.ts';
 import { WebSite } from './web-site.ts';
 
 const noticedMs = 3_000;
@@ -125,3 +128,62 @@ it('the calls for a registrar on 127.0.0.1 wait for its peer, and no others do',
   site.cluster.clock.run(healthLimits.pauseMsMax);
   assert.ok(!site.serversOf(users).includes('no server'));
 });
+
+for (const [number, earlierCall, status] of [
+  ['500', 'ended', 200],
+  ['500', 'running', undefined],
+  ['112', 'running', 200],
+] as const)
+  it(`a call to ${number} ${status ? 'does not wait' : 'waits'} for the crashed peer of an earlier call that is ${earlierCall}`, () => {
+    const rules = rulesOf(
+      '<user-centric-rules><sip-rules><header name="To" return="request.to.uri.user"><exist/></header></sip-rules></user-centric-rules>',
+    );
+    const layout = { seed: 1, peers: 3, workers: 1, remoteServers: 0, isLoopback: true };
+    const site = new Site({
+      ...layout,
+      rules,
+      serverTransport: 'UDP',
+      publicSpread: 'per-packet',
+      serverSpread: 'fixed',
+    });
+    const { clock } = site.cluster;
+    clock.run(40_000);
+    setHosts(site.cluster, true);
+    for (const server of site.servers.values()) server.behaviour = () => ({ ringMs: 10 });
+    const phone = site.client('phone', 'UDP');
+    const earlier = Array.from({ length: 6 }, () => phone.call(`sip:${number}@example.com`));
+    clock.run(2_000);
+    if (earlierCall === 'ended')
+      for (const { dialogs } of earlier) for (const dialog of dialogs.values()) dialog.hangUp();
+    clock.run(2_000);
+    const [home] = [...site.servers].find(([, { received }]) => received.length > 0)!;
+    site.killPeer(home, 'process');
+    clock.run(5_000);
+    const call = phone.call(`sip:${number}@example.com`);
+    clock.run(5_000);
+    assert.equal(call.status, status);
+  });
+
+for (const [rejection, status, attempts] of [
+  [403, 403, 1],
+  [503, 200, 2],
+] as const)
+  it(`a trunk's ${rejection} over TCP for a paused peer reaches either the caller or that peer`, () => {
+    const trunk = { ...registering, failover: { statuses: [403, 503] } };
+    const rig = new TrunkSite({ transport: 'TCP', serverSpread: 'fixed', trunk });
+    rig.carrier.needsRegistration = false;
+    const { clock, running } = rig.site.cluster;
+    const probePort = (_: unknown, done: () => void) => clock.after(1, () => done());
+    for (const { core } of running) Object.assign(core.world, { probePort });
+    for (const gateway of rig.gateways) gateway.behaviour = () => ({ rejection, delayMs: 5_000 });
+    const ingress = rig.registrant === 'p1' ? 1 : 0;
+    const call = rig.callOut(ingress);
+    rig.run(200);
+    for (const gateway of rig.gateways) gateway.behaviour = () => ({ ringMs: 10 });
+    rig.site.pause(`p${ingress + 1}`, 10_000);
+    rig.run(20_000);
+    assert.deepEqual(
+      [call.status, rig.gateways.flatMap((it) => it.received).length],
+      [status, attempts],
+    );
+  });

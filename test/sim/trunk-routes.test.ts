@@ -614,6 +614,30 @@ describe('an emergency call', () => {
       assert.deepEqual([call.status, gateway.received.map(({ state }) => state)], [200, ['ended']]);
     });
 
+  for (const [spare, outcome] of [
+    [{ delayMs: 6_000, ringMs: 10 }, 'cancel'],
+    [{ delayMs: 6_000, rejection: 403 }, 'established'],
+    [{ isSilent: true }, 'established'],
+  ] as const)
+    it(`acts on a late 100 Trying over TCP if the spare has ${JSON.stringify(spare)}`, () => {
+      const rig = new TwoCarriers({ ...withoutAccount, gateways: ['203.0.113.1'] }, {}, undefined, {
+        transport: 'TCP',
+      });
+      const gateway = rig.gateways[0]!;
+      rig.carrier.needsPassword = false;
+      gateway.behaviour = () => ({ delayMs: 40_000, ringMs: 0 });
+      rig.globex.behaviour = () => spare;
+      gateway.standStill();
+      const call = rig.dial('999', named);
+      rig.run(3_000);
+      gateway.goOn();
+      rig.run(60_000);
+      assert.deepEqual(
+        [call.status, gateway.received.map((it) => it.endedBy ?? it.state)],
+        [200, [outcome]],
+      );
+    });
+
   it('is not assumed for a busy extension of a named PBX', () => {
     const routes = [{ prefixes: ['112'], trunks: [] }, { trunks: ['globex'] }];
     const rig = new TwoCarriers({}, { numbers: undefined }, { outbound: routes });

@@ -307,7 +307,7 @@ export interface KeyUseQuery {
   readonly instance: string;
 }
 
-/** Queries whether the receiver has recently relayed a new call with a routing key to an instance. */
+/** Queries whether the receiver has relayed a new call with a routing key to an instance, and has had no response. */
 export interface RelayedKeyQuery extends Omit<KeyUseQuery, 'kind'> {
   readonly kind: 'find-relayed';
 }

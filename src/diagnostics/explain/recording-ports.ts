@@ -137,6 +137,10 @@ export class RecordingPorts implements PipelinePorts {
     return false;
   }
 
+  keepResponse(): void {
+    // A dry run gets no responses.
+  }
+
   deliverResponse(): boolean {
     return false;
   }

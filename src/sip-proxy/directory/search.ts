@@ -1,8 +1,7 @@
-import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
-import { ruleKeyOf } from '../../affinity/keys-in-use.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { leaseLimits } from '../../affinity/limits.ts';
 import { transactionLimits } from '../../sip/limits.ts';
-import type { Assignment, SipMessage } from '../../sip/index.ts';
+import type { Assignment } from '../../sip/index.ts';
 import { acceptsNewSessions, type ClusterView } from '../../cluster/view/index.ts';
 import type { BoundedCache } from '../../base/bounded-cache.ts';
 import { peersOf } from './entry-holders.ts';
@@ -13,10 +12,9 @@ import { UnansweredQueries } from './unanswered-queries.ts';
 import { keyStateAnswer, keyStateOf, type Query } from '../../cluster/messages/index.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { hostOf } from '../../cluster/tables/index.ts';
-import type { Envelope } from '../../routing/envelope.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
 import { callName, callOf, inviteOf } from '../../calls/call-names.ts';
-import { RecentNames } from '../../calls/recent-names.ts';
+import type { RelayedKeys } from './relayed-keys.ts';
 import { SharedRateLimiter } from '../../base/rate-limiter.ts';
 
 /** A call that a request belongs to or refers to, and whose instance this peer does not know. */
@@ -49,9 +47,10 @@ export class Searcher {
   /** Limits the number of peers that searches query per second. */
   readonly #rate = new SharedRateLimiter(transactionLimits.searchQueriesPerSecond);
   readonly unanswered: UnansweredQueries;
-  #relayedKeys: RecentNames | undefined;
+  readonly relayedKeys: RelayedKeys;
 
-  constructor(options: PipelineOptions, waiting: Waiting) {
+  constructor(options: PipelineOptions, waiting: Waiting, relayedKeys: RelayedKeys) {
+    this.relayedKeys = relayedKeys;
     this.#options = options;
     this.#queue = waiting.queueOf(peerWait);
     this.unanswered = new UnansweredQueries(options.now);
@@ -157,14 +156,14 @@ export class Searcher {
     found: (isInUse: boolean) => void,
   ): void {
     const { tracked, view, ports } = this.#options;
-    const state = this.hasRelayed(instance, digest) ? 'idle' : tracked.keyStateAt(instance, digest);
+    if (this.relayedKeys.has(instance, digest)) return found(true);
+    const state = tracked.keyStateAt(instance, digest);
     if (state === 'active' || state === 'idle') return found(true);
     const settle = this.hold(request, transaction, (answer) =>
       found(keyStateOf(answer) !== 'unused'),
     );
     if (settle === undefined) return;
     const isOther = (peer: string): boolean => peer !== view().self;
-    // The first INVITE of a conference may be waiting in a paused peer, so that only its ingress peer knows of it.
     const findRelayed = (): void =>
       this.search(
         peersOf(view()).filter((peer) => isOther(peer) && hostOf(peer) !== instance),
@@ -177,18 +176,6 @@ export class Searcher {
     ports.query(keepers, { kind: 'find-use', digest, instance }, (answer) =>
       keyStateOf(answer) === 'unused' ? findRelayed() : settle(answer),
     );
-  }
-
-  /** Records the routing key of a new call that this peer has sent to another peer's instance. */
-  relayed(request: SipMessage, envelope: Envelope): void {
-    if (request.method !== 'INVITE' || request.toTag !== undefined) return;
-    if (ruleKeyOf(envelope, request) === noDigest) return;
-    this.#relayedKeys ??= new RecentNames(leaseLimits.relayedKeysMax, transactionLimits.timeoutMs);
-    this.#relayedKeys.add(this.#options.now(), envelope.instance, envelope.keyDigest);
-  }
-
-  hasRelayed(instance: string, digest: KeyDigest): boolean {
-    return this.#relayedKeys?.has(this.#options.now(), instance, digest) === true;
   }
 
   /**

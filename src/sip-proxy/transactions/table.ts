@@ -165,6 +165,12 @@ export class TransactionTable {
     return isOver || (id !== '' && id !== request.attempt);
   }
 
+  /** Whether a request has had no response yet, and its sender still waits for one. */
+  isSilent(name: string): boolean {
+    const { status, running } = this.#byName.get(name) ?? {};
+    return status === 0 && running?.hasResponded === false;
+  }
+
   isCancelled(request: SipRequest): boolean {
     return this.#of(request, nameOf(request.message))?.isCancelled === true;
   }
@@ -252,20 +258,24 @@ export class TransactionTable {
    * first copy that it received, so that peer has the state while it lives, and this peer takes over afterwards.
    *
    * @param isRelayed whether the response has been relayed to that peer; otherwise the peer is lost
-   * @returns false if the response is to be forwarded in place of the lost peer
+   * @returns undefined unless a lost peer's response is kept from its sender
    */
-  responseOfOtherPeer(response: SipMessage, isRelayed: boolean): boolean {
-    if (isRelayed && this.#byName.size === 0) return true;
+  responseOfOtherPeer(
+    response: SipMessage,
+    isRelayed: boolean,
+  ): 'handled' | 'abandoned-attempt' | undefined {
+    if (isRelayed && this.#byName.size === 0) return undefined;
     const via = response.topVia;
-    if (via?.branch === undefined) return isRelayed;
+    if (via?.branch === undefined) return undefined;
     const branch = withoutAttempt(via.branch);
     const transaction = this.#ofResponse(response, branch);
     const attempt = transaction && attemptOf(transaction, via);
     if (transaction !== undefined) {
-      if (!isRelayed && attempt !== undefined) return this.#receive(transaction, attempt, response);
+      if (!isRelayed && attempt !== undefined)
+        return this.#receive(transaction, attempt, response) ? 'handled' : undefined;
       if (isMereCopy(transaction, attempt)) this.#delete(transaction);
     }
-    return isRelayed || this.#inherit(response, branch);
+    return isRelayed ? undefined : this.#inherit(response, branch);
   }
 
   /**
@@ -273,22 +283,22 @@ export class TransactionTable {
    * without a CANCEL of the sender, the lost peer may have moved the call to the next target. Forwarding that response
    * would end the call for the sender and leave the next target ringing.
    *
-   * @returns whether the response is to be dropped
+   * @returns the reason if the response is to be dropped
    */
-  #inherit({ status, cseqMethod, topVia }: SipMessage, branch: string): boolean {
-    if (cseqMethod !== 'INVITE') return false;
+  #inherit(
+    { status, cseqMethod, topVia }: SipMessage,
+    branch: string,
+  ): 'abandoned-attempt' | undefined {
+    if (cseqMethod !== 'INVITE') return undefined;
     const known = this.#inherited.peek(branch);
-    if (known === 'cancelled') return false;
-    if ((status === 503 || status === 487) && topVia?.branch !== branch) {
-      this.#options.counters.count('sip_drops', 'abandoned-attempt');
-      return true;
-    }
+    if (known === 'cancelled') return undefined;
+    if ((status === 503 || status === 487) && topVia?.branch !== branch) return 'abandoned-attempt';
     this.#inherited.set(branch, 'responded');
     // The ingress peer may only lack a link to this one. A third peer then answers its query in `retains`.
     const { view, ports } = this.#options;
     for (const peer of known === undefined ? peersOf(view()) : [])
       if (peer !== view().self) ports.notify(peer, { kind: 'invite-responded', branch });
-    return false;
+    return undefined;
   }
 
   /** Records that a response has bypassed the ingress peer of its INVITE, which must then not try the next destination. */
@@ -528,15 +538,30 @@ export class TransactionTable {
       return attempt.isCancelled;
     }
     attempt.destination.responded?.(response);
-    // Either attempt may still fail, so both go on until one of them rings.
-    if (response.status === 100 && attempt !== transaction.running && isAtSpare(transaction))
-      return true;
+    if (this.#defersTrying(transaction, attempt, response)) return true;
     if (isRevived(transaction, attempt, response)) this.#revive(transaction, attempt);
     const isHandled = isWanted(transaction, attempt)
       ? this.#ofRunning(transaction, response)
       : this.#ofAbandoned(transaction, attempt, response);
     attempt.hasResponded = true;
+    if (!isAtSpare(transaction)) this.#receiveDeferred(transaction);
     return isHandled;
+  }
+
+  /** If a trunk and its spare have both sent only 100 Trying, either may still fail. Both go on until one of them rings. */
+  #defersTrying(transaction: Transaction, attempt: Attempt, response: SipMessage): boolean {
+    const { running } = transaction;
+    if (response.status !== 100 || attempt === running) return false;
+    if (!running.hasResponded || !isAtSpare(transaction)) return false;
+    if (attempt.deferredText === undefined && this.#grow(transaction, response.bytes))
+      attempt.deferredText = textOf(response);
+    return true;
+  }
+
+  #receiveDeferred(transaction: Transaction): void {
+    const attempt = transaction.attempts.find((it) => it.deferredText && !it.hasResponded);
+    if (attempt !== undefined)
+      this.#receive(transaction, attempt, messageOf(Buffer.from(attempt.deferredText!, 'latin1')));
   }
 
   #revive(transaction: Transaction, attempt: Attempt): void {

@@ -73,6 +73,8 @@ export interface Attempt {
   client: ClientTransaction | undefined;
   /** The To tags of the unwanted dialogs that have been ended with a BYE. */
   endedTags: string[] | undefined;
+  /** A late 100 Trying that takes effect once the spare trunk has rung or failed. */
+  deferredText?: string;
 }
 
 /** Clears the members that belong to one copy of a request. They would keep its receive buffer alive. */

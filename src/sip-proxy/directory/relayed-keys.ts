@@ -1,0 +1,34 @@
+import { ruleKeyOf } from '../../affinity/keys-in-use.ts';
+import { leaseLimits } from '../../affinity/limits.ts';
+import { BoundedCache } from '../../base/bounded-cache.ts';
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
+import type { Envelope } from '../../routing/envelope.ts';
+import type { SipMessage } from '../../sip/index.ts';
+import { usableVia } from '../flows/client-address.ts';
+import { branchOf } from '../rewrite/branch.ts';
+
+/**
+ * The routing keys of the new calls that this peer has relayed to another peer, until their first response. Such an INVITE
+ * may be waiting in a paused peer, so that the keepers of its instance do not know of it.
+ */
+export class RelayedKeys {
+  readonly #isSilent: (branch: string) => boolean;
+  /** The branch of the oldest silent INVITE for each instance and routing key. */
+  readonly #branches = new BoundedCache<string>(leaseLimits.relayedKeysMax);
+
+  constructor(isSilent: (branch: string) => boolean) {
+    this.#isSilent = isSilent;
+  }
+
+  add(request: SipMessage, envelope: Envelope): void {
+    if (request.method !== 'INVITE' || request.toTag !== undefined) return;
+    const { instance, keyDigest } = envelope;
+    if (ruleKeyOf(envelope, request) === noDigest || this.has(instance, keyDigest)) return;
+    this.#branches.set(`${instance} ${keyDigest}`, branchOf(request, usableVia(request)));
+  }
+
+  has(instance: string, digest: KeyDigest): boolean {
+    const branch = this.#branches.get(`${instance} ${digest}`);
+    return branch !== undefined && this.#isSilent(branch);
+  }
+}
