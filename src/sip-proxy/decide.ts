@@ -7,7 +7,13 @@ import {
   type Rejection,
   type SipMessage,
 } from '../sip/index.ts';
-import { acceptsNewSessions, mayServe, type ClusterView } from '../cluster/view/index.ts';
+import { featureLevels } from '../cluster/features.ts';
+import {
+  acceptsNewSessions,
+  disputedUntil,
+  mayServe,
+  type ClusterView,
+} from '../cluster/view/index.ts';
 import { addressedInstance, namedCall } from './addressed.ts';
 import { answerOptions } from './local-response.ts';
 import { exchangesCallCounts } from '../calls/call-counts.ts';
@@ -574,12 +580,25 @@ export class Decider {
     const view = this.#options.view();
     const located = locateKnown(known, view);
     const isNewCall = message.method === 'INVITE' && message.toTag === undefined;
-    if (!isNewCall || located.instance === known.instance) return located;
+    if (!isNewCall || (located.instance === known.instance && !this.#hasLostKey(known, message)))
+      return located;
     const isUsable = ({ instance, rank }: Home): boolean =>
       isServing(instance, view) && (rank !== 'pin' || acceptsNewSessions(view, instance));
     const home = this.#options.keyOverrides.find(known.keyDigest, view, isUsable, message);
     // Other peers would choose the failover target, so all of them must get the new directory entry.
     return home ? { ...located, instance: home.instance, disputedUntilMs: Infinity } : located;
+  }
+
+  /** Whether an INVITE has waited for an instance without reaching it, while its routing key has become active elsewhere. */
+  #hasLostKey({ instance, keyDigest }: Assignment, invite: SipMessage): boolean {
+    const { keyOverrides, tracked, view, now } = this.#options;
+    if (view().level < featureLevels.relayedKeys || disputedUntil(view(), instance) <= now())
+      return false;
+    return (
+      keyOverrides.heldAt(keyDigest, view()) !== undefined &&
+      !keyOverrides.holds.of(keyDigest).some((hold) => hold.instance === instance) &&
+      tracked.instancesWithInvite(callName(invite.callId), inviteOf(invite)).length === 0
+    );
   }
 
   /** Redirects a failed-over request to the instance that holds its routing key by lease or pin, if there is one. */

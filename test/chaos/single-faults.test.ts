@@ -134,6 +134,14 @@ const rareMoments: readonly (readonly [name: string, History])[] = [
     'a server calls a phone through a peer that is still joining',
     historyWith({ kind: 'power-cut', forMs: 8_000 }, 'remote', 'transport=ws', 19),
   ],
+  [
+    'a conference begins elsewhere while an INVITE waits',
+    historyWith({ kind: 'kill', forMs: 30_000 }, 'loopback', 'caller=account', 30),
+  ],
+  [
+    'a WebSocket takes the routing key of a waiting INVITE',
+    historyWith({ kind: 'pause', forMs: 30_000 }, 'loopback', 'caller=account', 13),
+  ],
 ];
 
 function longPause(seed: number): History {
