@@ -29,7 +29,6 @@ import {
 import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
 import type { Directory, Holders } from './directory/directory.ts';
-import { dialsEmergency } from './emergency-call.ts';
 import { isFreeChoice } from '../routing/envelope.ts';
 import { fallbackKey, type Key, type PendingKey } from '../routing/routing-key.ts';
 import { LeastCalls, RoundRobin } from '../routing/selection.ts';
@@ -359,11 +358,9 @@ export class Decider {
   }
 
   #findUse(request: SipRequest, transaction: string, home: Assignment): SipDecision {
-    const resume = (isInUse: boolean): void => this.#resume(request, { transaction, isInUse });
-    // An emergency call needs any server now, and not the server of an earlier call with its routing key.
-    const wouldWait = this.#options.view().unavailable.get(home.instance)?.extent !== 'http';
-    if (wouldWait && dialsEmergency(request)) resume(false);
-    else this.#searcher.findUse(request, transaction, home, resume);
+    this.#searcher.findUse(request, transaction, home, (isInUse) =>
+      this.#resume(request, { transaction, isInUse }),
+    );
     return handled;
   }
 
@@ -591,9 +588,11 @@ export class Decider {
 
   /** Whether an INVITE has waited for an instance without reaching it, while its routing key has become active elsewhere. */
   #hasLostKey({ instance, keyDigest }: Assignment, invite: SipMessage): boolean {
-    const { keyOverrides, tracked, view, now } = this.#options;
+    const { keyOverrides, tracked, ports, view, now } = this.#options;
     if (view().level < featureLevels.relayedKeys || disputedUntil(view(), instance) <= now())
       return false;
+    // A peer whose link is still open may resume soon enough to deliver the first copy.
+    if (ports.linkTo(instance) !== 'down' && !acceptsNewSessions(view(), instance)) return false;
     return (
       keyOverrides.heldAt(keyDigest, view()) !== undefined &&
       !keyOverrides.holds.of(keyDigest).some((hold) => hold.instance === instance) &&

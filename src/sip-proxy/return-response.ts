@@ -139,7 +139,9 @@ function returnForOtherPeer(
   if (fate === 'handled' || lost === undefined) return undefined;
   const reason = fate ?? reasonToWithhold(message);
   if (reason === undefined) return leave(message, lost, options, tables);
-  options.ports.keepResponse(lost.ingressPeer, message.bytes);
+  // Only a 487 causes no further attempt, which a UDP sender may have made or cancelled through another peer.
+  if (message.status === 487 || message.secondVia?.transport !== 'UDP')
+    options.ports.keepResponse(lost.ingressPeer, message.bytes);
   return reason;
 }
 

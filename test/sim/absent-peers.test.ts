@@ -132,7 +132,7 @@ it('the calls for a registrar on 127.0.0.1 wait for its peer, and no others do',
 for (const [number, earlierCall, status] of [
   ['500', 'ended', 200],
   ['500', 'running', undefined],
-  ['112', 'running', 200],
+  ['112', 'ended', 200],
 ] as const)
   it(`a call to ${number} ${status ? 'does not wait' : 'waits'} for the crashed peer of an earlier call that is ${earlierCall}`, () => {
     const rules = rulesOf(
@@ -170,7 +170,12 @@ for (const [rejection, status, attempts] of [
 ] as const)
   it(`a trunk's ${rejection} over TCP for a paused peer reaches either the caller or that peer`, () => {
     const trunk = { ...registering, failover: { statuses: [403, 503] } };
-    const rig = new TrunkSite({ transport: 'TCP', serverSpread: 'fixed', trunk });
+    const rig = new TrunkSite({
+      transport: 'TCP',
+      serverTransport: 'TCP',
+      serverSpread: 'fixed',
+      trunk,
+    });
     rig.carrier.needsRegistration = false;
     const { clock, running } = rig.site.cluster;
     const probePort = (_: unknown, done: () => void) => clock.after(1, () => done());

@@ -340,12 +340,19 @@ export class TransactionTable {
     if (this.destinationOf(request) === undefined) this.track(request, nowhere);
     const transaction = this.#of(request, nameOf(request.message));
     if (transaction === undefined) return this.#host.answer(request, rejection);
+    // If only the spare has stayed silent, the call goes on at the trunk that has sent 100 Trying.
+    const deferred = transaction.attempts.find((it) => it.deferredText && !it.hasResponded);
+    if (deferred !== undefined && rejection.status === 408 && isAtSpare(transaction)) {
+      this.#revive(transaction, deferred);
+      return this.#receiveDeferred(transaction);
+    }
     transaction.isCancelled = transaction.running.hasTimedOut = true;
     transaction.rejection = rejection;
     this.#own.cancel(transaction, transaction.running);
     this.#probeIfSilent(transaction);
     this.#complete(transaction, rejection.status);
     this.#host.answer(transaction.request(this.#options), rejection);
+    this.#receiveDeferred(transaction);
   }
 
   /** Gives up a transaction whose responses are no longer forwarded to its sender. */
@@ -548,11 +555,11 @@ export class TransactionTable {
     return isHandled;
   }
 
-  /** If a trunk and its spare have both sent only 100 Trying, either may still fail. Both go on until one of them rings. */
+  /** A trunk may still fail after its late 100 Trying, so it and its spare both go on until one of them rings. */
   #defersTrying(transaction: Transaction, attempt: Attempt, response: SipMessage): boolean {
     const { running } = transaction;
     if (response.status !== 100 || attempt === running) return false;
-    if (!running.hasResponded || !isAtSpare(transaction)) return false;
+    if (!isAtSpare(transaction)) return false;
     if (attempt.deferredText === undefined && this.#grow(transaction, response.bytes))
       attempt.deferredText = textOf(response);
     return true;
