@@ -139,10 +139,13 @@ function returnForOtherPeer(
   if (fate === 'handled' || lost === undefined) return undefined;
   const reason = fate ?? reasonToWithhold(message);
   if (reason === undefined) return leave(message, lost, options, tables);
-  // Only a 487 causes no further attempt, which a UDP sender may have made or cancelled through another peer.
-  if (message.status === 487 || message.secondVia?.transport !== 'UDP')
-    options.ports.keepResponse(lost.ingressPeer, message.bytes);
+  if (mayArriveLate(message)) options.ports.keepResponse(lost.ingressPeer, message.bytes);
   return reason;
+}
+
+/** Only a 487 causes no further attempt, which a UDP sender may have made or cancelled through another peer. */
+function mayArriveLate({ status, secondVia }: SipMessage): boolean {
+  return status === 487 || secondVia?.transport !== 'UDP';
 }
 
 function reasonToWithhold(message: SipMessage): string | undefined {

@@ -209,6 +209,10 @@ export class RecordedPorts implements PipelinePorts {
     return this.expected.has(instance);
   }
 
+  keepResponse(): void {
+    // No peer is paused in these tests.
+  }
+
   relayResponse(peer: string, message: Buffer): boolean {
     if (this.unreachable.has(peer)) return false;
     this.relayed.push({ peer, message });
