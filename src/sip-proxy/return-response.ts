@@ -139,12 +139,13 @@ function returnForOtherPeer(
   if (fate === 'handled' || lost === undefined) return undefined;
   const reason = fate ?? reasonToWithhold(message);
   if (reason === undefined) return leave(message, lost, options, tables);
-  if (mayArriveLate(message)) options.ports.keepResponse(lost.ingressPeer, message.bytes);
+  if (options.peer.isCatchingUp() || mayAwaitPausedPeer(message))
+    options.ports.keepResponse(lost.ingressPeer, message.bytes);
   return reason;
 }
 
 /** Only a 487 causes no further attempt, which a UDP sender may have made or cancelled through another peer. */
-function mayArriveLate({ status, secondVia }: SipMessage): boolean {
+function mayAwaitPausedPeer({ status, secondVia }: SipMessage): boolean {
   return status === 487 || secondVia?.transport !== 'UDP';
 }
 
