@@ -29,8 +29,9 @@ import {
 import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
 import type { Directory, Holders } from './directory/directory.ts';
+import { dialsEmergency } from './emergency-call.ts';
 import { isFreeChoice } from '../routing/envelope.ts';
-import { fallbackKey, type Key, type PendingKey } from '../routing/routing-key.ts';
+import { digestOf, fallbackKey, type Key, type PendingKey } from '../routing/routing-key.ts';
 import { LeastCalls, RoundRobin } from '../routing/selection.ts';
 import {
   locatedBy,
@@ -51,7 +52,7 @@ import type { LookupResults, SipRequest, SipRoute } from './request.ts';
 import { peerWait, type Searcher } from './directory/search.ts';
 import { RuleSubject } from './rule-subject.ts';
 import { handled, type Verdict } from './stage.ts';
-import { digestInPool, tagOfDigest } from '../ring/index.ts';
+import { digestInPool, digestWithTag, tagOfDigest } from '../ring/index.ts';
 import { digestAt, isPoolKnown } from '../routing/instance-pool.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { keyInPool, mayFollowCall, noPool, poolRejection } from './request-pool.ts';
@@ -224,8 +225,23 @@ export class Decider {
         keyDigest: chosen.keyDigest,
       });
     if (doubted === undefined || !isInUse) return this.#admit(chosen, request, transaction);
-    if (wouldBeStranded(request, doubted, view())) return waitForInstance;
-    return this.#admit(joining(chosen, doubted, view()), request, transaction);
+    return this.#join(joining(chosen, doubted, view()), request, transaction);
+  }
+
+  /**
+   * Routes a new session whose routing key is in use at a doubted instance. An emergency call needs any server now. It goes
+   * there by its Call-ID, so that the other calls of its routing key do not follow it.
+   */
+  #join(home: Located, request: SipRequest, transaction: string): SipDecision {
+    const view = this.#options.view();
+    if (!home.isNew && dialsEmergency(request)) {
+      const digest = digestWithTag(digestOf(request.message.callId), tagOfDigest(home.keyDigest));
+      const other = locateNew({ kind: 'key', digest, reason: 'fallback' }, view);
+      if (other.instance !== undefined)
+        return this.#admit({ ...other, disputedUntilMs: Infinity }, request, transaction);
+    }
+    if (wouldBeStranded(request, home.instance ?? '', view)) return waitForInstance;
+    return this.#admit(home, request, transaction);
   }
 
   /** Routes a request to an instance whose overload window has room for it. */

@@ -18,6 +18,12 @@ function setHosts({ running, clock }: SimulatedCluster<unknown>, areUp: boolean)
   for (const { core } of running) Object.assign(core.world, { probePort });
 }
 
+/** The kernel of a paused peer still accepts connections to its link port. */
+function keepPortsOpen({ running, clock }: SimulatedCluster<unknown>): void {
+  const probePort = (_: unknown, done: () => void) => clock.after(1, () => done());
+  for (const { core } of running) Object.assign(core.world, { probePort });
+}
+
 function webSite(isLoopback: boolean, isHostUp = true, path = '/') {
   const config = (peer: string) => ({
     health: { path },
@@ -177,9 +183,7 @@ for (const [rejection, status, attempts] of [
       trunk,
     });
     rig.carrier.needsRegistration = false;
-    const { clock, running } = rig.site.cluster;
-    const probePort = (_: unknown, done: () => void) => clock.after(1, () => done());
-    for (const { core } of running) Object.assign(core.world, { probePort });
+    keepPortsOpen(rig.site.cluster);
     for (const gateway of rig.gateways) gateway.behaviour = () => ({ rejection, delayMs: 5_000 });
     const ingress = rig.registrant === 'p1' ? 1 : 0;
     const call = rig.callOut(ingress);
@@ -192,3 +196,77 @@ for (const [rejection, status, attempts] of [
       [status, attempts],
     );
   });
+
+it("a trunk's 503 for a paused peer does not place a call again that was cancelled elsewhere", () => {
+  const rig = new TrunkSite({ transport: 'TCP', serverSpread: 'floating' });
+  const ingress = rig.registrant === 'p1' ? 1 : 0;
+  if (ingress > 0) rig.site.moveAddresses();
+  rig.carrier.needsRegistration = false;
+  keepPortsOpen(rig.site.cluster);
+  for (const gateway of rig.gateways)
+    gateway.behaviour = () => ({ rejection: 503, delayMs: 5_000 });
+  const call = rig.callOut(ingress);
+  rig.run(400);
+  for (const gateway of rig.gateways) gateway.behaviour = () => ({ ringMs: 20_000 });
+  rig.site.pause(`p${ingress + 1}`, 10_000);
+  rig.run(7_000);
+  call.cancel();
+  rig.run(40_000);
+  assert.deepEqual(
+    rig.gateways.flatMap(({ received }) => received.map(({ endedBy }) => endedBy)),
+    ['rejection'],
+  );
+});
+
+describe('the calls of a tenant whose server listens on 127.0.0.1', () => {
+  function tenantSite() {
+    const rules = rulesOf(
+      '<user-centric-rules><sip-rules><header name="To" return="request.to.uri.host"><exist/></header></sip-rules></user-centric-rules>',
+    );
+    const site = new Site({
+      ...{ seed: 1, peers: 3, remoteServers: 0, isLoopback: true, rules },
+      ...{ serverTransport: 'UDP', publicSpread: 'floating', serverSpread: 'fixed' },
+    });
+    const { clock } = site.cluster;
+    clock.run(40_000);
+    keepPortsOpen(site.cluster);
+    for (const server of site.servers.values()) server.behaviour = () => ({ ringMs: 500 });
+    const phone = site.client('phone', 'UDP');
+    const dial = (user: string, tenant: string) => phone.call(`sip:${user}@${tenant}`);
+    const serversOf = ({ callId }: { callId: string }) =>
+      [...site.servers]
+        .filter(([, { received }]) => received.some((it) => it.callId === callId))
+        .map(([name]) => name);
+    const tenants = Array.from({ length: 12 }, (_, index) => `t${index}.example.com`);
+    const calls = tenants.map((tenant) => dial('room', tenant));
+    clock.run(5_000);
+    const tenantAt = (server: string) =>
+      tenants[calls.findIndex((call) => serversOf(call).includes(server))]!;
+    return { site, clock, dial, serversOf, tenantAt };
+  }
+
+  it('wait for its paused peer, except for an emergency call', () => {
+    const { site, clock, dial, serversOf, tenantAt } = tenantSite();
+    site.pause('p2', 15_000);
+    clock.run(6_000);
+    const emergency = dial('112', tenantAt('p2'));
+    clock.run(2_000);
+    assert.equal(emergency.status, 200);
+    for (const moment of ['during the pause', 'after the pause']) {
+      const member = dial('room', tenantAt('p2'));
+      clock.run(20_000);
+      assert.deepEqual([member.status, serversOf(member)], [200, ['p2']], moment);
+    }
+  });
+
+  it('reach only their pinned server if its peer pauses briefly', async () => {
+    const { site, clock, dial, serversOf, tenantAt } = tenantSite();
+    for (const { core } of site.cluster.running) await core.state.setPin(tenantAt('p3'), 'p2');
+    clock.run(5_000);
+    site.pause('p2', 2_000);
+    clock.run(50);
+    const call = dial('room', tenantAt('p3'));
+    clock.run(20_000);
+    assert.deepEqual([call.status, serversOf(call)], [200, ['p2']]);
+  });
+});

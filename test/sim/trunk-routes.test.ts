@@ -638,6 +638,25 @@ describe('an emergency call', () => {
       );
     });
 
+  for (const transport of ['UDP', 'TCP'] as const)
+    it(`reaches a slow spare over ${transport} after a late 100 Trying and a rejection`, () => {
+      const trunk = { ...withoutAccount, gateways: ['203.0.113.1'] };
+      const rig = new TwoCarriers(trunk, {}, undefined, { transport });
+      const gateways = [rig.gateways[0]!, rig.globex];
+      rig.carrier.needsPassword = false;
+      gateways[0]!.behaviour = () => ({ rejection: 403, delayMs: 500 });
+      rig.globex.behaviour = () => ({ delayMs: 1_000, ringMs: 1_000 });
+      for (const gateway of gateways) gateway.standStill();
+      const call = rig.dial('999', named);
+      rig.run(3_000);
+      for (const gateway of gateways) {
+        gateway.goOn();
+        rig.run(100);
+      }
+      rig.run(5_000);
+      assert.equal(call.status, 200);
+    });
+
   it('is not assumed for a busy extension of a named PBX', () => {
     const routes = [{ prefixes: ['112'], trunks: [] }, { trunks: ['globex'] }];
     const rig = new TwoCarriers({}, { numbers: undefined }, { outbound: routes });
