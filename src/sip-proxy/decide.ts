@@ -32,7 +32,7 @@ import type { Directory, Holders } from './directory/directory.ts';
 import { dialsEmergency } from './emergency-call.ts';
 import { isFreeChoice } from '../routing/envelope.ts';
 import { digestOf, fallbackKey, type Key, type PendingKey } from '../routing/routing-key.ts';
-import { LeastCalls, RoundRobin } from '../routing/selection.ts';
+import { consistentHash, LeastCalls, RoundRobin, selectInstances } from '../routing/selection.ts';
 import {
   locatedBy,
   locateFailover,
@@ -237,7 +237,8 @@ export class Decider {
     if (!home.isNew && dialsEmergency(request)) {
       const digest = digestWithTag(digestOf(request.message.callId), tagOfDigest(home.keyDigest));
       const other = locateNew({ kind: 'key', digest, reason: 'fallback' }, view);
-      if (other.instance !== undefined)
+      const isSpare = (it: string): boolean => it !== home.instance && acceptsNewSessions(view, it);
+      if (selectInstances(consistentHash, view, digest, 2).some(isSpare))
         return this.#admit({ ...other, disputedUntilMs: Infinity }, request, transaction);
     }
     if (wouldBeStranded(request, home.instance ?? '', view)) return waitForInstance;

@@ -259,6 +259,17 @@ describe('the calls of a tenant whose server listens on 127.0.0.1', () => {
     }
   });
 
+  it('wait with an emergency call too if no other server accepts calls', () => {
+    const { site, clock, dial, serversOf, tenantAt } = tenantSite();
+    for (const peer of ['p1', 'p3'])
+      site.cluster.peer(peer).core.life.order({ status: 'draining' });
+    site.pause('p2', 10_000);
+    clock.run(6_000);
+    const emergency = dial('112', tenantAt('p2'));
+    clock.run(20_000);
+    assert.deepEqual([emergency.status, serversOf(emergency)], [200, ['p2']]);
+  });
+
   it('reach only their pinned server if its peer pauses briefly', async () => {
     const { site, clock, dial, serversOf, tenantAt } = tenantSite();
     for (const { core } of site.cluster.running) await core.state.setPin(tenantAt('p3'), 'p2');
