@@ -185,6 +185,8 @@ export const featureLevels = {
   ownTrying: 7,
   /** A relayed INVITE counts as a use of its routing key. An older peer does not know the query for it. */
   relayedKeys: 7,
+  /** The ringing calls of a dead server are ended. An older peer lacks their table. */
+  unansweredCalls: 7,
   /** `rampUp` applies to remote servers. An older peer would build another ring. */
   serverRampUp: 7,
 } as const;

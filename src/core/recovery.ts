@@ -11,12 +11,14 @@ import { recoveryLimits } from '../recovery/limits.ts';
 import type { RecoveryParts } from '../recovery/parts.ts';
 import { ProbeResults } from '../recovery/probe-results.ts';
 import { Repairs, type Loss, type RepairParts } from '../recovery/repairs.ts';
+import { resumeStage } from '../recovery/resume-points.ts';
 import { keyOf, partyKey, readKey, SavedCalls, type Call } from '../recovery/saved-calls.ts';
 import { Saving } from '../recovery/saving.ts';
 import { ServerEdge } from '../recovery/server-edge.ts';
 import { recoveryStages } from '../recovery/stages.ts';
 import { StandIn } from '../recovery/stand-in.ts';
 import { Translations } from '../recovery/translations.ts';
+import { UnansweredCalls } from '../recovery/unanswered-calls.ts';
 import { testimonyRequest, Witness, type Senses } from '../recovery/witness.ts';
 import type { SipEvents } from '../sip-proxy/events.ts';
 import type { Pipeline } from '../sip-proxy/pipeline.ts';
@@ -72,6 +74,7 @@ export class Recovery implements SipFeature {
     this.#parts = {
       ...{ clock, counters, view },
       calls: new SavedCalls(tables, counters, clock.unixMs, (call) => this.#changed(call)),
+      unanswered: new UnansweredCalls(tables, counters, node.stamper),
       acceptedByes: new AcceptedByes(tables, counters),
       translations: new Translations(tables, counters, () => this.#run()),
       modeOf: (pool) => poolSettings(config, pool)?.lostCalls ?? config.sip.lostCalls,
@@ -82,6 +85,7 @@ export class Recovery implements SipFeature {
     this.#witness = new Witness(this.#senses, clock, node.instance);
     this.#timer = new Timer(clock, () => this.#step());
     this.services = {
+      resumePoints: resumeStage(this.#parts, new LimitedLog(world.log, clock.now)),
       recovery: (options) =>
         this.running && recoveryStages(options, { ...this.#parts, ...this.running }),
     };
@@ -128,7 +132,6 @@ export class Recovery implements SipFeature {
   readonly #onOutcome: RepairParts['onOutcome'] = (call, outcome, status, newInstance) => {
     const { instance, key } = call;
     const { clock } = this.#parts;
-    if (outcome === 'moved') this.#watches.get(instance)?.engines.verifyMove(call);
     this.repairLog.add(instance, outcome, clock.now());
     const repair = { atMs: clock.unixMs(), outcome, instance, newInstance, status };
     this.#node.sipLogs?.observer.repaired(readKey(key).name, repair);
@@ -146,6 +149,7 @@ export class Recovery implements SipFeature {
     this.running = { saving, standIn, edge: new ServerEdge(this.#parts, saving, pipeline.options) };
     this.#watchParts = this.#createWatchParts(standIn);
     this.#timer.set(world.clock.now() + recoveryLimits.checkMs);
+    pipeline.registeredFlows.tracksPhones = true;
     pipeline.reload();
   }
 
@@ -176,7 +180,8 @@ export class Recovery implements SipFeature {
     // The tables may be out of date after a pause.
     if (world.sip.stalls.isResuming() || life.isEnding) return;
     for (const instance of new Set([...tables.keptInstances(), ...this.#watches.keys()])) {
-      const watch = this.#parts.calls.has(instance) ? this.#watchOf(instance) : undefined;
+      const hasCalls = this.#parts.calls.has(instance) || this.#parts.unanswered.has(instance);
+      const watch = hasCalls ? this.#watchOf(instance) : undefined;
       if (watch === undefined) this.#watches.delete(instance);
       else if (tables.isCaughtUp(instance)) this.#timer.noLaterThan(watch.step());
       else this.#timer.noLaterThan(nowMs + recoveryLimits.stepMs);
@@ -194,7 +199,11 @@ export class Recovery implements SipFeature {
     return {
       ...{ ...parts, probes: audit.probes, wake: this.#wake },
       ...{ senses: this.#senses, witness: this.#witness },
-      repairs: new Repairs({ ...parts, standIn, log, onOutcome: this.#onOutcome }),
+      repairs: new Repairs({
+        ...{ ...parts, standIn, log, onOutcome: this.#onOutcome },
+        onMoved: (call) => this.#watches.get(call.instance)?.engines.verifyMove(call),
+        onCancelled: (instance) => this.repairLog.add(instance, 'cancelled', world.clock.now()),
+      }),
       pace: new TokenBucket(callsBurst, callsPerSecond, world.clock.now()),
       links: () => world.links,
       awayPeers: () => membership.awayPeers(),

@@ -7,6 +7,7 @@ import type { MediaParts } from './media-session.ts';
 import { Poll, type PollParts } from './poll.ts';
 import { RepairQueue, type RepairQueueParts, type Standing } from './repair-queue.ts';
 import type { Loss } from './repairs.ts';
+import { nextDigestOf } from './resume-points.ts';
 import { readKey, type Call } from './saved-calls.ts';
 
 export interface InstanceWatchParts extends PollParts, RepairQueueParts, DenialsParts, MediaParts {
@@ -116,7 +117,7 @@ export class InstanceWatch {
     this.#checkedAtMs = clock.now();
     this.#sweepOn();
     if (movesMedia() || this.#isInDoubt) this.engines.check();
-    if (this.#oldestWatched === undefined) return;
+    if (this.#oldestWatched === undefined && !this.#hasLiveCalls) return;
     senses.testPort(instance);
     if (this.#mayProbe) this.#probedSinceMs = Math.min(this.#probedSinceMs, clock.now());
     if (this.#mayAskAboutCalls && this.#denials.askAboutOne()) return;
@@ -132,9 +133,10 @@ export class InstanceWatch {
 
   /** Goes on through the saved calls, for the steps that a former owner has left and for the calls that have ended unseen. */
   #sweepOn(): void {
-    const { calls } = this.#parts;
+    const { calls, unanswered } = this.#parts;
     this.#sweep ??= calls.of(this.#instance);
     this.#hasLiveCalls = this.#oldestWatched !== undefined && hasLive(calls.of(this.#instance));
+    this.#hasLiveCalls ||= unanswered.has(this.#instance);
     for (let seen = 0, sent = 0; seen < recoveryLimits.callsPerCheck; seen++) {
       const call = sent < recoveryLimits.probesPerStep ? this.#sweep.next().value : null;
       if (call === null) return;
@@ -143,11 +145,17 @@ export class InstanceWatch {
         this.engines.prune();
         return this.#denials.prune();
       }
-      if (this.#forgetIfEnded(call)) continue;
-      this.queue.add(call);
-      this.engines.consider(call);
-      if (call.byes === undefined && this.#compare(call)) sent++;
+      if (this.#review(call)) sent++;
     }
+  }
+
+  /** Returns whether it has sent a probe. */
+  #review(call: Call): boolean {
+    if (this.#forgetIfEnded(call)) return false;
+    const isAnsweredLate = call.byes === undefined && this.#parts.unanswered.isLost(call);
+    this.queue.add(call, isAnsweredLate ? 'crashed' : undefined);
+    this.engines.consider(call);
+    return call.byes === undefined && this.#compare(call);
   }
 
   /** Handles a call that the call table no longer has. Returns whether it has sent a probe. */
@@ -182,8 +190,15 @@ export class InstanceWatch {
     const lost = [...calls.of(this.#instance)].filter(
       (call) => call.byes === undefined && calls.ageMs(call) > ageMsMin,
     );
-    for (const call of [...Map.groupBy(lost, ({ invite }) => invite?.digest).values()].flat())
-      this.#lose(call, loss);
+    for (const call of [...Map.groupBy(lost, nextDigestOf).values()].flat()) this.#lose(call, loss);
+    if (this.#poll.hasConsent) this.#endUnanswered(ageMsMin);
+  }
+
+  #endUnanswered(ageMsMin: number): void {
+    const { unanswered, repairs } = this.#parts;
+    const ringing = unanswered.ringingAt(this.#instance, ageMsMin);
+    for (const [key, ending] of [...ringing].slice(0, recoveryLimits.callsPerCheck))
+      repairs.cancel(this.#instance, key, ending);
   }
 
   #forgetIfEnded(call: Call): boolean {

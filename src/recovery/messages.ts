@@ -16,7 +16,7 @@ import {
   type Via,
 } from '../sip/index.ts';
 import { recoveryLimits } from './limits.ts';
-import type { Facts, Side } from './saved-calls.ts';
+import type { Facts, Field, Side } from './saved-calls.ts';
 
 /* Reads and changes the parts of a message that several files of this folder need. */
 
@@ -25,6 +25,9 @@ export const standInHosts = {
   server: 'server.recovery.invalid',
   party: 'party.recovery.invalid',
 } as const;
+
+/** Q.850 cause 41 is "temporary failure". Carriers copy it into their call records (RFC 3326). */
+export const lossReason: Field = ['Reason', 'Q.850;cause=41;text="Server lost"'];
 
 export const otherSide = { server: 'party', party: 'server' } as const;
 

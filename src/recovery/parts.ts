@@ -5,11 +5,13 @@ import type { ClusterView } from '../cluster/view/index.ts';
 import type { AcceptedByes } from './accepted-byes.ts';
 import type { SavedCalls } from './saved-calls.ts';
 import type { Translations } from './translations.ts';
+import type { UnansweredCalls } from './unanswered-calls.ts';
 
 /*
  * Hangs up or recovers the calls of a dead server, and moves the audio of a dead media engine.
  *
  * 1. Each peer saves the dialog, the INVITE and the SDP of the calls that pass it (saving.ts, open-offers.ts, saved-calls.ts).
+ *    It also saves where a server wants a call to go on (resume-points.ts), and how to end one that rings (unanswered-calls.ts).
  * 2. The owner of an instance's shard looks for proof that calls are lost (instance-watch.ts, denials.ts, engine-watch.ts). It polls
  *    the other peers, which probe the server themselves and confirm that it is the only owner (poll.ts, witness.ts).
  * 3. That peer repairs each call at a limited rate (repair-queue.ts, repairs.ts). It sends the requests in the name of
@@ -27,6 +29,7 @@ export interface RecoveryParts {
   readonly counters: Counters;
   readonly view: () => ClusterView;
   readonly calls: SavedCalls;
+  readonly unanswered: UnansweredCalls;
   readonly acceptedByes: AcceptedByes;
   readonly translations: Translations;
   /** Returns the `lostCalls` setting that applies to a pool. */

@@ -76,8 +76,9 @@ export class RepairQueue {
 
   /** Begins the next step of a call. Returns false if the step must wait for its turn. */
   #advance(key: string, entry: Entry): boolean {
-    const { calls, clock, pace } = this.#parts;
-    const call = calls.get(this.#instance, key);
+    const { calls, clock, pace, repairs } = this.#parts;
+    const saved = calls.get(this.#instance, key);
+    const call = saved && entry.firstAtMs !== undefined ? repairs.withNewFlow(saved) : saved;
     const step = call && this.#stepOf(call, entry.loss);
     if (call === undefined || step === undefined) return this.#entries.delete(key);
     if (isPaced(call, entry.loss) && !pace.take(clock.now())) return false;
@@ -96,6 +97,7 @@ export class RepairQueue {
     const { repairs } = this.#parts;
     const { byes, task } = call;
     if (byes !== undefined) {
+      if (repairs.directMedia.goesOn(call)) return undefined;
       const isReached = repairs.isRouted(call) && this.#standing().isResponding;
       const receiver = byes.findLast((side) => side === 'party' || isReached);
       return receiver && ((attempt) => repairs.sendBye(call, receiver, attempt));

@@ -2,17 +2,23 @@ import { noDigest } from '../base/key-digest.ts';
 import type { Log } from '../base/log.ts';
 import { dialogOf } from '../calls/call-names.ts';
 import type { CallTracker } from '../calls/call-tracker.ts';
+import { legOf, stages } from '../calls/legs.ts';
 import { RecentNames } from '../calls/recent-names.ts';
 import type { Engine } from '../media/engine.ts';
 import { sdpOf } from '../media/sdp-body.ts';
 import { locateStamped } from '../routing/locate.ts';
 import type { Stamp } from '../routing/stamp.ts';
-import { readRouteUri, tagOf, type SipMessage } from '../sip/index.ts';
+import { addressOf } from '../sip-proxy/addressed.ts';
+import { hash64, readRouteUri, tagOf, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
+import { audioAddressIn, DirectMedia } from './direct-media.ts';
 import { recoveryLimits } from './limits.ts';
 import { sessionOf, type MediaParts } from './media-session.ts';
 import { contactOf, otherSide, savedSdp, timerOf } from './messages.ts';
+import { usesSdes, warningOf, type Outcome } from './outcomes.ts';
+import { inheritedPoint, isPoint, nextDigestOf, resumePointOf } from './resume-points.ts';
 import {
+  isOutgoing,
   keyOf,
   readKey,
   type Answer,
@@ -37,9 +43,6 @@ import {
  */
 export type Loss = 'crashed' | 'closed' | 'silent' | 'ended';
 
-/** The results that are counted and shown. A call that is `declined` or `unreachable` is hung up. */
-export type Outcome = 'recovered' | 'hung-up' | 'declined' | 'unreachable' | 'moved' | 'not-moved';
-
 /** One try of one step of a repair. */
 export interface Attempt {
   readonly isFirst: boolean;
@@ -58,6 +61,8 @@ export interface RepairParts extends MediaParts {
   readonly log: Log<'info' | 'warn'>;
   /** For `recovered`, it runs when a server has answered, because only that peer knows both instances. */
   readonly onOutcome: (call: Call, outcome: Outcome, status?: number, newInstance?: string) => void;
+  readonly onMoved: (call: Call) => void;
+  readonly onCancelled: (instance: string) => void;
 }
 
 /** The responses after which a request may succeed later, such as those for a party that has yet to reconnect. */
@@ -65,32 +70,27 @@ const passingStatuses: readonly number[] = [408, 430, 480, 482, 491, 500, 503, 5
 
 /** The steps that repair one call. Each saves its result, so that the next step can run at any peer. */
 export class Repairs {
+  readonly directMedia: DirectMedia;
   readonly #parts: RepairParts;
   #restarted: RecentNames | undefined;
 
   constructor(parts: RepairParts) {
+    this.directMedia = new DirectMedia(parts);
     this.#parts = parts;
   }
 
   /** Offers a lost call to another server, or else decides to hang it up. */
   lost(call: Call, loss: Loss, attempt: Attempt): void {
     const { modeOf, standIn, clock } = this.#parts;
-    const { invite, answer } = call;
-    const isRecoverable = loss !== 'ended' && modeOf(answer.pool) === 'recover';
-    if (
-      !isRecoverable ||
-      invite?.offer?.proof !== answer.proof ||
-      !hasSdp(call) ||
-      this.#isLostTooOften(call)
-    ) {
-      this.#drop(call, 'hung-up', mayReturn(loss));
+    const isRecoverable = loss !== 'ended' && modeOf(call.answer.pool) === 'recover';
+    if (!isRecoverable || !canBeOffered(call) || this.#isLostTooOften(call)) {
+      this.#giveUp(call, 'hung-up', loss);
       return attempt.end('done');
     }
     // Each attempt needs another number, even at another peer, or the server would merge them (RFC 3261 section 8.2.2.2).
     const first = 1 + (Math.floor(clock.unixMs() / 100) % (recoveryLimits.sequenceGap / 2));
     const isWanted = (): boolean => this.#unchanged(call) !== undefined && attempt.mayAct();
-    const offer = { ...invite, offer: invite.offer, sequence: first, isWanted };
-    standIn.offerAgain(call, offer, (response, sequence) => {
+    standIn.offerAgain(call, { sequence: first, isWanted }, (response, sequence) => {
       const latest = this.#unchanged(call);
       const mayAct = latest !== undefined && attempt.mayAct();
       const isAnswered = response !== undefined && response.status < 300;
@@ -98,7 +98,7 @@ export class Repairs {
         return attempt.end('done');
       if (isAnswered) standIn.endUnwanted(response);
       if (!mayAct || (!attempt.isLast && isPassing(response))) return attempt.end('retry');
-      this.#drop(latest, 'declined', mayReturn(loss), response);
+      this.#giveUp(latest, 'declined', loss, response);
       attempt.end('done');
     });
   }
@@ -138,6 +138,23 @@ export class Repairs {
     });
   }
 
+  /** Ends a call that was ringing when its server died. */
+  cancel(instance: string, key: string, ending: string): void {
+    const { unanswered, standIn, counters, onCancelled } = this.#parts;
+    unanswered.lose(instance, key);
+    standIn.endUnanswered(instance, ending);
+    counters.count('lost_calls', 'cancelled');
+    onCancelled(instance);
+  }
+
+  /** Returns a call for a further attempt, with the connection on which its party has registered meanwhile. */
+  withNewFlow(call: Call): Call {
+    const flow = this.#parts.standIn.newFlowOf(call);
+    if (flow === undefined) return call;
+    this.#parts.calls.update(call.instance, call.key, { flow });
+    return { ...call, flow };
+  }
+
   /** Sends one of the BYEs that a call's end still needs. */
   sendBye(call: Call, receiver: Side, attempt: Attempt): void {
     const { calls, translations, standIn } = this.#parts;
@@ -152,6 +169,7 @@ export class Repairs {
       const mayRepeat =
         receiver === 'party' ? attempt.elapsedMs < recoveryLimits.returnMs : !attempt.isLast;
       if (mayRepeat && isPassing(response)) return attempt.end('retry');
+      if (receiver === 'party' && isRefusal(response)) this.#report(call, 'bye-rejected', response);
       const byes = (calls.get(instance, key)?.byes ?? []).filter((side) => side !== receiver);
       if (byes.length > 0) calls.update(instance, key, { byes });
       else calls.end(instance, key);
@@ -231,16 +249,20 @@ export class Repairs {
     const { unixMs, firstUnixMs = unixMs } = call.answer;
     const recoveries = this.#recentRecoveriesOf(call) + 1;
     const times = { unixMs: Math.round(clock.unixMs()), firstUnixMs, recoveries };
-    calls.update(stamp.beroute, keyOf(party, { generation, serverTag }), {
+    const key = keyOf(party, { generation, serverTag });
+    const direction = isOutgoing(call) && ({ wasOutgoing: true } as const);
+    if (call.resume !== undefined) calls.merge(stamp.beroute, key, inheritedPoint(call, serverTag));
+    calls.update(stamp.beroute, key, {
       ...inherited(call),
-      answerSent: { ...call.answer, ...times, serverTag, routes },
+      answerSent: { ...call.answer, ...times, ...direction, serverTag, routes },
       serverContact: contact,
       ...(sdp !== undefined && { serverSdp: savedSdp(withOrigin(sdp, origin)) }),
       timer: timerOf(response, 'server'),
       task: { cause: 'server', step: 1 },
     });
-    this.#parts.onOutcome(call, 'recovered', undefined, stamp.beroute);
+    this.#parts.onOutcome(call, this.#successOf(call, 'server'), undefined, stamp.beroute);
     this.#stopCounting(call);
+    if (isOutgoing(call)) this.#countOnTrunk(call, stamp.beroute, serverTag);
     if (mayReturn(loss)) calls.update(call.instance, call.key, { byes: ['server'] });
     else calls.end(call.instance, call.key);
     return true;
@@ -256,17 +278,46 @@ export class Repairs {
       Boolean(sdp) && withoutOrigin(sdp) !== withoutOrigin(call[`${responder}Sdp`]);
     const goesOn = (hasNewPorts || hasChanged) && step + 1 < recoveryLimits.offersMax;
     this.#parts.calls.update(call.instance, call.key, {
-      ...(sdp !== undefined && { [`${responder}Sdp`]: sdp }),
+      ...(sdp !== undefined && {
+        [`${responder}Sdp`]: sdp,
+        [`${responder}Audio`]: audioAddressIn(sdp),
+      }),
       ...(contact !== undefined && { [`${responder}Contact`]: contact }),
       task: goesOn ? { cause, step: step + 1 } : null,
     });
-    if (step === 1) this.#report(call, cause === 'server' ? 'recovered' : 'moved');
+    if (step === 1) this.#succeeded(call, cause);
+  }
+
+  #succeeded(call: Call, cause: Task['cause']): void {
+    const outcome = this.#successOf(call, cause);
+    if (cause === 'server') return this.#count(call, outcome);
+    this.#report(call, outcome);
+    this.#parts.onMoved(call);
+  }
+
+  /** Only an engine that has survived still has the rollover counter of a party with SRTP. */
+  #successOf(call: Call, cause: Task['cause']): Outcome {
+    const { partySdp, serverSdp, answer } = call;
+    const isAnchored = sessionOf(call, this.#parts) !== undefined;
+    if (cause === 'server')
+      return usesSdes(serverSdp) && (isAnchored || usesSdes(partySdp)) ? 'unverified' : 'recovered';
+    const ageMs = this.#parts.clock.unixMs() - (answer.firstUnixMs ?? answer.unixMs);
+    const isOld = ageMs >= recoveryLimits.oneRolloverMs;
+    return isOld && [partySdp, serverSdp].some(usesSdes) ? 'unverified' : 'moved';
   }
 
   /** In a live call, a 481 may come from a caller that still awaits the 2xx, or from another server after a failover. */
   #mayPass(call: Call, task: Task, response: SipMessage | undefined): boolean {
     if (response?.status !== 481) return isPassing(response);
-    return !joinsNewServer(task) && (this.#isNew(call) || !this.isRouted(call));
+    if (joinsNewServer(task)) return this.#hasServerAsParty(call);
+    return this.#isNew(call) || !this.isRouted(call);
+  }
+
+  /** Such a party may have died too, and knows the call again once its own leg has been recovered. */
+  #hasServerAsParty({ partyContact = '' }: Call): boolean {
+    const { applications, departed } = this.#parts.view();
+    const uri = readRouteUri(partyContact);
+    return [applications, departed].some((servers) => uri && servers.has(addressOf(uri)));
   }
 
   /** The server needs new ports if the next engine has failed too, or if the 481 of a caller that awaits the first 2xx has released them. */
@@ -299,6 +350,20 @@ export class Repairs {
     if (task.step <= 1) this.#report(call, 'not-moved', response);
   }
 
+  #giveUp(call: Call, outcome: Outcome, loss: Loss, response?: SipMessage): void {
+    const partners = loss === 'ended' ? [] : this.directMedia.partnersOf(call);
+    const goesOn = this.directMedia.goesOn({ ...call, partners });
+    if (goesOn) this.#parts.calls.update(call.instance, call.key, { partners });
+    this.#drop(call, goesOn ? 'left' : outcome, mayReturn(loss), response);
+  }
+
+  #countOnTrunk(call: Call, instance: string, serverTag: string): void {
+    const trunk = this.#parts.standIn.trunkOf(call);
+    if (trunk === undefined) return;
+    const leg = legOf('o', hash64(serverTag), stages.trying) + trunk;
+    this.#parts.tracker.of(instance).addTrunkLeg(readKey(call.key).name, leg, true);
+  }
+
   #drop(call: Call, outcome: Outcome, mayServerHaveIt: boolean, response?: SipMessage): void {
     const byes: Side[] = mayServerHaveIt ? ['party', 'server'] : ['party'];
     this.#parts.calls.update(call.instance, call.key, { byes });
@@ -312,24 +377,17 @@ export class Repairs {
   }
 
   #report(call: Call, outcome: Outcome, response?: SipMessage): void {
-    const { instance, answer } = call;
-    const { counters, log, onOutcome } = this.#parts;
+    this.#parts.onOutcome(call, outcome, response?.status);
+    this.#count(call, outcome, response?.status);
+  }
+
+  #count({ instance, answer }: Call, outcome: Outcome, status?: number): void {
+    const { counters, log } = this.#parts;
     counters.count('lost_calls', outcome);
-    if (outcome !== 'recovered') onOutcome(call, outcome, response?.status);
-    const message = warnings[outcome];
-    if (message !== undefined)
-      log.warn({ instance, callId: answer.callId, status: response?.status }, message);
+    const message = warningOf(outcome, status);
+    if (message !== undefined) log.warn({ instance, callId: answer.callId, status }, message);
   }
 }
-
-const warnings: Partial<Record<Outcome, string>> = {
-  declined:
-    'a lost call is hung up, because no server has accepted it again; if that is not intended, let your servers admit INVITEs with X-Sailring-Recovered',
-  unreachable:
-    'a call is hung up, because one of its parties has not accepted the re-INVITE that would have repaired it',
-  'not-moved':
-    'a call has no audio, because one of its parties has not accepted the re-INVITE with the new media engine',
-};
 
 /** Whether a server may still have the calls that it has lost, so that it needs a BYE for each if it returns. */
 function mayReturn(loss: Loss): boolean {
@@ -347,6 +405,17 @@ function isPassing(response: SipMessage | undefined): boolean {
 /** Whether an offer is the one that connects the party to a new server. Every other offer is made in a live call. */
 function joinsNewServer({ cause, step }: Task): boolean {
   return cause === 'server' && step === 1;
+}
+
+/** Whether the response to a BYE shows that its receiver still has the call. */
+function isRefusal(response: SipMessage | undefined): boolean {
+  return [401, 403, 407].includes(response?.status ?? 0);
+}
+
+function canBeOffered(call: Call): boolean {
+  const point = resumePointOf(call);
+  const isRepeatable = point === 'none' && call.invite?.offer?.proof === call.answer.proof;
+  return (isPoint(point) || isRepeatable) && hasSdp(call);
 }
 
 /** Whether the party's SDP is known, or the call has none at all. */
@@ -376,9 +445,10 @@ function withoutOrigin(sdp = ''): string {
 }
 
 /** Returns the facts that stay true when a call changes its server. Its flow is part of the new route set. */
-function inherited({ invite, partyContact, partySdp }: Call): Partial<Facts> {
+function inherited(call: Call): Partial<Facts> {
+  const { invite, answer, partyContact, partySdp } = call;
   return {
-    ...(invite && { invite }),
+    invite: invite ?? { digest: nextDigestOf(call), routeCount: answer.routes.length },
     ...(partyContact !== undefined && { partyContact }),
     ...(partySdp !== undefined && { partySdp }),
   };

@@ -40,6 +40,23 @@ export interface Answer {
   readonly firstUnixMs?: number;
   /** The number of recoveries since the call has last been stable. */
   readonly recoveries?: number;
+  /** Set in a recovered call that its first server has placed. */
+  readonly wasOutgoing?: true;
+}
+
+/** Where a server wants a call to go on. */
+export interface ResumePoint {
+  readonly destination: string;
+  /** The routing key, without a pool. */
+  readonly digest?: KeyDigest;
+  readonly value: string;
+}
+
+export interface Resumption {
+  /** The hash of the server's tag in the dialog that has set the point. */
+  readonly tag: string;
+  /** After an `invalid` one the call is hung up, because the former point may grant too much. */
+  readonly point: ResumePoint | 'none' | 'invalid';
 }
 
 /** An offer that the peers still have to make. Those with an even step go to the server. */
@@ -53,6 +70,7 @@ export interface Task {
 export interface Facts {
   readonly invite: Invite;
   readonly isRejected: true;
+  readonly resume: Resumption;
   /** The first 2xx that the server has sent, and the first one that it has received. */
   readonly answerSent: Answer;
   readonly answerReceived: Answer;
@@ -61,6 +79,9 @@ export interface Facts {
   /** The latest SDP of each side before any media engine, or an empty string if it was too large. */
   readonly serverSdp: string;
   readonly partySdp: string;
+  /** The hashes of the audio addresses in these SDPs. They are saved even if the SDPs are not. */
+  readonly serverAudio: string;
+  readonly partyAudio: string;
   /** The CSeq number of the latest request of each side, before any translation. */
   readonly serverSequence: number;
   readonly partySequence: number;
@@ -70,6 +91,8 @@ export interface Facts {
   readonly task: Task | null;
   /** The sides that still have to get a BYE. A server that was silent gets it when it returns. */
   readonly byes: readonly Side[];
+  /** The keys of the legs with which the party exchanges audio directly. The BYEs wait until one of them ends. */
+  readonly partners: readonly string[];
   /** The number of BYEs that the peers have sent. */
   readonly byeCount: number;
   /** The hash of the server's tag in the latest BYE. An INVITE can make several dialogs (RFC 3261 section 13.2.2.4). */
@@ -89,6 +112,11 @@ export interface Call extends Partial<Facts> {
   readonly key: string;
   readonly answer: Answer;
   readonly isIncoming: boolean;
+}
+
+/** Whether the party was called. A recovered call is always incoming for its present server. */
+export function isOutgoing({ isIncoming, answer }: Call): boolean {
+  return !isIncoming || answer.wasOutgoing === true;
 }
 
 const hashLength = 13;
@@ -198,9 +226,9 @@ function callOf(instance: string, key: string, saved: SavedCall): Call | undefin
 }
 
 function lifeMsOf(saved: SavedCall): number {
-  const { invite, isRejected, answerSent, answerReceived, byes, isOver } = saved;
+  const { invite, isRejected, answerSent, answerReceived, byes, partners, isOver } = saved;
   if (isOver !== undefined) return 0;
-  if (byes !== undefined) return recoveryLimits.returnMs;
+  if (byes !== undefined && partners === undefined) return recoveryLimits.returnMs;
   if ((answerSent ?? answerReceived) !== undefined) return recoveryLimits.answeredMs;
   // The INVITE and its rejection have their CSeq number as their rank.
   const isRinging = invite !== undefined && invite[0] > (isRejected?.[0] ?? -1);

@@ -15,6 +15,7 @@ import {
   viaParameter,
   type SipMessage,
 } from '../sip/index.ts';
+import { audioAddressIn } from './direct-media.ts';
 import { recoveryLimits } from './limits.ts';
 import {
   contactOf,
@@ -115,10 +116,13 @@ export class Saving {
 
   /** Sees a server's message before any check, so that no form of a BYE can hide its acceptance. */
   sentBy(instance: string, message: SipMessage): void {
-    const { acceptedByes, clock } = this.#parts;
+    const { acceptedByes, unanswered, clock, view } = this.#parts;
+    const mode = this.#modeAt(instance);
+    if (mode !== 'ignore' && view().level >= featureLevels.unansweredCalls)
+      unanswered.sentBy(instance, message);
     const isAccepted =
       message.cseqMethod === 'BYE' && message.status >= 200 && message.status < 300;
-    if (isAccepted && this.#modeAt(instance) === 'recover' && !isOfStandIn(message))
+    if (isAccepted && mode === 'recover' && !isOfStandIn(message))
       acceptedByes.add(instance, message.header('call-id') ?? '', clock.unixMs());
   }
 
@@ -212,12 +216,15 @@ export class Saving {
     const unixMs = Math.round(clock.unixMs());
     const isRefresh = status < 300 && (cseqMethod === 'INVITE' || cseqMethod === 'UPDATE');
     const contact = isRefresh ? contactOf(message) : undefined;
+    const sdp = negotiatedSdp(message);
+    const facts = contact === undefined ? {} : { [`${sender}Contact`]: [0, unixMs, contact] };
+    if (sdp === undefined) return facts;
     const needsSdp = movesMedia() || this.#modeAt(instance) !== 'hang-up';
-    const sdp = needsSdp ? negotiatedSdp(message) : undefined;
-    if (sdp !== undefined && savedSdp(sdp) === '') counters.count('recovery_limits', 'sdp');
+    if (needsSdp && savedSdp(sdp) === '') counters.count('recovery_limits', 'sdp');
     return {
-      ...(contact !== undefined && { [`${sender}Contact`]: [0, unixMs, contact] }),
-      ...(sdp !== undefined && { [`${sender}Sdp`]: [rankOf(sdp), unixMs, savedSdp(sdp)] }),
+      ...facts,
+      [`${sender}Audio`]: [rankOf(sdp), unixMs, audioAddressIn(sdp)],
+      ...(needsSdp && { [`${sender}Sdp`]: [rankOf(sdp), unixMs, savedSdp(sdp)] }),
     };
   }
 

@@ -2,11 +2,13 @@ import { ruleKeyOf } from '../affinity/keys-in-use.ts';
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { ClientRequests, type UnsentRequest } from '../module/client-requests.ts';
 import { stampParameters } from '../routing/stamp.ts';
+import { readFarEnd } from '../sip-proxy/flows/far-end.ts';
 import { anchorParameterIn } from '../sip-proxy/media/anchor.ts';
 import { moduleFlow, sessionKeyOf } from '../sip-proxy/module-flow.ts';
 import type { Pipeline } from '../sip-proxy/pipeline.ts';
 import { recoveredHeader, trunkHeader } from '../sip-proxy/rewrite/trusted-headers.ts';
 import { messageOf } from '../sip-proxy/transactions/transaction.ts';
+import type { Trunk } from '../sip-proxy/trunks/trunks.ts';
 import {
   Edits,
   HeaderId,
@@ -19,6 +21,7 @@ import {
 import { recoveryLimits } from './limits.ts';
 import {
   contactOf,
+  lossReason,
   otherSide,
   setTag,
   standInHosts,
@@ -28,10 +31,8 @@ import {
   withTag,
 } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
-import type { Call, Field, Invite, Side } from './saved-calls.ts';
-
-/** Q.850 cause 41 is "temporary failure". Carriers copy it into their call records (RFC 3326). */
-const reason: Field = ['Reason', 'Q.850;cause=41;text="Server lost"'];
+import { isPoint, nextDigestOf, resumePointOf } from './resume-points.ts';
+import { isOutgoing, type Call, type Field, type Side } from './saved-calls.ts';
 
 /** A CSeq number above those of any user agent, which leaves room for the repetitions of a BYE. */
 const highSequence = 2 ** 31 - 2 ** 12;
@@ -62,6 +63,8 @@ interface UnsentInvite {
 interface OpenInvite {
   /** The To tag that the media engine knows. */
   readonly knownTag: string;
+  /** An outgoing call must not occupy an incoming channel of its trunk. */
+  readonly isOutgoing: boolean;
   readonly isWanted: () => boolean;
 }
 
@@ -95,15 +98,18 @@ export class StandIn {
     for (const requests of Object.values(this.#requests)) requests.stop();
   }
 
-  /** Offers an incoming call to the instance that now has its routing key. The callback may end the new dialog at once. */
-  offerAgain(call: Call, invite: Offer & Required<Invite>, responded: Responded): void {
-    const { digest: key, sequence, isWanted } = invite;
+  /** Offers a call at its resume point, or else repeats its first INVITE. The callback may end the new dialog at once. */
+  offerAgain(call: Call, { sequence, isWanted }: Offer, responded: Responded): void {
     const { instance, answer } = call;
-    const { uri, headers } = invite.offer;
+    const [key, point] = [nextDigestOf(call), resumePointOf(call)];
+    const { uri, headers } = isPoint(point)
+      ? this.#offerAt(point.destination, call)
+      : call.invite!.offer!;
     const ageMs = this.#parts.clock.unixMs() - (answer.firstUnixMs ?? answer.unixMs);
+    const resume = isPoint(point) ? `;resume${point.value && '='}${point.value}` : '';
     const mark: Field = [
       recoveredHeader,
-      `${instance};age=${Math.max(0, Math.floor(ageMs / 1_000))}`,
+      `${instance};age=${Math.max(0, Math.floor(ageMs / 1_000))}${resume}`,
     ];
     const parts = {
       ...{ method: 'INVITE', uri, callId: answer.callId, sequence },
@@ -111,6 +117,29 @@ export class StandIn {
       routes: [this.#ownRoute(anchorParameterIn(answer.routes[0]!))],
     };
     this.#invite(call, 'party', { key, parts, further: [...headers, mark], isWanted }, responded);
+  }
+
+  /** Returns the trunk with which the cluster has set up a call, in either direction. */
+  trunkOf({ answer }: Call): string | undefined {
+    const callId = Buffer.from(answer.callId).toString('latin1');
+    const farEnds = [tagOf(answer.remote) ?? '', ''].flatMap((tag) =>
+      answer.routes.map((it) => readFarEnd(it, { callId, tag }, this.#pipeline.options.stamper)),
+    );
+    return farEnds.find((it) => it !== undefined)?.trunk;
+  }
+
+  /** Returns the token of the connection on which a call's party has registered since its own was opened. */
+  newFlowOf({ answer, flow }: Call): string | undefined {
+    const token = flow ?? readRouteUri(answer.routes[0]!)?.user ?? '';
+    return this.#pipeline.registeredFlows.successorOf(token, answer.callId);
+  }
+
+  /** Sends the CANCEL or the rejection of a call that was ringing. It is repeated, because no transaction shows its arrival. */
+  endUnanswered(instance: string, ending: string): void {
+    const { clock } = this.#parts;
+    const bytes = Buffer.from(ending, 'latin1');
+    for (const afterMs of recoveryLimits.endingsMs)
+      clock.schedule(clock.now() + afterMs, () => this.#pipeline.receiveAs(instance, bytes));
   }
 
   /** Sends a re-INVITE in the name of one side, with that side's latest SDP. */
@@ -132,7 +161,7 @@ export class StandIn {
     const routes = name === 'party' ? [this.#routeTo(call.instance, digestOf(call), parts)] : [];
     this.#requests[name].send({
       key: digestOf(call),
-      parts: { ...parts, headers: [reason], ...(name === 'party' && { routes }) },
+      parts: { ...parts, headers: [lossReason], ...(name === 'party' && { routes }) },
       answered: (response) => responded(response, sequence),
     });
   }
@@ -168,6 +197,14 @@ export class StandIn {
     const name = standInOf(response?.topVia);
     if (response !== undefined && name !== undefined) this.#requests[name].receive(response);
     return name !== undefined;
+  }
+
+  #offerAt(destination: string, call: Call): { uri: string; headers: readonly Field[] } {
+    const trunk = this.trunkOf(call);
+    return {
+      uri: `sip:${destination}@${this.#pipeline.options.names.publicAddress}`,
+      headers: trunk === undefined ? [] : [[trunkHeader, trunk]],
+    };
   }
 
   #invite(call: Call, name: Side, invite: UnsentInvite, responded: Responded): void {
@@ -207,7 +244,11 @@ export class StandIn {
       sending: (bytes) => {
         this.#openInvites.delete(branch);
         branch = messageOf(bytes).topVia?.branch ?? '';
-        this.#openInvites.set(branch, { knownTag, isWanted: () => !isAbandoned && isWanted() });
+        this.#openInvites.set(branch, {
+          knownTag,
+          isOutgoing: isOutgoing(call),
+          isWanted: () => !isAbandoned && isWanted(),
+        });
       },
       further: acknowledge,
       answered: (response, { sequence }) => {
@@ -279,6 +320,11 @@ export class StandIn {
     return `<sip:${this.#pipeline.options.names.publicAddress};lr${parameters}>`;
   }
 
+  #callingTrunkOf(request: SipMessage): Trunk | undefined {
+    if (this.#openInvites.get(request.topVia?.branch ?? '')?.isOutgoing === true) return undefined;
+    return this.#pipeline.options.trunks?.named(request.header(trunkHeader));
+  }
+
   #isUnwanted({ method, topVia }: SipMessage): boolean {
     return method === 'INVITE' && this.#openInvites.get(topVia?.branch ?? '')?.isWanted() === false;
   }
@@ -296,7 +342,7 @@ export class StandIn {
     const isOfRule = ruleKeyOf({ keyDigest, reason: 'stamp' }, message) !== noDigest;
     pipeline.standIn(message, {
       sender: undefined,
-      trunk: pipeline.options.trunks?.named(message.header(trunkHeader)),
+      trunk: this.#callingTrunkOf(message),
       routingKey: { kind: 'key', digest: keyDigest, reason: isOfRule ? 'rule' : 'fallback' },
     });
   }

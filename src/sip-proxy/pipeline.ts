@@ -35,6 +35,7 @@ import { DivertedInvites } from './transactions/diverted-invites.ts';
 import { OtherPeers } from './transactions/other-peers.ts';
 import { SilentCalls } from './transactions/silent-calls.ts';
 import { nameOf, TransactionTable } from './transactions/table.ts';
+import { messageOf } from './transactions/transaction.ts';
 import { admitToTrunk } from './trunks/limits/limit-stage.ts';
 import { Waiting } from './waiting.ts';
 
@@ -131,6 +132,10 @@ export class Pipeline {
       guard,
     });
     this.#stages = this.#assemble([]);
+  }
+
+  get registeredFlows(): RegisteredFlows {
+    return this.#parts.registeredFlows;
   }
 
   get emergencyNumbers(): ReadonlySet<string> {
@@ -248,6 +253,16 @@ export class Pipeline {
       if (message.method === 'INVITE') options.events.received(request);
       const first = options.media === undefined ? 'duplicates' : 'media';
       requests.runFrom(first, withMessage({ ...request, editors: [] }, message, options));
+    });
+  }
+
+  /** Handles a message as if the dead server of an instance had sent it. */
+  receiveAs(sender: string, bytes: Buffer): void {
+    this.#guard(() => {
+      const message = messageOf(bytes);
+      if (!message.isRequest) return this.receiveResponse(bytes, sender);
+      const created = this.#createRequest(message, moduleArrival(this.options.names.publicAddress));
+      this.#stages.requests.runFrom('validation', { ...created, sender });
     });
   }
 

@@ -24,6 +24,7 @@ export const HeaderId = {
   authorization: 21,
   proxyAuthorization: 22,
   recovered: 23,
+  resume: 24,
 } as const;
 
 export type HeaderId = (typeof HeaderId)[keyof typeof HeaderId];
@@ -60,6 +61,10 @@ const known: readonly (readonly [name: string, id: HeaderId])[] = [
   ['x_sailring-recovered', HeaderId.recovered],
   ['x-sailring_recovered', HeaderId.recovered],
   ['x_sailring_recovered', HeaderId.recovered],
+  ['x-sailring-resume', HeaderId.resume],
+  ['x_sailring-resume', HeaderId.resume],
+  ['x-sailring_resume', HeaderId.resume],
+  ['x_sailring_resume', HeaderId.resume],
 ];
 
 /** Compact forms of RFC 3261 section 7.3.3 and of the extensions that registered one. */

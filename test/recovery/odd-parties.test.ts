@@ -57,7 +57,13 @@ describe('A callee with a malformed 2xx', () => {
       const { transactions } = rig.phone('gateway', 'UDP', '203.0.113.1:5060');
       const respond = transactions.respond.bind(transactions);
       transactions.respond = (transaction, status, tag, headers, sdp) =>
-        respond(transaction, status, tag, status === 200 ? change([...headers!]) : headers, sdp);
+        respond(
+          transaction,
+          status,
+          tag,
+          status === 200 && headers ? change([...headers]) : headers,
+          sdp,
+        );
       const server = rig.servers.get('s1')!;
       server.intercepts = ({ status }) => status === 200;
       server.call('sip:+15550100@203.0.113.1');

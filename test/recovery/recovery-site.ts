@@ -85,13 +85,23 @@ export class RecoverySite {
 
   /** Whether the caller and its server send their audio to each other, directly or through an engine. */
   hasAudio(call: Call): boolean {
-    const [caller, legs] = [this.dialogOf(call), this.legsOf(call.callId)];
-    const follow = (sdp?: string) => relayedTo(this.site.engines, sdp) ?? endpointOf(sdp);
+    return this.isHeard(this.dialogOf(call));
+  }
+
+  isHeard(party: Dialog): boolean {
+    const legs = this.legsOf(party.callId);
     return (
       legs.length === 1 &&
-      caller.state === 'established' &&
-      follow(caller.remoteSdp) === endpointOf(legs[0]!.dialog.localSdp) &&
-      follow(legs[0]!.dialog.remoteSdp) === endpointOf(caller.localSdp)
+      party.state === 'established' &&
+      this.areConnected(party, legs[0]!.dialog)
+    );
+  }
+
+  areConnected(one: Dialog, other: Dialog): boolean {
+    const follow = (sdp?: string) => relayedTo(this.site.engines, sdp) ?? endpointOf(sdp);
+    return (
+      follow(one.remoteSdp) === endpointOf(other.localSdp) &&
+      follow(other.remoteSdp) === endpointOf(one.localSdp)
     );
   }
 

@@ -83,7 +83,7 @@ export const sipCounters: CounterTexts = {
   sip_received: `SIP messages received by transport, and keep-alives.
     udp tcp tls ws wss keep-alive pong stun`,
   sip_refusals: `SIP requests to which the peer responded itself, by cause.
-    options options-not-ready shutting-down heartbeat cancel no-response call-recovered call-recovering trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
+    options options-not-ready shutting-down heartbeat cancel no-response call-recovered call-recovering resume-point bad-resume-point trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
   sip_resends: `Requests on a broken outgoing connection that were resent or failed again, or were not kept for resending.
     resent failed limit`,
   sip_requests: `SIP requests routed to an instance, by routing reason.
@@ -121,7 +121,7 @@ export const sipCounters: CounterTexts = {
   calls_corrected: `Calls that stopped counting without a BYE, by the evidence that they were over.
     denied session-expired unreachable port-closed operator`,
   lost_calls: `Calls whose server or media engine has died, by what the peer has done about it. A call that was declined or unreachable is hung up.
-    recovered hung-up declined unreachable moved not-moved`,
+    recovered hung-up declined unreachable moved not-moved cancelled left unverified bye-rejected`,
   recovery_limits: `Limits of lostCalls and media.recover that were reached, so that a call cannot be repaired.
     calls-full recovered-full byes-full headers sdp dialog offers recoveries requests`,
   dialogs_forgotten: `Calls that were not tracked because the call table was full.

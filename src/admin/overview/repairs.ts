@@ -8,6 +8,10 @@ const words: Readonly<Record<RepairReport['outcome'], readonly [event: string, r
   recovered: ['has lost %', 'recovered'],
   'hung-up': ['has lost %', 'hung up'],
   declined: ['has lost %', 'not accepted again and hung up'],
+  cancelled: ['has lost %', 'ended while ringing'],
+  left: ['has lost %', 'left alone with direct audio'],
+  unverified: ['had % with SRTP to repair', 'connected, but perhaps not heard'],
+  'bye-rejected': ['had % whose party rejected the BYE', 'perhaps still charged'],
   moved: ['has lost the media engine of %', 'moved'],
   'not-moved': ['has lost the media engine of %', 'left without audio'],
   unreachable: ['had % whose repair failed at the re-INVITE', 'hung up'],
@@ -18,7 +22,10 @@ const advice =
 
 /** Sums the repairs of all processes, as in "s1 has lost 12 calls: 11 recovered, 1 hung up (20 s ago)". */
 export function repairNotes({ byProcess }: Reports): Note[] {
-  const all = [...byProcess.values()].flatMap(({ repairs = [] }) => repairs);
+  const all = [...byProcess.values()].flatMap(({ repairs = [], furtherRepairs = [] }) => [
+    ...repairs,
+    ...furtherRepairs.filter(({ outcome }) => outcome in words),
+  ]);
   const groups = Map.groupBy(all, ({ instance, outcome }) => `${instance} ${words[outcome][0]}`);
   return Array.from(groups, ([event, rows]) => {
     const results = Object.entries(words).flatMap(([outcome, [, result]]) => {

@@ -1,5 +1,5 @@
 import type { Quality } from '../../media/quality.ts';
-import type { Outcome } from '../../recovery/repairs.ts';
+import type { Outcome } from '../../recovery/outcomes.ts';
 import { recordLimits } from './limits.ts';
 
 /** A request as it entered the cluster. */

@@ -1,4 +1,4 @@
-import type { Outcome } from '../../recovery/repairs.ts';
+import { basicOutcomes, type Outcome } from '../../recovery/outcomes.ts';
 import { overviewLimits } from './limits.ts';
 
 /** The number of calls of one instance whose repair had the same outcome, and the time since the latest. */
@@ -18,9 +18,13 @@ export class RepairLog {
     this.#rows.set(key, { instance, outcome, calls: (this.#rows.get(key)?.calls ?? 0) + 1, atMs });
   }
 
-  report(nowMs: number): { repairs: RepairReport[] } {
-    const rows = [...this.#rows.values()];
-    return { repairs: rows.map(({ atMs, ...row }) => ({ ...row, ageMs: nowMs - atMs })) };
+  report(nowMs: number): Record<'repairs' | 'furtherRepairs', RepairReport[]> {
+    const rows = [...this.#rows.values()].map(({ atMs, ...row }) => ({
+      ...row,
+      ageMs: nowMs - atMs,
+    }));
+    const repairs = rows.filter(({ outcome }) => basicOutcomes.some((it) => it === outcome));
+    return { repairs, furtherRepairs: rows.filter((row) => !repairs.includes(row)) };
   }
 
   sample(nowMs: number): void {

@@ -137,6 +137,8 @@ export interface PeerReport {
   readonly hops?: readonly HopReport[];
   /** The results of `lostCalls` and `media.recover`. Older peers omit it. */
   readonly repairs?: readonly RepairReport[];
+  /** The outcomes on which an older peer would fail if they were in `repairs`. */
+  readonly furtherRepairs?: readonly RepairReport[];
   /** The time for which the requests to an instance have been failing or slow. */
   readonly failingForMs: readonly (readonly [instance: string, ms: number])[];
   readonly slowForMs: readonly (readonly [instance: string, ms: number])[];

@@ -1,7 +1,13 @@
 import { BoundedCache, own } from '../../base/bounded-cache.ts';
 import { dialogLimits } from '../../calls/limits.ts';
 import type { RegisteredFlow } from '../../cluster/messages/index.ts';
-import { hash64, parseNameAddress, readUri, type SipMessage } from '../../sip/index.ts';
+import {
+  hash64,
+  headerParameter,
+  parseNameAddress,
+  readUri,
+  type SipMessage,
+} from '../../sip/index.ts';
 import type { FlowRegistry, PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { readReturnPath } from '../rewrite/return-path.ts';
@@ -19,10 +25,14 @@ type Flow = Pick<RegisteredFlow, 'peer' | 'flow'>;
  * (shared-flows.ts), because any peer may serve the client's calls and the previous ingress peer may be gone.
  */
 export class RegisteredFlows {
+  /** Whether phones on TCP and TLS are tracked too. Only the repair of a call follows them, once their former flow has failed. */
+  tracksPhones = false;
   readonly #options: PipelineOptions;
   readonly #registry: FlowRegistry | undefined;
-  /** The Contact URI of the latest REGISTER on each WebSocket of this peer. */
-  readonly #contacts = new BoundedCache<string>(dialogLimits.registeredFlowsMax);
+  /** The Contact URI and the device of the latest REGISTER on each connection of this peer. */
+  readonly #contacts = new BoundedCache<readonly [uri: string, device: string]>(
+    dialogLimits.registeredFlowsMax,
+  );
 
   constructor(options: PipelineOptions, registry: FlowRegistry | undefined) {
     this.#options = options;
@@ -31,13 +41,11 @@ export class RegisteredFlows {
 
   /** Notes the Contact of a REGISTER, or redirects an in-dialog request for a client that has registered again. */
   follow(request: SipRequest): SipRequest {
-    const { message, arrival, recognised, sender } = request;
-    if (message.method === 'REGISTER' && isWebSocket(arrival.flow)) {
-      this.#contacts.set(arrival.flow, own(uriOf(message.header('contact'))));
-    }
+    const { message, recognised, sender } = request;
+    if (message.method === 'REGISTER') this.#noteContact(request);
     const { flow: routed, isFlowOnward } = recognised;
     if (routed?.isPath !== false || (sender === undefined && !isFlowOnward)) return request;
-    const latest = this.#movedTo(routed);
+    const latest = isWebSocket(routed.flow) ? this.#movedTo(routed) : undefined;
     if (latest === undefined) return request;
     const { stamper } = this.#options;
     const token = dialogToken(latest.peer, latest.flow, message.callId, stamper);
@@ -45,20 +53,38 @@ export class RegisteredFlows {
     return typeof flow === 'object' ? { ...request, recognised: { ...recognised, flow } } : request;
   }
 
-  /** Records a client's flow if this response accepts its REGISTER on a WebSocket of this peer. */
+  /** Returns a dialog's token for the flow that has replaced the one in the given token. */
+  successorOf(token: string, callId: string): string | undefined {
+    const { stamper } = this.#options;
+    const routed = readFlowToken(token, callId, stamper);
+    const latest = typeof routed === 'object' ? this.#movedTo(routed) : undefined;
+    return latest && dialogToken(latest.peer, latest.flow, callId, stamper);
+  }
+
+  /** Records a client's flow if this response accepts its REGISTER on a connection of this peer. */
   observe(response: SipMessage): void {
     if (response.status !== 200 || response.cseqMethod !== 'REGISTER') return;
     const { names, stamper } = this.#options;
     const path = readReturnPath(response, stamper);
     if (path?.ingressPeer !== names.self) return;
-    const contact = this.#contacts.get(path.flow);
+    const [contact, device = ''] = this.#contacts.get(path.flow) ?? [];
     if (contact === undefined || !hasBinding(response, contact)) return;
-    const client = hash64(uriOf(response.header('to')), ' ', contact);
+    const client = hash64(uriOf(response.header('to')), ' ', device);
     this.#registry?.registered(client, flowNameOf({ peer: names.self, flow: path.flow }));
   }
 
+  /** The port in a phone's Contact changes with its connection. The connection of a proxy carries the calls of many phones. */
+  #noteContact({ message, arrival }: SipRequest): void {
+    if (arrival.transport === 'UDP') return;
+    const uri = own(uriOf(message.header('contact')));
+    if (isWebSocket(arrival.flow)) return this.#contacts.set(arrival.flow, [uri, uri]);
+    if (!this.tracksPhones || message.secondVia !== undefined) return;
+    const instance = headerParameter(message.header('contact') ?? '', '+sip.instance');
+    const device = instance ?? `${arrival.address} ${uri.replace(/:\d+(?=;|$)/u, '')}`;
+    this.#contacts.set(arrival.flow, [uri, hash64(arrival.transport, device)]);
+  }
+
   #movedTo(routed: Flow): Flow | undefined {
-    if (!isWebSocket(routed.flow)) return undefined;
     const name = flowNameOf(routed);
     const latest = this.#registry?.latestOf(name) ?? name;
     return latest === name ? undefined : flowOfName(latest);

@@ -15,6 +15,9 @@ export const trunkHeader = 'X-Sailring-Trunk';
 /** The header that marks the INVITE with which a peer offers a lost call again. That INVITE does not pass this stage. */
 export const recoveredHeader = 'X-Sailring-Recovered';
 
+/** The header with which a server sets a resume point. A server might relay a client's copy into its other leg. */
+export const resumeHeader = 'X-Sailring-Resume';
+
 /** Writes the headers for the client certificate and the trunk. It runs even if neither is configured. */
 export const trustedHeaderStage: SipStage = {
   name: 'trusted-headers',
@@ -27,6 +30,7 @@ export const trustedHeaderStage: SipStage = {
       setHeader(edits, message, trunkHeader, name);
     if (message.line(HeaderId.recovered) >= 0)
       setHeader(edits, message, recoveredHeader, undefined);
+    if (message.line(HeaderId.resume) >= 0) setHeader(edits, message, resumeHeader, undefined);
   },
 };
 

@@ -1,0 +1,52 @@
+import { readTransport, transportIn } from '../media/transport.ts';
+
+/**
+ * The results that are counted and shown. A call that is `declined` or `unreachable` is hung up, one that is `cancelled` was
+ * still ringing, and one that is `left` does not need its server for audio. See {@link usesSdes} for `unverified`.
+ */
+export type Outcome =
+  | (typeof basicOutcomes)[number]
+  | 'cancelled'
+  | 'left'
+  | 'unverified'
+  | 'bye-rejected';
+
+/** The outcomes that every release with `lostCalls` can show. */
+export const basicOutcomes = [
+  'recovered',
+  'hung-up',
+  'declined',
+  'unreachable',
+  'moved',
+  'not-moved',
+] as const;
+
+const warnings: Partial<Record<Outcome, string>> = {
+  declined:
+    'a lost call is hung up, because no server has accepted it again; if that is not intended, let your servers admit INVITEs with X-Sailring-Recovered',
+  unreachable:
+    'a call is hung up, because one of its parties has not accepted the re-INVITE that would have repaired it',
+  'not-moved':
+    'a call has no audio, because one of its parties has not accepted the re-INVITE with the new media engine',
+  unverified:
+    'a call with SRTP goes on, but its party may not be heard, because the rollover counter is lost; only a media engine that survives can keep it',
+  'bye-rejected':
+    'the party of a lost call has rejected its BYE, so a carrier may go on charging for the call',
+};
+
+/** Returns the warning for an outcome, if it needs one. */
+export function warningOf(outcome: Outcome, status?: number): string | undefined {
+  const isChallenged = outcome !== 'declined' && (status === 401 || status === 407);
+  const advice = isChallenged
+    ? '; it wants a password, so check the "credentials" of its trunk'
+    : '';
+  return warnings[outcome]?.concat(advice);
+}
+
+/**
+ * Whether an SDP has the key for SRTP. A new receiver lacks the sender's rollover counter (RFC 3711
+ * section 3.3.1), and nothing in the signalling shows whether that has left 0.
+ */
+export function usesSdes(sdp = ''): boolean {
+  return readTransport(transportIn(sdp) ?? '').keys === 'sdes';
+}
