@@ -7,6 +7,8 @@ import { suite } from './suite.ts';
 /** Debian 12 has no Asterisk package, so the tests run it by chroot in the tree that `.ci/install-asterisk` creates. */
 const root = process.env['ASTERISK_ROOT'] ?? '';
 
+const resumeService = join(import.meta.dirname, '../../examples/asterisk/resume/main.ts');
+
 /** The folders that each Asterisk needs for itself. They are mounted over those of the shared tree. */
 const privateFolders = ['etc/asterisk', 'var/lib/asterisk', 'var/log', 'var/spool', 'run'];
 
@@ -39,6 +41,8 @@ export class Asterisk {
     for (const [name, text] of Object.entries(files)) writeFileSync(join(settings, name), text);
     writeFileSync(join(this.folder, 'etc/resolv.conf'), 'nameserver 203.0.113.2\n');
     this.#process = this.#start();
+    if ('resume.conf' in files)
+      site.start(machine, process.execPath, [resumeService, join(settings, 'manager.conf')]);
   }
 
   signal(name: NodeJS.Signals): void {
