@@ -30,7 +30,9 @@ for name; do
   echo "== $name ($address)"
   mkdir "$stage/$name"
   cp -Rp "sailring-cluster/$name" "$stage/$name/peer"
-  cp -R "$site/asterisk" "$stage/$name/asterisk"
+  cp -R "$site/asterisk" "$site/resume" "$stage/$name"
+  sed "s/secret-of-resume/$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')/" \
+    "$site/asterisk/manager.conf" >"$stage/$name/asterisk/manager.conf"
   sed -e "/; this machine/s/192\.0\.2\.11/$address/" -e "/; all hosts/s/= [^ ]*/= $all/" \
     "$site/asterisk/pjsip.conf" >"$stage/$name/asterisk/pjsip.conf"
   cat >"$stage/$name/install.sh" <<'END'
@@ -42,8 +44,13 @@ install -m 640 -g asterisk asterisk/*.conf /etc/asterisk/
 # A new Asterisk must restart, because its default configuration can occupy the peer's port 5060.
 if [ -f /etc/sailring/peer.yaml ]; then systemctl reload-or-restart asterisk; else systemctl restart asterisk; fi
 sh peer/install.sh
+install -D -m 644 -t /etc/asterisk/resume resume/*.ts
+install -m 644 resume/asterisk-resume.service /etc/systemd/system/
+systemctl daemon-reload
+systemctl enable asterisk-resume
+systemctl restart asterisk-resume
 END
-  tar -C "$stage/$name" -cf - peer asterisk install.sh |
+  tar -C "$stage/$name" -cf - peer asterisk resume install.sh |
     ssh "$login" 'rm -rf sailring-deploy && mkdir -m 700 sailring-deploy && tar -C sailring-deploy -xf -'
   ssh ${SSH_USER:+-t} "$login" ${SSH_USER:+sudo} sh sailring-deploy/install.sh
 done

@@ -187,6 +187,8 @@ export const featureLevels = {
   relayedKeys: 7,
   /** The ringing calls of a dead server are ended. An older peer lacks their table. */
   unansweredCalls: 7,
+  /** A lost call with direct media is left alone. An older peer would not save a change of its addresses. */
+  directMedia: 7,
   /** `rampUp` applies to remote servers. An older peer would build another ring. */
   serverRampUp: 7,
 } as const;

@@ -97,11 +97,12 @@ export class InstanceWatch {
   }
 
   get #standing(): Standing {
-    const { hasConsent, isSilent, relinkedAtMs } = this.#poll;
+    const { isSilent, relinkedAtMs } = this.#poll;
     const isResponding = this.#isResponding;
     const flowingMs = this.#parts.clock.now() - this.engines.flowingAtMs;
     return {
-      hasConsent,
+      hasConsent: this.#poll.hasConsent(),
+      keepsConsent: this.#poll.hasConsent(recoveryLimits.consentMs),
       relinkedAtMs,
       isSilent: isSilent && !isResponding && flowingMs > recoveryLimits.settledMs,
       isResponding: this.#mayProbe ? isResponding : !this.#parts.senses.isSuspect(this.#instance),
@@ -191,7 +192,7 @@ export class InstanceWatch {
       (call) => call.byes === undefined && calls.ageMs(call) > ageMsMin,
     );
     for (const call of [...Map.groupBy(lost, nextDigestOf).values()].flat()) this.#lose(call, loss);
-    if (this.#poll.hasConsent) this.#endUnanswered(ageMsMin);
+    if (this.#poll.hasConsent()) this.#endUnanswered(ageMsMin);
   }
 
   #endUnanswered(ageMsMin: number): void {

@@ -40,6 +40,8 @@ export const recoveryLimits = {
   pollMs: 300,
   freshMs: 1_500,
   pollBytesMax: 16_384,
+  /** The time for which a reply lets a step go on. Many repairs delay the replies, and an offer that is given up can end the other leg of its call. */
+  consentMs: 5_000,
   /** The time for which a host must not respond before its server counts as dead. A longer silence is no new evidence. */
   silentMs: 8_000,
   silentMsMax: 600_000,

@@ -1,8 +1,11 @@
 import { readTransport, transportIn } from '../media/transport.ts';
+import { recoveryLimits } from './limits.ts';
+import { sessionOf, type MediaParts } from './media-session.ts';
+import type { Call, Task } from './saved-calls.ts';
 
 /**
  * The results that are counted and shown. A call that is `declined` or `unreachable` is hung up, one that is `cancelled` was
- * still ringing, and one that is `left` does not need its server for audio. See {@link usesSdes} for `unverified`.
+ * still ringing, and one that is `left` does not need its server for audio. See {@link successOf} for `unverified`.
  */
 export type Outcome =
   | (typeof basicOutcomes)[number]
@@ -29,7 +32,7 @@ const warnings: Partial<Record<Outcome, string>> = {
   'not-moved':
     'a call has no audio, because one of its parties has not accepted the re-INVITE with the new media engine',
   unverified:
-    'a call with SRTP goes on, but its party may not be heard, because the rollover counter is lost; only a media engine that survives can keep it',
+    'a call with SRTP goes on, but may be silent in one direction, because its keys and rollover counters are lost; only a media engine that survives keeps them',
   'bye-rejected':
     'the party of a lost call has rejected its BYE, so a carrier may go on charging for the call',
 };
@@ -44,9 +47,20 @@ export function warningOf(outcome: Outcome, status?: number): string | undefined
 }
 
 /**
- * Whether an SDP has the key for SRTP. A new receiver lacks the sender's rollover counter (RFC 3711
- * section 3.3.1), and nothing in the signalling shows whether that has left 0.
+ * Returns the outcome of a repair that both sides have accepted. With SRTP, a new receiver lacks the sender's rollover
+ * counter (RFC 3711 section 3.3.1), and some phones ignore a new key. Nothing in the signalling shows either.
  */
-export function usesSdes(sdp = ''): boolean {
+export function successOf(call: Call, cause: Task['cause'], parts: MediaParts): Outcome {
+  const { partySdp, serverSdp, answer } = call;
+  if (cause === 'server') {
+    const hasSender = usesSdes(partySdp) || sessionOf(call, parts) !== undefined;
+    return usesSdes(serverSdp) && hasSender ? 'unverified' : 'recovered';
+  }
+  const ageMs = parts.clock.unixMs() - (answer.firstUnixMs ?? answer.unixMs);
+  const isOld = ageMs >= recoveryLimits.oneRolloverMs;
+  return isOld && [partySdp, serverSdp].some(usesSdes) ? 'unverified' : 'moved';
+}
+
+function usesSdes(sdp = ''): boolean {
   return readTransport(transportIn(sdp) ?? '').keys === 'sdes';
 }

@@ -66,10 +66,10 @@ export class Poll {
   }
 
   /** Whether a quorum takes this peer for the owner. Two keepers without a link both claim that role. */
-  get hasConsent(): boolean {
+  hasConsent(withinMs: number = recoveryLimits.freshMs): boolean {
     const { view, clock } = this.#parts;
     if (clock.now() - this.#cutOffAtMs < tableLimits.catchUpMs) return false;
-    return this.#isQuorum(this.#voters(({ owner }) => owner === view().self));
+    return this.#isQuorum(this.#voters(({ owner }) => owner === view().self, withinMs));
   }
 
   /** Whether a peer has had a response from the server within `silentMs`. */
@@ -131,12 +131,16 @@ export class Poll {
     return hostCount(this.#voters(says));
   }
 
-  #voters(says: (testimony: Testimony) => boolean): string[] {
-    const oldestMs = this.#parts.clock.now() - recoveryLimits.freshMs;
+  #voters(
+    says: (testimony: Testimony) => boolean,
+    withinMs: number = recoveryLimits.freshMs,
+  ): string[] {
+    const oldestMs = this.#parts.clock.now() - withinMs;
     // A peer that has lost its link to this one may already follow another owner.
-    for (const [peer, { atMs }] of this.#replies)
-      if (atMs < oldestMs || !this.#isLinked(peer)) this.#replies.delete(peer);
-    return [...this.#replies].flatMap(([peer, it]) => (says(it.testimony) ? peer : []));
+    for (const peer of this.#replies.keys()) if (!this.#isLinked(peer)) this.#replies.delete(peer);
+    return [...this.#replies].flatMap(([peer, it]) =>
+      it.atMs >= oldestMs && says(it.testimony) ? peer : [],
+    );
   }
 
   #isLinked(peer: string): boolean {

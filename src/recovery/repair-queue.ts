@@ -17,6 +17,8 @@ export interface RepairQueueParts extends RecoveryParts {
 export interface Standing {
   /** Whether the other peers agree that this one acts on the instance. */
   readonly hasConsent: boolean;
+  /** The same for a step that has begun, for which older replies count. */
+  readonly keepsConsent: boolean;
   readonly relinkedAtMs: number;
   readonly isSilent: boolean;
   readonly isResponding: boolean;
@@ -122,11 +124,11 @@ export class RepairQueue {
     step({
       ...{ isFirst, isLast, elapsedMs },
       mayAct: () => {
-        const { hasConsent, isSilent, relinkedAtMs } = this.#standing();
+        const { keepsConsent, isSilent, relinkedAtMs } = this.#standing();
         // A peer that could not relay the answer to this attempt has ended its dialog, so no further response would come.
         // Only one attempt gives way, or a flapping link would prevent the repair.
         if (mayRestart && relinkedAtMs > beganAtMs + checkMs) return false;
-        return hasConsent && (isSilent || entry.loss !== 'silent');
+        return keepsConsent && (isSilent || entry.loss !== 'silent');
       },
       end: (result) => {
         entry.dueMs =

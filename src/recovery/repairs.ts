@@ -7,26 +7,17 @@ import { RecentNames } from '../calls/recent-names.ts';
 import type { Engine } from '../media/engine.ts';
 import { sdpOf } from '../media/sdp-body.ts';
 import { locateStamped } from '../routing/locate.ts';
-import type { Stamp } from '../routing/stamp.ts';
 import { addressOf } from '../sip-proxy/addressed.ts';
 import { hash64, readRouteUri, tagOf, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
-import { audioAddressIn, DirectMedia } from './direct-media.ts';
+import { DirectMedia } from './direct-media.ts';
 import { recoveryLimits } from './limits.ts';
 import { sessionOf, type MediaParts } from './media-session.ts';
 import { contactOf, otherSide, savedSdp, timerOf } from './messages.ts';
-import { usesSdes, warningOf, type Outcome } from './outcomes.ts';
-import { inheritedPoint, isPoint, nextDigestOf, resumePointOf } from './resume-points.ts';
-import {
-  isOutgoing,
-  keyOf,
-  readKey,
-  type Answer,
-  type Call,
-  type Facts,
-  type Side,
-  type Task,
-} from './saved-calls.ts';
+import { canBeOffered, inherited, readAnswer } from './new-leg.ts';
+import { successOf, warningOf, type Outcome } from './outcomes.ts';
+import { inheritedPoint } from './resume-points.ts';
+import { isOutgoing, keyOf, readKey, type Call, type Side, type Task } from './saved-calls.ts';
 import type { StandIn } from './stand-in.ts';
 import {
   afterOwnRequest,
@@ -128,6 +119,7 @@ export class Repairs {
       if (latest === undefined) return attempt.end('done');
       if (!isWanted()) return attempt.end('retry');
       if (response !== undefined && response.status < 300) {
+        if (attempt.isFirst && !engine && lacksCandidates(response)) return attempt.end('retry');
         this.#accepted(latest, task, response, hasNewPorts);
         this.#restartIfMoved(latest, task, engine);
       } else if (!attempt.isLast && this.#mayPass(latest, task, response)) {
@@ -260,7 +252,7 @@ export class Repairs {
       timer: timerOf(response, 'server'),
       task: { cause: 'server', step: 1 },
     });
-    this.#parts.onOutcome(call, this.#successOf(call, 'server'), undefined, stamp.beroute);
+    this.#parts.onOutcome(call, successOf(call, 'server', this.#parts), undefined, stamp.beroute);
     this.#stopCounting(call);
     if (isOutgoing(call)) this.#countOnTrunk(call, stamp.beroute, serverTag);
     if (mayReturn(loss)) calls.update(call.instance, call.key, { byes: ['server'] });
@@ -278,10 +270,7 @@ export class Repairs {
       Boolean(sdp) && withoutOrigin(sdp) !== withoutOrigin(call[`${responder}Sdp`]);
     const goesOn = (hasNewPorts || hasChanged) && step + 1 < recoveryLimits.offersMax;
     this.#parts.calls.update(call.instance, call.key, {
-      ...(sdp !== undefined && {
-        [`${responder}Sdp`]: sdp,
-        [`${responder}Audio`]: audioAddressIn(sdp),
-      }),
+      ...(sdp !== undefined && { [`${responder}Sdp`]: sdp }),
       ...(contact !== undefined && { [`${responder}Contact`]: contact }),
       task: goesOn ? { cause, step: step + 1 } : null,
     });
@@ -289,21 +278,10 @@ export class Repairs {
   }
 
   #succeeded(call: Call, cause: Task['cause']): void {
-    const outcome = this.#successOf(call, cause);
+    const outcome = successOf(call, cause, this.#parts);
     if (cause === 'server') return this.#count(call, outcome);
     this.#report(call, outcome);
     this.#parts.onMoved(call);
-  }
-
-  /** Only an engine that has survived still has the rollover counter of a party with SRTP. */
-  #successOf(call: Call, cause: Task['cause']): Outcome {
-    const { partySdp, serverSdp, answer } = call;
-    const isAnchored = sessionOf(call, this.#parts) !== undefined;
-    if (cause === 'server')
-      return usesSdes(serverSdp) && (isAnchored || usesSdes(partySdp)) ? 'unverified' : 'recovered';
-    const ageMs = this.#parts.clock.unixMs() - (answer.firstUnixMs ?? answer.unixMs);
-    const isOld = ageMs >= recoveryLimits.oneRolloverMs;
-    return isOld && [partySdp, serverSdp].some(usesSdes) ? 'unverified' : 'moved';
   }
 
   /** In a live call, a 481 may come from a caller that still awaits the 2xx, or from another server after a failover. */
@@ -412,44 +390,12 @@ function isRefusal(response: SipMessage | undefined): boolean {
   return [401, 403, 407].includes(response?.status ?? 0);
 }
 
-function canBeOffered(call: Call): boolean {
-  const point = resumePointOf(call);
-  const isRepeatable = point === 'none' && call.invite?.offer?.proof === call.answer.proof;
-  return (isPoint(point) || isRepeatable) && hasSdp(call);
-}
-
-/** Whether the party's SDP is known, or the call has none at all. */
-function hasSdp({ partySdp, serverSdp }: Call): boolean {
-  return partySdp !== '' && (partySdp !== undefined || serverSdp === undefined);
-}
-
-interface NewAnswer extends Pick<Answer, 'routes' | 'serverTag'> {
-  readonly stamp: Stamp;
-  readonly contact: string;
-  readonly sdp: string | undefined;
-}
-
-/** Reads the 2xx of a new server. Returns undefined if that is a proxy, or has not answered the offer. */
-function readAnswer(response: SipMessage, { answer, partySdp }: Call): NewAnswer | undefined {
-  const routes = response.headers('record-route');
-  const { beroute, bekey = noDigest } = readRouteUri(routes[0] ?? '') ?? {};
-  const [serverTag, contact, sdp] = [response.toTag, contactOf(response), sdpOf(response)];
-  const isAnswered = Boolean(savedSdp(sdp ?? '')) === Boolean(partySdp);
-  if (routes.length !== answer.routes.length || !isAnswered) return undefined;
-  if (beroute === undefined || contact === undefined || serverTag === undefined) return undefined;
-  return { stamp: { bekey, beroute }, routes, serverTag, contact, sdp };
+/** JsSIP answers an ICE restart before it has gathered candidates. A server needs them, and a second offer brings them. */
+function lacksCandidates(answer: SipMessage): boolean {
+  const sdp = sdpOf(answer) ?? '';
+  return /^a=ice-ufrag:/mu.test(sdp) && !/^a=candidate:/mu.test(sdp);
 }
 
 function withoutOrigin(sdp = ''): string {
   return sdp.replace(/^o=.*/mu, '');
-}
-
-/** Returns the facts that stay true when a call changes its server. Its flow is part of the new route set. */
-function inherited(call: Call): Partial<Facts> {
-  const { invite, answer, partyContact, partySdp } = call;
-  return {
-    invite: invite ?? { digest: nextDigestOf(call), routeCount: answer.routes.length },
-    ...(partyContact !== undefined && { partyContact }),
-    ...(partySdp !== undefined && { partySdp }),
-  };
 }

@@ -211,11 +211,9 @@ export class Saving {
 
   /** Returns the Contact and the SDP of a message's sender. */
   #sessionOf(instance: string, message: SipMessage, sender: Side): SavedCall {
-    const { clock, counters, movesMedia } = this.#parts;
-    const { status, cseqMethod } = message;
+    const { clock, counters, movesMedia, view } = this.#parts;
     const unixMs = Math.round(clock.unixMs());
-    const isRefresh = status < 300 && (cseqMethod === 'INVITE' || cseqMethod === 'UPDATE');
-    const contact = isRefresh ? contactOf(message) : undefined;
+    const contact = isTargetRefresh(message) ? contactOf(message) : undefined;
     const sdp = negotiatedSdp(message);
     const facts = contact === undefined ? {} : { [`${sender}Contact`]: [0, unixMs, contact] };
     if (sdp === undefined) return facts;
@@ -223,7 +221,9 @@ export class Saving {
     if (needsSdp && savedSdp(sdp) === '') counters.count('recovery_limits', 'sdp');
     return {
       ...facts,
-      [`${sender}Audio`]: [rankOf(sdp), unixMs, audioAddressIn(sdp)],
+      ...(view().level >= featureLevels.directMedia && {
+        [`${sender}Audio`]: [rankOf(sdp), unixMs, audioAddressIn(sdp)],
+      }),
       ...(needsSdp && { [`${sender}Sdp`]: [rankOf(sdp), unixMs, savedSdp(sdp)] }),
     };
   }
@@ -271,6 +271,10 @@ function isSavable(dialog: Dialog, answer: SipMessage, sender: Side): boolean {
     // Without the party's tag, a peer's re-INVITE would be a new call.
     tagOf(remote) === tags.party
   );
+}
+
+function isTargetRefresh({ status, cseqMethod }: SipMessage): boolean {
+  return status < 300 && (cseqMethod === 'INVITE' || cseqMethod === 'UPDATE');
 }
 
 function sequenceOf(request: SipMessage, sender: Side): SavedCall {

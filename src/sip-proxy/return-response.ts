@@ -139,14 +139,16 @@ function returnForOtherPeer(
   if (fate === 'handled' || lost === undefined) return undefined;
   const reason = fate ?? reasonToWithhold(message);
   if (reason === undefined) return leave(message, lost, options, tables);
-  if (options.peer.isCatchingUp() || mayAwaitPausedPeer(message))
-    options.ports.keepResponse(lost.ingressPeer, message.bytes);
+  if (mayArriveLate(message, options)) options.ports.keepResponse(lost.ingressPeer, message.bytes);
   return reason;
 }
 
-/** Only a 487 causes no further attempt, which a UDP sender may have made or cancelled through another peer. */
-function mayAwaitPausedPeer({ status, secondVia }: SipMessage): boolean {
-  return status === 487 || secondVia?.transport !== 'UDP';
+/**
+ * While the ingress peer pauses, a UDP sender may make or cancel a further attempt through another peer, and only a 487
+ * causes none. That cannot happen if it is this peer that has paused.
+ */
+function mayArriveLate({ status, secondVia }: SipMessage, { peer }: PipelineOptions): boolean {
+  return status === 487 || secondVia?.transport !== 'UDP' || peer.isCatchingUp();
 }
 
 function reasonToWithhold(message: SipMessage): string | undefined {

@@ -156,6 +156,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Calls saved for `lostCalls` or `media.recover` at one peer, and repaired calls in the cluster', `${count(recoveryLimits.callsMax)}, for ${time(recoveryLimits.answeredMs)}`, 'The oldest saved call is not repaired, and the requests of the oldest repaired one fail.', 'recovery_limits{calls-full} recovery_limits{recovered-full}'],
     ['Saved headers of an INVITE, and saved SDP', `${bytes(recoveryLimits.headerBytesMax)} and ${bytes(recoveryLimits.sdpBytesMax)}`, 'A lost call is hung up and not recovered.', 'recovery_limits{headers} recovery_limits{sdp}'],
     ['From, To, Call-ID and route set of a saved call', bytes(recoveryLimits.dialogBytesMax), 'The call is not saved.', 'recovery_limits{dialog}'],
+    ['A resume point', bytes(recoveryLimits.resumeBytesMax), 'The server gets 400, and the call is not recovered.', 'sip_refusals{bad-resume-point}'],
+    ['Legs of one call with direct media', count(recoveryLimits.directLegsMax), 'They are hung up if their server dies.', 'lost_calls{hung-up}'],
     ['INVITEs and offers that await their server’s response to be saved, at one peer', count(recoveryLimits.openOffersMax), 'The oldest call is not saved, or its repair begins with an older SDP.', 'recovery_limits{offers}'],
     ['Accepted BYEs that one peer remembers for `recover`', `${count(recoveryLimits.callsMax)}, for ${time(recoveryLimits.acceptedByeMs)}`, 'The oldest is forgotten, which matters only if it did not match its call exactly.', 'recovery_limits{byes-full}'],
     ['Open requests of one peer for lost calls', count(clientTransactionLimits.transactionsMax), 'The request is tried again.', 'recovery_limits{requests}'],

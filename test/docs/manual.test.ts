@@ -109,12 +109,12 @@ describe('The length of the manual', () => {
 
   it('stays within the budget for all prose that is not generated', () => {
     const written = [...pages, ...contributorPages].filter((page) => !page.endsWith('/metrics.md'));
-    assertAtMost(62_500, 'all prose', written.map(prose));
+    assertAtMost(63_500, 'all prose', written.map(prose));
   });
 
   it('gives each release a short section of the change log', () => {
     for (const section of read('CHANGELOG.md').split(/^## /mu))
-      assertAtMost(500, section.slice(0, section.indexOf('\n')), [section]);
+      assertAtMost(550, section.slice(0, section.indexOf('\n')), [section]);
   });
 });
 

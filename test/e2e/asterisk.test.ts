@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it, type TestContext } from 'node:test';
-import { requireAsterisk } from '../support/asterisk.ts';
+import { requireAsterisk, type Asterisk } from '../support/asterisk.ts';
 import {
   hosts,
   secondGateway,
@@ -231,7 +231,8 @@ const features: Record<string, (office: Office, t: TestContext) => Promise<void>
     }
   },
 
-  'a conference with a dial-in caller outlives kill -9 of its Asterisk': async (office, t) => {
+  'a conference keeps its callers, a mute and its lock after kill -9': async (office, t) => {
+    await traceSip(office);
     const { servers, phones, plugIn } = office;
     const trunk = { transport: 'udp', gateway: secondGateway, registerSeconds: 0 } as const;
     const guest = await plugIn({ user: '+15550199', ...trunk });
@@ -239,12 +240,29 @@ const features: Record<string, (office: Office, t: TestContext) => Promise<void>
     for (const phone of members) phone.dial(phone === guest ? '+15550642' : '642');
     await hearEachOther(members);
     const [, server] = await serverRunning(servers, 'ConfBridge');
-    await measureGap(t, members, () => {
-      server.signal('SIGKILL');
-    });
-    await server.restart();
-    await hangUp(office, members);
+    phones.carol.dial('642');
+    await guest.hears(phones.carol);
+    await server.command('confbridge mute 642 PJSIP/carol');
+    await server.command('confbridge lock 642');
+    await crash(office, t, server, members, /~642~Yes~/u);
+    const [, next] = await serverRunning(servers, 'ConfBridge');
+    assert.match(await next.command('confbridge list 642'), /^PJSIP\/recovered-\w+ +m .* 203/mu);
+    await office.site.until('the room is locked again', async () =>
+      /^642 +4 +0 Yes/mu.test(await next.command('confbridge list')),
+    );
+    await hangUp(office, [...members, phones.carol]);
     guest.unplug();
+  },
+
+  'a call between two phones outlives two Asterisks': async (office, t) => {
+    const { servers, phones } = office;
+    await traceSip(office);
+    await call(office, 'alice', 'bob');
+    for (const application of ['Dial', 'Bridge']) {
+      const [, server] = await serverRunning(servers, application);
+      await crash(office, t, server, [phones.alice, phones.bob], /Resume: call/u);
+    }
+    await hangUp(office, [phones.bob]);
   },
 
   'draining a host loses no call': async (office, t) => {
@@ -308,6 +326,31 @@ it('The site of examples/asterisk/', async (t) => {
     if (!outcome.hasPassed) return;
   }
 });
+
+async function traceSip({ servers }: Office): Promise<void> {
+  for (const server of servers.values()) await server.command('pjsip set logger on');
+}
+
+/** Kills an Asterisk once it has sent a matching resume point for each of its channels, and starts it again. */
+async function crash(
+  office: Office,
+  t: TestContext,
+  server: Asterisk,
+  phones: readonly Baresip[],
+  point: RegExp,
+): Promise<void> {
+  const { length } = await server.channels();
+  await office.site.until('the resume points are set', () => {
+    const sent = server
+      .log()
+      .split('<---')
+      .filter((it) => point.test(it));
+    return new Set(sent.map((it) => /^From: .*/mu.exec(it)?.[0])).size >= length;
+  });
+  await measureGap(t, phones, () => server.signal('SIGKILL'));
+  await server.restart();
+  await isComplete(office);
+}
 
 async function talk(one: Baresip, other: Baresip): Promise<void> {
   await Promise.all([one.hears(other), other.hears(one)]);

@@ -169,3 +169,15 @@ describe('a phone behind NAT whose connection has ended with its server', () => 
       assert.equal(rig.dialogOf(call).endedBy, 'remote-bye');
     });
 });
+
+it('A server gets the candidates of a browser that has first answered without any', () => {
+  const rig = new RecoverySite();
+  const call = rig.conference(1)[0]!;
+  const browser = rig.dialogOf(call);
+  rig.changeSdp(browser, 'a=ice-ufrag:new');
+  rig.crash(rig.legOf(call).name);
+  rig.untilAudio([call], 5_000);
+  rig.changeSdp(browser, 'a=ice-ufrag:new\r\na=candidate:1 1 udp 1 192.0.2.1 9000 typ host');
+  rig.run(2_000);
+  assert.match(rig.legOf(call).dialog.remoteSdp!, /a=candidate/u);
+});

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { readResumePoint } from '../../src/recovery/resume-points.ts';
+import { testimonyRequest } from '../../src/recovery/witness.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import { account, AccountCarrier } from '../sim/site/account-carrier.ts';
 import { publicAddressOf } from '../sim/site/peer-sockets.ts';
@@ -222,4 +223,17 @@ describe('an outgoing call on a trunk', () => {
     rig.run(5_000);
     assert.equal(rig.count('lost_calls', 'bye-rejected'), 1);
   });
+});
+
+it('An offer goes on while busy peers are slow to reply, because its end would hang up the other leg', (t) => {
+  const rig = new RecoverySite();
+  const call = rig.conference(1)[0]!;
+  rig.behaviour = () => ({ ringMs: 2_500 });
+  rig.crash(rig.legOf(call).name);
+  rig.until(() => rig.offersOf(call).length > 0, 5_000);
+  const { mock } = t.mock.method(testimonyRequest, 'send', () => undefined);
+  rig.run(3_000);
+  mock.restore();
+  rig.untilAudio([call], 10_000);
+  assert.equal(rig.offersOf(call).length, 1);
 });

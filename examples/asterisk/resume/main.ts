@@ -42,10 +42,13 @@ async function serve(manager: Manager): Promise<never> {
   let sent = new Map<string, string>();
   for (;;) {
     const change = new Promise<void>((resolve) => void (manager.onEvent = resolve));
+    const beganAtMs = performance.now();
     const snapshot = await snapshotOf(manager);
+    // A snapshot of many channels takes long, and Asterisk needs its time for the calls.
+    const restMs = Math.min(pauseMs.min + 4 * (performance.now() - beganAtMs), pauseMs.max);
     sent = await sendChanges(manager, pointsOf(snapshot), sent);
     await Promise.all(lockActions(snapshot).map((action) => manager.send(action)));
-    await Promise.all([sleep(pauseMs.min), Promise.race([change, sleep(pauseMs.max)])]);
+    await Promise.all([sleep(restMs), Promise.race([change, sleep(pauseMs.max)])]);
   }
 }
 

@@ -56,7 +56,7 @@ function fieldsOf(message: string): Fields {
     const [, name = '', value] =
       /^Variable: (.*?)=(.*)$/su.exec(line) ?? /^(.*?): ?(.*)$/su.exec(line) ?? [];
     // Status reports a variable that is not set as "(null)".
-    return [name, value === '(null)' ? '' : value] as const;
+    return [name, value === '(null)' ? undefined : value] as const;
   });
   return Object.fromEntries(entries);
 }

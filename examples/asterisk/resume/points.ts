@@ -119,7 +119,7 @@ function callOf(...legs: readonly Fields[]): Place {
 
 function pointAt({ destination, key, details }: Place, channel: Fields): string {
   const { Channel: name = '', RESUME_AS: kind = '', CallerIDNum: number = '' } = channel;
-  const endpoint = channel['RESUMED_ENDPOINT'] || name.replace(/^PJSIP\/(.*)-\w+$/u, '$1');
+  const endpoint = channel['RESUMED_ENDPOINT'] ?? name.replace(/^PJSIP\/(.*)-\w+$/u, '$1');
   const fields = [kind, endpoint, /^\+?\d{1,20}$/u.test(number) ? number : '', ...details];
   return `${destination}/${encoded(key)}/${fields.map(encoded).join('~')}`;
 }

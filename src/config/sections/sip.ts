@@ -261,7 +261,7 @@ export const sip = z.strictObject({
     .enum(lostCallModes)
     .default('ignore')
     .describe(
-      'What happens to the answered calls of a server that has died: nothing, a BYE to the other party, or a new INVITE to another server. It must be the same on all peers.',
+      'What happens to the answered calls of a server that has died: nothing, a BYE to the other party, or a new INVITE to another server. The last two also end its ringing calls. It must be the same on all peers.',
     )
     .meta({ reloadable: true }),
   country: z

@@ -75,6 +75,7 @@ const latestReport: Partial<PeerReport> = {
   ],
   oldestCalls: [call],
   repairs: outcomes.map((outcome) => ({ instance: 'p2', outcome, calls: 3, ageMs: 2_000 })),
+  furtherRepairs: [{ instance: 'p2', outcome: 'cancelled', calls: 3, ageMs: 2_000 }],
   traffic: [failures],
   trunkTraffic: [failures],
   hops: [{ from: 'p1', to: 'p2', status: 403, callee: '1HNeOiZeFu7', ageMs: 2_000 }],

@@ -51,6 +51,19 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
       timer: [0, atMs, { seconds: 1_800, refresher: 'server' }],
       invite: [1, 0, { digest: '', routeCount: 2, offer }],
     },
+    ...[
+      'none',
+      'invalid',
+      { destination: 'room', digest: '1HNeOiZeFu7gP1lxi5tdAw', value: 'muted' },
+    ].map((point) => ({ resume: [2, 0, { tag: '2a9n7cln8s8lg', point }] })),
+    {
+      serverAudio: [1, atMs, '2a9n7cln8s8lg'],
+      partyAudio: [1, atMs, ''],
+      partners: [0, atMs, ['2a9n7cln8s8lgva0hjqh99q0960']],
+    },
+    ...['answerSent', 'answerReceived'].map((name) => ({
+      [name]: [0, atMs, { ...(saved.answerSent[2] as object), wasOutgoing: true }],
+    })),
     { isOver: [0, 0, true] },
     { endedTag: [0, atMs, '2a9n7cln8s8lg'] },
   ],

@@ -1,0 +1,50 @@
+import { noDigest } from '../base/key-digest.ts';
+import { sdpOf } from '../media/sdp-body.ts';
+import type { Stamp } from '../routing/stamp.ts';
+import { readRouteUri, type SipMessage } from '../sip/index.ts';
+import { contactOf, savedSdp } from './messages.ts';
+import { isPoint, nextDigestOf, resumePointOf } from './resume-points.ts';
+import type { Answer, Call, Facts } from './saved-calls.ts';
+
+/* Decides whether a lost call can get a leg at a new server, and what that leg begins with. */
+
+export function canBeOffered(call: Call): boolean {
+  const point = resumePointOf(call);
+  const isRepeatable = point === 'none' && call.invite?.offer?.proof === call.answer.proof;
+  return (isPoint(point) || isRepeatable) && hasSdp(call);
+}
+
+/** Whether the party's SDP is known, or the call has none at all. */
+function hasSdp({ partySdp, serverSdp }: Call): boolean {
+  return partySdp !== '' && (partySdp !== undefined || serverSdp === undefined);
+}
+
+interface NewAnswer extends Pick<Answer, 'routes' | 'serverTag'> {
+  readonly stamp: Stamp;
+  readonly contact: string;
+  readonly sdp: string | undefined;
+}
+
+/** Reads the 2xx of a new server. Returns undefined if that is a proxy, or has not answered the offer. */
+export function readAnswer(
+  response: SipMessage,
+  { answer, partySdp }: Call,
+): NewAnswer | undefined {
+  const routes = response.headers('record-route');
+  const { beroute, bekey = noDigest } = readRouteUri(routes[0] ?? '') ?? {};
+  const [serverTag, contact, sdp] = [response.toTag, contactOf(response), sdpOf(response)];
+  const isAnswered = Boolean(savedSdp(sdp ?? '')) === Boolean(partySdp);
+  if (routes.length !== answer.routes.length || !isAnswered) return undefined;
+  if (beroute === undefined || contact === undefined || serverTag === undefined) return undefined;
+  return { stamp: { bekey, beroute }, routes, serverTag, contact, sdp };
+}
+
+/** Returns the facts that stay true when a call changes its server. Its flow is part of the new route set. */
+export function inherited(call: Call): Partial<Facts> {
+  const { invite, answer, partyContact, partySdp } = call;
+  return {
+    invite: invite ?? { digest: nextDigestOf(call), routeCount: answer.routes.length },
+    ...(partyContact !== undefined && { partyContact }),
+    ...(partySdp !== undefined && { partySdp }),
+  };
+}
