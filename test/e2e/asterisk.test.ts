@@ -290,9 +290,10 @@ const features: Record<string, (office: Office, t: TestContext) => Promise<void>
     // Only phones on UDP can be sure to hang up, because all connections end with the holder.
     const survivors = [phones.alice, phones.carol].filter((phone) => !victims.includes(phone));
     const callers = [...victims, ...survivors];
-    // The victims call the carrier's echo, because a call to 700 would be recovered and keep a channel at another host.
-    for (const phone of callers) phone.dial(victims.includes(phone) ? '+15550199' : '700');
-    await Promise.all(callers.map((phone) => phone.hears(phone)));
+    // The victims call their voicemail, because another call would be recovered and keep a channel at another host.
+    for (const phone of callers) phone.dial(victims.includes(phone) ? '*97' : '700');
+    for (const phone of victims) await phone.prints(/Call established/);
+    await Promise.all(survivors.map((phone) => phone.hears(phone)));
     site.killHost(host);
     living.delete(host);
     await site.holderOf('192.0.2.10', host);
