@@ -36,6 +36,7 @@ trunks:
   - name: acme
     sources: [198.51.100.0/24]
     gateways: ['198.51.100.1:5060']
+    credentials: { user: account, password: secret-of-account } # for the peers' own BYEs and re-INVITEs
 rules: { file: rules.xml }
 health:
   probeUp: true # Asterisk announces `core stop gracefully` in its response to OPTIONS

@@ -11,8 +11,6 @@ export const recoveryLimits = {
   resumeBytesMax: 512,
   /** The number of legs with the same two audio addresses that can be one call. More of them show a fixed SDP, as in a load test. */
   directLegsMax: 8,
-  /** The age below which a call's SRTP sequence number has wrapped at most once, which rtpengine can guess. */
-  oneRolloverMs: 1_200_000,
   /** The times after a server's death at which the CANCEL or the rejection of a ringing call is sent. */
   endingsMs: [0, 500, 1_500, 3_500, 7_500],
   /** The number of requests with an offer or a Contact that await their server's response at one peer. */

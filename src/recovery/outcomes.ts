@@ -1,5 +1,4 @@
 import { readTransport, transportIn } from '../media/transport.ts';
-import { recoveryLimits } from './limits.ts';
 import { sessionOf, type MediaParts } from './media-session.ts';
 import type { Call, Task } from './saved-calls.ts';
 
@@ -51,14 +50,10 @@ export function warningOf(outcome: Outcome, status?: number): string | undefined
  * counter (RFC 3711 section 3.3.1), and some phones ignore a new key. Nothing in the signalling shows either.
  */
 export function successOf(call: Call, cause: Task['cause'], parts: MediaParts): Outcome {
-  const { partySdp, serverSdp, answer } = call;
-  if (cause === 'server') {
-    const hasSender = usesSdes(partySdp) || sessionOf(call, parts) !== undefined;
-    return usesSdes(serverSdp) && hasSender ? 'unverified' : 'recovered';
-  }
-  const ageMs = parts.clock.unixMs() - (answer.firstUnixMs ?? answer.unixMs);
-  const isOld = ageMs >= recoveryLimits.oneRolloverMs;
-  return isOld && [partySdp, serverSdp].some(usesSdes) ? 'unverified' : 'moved';
+  const [atParty, atServer] = [usesSdes(call.partySdp), usesSdes(call.serverSdp)];
+  if (cause === 'engine') return atParty || atServer ? 'unverified' : 'moved';
+  const isAnchored = sessionOf(call, parts) !== undefined;
+  return atServer && (atParty || isAnchored) ? 'unverified' : 'recovered';
 }
 
 function usesSdes(sdp = ''): boolean {
