@@ -358,3 +358,26 @@ describe('a trunk with an account', () => {
       assert.equal(rig.carrier.of('REGISTER').length, 2);
     });
 });
+
+it("the BYE for a gateway's late answer has the password of its trunk", () => {
+  const rig = new TrunkSite();
+  rig.carrier.needsPassword = rig.carrier.needsRegistration = false;
+  let slow: (typeof rig.gateways)[number] | undefined;
+  for (const gateway of rig.gateways) {
+    gateway.admits = ({ method }) => method !== 'CANCEL';
+    gateway.behaviour = () =>
+      (slow ??= gateway) === gateway
+        ? { omitsTrying: true, delayMs: 10_000, ringMs: 0 }
+        : { ringMs: 0 };
+  }
+  const call = rig.callOut(0);
+  rig.run(8_000);
+  assert.equal(call.status, 200);
+  rig.carrier.needsPassword = true;
+  rig.run(5_000);
+  assert.equal(slow!.received[0]!.endedBy, 'remote-bye');
+  assert.deepEqual(
+    rig.carrier.of('BYE').map(({ status }) => status),
+    [407, 0],
+  );
+});

@@ -389,6 +389,11 @@ class TargetDestination implements Destination {
     else this.#sendingPeer.send(message, failed);
   }
 
+  answering(request: SipRequest, challenge: SipMessage): Destination | undefined {
+    const challenges = nextChallenges(undefined, challenge, this.#hop.trunk, this.#options);
+    return challenges && new TargetDestination({ ...this.#hop, challenges }, this.#plan, request);
+  }
+
   isHeld(): boolean {
     return this.#sendingPeer?.isHeld === true;
   }

@@ -3,6 +3,7 @@ import {
   ClientTransactions,
   dialogOfResponse,
   hash64,
+  isChallenge,
   requestIn,
   type ClientEffect,
   type ClientTransaction,
@@ -15,6 +16,8 @@ import { branchOf, unwantedBranch } from '../rewrite/branch.ts';
 import { usableVia } from '../flows/client-address.ts';
 import { messageOf, type Attempt, type Transaction } from './transaction.ts';
 
+type Challenged = (challenge: SipMessage) => void;
+
 /**
  * Sends the requests that a proxy originates itself: the ACK of a failure response, the CANCEL of an attempt that is no
  * longer wanted, and the ACK and BYE of an unwanted 2xx (RFC 3261 sections 16.7 and 16.10).
@@ -26,6 +29,7 @@ export class OwnRequests {
   readonly #options: PipelineOptions;
   readonly #clients = new ClientTransactions({ transactionsMax: forwardingLimits.transactionsMax });
   readonly #senders = new WeakMap<ClientTransaction, (bytes: Buffer) => void>();
+  readonly #challenged = new WeakMap<ClientTransaction, Challenged>();
   readonly #wakeAt: (atMs: number) => void;
   /** The time at which {@link wake} is due. */
   dueAt = Infinity;
@@ -86,6 +90,19 @@ export class OwnRequests {
     ended.push(dialog.remoteTag);
     this.#options.counters.count('sip_transactions', 'late-answer');
     const bye = partsOf('BYE');
+    this.#sendBye(bye, send, (challenge) => {
+      const destination = attempt.destination.answering?.(
+        transaction.request(this.#options),
+        challenge,
+      );
+      if (destination === undefined)
+        return this.#options.counters.count('lost_calls', 'bye-rejected');
+      const again = { ...bye, branch: `${bye.branch}a`, sequence: bye.sequence + 1 };
+      this.#sendBye(again, this.#senderFor(transaction, { destination }));
+    });
+  }
+
+  #sendBye(bye: RequestParts, send: (bytes: Buffer) => void, challenged?: Challenged): void {
     const message = messageOf(buildRequest(bye));
     // The responses carry the branch of our Via on top, so the transaction is stored under that name.
     const via = message.header('via') ?? '';
@@ -93,6 +110,7 @@ export class OwnRequests {
     const begun = this.#clients.begin(parts, this.#options.now());
     if (begun === undefined) return send(message.bytes);
     this.#senders.set(begun.transaction, send);
+    if (challenged !== undefined) this.#challenged.set(begun.transaction, challenged);
     this.#apply(begun.effects);
   }
 
@@ -113,7 +131,10 @@ export class OwnRequests {
     return attempt.client;
   }
 
-  #senderFor(transaction: Transaction, attempt: Attempt): (bytes: Buffer) => void {
+  #senderFor(
+    transaction: Transaction,
+    attempt: Pick<Attempt, 'destination'>,
+  ): (bytes: Buffer) => void {
     return (bytes) =>
       attempt.destination.send({ ...transaction.request(this.#options, bytes), isOwn: true });
   }
@@ -122,6 +143,8 @@ export class OwnRequests {
     for (const effect of effects) {
       if (effect.kind === 'send') this.#senders.get(effect.transaction)?.(effect.bytes);
       else if (effect.kind === 'wake') this.#wakeAt((this.dueAt = effect.at));
+      else if (effect.kind === 'answered' && isChallenge(effect.message.status))
+        this.#challenged.get(effect.transaction)?.(effect.message);
     }
   }
 }

@@ -47,6 +47,8 @@ export interface Destination {
    * transmission.
    */
   readonly needsResend?: (() => boolean) | undefined;
+  /** Returns this destination with the credentials for a challenge to the peer's own BYE, if its trunk has them. */
+  answering?(request: SipRequest, challenge: SipMessage): Destination | undefined;
   /** Whether `send` holds the request back at the moment. */
   isHeld?(): boolean;
   /** Whether another peer has moved the request to another instance. */
