@@ -5,8 +5,8 @@ import {
   ownNumbers,
   ownSequences,
   secretPassword,
-  type Finding,
 } from '../scenarios/invariants/account.ts';
+import type { Finding } from '../scenarios/invariants/invariant.ts';
 import type { Evidence, Violation, ViolationKind } from './evidence.ts';
 import { serverEnds, sipBlocks } from './faults.ts';
 import { wasTaken } from './lost-call-checks.ts';

@@ -22,7 +22,7 @@ export interface Scenario {
 export const scenarios: Scenario[] = [];
 
 /** In all other scenarios no call is lost, so to save time `lostCalls=recover` stands for `hang-up`, which does less. */
-const withLostCalls = ['server-dies', 'peer-dies', 'lost-calls'];
+const withLostCalls = ['server-dies', 'peer-dies', 'lost-calls', 'lost-ringing-calls'];
 
 function scenario(
   name: string,
@@ -399,16 +399,25 @@ function untilAudio(rig: Rig, all: readonly Conversation[], atMostMs: number): P
   return rig.until('all calls have audio', () => all.every(flows), atMostMs);
 }
 
+/** A recovered call is an incoming call for its new server, whichever side has placed it. */
+function asIncoming(one: Conversation): Conversation {
+  const { from, to, caller, callee } = one;
+  return from.role === 'server'
+    ? { ...one, from: to, to: from, caller: callee, callee: caller }
+    : one;
+}
+
 /** Waits until the calls of a dead server have been hung up or recovered, and returns the calls that go on. */
 async function outlive(
   rig: Rig,
   dead: Party,
   conversations: readonly Conversation[],
   atMostMs: number,
+  withPoints: readonly Conversation[] = [],
 ): Promise<Conversation[]> {
   const spared = conversations.filter(({ from, to }) => from !== dead && to !== dead);
   const recovered = conversations.filter(
-    ({ to }) => to === dead && rig.plan.lostCalls === 'recover',
+    (it) => (it.to === dead || withPoints.includes(it)) && rig.plan.lostCalls === 'recover',
   );
   const hungUp = conversations
     .filter((it) => !spared.includes(it) && !recovered.includes(it))
@@ -417,7 +426,7 @@ async function outlive(
     rig.servers.flatMap((to) =>
       to.agent.received
         .filter(({ callId, state }) => callId === one.call.callId && state === 'established')
-        .map((callee) => ({ ...one, to, callee })),
+        .map((callee) => ({ ...asIncoming(one), to, callee })),
     );
   const isRepaired = (): boolean =>
     hungUp.every(({ state }) => state === 'ended') &&
@@ -459,6 +468,110 @@ scenario('lost-calls', async (rig) => {
     await converse(rig, conversations);
   }
   await rig.hangUp(conversations);
+}).without(...similar, { instances: 'embedded' }, { lostCalls: 'ignore' });
+
+/** Makes one server place outgoing calls to new users. */
+async function dialOutFrom(
+  rig: Rig,
+  server: Party,
+  count: number,
+  user?: User,
+): Promise<PlacedCall[]> {
+  const placed: PlacedCall[] = [];
+  for (let turn = 0; turn < count; turn++) {
+    const [from, target] = await rig.outside(user);
+    // A Route that names a trunk has the address of its sender's own peer.
+    const headers = (target.headers ?? []).map((it) =>
+      it.includes(';trunk=') ? it.replace(from.proxy!, server.proxy!) : it,
+    );
+    placed.push(rig.dial(server, { ...target, headers }));
+  }
+  return placed;
+}
+
+function serverDialogOf({ from, caller, callee }: Conversation): Dialog {
+  return from.role === 'server' ? caller : callee;
+}
+
+/** Sets a point with the same routing key in each call. The invariants compare the later offers with these points. */
+async function setPoints(rig: Rig, all: readonly Conversation[], name: string): Promise<void> {
+  const requests = all.map((it, at) =>
+    rig.setResumePoint(serverDialogOf(it), name === 'none' ? name : `${name}/bridge/leg-${at}`),
+  );
+  await rig.finish('a resume point', requests, 200);
+}
+
+// The second crash strikes one point that the new server has changed, and others that it has only inherited.
+scenario('resume-points', async (rig) => {
+  const incoming = await rig.establish(rig.dialIn(1));
+  const { to: first } = incoming[0]!;
+  const [withdrawn, ...outgoing] = await rig.establish(await dialOutFrom(rig, first, 4));
+  let legs = [...incoming, ...outgoing];
+  await setPoints(rig, [...legs, withdrawn!], 'lobby');
+  await setPoints(rig, legs, 'room');
+  await setPoints(rig, [withdrawn!], 'none');
+  const stray = ['X-Sailring-Resume: stray/stray/stray'];
+  await rig.finish("a client's point", [rig.sendInDialog(incoming[0]!.caller, 'INFO', stray)], 200);
+  await rig.finish(
+    'a point in an UPDATE',
+    [rig.sendInDialog(outgoing[0]!.caller, 'UPDATE', stray)],
+    200,
+  );
+  const crash = async (server: Party, others: readonly Conversation[]): Promise<void> => {
+    await rig.pass(2_000);
+    rig.killServer(server);
+    legs = await outlive(rig, server, [...legs, ...others], 5_000, legs);
+    const homes = new Set(legs.map(({ to }) => to.name));
+    rig.expect(homes.size === 1, `legs with one routing key are at ${[...homes].join(' and ')}`);
+  };
+  await crash(first, [withdrawn!]);
+  await rig.deployment.startServer(first.name);
+  await rig.pass(spreadMs);
+  await setPoints(rig, legs.slice(-1), 'muted');
+  await crash(legs[0]!.to, []);
+  await converse(rig, legs);
+  await rig.hangUp(legs);
+}).without(
+  ...similar,
+  { instances: 'embedded' },
+  { lostCalls: 'ignore' },
+  // A call with a routing key does not fail over from a server that responds.
+  { attempt: 'rejected' },
+  { attempt: 'stalled' },
+);
+
+scenario('lost-ringing-calls', async (rig) => {
+  const ringingEndOf = ({ call }: PlacedCall): Party | undefined =>
+    rig.parties.find(({ agent }) =>
+      agent.received.some(({ callId, state }) => callId === call.callId && state === 'ringing'),
+    );
+  const untilRinging = async (all: readonly PlacedCall[]): Promise<void> => {
+    await rig.until('the calls ring', () => all.every(ringingEndOf));
+    // A call may still fail over from a party that stalls.
+    await rig.pass(3_000);
+  };
+  const incoming = rig.dialIn(several, neverAnswers);
+  await untilRinging(incoming);
+  const dead = ringingEndOf(incoming[0]!)!;
+  const other = rig.servers.find((it) => it !== dead)!;
+  const orphans = await dialOutFrom(rig, dead, 2, neverAnswers);
+  const lost = incoming.filter((it) => ringingEndOf(it) === dead);
+  const spared = [
+    ...incoming.filter((it) => !lost.includes(it)),
+    ...(await dialOutFrom(rig, other, 2, neverAnswers)),
+  ];
+  await untilRinging([...orphans, ...spared]);
+  rig.killServer(dead);
+  await rig.until(
+    'the callees of the dead server have stopped ringing',
+    () => !orphans.some(ringingEndOf),
+    5_000,
+  );
+  await rig.finish('a call that rang at the dead server', callsOf(lost), 500);
+  await rig.pass(spreadMs);
+  for (const { call } of spared)
+    rig.expect(call.status === undefined, `${call.callId} of a live server got ${call.status}`);
+  await cancel(rig, spared);
 }).without(...similar, { instances: 'embedded' }, { lostCalls: 'ignore' });
 
 scenario('engine-dies', async (rig) => {

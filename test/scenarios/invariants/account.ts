@@ -3,14 +3,12 @@ import { uriOf } from '../../sim/site/text-message.ts';
 import type { Packet } from '../rig/journal.ts';
 import { dialPrefix, e164, national, userIn, userOf } from '../rig/numbers.ts';
 import { advertisedName } from '../rig/plan.ts';
-import type { Evidence } from './invariant.ts';
+import type { Evidence, Finding } from './invariant.ts';
+import { pointOfferedBy } from './resume.ts';
 
 /* A trunk with `credentials`, `register`, `numbers` and `advertise`, as docs/guides/trunks.md describes it. */
 
 type Traffic = Pick<Evidence, 'journal' | 'carrier'>;
-
-/** A sentence, with the call that it is about. */
-export type Finding = readonly [text: string, callId: string];
 
 /** Returns all messages that the peers have delivered. */
 function delivered({ journal }: Traffic): Packet[] {
@@ -37,7 +35,9 @@ export function* ownNumbers(traffic: Traffic): Iterable<Finding> {
     const [called, dialled] = [userIn(message, 'to'), userOf(message.uri)];
     const isInitial = message.status === 0 && message.tag('to') === undefined;
     const prefix = isCarrier ? dialPrefix : '';
-    if (isInitial && /^\+?\d{7}/u.test(called) && message.method !== 'REGISTER')
+    // The offer at a resume point goes to the destination that the server has chosen.
+    const isDialled = isInitial && pointOfferedBy(message) === 'none';
+    if (isDialled && /^\+?\d{7}/u.test(called) && message.method !== 'REGISTER')
       if (dialled !== prefix + called) yield finding(packet, `for ${message.uri}`);
     if (!isCarrier && message.uri.includes(advertisedName))
       yield finding(packet, `for ${message.uri}`);

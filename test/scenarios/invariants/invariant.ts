@@ -21,6 +21,9 @@ export interface Evidence {
   readonly defects: readonly string[];
 }
 
+/** A sentence, with the call that it is about. */
+export type Finding = readonly [text: string, callId: string];
+
 /** Yields a sentence for each violation. It reads only the evidence, so it applies to any scenario. */
 export type Invariant = (evidence: Evidence) => Iterable<string>;
 
@@ -56,8 +59,10 @@ export function requestHeaders(
         // The ACK to a rejection is hop by hop, so a peer may write it alone (RFC 3261 section 17.1.1.3).
         const status = journal.sibling(exchange, 'INVITE')?.replyOf(party)?.status ?? 0;
         const isHopByHop = exchange.method === 'ACK' && status >= 300;
-        // A peer has received nothing from the party in whose name it writes a request in a dialog.
-        const isMadeUp = message.standIn === 'party' && !exchange.isRecovery;
+        // A peer has received nothing from the party in whose name it writes a request, unless it repeats the first INVITE.
+        const isRepeated =
+          exchange.isRecovery && !message.first('x-sailring-recovered').includes(';resume');
+        const isMadeUp = message.standIn === 'party' && !isRepeated;
         yield* compare(
           exchange,
           party.role,

@@ -80,9 +80,12 @@ function* sipLines(evidence: Evidence): Iterable<string> {
     evidence.records.filter(({ type, sentBy }) => type === 'sip' && sentBy !== 'peer'),
     ({ method, cseq, callId, from }) => keyOf(method, cseq, callId, from),
   );
-  const takeLines = ({ method, sent, outerSequence, callId }: Exchange): Line[] => {
+  const takeLines = (exchange: Exchange): Line[] => {
+    const { method, sent, outerSequence, callId, setsResumePoint } = exchange;
     const key = keyOf(method, outerSequence, callId, shortUri(sent!.message.first('from')));
     const found = lines.get(key) ?? [];
+    // Each server of a call numbers its resume points anew, and no peer translates those numbers.
+    if (setsResumePoint && found.length > 1) return found.splice(0, 1);
     lines.delete(key);
     return found;
   };
@@ -107,7 +110,11 @@ function* sipLines(evidence: Evidence): Iterable<string> {
       end: final === undefined ? 'timeout' : 'completed',
     });
   }
-  const repaired = evidence.journal.exchanges.filter(({ message }) => message.standIn);
+  // The peer with the transaction of an INVITE may write the CANCEL anew, without the Via that marks it.
+  const repaired = evidence.journal.exchanges.filter(
+    ({ message, method, sent }) =>
+      message.standIn !== undefined || (method === 'CANCEL' && sent === undefined),
+  );
   for (const { sentBy, callId } of evidence.records)
     if (sentBy === 'peer' && repaired.every((it) => it.callId !== callId))
       yield `the access log has a peer's request in ${String(callId)}, which no party has got`;
@@ -163,8 +170,9 @@ function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
   const to = journal.lastReceiverOf(exchange);
   const isIncoming = from.role !== 'server';
   // Only a trunk's limit rejects a server's call with 480 before any party has received it.
+  const isLimited = !isIncoming && final?.message.status === 480;
   const isOutgoing =
-    to === undefined ? !isIncoming && final?.message.status === 480 : to.role !== 'server';
+    to === undefined ? isLimited || exchange.setsResumePoint : to.role !== 'server';
   const instance = isOutgoing ? from.name : to?.name;
   // A module that has handed its sessions over is still named for the requests that it forwards.
   const drained = [...journal.replaced].flatMap((it) =>
@@ -206,9 +214,13 @@ function endOf({ plan }: Evidence, invite: Exchange, bye: Exchange | undefined):
     return { end: 'rejected', endedBy: receivers.length === 0 ? 'peer' : 'callee', durationMs: 0 };
   if (bye.message.standIn !== undefined) return { end: 'server-lost', endedBy: 'peer' };
   const answeredMs = invite.replies.find(({ message }) => message.status === 200)!.atMs;
+  // The new server of a recovered call has its own tag, but the callee keeps its tag.
+  const isOfCaller =
+    bye.message.tag('from') === sent!.message.tag('from') ||
+    bye.message.tag('to') === final.message.tag('to');
   return {
     end: 'bye',
-    endedBy: bye.message.tag('from') === sent!.message.tag('from') ? 'caller' : 'callee',
+    endedBy: isOfCaller ? 'caller' : 'callee',
     ...(bye.sent &&
       plan.isTimeExact && {
         durationMs: (it: number) => Math.abs(it - (bye.sent!.atMs - answeredMs)) < toleranceMs,

@@ -1,6 +1,7 @@
 import type { Party } from '../rig/deployment.ts';
 import type { Exchange } from '../rig/journal.ts';
 import { requestHeaders, type Evidence, type Invariant } from './invariant.ts';
+import { resumeInvariants } from './resume.ts';
 
 /** docs/guides/pools.md: sessions never leave their pool. */
 function* rightPool({ plan, journal }: Evidence): Iterable<string> {
@@ -22,17 +23,19 @@ const trustedHeaders = requestHeaders((from, to, { trunk }) => ({
 
 /** Only the INVITE with which a peer offers a lost call again names the server that has lost it. */
 function* recoveryHeader({ journal }: Evidence): Iterable<string> {
-  const hasAnswered = (server: string, { callId, atMs }: Exchange): boolean =>
+  const hasHad = (server: string, { callId, atMs }: Exchange): boolean =>
     journal.exchanges
       .filter((it) => it.callId === callId && it.method === 'INVITE' && it.atMs < atMs)
-      .some(({ replies }) =>
-        replies.some((it) => it.party.name === server && it.message.status === 200),
+      .some(
+        ({ sent, replies }) =>
+          sent?.party.name === server ||
+          replies.some((it) => it.party.name === server && it.message.status === 200),
       );
   for (const exchange of journal.exchanges) {
     for (const { party, message } of exchange.copies) {
       const value = message.all('x-sailring-recovered').join();
-      const [, server = ''] = /^(\w+);age=\d+$/u.exec(value) ?? [];
-      if (exchange.isRecovery ? !hasAnswered(server, exchange) : value !== '')
+      const [, server = ''] = /^(\w+);age=\d+(?:;resume=[\w-]+)?$/u.exec(value) ?? [];
+      if (exchange.isRecovery ? !hasHad(server, exchange) : value !== '')
         yield `${party.name} got ${exchange.toString()} with X-Sailring-Recovered "${value}"`;
     }
   }
@@ -65,7 +68,9 @@ function* oneFinalResponse({ journal }: Evidence): Iterable<string> {
     const { sent, method, responses, final } = exchange;
     const name = exchange.toString();
     for (const { party, message } of responses) {
-      if (party !== sent?.party)
+      // The responses for a dead server fail over, as the requests in its dialogs do.
+      const hasFailedOver = party.role === 'server' && sent && journal.deadServers.has(sent.party);
+      if (party !== sent?.party && !hasFailedOver)
         yield `${party.name} got a response to ${name}, which it has not sent`;
       else if (message.all('via').length !== 1) yield `a response to ${name} has a peer's Via`;
       if (message.status === 503 && method !== 'REGISTER' && message.first('retry-after') !== '')
@@ -132,7 +137,7 @@ function* dialogsStay({ journal }: Evidence): Iterable<string> {
         yield `${exchange.toString()} reached ${copy.party.name} instead of ${name}`;
     }
     const owner = ownerOf(sent);
-    if (owner !== undefined && !exchange.receivers.includes(owner))
+    if (owner !== undefined && !exchange.setsResumePoint && !exchange.receivers.includes(owner))
       yield `${exchange.toString()} did not reach ${owner.name}`;
   }
 }
@@ -161,6 +166,7 @@ export const sipInvariants: readonly Invariant[] = [
   rightPool,
   trustedHeaders,
   recoveryHeader,
+  resumeInvariants,
   oneFinalResponse,
   deliveredOnce,
   dialogsStay,

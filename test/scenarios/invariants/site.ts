@@ -73,10 +73,10 @@ function* requestCounts({ journal, metrics }: Evidence): Iterable<string> {
     /^sailring_requests_total\{protocol="\w+",method="(\w+)",status="(\w+)",served_by="(.+)"\} ([1-9]\d*)$/gmu;
   for (const [, method, status, instance, count] of metrics.matchAll(sample))
     add(seriesOf(method!, status!, instance!), 'counted', Number(count));
-  for (const { method, sent, final, receivers } of journal.exchanges) {
+  for (const { method, sent, final, receivers, setsResumePoint } of journal.exchanges) {
     const last = receivers.at(-1);
     if (sent === undefined || method === 'ACK') continue;
-    if (sent.party.role === 'server' && last?.role !== 'server') continue;
+    if (sent.party.role === 'server' && last?.role !== 'server' && !setsResumePoint) continue;
     // The trunk's metrics count the rejections by its limits, which no server has seen.
     if (last === undefined && final?.message.status === 486) continue;
     const status = final === undefined ? 'none' : `${Math.floor(final.message.status / 100)}xx`;

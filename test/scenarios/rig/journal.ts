@@ -47,6 +47,11 @@ export class Exchange {
     return message.standIn === 'party' && this.method === 'INVITE' && !message.tag('to');
   }
 
+  /** Whether this is the NOTIFY with which a server sets or withdraws a resume point. It ends at the first peer. */
+  get setsResumePoint(): boolean {
+    return this.sent?.party.role === 'server' && this.message.first('event') === 'sailring-resume';
+  }
+
   /** The time at which the request was first seen. */
   get atMs(): number {
     return (this.sent ?? this.copies[0] ?? this.replies[0] ?? this.responses[0])!.atMs;

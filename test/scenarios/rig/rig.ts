@@ -267,6 +267,12 @@ export class Rig {
     return pending;
   }
 
+  /** @param point `DESTINATION/KEY/VALUE`, or `none` to withdraw the point */
+  setResumePoint(dialog: Dialog, point: string): Pending {
+    const headers = ['Event: sailring-resume', `X-Sailring-Resume: ${point}`];
+    return this.sendInDialog(dialog, 'NOTIFY', headers);
+  }
+
   /** Registers a new phone for a new user. */
   async register(user: User = {}): Promise<Binding> {
     const phone = this.phone();

@@ -269,6 +269,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       transactions.after(timeoutMs, () => (call.status ??= 408));
     };
     const cancel: Call['cancel'] = (beforeSending = () => undefined) => {
+      if (!this.isRunning) return;
       cancelling = beforeSending;
       cancelIfDue();
     };
