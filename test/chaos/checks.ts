@@ -6,6 +6,8 @@ import type { Evidence, Suspect, Violation } from './evidence.ts';
 import { peerEnds, serverEnds, type FaultKind } from './faults.ts';
 import { liveCalls, lostCalls, wasTaken } from './lost-call-checks.ts';
 import { anchoredMedia, refreshMedia } from './media-checks.ts';
+import { legsMeet, resumedCalls, resumeTraffic } from './resume-checks.ts';
+import { liveRingingCalls, lostRingingCalls } from './ringing-checks.ts';
 import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
 import { isRecovered, type TrackedCall } from './workload.ts';
 
@@ -28,6 +30,9 @@ const newCallersPerKey = 2;
 export async function* check(evidence: Evidence): Violations {
   const { rig, workload, insight } = evidence;
   yield* lostCalls(evidence);
+  yield* lostRingingCalls(evidence);
+  yield* resumedCalls(evidence);
+  yield* legsMeet(evidence);
   yield* sameTables(evidence, longestMs(evidence, ['pause']));
   yield* rightCounts(evidence, []);
   yield* rightTrunkCounts(evidence);
@@ -61,6 +66,8 @@ export async function* check(evidence: Evidence): Violations {
   yield* sameTables(evidence, longestMs(evidence, ['pause', 'bad-frames']));
   for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
   yield* liveCalls(evidence);
+  yield* liveRingingCalls(evidence);
+  yield* resumeTraffic(evidence);
   yield* bannedRequests(evidence);
   yield* accountTraffic(evidence);
   yield* anchoredMedia(evidence);

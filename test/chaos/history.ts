@@ -25,6 +25,8 @@ export interface History {
   readonly isUnprobed?: boolean;
   /** Whether the sidecar servers listen on 127.0.0.1. */
   readonly isLoopback?: boolean;
+  /** Whether the servers bridge calls and set resume points, and have calls that ring throughout. */
+  readonly hasResumePoints?: boolean;
   readonly serverTransport?: 'TCP';
   readonly seed: number;
   readonly row: Row;
@@ -52,7 +54,7 @@ export interface Choices {
   readonly longKinds?: readonly FaultKind[];
   /** Some histories get one fault of each of these lists in addition. */
   readonly furtherKinds?: readonly (readonly FaultKind[])[];
-  /** Whether some histories have servers on 127.0.0.1, and some a pause of 12 to 40 s. */
+  /** Whether some histories have servers on 127.0.0.1, some a pause of 12 to 40 s, and some resume points. */
   readonly hasVariants?: boolean;
   readonly busyMs: number;
 }
@@ -69,6 +71,8 @@ const hourShare = 0.16;
 const firstHourSeed = 13;
 /** The share of the suitable histories that have each variant. */
 const variantShare = 1 / 3;
+/** The share of the histories with `lostCalls=recover` that have resume points. */
+const resumeShare = 0.5;
 const clockErrorsMs = [3_000, 20_000, 300_000, 3_600_000];
 
 /** A stream of random choices. Each purpose has its own, so that removing a fault does not change the workload. */
@@ -135,7 +139,30 @@ export function historyOf(seed: number, choices: Choices): History {
     faults,
     ...(lull && { lull }),
   };
-  return choices.hasVariants === true ? varied(history, further) : history;
+  if (choices.hasVariants !== true) return history;
+  const variant = varied(history, further);
+  const hasPoints = row.lostCalls === 'recover' && further.chance(resumeShare);
+  return hasPoints ? withResumePoints(variant, further) : variant;
+}
+
+/** Only a crash shows a resume point, so two servers crash in turn. The second one has often got calls of the first. */
+function withResumePoints(history: History, dice: Dice): History {
+  const { faults, hostCount, busyMs, lull } = history;
+  const { target, other } = targetsOf(dice, hostCount);
+  const crashes = [target, other].map((server, turn): Fault => {
+    const endMs = ((turn + 1) * busyMs) / 2;
+    const forMs = dice.between(3_000, 6_000);
+    const atMs = afterLull(endMs - forMs - dice.between(1, 2_000), lull);
+    return {
+      index: faults.length + turn,
+      kind: 'server-crash',
+      atMs,
+      forMs,
+      target: server,
+      other,
+    };
+  });
+  return { ...history, hasResumePoints: true, faults: [...faults, ...crashes] };
 }
 
 function varied(history: History, dice: Dice): History {
@@ -201,7 +228,9 @@ function longOutage(
   return [{ kind: dice.pick(longKinds), atMs, forMs, ...targetsOf(dice, hostCount) }, lull];
 }
 
-export function describeSite({ seed, row, hostCount, shutdown, isLoopback }: History): string {
+export function describeSite(history: History): string {
+  const { seed, row, hostCount, shutdown, isLoopback, hasResumePoints } = history;
+  const points = hasResumePoints === true ? ', resume points' : '';
   const servers = isLoopback === true ? ' with servers on 127.0.0.1' : '';
-  return `seed ${seed}: ${hostCount} hosts${servers}, ${nameOf(row)}, shutdown=${shutdown}`;
+  return `seed ${seed}: ${hostCount} hosts${servers}, ${nameOf(row)}, shutdown=${shutdown}${points}`;
 }

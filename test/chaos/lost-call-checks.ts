@@ -30,26 +30,31 @@ function endsOf({ workload }: Evidence, call: TrackedCall): Ends | undefined {
   const legs = workload.legsOf(call).filter((leg) => leg.dialog.wasAnswered);
   const caller = { party: call.from, dialog };
   const callee = legs.find((leg) => leg.dialog.invite!.tag === tag)!;
-  if (call.from.role === 'server') return { call, party: callee, servers: [caller] };
   const recovered = legs
     .filter(isRecovered)
     .toSorted((a, b) => a.dialog.invite!.atMs - b.dialog.invite!.atMs);
+  if (call.from.role === 'server') return { call, party: callee, servers: [caller, ...recovered] };
   return { call, party: caller, servers: [callee, ...recovered] };
 }
 
-function allEnds(evidence: Evidence): Ends[] {
+export function allEnds(evidence: Evidence): Ends[] {
   return evidence.workload.calls.flatMap((call) => endsOf(evidence, call) ?? []);
 }
 
-const isOpen = ({ dialog }: Leg): boolean => dialog.state !== 'ended';
-const isEndedByPeer = ({ dialog }: Leg): boolean => dialog.bye?.standIn !== undefined;
+export const isOpen = ({ dialog }: Leg): boolean => dialog.state !== 'ended';
+export const isEndedByPeer = ({ dialog }: Leg): boolean => dialog.bye?.standIn !== undefined;
 
 /**
  * Whether the calls of a running sidecar server are lost by definition (docs/reference/lost-calls.md): its host has had no
  * network for long, or its peer has exited while a firewall closed its port. The peers may repeat their requests for one
  * more transaction.
  */
-function wasCutOff({ nemesis }: Evidence, server: Party, fromMs: number, toMs: number): boolean {
+export function wasCutOff(
+  { nemesis }: Evidence,
+  server: Party,
+  fromMs: number,
+  toMs: number,
+): boolean {
   const isOwn = ({ peers }: Outage): boolean => peers[0] === server.peer;
   return nemesis
     .during(['unplug', 'firewall'], Math.max(fromMs, toMs - transactionLimits.timeoutMs), toMs)

@@ -27,6 +27,9 @@ export function serverCalls({ rig, workload }: Evidence): ServerCall[] {
     const isShared = ({ state }: Dialog): boolean =>
       (state === 'established' && own.length > 0 && own.every((it) => it.state === state)) ||
       (state === 'ringing' && isRinging);
+    const attempts = workload.attemptsOf(call);
+    const isResumed = ({ state }: Dialog): boolean =>
+      state === 'established' && attempts.some(({ dialog }) => dialog.state === state);
     const at = (server: Party, isRunning: boolean, isOver: boolean): ServerCall => ({
       ...periodAt(server, exchanges.get(call.callId)!),
       call,
@@ -35,7 +38,8 @@ export function serverCalls({ rig, workload }: Evidence): ServerCall[] {
     });
     const ofLeg = (leg: Leg): ServerCall => {
       const { party, dialog } = leg;
-      const whole = at(party, isShared(dialog), hasEnded(dialog));
+      const isRunning = call.from.role === 'server' ? isResumed(dialog) : isShared(dialog);
+      const whole = at(party, isRunning, hasEnded(dialog));
       // A server that has restarted may get its own call again.
       const isLast = legs.findLast((it) => it.party === party && isRecovered(it)) === leg;
       const hasNext = !isLast && legs.some((it) => it.party === party && isRecovered(it));
@@ -47,14 +51,12 @@ export function serverCalls({ rig, workload }: Evidence): ServerCall[] {
     };
     if (call.from.role !== 'server') return legs.map(ofLeg);
     // The call of a server that has crashed goes on until its callee stops ringing.
-    if (workload.isOrphan(call))
-      return at(
-        call.from,
-        false,
-        legs.every(({ dialog }) => dialog.state !== 'ringing'),
-      );
-    const isRunning = legs.some(({ dialog }) => isShared(dialog));
-    return at(call.from, isRunning, call.call.response !== undefined && own.every(hasEnded));
+    const isOrphan = workload.isOrphan(call);
+    const isOver = isOrphan
+      ? attempts.every(({ dialog }) => dialog.state !== 'ringing')
+      : call.call.response !== undefined && own.every(hasEnded);
+    const isRunning = !isOrphan && attempts.some(({ dialog }) => isShared(dialog));
+    return [at(call.from, isRunning, isOver), ...legs.filter(isRecovered).map(ofLeg)];
   });
 }
 

@@ -113,6 +113,25 @@ for (const seed of seedsBySuite({ full: 1, release: 3 }))
       }
     });
 
+/** To save time, the full suite plays one of these in each layout. They take a host, take a server, or make a live server seem dead. */
+const againstPoints: readonly FaultKind[] = ['power-cut', 'server-crash', 'server-pause'];
+
+for (const [column, layout] of layouts.entries())
+  describe(`one fault loses no call with a resume point with ${layout} servers`, () => {
+    const played = bySuite({
+      quick: [],
+      full: [faults.find(({ kind }) => kind === againstPoints[column])!],
+      release: faults,
+    });
+    for (const fault of played) {
+      const client = clients[(column + faults.indexOf(fault)) % clients.length]!;
+      const history = historyWith(fault, layout, `${client},lostCalls=recover`, 1 + column);
+      it(`${fault.kind} for ${fault.forMs} ms, ${client}`, () =>
+        // Only a probe finds the calls of a server that is back within seconds.
+        losesNothing({ ...history, hasResumePoints: true, isUnprobed: false }));
+    }
+  });
+
 /** The histories in which a fault strikes at a moment that the first seeds miss. */
 const rareMoments: readonly (readonly [name: string, History])[] = [
   ['the first INVITE of a conference waits in a paused peer', longPause(24)],

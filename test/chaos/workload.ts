@@ -66,12 +66,15 @@ const callsPerSecond = 1.5;
 /** The number of tries of the guesser and of the mistyped phone. Their bans begin about halfway through the workload. */
 const wrongPasswordCount = 24;
 const accountCallCount = 10;
+const bridgeCount = 6;
+const pointsPerSecond = 4;
 const refreshesPerPhone = 4;
 /** A short call ends this long after its INVITE at the latest, which is before the checks. */
 const shortCallMsMax = 7_000;
 /** Phones refresh their registrations after half of their lifetime. */
 const registerEveryMs = 1_800_000;
 const lasting: Plot = { ringMs: 50, forMs: Infinity, actor: 'caller', hasReInvite: false };
+const ringing: Plot = { ...lasting, ringMs: Infinity };
 
 /** Each INVITE says how long it is to ring, because calls with different plots go to the same user. */
 const callee: User = {
@@ -97,6 +100,9 @@ export class Workload {
   readonly #rooms: Target[];
   readonly #outgoing: [Party, Target][] = [];
   readonly #actions: Action[] = [];
+  /** The routing key in the resume points of the two legs of each bridged call. */
+  readonly #bridgeKeys = new Map<TrackedCall, string>();
+  #pointCount = 0;
   #turn = 0;
 
   constructor(rig: Rig, history: History, nemesis: Nemesis) {
@@ -106,6 +112,10 @@ export class Workload {
     this.#dice = new Dice(history.seed, 'workload');
     this.#callers = Array.from({ length: 7 }, () => rig.caller());
     this.#rooms = rooms.all.map((room) => rig.inside(callee, String(room)));
+  }
+
+  get hasResumePoints(): boolean {
+    return this.#history.hasResumePoints === true;
   }
 
   /** Registers the phones, logs the browsers in, and plans everything else. */
@@ -142,6 +152,7 @@ export class Workload {
       const [route, plot] = [dice.pick(this.#outgoing), this.#anyPlot()];
       plan(anyTime(), () => this.#play(...route, plot, false));
     }
+    if (this.hasResumePoints) this.#prepareResumePoints();
   }
 
   /** Resolves when the last action has begun. */
@@ -256,6 +267,68 @@ export class Workload {
       for (let count = 0; count < refreshesPerPhone; count++)
         this.#actions.push([anyTime(), () => office.refresh(phone)]);
     }
+  }
+
+  #prepareResumePoints(): void {
+    const dice = this.#dice;
+    const { busyMs } = this.#history;
+    // A Route that names a trunk suits only the server for which it was written.
+    const [, outside] = this.#outgoing.find(([, it]) => 'phone' in it || it.headers === undefined)!;
+    const early = (act: () => unknown): void =>
+      void this.#actions.push([dice.between(0, 1_500), act]);
+    for (let count = 0; count < bridgeCount; count++) {
+      const [from, inside] = [dice.pick(this.#callers), this.#rig.inside(callee)];
+      early(() => this.#bridge(`bridge-${count}`, from, inside, outside));
+    }
+    for (const server of this.#rig.servers) {
+      const [from, inside] = [dice.pick(this.#callers), this.#rig.inside(callee)];
+      early(() => this.#play(from, inside, ringing, true));
+      early(() => this.#play(server, outside, ringing, false));
+    }
+    for (let count = 0; count < (pointsPerSecond * busyMs) / 1_000; count++) {
+      const position = dice.next();
+      const form = dice.pick(['keyed', 'keyed', 'keyed', 'keyless', 'none'] as const);
+      const act = (): void => {
+        const calls = this.calls.filter((it) => this.#serverDialogOf(it) !== undefined);
+        const call = calls[Math.floor(position * calls.length)];
+        if (call !== undefined) this.#setPoint(call, form);
+      };
+      this.#actions.push([dice.between(0, busyMs), act]);
+    }
+  }
+
+  /** Makes the server of an incoming call place an outgoing one, as a PBX does, and give both legs one routing key. */
+  async #bridge(key: string, caller: Party, inside: Target, outside: Target): Promise<void> {
+    const addLeg = async (from: Party, target: Target): Promise<TrackedCall> => {
+      // A leg follows the routing key of its point, so it does not count as a call of the dialled user.
+      const call = this.#dial(from, target, lasting, false);
+      this.#bridgeKeys.set(call, key);
+      await this.#rig.pass(300);
+      this.#setPoint(call, 'keyed');
+      return call;
+    };
+    const legs = this.legsOf(await addLeg(caller, inside));
+    const server = legs.find(({ dialog }) => dialog.wasAnswered)?.party;
+    if (server !== undefined && !this.#isStopped(server)) await addLeg(server, outside);
+  }
+
+  /** Each point is unique, so that an offer shows which NOTIFY it follows. */
+  #setPoint(call: TrackedCall, form: 'keyed' | 'keyless' | 'none'): void {
+    const dialog = this.#serverDialogOf(call);
+    if (dialog === undefined) return;
+    const serial = ++this.#pointCount;
+    const key = form === 'keyed' ? (this.#bridgeKeys.get(call) ?? call.key ?? '') : '';
+    const point = `point-${serial}/${encodeURIComponent(key)}/value-${serial}`;
+    this.#rig.setResumePoint(dialog, form === 'none' ? form : point);
+  }
+
+  /** Returns the established dialog that a running server has for a call. */
+  #serverDialogOf(tracked: TrackedCall): Dialog | undefined {
+    const { from, call } = tracked;
+    const own = [...call.dialogs.values()].map((dialog) => ({ party: from, dialog }));
+    return [...own, ...this.legsOf(tracked)]
+      .filter(({ party }) => party.role === 'server' && !this.#isStopped(party))
+      .find(({ dialog }) => dialog.state === 'established')?.dialog;
   }
 
   #roomCall(room: number, plot: Plot): () => Promise<void> {

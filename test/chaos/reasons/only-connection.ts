@@ -72,6 +72,20 @@ export const onlyConnection: readonly Consequence[] = [
         ),
   },
   {
+    // The CANCEL or the 500 for a dead server has no way to a party that has lost the connection of its INVITE.
+    kinds: ['lost-call-rings'],
+    covers: ({ call, toMs }, { rig, nemesis, insight, workload }) => {
+      if (rig.plan.transport === 'UDP') return false;
+      const parties = [call!.from, ...workload.attemptsOf(call!).map(({ party }) => party)];
+      const clients = parties.filter(({ role }) => role !== 'server');
+      return nemesis
+        .during(peerEnds, call!.atMs, toMs)
+        .some(({ peers: [peer = ''], stoppedMs }) =>
+          clients.some(({ name }) => insight.wasConnected(name, peer, stoppedMs, call!.callId)),
+        );
+    },
+  },
+  {
     kinds: ['page-fails'],
     covers: ({ fromMs, toMs }, { nemesis, insight }) =>
       nemesis

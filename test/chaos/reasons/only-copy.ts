@@ -61,6 +61,18 @@ export const onlyCopy: readonly Consequence[] = [
     covers: ({ call }, { insight }) =>
       insight.wasEntryLost('saved-calls', callName(call!.callId)) === true,
   },
+  {
+    // A peer ended just after it had acknowledged a resume point.
+    kinds: ['wrong-point', 'point-ignored'],
+    covers: ({ call, fromMs }, evidence) =>
+      evidence.insight.wasEntryLost('saved-calls', callName(call!.callId)) === true &&
+      evidence.nemesis
+        .during(peerEnds, fromMs, fromMs + passOnMs)
+        .filter(({ stoppedMs }) => Math.abs(stoppedMs - fromMs) <= passOnMs)
+        .some(({ peers: [peer = ''] }) =>
+          hasHandled(evidence, peer, call!, fromMs - passOnMs, fromMs),
+        ),
+  },
 ];
 
 function wasLost(
