@@ -295,6 +295,8 @@ export class Dialogs {
   }
 
   #answered(name: string, message: SipMessage, kind: 'i' | 'o'): void {
+    // If the call is recovered elsewhere, its challenge must not attract a transfer to this instance.
+    this.#challenged?.delete(name);
     const known = this.get(name);
     const dialog = dialogOf(message);
     const confirmed = legOf('d', dialog, stages.confirmed);

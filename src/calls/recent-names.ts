@@ -57,6 +57,13 @@ export class RecentNames {
     return false;
   }
 
+  delete(name: string): void {
+    const hash = hashOfTexts([name]);
+    const row = this.#rowOf(hash);
+    for (let at = row; at < row + slotsPerRow; at++)
+      if (this.#isAt(at, hash)) this.#addedAt[at] = -Infinity;
+  }
+
   #rowOf({ low }: Hash64): number {
     return ((low >>> 0) % (this.#low.length / slotsPerRow)) * slotsPerRow;
   }

@@ -85,7 +85,8 @@ export class Recovery implements SipFeature {
     this.#witness = new Witness(this.#senses, clock, node.instance);
     this.#timer = new Timer(clock, () => this.#step());
     this.services = {
-      resumePoints: resumeStage(this.#parts, new LimitedLog(world.log, clock.now)),
+      resumePoints: ({ events }) =>
+        resumeStage(this.#parts, events, new LimitedLog(world.log, clock.now)),
       recovery: (options) =>
         this.running && recoveryStages(options, { ...this.#parts, ...this.running }),
     };

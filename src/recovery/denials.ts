@@ -29,6 +29,8 @@ interface Denial {
 export class Denials {
   /** The time of the server's latest response to a probe. */
   respondedAtMs = -Infinity;
+  /** The server has restarted since this time. */
+  restartedAfterMs = -Infinity;
   readonly #instance: string;
   readonly #parts: DenialsParts;
   readonly #onLost: (call: Call, loss: Loss) => void;
@@ -88,6 +90,7 @@ export class Denials {
     if (clock.now() >= this.#roundDueMs) this.#continueRound();
     for (const [key, { call, atMs, loss }] of this.#denials) {
       if (clock.now() - atMs < recoveryLimits.deniedMs) break;
+      if (loss === 'crashed') this.#noteRestart();
       this.#denials.delete(key);
       if (calls.get(this.#instance, key) !== undefined) this.#onLost(call, loss);
     }
@@ -98,6 +101,20 @@ export class Denials {
     for (const key of this.#confirmedUnixMs.keys())
       if (this.#parts.calls.get(this.#instance, key) === undefined)
         this.#confirmedUnixMs.delete(key);
+  }
+
+  /** One denied call may just have ended unseen, so it takes two to end the calls that no probe can ask about. */
+  #noteRestart(): void {
+    const { clock } = this.#parts;
+    const crashed = [...this.#denials.values()].filter(({ loss }) => loss === 'crashed');
+    if (crashed.length < 2) return;
+    // The time of an answer is from another peer's clock, so the age of its entry bounds it.
+    for (const { call, aliveUnixMs, atMs } of crashed) {
+      const isOwnTime = this.#confirmedUnixMs.get(call.key) === aliveUnixMs;
+      const ageMsMin = isOwnTime ? clock.now() - atMs : this.#parts.calls.ageMs(call);
+      const ageMs = Math.max(clock.unixMs() - aliveUnixMs, ageMsMin);
+      this.restartedAfterMs = Math.max(this.restartedAfterMs, clock.now() - ageMs);
+    }
   }
 
   #continueRound(): void {

@@ -36,6 +36,7 @@ export class InstanceWatch {
   /** The time of the first probe since the server's latest response, and that of the first sign of a closed port. */
   #probedSinceMs = Infinity;
   #closedSinceMs = Infinity;
+  #crashedAfterMs = -Infinity;
   #hasLiveCalls = true;
 
   constructor(instance: string, parts: InstanceWatchParts) {
@@ -53,10 +54,13 @@ export class InstanceWatch {
     const { clock } = this.#parts;
     if (clock.now() >= this.#checkedAtMs + recoveryLimits.checkMs) this.#check();
     const isInDoubt = this.#isInDoubt;
-    const needsPoll = isInDoubt || this.queue.size > 0 || this.engines.isBusy;
+    const hasOrphans = this.#hasOrphans;
+    const needsPoll = isInDoubt || hasOrphans || this.queue.size > 0 || this.engines.isBusy;
     this.#poll.watchLinks();
     if (needsPoll) this.#poll.run({ isInDoubt, mayProbe: this.#mayProbe });
     this.#judge(isInDoubt);
+    // A server may be back before the peers can act on its closed port.
+    if (hasOrphans && this.#poll.hasConsent()) this.#endUnanswered(this.#sinceCrashMs, true);
     this.#denials.step();
     this.engines.step();
     this.queue.step();
@@ -192,13 +196,29 @@ export class InstanceWatch {
       (call) => call.byes === undefined && calls.ageMs(call) > ageMsMin,
     );
     for (const call of [...Map.groupBy(lost, nextDigestOf).values()].flat()) this.#lose(call, loss);
-    if (this.#poll.hasConsent()) this.#endUnanswered(ageMsMin);
+    // A server behind a firewall rings on, and only its caller's CANCEL can stop that.
+    if (this.#poll.hasConsent()) this.#endUnanswered(ageMsMin, loss !== 'closed');
+    else if (loss === 'crashed') this.#crashedAfterMs = nowMs - ageMsMin;
   }
 
-  #endUnanswered(ageMsMin: number): void {
+  /** The age above which a ringing call belongs to a process that has ended. */
+  get #sinceCrashMs(): number {
+    const atMs = Math.max(this.#crashedAfterMs, this.#denials.restartedAfterMs);
+    return this.#parts.clock.now() - atMs;
+  }
+
+  get #hasOrphans(): boolean {
+    const ageMsMin = this.#sinceCrashMs;
+    if (ageMsMin > recoveryLimits.ringingMs) return false;
+    return this.#parts.unanswered.ringingAt(this.#instance, ageMsMin).next().done !== true;
+  }
+
+  #endUnanswered(ageMsMin: number, endsIncoming: boolean): void {
     const { unanswered, repairs } = this.#parts;
-    const ringing = unanswered.ringingAt(this.#instance, ageMsMin);
-    for (const [key, ending] of [...ringing].slice(0, recoveryLimits.callsPerCheck))
+    const ringing = [...unanswered.ringingAt(this.#instance, ageMsMin)].filter(
+      ([, ending]) => endsIncoming || ending.startsWith('CANCEL'),
+    );
+    for (const [key, ending] of ringing.slice(0, recoveryLimits.callsPerCheck))
       repairs.cancel(this.#instance, key, ending);
   }
 

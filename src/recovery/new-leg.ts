@@ -41,9 +41,10 @@ export function readAnswer(
 
 /** Returns the facts that stay true when a call changes its server. Its flow is part of the new route set. */
 export function inherited(call: Call): Partial<Facts> {
-  const { invite, answer, partyContact, partySdp } = call;
+  const { invite, answer, partyContact, partySdp, hasUriHeaders } = call;
   return {
     invite: invite ?? { digest: nextDigestOf(call), routeCount: answer.routes.length },
+    ...(hasUriHeaders && { hasUriHeaders }),
     ...(partyContact !== undefined && { partyContact }),
     ...(partySdp !== undefined && { partySdp }),
   };

@@ -4,6 +4,7 @@ import { own } from '../base/own-text.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { digestInPool } from '../ring/index.ts';
 import { digestOf } from '../routing/routing-key.ts';
+import type { SipEvents } from '../sip-proxy/events.ts';
 import { resumeHeader } from '../sip-proxy/rewrite/trusted-headers.ts';
 import type { SipStage, Verdict } from '../sip-proxy/stage.ts';
 import { hash64, HeaderId, type SipMessage } from '../sip/index.ts';
@@ -18,10 +19,12 @@ import {
   type SavedCall,
 } from './saved-calls.ts';
 
-/* A server says where one of its calls goes on after its death, in a NOTIFY or INFO that ends at the first peer. */
+/* A server says where one of its calls goes on after its death, in a NOTIFY that ends at the first peer. */
 
 /** `DESTINATION/KEY/VALUE`. The destination becomes the user of a URI, and the value a token (RFC 3261 section 25.1). */
 const pointPattern = /^((?:[\w.!~*'+-]|%[\dA-Fa-f]{2})+)(?:\/([^/]*)(?:\/([\w.!%*+`'~-]*))?)?$/u;
+
+const resumeEvent = 'sailring';
 
 const accepted: Verdict = {
   kind: 'answer',
@@ -49,15 +52,20 @@ export function readResumePoint(text: string): Resumption['point'] {
 }
 
 /** Responds to the requests that set a resume point. It runs even without `lostCalls`, so that no client gets one. */
-export function resumeStage(parts: RecoveryParts, log: Log<'warn'>): SipStage {
+export function resumeStage(parts: RecoveryParts, events: SipEvents, log: Log<'warn'>): SipStage {
   return {
     name: 'resume-points',
     request: (request) => {
       const { message, sender } = request;
       if (sender === undefined || message.line(HeaderId.resume) < 0) return request;
-      if (message.toTag === undefined || !['NOTIFY', 'INFO'].includes(message.method))
-        return request;
-      const point = readResumePoint(message.header(resumeHeader) ?? '');
+      const packages = message.method === 'NOTIFY' ? message.headers('event') : [];
+      if (message.toTag === undefined || !packages.includes(resumeEvent)) return request;
+      // The request ends before the stage that reports it to the access log and the trace.
+      events.received(request);
+      // A party may get its server to add headers to a NOTIFY, but not to omit its own.
+      const [text = '', ...others] = message.headers(resumeHeader);
+      const point =
+        others.length === 0 && packages.length === 1 ? readResumePoint(text) : 'invalid';
       save(sender, message, point, parts);
       if (point !== 'invalid') return accepted;
       log.warn({ instance: sender, callId: message.callId }, invalidMessage);
@@ -87,9 +95,9 @@ function save(
 }
 
 /** Returns a call's resume point. That of another dialog with the same party may hide its own, and so counts as invalid. */
-export function resumePointOf({ resume, answer }: Call): Resumption['point'] {
+export function resumePointOf({ resume, answer, hasUriHeaders }: Call): Resumption['point'] {
   if (resume === undefined) return 'none';
-  return resume.tag === hash64(answer.serverTag) ? resume.point : 'invalid';
+  return resume.tag === hash64(answer.serverTag) && !hasUriHeaders ? resume.point : 'invalid';
 }
 
 /** Returns the fact that keeps a resume point until the new server sets one. */

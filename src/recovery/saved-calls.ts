@@ -71,6 +71,8 @@ export interface Facts {
   readonly invite: Invite;
   readonly isRejected: true;
   readonly resume: Resumption;
+  /** Set once the party's Contact has had URI headers. PJSIP copies them into its NOTIFYs, which could forge or spoil a resume point. */
+  readonly hasUriHeaders: true;
   /** The first 2xx that the server has sent, and the first one that it has received. */
   readonly answerSent: Answer;
   readonly answerReceived: Answer;

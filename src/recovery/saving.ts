@@ -109,7 +109,7 @@ export class Saving {
     if (!isStamped || (method === 'ACK' && !hasSession)) return;
     calls.merge(...place, {
       ...sequenceOf(request, 'party'),
-      ...(method === 'ACK' && session),
+      ...(method === 'ACK' ? session : uriHeadersIn(request)),
       ...(flow !== undefined && { flow: [0, Math.round(clock.unixMs()), flow] }),
     });
   }
@@ -215,7 +215,10 @@ export class Saving {
     const unixMs = Math.round(clock.unixMs());
     const contact = isTargetRefresh(message) ? contactOf(message) : undefined;
     const sdp = negotiatedSdp(message);
-    const facts = contact === undefined ? {} : { [`${sender}Contact`]: [0, unixMs, contact] };
+    const facts = {
+      ...(contact !== undefined && { [`${sender}Contact`]: [0, unixMs, contact] }),
+      ...(sender === 'party' && uriHeadersIn(message)),
+    };
     if (sdp === undefined) return facts;
     const needsSdp = movesMedia() || this.#modeAt(instance) !== 'hang-up';
     if (needsSdp && savedSdp(sdp) === '') counters.count('recovery_limits', 'sdp');
@@ -271,6 +274,12 @@ function isSavable(dialog: Dialog, answer: SipMessage, sender: Side): boolean {
     // Without the party's tag, a peer's re-INVITE would be a new call.
     tagOf(remote) === tags.party
   );
+}
+
+/** The Contact of a dialog must not have them (RFC 3261 section 19.1.1). */
+function uriHeadersIn(message: SipMessage): SavedCall {
+  const hasThem = message.headers('contact').some((it) => it.includes('?', it.indexOf(':')));
+  return hasThem ? { hasUriHeaders: [0, 0, true] } : {};
 }
 
 function isTargetRefresh({ status, cseqMethod }: SipMessage): boolean {

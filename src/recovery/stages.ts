@@ -119,6 +119,8 @@ function presentStamp(request: SipMessage, { translations }: StageParts): Stamp 
 
 /** Whether a party has named a trunk as the next hop of a peer's request. */
 function isMisdirected(request: SipRequest): boolean {
+  // A CANCEL repeats the next hop that the server has named in its INVITE.
+  if (request.message.method === 'CANCEL') return false;
   return request.isStandIn === true && dialledTrunk(request) !== undefined;
 }
 

@@ -262,7 +262,7 @@ export class Pipeline {
       const message = messageOf(bytes);
       if (!message.isRequest) return this.receiveResponse(bytes, sender);
       const created = this.#createRequest(message, moduleArrival(this.options.names.publicAddress));
-      this.#stages.requests.runFrom('validation', { ...created, sender });
+      this.#stages.requests.runFrom('validation', { ...created, sender, isStandIn: true });
     });
   }
 

@@ -172,7 +172,7 @@ export interface StageServices {
     learn(request: SipMessage, token?: string): void;
   };
   readonly flowRegistry?: FlowRegistry | undefined;
-  readonly resumePoints?: SipStage;
+  readonly resumePoints?: (options: PipelineOptions) => SipStage;
   readonly recovery?: (options: PipelineOptions) => RecoveryStages | undefined;
 }
 

@@ -58,7 +58,7 @@ export function listStages(
   const { windows, events, media } = options;
   const recovery = services.recovery?.(options);
   return [
-    services.resumePoints,
+    services.resumePoints?.(options),
     // All later stages see a recovered call as its party does.
     recovery?.edge,
 

@@ -17,23 +17,28 @@ describe('The service asterisk-resume', () => {
   const leg = (name: string, more = {}) => ({
     Channel: `PJSIP/${name}-0000001a`,
     ChannelStateDesc: 'Up',
-    RESUME_AS: 'phone',
     ...more,
   });
   const local = (half: number, more = {}) => ({ Channel: `Local/bob@agent-01;${half}`, ...more });
+  const endpoints = new Map(
+    ['alice', 'bob', 'recovered'].map((name) => [
+      leg(name).Channel,
+      { name, context: 'phones', isBrowser: false, mayTransfer: name !== 'bob' },
+    ]),
+  );
   const pointsIn = (snapshot: object) => [
-    ...pointsOf({ channels: [], rooms: [], members: [], ...snapshot }).values(),
+    ...pointsOf({ channels: [], rooms: [], members: [], endpoints, ...snapshot }).values(),
   ];
 
   it('pairs two legs through Local channels, and passes on only a numeric caller ID', () => {
     const channels = [
       leg('alice', { BridgeID: 'b', Application: 'Queue', CallerIDNum: '+15550100' }),
       ...[local(1, { BridgeID: 'b' }), local(2, { BridgeID: 'a' })],
-      leg('recovered', { BridgeID: 'a', RESUMED_ENDPOINT: 'bob', CallerIDNum: '1~)${X}' }),
+      leg('bob', { BridgeID: 'a', CallerIDNum: '1~)${X}' }),
     ];
     assert.deepEqual(pointsIn({ channels }), [
       'call/call-a/phone~alice~%2B15550100~a',
-      'call/call-a/phone~bob~~a',
+      'call/call-a/phone-no-transfer~bob~~a',
     ]);
   });
 

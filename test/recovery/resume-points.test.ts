@@ -19,7 +19,7 @@ const layouts: Record<string, RecoverySiteOptions> = {
 };
 
 const setPoint = (rig: RecoverySite, dialog: Dialog, point: string, method = 'NOTIFY') =>
-  rig.request(dialog, method, ['Event: sailring-resume', `X-Sailring-Resume: ${point}`]).status;
+  rig.request(dialog, method, ['Event: sailring', `X-Sailring-Resume: ${point}`]).status;
 
 const destinationsOf = (rig: RecoverySite, call: Parameters<RecoverySite['offersOf']>[0]) =>
   rig
@@ -37,7 +37,7 @@ for (const [layout, options] of Object.entries(layouts))
         const outgoing = rig.legOf(incoming).server.call('sip:bob@203.0.113.1');
         rig.run(1_000);
         assert.equal(setPoint(rig, rig.legOf(incoming).dialog, 'pair/pair-1/caller'), 200);
-        assert.equal(setPoint(rig, rig.dialogOf(outgoing), 'pair/pair-1/callee', 'INFO'), 200);
+        assert.equal(setPoint(rig, rig.dialogOf(outgoing), 'pair/pair-1/callee'), 200);
         const parties = [rig.dialogOf(incoming), callee.received[0]!];
         for (let round = 0; round < 2; round++) {
           const { name } = rig.legOf(incoming);
@@ -145,6 +145,20 @@ describe('a resume point', () => {
     for (const it of rig.requestsAt('server', call.callId))
       assert.equal(it.first('x-sailring-resume') + it.first('x_sailring_resume'), '');
   });
+
+  for (const added of ['X-Sailring-Resume: forged', 'Event: refer', 'Contact'])
+    it(`is void if the party may have added headers to its NOTIFY, as ${added} shows`, () => {
+      const rig = new RecoverySite();
+      const call = rig.conference(1)[0]!;
+      const { name, dialog } = rig.legOf(call);
+      setPoint(rig, dialog, 'first');
+      if (added === 'Contact')
+        rig.request(rig.dialogOf(call), 'INFO', ['Contact: <sip:a@192.0.2.1?l=9>']);
+      else rig.request(dialog, 'NOTIFY', [added, 'Event: sailring', 'X-Sailring-Resume: second']);
+      rig.crash(name);
+      rig.finish();
+      assert.deepEqual([rig.offersOf(call), rig.dialogOf(call).endedBy], [[], 'remote-bye']);
+    });
 
   it('cannot be set by another server that knows the dialog', () => {
     const rig = new RecoverySite();

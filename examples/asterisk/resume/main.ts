@@ -8,7 +8,15 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Manager } from './manager.ts';
-import { lockActions, pointsOf, variables, type Fields, type Snapshot } from './points.ts';
+import {
+  isAnsweredLeg,
+  lockActions,
+  pointsOf,
+  variables,
+  type Endpoint,
+  type Fields,
+  type Snapshot,
+} from './points.ts';
 
 /** The pause between two snapshots after an event, and without one. */
 const pauseMs = { min: 100, max: 1_000 };
@@ -40,10 +48,11 @@ async function serve(manager: Manager): Promise<never> {
   if (response['Response'] !== 'Success') throw new Error('the login of "resume" has failed');
   report('Connected to Asterisk.');
   let sent = new Map<string, string>();
+  let snapshot: Snapshot | undefined;
   for (;;) {
     const change = new Promise<void>((resolve) => void (manager.onEvent = resolve));
     const beganAtMs = performance.now();
-    const snapshot = await snapshotOf(manager);
+    snapshot = await snapshotOf(manager, snapshot);
     // A snapshot of many channels takes long, and Asterisk needs its time for the calls.
     const restMs = Math.min(pauseMs.min + 4 * (performance.now() - beganAtMs), pauseMs.max);
     sent = await sendChanges(manager, pointsOf(snapshot), sent);
@@ -52,7 +61,7 @@ async function serve(manager: Manager): Promise<never> {
   }
 }
 
-async function snapshotOf(manager: Manager): Promise<Snapshot> {
+async function snapshotOf(manager: Manager, former: Snapshot | undefined): Promise<Snapshot> {
   const list = async (action: Fields): Promise<readonly Fields[]> =>
     (await manager.send(action)).events;
   const channels = await list({ Action: 'Status', Variables: variables.join() });
@@ -60,7 +69,33 @@ async function snapshotOf(manager: Manager): Promise<Snapshot> {
   const members = await Promise.all(
     rooms.map((room) => list({ Action: 'ConfbridgeList', Conference: room['Conference'] })),
   );
-  return { channels, rooms, members: members.flat() };
+  const endpoints = await Promise.all(
+    channels
+      .filter(isAnsweredLeg)
+      .map(
+        async ({ Channel: name = '' }) =>
+          [name, former?.endpoints.get(name) ?? (await endpointOf(manager, name))] as const,
+      ),
+  );
+  return { channels, rooms, members: members.flat(), endpoints: new Map(endpoints) };
+}
+
+async function endpointOf(manager: Manager, channel: string): Promise<Endpoint> {
+  const read = async (fields: Fields): Promise<string> =>
+    (await manager.send({ Action: 'Getvar', ...fields })).response['Value'] ?? '';
+  const first = await read({ Channel: channel, Variable: `ENDPOINT_OF_${channel}` });
+  const name = first || channel.replace(/^PJSIP\/(.*)-\w+$/u, '$1');
+  const [context = '', webrtc = '', transfer] = await Promise.all(
+    ['context', 'webrtc', 'allow_transfer'].map((it) =>
+      read({ Variable: `PJSIP_ENDPOINT(${name},${it})` }),
+    ),
+  );
+  return {
+    name,
+    context,
+    isBrowser: ['yes', 'true'].includes(webrtc),
+    mayTransfer: transfer === 'true',
+  };
 }
 
 /** Returns the points that the peers have been told. */
@@ -71,7 +106,7 @@ async function sendChanges(
 ): Promise<Map<string, string>> {
   const changed = [...points].filter(([channel, point]) => sent.get(channel) !== point);
   const notify = async ([channel, point]: [string, string]): Promise<void> => {
-    const headers = ['Event=sailring-resume', `X-Sailring-Resume=${point}`];
+    const headers = ['Event=sailring', `X-Sailring-Resume=${point}`];
     const { response } = await manager.send({
       Action: 'PJSIPNotify',
       Channel: channel,

@@ -8,10 +8,19 @@ export interface Snapshot {
   readonly channels: readonly Fields[];
   readonly rooms: readonly Fields[];
   readonly members: readonly Fields[];
+  /** The endpoint at which each answered leg has begun, by the name of its channel. */
+  readonly endpoints: ReadonlyMap<string, Endpoint>;
+}
+
+export interface Endpoint {
+  readonly name: string;
+  readonly context: string;
+  readonly isBrowser: boolean;
+  readonly mayTransfer: boolean;
 }
 
 /** The channel variables that a snapshot must have. */
-export const variables = ['RESUME_AS', 'RESUMED_ENDPOINT', 'RESUMED_ROOM', 'GROUP(locked)'];
+export const variables = ['NO_RESUME', 'RESUMED_ROOM', 'GROUP(locked)'];
 
 /** The time for which a locked room waits for further members after a recovery. ConfBridge's own lock would keep them out. */
 const returnSeconds = 10;
@@ -23,28 +32,29 @@ interface Place {
   readonly details: readonly string[];
 }
 
+export function isAnsweredLeg({ Channel: name = '', ChannelStateDesc: state }: Fields): boolean {
+  return name.startsWith('PJSIP/') && state === 'Up';
+}
+
 /** Returns the value of X-Sailring-Resume for each answered channel, by its name. */
 export function pointsOf(snapshot: Snapshot): Map<string, string> {
   const places = new Places(snapshot);
   const points = new Map<string, string>();
   for (const channel of snapshot.channels) {
-    const {
-      Channel: name = '',
-      ChannelStateDesc: state,
-      Context: context,
-      RESUME_AS: kind,
-    } = channel;
-    if (!name.startsWith('PJSIP/') || state !== 'Up' || !kind) continue;
-    const place = places.of(channel);
-    if (place !== undefined) points.set(name, pointAt(place, channel));
+    const { Channel: name = '', Context: context } = channel;
+    const endpoint = snapshot.endpoints.get(name);
+    if (endpoint === undefined) continue;
+    const place = channel['NO_RESUME'] ? undefined : places.of(channel);
     // A recovered call keeps its former point until it has found its place again.
-    else if (context !== 'resume') points.set(name, 'none');
+    const isReturning = context === 'resume';
+    if (place !== undefined) points.set(name, pointAt(place, endpoint, channel['CallerIDNum']));
+    else if (!isReturning) points.set(name, 'none');
   }
   return points;
 }
 
 /** Returns the actions that lock a recovered room again, and that remove whoever has dialled in before its members were back. */
-export function lockActions({ channels, rooms, members }: Snapshot): Fields[] {
+export function lockActions({ channels, rooms, members }: Omit<Snapshot, 'endpoints'>): Fields[] {
   const byRoom = Map.groupBy(channels, (it) => it['GROUP(locked)'] ?? '');
   byRoom.delete('');
   return [...byRoom].flatMap(([room, returned]): Fields[] => {
@@ -74,7 +84,10 @@ class Places {
     this.#members = new Map(members.map((it) => [it['Channel'], it]));
     this.#bridges = Map.groupBy(bridged, (it) => it['BridgeID']);
     this.#lockedRooms = new Set([
-      ...rooms.filter((it) => it['Locked'] === 'Yes').map((it) => it['Conference']),
+      // Only a moderator can make a room mute its newcomers, so such a room comes back locked.
+      ...rooms
+        .filter((it) => it['Locked'] === 'Yes' || it['Muted'] === 'Yes')
+        .map((it) => it['Conference']),
       ...channels.map((it) => it['GROUP(locked)']),
     ]);
   }
@@ -82,14 +95,14 @@ class Places {
   /** Follows a leg through its bridges and Local channels to a room, an application or another leg. */
   of(leg: Fields, channel: Fields = leg): Place | undefined {
     const member = this.#members.get(channel['Channel']);
-    if (member !== undefined) return this.#roomOf(channel, member);
+    if (channel['Application'] === 'ConfBridge') return member && this.#roomOf(channel, member);
     const bridged = this.#bridges.get(channel['BridgeID']);
     if (bridged === undefined) return applicationOf(channel);
-    // A caller that has just left a room must not be paired with its last member.
-    if (bridged.length !== 2 || channel['Application'] === 'ConfBridge') return undefined;
+    if (bridged.length !== 2) return undefined;
     const other = bridged.find((it) => it !== channel)!;
     const [, local, half] = /^(Local\/.*;)([12])$/u.exec(other['Channel']!) ?? [];
-    if (local === undefined) return other['RESUME_AS'] ? callOf(leg, other) : undefined;
+    if (local === undefined)
+      return isAnsweredLeg(other) && !other['NO_RESUME'] ? callOf(leg, other) : undefined;
     const next = this.#channels.get(local + (half === '1' ? '2' : '1'));
     return next && this.of(leg, next);
   }
@@ -117,10 +130,20 @@ function callOf(...legs: readonly Fields[]): Place {
   return { destination: 'call', key: `call-${id}`, details: [id] };
 }
 
-function pointAt({ destination, key, details }: Place, channel: Fields): string {
-  const { Channel: name = '', RESUME_AS: kind = '', CallerIDNum: number = '' } = channel;
-  const endpoint = channel['RESUMED_ENDPOINT'] ?? name.replace(/^PJSIP\/(.*)-\w+$/u, '$1');
-  const fields = [kind, endpoint, /^\+?\d{1,20}$/u.test(number) ? number : '', ...details];
+/** The kind selects the endpoint in pjsip-recovered.conf. */
+function kindOf({ context, isBrowser, mayTransfer }: Endpoint): string {
+  if (context === 'from-carrier') return 'trunk';
+  if (context === 'from-cluster') return 'hop';
+  return (isBrowser ? 'browser' : 'phone') + (mayTransfer ? '' : '-no-transfer');
+}
+
+function pointAt({ destination, key, details }: Place, endpoint: Endpoint, number = ''): string {
+  const fields = [
+    kindOf(endpoint),
+    endpoint.name,
+    /^\+?\d{1,20}$/u.test(number) ? number : '',
+    ...details,
+  ];
   return `${destination}/${encoded(key)}/${fields.map(encoded).join('~')}`;
 }
 

@@ -34,7 +34,7 @@ export function trunkDialogRejection(
 ): Rejection | undefined {
   const { stamper, view } = options;
   const { message } = request;
-  if (request.isStandIn)
+  if (request.isStandIn && message.method !== 'CANCEL')
     return targets.some((it) => isForeign(request, it, options)) ? unknownDialog : undefined;
   if (message.toTag === undefined || harmless.has(message.method)) return undefined;
   if (!isRelayed(request) && message.method !== 'INVITE') return undefined;

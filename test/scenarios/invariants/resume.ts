@@ -68,7 +68,7 @@ export function* leakedPoints(journal: Journal): Iterable<Finding> {
   for (const exchange of journal.exchanges) {
     for (const { party, message } of [...exchange.copies, ...exchange.responses]) {
       const hasHeader = message.all('x-sailring-resume').length > 0;
-      if (hasHeader || message.first('event') === 'sailring-resume')
+      if (hasHeader || message.first('event') === 'sailring')
         yield [`${party.name} got the resume point in ${exchange.toString()}`, exchange.callId];
     }
   }

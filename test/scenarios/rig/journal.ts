@@ -49,7 +49,7 @@ export class Exchange {
 
   /** Whether this is the NOTIFY with which a server sets or withdraws a resume point. It ends at the first peer. */
   get setsResumePoint(): boolean {
-    return this.sent?.party.role === 'server' && this.message.first('event') === 'sailring-resume';
+    return this.sent?.party.role === 'server' && this.message.first('event') === 'sailring';
   }
 
   /** The time at which the request was first seen. */

@@ -269,7 +269,7 @@ export class Rig {
 
   /** @param point `DESTINATION/KEY/VALUE`, or `none` to withdraw the point */
   setResumePoint(dialog: Dialog, point: string): Pending {
-    const headers = ['Event: sailring-resume', `X-Sailring-Resume: ${point}`];
+    const headers = ['Event: sailring', `X-Sailring-Resume: ${point}`];
     return this.sendInDialog(dialog, 'NOTIFY', headers);
   }
 
