@@ -105,15 +105,12 @@ export class Denials {
 
   /** One denied call may just have ended unseen, so it takes two to end the calls that no probe can ask about. */
   #noteRestart(): void {
-    const { clock } = this.#parts;
+    const { clock, unanswered } = this.#parts;
     const crashed = [...this.#denials.values()].filter(({ loss }) => loss === 'crashed');
     if (crashed.length < 2) return;
-    // The time of an answer is from another peer's clock, so the age of its entry bounds it.
-    for (const { call, aliveUnixMs, atMs } of crashed) {
-      const isOwnTime = this.#confirmedUnixMs.get(call.key) === aliveUnixMs;
-      const ageMsMin = isOwnTime ? clock.now() - atMs : this.#parts.calls.ageMs(call);
-      const ageMs = Math.max(clock.unixMs() - aliveUnixMs, ageMsMin);
-      this.restartedAfterMs = Math.max(this.restartedAfterMs, clock.now() - ageMs);
+    for (const { call } of crashed) {
+      const aliveAtMs = clock.now() - unanswered.sinceConfirmationMs(call);
+      this.restartedAfterMs = Math.max(this.restartedAfterMs, aliveAtMs);
     }
   }
 
@@ -156,6 +153,7 @@ export class Denials {
 
   #confirmed({ key, answer }: Call): void {
     this.#confirmedUnixMs.set(key, this.#parts.clock.unixMs());
+    this.#parts.unanswered.confirmed(this.#instance, key);
     const denials = [...this.#denials.values()];
     for (const denial of denials) if (answer.unixMs <= denial.aliveUnixMs) denial.loss = 'ended';
     if (denials.length > 0 && denials.every(({ loss }) => loss === 'ended'))

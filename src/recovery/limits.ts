@@ -47,6 +47,8 @@ export const recoveryLimits = {
   deniedMs: 500,
   /** A call that has changed within this time may belong to a server that has just restarted. */
   settledMs: 3_000,
+  /** The shortest time in which an engine can restart. */
+  engineRestartMs: 200,
   /** The wait for an engine's reply about a call. */
   queryMs: 2_000,
   /** The rate at which one peer hangs up, recovers or moves calls, and its burst. */

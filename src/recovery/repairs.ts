@@ -46,6 +46,11 @@ export interface Attempt {
   end(result: 'done' | 'retry'): void;
 }
 
+interface SentOffer {
+  readonly sequence: number;
+  readonly offeredAtMs: number;
+}
+
 export interface RepairParts extends MediaParts {
   readonly standIn: StandIn;
   readonly tracker: Pick<CallTracker, 'of'>;
@@ -81,11 +86,12 @@ export class Repairs {
     // Each attempt needs another number, even at another peer, or the server would merge them (RFC 3261 section 8.2.2.2).
     const first = 1 + (Math.floor(clock.unixMs() / 100) % (recoveryLimits.sequenceGap / 2));
     const isWanted = (): boolean => this.#unchanged(call) !== undefined && attempt.mayAct();
+    const offeredAtMs = clock.now();
     standIn.offerAgain(call, { sequence: first, isWanted }, (response, sequence) => {
       const latest = this.#unchanged(call);
       const mayAct = latest !== undefined && attempt.mayAct();
       const isAnswered = response !== undefined && response.status < 300;
-      if (isAnswered && mayAct && this.#takeOver(latest, response, sequence, loss))
+      if (isAnswered && mayAct && this.#takeOver(latest, response, { sequence, offeredAtMs }, loss))
         return attempt.end('done');
       if (isAnswered) standIn.endUnwanted(response);
       if (!mayAct || (!attempt.isLast && isPassing(response))) return attempt.end('retry');
@@ -108,7 +114,8 @@ export class Repairs {
     if (attempt.isFirst && task.sequence !== undefined)
       standIn.acknowledge(call, sender, task.sequence);
     // If the engine has lost the session since the previous offer, this one opens ports that the other side does not know.
-    const isDelayed = task.sequence !== undefined || calls.ageMs(call) > recoveryLimits.retryMs;
+    const isDelayed =
+      (task.isLate ?? task.sequence) !== undefined || calls.ageMs(call) > recoveryLimits.retryMs;
     const engine = sessionOf(call, this.#parts)?.engine;
     const hasNewPorts = task.step === 0 || (isDelayed && engine !== undefined);
     calls.update(call.instance, call.key, { task: { ...task, sequence: numbering.own } });
@@ -224,7 +231,8 @@ export class Repairs {
   }
 
   /** Hands a call over to the server that has answered it again. Returns false if the 2xx cannot serve for that. */
-  #takeOver(call: Call, response: SipMessage, sequence: number, loss: Loss): boolean {
+  #takeOver(call: Call, response: SipMessage, offer: SentOffer, loss: Loss): boolean {
+    const { sequence, offeredAtMs } = offer;
     const { calls, translations, clock } = this.#parts;
     const [before, accepted] = [this.#translationOf(call), readAnswer(response, call)];
     if (before === undefined || accepted === undefined) return false;
@@ -242,6 +250,7 @@ export class Repairs {
     const recoveries = this.#recentRecoveriesOf(call) + 1;
     const times = { unixMs: Math.round(clock.unixMs()), firstUnixMs, recoveries };
     const key = keyOf(party, { generation, serverTag });
+    const isLate = clock.now() - offeredAtMs > recoveryLimits.engineRestartMs;
     const direction = isOutgoing(call) && ({ wasOutgoing: true } as const);
     if (call.resume !== undefined) calls.merge(stamp.beroute, key, inheritedPoint(call, serverTag));
     calls.update(stamp.beroute, key, {
@@ -250,7 +259,7 @@ export class Repairs {
       serverContact: contact,
       ...(sdp !== undefined && { serverSdp: savedSdp(withOrigin(sdp, origin)) }),
       timer: timerOf(response, 'server'),
-      task: { cause: 'server', step: 1 },
+      task: { cause: 'server', step: 1, ...(isLate && { isLate }) },
     });
     this.#parts.onOutcome(call, successOf(call, 'server', this.#parts), undefined, stamp.beroute);
     this.#stopCounting(call);

@@ -65,6 +65,8 @@ export interface Task {
   readonly step: number;
   /** The CSeq number with which the offer has been sent. */
   readonly sequence?: number;
+  /** Set if an engine has had the time to lose the session since the previous offer. */
+  readonly isLate?: true;
 }
 
 export interface Facts {

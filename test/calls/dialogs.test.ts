@@ -303,6 +303,13 @@ describe('the calls of an instance', () => {
     assert.deepEqual(found(transactionLimits.timeoutMs), [false, false, false]);
   });
 
+  it('are no longer found by their challenge once they have been answered and have ended', () => {
+    const { dialogs } = given();
+    for (const status of [401, 200]) dialogs.response(response(status, 'one'), 0);
+    dialogs.request(request('BYE', 'one'), 1);
+    assert.deepEqual([dialogs.size, dialogs.has(callName('one'), 2)], [0, false]);
+  });
+
   it('push the oldest out above the limit, and tell', () => {
     const { dialogs, forgotten } = given();
     for (let call = 0; call <= dialogLimits.callsMax; call++)

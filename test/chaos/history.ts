@@ -141,7 +141,9 @@ export function historyOf(seed: number, choices: Choices): History {
   };
   if (choices.hasVariants !== true) return history;
   const variant = varied(history, further);
-  const hasPoints = row.lostCalls === 'recover' && further.chance(resumeShare);
+  // A call with a routing key does not fail over from a server that responds.
+  const allowsKeys = row.attempt !== 'rejected' && row.attempt !== 'stalled';
+  const hasPoints = row.lostCalls === 'recover' && allowsKeys && further.chance(resumeShare);
   return hasPoints ? withResumePoints(variant, further) : variant;
 }
 

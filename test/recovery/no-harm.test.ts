@@ -65,6 +65,18 @@ describe('the calls that ring when their server dies', () => {
     assert.equal(gateway.received[1]!.endedBy, 'remote-bye');
   });
 
+  it('end after a restart that only the probes notice, unlike those of the new process', () => {
+    const { rig, name, server, incoming } = ringing({ keys: { trunks } });
+    rig.behaviour = () => ({ ringMs: 10 });
+    rig.conference(2);
+    rig.behaviour = () => ({});
+    server.crash();
+    rig.restart(name);
+    const later = rig.phone('later').call('sip:room1@example.com');
+    rig.run(5_000);
+    assert.deepEqual([incoming.status, later.hasRung, later.status], [500, true, undefined]);
+  });
+
   for (const cause of ['a pause', 'lostCalls: ignore'])
     it(`ring on with ${cause}`, () => {
       const isPause = cause === 'a pause';
@@ -180,4 +192,17 @@ it('A server gets the candidates of a browser that has first answered without an
   rig.changeSdp(browser, 'a=ice-ufrag:new\r\na=candidate:1 1 udp 1 192.0.2.1 9000 typ host');
   rig.run(2_000);
   assert.match(rig.legOf(call).dialog.remoteSdp!, /a=candidate/u);
+});
+
+it('A call gets audio if its engine restarts while the new server rings', () => {
+  const rig = new RecoverySite({ isAnchored: true, movesMedia: true });
+  const call = rig.conference(1)[0]!;
+  rig.behaviour = () => ({ ringMs: 400 });
+  rig.crash(rig.legOf(call).name);
+  rig.until(() => rig.offersOf(call).length > 0, 5_000);
+  for (const engine of rig.site.engines) {
+    engine.crash();
+    engine.start();
+  }
+  rig.untilAudio([call], 10_000);
 });

@@ -233,6 +233,22 @@ export const noPath: readonly Consequence[] = [
         .some(({ fromMs, toMs }) => toMs - fromMs >= recoveryLimits.returnMs),
   },
   {
+    // The peers could not pass a resume point on between its acknowledgement and the offer.
+    kinds: ['wrong-point', 'point-ignored'],
+    covers: ({ fromMs, toMs }, { nemesis }) =>
+      nemesis
+        .during([...divisions, 'bad-frames'], fromMs, fromMs + passOnMs)
+        .some((it) => nemesis.endOf(it) + noticeMs >= toMs),
+  },
+  {
+    // The peers could not agree on the death of a server before it was back, or could not reach the party.
+    kinds: ['lost-call-rings'],
+    covers: ({ instance, fromMs, toMs }, { nemesis }) =>
+      nemesis
+        .during([...divisions, ...sipBlocks, 'bad-frames', 'pause'], fromMs, toMs)
+        .some(({ kind, peers }) => kind !== 'pause' || peers.includes(instance)),
+  },
+  {
     // No re-INVITE could reach the party for as long as a move of its audio is tried.
     kinds: ['moved-call-silent'],
     covers: ({ call }, { nemesis, insight }) =>

@@ -76,11 +76,14 @@ function media(seed: number, watch: Watch): void {
   clock.run(1_000);
 }
 
-/** A call loses its server, is recovered and ends. */
+/** A call loses its server, is recovered and ends, while another one rings. */
 function recovery(seed: number, watch: Watch): void {
   const rig = new RecoverySite({ seed });
   watch(rig.site.cluster);
   const [call] = rig.conference(1);
+  rig.behaviour = ({ standIn }) => (standIn === undefined ? {} : { ringMs: 10 });
+  rig.phone('waiting').call('sip:room1@example.com');
+  rig.run(1_500);
   rig.crash(rig.legOf(call!).name);
   rig.run(3_000);
   rig.dialogOf(call!).hangUp();
@@ -242,7 +245,7 @@ export function formOf([table, shard, key, version, , value]: WireEntry): string
   if (['media-sessions', 'trunk-sequences', 'accepted-byes'].includes(table))
     return text.replace(key, 'HASH');
   // Nearly all values of these tables are times, tags and addresses, so only the names and the structure count.
-  if (['saved-calls', 'recovered-calls', 'unanswered-calls'].includes(table))
+  if (['saved-calls', 'recovered-calls', 'unanswered-calls', 'confirmed-calls'].includes(table))
     return (
       table + JSON.stringify(value, (_, it: unknown) => (typeof it === 'object' ? it : typeof it))
     );

@@ -64,7 +64,7 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
     ...['answerSent', 'answerReceived'].map((name) => ({
       [name]: [0, atMs, { ...(saved.answerSent[2] as object), wasOutgoing: true }],
     })),
-    { hasUriHeaders: [0, 0, true] },
+    { hasUriHeaders: [0, 0, true], task: [0, atMs, { cause: 'server', step: 1, isLate: true }] },
     { isOver: [0, 0, true] },
     { endedTag: [0, atMs, '2a9n7cln8s8lg'] },
   ],
