@@ -348,7 +348,9 @@ async function crash(
       .filter((it) => point.test(it));
     return new Set(sent.map((it) => /^From: .*/mu.exec(it)?.[0])).size >= length;
   });
-  await measureGap(t, phones, () => server.signal('SIGKILL'));
+  await measureGap(t, phones, () => {
+    server.signal('SIGKILL');
+  });
   await server.restart();
   await isComplete(office);
 }
