@@ -1,3 +1,4 @@
+import { transactionLimits } from '../../src/sip/limits.ts';
 import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { Member, Party } from '../scenarios/rig/deployment.ts';
 import { Office } from '../scenarios/rig/office.ts';
@@ -403,9 +404,11 @@ export class Workload {
     const sentAtMs = rig.deployment.nowMs;
     const request = rig.sendRegister(binding.phone, address);
     subscriber.isInDoubt = true;
-    await rig.deployment.until(() => request.status !== undefined, shortCallMsMax);
+    await rig.deployment.until(() => request.status !== undefined, transactionLimits.timeoutMs);
     if (request.status !== 200) return;
     subscriber.binding = rig.bindingOf(binding.phone, address);
+    // The checks may have begun before so late a response.
+    if (rig.deployment.nowMs - sentAtMs > shortCallMsMax) return;
     subscriber.registeredAtMs = sentAtMs;
     subscriber.isInDoubt = false;
   }
