@@ -29,8 +29,6 @@ interface Denial {
 export class Denials {
   /** The time of the server's latest response to a probe. */
   respondedAtMs = -Infinity;
-  /** The server has restarted since this time. */
-  restartedAfterMs = -Infinity;
   readonly #instance: string;
   readonly #parts: DenialsParts;
   readonly #onLost: (call: Call, loss: Loss) => void;
@@ -90,7 +88,6 @@ export class Denials {
     if (clock.now() >= this.#roundDueMs) this.#continueRound();
     for (const [key, { call, atMs, loss }] of this.#denials) {
       if (clock.now() - atMs < recoveryLimits.deniedMs) break;
-      if (loss === 'crashed') this.#noteRestart();
       this.#denials.delete(key);
       if (calls.get(this.#instance, key) !== undefined) this.#onLost(call, loss);
     }
@@ -101,17 +98,6 @@ export class Denials {
     for (const key of this.#confirmedUnixMs.keys())
       if (this.#parts.calls.get(this.#instance, key) === undefined)
         this.#confirmedUnixMs.delete(key);
-  }
-
-  /** One denied call may just have ended unseen, so it takes two to end the calls that no probe can ask about. */
-  #noteRestart(): void {
-    const { clock, unanswered } = this.#parts;
-    const crashed = [...this.#denials.values()].filter(({ loss }) => loss === 'crashed');
-    if (crashed.length < 2) return;
-    for (const { call } of crashed) {
-      const aliveAtMs = clock.now() - unanswered.sinceConfirmationMs(call);
-      this.restartedAfterMs = Math.max(this.restartedAfterMs, aliveAtMs);
-    }
   }
 
   #continueRound(): void {
@@ -153,7 +139,6 @@ export class Denials {
 
   #confirmed({ key, answer }: Call): void {
     this.#confirmedUnixMs.set(key, this.#parts.clock.unixMs());
-    this.#parts.unanswered.confirmed(this.#instance, key);
     const denials = [...this.#denials.values()];
     for (const denial of denials) if (answer.unixMs <= denial.aliveUnixMs) denial.loss = 'ended';
     if (denials.length > 0 && denials.every(({ loss }) => loss === 'ended'))

@@ -203,8 +203,7 @@ export class InstanceWatch {
 
   /** The age above which a ringing call belongs to a process that has ended. */
   get #sinceCrashMs(): number {
-    const atMs = Math.max(this.#crashedAfterMs, this.#denials.restartedAfterMs);
-    return this.#parts.clock.now() - atMs;
+    return this.#parts.clock.now() - this.#crashedAfterMs;
   }
 
   get #hasOrphans(): boolean {

@@ -24,7 +24,7 @@ import {
 /** `DESTINATION/KEY/VALUE`. The destination becomes the user of a URI, and the value a token (RFC 3261 section 25.1). */
 const pointPattern = /^((?:[\w.!~*'+-]|%[\dA-Fa-f]{2})+)(?:\/([^/]*)(?:\/([\w.!%*+`'~-]*))?)?$/u;
 
-const resumeEvent = 'sailring';
+const resumeEvent = /^sailring\s*(?:;|$)/iu;
 
 const accepted: Verdict = {
   kind: 'answer',
@@ -59,7 +59,8 @@ export function resumeStage(parts: RecoveryParts, events: SipEvents, log: Log<'w
       const { message, sender } = request;
       if (sender === undefined || message.line(HeaderId.resume) < 0) return request;
       const packages = message.method === 'NOTIFY' ? message.headers('event') : [];
-      if (message.toTag === undefined || !packages.includes(resumeEvent)) return request;
+      if (message.toTag === undefined || !packages.some((it) => resumeEvent.test(it)))
+        return request;
       // The request ends before the stage that reports it to the access log and the trace.
       events.received(request);
       // A party may get its server to add headers to a NOTIFY, but not to omit its own.

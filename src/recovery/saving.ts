@@ -135,7 +135,8 @@ export class Saving {
         this.#save(instance, response, sender, { isRejected: [cseqNumber, 0, true] }, false);
     } else if (status >= 200 && (cseqMethod === 'INVITE' || cseqMethod === 'UPDATE'))
       this.#save(instance, response, sender, this.#acceptance(instance, response, sender));
-    else if (negotiatedSdp(response) !== undefined) this.#save(instance, response, sender, {});
+    else if (negotiatedSdp(response) !== undefined || uriHeadersIn(response).hasUriHeaders)
+      this.#save(instance, response, sender, {});
   }
 
   #modeAt(instance: string): ReturnType<RecoveryParts['modeOf']> {

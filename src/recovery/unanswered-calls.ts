@@ -38,8 +38,6 @@ const repeatedHeaders: readonly number[] = [
  */
 export class UnansweredCalls {
   readonly #table: SharedTable<UnansweredCall>;
-  /** The answered calls that a server has confirmed while others were ringing. Those share its process, and so its fate. */
-  readonly #confirmations: SharedTable<true>;
   readonly #counters: Counters;
   readonly #stamper: Stamper;
 
@@ -53,13 +51,6 @@ export class UnansweredCalls {
       onEvicted: () => counters.count('recovery_limits', 'calls-full'),
       lifeMs: ([stage]) => lifeMs[stage] ?? 0,
       merge: (known, other) => (other.join() > known.join() ? other : known),
-    });
-    this.#confirmations = tables.define<true>({
-      name: 'confirmed-calls',
-      level: featureLevels.unansweredCalls,
-      entriesMax: recoveryLimits.callsMax,
-      onEvicted: () => counters.count('recovery_limits', 'calls-full'),
-      lifeMs: () => recoveryLimits.ringingMs,
     });
   }
 
@@ -86,15 +77,6 @@ export class UnansweredCalls {
 
   has(instance: string): boolean {
     return this.ringingAt(instance).next().done !== true;
-  }
-
-  confirmed(instance: string, key: string): void {
-    if (this.has(instance)) this.#confirmations.set(instance, key, true, false);
-  }
-
-  sinceConfirmationMs({ instance, key }: Call): number {
-    const isKnown = this.#confirmations.get(instance, key) !== undefined;
-    return isKnown ? this.#confirmations.ageMs(instance, key) : Infinity;
   }
 
   lose(instance: string, key: string): void {

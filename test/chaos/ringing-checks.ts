@@ -1,3 +1,4 @@
+import { recoveryLimits } from '../../src/recovery/limits.ts';
 import type { Party } from '../scenarios/rig/deployment.ts';
 import type { Exchange } from '../scenarios/rig/journal.ts';
 import type { Evidence, Violation } from './evidence.ts';
@@ -6,6 +7,9 @@ import { wasCutOff } from './lost-call-checks.ts';
 import type { TrackedCall } from './workload.ts';
 
 /* With `lostCalls`, the peers end a ringing call after the death of its server, and never before. `checks.ts` runs these checks. */
+
+/** The time for a test of the port and a poll. A shorter death looks like lost BYEs, which must end no ringing call. */
+const proofMs = recoveryLimits.checkMs + recoveryLimits.freshMs;
 
 /** No caller still hears the ringing of a dead server, and no callee still rings for one. */
 export function* lostRingingCalls(evidence: Evidence): Iterable<Violation> {
@@ -16,7 +20,8 @@ export function* lostRingingCalls(evidence: Evidence): Iterable<Violation> {
     if (server === undefined) continue;
     const { callId } = call;
     const deaths = nemesis.during(serverEnds, call.atMs, Infinity);
-    const { fromMs, toMs } = deaths.find((it) => it.server === server)!;
+    const { kind, fromMs, toMs } = deaths.find((it) => it.server === server)!;
+    if (toMs - fromMs < proofMs + (kind === 'server-crash' ? 0 : recoveryLimits.silentMs)) continue;
     const text = `${callId} still rings, although ${server.name} was dead from ${Math.round(fromMs)} to ${Math.round(toMs)} ms`;
     const suspects = [{ instance: server.name, fromMs, toMs, call }];
     yield { kind: 'lost-call-rings', text, suspects, callId };

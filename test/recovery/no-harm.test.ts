@@ -65,16 +65,12 @@ describe('the calls that ring when their server dies', () => {
     assert.equal(gateway.received[1]!.endedBy, 'remote-bye');
   });
 
-  it('end after a restart that only the probes notice, unlike those of the new process', () => {
-    const { rig, name, server, incoming } = ringing({ keys: { trunks } });
+  it('ring on if the server only denies its answered calls, whose BYEs may have been lost', () => {
+    const { rig, server, incoming } = ringing({ keys: { trunks } });
     rig.behaviour = () => ({ ringMs: 10 });
-    rig.conference(2);
-    rig.behaviour = () => ({});
-    server.crash();
-    rig.restart(name);
-    const later = rig.phone('later').call('sip:room1@example.com');
-    rig.run(5_000);
-    assert.deepEqual([incoming.status, later.hasRung, later.status], [500, true, undefined]);
+    for (const { callId } of rig.conference(2)) server.forget(callId);
+    rig.run(10_000);
+    assert.deepEqual([rig.count('lost_calls', 'hung-up'), incoming.status], [2, undefined]);
   });
 
   for (const cause of ['a pause', 'lostCalls: ignore'])

@@ -19,7 +19,7 @@ const layouts: Record<string, RecoverySiteOptions> = {
 };
 
 const setPoint = (rig: RecoverySite, dialog: Dialog, point: string, method = 'NOTIFY') =>
-  rig.request(dialog, method, ['Event: sailring', `X-Sailring-Resume: ${point}`]).status;
+  rig.request(dialog, method, ['Event: sailring;id=1', `X-Sailring-Resume: ${point}`]).status;
 
 const destinationsOf = (rig: RecoverySite, call: Parameters<RecoverySite['offersOf']>[0]) =>
   rig

@@ -245,7 +245,7 @@ export function formOf([table, shard, key, version, , value]: WireEntry): string
   if (['media-sessions', 'trunk-sequences', 'accepted-byes'].includes(table))
     return text.replace(key, 'HASH');
   // Nearly all values of these tables are times, tags and addresses, so only the names and the structure count.
-  if (['saved-calls', 'recovered-calls', 'unanswered-calls', 'confirmed-calls'].includes(table))
+  if (['saved-calls', 'recovered-calls', 'unanswered-calls'].includes(table))
     return (
       table + JSON.stringify(value, (_, it: unknown) => (typeof it === 'object' ? it : typeof it))
     );
