@@ -1,4 +1,3 @@
-import { transactionLimits } from '../../src/sip/limits.ts';
 import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { Member, Party } from '../scenarios/rig/deployment.ts';
 import { Office } from '../scenarios/rig/office.ts';
@@ -44,6 +43,8 @@ export interface Subscriber {
   registeredAtMs: number;
   /** Whether a later REGISTER is still open or has failed, so that the phone cannot know its registrar. */
   isInDoubt: boolean;
+  /** The latest refresh. */
+  register?: ReturnType<Rig['sendRegister']>;
 }
 
 /** A browser that has logged in, with the instances that have served it in turn. */
@@ -357,9 +358,15 @@ export class Workload {
       ...[toRoom, toRoom, toRoom, toRoom],
       () => this.#play(from, single, plot, true),
       () => this.#play(from, subscriber.address, plot, true),
-      () => this.#play(subscriber.binding.registrar, subscriber.binding, plot, false),
+      () => this.#callPhone(subscriber, plot),
       () => this.#play(...outgoing, plot, false),
     ]);
+  }
+
+  /** A registrar uses its latest binding, even if it has accepted that after the workload stopped waiting. */
+  #callPhone({ binding, address, register }: Subscriber, plot: Plot): Promise<void> {
+    const latest = register?.status === 200 ? this.#rig.bindingOf(binding.phone, address) : binding;
+    return this.#play(latest.registrar, latest, plot, false);
   }
 
   #dial(from: Party, target: Target, { ringMs }: Plot, isIncoming: boolean): TrackedCall {
@@ -403,12 +410,11 @@ export class Workload {
     if (isInDoubt) return;
     const sentAtMs = rig.deployment.nowMs;
     const request = rig.sendRegister(binding.phone, address);
+    subscriber.register = request;
     subscriber.isInDoubt = true;
-    await rig.deployment.until(() => request.status !== undefined, transactionLimits.timeoutMs);
+    await rig.deployment.until(() => request.status !== undefined, shortCallMsMax);
     if (request.status !== 200) return;
     subscriber.binding = rig.bindingOf(binding.phone, address);
-    // The checks may have begun before so late a response.
-    if (rig.deployment.nowMs - sentAtMs > shortCallMsMax) return;
     subscriber.registeredAtMs = sentAtMs;
     subscriber.isInDoubt = false;
   }
