@@ -4,7 +4,6 @@ import { dialogOf } from '../calls/call-names.ts';
 import type { CallTracker } from '../calls/call-tracker.ts';
 import { legOf, stages } from '../calls/legs.ts';
 import { RecentNames } from '../calls/recent-names.ts';
-import type { Engine } from '../media/engine.ts';
 import { sdpOf } from '../media/sdp-body.ts';
 import { locateStamped } from '../routing/locate.ts';
 import { addressOf } from '../sip-proxy/addressed.ts';
@@ -125,14 +124,12 @@ export class Repairs {
       const latest = this.#unchanged(call);
       if (latest === undefined) return attempt.end('done');
       if (!isWanted()) return attempt.end('retry');
-      if (response !== undefined && response.status < 300) {
-        if (attempt.isFirst && !engine && lacksCandidates(response)) return attempt.end('retry');
-        this.#accepted(latest, task, response, hasNewPorts);
-        this.#restartIfMoved(latest, task, engine);
-      } else if (!attempt.isLast && this.#mayPass(latest, task, response)) {
-        if (response?.status === 481) this.#restartMove(latest, task);
-        return attempt.end('retry');
-      } else this.#rejected(latest, task, response);
+      if (response === undefined || response.status >= 300)
+        return this.#failed(latest, task, response, attempt);
+      if (attempt.isFirst && !engine && lacksCandidates(response)) return attempt.end('retry');
+      const hasMoved = sessionOf(latest, this.#parts)?.engine !== engine;
+      this.#accepted(latest, task, response, hasNewPorts || hasMoved);
+      if (hasMoved) this.#restartOnce(latest, task);
       attempt.end('done');
     });
   }
@@ -293,6 +290,13 @@ export class Repairs {
     this.#parts.onMoved(call);
   }
 
+  #failed(call: Call, task: Task, response: SipMessage | undefined, attempt: Attempt): void {
+    const isRepeated = !attempt.isLast && this.#mayPass(call, task, response);
+    if (!isRepeated) this.#rejected(call, task, response);
+    else if (response?.status === 481) this.#restartMove(call, task);
+    attempt.end(isRepeated ? 'retry' : 'done');
+  }
+
   /** In a live call, a 481 may come from a caller that still awaits the 2xx, or from another server after a failover. */
   #mayPass(call: Call, task: Task, response: SipMessage | undefined): boolean {
     if (response?.status !== 481) return isPassing(response);
@@ -314,9 +318,9 @@ export class Repairs {
   }
 
   /** A move restarts only once, because engines that fail in turn would keep it going for ever. */
-  #restartIfMoved(call: Call, task: Task, former: Engine | undefined): void {
+  #restartOnce(call: Call, task: Task): void {
     const nowMs = this.#parts.clock.now();
-    if (task.step === 0 || sessionOf(call, this.#parts)?.engine === former) return;
+    if (task.step === 0) return;
     const restarted = (this.#restarted ??= new RecentNames(
       recoveryLimits.callsMax,
       recoveryLimits.moveAgainMs,
