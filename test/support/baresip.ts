@@ -125,7 +125,12 @@ export class Baresip extends Softphone {
     await this.reaches('established');
     this.type('/auplay aubridge,speaker\n/ausrc aubridge,speaker\n');
     await this.#records('enc.wav', [other]);
+    const { length } = this.output();
     this.type(`/ausrc aufile,${this.#folder}/tone.wav\n`);
+    // The phone may stay silent if the next step of a test overtakes this command.
+    await this.until(`${this.user} sends its tone again`, () =>
+      this.output().includes('aufile: loaded', length),
+    );
   }
 
   async #records(suffix: string, others: readonly ToneSource[]): Promise<void> {
