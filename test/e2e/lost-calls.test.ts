@@ -64,9 +64,15 @@ const common: Checks = {
   },
 
   'a recovered echo test returns DTMF, and ends at #': async (office, t) => {
-    const { alice } = office;
+    const { site, alice } = office;
+    const servers = [...office.servers.values()];
+    for (const server of servers) await server.command('pjsip set logger on');
     alice.dial('700');
     await alice.hears(alice);
+    // No event announces the echo test, so its point follows within a second.
+    await site.until('the call has its resume point', () =>
+      servers.some((it) => it.log().includes('X-Sailring-Resume: echo')),
+    );
     await crash(office, t, 'Echo', [alice]);
     alice.type('5');
     await alice.prints(/received event: '5'/);
@@ -86,31 +92,23 @@ const common: Checks = {
     await hangUp(office, [alice, carol]);
   },
 
-  'a recovered caller of a queue gets an agent again, and may transfer': async (office) => {
+  'a recovered caller of a queue keeps its agent, and may transfer': async (office, t) => {
     const { alice, bob, carol } = office;
     alice.dial('400');
     await bob.answer();
     await hearEachOther([alice, bob]);
-    const [, server] = await serverRunning(office.servers, 'Queue');
+    await carol.reaches('idle');
+    await crash(office, t, 'Queue', [alice, bob]);
     carol.forget();
-    server.signal('SIGKILL');
-    await bob.prints(/BYE sip:/);
-    await server.restart();
-    await office.site.until('an agent rings', () => [bob, carol].some(isRinging));
-    const agent = [bob, carol].find(isRinging)!;
-    await agent.answer();
-    await hearEachOther([alice, agent]);
-
-    const target = agent === bob ? carol : bob;
-    await Promise.all([target.reaches('idle'), isComplete(office)]);
-    alice.transfer(target.user);
-    await target.answer();
-    await hearEachOther([agent, target]);
-    await hangUp(office, [target]);
+    alice.transfer(carol.user);
+    await carol.answer();
+    await hearEachOther([bob, carol]);
+    await hangUp(office, [carol]);
   },
 
-  'a call between users and a call of the carrier get a BYE, and ring no phone again': async (
+  'a call between users and a call of the carrier go on, and ring no phone again': async (
     office,
+    t,
   ) => {
     const { alice, bob, guest } = office;
     for (const [caller, target, callee] of [
@@ -120,18 +118,32 @@ const common: Checks = {
       caller.dial(target);
       await callee.answer();
       await hearEachOther([caller, callee]);
-      await losesCall(office, [caller, callee]);
+      await keepsCall(office, t, [caller, callee]);
     }
   },
 
-  'an outgoing call gets a BYE, and is not dialled again': async (office) => {
+  'an outgoing call goes on, and is not dialled again': async (office, t) => {
     const { alice, guest, engines } = office;
     alice.dial('+15550199');
     // Without anchoring, the carrier's gateway is an Asterisk with an echo.
     if (engines.length > 0) await guest.answer();
     const parties = engines.length > 0 ? [alice, guest] : [alice];
     await hearEachOther(parties);
-    await losesCall(office, parties);
+    await keepsCall(office, t, parties);
+  },
+
+  'a browser stays in its conference': async (office) => {
+    const { site, servers, bob } = office;
+    const erin = await browserInRoom(office, bob);
+    const [, server] = await serverRunning(servers, 'ConfBridge');
+    server.signal('SIGKILL');
+    await bob.hears({ user: 'erin', hertz: browserHertz });
+    erin.child.stdin?.write(`/listen ${bob.hertz}\n`);
+    await site.until('erin hears bob', () => /^heard$/m.test(erin.output()), timeoutMs);
+    erin.child.stdin?.write('/hangup\n');
+    await server.restart();
+    await hangUp(office, [bob]);
+    erin.child.stdin?.end();
   },
 
   'a forged X-Sailring-Recovered gets the usual challenge': async ({ site }, t) => {
@@ -205,19 +217,6 @@ const withoutAnchoring: Checks = {
     });
   },
 
-  'a browser gets a BYE, because the endpoint for recovered calls has no WebRTC': async (
-    office,
-  ) => {
-    const { site, servers, bob } = office;
-    const erin = await browserInRoom(office, bob);
-    const [, server] = await serverRunning(servers, 'ConfBridge');
-    server.signal('SIGKILL');
-    await site.until('erin has a BYE', () => /^ended$/m.test(erin.output()), timeoutMs);
-    erin.child.stdin?.end();
-    await server.restart();
-    await hangUp(office, [bob]);
-  },
-
   'a conference outlives a power cut of its host': async (office, t) => {
     const { site, servers, peers } = office;
     const holder = await site.holderOf('192.0.2.10');
@@ -239,20 +238,6 @@ const withoutAnchoring: Checks = {
 };
 
 const withAnchoring: Checks = {
-  'a browser stays in its conference': async (office) => {
-    const { site, servers, bob } = office;
-    const erin = await browserInRoom(office, bob);
-    const [, server] = await serverRunning(servers, 'ConfBridge');
-    server.signal('SIGKILL');
-    await bob.hears({ user: 'erin', hertz: browserHertz });
-    erin.child.stdin?.write(`/listen ${bob.hertz}\n`);
-    await site.until('erin hears bob', () => /^heard$/m.test(erin.output()), timeoutMs);
-    erin.child.stdin?.write('/hangup\n');
-    await server.restart();
-    await hangUp(office, [bob]);
-    erin.child.stdin?.end();
-  },
-
   'a conference outlives kill -9 of each engine, and then has hold and BYE': async (office, t) => {
     const { servers, engines, alice, bob, guest } = office;
     const members = await confer(office, '644');
@@ -387,7 +372,8 @@ async function crash(
   });
   await server.restart();
   await isComplete(office);
-  return (await serverRunning(office.servers, application))[1];
+  const resumedIn = ['Dial', 'Queue'].includes(application) ? 'Bridge' : application;
+  return (await serverRunning(office.servers, resumedIn))[1];
 }
 
 /** Cuts the power of a wanted host while it has a conference, and returns that host. */
@@ -407,18 +393,15 @@ async function cutPower(
   return host;
 }
 
-/** Kills an Asterisk of a call that is not safe to repeat. */
-async function losesCall(office: Office, parties: readonly Baresip[]): Promise<void> {
-  const [, server] = await serverRunning(office.servers, 'Dial');
-  for (const phone of parties) phone.forget();
-  server.signal('SIGKILL');
-  for (const phone of parties) await phone.prints(/BYE sip:/);
-  const received = parties.map((phone) => phone.output()).join();
-  assert.match(received, /^Reason: Q\.850;cause=41/m);
-  assert.doesNotMatch(received, /^INVITE sip:/m);
-  await server.restart();
-  await isIdle(office);
-  await isComplete(office);
+/** Kills an Asterisk of a call between two parties, and ends the call once they hear each other again. */
+async function keepsCall(
+  office: Office,
+  t: TestContext,
+  parties: readonly Baresip[],
+): Promise<void> {
+  await crash(office, t, 'Dial', parties);
+  for (const phone of parties) assert.doesNotMatch(phone.output(), /Incoming call|BYE sip:/);
+  await hangUp(office, parties.slice(0, 1));
 }
 
 /** Checks that a conference has the same channels after a fault, and that its phones have received no INVITE or BYE. */
@@ -461,7 +444,6 @@ async function refreshes(server: Asterisk, phones: readonly Baresip[]): Promise<
   for (const phone of phones) await phone.prints(/INVITE sip:.*SIP\/2\.0 200 .*\nACK sip:/s);
 }
 
-const isRinging = (phone: Baresip): boolean => phone.state === 'ringing';
 const nameIn = (channel: string): string => channel.slice(0, channel.indexOf('!'));
 
 async function channelNames({ servers }: Office): Promise<string[]> {
