@@ -107,7 +107,6 @@ export class ModuleSite extends LoopbackSite {
       sip: { address, port: ports.at(-1)! },
       http: { address, port: ports.at(-2)! },
       peers: [...site.peers.values()].map(({ sip, http }) => ({ sip: sip.udp, http })),
-      recheckMs: 250,
       counters: new Counters(),
     });
     t.after(() => sprayer.stop());

@@ -3,7 +3,6 @@ import { networkInterfaces } from 'node:os';
 import { InvalidArgumentError, type Command } from 'commander';
 import { Counters } from '../../base/counters.ts';
 import { formatHostPort, isLoopback, isWildcard } from '../../config/address.ts';
-import { sprayerLimits } from '../../io/sprayer/limits.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';
 
 interface SprayOptions {
@@ -54,7 +53,6 @@ async function spray(
       sip: formatHostPort(peer, sipPort),
       http: formatHostPort(peer, httpPort),
     })),
-    recheckMs: sprayerLimits.recheckMs,
     counters: new Counters(),
   });
   try {

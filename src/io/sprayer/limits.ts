@@ -9,7 +9,10 @@ export const sprayerLimits = {
   connectTimeoutMs: 1_000,
   /** The interval between attempts to reconnect to a peer that is down. */
   watchIntervalMs: 250,
-  /** The interval at which `sailring spray` checks that a peer still accepts connections. */
+  /**
+   * The interval at which the health check opens a new connection. A stopping peer keeps its open connections but
+   * refuses new ones, so only a new connection takes it out of the rotation before it rejects new calls.
+   */
   recheckMs: 1_000,
   /** The receive buffer size requested for each UDP socket. */
   receiveBufferBytes: 1_048_576,

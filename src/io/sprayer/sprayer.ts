@@ -30,11 +30,6 @@ export interface SprayerOptions {
   readonly http: ListenAddress;
   /** The SIP and HTTP addresses of the peers, each as `ip:port`. At least one peer is required. */
   readonly peers: readonly { readonly sip: string; readonly http: string }[];
-  /**
-   * The interval at which the health check opens a new connection. A stopping peer keeps its open connections but
-   * refuses new ones, so only a new connection takes it out of the rotation before it exits. Default: never.
-   */
-  readonly recheckMs?: number;
   readonly counters: Counters;
 }
 
@@ -55,7 +50,7 @@ export class Sprayer {
   constructor(options: SprayerOptions) {
     const { counters, mode } = options;
     this.#options = options;
-    this.#targets = options.peers.map((peer) => new Target(peer.sip, peer.http, options.recheckMs));
+    this.#targets = options.peers.map((peer) => new Target(peer.sip, peer.http));
     const rotation = (): Rotation<Target> => new Rotation(this.#targets);
     const { clientsMax, connectionsMax } = sprayerCapacity(readDescriptorLimit());
     this.#datagrams = new DatagramRelay(mode, this.#targets, rotation(), counters, clientsMax);

@@ -26,15 +26,12 @@ export function parseEndpoint(text: string): Endpoint {
 export class Target implements Candidate {
   readonly sip: Endpoint;
   readonly http: Endpoint;
-  readonly #recheckMs: number;
   #isAlive = true;
   #watch: Socket | undefined;
   #retry: NodeJS.Timeout | undefined;
   #isStopped = false;
 
-  /** @param recheckMs the age at which the health check replaces its connection; 0 means never */
-  constructor(sip: string, http: string, recheckMs = 0) {
-    this.#recheckMs = recheckMs;
+  constructor(sip: string, http: string) {
     this.sip = parseEndpoint(sip);
     this.http = parseEndpoint(http);
   }
@@ -66,7 +63,7 @@ export class Target implements Candidate {
       if (rejectSelfConnection(socket)) return;
       isConnected = true;
       this.#isAlive = true;
-      socket.setTimeout(this.#recheckMs);
+      socket.setTimeout(sprayerLimits.recheckMs);
     });
     socket.resume();
     socket.on('error', () => {

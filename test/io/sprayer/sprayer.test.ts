@@ -22,11 +22,11 @@ import { FakePeer } from './fake-peer.ts';
 
 useIdleClock({ isFast: true });
 
-it('A target that is rechecked is down once it refuses new connections', async (t) => {
+it('A target is down once it refuses new connections', async (t) => {
   const server = createServer((socket) => socket.resume()).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const target = new Target(address, address, 20);
+  const target = new Target(address, address);
   t.after(() => {
     target.stop();
   });
