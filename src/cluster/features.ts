@@ -191,4 +191,6 @@ export const featureLevels = {
   directMedia: 7,
   /** `rampUp` applies to remote servers. An older peer would build another ring. */
   serverRampUp: 7,
+  /** A resume point applies. An older peer would not save a later one, which may restrict the caller. */
+  resumePoints: 7,
 } as const;

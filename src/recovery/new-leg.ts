@@ -19,6 +19,13 @@ function hasSdp({ partySdp, serverSdp }: Call): boolean {
   return partySdp !== '' && (partySdp !== undefined || serverSdp === undefined);
 }
 
+/** A new server would answer `actpass` with `active` (RFC 5763 section 5), and Chromium rejects a change of its DTLS role. */
+export function withDtlsRole(call: Call): Call {
+  const { partySdp, serverSdp = '' } = call;
+  if (partySdp === undefined || !/^a=setup:passive/mu.test(serverSdp)) return call;
+  return { ...call, partySdp: partySdp.replaceAll(/^a=setup:actpass/gmu, 'a=setup:active') };
+}
+
 interface NewAnswer extends Pick<Answer, 'routes' | 'serverTag'> {
   readonly stamp: Stamp;
   readonly contact: string;

@@ -79,11 +79,13 @@ export function resumeStage(parts: RecoveryParts, events: SipEvents, log: Log<'w
 function save(
   instance: string,
   request: SipMessage,
-  point: Resumption['point'],
+  written: Resumption['point'],
   { calls, translations, view, modeOf }: RecoveryParts,
 ): void {
   if (modeOf(view().instances.get(instance)?.pool) !== 'recover') return;
   if (view().level < featureLevels.lostCalls) return;
+  const mayBecomeStale = isPoint(written) && view().level < featureLevels.resumePoints;
+  const point = mayBecomeStale ? 'invalid' : written;
   const { fromTag: serverTag = '', toTag, cseqNumber } = request;
   const party = partyKey(request, toTag);
   const known = translations.get(party);

@@ -30,6 +30,7 @@ import {
   withFlow,
   withTag,
 } from './messages.ts';
+import { withDtlsRole } from './new-leg.ts';
 import type { RecoveryParts } from './parts.ts';
 import { isPoint, nextDigestOf, resumePointOf } from './resume-points.ts';
 import { isOutgoing, type Call, type Field, type Side } from './saved-calls.ts';
@@ -116,7 +117,8 @@ export class StandIn {
       ...{ from: answer.remote, to: withTag(answer.local) },
       routes: [this.#ownRoute(anchorParameterIn(answer.routes[0]!))],
     };
-    this.#invite(call, 'party', { key, parts, further: [...headers, mark], isWanted }, responded);
+    const invite = { key, parts, further: [...headers, mark], isWanted };
+    this.#invite(withDtlsRole(call), 'party', invite, responded);
   }
 
   /** Returns the trunk with which the cluster has set up a call, in either direction. */

@@ -140,6 +140,21 @@ for (const isAnchored of [false, true])
     assert.deepEqual(counts, isAnchored ? [1, 0] : [0, 1]);
   });
 
+for (const [serverRole, offeredRole] of [
+  ['passive', 'active'],
+  ['active', 'actpass'],
+])
+  it(`a new server gets the DTLS role ${serverRole} of the former one`, () => {
+    const rig = new RecoverySite();
+    for (const server of rig.servers.values()) server.mediaLines = `a=setup:${serverRole}\r\n`;
+    const browser = Object.assign(rig.phone('browser'), { mediaLines: 'a=setup:actpass\r\n' });
+    const call = browser.call('sip:room1@example.com');
+    rig.run(2_000);
+    rig.crash(rig.legOf(call).name);
+    rig.untilAudio([call], 5_000);
+    assert.equal(/a=setup:(\w+)/u.exec(rig.offersOf(call)[0]!.body)?.[1], offeredRole);
+  });
+
 describe('a phone behind NAT whose connection has ended with its server', () => {
   for (const [afterMs, user, status, outcome] of [
     [15_000, 'phone', 200, 'audio'],

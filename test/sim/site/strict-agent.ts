@@ -149,6 +149,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   /** These replace the address and the protocol in each SDP. */
   mediaAddress: string | undefined;
   mediaProtocol: string | undefined;
+  /** Further lines at the end of each SDP. */
+  mediaLines = '';
   #mediaPort = 10_000;
 
   constructor(options: StrictAgentOptions) {
@@ -328,7 +330,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   #newSdp(protocol?: string): string | undefined {
     if (this.#options.hasSdp !== true) return undefined;
     const { mediaAddress = splitAddress(this.address).address, mediaProtocol = protocol } = this;
-    return sdpAt(`${mediaAddress}:${(this.#mediaPort += 2)}`, mediaProtocol);
+    return sdpAt(`${mediaAddress}:${(this.#mediaPort += 2)}`, mediaProtocol) + this.mediaLines;
   }
 
   #newTag(): string {
