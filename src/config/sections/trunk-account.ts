@@ -33,14 +33,18 @@ const registration = z.strictObject({
 
 export const trunkRegister = z.union([z.boolean(), registration]);
 
+/** The password is bytes, because `shownConfig` masks all bytes. */
+type CredentialsConfig = Resolved<Parsed<typeof trunkCredentials>, { password: Buffer }>;
+
 interface AccountSettings {
+  readonly accept?: Parsed<typeof trunkCredentials> | undefined;
   readonly credentials?: Parsed<typeof trunkCredentials> | undefined;
   readonly register?: Parsed<typeof trunkRegister> | undefined;
 }
 
 export interface TrunkAccountConfig {
-  /** The password is bytes, because `shownConfig` masks all bytes. */
-  readonly credentials?: Resolved<Parsed<typeof trunkCredentials>, { password: Buffer }>;
+  readonly accept?: CredentialsConfig;
+  readonly credentials?: CredentialsConfig;
   readonly register?: Required<Parsed<typeof registration>>;
 }
 
@@ -63,27 +67,38 @@ export function accountErrors(
     : error('has a user name that cannot be part of a SIP URI', 'set register.user');
 }
 
-/** Reads the password, and fills in the defaults of the registration. */
+/** Reads the passwords, and fills in the defaults of the registration. */
 export function resolveAccount(
   one: AccountSettings,
   path: KeyPath,
   resolver: Resolver,
 ): TrunkAccountConfig {
-  const { credentials, register = false } = one;
-  const passwordPath = [...path, 'credentials', 'password'];
-  const password = credentials && resolver.secret(passwordPath, credentials.password);
+  const { accept, credentials, register = false } = one;
+  const named = recordUser(one) ?? '';
+  const defaults = { user: named, contactUser: named, expiresMs: expiresMsDefault };
+  return {
+    ...(accept && { accept: resolveCredentials(accept, [...path, 'accept'], resolver) }),
+    ...(credentials && {
+      credentials: resolveCredentials(credentials, [...path, 'credentials'], resolver),
+    }),
+    ...(register !== false && { register: { ...defaults, ...(register !== true && register) } }),
+  };
+}
+
+function resolveCredentials(
+  credentials: Parsed<typeof trunkCredentials>,
+  path: KeyPath,
+  resolver: Resolver,
+): CredentialsConfig {
+  const passwordPath = [...path, 'password'];
+  const password = resolver.secret(passwordPath, credentials.password);
   if (password?.length === 0)
     resolver.reject(
       passwordPath,
       "the trunk's password is empty",
       'check its file or environment variable',
     );
-  const named = recordUser(one) ?? '';
-  const defaults = { user: named, contactUser: named, expiresMs: expiresMsDefault };
-  return {
-    ...(credentials && { credentials: { ...credentials, password: password ?? Buffer.alloc(0) } }),
-    ...(register !== false && { register: { ...defaults, ...(register !== true && register) } }),
-  };
+  return { ...credentials, password: password ?? Buffer.alloc(0) };
 }
 
 /** Returns the user of the Contact that a trunk registers, or undefined if it does not register. */

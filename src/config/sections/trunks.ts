@@ -9,7 +9,6 @@ import {
   filePath,
   host,
   hostOrHostPort,
-  literal,
   milliseconds,
   pattern,
   secret,
@@ -54,10 +53,16 @@ const headerChanges = z.strictObject({
       'Headers to set, replacing all headers of the same name. Each value is treated as a secret, and may be `{ file: PATH }` or `{ env: NAME }`.',
     ),
   remove: z
-    .array(literal(z.string()))
+    .array(z.string())
     .max(trunkConfigLimits.headersMax)
     .default([])
-    .describe('Names of the headers to remove, without wildcards. Case is ignored.'),
+    .describe('Names of the headers to remove. Case is ignored, and `*` stands for any text.'),
+  removeFromResponses: z
+    .boolean()
+    .exactOptional()
+    .describe(
+      'Applies `remove` to responses too. Defaults to true if the trunk has `hideTopology` or a name has a `*`.',
+    ),
 });
 
 const tls = z.strictObject({
@@ -148,6 +153,14 @@ const trunk = z.strictObject({
     .describe(
       "`host` or `host:port` under which this trunk knows the cluster, in Via, Record-Route and Contact. Defaults to the listener's address.",
     ),
+  hideTopology: z
+    .boolean()
+    .exactOptional()
+    .describe('Hides the names and addresses of your servers and peers from the carrier.')
+    .meta({ default: false }),
+  accept: trunkCredentials
+    .exactOptional()
+    .describe('Account with which the carrier logs in at the peers, from any address.'),
   credentials: trunkCredentials
     .exactOptional()
     .describe("Account with which the peers answer the carrier's challenges for the servers."),
@@ -293,9 +306,9 @@ function advertisedHost({ advertise }: TrunkSettings): string | undefined {
 }
 
 function gatewayErrors(one: TrunkSettings, sip: SipConfig, path: KeyPath): ConfigError[] {
-  if (one.sources.length + one.gateways.length === 0) {
+  if (one.sources.length + one.gateways.length === 0 && one.accept === undefined) {
     const message = `the trunk ${one.name} has neither sources nor gateways`;
-    const remedy = 'add sources for incoming calls, gateways for outgoing calls, or both';
+    const remedy = 'add sources or accept for incoming calls, gateways for outgoing calls, or both';
     return [valueError([...path, 'name'], message, remedy)];
   }
   return one.gateways.flatMap((entry, at) => {
@@ -400,8 +413,8 @@ export function resolveTrunks(all: readonly TrunkSettings[], resolver: Resolver)
   return all.map((one, at) => {
     const headers = (key: 'incomingHeaders' | 'outgoingHeaders'): HeaderConfig =>
       resolveHeaders(one[key], ['trunks', at, key, 'set'], resolver);
-    const { credentials, register, numbers, ...plain } = one;
-    const account = resolveAccount({ credentials, register }, ['trunks', at], resolver);
+    const { accept, credentials, register, numbers, ...plain } = one;
+    const account = resolveAccount({ accept, credentials, register }, ['trunks', at], resolver);
     return {
       ...plain,
       ...account,

@@ -26,6 +26,7 @@ import { addressedTrunk } from './addressed-trunk.ts';
 export interface HeaderChanges {
   readonly set: Readonly<Record<string, Buffer>>;
   readonly remove: readonly string[];
+  readonly removeFromResponses?: boolean;
 }
 
 /** One entry of `trunks`. `config/sections/trunks.ts` describes the keys. */
@@ -50,6 +51,8 @@ export interface Trunk {
   readonly calledNumber?: 'request-uri' | 'to';
   readonly fallback?: readonly string[];
   readonly advertise?: string | undefined;
+  readonly hideTopology?: boolean;
+  readonly accept?: { readonly user: string; readonly password: Buffer } | undefined;
   readonly credentials?: { readonly user: string; readonly password: Buffer } | undefined;
   readonly register?: {
     readonly user: string;
