@@ -44,8 +44,9 @@ export class Accounts implements TrunkAccounts {
 
   start({ names, ports }: Pick<PipelineOptions, 'names' | 'ports'>): void {
     const { clock, random } = this.#node.world;
+    const { stamper, view } = this.#node;
     this.registrant.start({
-      ...{ names, ports, clock, random },
+      ...{ names, ports, stamper, view, clock, random },
       listenerFor: (target, trunk) => {
         const listener = listenerFor(target, names);
         return listener && advertising(listener, trunk);

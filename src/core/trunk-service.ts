@@ -75,7 +75,7 @@ export class TrunkService implements SipFeature {
 
   /** Starts the gateway probes, which send through the pipeline's ports. */
   startProbes({ names, ports }: Pick<PipelineOptions, 'names' | 'ports'>): void {
-    const { config, world, messenger } = this.#node;
+    const { config, world, messenger, stamper, view } = this.#node;
     const others = (config.others ?? []).map(({ name }) => name);
     // Of the worker processes that are running, the one whose name sorts first probes for all of them.
     const earlier = others.filter((name) => name < config.name);
@@ -85,6 +85,8 @@ export class TrunkService implements SipFeature {
     this.#probes = new GatewayProbes({
       names,
       ports,
+      stamper,
+      view,
       trunks: this.table,
       clock: world.clock,
       random: world.random,

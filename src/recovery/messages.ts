@@ -60,11 +60,6 @@ export function contactOf(message: SipMessage): string | undefined {
   return isUsable && contact.length <= recoveryLimits.dialogBytesMax ? own(contact) : undefined;
 }
 
-export function nameOfLine(message: SipMessage, line: number): string {
-  const start = message.lineStart(line);
-  return message.text.slice(start, message.text.indexOf(':', start)).trim();
-}
-
 /** Returns one of our Routes with another flow token, if it has the token of the first one. */
 export function withFlow(route: string, first: string, flow: string | undefined): string {
   const former = readRouteUri(first)?.user ?? '';

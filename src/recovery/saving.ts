@@ -7,6 +7,7 @@ import type { Envelope } from '../routing/envelope.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import { hasDialogStamp } from '../sip-proxy/recognise.ts';
 import {
+  nameOfLine,
   canonicalName,
   hash64,
   readRouteUri,
@@ -20,7 +21,6 @@ import { recoveryLimits } from './limits.ts';
 import {
   contactOf,
   isOfStandIn,
-  nameOfLine,
   negotiatedSdp,
   savedSdp,
   timerOf,

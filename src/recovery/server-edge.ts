@@ -13,6 +13,7 @@ import { translationParameterIn } from '../sip-proxy/trunks/translation/paramete
 import { changeReference } from '../sip-proxy/trunks/translation/sequences.ts';
 import { setSequence } from '../sip-proxy/trunks/translation/user-parts.ts';
 import {
+  nameOfLine,
   Edits,
   hashOfTexts,
   HeaderId,
@@ -26,7 +27,6 @@ import {
 } from '../sip/index.ts';
 import {
   isOfStandIn,
-  nameOfLine,
   negotiatedSdp,
   otherSide,
   setTag,

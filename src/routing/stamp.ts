@@ -3,6 +3,7 @@ import type { KeyDigest } from '../base/key-digest.ts';
 import { writeLatin1 } from '../base/latin1-text.ts';
 import { stampLimits } from './limits.ts';
 import { BoundedCache, own } from '../base/bounded-cache.ts';
+import { Sealer } from './sealer.ts';
 import { sha256Latin1, sha256Of16 } from './sha256.ts';
 
 /*
@@ -129,6 +130,7 @@ interface SignedDialog {
 
 /** Signs and verifies stamps. A stamp comes back with every message of its session, so recent results are cached. */
 export class Stamper {
+  readonly sealer: Sealer;
   readonly #keys: readonly MacKey[];
   readonly #signer: MacKey;
   readonly #calls = new BoundedCache<SignedCall>(stampLimits.callsRemembered);
@@ -145,6 +147,7 @@ export class Stamper {
     const [signer] = this.#keys;
     if (signer === undefined) throw new Error('Stamper needs at least one key');
     this.#signer = signer;
+    this.sealer = new Sealer(keys.map(({ secret }) => secret));
   }
 
   /**

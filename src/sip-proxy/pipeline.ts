@@ -36,6 +36,7 @@ import { OtherPeers } from './transactions/other-peers.ts';
 import { SilentCalls } from './transactions/silent-calls.ts';
 import { nameOf, TransactionTable } from './transactions/table.ts';
 import { messageOf } from './transactions/transaction.ts';
+import { arrivingMessage } from './trunks/border/border.ts';
 import { admitToTrunk } from './trunks/limits/limit-stage.ts';
 import { Waiting } from './waiting.ts';
 
@@ -200,7 +201,7 @@ export class Pipeline {
       if (isFromOutside && isResuming(this.options)) return this.#drop('stood-still');
       const parsed = parseSipMessage(bytes);
       if (!parsed.ok) return this.#drop(parsed.fault);
-      const { message } = parsed;
+      const message = arrivingMessage(parsed.message, arrival, this.options);
       const isStale = isFromOutside && shedding?.dropsStale(message, 'datagrams') === true;
       if (isStale) return this.#drop('stale');
       const request = message.isRequest ? this.#createRequest(message, arrival) : undefined;

@@ -12,6 +12,7 @@ import type { PipelineOptions } from './ports.ts';
 import { isRetransmitted, readReturnPath } from './rewrite/return-path.ts';
 import type { SipTarget } from './sip-target.ts';
 import type { StageParts } from './stages.ts';
+import { withRestoredVias } from './trunks/border/restore.ts';
 
 /** The entry points of the pipeline that {@link RelayedRequests} calls. None of them throws. */
 export interface RelayHost {
@@ -93,7 +94,7 @@ export class RelayedRequests {
    * The call may have ended meanwhile, so that nobody would cancel this copy.
    */
   isOldInvite(bytes: Buffer): boolean {
-    const parsed = isResuming(this.#options) ? parseSipMessage(bytes) : undefined;
+    const parsed = isResuming(this.#options) ? this.#parse(bytes) : undefined;
     if (parsed?.ok !== true) return false;
     const { method, toTag, topVia, secondVia } = parsed.message;
     const isRepeated = topVia?.transport === 'UDP' || secondVia?.transport === 'UDP';
@@ -103,15 +104,15 @@ export class RelayedRequests {
   /** Handles a request for a flow that no longer exists: tries a new connection, or responds 430. */
   flowGone(bytes: Buffer): void {
     const failed = (): void => this.#host.guard(() => this.#reject(bytes, flowGone));
-    const parsed = parseSipMessage(bytes);
-    const isSent = parsed.ok && sendOnNewConnection(parsed.message, this.#options, failed);
+    const parsed = this.#parse(bytes);
+    const isSent = parsed.ok && sendOnNewConnection(parsed.message, bytes, this.#options, failed);
     if (!isSent) failed();
   }
 
   /** Sends another peer's request to a trunk at which this peer has registered. A failure makes that peer try the next gateway. */
   sendToTrunk(bytes: Buffer, target: SipTarget): void {
     const failed = (): void => this.#host.guard(() => this.#reject(bytes, gatewayUnreachable));
-    const parsed = parseSipMessage(bytes);
+    const parsed = this.#parse(bytes);
     if (!parsed.ok) return this.#drop(parsed.fault);
     this.#parts.transactions.ringing.relayed(parsed.message);
     this.#options.ports.send(target, bytes, failed);
@@ -148,11 +149,19 @@ export class RelayedRequests {
 
   /** The response follows the return path like any other. */
   #reject(bytes: Buffer, rejection: Rejection): void {
-    const parsed = parseSipMessage(bytes);
+    const parsed = this.#parse(bytes);
     if (!parsed.ok || parsed.message.method === 'ACK') return this.#drop(rejection.cause);
     this.#options.counters.count('sip_refusals', rejection.cause);
     this.#options.events.failed(parsed.message, rejection);
     this.#host.receiveResponse(answerRequest(parsed.message, undefined, rejection));
+  }
+
+  /** Reads a request whose ingress peer may have sealed its Vias for a carrier. */
+  #parse(bytes: Buffer): ReturnType<typeof parseSipMessage> {
+    const parsed = parseSipMessage(bytes);
+    return parsed.ok
+      ? { ok: true, message: withRestoredVias(parsed.message, this.#options) }
+      : parsed;
   }
 
   #drop(reason: string): void {

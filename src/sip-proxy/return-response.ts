@@ -8,7 +8,7 @@ import {
 } from '../sip/index.ts';
 import { readAnsweredAt } from './flows/client-address.ts';
 import { digestOf } from '../routing/routing-key.ts';
-import type { PipelineOptions, PipelinePorts } from './ports.ts';
+import type { PipelineOptions } from './ports.ts';
 import { unwantedBranch } from './rewrite/branch.ts';
 import { stateLength } from './rewrite/rewrite.ts';
 import type { Stamp } from '../routing/stamp.ts';
@@ -27,6 +27,7 @@ import { isApplicationFlow, isWebSocketFlow } from './flows/flow-id.ts';
 import { readCallingServer } from './rewrite/calling-server.ts';
 import { locateFailover, successorsOf } from '../routing/locate.ts';
 import type { InstanceView } from '../cluster/view/index.ts';
+import { leavingResponse } from './trunks/border/border.ts';
 
 /**
  * Forwards a response along the return path in our Via: to the peer that holds the flow, or out on the flow. The
@@ -168,10 +169,10 @@ function isRepeatedFailure({ status, cseqMethod, topVia }: SipMessage): boolean 
 
 /** Forwards the response to a request that entered the cluster at this peer. */
 function answerHere(popped: Popped, path: ReturnPath, options: PipelineOptions): void {
-  const { counters, ports, events } = options;
+  const { counters, events } = options;
   counters.count('sip_responses', 'answered');
   events.responded(popped.response, popped.next, path.flow);
-  if (!failsOver(popped, path, options)) answerClient(path, popped, ports);
+  if (!failsOver(popped, path, options)) answerClient(path, popped, options);
 }
 
 /**
@@ -207,7 +208,7 @@ function answerForLostPeer(
   path: ReturnPath,
   options: PipelineOptions,
 ): string | undefined {
-  const { counters, ports } = options;
+  const { counters } = options;
   const view = options.view();
   options.events.responded(popped.response, popped.next, path.flow);
   const sentBy = popped.next.sentBy.toLowerCase();
@@ -223,7 +224,7 @@ function answerForLostPeer(
   }
   if (isWebSocketFlow(path.flow)) return 'flow-lost';
   counters.count('sip_responses', 'answered-for-lost-peer');
-  answerClient(path, popped, ports);
+  answerClient(path, popped, options);
   return undefined;
 }
 
@@ -313,7 +314,7 @@ function popOwnVia(response: SipMessage): Popped | undefined {
 function answerClient(
   { flow, stamp, ingressPeer }: ReturnPath,
   popped: Popped,
-  ports: PipelinePorts,
+  options: PipelineOptions,
 ): void {
   const { next, response } = popped;
   const answeredAt = readCallingServer(stamp.beroute, ingressPeer)?.answeredAt ?? stamp.beroute;
@@ -322,10 +323,11 @@ function answerClient(
     port: portOf(next),
   };
   const { transport } = next;
-  const target = { message: edited(popped), transport, address, port };
+  const message = leavingResponse(edited(popped), response, flow, options);
+  const target = { message, transport, address, port };
   // A carrier's certificate contains the host name in its Via rather than its IP address.
   const hasName = transport === 'TLS' && /\.[a-z][^.:]*$/i.test(next.host);
-  ports.answer(flow, hasName ? { ...target, serverName: next.host } : target, response);
+  options.ports.answer(flow, hasName ? { ...target, serverName: next.host } : target, response);
 }
 
 function edited(

@@ -1,5 +1,6 @@
 import { compactForms } from './header-names.ts';
 import { isTokenCharacter } from './token.ts';
+import type { SipMessage } from './message.ts';
 
 /**
  * Whether the header line at `start` has this name, in any case or in compact form (RFC 3261 section 7.3). `_` equals
@@ -23,4 +24,10 @@ const hyphen = 45;
 function folded(code: number): number {
   if (code === underscore) return hyphen;
   return code >= 65 && code <= 90 ? code + 32 : code;
+}
+
+/** Returns the name of a header as it is written. */
+export function nameOfLine(message: SipMessage, line: number): string {
+  const start = message.lineStart(line);
+  return message.text.slice(start, message.text.indexOf(':', start)).trim();
 }

@@ -15,7 +15,8 @@
 
 export { calleeIn, isCalleeFailure } from './callee-failure.ts';
 export * from './client-transaction.ts';
-export { isHeaderNamed } from './custom-headers.ts';
+export { withCompactNames } from './compact-names.ts';
+export { isHeaderNamed, nameOfLine } from './custom-headers.ts';
 export * from './dialog.ts';
 export { decimal } from './decimal.ts';
 export {
@@ -36,6 +37,7 @@ export { Edits } from './edits.ts';
 export { StreamFramer, type StreamFrame } from './framing.ts';
 export { hash64, hashName, hashOfTexts, type Hash64 } from './hash64.ts';
 export { canonicalName, HeaderId } from './header-names.ts';
+export { matchesHeader } from './header-patterns.ts';
 export { SipMessage, splitList } from './message.ts';
 export { withRenamedDialog, type NamedDialog } from './named-dialog.ts';
 export { hasStatusLine, parseSipMessage } from './parse.ts';

@@ -1,5 +1,7 @@
 import { formatProblem, parseConfig, processConfig, type Config } from '../config/index.ts';
 
+export const stampSecret = 'the stamp key of all simulated peers';
+
 /** The sprayer's address, which is the public SIP address of every simulated cluster. */
 export const publicAddress = '10.0.0.100:5060';
 
@@ -32,7 +34,7 @@ export function configsOf(
   const text = JSON.stringify({
     name,
     trace: false,
-    stamps: { keys: [{ id: 'k1', secret: 'the stamp key of all simulated peers' }] },
+    stamps: { keys: [{ id: 'k1', secret: stampSecret }] },
     application: { kind: 'upstream', sip: { host: inside, port: 5080 } },
     ...keys,
     sip: {

@@ -10,6 +10,7 @@ import { legsMeet, resumedCalls, resumeTraffic } from './resume-checks.ts';
 import { liveRingingCalls, lostRingingCalls } from './ringing-checks.ts';
 import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
 import { isRecovered, type TrackedCall } from './workload.ts';
+import { topologyLeaks } from '../scenarios/invariants/topology.ts';
 
 /*
  * The guarantees of docs/reference/guarantees.md, checked against what the parties saw. The checks make no excuses; those
@@ -70,6 +71,8 @@ export async function* check(evidence: Evidence): Violations {
   yield* resumeTraffic(evidence);
   yield* bannedRequests(evidence);
   yield* accountTraffic(evidence);
+  for (const [text, callId] of topologyLeaks(evidence.rig))
+    yield { kind: 'topology-leaks', text, callId };
   yield* anchoredMedia(evidence);
   for (const text of rig.deployment.defects()) yield { kind: 'defect', text };
 }

@@ -33,6 +33,7 @@ export type ViolationKind =
   | 'repair-late'
   | 'lost-call-rings'
   | 'point-leaks'
+  | 'topology-leaks'
   | 'point-ignored'
   | 'wrong-point'
   | 'dialled-again'

@@ -19,6 +19,8 @@ const choices: Choices = {
     { key: 'none' },
     { media: 'anchored' },
     { server: 'freeswitch' },
+    // On loopback, the inside has the public address.
+    { topology: 'hidden' },
   ]),
   hostCounts: [3],
   kinds: [

@@ -20,6 +20,7 @@ import type { Rig } from './rig/rig.ts';
 import { account } from '../sim/site/account-carrier.ts';
 import { listenerPorts } from '../sim/site/peer-sockets.ts';
 import { mediaKeys } from '../sim/site/simulated-engine.ts';
+import { hiddenTopology } from './invariants/topology.ts';
 
 /** The effects of one value of an option. */
 interface Value {
@@ -249,6 +250,16 @@ const table = {
       },
       excludes: [{ caller: 'phone' }, { transport: 'ws' }],
       invariants: [accountInFrom],
+    },
+  },
+  topology: {
+    shown: {},
+    hidden: {
+      plan: ({ config }) => {
+        Object.assign((config['trunks'] as object[])[0]!, { hideTopology: true });
+      },
+      excludes: [{ caller: 'phone' }, { transport: 'ws' }],
+      invariants: [hiddenTopology],
     },
   },
   logs: {

@@ -111,7 +111,7 @@ export const sipCounters: CounterTexts = {
   trunk_registrations: `Results of the attempts of this process to register at a trunk.
     registered rejected unreachable`,
   stamps_invalid: `Stamps with an invalid signature, which are forged or come from a peer with different stamps.keys.
-    route bekey beroute`,
+    route bekey beroute seal`,
   trunk_source_lookups: `Lookups of the DNS names in the sources of trunks, including cache hits, and limits that they reached.
     resolved failed too-many-addresses table-full start-timeout`,
   transactions_forgotten: `Transaction directory entries that were evicted before they expired.

@@ -1,6 +1,6 @@
 import type { Config } from '../../config/index.ts';
 import { formatRuleWarning, sipHeaderReads, type RuleDocument } from '../../dcr/index.ts';
-import { canonicalName, isHeaderNamed } from '../../sip/index.ts';
+import { canonicalName, matchesHeader } from '../../sip/index.ts';
 
 /**
  * Returns a warning for each header that the rules read and a trunk removes. Rules read a request after the trunk's
@@ -26,10 +26,11 @@ export function removedHeaderWarnings(
 }
 
 /** Returns whether no request from the trunk has this header. `set` also removes names that differ only in `_` and `-`. */
-function removes({ sources, incomingHeaders }: Config['trunks'][number], header: string): boolean {
+function removes(
+  { sources, accept, incomingHeaders }: Config['trunks'][number],
+  header: string,
+): boolean {
   const added = Object.keys(incomingHeaders.set).map((name) => canonicalName(name));
-  if (sources.length === 0 || added.includes(header)) return false;
-  return [...incomingHeaders.remove, ...added].some((name) =>
-    isHeaderNamed(`${header}:`, 0, canonicalName(name)),
-  );
+  if ((sources.length === 0 && accept === undefined) || added.includes(header)) return false;
+  return [...incomingHeaders.remove, ...added].some((name) => matchesHeader(name, header));
 }

@@ -30,6 +30,7 @@ import {
   type TrunkAccountConfig,
 } from './trunk-account.ts';
 import { resolveNumbers, trunkNumbers, type TrunkNumbersConfig } from './trunk-numbers.ts';
+import { protectedHeaders } from '../../base/protected-headers.ts';
 
 /** A trunk's name is a DNS label in lower case, because servers write it into the host of a Request-URI. */
 const trunkName = pattern(
@@ -227,12 +228,6 @@ export type TrunkConfig = Resolved<
       outgoingHeaders: HeaderConfig;
     }
 >;
-
-/** The headers, with their compact forms, on which routing, transactions, dialogs or framing depend. */
-const protectedHeaders: ReadonlySet<string> = new Set([
-  ...['via', 'v', 'from', 'f', 'to', 't', 'call-id', 'i', 'cseq', 'contact', 'm', 'max-forwards'],
-  ...['route', 'record-route', 'path', 'content-length', 'l', 'content-type', 'c', 'rack', 'rseq'],
-]);
 
 /** Checks the relations between the trunks, and between a trunk and the SIP listeners. */
 export function trunkErrors(all: readonly TrunkSettings[], sip: SipConfig): ConfigError[] {

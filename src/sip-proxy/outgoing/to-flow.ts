@@ -292,11 +292,13 @@ export function listenerOfFlow(
  * The request must come from another peer's application: a request from outside the cluster is never sent to a host
  * that it names.
  *
+ * @param bytes the request as it is sent, in which the Vias may be sealed
  * @param failed called once if no target is reachable
  * @returns false if the request may not be sent on a new connection
  */
 export function sendOnNewConnection(
   message: SipMessage,
+  bytes: Buffer,
   { ports, counters, stamper }: PipelineOptions,
   failed: () => void,
 ): boolean {
@@ -312,7 +314,7 @@ export function sendOnNewConnection(
   const sendToFirst = ([target, ...others]: readonly SipTarget[]): void => {
     if (target === undefined) return failed();
     counters.count('sip_outgoing', 'redialled');
-    ports.send(target, message.bytes, () => sendToFirst(others));
+    ports.send(target, bytes, () => sendToFirst(others));
   };
   // Only targets with the transport of the lost connection qualify, because our Via in the request already names that
   // transport.

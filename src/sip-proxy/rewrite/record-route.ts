@@ -25,6 +25,7 @@ import type { PipelineConfig } from '../settings.ts';
 import type { SipTarget } from '../sip-target.ts';
 import { stampParameters, stampText, type Stamp, type Stamper } from '../../routing/stamp.ts';
 import { featureLevels } from '../../cluster/features.ts';
+import type { Trunks } from '../trunks/trunks.ts';
 
 /** The names, signing keys and settings needed to write Record-Route and Path. */
 export interface RecordTools {
@@ -32,6 +33,7 @@ export interface RecordTools {
   readonly stamper: Stamper;
   readonly view: () => ClusterView;
   readonly config: PipelineConfig;
+  readonly trunks?: Trunks | undefined;
 }
 
 /** The methods that never create a dialog (RFC 3261 section 16.6 step 4). An unknown method may create one. */

@@ -24,6 +24,7 @@ import { translationParameterIn } from '../trunks/translation/parameters.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { tagOfDigest } from '../../ring/index.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
+import { borderParameters, hiddenReceiver, hiddenRequest } from '../trunks/border/border.ts';
 
 /** The Max-Forwards value for a request that has none (RFC 3261 section 16.6 step 3). */
 const maxForwardsDefault = 70;
@@ -131,7 +132,9 @@ export function rewriteOutgoing(
 ): Buffer {
   const recorded = routeOut(request, stamp, instance, leg, tools);
   const contacts = registeredContacts(request, instance, leg.routeInterface, tools);
-  return rewrite(request, stamp, leg, recorded, tools, contacts);
+  const hidden = hiddenReceiver(leg, request, tools);
+  const bytes = rewrite(request, stamp, hidden ?? leg, recorded, tools, contacts);
+  return hidden === undefined ? bytes : hiddenRequest(bytes, hidden, tools);
 }
 
 /** Applies the edits that incoming and outgoing requests share. */
@@ -150,7 +153,7 @@ function rewrite(
   const via = usableVia(message);
   const edits = new Edits(message);
   const branch = branchOf(message, via) + request.attempt;
-  const back = returnPath(request, stamp, tools);
+  const back = returnPath(request, stamp, tools) + borderParameters(request, outside?.trunk, tools);
   edits.insert(
     message.headersStart,
     `Via: SIP/2.0/${transport} ${sentBy};branch=${branch}${source}${back}\r\n${recorded}`,

@@ -10,6 +10,7 @@ import { advertising } from './advertised-names.ts';
 import { addressOf, carrierHost, resolveGateways, type GatewayTools } from './gateways.ts';
 import { outgoingLines } from './trunk-headers.ts';
 import { gatewayNames, type GatewayHealth, type Trunk, type Trunks } from './trunks.ts';
+import { originFor, processNamed, type OriginTools } from './border/own-requests.ts';
 
 /*
  * Probes every address of every gateway with OPTIONS. Any final response except 503 shows that the gateway is up,
@@ -20,7 +21,7 @@ import { gatewayNames, type GatewayHealth, type Trunk, type Trunks } from './tru
  * through the sprayer at another peer, so the Call-ID names the process to which it must be relayed.
  */
 
-export interface GatewayProbesOptions extends GatewayTools {
+export interface GatewayProbesOptions extends GatewayTools, OriginTools {
   readonly trunks: Trunks;
   readonly clock: Clock;
   readonly random: () => number;
@@ -87,7 +88,7 @@ export class GatewayProbes {
     // the branch shows whose transaction a response belongs to (RFC 3261 section 17.1.3).
     if (response.topVia?.branch !== branchOf(callId.slice(callIdPrefix.length, end))) return false;
     const { names, ports } = this.#options;
-    const prober = callId.slice(end + 1);
+    const prober = processNamed(callId.slice(end + 1), this.#options);
     if (prober !== names.self) ports.relayResponse(prober, response.bytes);
     else if (status >= 200) this.#end(callId, status === 503 ? 'it responded with 503' : undefined);
     return true;
@@ -128,15 +129,17 @@ export class GatewayProbes {
   }
 
   #probe(trunk: Trunk, target: SipTarget): void {
-    const { clock, random, names, ports, listenerFor } = this.#options;
+    const { clock, random, ports, listenerFor } = this.#options;
     const startMs = clock.now();
     const endMs = startMs + trunkLimits.probeTimeoutMs;
     // The digest hides the state of the random generator, so an outsider cannot predict the ID and forge a response.
     const id = digestOf(`${random()} ${startMs} ${trunk.name} ${addressOf(target)}`);
-    const callId = `${callIdPrefix}${id}@${names.self}`;
     const listener = listenerFor(target);
     if (listener === undefined) return this.#record(trunk, target, 'no listener can send to it');
-    const request = probeRequest(trunk, target, advertising(listener, trunk), id, callId);
+    const shown = advertising(listener, trunk);
+    const { sentBy, name } = originFor(trunk, shown, this.#options);
+    const callId = `${callIdPrefix}${id}@${name}`;
+    const request = probeRequest(trunk, target, { ...shown, own: sentBy }, id, callId);
     let delayMs: number = trunkLimits.probeRetransmitMs;
     const send = (): void => {
       // RFC 3261 section 17.1.2.2: only a request over UDP is retransmitted, at doubling intervals.

@@ -63,7 +63,7 @@ export function isGateway(target: SipTarget, trunks: Trunks): boolean {
 }
 
 /** Returns the spellings that `gateways` may use for a target. */
-function namesOf(target: SipTarget): string[] {
+export function namesOf(target: SipTarget): string[] {
   const { address, port, serverName } = target;
   const withPort = [addressOf(target), `${serverName}:${port}`];
   return port === 5060 || port === 5061

@@ -226,7 +226,7 @@ export class Journal implements Observer {
    */
   #asWritten({ party, message }: Packet, sequence: string): TextMessage | undefined {
     const seen = `${party.name} ${keyOf((name) => message.first(name), sequence, '')}`;
-    const isRenumbered = message.all('via').some((via) => via.includes(';rv='));
+    const isRenumbered = message.unsealedVias.some((via) => via.includes(';rv='));
     const written =
       this.#written.get(seen) ??
       (isRenumbered ? this.#written.get(message.firstBranch) : undefined);

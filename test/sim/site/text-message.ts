@@ -1,4 +1,20 @@
 import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import { Stamper } from '../../../src/routing/stamp.ts';
+import { open } from '../../../src/sip-proxy/trunks/border/seals.ts';
+import { stampSecret } from '../../../src/testing/configs.ts';
+
+const stamper = new Stamper([{ id: 'k1', secret: Buffer.from(stampSecret) }]);
+
+const longNames: Record<string, string> = {
+  v: 'via',
+  f: 'from',
+  t: 'to',
+  i: 'call-id',
+  m: 'contact',
+  k: 'supported',
+  c: 'content-type',
+  l: 'content-length',
+};
 
 /** A SIP message. The strict user agent does not share the product's parser, nor its mistakes. */
 export class TextMessage {
@@ -8,6 +24,7 @@ export class TextMessage {
   readonly status: number;
   /** The Request-URI, or an empty string for a response. */
   readonly uri: string;
+  readonly head: string;
   readonly body: string;
   readonly #headers = new Map<string, string[]>();
 
@@ -16,11 +33,13 @@ export class TextMessage {
     const [start = '', ...lines] = head.split('\r\n');
     for (const line of lines) {
       const colon = line.indexOf(':');
-      const name = line.slice(0, colon).toLowerCase();
+      const written = line.slice(0, colon).toLowerCase();
+      const name = longNames[written] ?? written;
       const values = line.slice(colon + 1).split(',');
       this.#headers.set(name, [...this.all(name), ...values.map((value) => value.trim())]);
     }
     this.status = start.startsWith('SIP/') ? Number(start.slice(8, 11)) : 0;
+    this.head = head;
     this.body = body;
     this.uri = this.status === 0 ? start.split(' ')[1]! : '';
     this.method = this.first('cseq').split(' ')[1] ?? '';
@@ -42,14 +61,21 @@ export class TextMessage {
     return parseInt(this.first('cseq'), 10);
   }
 
+  /** The Vias with those that topology hiding has sealed. Only checks may read them, and no user agent. */
+  get unsealedVias(): string[] {
+    const sealed = parameterOf(this.first('via'), 'th') ?? '';
+    return open(sealed, { kind: 'via', callId: this.first('call-id') }, stamper) ?? this.all('via');
+  }
+
   /** The branch that the first sender of a request has chosen. */
   get firstBranch(): string {
-    return parameterOf(this.all('via').at(-1) ?? '', 'branch') ?? '';
+    return parameterOf(this.unsealedVias.at(-1) ?? '', 'branch') ?? '';
   }
 
   /** The side in whose name a peer has written the request, to repair or end a lost call. */
   get standIn(): 'server' | 'party' | undefined {
-    const [, side] = / (server|party)\.recovery\.invalid/u.exec(this.all('via').at(-1) ?? '') ?? [];
+    const [, side] =
+      / (server|party)\.recovery\.invalid/u.exec(this.unsealedVias.at(-1) ?? '') ?? [];
     return side as 'server' | 'party' | undefined;
   }
 

@@ -24,6 +24,7 @@ import {
 import { PipelinePeer, routesOf } from '../../support/pipeline-peer.ts';
 import { loneTracker } from '../../support/lone-tracker.ts';
 import { request } from '../../support/sip-text.ts';
+import { Stamper } from '../../../src/routing/stamp.ts';
 
 const acme: Trunk = {
   name: 'acme',
@@ -471,6 +472,8 @@ describe('gateway probes', () => {
       trunks,
       clock,
       names: sipNamesOf(self),
+      stamper: new Stamper([{ id: 'k', secret: Buffer.alloc(16) }]),
+      view: () => assert.fail('only topology hiding needs the view'),
       random: () => 0,
       log: { info: ignore, warn: ignore },
       ports: {

@@ -3,7 +3,7 @@ import { Timer } from '../../../base/timer.ts';
 import { digestOf } from '../../../routing/routing-key.ts';
 import { buildRequest, isChallenge, type SipMessage } from '../../../sip/index.ts';
 import { sipTimers, transactionLimits } from '../../../sip/limits.ts';
-import type { Arrival, ListenerNames, SipNames } from '../../arrival.ts';
+import type { Arrival, ListenerNames } from '../../arrival.ts';
 import type { FlowId } from '../../flows/flow-id.ts';
 import type { SipTarget } from '../../sip-target.ts';
 import { messageOf } from '../../transactions/transaction.ts';
@@ -13,9 +13,9 @@ import { gatewayNames, type Trunk } from '../trunks.ts';
 import { grantedMs, secondsOf } from './bindings.ts';
 import { answersOf, withChallenge, type Challenges } from './challenges.ts';
 import { accountLimits } from './limits.ts';
+import { originFor, processNamed, type OriginTools } from '../border/own-requests.ts';
 
-export interface RegisterTools {
-  readonly names: SipNames;
+export interface RegisterTools extends OriginTools {
   readonly clock: Clock;
   readonly random: () => number;
   readonly ports: {
@@ -122,7 +122,7 @@ export class RegisterClient {
     const branch = topVia?.branch ?? '';
     if (!branch.startsWith(`z9hG4bK${callId.slice(callIdPrefix.length, end)}`)) return false;
     const { names, ports } = this.#tools;
-    const sender = callId.slice(end + 1);
+    const sender = processNamed(callId.slice(end + 1), this.#tools);
     if (sender !== names.self) ports.relayResponse(sender, response.bytes);
     const exchange = sender === names.self && status >= 200 ? this.#take(branch) : undefined;
     if (exchange !== undefined) this.#finish(exchange, response, arrival);
@@ -179,12 +179,13 @@ export class RegisterClient {
       ? answersOf(challenges, { method: 'REGISTER', uri }, credentials, branch)
       : [];
     const isMoved = formerContact !== undefined && formerContact !== contact;
+    const origin = originFor(trunk, listener, this.#tools);
     const bytes = buildRequest({
       ...{ method: 'REGISTER', uri, sequence, branch, sentBy: '', routes: [] },
-      via: `SIP/2.0/${target.transport} ${listener.own};rport;branch=${branch}`,
+      via: `SIP/2.0/${target.transport} ${origin.sentBy};rport;branch=${branch}`,
       from: `${record};tag=${id}`,
       to: record,
-      callId: `${callIdPrefix}${id}@${this.#tools.names.self}`,
+      callId: `${callIdPrefix}${id}@${origin.name}`,
       headers: [
         ['Contact', `<${contact}>`],
         ...(isMoved ? [['Contact', `<${formerContact}>;expires=0`] as const] : []),

@@ -17,7 +17,10 @@ import { withUri } from '../../flows/registered-contact.ts';
  */
 
 /** Returns the text that follows the user in an advertised Contact. */
-export function contactAddress({ advertised, transport }: ListenerNames): string {
+export function contactAddress({
+  advertised,
+  transport,
+}: Pick<ListenerNames, 'advertised' | 'transport'>): string {
   return transport === 'UDP' ? advertised : `${advertised};transport=${transport.toLowerCase()}`;
 }
 

@@ -13,6 +13,7 @@ import {
   userIn,
   type Name,
 } from './user-parts.ts';
+import { removesHeader } from '../trunk-headers.ts';
 
 /* Translates the Request-URI, From and To of a request that begins a call, and of its CANCEL and ACK. */
 
@@ -68,8 +69,14 @@ export function translateOutgoing(
   if (isDialling) setPart(edits, called, calledUser(called, trunk));
   convertFields(edits, message, trunk, 'out');
   const own = nameOf(from, callerFormat);
+  const hiddenHost = trunk.hideTopology === true ? trunk.from?.host : undefined;
   return {
-    caller: change(edits, message, from, isDialling ? asAccount(edits, message, own, trunk) : own),
+    caller: change(
+      edits,
+      message,
+      from,
+      isDialling ? asAccount(edits, message, own, trunk) : { ...own, host: hiddenHost ?? own.host },
+    ),
     callee: change(edits, message, to, nameOf(to, format, routedHost)),
   };
 }
@@ -82,10 +89,7 @@ function asAccount(edits: Edits, message: SipMessage, changes: Name, trunk: Trun
     trunk.from;
   const caller = changes.user || written.user;
   const add = (name: string, value: string): void => {
-    const isRemoved = trunk.outgoingHeaders.remove.some(
-      (it) => it.toLowerCase() === name.toLowerCase(),
-    );
-    if (!isRemoved && message.header(name) === undefined)
+    if (!removesHeader(trunk.outgoingHeaders, name) && message.header(name) === undefined)
       edits.insert(message.bodyStart - 2, `${name}: ${value}\r\n`);
   };
   if (

@@ -1,0 +1,67 @@
+import type { ClusterView } from '../../../cluster/view/index.ts';
+import {
+  canonicalName,
+  nameOfLine,
+  splitHostPort,
+  type Edits,
+  type SipMessage,
+} from '../../../sip/index.ts';
+import { withoutBrackets } from '../../flows/client-address.ts';
+import { scopeOf } from '../../flows/hidden-client.ts';
+import type { PipelineOptions } from '../../ports.ts';
+import { partyFields } from '../translation/fields.ts';
+
+/* Servers write their own address into the headers that name a party. These do not come back, so they need no seal. */
+
+type Tools = Pick<PipelineOptions, 'view' | 'names'>;
+
+const hostInUri = /(\bsips?:(?:[^@<>\s,]{0,256}@)?)([\w.:[\]-]+)/giu;
+/** Matches the `warn-agent` of RFC 3261 section 20.43. */
+const hostInWarning = /(\b\d{3} )[\w.:[\]-]+(?= ")/gu;
+
+const hostsByView = new WeakMap<ClusterView, ReadonlySet<string>>();
+
+export function hostOf(hostPort: string): string {
+  return (splitHostPort(hostPort)?.host ?? hostPort).toLowerCase();
+}
+
+/** Whether a host belongs to a server or a peer, or is a private address. */
+export function isInside(hostPort: string, tools: Tools): boolean {
+  return isOfSite(hostPort, tools) || scopeOf(withoutBrackets(hostOf(hostPort))) !== 'public';
+}
+
+function isOfSite(hostPort: string, { view, names }: Tools): boolean {
+  let hosts = hostsByView.get(view());
+  if (hosts === undefined) {
+    const servers = [...view().instances.values()].flatMap((it) => it.applications);
+    const peers = [...(names.ofPeers?.() ?? []), ...names.listeners.map(({ own }) => own)];
+    hostsByView.set(view(), (hosts = new Set([...servers, ...peers].map(hostOf))));
+  }
+  return hosts.has(hostOf(hostPort));
+}
+
+/** Whether the Contact of a response lists other destinations instead of its sender (RFC 3261 sections 10.3 and 21.3). */
+export function listsDestinations({ status, cseqMethod, isRequest }: SipMessage): boolean {
+  return !isRequest && (cseqMethod === 'REGISTER' || (status >= 300 && status < 400));
+}
+
+/** Puts the cluster's public address in the place of inside hosts. */
+export function hideHosts(edits: Edits, message: SipMessage, address: string, tools: Tools): void {
+  const inUris = (value: string, isHidden: typeof isInside, shown: string): string =>
+    value.replaceAll(hostInUri, (whole, before: string, host: string) =>
+      hostOf(host) !== hostOf(address) && isHidden(host, tools) ? before + shown : whole,
+    );
+  const hidden = (name: string, value: string): string => {
+    // The carrier sends a request to such a URI, and a private address may be a PBX that it can reach.
+    if (name === 'refer-to' || (name === 'contact' && listsDestinations(message)))
+      return inUris(value, isOfSite, address);
+    if (name === 'warning')
+      return value.replaceAll(hostInWarning, (_, code: string) => code + hostOf(address));
+    return Object.hasOwn(partyFields, name) ? inUris(value, isInside, hostOf(address)) : value;
+  };
+  for (let line = 0; line < message.lineCount; line++) {
+    const value = message.latin1(line);
+    const shown = hidden(canonicalName(nameOfLine(message, line)), value);
+    if (shown !== value) edits.replace(message.valueStart(line), message.valueEnd(line), shown);
+  }
+}

@@ -1,0 +1,206 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { leakIn } from '../scenarios/invariants/topology.ts';
+import { announceLevel } from './announce-level.ts';
+import { account } from './site/account-carrier.ts';
+import { publicAddressOf } from './site/peer-sockets.ts';
+import { StatelessProxy } from './site/stateless-proxy.ts';
+import { TextMessage, uriOf } from './site/text-message.ts';
+import { TrunkSite, type TrunkSiteOptions } from './site/trunk-site.ts';
+
+const hidden = { hideTopology: true };
+
+/** Returns a site whose carrier demands no account. */
+function siteWith(trunk: object, options: TrunkSiteOptions = {}): TrunkSite {
+  const rig = new TrunkSite({ trunk, ...options });
+  for (const gateway of rig.gateways) gateway.intercepts = undefined;
+  return rig;
+}
+
+const callIn = (rig: TrunkSite, headers: string[] = []) =>
+  rig.gateways[0]!.call('sip:+442079460000@example.com', undefined, { headers });
+const leaksOf = (rig: TrunkSite) => rig.atCarrier.flatMap((it) => leakIn(it) ?? []);
+
+/** Sends a text from a new socket, and returns what that socket receives. */
+function sendFrom(rig: TrunkSite, address: string, to: string, lines: string[]): TextMessage[] {
+  const received: TextMessage[] = [];
+  const receive = (bytes: Buffer) => void received.push(new TextMessage(bytes));
+  const endpoint = { name: 'socket', isRunning: true, receive };
+  rig.site.wire.listen('UDP', address, () => endpoint);
+  const text = [...lines, 'Max-Forwards: 70', 'Content-Length: 0', '', ''].join('\r\n');
+  rig.site.wire.open(endpoint, 'UDP', address, to).send(Buffer.from(text));
+  rig.run(1_000);
+  return received;
+}
+
+/** Sends a request as Asterisk writes it. */
+function sendAsServer(
+  rig: TrunkSite,
+  method: string,
+  fromHost?: string,
+  padding = '',
+): TextMessage[] {
+  const { address, proxy } = rig.servers[0]!;
+  return sendFrom(rig, address, proxy, [
+    `${method} sip:+442079460123@acme.trunk.invalid SIP/2.0`,
+    `Via: SIP/2.0/UDP ${address};rport;branch=z9hG4bKPj0f8fad5b-d9cb-469f-a165-70867728950e`,
+    `From: <sip:+442079460000@${fromHost ?? address.split(':')[0]}>;tag=1`,
+    'To: <sip:+442079460123@acme.example>',
+    `Contact: <sip:asterisk@${address}>`,
+    'Call-ID: 7c9e6679-7425-40de-944b-e07fc1f90ae7',
+    `CSeq: 23456 ${method}`,
+    `X-Padding: x${padding}`,
+  ]);
+}
+
+describe('a trunk with hideTopology', () => {
+  for (const [before, after] of [
+    [true, true],
+    [true, false],
+    [false, true],
+  ])
+    for (const direction of ['incoming', 'outgoing'])
+      it(`keeps an ${direction} call while a reload takes the key from ${before} to ${after}`, () => {
+        const rig = siteWith({ hideTopology: before });
+        const ends = rig.establish(direction === 'incoming' ? callIn(rig) : rig.callOut());
+        rig.configure({ hideTopology: after });
+        for (const method of ['UPDATE', 'INVITE', 'INFO'])
+          for (const end of ends) assert.equal(rig.send(end, method)?.status, 200);
+        assert.equal(leaksOf(rig).length === 0, before && after, leaksOf(rig).join());
+        assert.doesNotMatch(rig.atServers.map(({ head }) => head).join(), /;th=/u);
+      });
+
+  it('hides a record-routing proxy between two of its calls', () => {
+    const rig = siteWith(hidden, { remoteServers: 1 });
+    assert.ok(new StatelessProxy(rig.site, 's1', 'sip:+442079460123@203.0.113.2').isRunning);
+    const ends = rig.establish(callIn(rig));
+    for (const method of ['UPDATE', 'INVITE'])
+      for (const end of ends) assert.equal(rig.send(end, method)?.status, 200);
+    assert.deepEqual(leaksOf(rig), []);
+  });
+
+  it("returns the carrier's own Record-Routes", () => {
+    const rig = siteWith(hidden);
+    const own = ['<sip:203.0.113.1;lr>', '<sip:172.16.0.1;lr>'];
+    const call = callIn(rig, [`Record-Route: ${own.join()}`]);
+    rig.run(1_000);
+    assert.deepEqual(call.response!.all('record-route').slice(1), own);
+  });
+
+  const routings: Record<string, (route: string, contact: string) => [string, string?]> = {
+    'comes from an unlisted machine': (route, contact) => [contact, route],
+    'has passed a strict router': (route, contact) => [route, contact],
+    'has no Route': (_, contact) => [contact],
+    "lacks the Contact's parameters": (route, contact) => [contact.split(';')[0]!, route],
+    'has damaged seals': (route, contact) => [`${contact}x`, `${route}x`],
+  };
+  for (const [name, routing] of Object.entries(routings))
+    it(`serves a re-INVITE that ${name}`, () => {
+      const rig = siteWith(hidden);
+      const call = callIn(rig);
+      rig.establish(call);
+      const first = (header: string) => call.response!.first(header);
+      const [uri, route] = routing(uriOf(first('record-route')), uriOf(first('contact')));
+      const source = name.includes('unlisted') ? '192.0.2.9:5060' : '203.0.113.9:5060';
+      const responses = sendFrom(rig, source, publicAddressOf('UDP'), [
+        `INVITE ${uri} SIP/2.0`,
+        `Via: SIP/2.0/UDP ${source};branch=z9hG4bK2`,
+        ...(route === undefined ? [] : [`Route: <${route}>`]),
+        ...['From', 'To', 'Call-ID'].map((it) => `${it}: ${first(it.toLowerCase())}`),
+        'CSeq: 2 INVITE',
+      ]);
+      assert.deepEqual(
+        [responses.at(-1)?.status, responses.flatMap((it) => leakIn(it) ?? [])],
+        [200, []],
+      );
+    });
+
+  it("replaces a server's address in the headers that name a party, but not a third party's", () => {
+    const rig = siteWith(hidden);
+    const { address } = rig.servers[0]!;
+    const headers = [`P-Asserted-Identity: <sip:1@${address}>`, `Warning: 399 ${address} "late"`];
+    const [caller] = rig.establish(rig.callOut(0, '1', headers));
+    for (const host of [address, '192.168.7.7'])
+      rig.send(caller, 'REFER', [`Refer-To: <sip:2@${host}>`]);
+    const targets = rig.atCarrier.flatMap((it) => it.all('refer-to'));
+    assert.deepEqual(targets, [`<sip:2@${publicAddressOf('UDP')}>`, '<sip:2@192.168.7.7>']);
+    assert.deepEqual(leaksOf(rig), []);
+  });
+
+  it('hides a server that registers, and gives it its own Contact back', () => {
+    const rig = siteWith(hidden);
+    for (const gateway of rig.gateways)
+      gateway.reply = (request) => ({ headers: [`Contact: ${request.first('contact')}`] });
+    const response = sendAsServer(rig, 'REGISTER').find(({ status }) => status === 200);
+    assert.equal(response?.first('contact'), `<sip:asterisk@${rig.servers[0]!.address}>`);
+    assert.deepEqual(leaksOf(rig), []);
+  });
+
+  for (const [name, trunk, fromHost] of [
+    ['a plain trunk', {}, 'example.com'],
+    ["a server's address in From", {}, undefined],
+    ['an advertised name', { advertise: 'sbc.example.com' }, 'example.com'],
+    [
+      'an account',
+      { credentials: account, numbers: { country: 'GB', format: 'national' } },
+      undefined,
+    ],
+  ] as const)
+    it(`gets no larger INVITE with ${name}`, () => {
+      const [plain, sealed] = [trunk, { ...trunk, ...hidden }].map((keys) => {
+        const rig = siteWith(keys);
+        sendAsServer(rig, 'INVITE', fromHost);
+        return rig.atCarrier[0]!.head;
+      });
+      assert.ok(sealed!.length <= plain!.length, `${sealed!.length} instead of ${plain!.length}`);
+    });
+
+  it('gets compact header names if only they keep an INVITE within 1,300 bytes', () => {
+    const keys = { sip: { useIpLoadBalancerAddressInViaHeaders: false } };
+    const sizeOf = (hideTopology: boolean, paddingBytes: number) => {
+      const rig = siteWith({ hideTopology }, { keys });
+      sendAsServer(rig, 'INVITE', undefined, 'x'.repeat(paddingBytes));
+      return rig.atCarrier[0]!.head.length + 4;
+    };
+    const room = 1_300 - sizeOf(true, 0);
+    assert.equal(sizeOf(true, room), 1_300);
+    assert.ok(sizeOf(true, room + 1) < 1_300);
+    assert.ok(sizeOf(true, 1_300 - sizeOf(false, 0)) <= 1_300);
+  });
+
+  it('gets no seal while an older peer could not open it', () => {
+    const rig = siteWith(hidden);
+    announceLevel(rig.site.cluster, 'p1', 6);
+    rig.run(2_000);
+    for (const call of [rig.callOut(1), callIn(rig)]) rig.establish(call);
+    assert.doesNotMatch(rig.atCarrier.map(({ head }) => head).join(), /;th=/u);
+  });
+});
+
+describe('header removal', () => {
+  for (const [changes, keys, isInResponses] of [
+    [{ remove: ['X-Secret'] }, {}, false],
+    [{ remove: ['X-Secret'] }, hidden, true],
+    [{ remove: ['X-Secret'], removeFromResponses: true }, {}, true],
+    [{ remove: ['x-s*'] }, {}, true],
+    [{ remove: ['x-s*'], removeFromResponses: false }, hidden, false],
+  ] as const)
+    it(`${isInResponses ? 'covers' : 'spares'} responses with ${JSON.stringify({ ...changes, ...keys })}`, () => {
+      const rig = siteWith({ ...keys, incomingHeaders: changes, outgoingHeaders: changes });
+      const headers = ['X-Secret: 1', 'X-Other: 2'];
+      for (const agent of [...rig.gateways, ...rig.servers]) agent.reply = () => ({ headers });
+      for (const end of rig.establish(callIn(rig))) {
+        const response = rig.send(end, 'INFO', headers)!;
+        assert.deepEqual(
+          [response.first('x-secret'), response.first('x-other')],
+          [isInResponses ? '' : '1', '2'],
+        );
+      }
+      const requests = [...rig.atServers, ...rig.atCarrier].filter(({ status }) => status === 0);
+      assert.deepEqual(
+        requests.flatMap((it) => it.all('x-secret')),
+        [],
+      );
+      assert.equal(rig.atServers[0]!.first('x-sailring-trunk'), 'acme');
+    });
+});
