@@ -206,11 +206,12 @@ function whyOf(hop: ShownHop, step: LadderLine['step']): string {
 }
 
 function requestText(hop: ShownHop): string {
-  const { protocol, name, repeats, repair } = hop;
+  const { protocol, name, repeats, repair, border } = hop;
+  const trunk = border === undefined ? '' : `; ${border}`;
   const purpose = repair === undefined ? '' : `${repair}: `;
   const path = protocol === 'http' ? `${name}: ` : '';
   const again = repeats === 0 ? '' : `; received ${repeats + 1} times`;
-  return `${path}${purpose}${fateText(hop)}${again}`;
+  return `${path}${purpose}${fateText(hop)}${trunk}${again}`;
 }
 
 function fateText(hop: ShownHop): string {

@@ -93,7 +93,10 @@ export class SipProxy implements ApplicationOutlet {
     this.media = new MediaService(node);
     this.bans = new Bans(node, this.trunks.table);
     this.recovery = new Recovery(node, this.media);
-    if (this.traceBuffer !== undefined) this.traceBuffer.purposeOf = this.recovery.purposeOf;
+    if (this.traceBuffer !== undefined) {
+      this.traceBuffer.purposeOf = this.recovery.purposeOf;
+      this.traceBuffer.borderOf = (name) => this.trunks.borderOf(name);
+    }
     const { counters, clock } = world;
     const hops = new HopLog(clock.now, counters);
     this.features = [

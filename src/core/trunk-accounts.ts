@@ -16,6 +16,7 @@ import { Registrant, type Candidate } from '../sip-proxy/trunks/account/registra
 import { InviteRounds } from '../sip-proxy/trunks/translation/invite-rounds.ts';
 import type { Trunk, Trunks } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import { borderKeys, borderSummary } from '../sip-proxy/trunks/border/summary.ts';
 
 /** Connects digest authentication and registration at carriers to the rest of the peer. */
 export class Accounts implements TrunkAccounts {
@@ -80,16 +81,15 @@ export class Accounts implements TrunkAccounts {
 
   statusOf(trunk: Trunk): AccountStatus {
     const { name, register } = trunk;
-    const hasOlderPeers = this.#node.view().level < featureLevels.trunkAccounts;
-    const keys = (['credentials', 'register', 'numbers', 'advertise'] as const).filter(
-      (key) => trunk[key] !== undefined,
-    );
+    const { level } = this.#node.view();
+    const [keys, border] = [unsupportedKeys(trunk, level), borderSummary(trunk, level)];
     const failure = this.#loginFailures.get(name);
     const ageMs = this.#node.world.clock.now() - (failure?.atMs ?? -Infinity);
     return {
       ...(register && { registration: this.#registrationAt(name) }),
       ...(failure && ageMs < accountLimits.loginFailureMs && { loginFailure: failure.cause }),
-      ...(hasOlderPeers && keys.length > 0 && { unsupportedKeys: keys }),
+      ...(border !== '' && { border }),
+      ...(keys.length > 0 && { unsupportedKeys: keys }),
     };
   }
 
@@ -123,4 +123,11 @@ export class Accounts implements TrunkAccounts {
       isDraining: status === 'draining' || (name === config.name && isLeaving),
     }));
   }
+}
+
+function unsupportedKeys(trunk: Trunk, level: number): string[] {
+  const ofAccount = (['credentials', 'register', 'numbers', 'advertise'] as const).filter(
+    (key) => level < featureLevels.trunkAccounts && trunk[key] !== undefined,
+  );
+  return level < featureLevels.hiddenTopology ? [...ofAccount, ...borderKeys(trunk)] : [];
 }

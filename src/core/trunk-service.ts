@@ -22,6 +22,7 @@ import { Trunks, type GatewayHealth } from '../sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import type { FeatureStates, SipFeature, StateAge } from './sip-feature.ts';
 import { Accounts } from './trunk-accounts.ts';
+import { borderSummary } from '../sip-proxy/trunks/border/summary.ts';
 
 /** Connects the named trunks to the rest of the peer: to the configuration, the clock and the other worker processes. */
 export class TrunkService implements SipFeature {
@@ -128,6 +129,11 @@ export class TrunkService implements SipFeature {
     for (const each of [this.sources, this.accounts.registrant, this.#node.trunkCalls]) each.stop();
   }
 
+  borderOf(name: string): string {
+    const trunk = this.table.named(name);
+    return trunk === undefined ? '' : borderSummary(trunk, this.#node.view().level);
+  }
+
   get pending(): number {
     return this.accounts.registrant.pending;
   }
@@ -162,6 +168,7 @@ export class TrunkService implements SipFeature {
           outPerSecond: (requestsOut - (before?.requestsOut ?? 0)) / seconds,
           incoming: usageSince(usage.incoming, before?.incoming),
           outgoing: usageSince(usage.outgoing, before?.outgoing),
+          border: usage.border,
           ...{ registration, loginFailure, unsupportedKeys, numbers, unresolvedSources },
           gateways: gateways.map((it) => ({
             ...it,

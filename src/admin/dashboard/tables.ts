@@ -143,12 +143,13 @@ function trunksTable({ trunks }: Overview): Html | undefined {
   return table('Trunks', 'carriers and their gateways', figures, [body]);
 }
 
-function accountDetails({ registration, numbers }: TrunkOverview): string[] {
+function accountDetails({ registration, numbers, border }: TrunkOverview): string[] {
   const isShown = registration !== undefined && registration.cause === undefined;
   const label = isShown && registration.leftMs > 0 ? 'registered' : 'registration';
   return [
     ...(isShown ? [`${label} ${registrationText(registration)}`] : []),
     ...(numbers ? [`numbers ${numbersText(numbers)}`] : []),
+    ...(border === undefined ? [] : [border]),
   ];
 }
 

@@ -8,7 +8,7 @@ import type {
   SeenFlow,
   SeenStamp,
 } from '../../diagnostics/explain/index.ts';
-import { trunkRegistration, trunkUsage } from '../overview/shape.ts';
+import { trunkBorder, trunkRegistration, trunkUsage } from '../overview/shape.ts';
 
 const text = z.string();
 const texts = z.array(text);
@@ -100,6 +100,7 @@ export const explanation: z.ZodType<Explanation> = z.object({
     .exactOptional()
     .describe('the calls and limits of the trunk, if the request begins a call on one'),
   trunkRegistration,
+  trunkBorder,
   numbers: z
     .array(z.object({ field: text, before: text, after: text }))
     .exactOptional()

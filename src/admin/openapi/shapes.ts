@@ -5,6 +5,7 @@ import { differenceKinds } from '../../cluster/state/index.ts';
 import {
   engine,
   overview,
+  trunkBorder,
   trunkNumbers,
   trunkRegistration,
   trunkUsage,
@@ -181,6 +182,7 @@ const peerStatus = z.object({
         outgoing: trunkUsage.exactOptional(),
         registration: trunkRegistration,
         numbers: trunkNumbers,
+        border: trunkBorder,
         loginFailure: z
           .enum(['rejected', 'unsupported'])
           .exactOptional()

@@ -34,6 +34,9 @@ const hop: z.ZodType<ShownHop> = z.object({
   engine: text
     .exactOptional()
     .describe('the media engine, if the request negotiates anchored media'),
+  border: text
+    .exactOptional()
+    .describe('the trunk of an initial request, if it has hideTopology, accept or callDurationMs'),
   repair: text
     .exactOptional()
     .describe('the purpose of a request that the peer has sent itself; `source` is then empty'),

@@ -141,6 +141,10 @@ export const trunkUsage = z.object({
   rejected: z.object({ callsMax: z.int().min(0), callsPerSecond: z.int().min(0) }),
 });
 
+export const trunkBorder = text
+  .exactOptional()
+  .describe("a description of the trunk's hideTopology, accept and callDurationMs");
+
 export const trunkRegistration = z
   .object({
     state: z
@@ -173,6 +177,7 @@ const trunk = z.object({
   outgoing: recentUsage,
   registration: trunkRegistration,
   numbers: trunkNumbers,
+  border: trunkBorder,
   gateways: z.array(
     z.object({
       gateway: text,

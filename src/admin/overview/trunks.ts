@@ -43,6 +43,7 @@ function judgeTrunk(
     sourceFinding(reported) ??
     (ofGateways.severity === 'ok' ? upgradeFinding(reported) : undefined);
   const finding = ofGateways.severity === 'critical' ? ofGateways : (other ?? ofGateways);
+  const border = reported.find((it) => it.border !== undefined)?.border;
   const row = {
     name,
     ...conditionOf(finding),
@@ -53,6 +54,7 @@ function judgeTrunk(
     ...usageOf(reported, 'outgoing'),
     ...(registration && { registration }),
     ...numbersOf(reported),
+    ...(border !== undefined && { border }),
   };
   return { row, advice: finding.advice ?? carrierAdvice };
 }
@@ -124,9 +126,9 @@ function upgradeFinding(
 ): Finding<TrunkOverview['state']> | undefined {
   const keys = new Set(reported.flatMap(({ unsupportedKeys = [] }) => unsupportedKeys));
   if (keys.size === 0) return undefined;
-  const cause = `peers older than 0.4.0 do not support ${[...keys].join(', ')}`;
+  const cause = `older peers do not support ${[...keys].join(', ')}`;
   const advice =
-    'Upgrade the older peers. Until then, credentials and register are inactive, and the older peers do not apply numbers or advertise.';
+    'Upgrade the older peers. Until then, these keys are inactive, or only the newer peers apply them.';
   return { state: 'degraded', severity: 'warning', cause, advice };
 }
 

@@ -96,13 +96,19 @@ function usageRows({ trunkUsage }: Explanation): readonly Row[] {
   return [['usage', `${direction} calls on the trunk ${trunk}: ${usageText(trunkUsage)}`]];
 }
 
-function accountRows({ trunkRegistration, numbers = [] }: Explanation): readonly Row[] {
+function accountRows({
+  trunkRegistration,
+  trunkBorder,
+  numbers = [],
+}: Explanation): readonly Row[] {
   const converted = numbers.map(({ field, before, after }): Row => [
     'number',
     visible(`${field} ${before} becomes ${after}`),
   ]);
-  if (trunkRegistration === undefined) return converted;
-  return [['account', `registration ${registrationText(trunkRegistration)}`], ...converted];
+  const rows: Row[] =
+    trunkBorder === undefined ? converted : [['border', trunkBorder], ...converted];
+  if (trunkRegistration === undefined) return rows;
+  return [['account', `registration ${registrationText(trunkRegistration)}`], ...rows];
 }
 
 function copyRow({ by, to }: NonNullable<Explanation['delivered']>): Row {

@@ -11,6 +11,8 @@ import { defaultPool } from '../../base/pool.ts';
 import {
   accountHeader,
   accountRows,
+  borderHeader,
+  borderRows,
   rejectedText,
   usageText,
 } from '../../diagnostics/overview/trunk-usage-text.ts';
@@ -139,8 +141,12 @@ function trunkTable({ trunks }: Overview): readonly string[] {
   ]);
   const calls = ['calls in', 'calls out', 'rejected'];
   const header = ['trunk', 'state', ...calls, 'in/s', 'out/s', 'gateways'];
-  const accounts = accountRows(trunks);
-  const further = accounts.length === 0 ? [] : ['', ...table(accountHeader, accounts)];
+  const below = (names: string[], cells: string[][]): string[] =>
+    cells.length === 0 ? [] : ['', ...table(names, cells)];
+  const further = [
+    ...below(accountHeader, accountRows(trunks)),
+    ...below(borderHeader, borderRows(trunks)),
+  ];
   return rows.length === 0 ? [] : [...table(header, rows), ...further];
 }
 

@@ -4,6 +4,8 @@ import { healthWords } from '../../admin/status.ts';
 import {
   accountHeader,
   accountRows,
+  borderHeader,
+  borderRows,
   rejectedText,
   usageText,
 } from '../../diagnostics/overview/trunk-usage-text.ts';
@@ -80,6 +82,7 @@ function trunkLines({ trunks = [] }: PeerStatus): string[] {
   return [
     ...lines(header, rows),
     ...lines(accountHeader, accountRows(trunks)),
+    ...lines(borderHeader, borderRows(trunks)),
     ...lines(['trunk', 'source', 'addresses', 'DNS failure'], sources),
   ];
 }

@@ -43,6 +43,7 @@ import { explainedPool } from './seen-pool.ts';
 import { summaryOf } from './summary.ts';
 import { TracedKeys, type TracedRun } from './traced-keys.ts';
 import { whatIfOutcomes, widenRoundRobin } from './what-if.ts';
+import { restored } from '../../sip-proxy/trunks/border/restore.ts';
 
 /** The options and services of a SIP pipeline without the ports through which it sends. */
 export type SilentOptions = Omit<PipelineOptions, 'ports'> & StageServices;
@@ -85,7 +86,8 @@ export async function explainSip(
   const latest = anew ?? first;
   const { keys, digest } = latest;
   const sender = applicationOf(message, arrival, view);
-  const recognised = recognise(message, names, stamper);
+  const opened = restored(message, { ...options, counters: new Counters() });
+  const recognised = recognise(opened, names, stamper);
   const dialling = { message, recognised, sender, route: first.route };
   const { transport, address, port } = arrival;
   const explained = {
@@ -103,7 +105,7 @@ export async function explainSip(
     ...explainedAccount(dialling, arrival, options),
     ...first.anchoring,
     flow: seenFlow(recognised),
-    stamp: seenStamp(message, recognised, stampKeys),
+    stamp: seenStamp(opened, recognised, stampKeys),
     ...explainedPool(latest, view),
     steps: keys.steps,
     ...(digest === ''

@@ -84,12 +84,12 @@ export function explainedAccount(
   request: Dialling,
   arrival: Arrival,
   { trunks, accounts }: Pick<PipelineOptions, 'trunks' | 'accounts'>,
-): Pick<Explanation, 'trunkRegistration' | 'numbers'> {
+): Pick<Explanation, 'trunkRegistration' | 'trunkBorder' | 'numbers'> {
   const { message, sender } = request;
   const trunk =
     sender === undefined ? trunks?.from(arrival, message) : trunks?.named(dialledTrunk(request));
   if (trunk === undefined || message.toTag !== undefined) return {};
-  const { registration } = accounts?.statusOf(trunk) ?? {};
+  const { registration, border } = accounts?.statusOf(trunk) ?? {};
   const converted = translated(request, trunk);
   const valueOf = (each: SipMessage, field: string): string =>
     field === 'Request-URI' ? each.requestUri : each.headers(field).join(', ');
@@ -98,6 +98,7 @@ export function explainedAccount(
     .filter(({ before, after }) => before !== after);
   return {
     ...(registration && { trunkRegistration: registration }),
+    ...(border !== undefined && { trunkBorder: border }),
     ...(numbers.length > 0 && { numbers }),
   };
 }

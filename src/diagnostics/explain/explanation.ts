@@ -125,6 +125,8 @@ export interface Explanation {
   readonly trunkUsage?: TrunkUsage & { readonly trunk: string; readonly direction: TrunkDirection };
   /** The cluster's registration at the trunk of an initial request, if that trunk has `register`. */
   readonly trunkRegistration?: RegistrationStatus;
+  /** The `borderSummary` of that trunk. */
+  readonly trunkBorder?: string;
   /** The values that the trunk's `numbers` change. */
   readonly numbers?: readonly {
     readonly field: string;

@@ -76,6 +76,7 @@ export interface TrunkReport {
   readonly incoming?: TrunkUsage | undefined;
   readonly outgoing?: TrunkUsage | undefined;
   readonly registration?: TrunkStatus['registration'];
+  readonly border?: TrunkStatus['border'];
   readonly loginFailure?: TrunkStatus['loginFailure'];
   readonly unsupportedKeys?: TrunkStatus['unsupportedKeys'];
   /** The DNS names in `sources` for which no address is known. */

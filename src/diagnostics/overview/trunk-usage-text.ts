@@ -30,6 +30,12 @@ export function accountRows(
 
 export const accountHeader = ['trunk', 'registration', 'converted numbers'];
 
+export function borderRows(trunks: readonly Pick<TrunkStatus, 'name' | 'border'>[]): string[][] {
+  return trunks.flatMap(({ name, border }) => (border === undefined ? [] : [[name, border]]));
+}
+
+export const borderHeader = ['trunk', 'border'];
+
 /** Formats the calls that the limits of a trunk have rejected, such as `3 in, 41 out`. */
 export function rejectedText({
   incoming,

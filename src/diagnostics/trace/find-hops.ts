@@ -106,6 +106,7 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
   const [ringing, status] = [table.ringing[slot]!, table.status[slot]!];
   const failure = failures[table.failure[slot]! - 1];
   const [engine, repair] = [table.mark(slot, 'engine'), table.mark(slot, 'repair')];
+  const border = table.mark(slot, 'border');
   return {
     id: `${protocol}-${slot}-${table.at[slot]!}`,
     atMs: table.at[slot]!,
@@ -123,6 +124,7 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
     keyDigest: text('keyDigest') as KeyDigest,
     ...(engine === undefined ? {} : { engine }),
     ...(repair === undefined ? {} : { repair }),
+    ...(border === undefined ? {} : { border }),
     instead: text('instead'),
     repeats: table.repeats[slot]!,
     ...(ringing === 0 ? {} : { ringing: { status: ringing, afterMs: table.ringingMs[slot]! } }),

@@ -11,7 +11,7 @@ const lengthBits = 0x7f;
 const caseBit = 0x20;
 
 type Mark = readonly [text: string, atMs: number, identity: number];
-type MarkName = 'engine' | 'repair';
+type MarkName = 'engine' | 'repair' | 'border';
 
 /**
  * A table of traced requests, with one typed array for each numeric column. The texts of a slot are stored in sequence,
@@ -48,7 +48,11 @@ export class HopTable {
   readonly statusMs: Uint32Array;
   readonly #texts: Uint8Array;
   /** The texts that few requests have, by slot. An entry names its request, so that other requests need not clear it. */
-  readonly #marks = { engine: new Map<number, Mark>(), repair: new Map<number, Mark>() };
+  readonly #marks = {
+    engine: new Map<number, Mark>(),
+    repair: new Map<number, Mark>(),
+    border: new Map<number, Mark>(),
+  };
   /**
    * The offset at which the next text field is written (`#next`), and the offset at which the text space of the current
    * slot ends (`#end`).

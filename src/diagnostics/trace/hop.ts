@@ -54,6 +54,8 @@ export interface Hop {
   readonly engine?: string;
   /** The purpose of a request that the peer has sent itself, to repair or hang up a call. Its `source` is empty. */
   readonly repair?: string;
+  /** The trunk of an initial request and its `borderSummary`, unless that is empty. */
+  readonly border?: string;
   /**
    * If the request failed over, the instance that was the first choice. If the request was not forwarded, the cause.
    */

@@ -28,6 +28,8 @@ export class SipTraceBuffer implements Partial<SipEvents> {
   readonly table: HopTable;
   /** Describes a request that the peer sends itself, to repair or hang up a call. */
   purposeOf: (request: SipRequest) => string = () => '';
+  /** Returns the `borderSummary` of a trunk. */
+  borderOf: (trunk: string) => string = () => '';
   /** Returns the Unix time in ms. */
   readonly #now: () => number;
   readonly #startedAt: number;
@@ -83,12 +85,13 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     if (slot >= 0) this.#describe(slot, request, noDigest, cause);
   }
 
-  sent(request: SipRequest, to: string): void {
+  sent(request: SipRequest, to: string, trunk?: string): void {
     const { message, arrival, media } = request;
     const slot = this.#begin(message, arrival, 'sent', to, true);
     if (slot < 0) return;
     if (media !== undefined) this.table.setMark(slot, 'engine', media.engine);
     this.#describe(slot, request, noDigest, '');
+    if (trunk !== undefined) this.#markBorder(slot, message, trunk);
   }
 
   responded(response: SipMessage, _sender: unknown, flow: string): void {
@@ -155,6 +158,12 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     table.write(isStandIn ? '' : arrival.address);
     table.write(instead);
     if (isStandIn) table.setMark(slot, 'repair', this.purposeOf(request));
+    if (request.trunk !== undefined) this.#markBorder(slot, message, request.trunk.name);
+  }
+
+  #markBorder(slot: number, { toTag }: SipMessage, trunk: string): void {
+    const summary = toTag === undefined ? this.borderOf(trunk) : '';
+    if (summary !== '') this.table.setMark(slot, 'border', `trunk ${trunk} (${summary})`);
   }
 
   /** Writes only the user part of a From or To: `alice` for `"Alice" <sip:alice:password@host>`. */

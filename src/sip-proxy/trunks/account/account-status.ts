@@ -18,6 +18,8 @@ export interface AccountStatus {
   readonly registration?: RegistrationStatus;
   /** Set if this process has recently been unable to log in for a server's request. */
   readonly loginFailure?: 'rejected' | 'unsupported';
+  /** The result of `borderSummary`; omitted if it is empty. */
+  readonly border?: string;
   /** The trunk's configuration keys that an older peer in the cluster does not support. */
   readonly unsupportedKeys?: readonly string[];
 }
