@@ -9,15 +9,16 @@ import { ownLevel } from '../../src/cluster/features.ts';
 import { explainSip } from '../../src/diagnostics/explain/explain-sip.ts';
 import type { Explanation } from '../../src/diagnostics/explain/index.ts';
 import type { SavedRequest } from '../../src/diagnostics/explain/saved-request.ts';
+import { callNamed } from '../../src/diagnostics/trace/index.ts';
 import { announceLevel } from './announce-level.ts';
 import { account } from './site/account-carrier.ts';
-import { serialize } from './site/text-message.ts';
+import { serialize, uriOf } from './site/text-message.ts';
 import { registering, TrunkSite } from './site/trunk-site.ts';
 
 const numbers = { country: 'GB', format: 'national' };
 
 function watchedSite(trunk: object): TrunkSite {
-  const rig = new TrunkSite({ trunk, countsRequests: true });
+  const rig = new TrunkSite({ trunk, countsRequests: true, keys: { trace: true } });
   for (const { core } of rig.site.cluster.running)
     core.monitor.start({ version: '1.2.3', notices: () => [], fileError: () => undefined });
   return rig;
@@ -124,5 +125,72 @@ describe('the status of a trunk with an account', () => {
     assert.match(await problemOf(rig), /^WARNING: trunk acme .*rejects the credentials/u);
     rig.run(60_000);
     assert.equal(await problemOf(rig), '');
+  });
+});
+
+describe('a trunk at the border of the site', () => {
+  const trunk = {
+    credentials: account,
+    register: true,
+    hideTopology: true,
+    accept: account,
+    limits: { outgoing: { callDurationMs: '90m' } },
+  };
+  const summary = 'topology hidden, known by its password, outgoing calls end after 90 min';
+
+  async function explain(rig: TrunkSite, address: string, lines: string[]): Promise<Explanation> {
+    const { sip: options, surroundings } = rig.site.cluster.peer('p2').core.explainable()!;
+    const bytes = serialize([...lines, `Via: SIP/2.0/UDP ${address};branch=z9hG4bK1`]);
+    const scene = { options, surroundings, stampKeys: [] };
+    return (await explainSip({ bytes } as SavedRequest, undefined, scene)) as Explanation;
+  }
+
+  it('is described by status, trace and explain, which also opens seals', async () => {
+    const rig = watchedSite(trunk);
+    const { callId } = rig.establish(rig.callOut())[0];
+    assert.match(
+      overviewTables(await look(rig)).join('\n'),
+      new RegExp(`^acme +${summary}$`, 'mu'),
+    );
+    const hops = rig.site.cluster.running.flatMap(
+      ({ core }) => core.trace!.hops({ calls: [callNamed(callId)] }).hops,
+    );
+    assert.deepEqual(
+      hops.flatMap(({ border }) => border ?? []),
+      [`trunk acme (${summary})`],
+    );
+
+    const dialled = await explain(rig, rig.servers[0]!.address, [
+      'INVITE sip:1@acme.trunk.invalid SIP/2.0',
+      ...[
+        'From: <sip:a@example.com>;tag=1',
+        'To: <sip:1@example.com>',
+        'Call-ID: 1',
+        'CSeq: 1 INVITE',
+      ],
+    ]);
+    assert.match(explainedText(dialled), new RegExp(`border +${summary}`, 'u'));
+    const invite = rig.atCarrier.findLast(({ method }) => method === 'INVITE')!;
+    const bye = await explain(rig, '203.0.113.1', [
+      `BYE ${uriOf(invite.first('contact'))} SIP/2.0`,
+      `Route: ${invite.first('record-route')}`,
+      ...[
+        `From: ${invite.first('to')};tag=1`,
+        `To: ${invite.first('from')}`,
+        `Call-ID: ${callId}`,
+        'CSeq: 1 BYE',
+      ],
+    ]);
+    assert.match(explainedText(bye), /stamp +valid.*s1/u);
+  });
+
+  it('causes a warning while an older peer keeps its keys inactive', async () => {
+    const rig = watchedSite(trunk);
+    announceLevel(rig.site.cluster, 'p3', 6);
+    rig.run(2_000);
+    assert.match(
+      problemLines(await look(rig)).join(' '),
+      /do not support hideTopology, accept, callDurationMs/u,
+    );
   });
 });
