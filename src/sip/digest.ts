@@ -1,4 +1,4 @@
-import { hash } from 'node:crypto';
+import { hash, timingSafeEqual } from 'node:crypto';
 import { HeaderId } from './header-names.ts';
 import type { SipMessage } from './message.ts';
 import type { RequestParts } from './request.ts';
@@ -187,8 +187,9 @@ export interface PresentedCredentials {
 export function readCredentials(
   request: SipMessage,
   realm: string,
+  header: 'authorization' | 'proxy-authorization' = 'authorization',
 ): PresentedCredentials | undefined {
-  const values = request.headers('authorization');
+  const values = request.headers(header);
   const found = values.flatMap(digestParameters).find((each) => isOfRealm(each, realm));
   if (found === undefined) return undefined;
   const text = (name: string): string => unescaped(found.get(name));
@@ -208,6 +209,13 @@ export function readCredentials(
     ha1Of: (password) => digest(text('username'), realm, password),
     responseFor: (ha1) => digest(ha1, ...between, digest(request.method, text('uri'))),
   };
+}
+
+/** Whether credentials were computed from the password with this hash. The comparison takes constant time. */
+export function provesSecret(presented: PresentedCredentials, ha1: string): boolean {
+  const expected = Buffer.from(presented.responseFor(ha1));
+  const received = Buffer.from(presented.response);
+  return expected.length === received.length && timingSafeEqual(expected, received);
 }
 
 function isOfRealm(parameters: ReadonlyMap<string, string>, realm: string): boolean {
@@ -261,7 +269,7 @@ export function claimsOf(request: SipMessage): Claims | undefined {
   return isTried ? { users: named('username'), nonces: named('nonce'), isAmbiguous } : undefined;
 }
 
-function authParameters(value: string): [name: string, text: string][] {
+export function authParameters(value: string): [name: string, text: string][] {
   return Array.from(value.matchAll(wordPattern), ([, name = '', quoted, bare]) => [
     name.toLowerCase(),
     unescaped(quoted ?? bare),

@@ -1,8 +1,8 @@
-import { timingSafeEqual } from 'node:crypto';
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { Stamper } from '../../routing/stamp.ts';
 import {
   digestChallenge,
+  provesSecret,
   readCredentials,
   type PresentedCredentials,
   type SipMessage,
@@ -103,10 +103,7 @@ function checkSettings(realm: unknown, algorithms: readonly DigestAlgorithm[]): 
 /** @param secret the result of the module's lookup, which may be any value in a JavaScript module */
 function isProven(presented: PresentedCredentials, secret: unknown): boolean {
   const ha1 = typeof secret === 'string' ? presented.ha1Of(secret) : storedHa1(secret);
-  if (ha1 === undefined) return false;
-  const expected = Buffer.from(presented.responseFor(ha1));
-  const received = Buffer.from(presented.response);
-  return expected.length === received.length && timingSafeEqual(expected, received);
+  return ha1 !== undefined && provesSecret(presented, ha1);
 }
 
 function storedHa1(secret: unknown): string | undefined {
