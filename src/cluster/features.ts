@@ -193,6 +193,8 @@ export const featureLevels = {
   serverRampUp: 7,
   /** A resume point applies. An older peer would not save a later one, which may restrict the caller. */
   resumePoints: 7,
+  /** Peers share the trunk of an INVITE that only its credentials identify. */
+  acceptedInvites: 7,
   /** A trunk with `hideTopology` gets sealed headers, which an older peer could not open. */
   hiddenTopology: 7,
 } as const;

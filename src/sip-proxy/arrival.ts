@@ -50,6 +50,8 @@ export interface Arrival {
    * that never happened.
    */
   readonly returnCount?: number;
+  /** The trunk that has logged in. A request that returns for rerouting no longer has its credentials. */
+  readonly trunk?: string;
 }
 
 /** The names under which clients know this cluster. */

@@ -30,6 +30,10 @@ export interface SipEvents {
   dropped(request: SipRequest, reason: string): void;
   /** A request has come from a trunk, a server has named a trunk in a request, or a request's numbers were converted. */
   trunkUsed(trunk: string, count: TrunkCount): void;
+  /** The peer has checked the password of a request with a valid nonce. `trunk` is undefined if the user is unknown. */
+  passwordChecked(request: SipRequest, isRight: boolean, trunk: string | undefined): void;
+  /** A request that was `received` without a trunk belongs to one that has logged in. */
+  trunkIdentified(request: SipRequest): void;
   /** A BYE has released a media session, whose last state the engine has reported. */
   mediaEnded(bye: SipMessage, session: Found): void;
   /** A REGISTER has got a 2xx. Its Via has not been verified yet. */
@@ -58,6 +62,8 @@ export const noEvents: SipEvents = {
   failed: ignore,
   dropped: ignore,
   trunkUsed: ignore,
+  passwordChecked: ignore,
+  trunkIdentified: ignore,
   mediaEnded: ignore,
   registered: ignore,
   missedBye: ignore,

@@ -166,6 +166,7 @@ export interface StageServices {
   /** Handles the response to a gateway probe or to the cluster's own REGISTER, and returns false for any other response. */
   readonly takesProbeResponse?: (response: SipMessage, arrival: Arrival | undefined) => boolean;
   readonly trunkAdmission?: TrunkAdmission | undefined;
+  readonly trunkLogins?: TrunkLogins | undefined;
   /** See `flows/moved-flows.ts`. */
   readonly movedFlows?: {
     follow(request: SipRequest, options: PipelineOptions): SipRequest;
@@ -174,6 +175,14 @@ export interface StageServices {
   readonly flowRegistry?: FlowRegistry | undefined;
   readonly resumePoints?: (options: PipelineOptions) => SipStage;
   readonly recovery?: (options: PipelineOptions) => RecoveryStages | undefined;
+}
+
+/** See `trunks/accept/accept-stage.ts`. */
+export interface TrunkLogins {
+  readonly unixMs: () => number;
+  /** Shares the trunk of an INVITE with all peers, so that `trunkOf` returns it for the CANCEL and ACK. */
+  readonly share: (invite: SipMessage, trunk: string) => void;
+  readonly trunkOf: (request: SipMessage) => string | undefined;
 }
 
 /** See `recovery/stages.ts`. */

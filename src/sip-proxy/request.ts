@@ -16,7 +16,7 @@ export interface RequestContext {
   readonly arrival: Arrival;
   /** The instance whose application sent the request; undefined for a request from outside the cluster. */
   readonly sender: string | undefined;
-  /** The trunk from whose source networks the request has arrived. */
+  /** The trunk from whose source networks the request has arrived, or that has logged in. */
   readonly trunk: Trunk | undefined;
   /** Set if a server's call takes an outbound route, or names a trunk with a fallback. */
   readonly route?: TrunkRoute | undefined;
@@ -89,7 +89,7 @@ export interface SipRequest extends RequestContext {
   readonly queuedSinceMs?: number | undefined;
   /** Keeps the call's place on its trunk. `waiting.ts` calls it at intervals, wherever the request waits. */
   readonly renewReservation?: () => void;
-  /** Set on a CANCEL or ACK from a former trunk. The request gets this response unless the cluster knows its INVITE. */
+  /** Set on a CANCEL or ACK from a former or unproven trunk. The request gets this response unless the cluster knows its INVITE. */
   readonly rejectionIfUnknown?: Rejection;
   /** Set on a server's CANCEL or ACK whose INVITE may have taken a route. It takes over unless an instance has that INVITE. */
   readonly leaveIfUnknown?: () => void;

@@ -23,6 +23,7 @@ export interface PipelineConfig {
     readonly protection: { readonly droppedUserAgents: readonly string[] };
     /** The header in which servers receive the source address of a request from outside. */
     readonly sourceHeader?: string;
+    readonly aliases?: readonly string[];
     readonly country?: NumberPlan['country'];
     readonly emergencyNumbers?: readonly string[];
     /** `internal` is the `host:port` at which the servers reach whichever peer holds the floating addresses. */

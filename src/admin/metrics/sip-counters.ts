@@ -13,7 +13,7 @@ const rejections =
   'cseq-method credentials uri content-length max-forwards version uri-too-long header-too-large body-too-large ' +
   'datagram-too-large loop stamp flow-token flow-gone no-instance not-the-application overload ' +
   'window-full unknown-pool pool-undecided instance-silent not-a-trunk trunk-dialog trunk-unknown trunk-unusable ' +
-  'outgoing-scheme outgoing-unreachable untaken media-queue';
+  'outgoing-scheme outgoing-unreachable untaken media-queue trunk-transaction';
 
 const rejectedAcks = rejections.replaceAll(/[^ ]+/gu, 'ack-$&');
 
@@ -83,7 +83,7 @@ export const sipCounters: CounterTexts = {
   sip_received: `SIP messages received by transport, and keep-alives.
     udp tcp tls ws wss keep-alive pong stun`,
   sip_refusals: `SIP requests to which the peer responded itself, by cause.
-    options options-not-ready shutting-down heartbeat cancel no-response call-recovered call-recovering resume-point bad-resume-point trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
+    options options-not-ready shutting-down heartbeat cancel no-response call-recovered call-recovering resume-point bad-resume-point trunk-challenge trunk-nonce trunk-password trunk-register trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
   sip_resends: `Requests on a broken outgoing connection that were resent or failed again, or were not kept for resending.
     resent failed limit`,
   sip_requests: `SIP requests routed to an instance, by routing reason.
@@ -107,7 +107,7 @@ export const sipCounters: CounterTexts = {
   sip_upstream: `Health check events of upstream SIP servers: probes, failures (refused, silent, status) and recoveries (returned).
     probe refused silent silent-for-long status returned`,
   trunk_logins: `Challenges of trunks that the peer answered or could not answer, and limits that logins and registrations have reached.
-    answered rejected unsupported reinvites-full bindings-full too-many-redirects route-too-long`,
+    answered rejected unsupported invites-full reinvites-full bindings-full too-many-redirects route-too-long`,
   trunk_registrations: `Results of the attempts of this process to register at a trunk.
     registered rejected unreachable`,
   stamps_invalid: `Stamps with an invalid signature, which are forged or come from a peer with different stamps.keys.

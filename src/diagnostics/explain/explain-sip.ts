@@ -90,6 +90,7 @@ export async function explainSip(
   const recognised = recognise(opened, names, stamper);
   const dialling = { message, recognised, sender, route: first.route };
   const { transport, address, port } = arrival;
+  const { identified } = first;
   const explained = {
     protocol: 'sip',
     request: `${message.method} ${message.requestUri}`,
@@ -98,11 +99,11 @@ export async function explainSip(
       address,
       port,
       transport,
-      ...(sender === undefined ? sourceTrunk(message, arrival, options.trunks) : { sender }),
+      ...(sender === undefined ? sourceTrunk(message, identified, options.trunks) : { sender }),
     },
     ...(delivered === undefined ? {} : { delivered }),
-    ...explainedUsage(dialling, arrival, options),
-    ...explainedAccount(dialling, arrival, options),
+    ...explainedUsage(dialling, identified, options),
+    ...explainedAccount(dialling, identified, options),
     ...first.anchoring,
     flow: seenFlow(recognised),
     stamp: seenStamp(opened, recognised, stampKeys),
@@ -130,6 +131,8 @@ async function run(
   { surroundings }: SipScene,
 ): Promise<
   TracedRun & {
+    /** The arrival, with the trunk that the request has logged in to. */
+    readonly identified: Arrival;
     readonly overloaded: string | undefined;
     readonly route: TrunkRoute | undefined;
     readonly anchoring: Pick<Explanation, 'media'> | undefined;
@@ -143,6 +146,7 @@ async function run(
   // A call moves on in its route if a trunk is full or unusable.
   const fullTrunks = new Set<string>();
   let usedTrunk = '';
+  let identified = arrival;
   const { engines } = surroundings;
   const media =
     engines &&
@@ -155,7 +159,11 @@ async function run(
     });
   const dryOptions: PipelineOptions = {
     ...options,
-    events: { ...noEvents, trunkUsed: (name) => void (usedTrunk = name) },
+    events: {
+      ...noEvents,
+      trunkUsed: (name) => void (usedTrunk = name),
+      trunkIdentified: (request) => void (identified = request.arrival),
+    },
     schedule: () => () => undefined,
     media,
     ports,
@@ -169,6 +177,7 @@ async function run(
   const services = {
     bans,
     flowRegistry,
+    trunkLogins: readOnlyLogins(options),
     trunkAdmission: trunkAdmission && dryAdmission(trunkAdmission, (name) => fullTrunks.add(name)),
   };
   const pipeline = new Pipeline(dryOptions, services);
@@ -194,10 +203,15 @@ async function run(
   return {
     ...traced,
     outcome: widenRoundRobin(traced, options.view()),
+    identified,
     overloaded,
     route: route && reached(route, usedTrunk, fullTrunks),
     anchoring: media?.seen && { media: media.seen },
   };
+}
+
+function readOnlyLogins({ trunkLogins }: StageServices): StageServices['trunkLogins'] {
+  return trunkLogins && { ...trunkLogins, share: () => undefined };
 }
 
 /** Advances a route to the first trunk with room, starting at the one that was used last, or else to its last trunk. */

@@ -66,6 +66,8 @@ export interface SeenRepair {
 /** The facts about a transaction, each of which a different peer may see. */
 export interface Facts {
   request?: SeenRequest | undefined;
+  /** The trunk that has logged in, which was not known yet when the request entered. */
+  login?: string | undefined;
   routes?: readonly SeenRoute[] | undefined;
   /** Whether there has been a provisional response, which ends the sender's Timer B (RFC 3261 section 17.1.1.2). */
   isProceeding?: boolean | undefined;
@@ -107,6 +109,7 @@ export function merge(known: Facts, added: Facts): void {
 
 function mergeMarks(known: Facts, added: Facts): void {
   known.isProceeding ??= added.isProceeding;
+  known.login ??= added.login;
   known.answeredBy ??= added.answeredBy;
   known.dropCause ??= added.dropCause;
   if (added.sessions !== undefined)
@@ -160,7 +163,7 @@ export function routingOf(facts: Facts): Record<string, string | number | undefi
     direction: request && directionOf(sender, instance),
     ...(request?.isStandIn ? { sentBy: 'peer' } : { source, transport }),
     peer,
-    trunk: origin ?? trunk,
+    trunk: [origin, facts.login, trunk].find(Boolean),
     instance: instance ?? sender,
     destination,
     reason: routes[0]?.reason,

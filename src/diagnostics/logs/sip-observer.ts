@@ -55,6 +55,10 @@ export class SipObserver implements Partial<SipEvents> {
     this.#report(message, { request });
   }
 
+  trunkIdentified({ message, trunk }: SipRequest): void {
+    this.#report(message, { login: trunk?.name });
+  }
+
   delivering(request: SipRequest, { reason }: Located, instance: string): void {
     // The further copies of a CANCEL are no attempts, and their instances do not have the call.
     if (request.isFurtherCopy) return;

@@ -45,6 +45,6 @@ export function addressedTrunk<Trunk extends Addressable>(
   );
 }
 
-function hostOf(hostPort = ''): string | undefined {
+export function hostOf(hostPort = ''): string | undefined {
   return splitHostPort(hostPort)?.host.toLowerCase();
 }

@@ -114,6 +114,7 @@ export const requests = {
   'POST /log-reports': [
     ...recorded['POST /log-reports'],
     { content: { log: 'calls', reports: [repairedReport] }, reply: true },
+    { content: { log: 'calls', reports: [{ ...logged, login: 'acme' }] }, reply: true },
   ],
   'POST /report': [
     ...reports,
