@@ -43,6 +43,7 @@ import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
 import { sourceNetworks } from '../sip-proxy/trunks/trunks.ts';
 import { throughRegistrant } from '../sip-proxy/trunks/account/registered-path.ts';
 import type { ApplicationOutlet } from './application.ts';
+import { acceptedLogins } from './accepted-logins.ts';
 import { Bans } from './bans.ts';
 import { hostOf } from '../cluster/tables/index.ts';
 import { poolHealth } from '../config/index.ts';
@@ -103,6 +104,7 @@ export class SipProxy implements ApplicationOutlet {
       this.trunks,
       this.media,
       this.bans,
+      acceptedLogins(node),
       this.recovery,
       this.recovery.repairLog,
       hops,

@@ -18,6 +18,7 @@ import type { DivertedInvites } from './transactions/diverted-invites.ts';
 import { withViasOf } from './transactions/missing-vias.ts';
 import { cancelWait, type SilentCalls } from './transactions/silent-calls.ts';
 import type { TransactionTable } from './transactions/table.ts';
+import { acceptStage } from './trunks/accept/accept-stage.ts';
 import { catchUpStage } from './trunks/account/catch-up-stage.ts';
 import { serviceRouteStage } from './trunks/account/service-route.ts';
 import { trunkLimitStage } from './trunks/limits/limit-stage.ts';
@@ -68,6 +69,7 @@ export function listStages(
     routeStage(options),
     internalListenerStage(options),
     banStage(options, services.bans),
+    acceptStage(options, services.trunkLogins),
     farEndStage(options),
 
     // These stages are features that inspect, change or reject a message.

@@ -48,6 +48,7 @@ import {
   trunkLimits,
   trunkCallLimits,
 } from '../../src/sip-proxy/limits.ts';
+import { loginLimits } from '../../src/sip-proxy/trunks/accept/limits.ts';
 import {
   clientTransactionLimits,
   serverTransactionLimits,
@@ -124,6 +125,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Forwarded transactions with state, in one process', `${count(forwardingLimits.transactionsMax)} or ${bytes(forwardingLimits.bytesMax)}, shared`, 'Further requests are forwarded without failover or retransmission.', 'sip_transactions{table-full}'],
     ['Time for which a gateway is tried last after Retry-After', time(trunkLimits.pauseMsMax), 'A longer time is shortened.', 'sip_gateway_pauses{shortened}'],
     ['Gateway addresses that are tried last after Retry-After', count(trunkLimits.pausesMax), 'The oldest gateway returns to its place.', 'sip_gateway_pauses{full}'],
+    ['Age of the nonce with which a trunk logs in', time(loginLimits.nonceMs), 'The request is challenged again.', 'sip_refusals{trunk-nonce}'],
+    ['INVITEs whose CANCEL would not show which trunk has logged in', `${count(loginLimits.invitesMax)}, for ${time(loginLimits.inviteMs)}`, 'The CANCEL of the oldest one may get other numbers than its INVITE.', 'trunk_logins{invites-full}'],
     ['Addresses of one DNS name in the `sources` of a trunk', count(sourceNameLimits.addressesMax), 'The addresses that were seen longest ago are no longer recognised.', 'trunk_source_lookups{too-many-addresses}'],
     ['Addresses of all such names', `${count(sourceNameLimits.entriesMax)}, for ${days(sourceNameLimits.keptMs)} without a successful lookup`, 'The oldest address is no longer recognised.', 'trunk_source_lookups{table-full}'],
     ['Wait of a starting peer for these names', time(sourceNameLimits.startWaitMs), 'The peer starts, and gets the addresses from the other peers or from a later lookup.', 'trunk_source_lookups{start-timeout}'],

@@ -56,6 +56,10 @@ describe('the trunks section', () => {
     ],
     [[acme, other], /198.51.100.128\/25 overlaps 198.51.100.0\/24 of the trunk acme/],
     [[acme, { name: 'acme', gateways: ['192.0.2.1'] }], /two trunks are named acme/],
+    [
+      ['a', 'b'].map((name) => ({ name, accept: { user: 'u', password: 'hunter2' } })),
+      /two trunks accept the user u/,
+    ],
     [[{ ...acme, gateways: [{ address: 'gw.example', weight: 2 }] }], /add balance: round-robin/],
     [[{ ...acme, gateways: [{ host: 'gw.example' }] }], /gateways\[0\].address is missing/],
     [[{ ...acme, gateways: ['sip:gw.example'] }], /is neither host nor host:port/],

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { valueError, type ConfigError, type KeyPath } from '../problem.ts';
+import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import type { Resolver } from '../resolve.ts';
 import { dayMs, milliseconds, pattern, secret, type Parsed, type Resolved } from '../values.ts';
 
@@ -65,6 +65,16 @@ export function accountErrors(
   return uriUser.test(named)
     ? []
     : error('has a user name that cannot be part of a SIP URI', 'set register.user');
+}
+
+/** The user of a login selects its trunk. */
+export function acceptErrors(all: readonly AccountSettings[]): ConfigError[] {
+  const users = all.flatMap(({ accept }, at) => (accept ? { name: accept.user, at } : []));
+  return repeats(users.map(({ name }) => name)).map((place) => {
+    const { name, at } = users[place]!;
+    const message = `two trunks accept the user ${name}`;
+    return valueError(['trunks', at, 'accept', 'user'], message, 'give each trunk its own user');
+  });
 }
 
 /** Reads the passwords, and fills in the defaults of the registration. */

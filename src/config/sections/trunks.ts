@@ -22,6 +22,7 @@ import { trunkList } from './outbound.ts';
 import { isOwn, type SipConfig } from './sip.ts';
 import { trunkCallLimits } from './trunk-limits.ts';
 import {
+  acceptErrors,
   accountErrors,
   contactUserOf,
   resolveAccount,
@@ -161,7 +162,9 @@ const trunk = z.strictObject({
     .meta({ default: false }),
   accept: trunkCredentials
     .exactOptional()
-    .describe('Account with which the carrier logs in at the peers, from any address.'),
+    .describe(
+      'Account with which the carrier logs in at the peers, from any address. Requests from `sources` need no password.',
+    ),
   credentials: trunkCredentials
     .exactOptional()
     .describe("Account with which the peers answer the carrier's challenges for the servers."),
@@ -237,6 +240,7 @@ export function trunkErrors(all: readonly TrunkSettings[], sip: SipConfig): Conf
   return [
     ...duplicates,
     ...sourceErrors(all),
+    ...acceptErrors(all),
     ...all.flatMap((one, at) => {
       const path = ['trunks', at];
       return [

@@ -34,25 +34,41 @@ export class Attempts implements Partial<SipEvents> {
 
   delivering(request: SipRequest): void {
     const { message, arrival, sender, trunk } = request;
-    const { clock, level, isExempt } = this.#parts;
     if ((sender ?? trunk) !== undefined || followsAnother(message)) return;
-    const isConnected = arrival.transport !== 'UDP';
-    if (isConnected) this.#addresses.set(arrival.flow, arrival.address);
+    if (arrival.transport !== 'UDP') this.#addresses.set(arrival.flow, arrival.address);
+    const attempt = this.#attemptOf(request);
+    if (attempt !== undefined) this.#track(transactionOf(attempt.source, message), attempt);
+  }
+
+  passwordChecked(request: SipRequest, isRight: boolean): void {
+    const { logins, evidence } = this.#parts;
+    const attempt = this.#attemptOf(request);
+    if (attempt === undefined) return;
+    if (!isRight) evidence.failed(attempt, true);
+    // One trunk's password must not buy free guesses for another user in the same request.
+    else if (claimsOf(request.message)?.users.length === 1)
+      logins.add(attempt.source, attempt.account, loginOf(attempt));
+  }
+
+  #attemptOf(request: SipRequest): Tracked | undefined {
+    const { message, arrival } = request;
+    const { clock, level, isExempt } = this.#parts;
     const claims = claimsOf(message);
-    if (claims === undefined || request.isBanned || isExempt(arrival.address)) return;
+    if (claims === undefined || request.isBanned || isExempt(arrival.address)) return undefined;
+    const isConnected = arrival.transport !== 'UDP';
     const identity = identityOf(request, claims.users, level());
     const source = sourceText(arrival.address);
     const key = transactionOf(source, message);
     const credentials = ['authorization', 'proxy-authorization'].flatMap((it) =>
       message.headers(it),
     );
-    this.#track(key, {
+    return {
       ...{ ...identity, source, isConnected, atMs: clock.now(), isOpen: true },
       id: digestOf(key, ...credentials),
       nonces: claims.nonces.map((nonce) => hash64(nonce)),
       // Most servers accept a request in a dialog without reading its credentials.
       isLogin: identity.isRegister || message.toTag === undefined,
-    });
+    };
   }
 
   responded(response: SipMessage, sender: Via, flow: FlowId): void {

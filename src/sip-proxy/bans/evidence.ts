@@ -91,10 +91,12 @@ export class Evidence {
     this.#nonces.merge(hashedShardOf(source), keyOf(source, nonce), nowUnixMs, false);
   }
 
-  failed(attempt: Attempt): void {
+  /** @param isVerified whether the nonce is one that the cluster has signed for this source */
+  failed(attempt: Attempt, isVerified = false): void {
     const { source, id, account, phone, nonces, isRegister, isConnected } = attempt;
     const { list, level } = this.#parts;
-    const isAnswer = nonces.some((nonce) => this.#ownNonces.get(keyOf(source, nonce)));
+    const isAnswer =
+      isVerified || nonces.some((nonce) => this.#ownNonces.get(keyOf(source, nonce)));
     const isProvable = isConnected ? level() >= featureLevels.provenFailures : this.#sharesNonces;
     if (!(isAnswer || isProvable) || list.hasFound(source, attempt)) return;
     this.#failures.merge(hashedShardOf(source), keyOf(source, id), {

@@ -14,7 +14,7 @@ import { addressedTrunk } from './addressed-trunk.ts';
  * Named trunks: the carriers and PBXs of the `trunks` configuration section.
  *
  * A request belongs to a trunk if it comes from one of the trunk's source networks (this file), or from an address of a
- * DNS name in its sources (source-names.ts). The server receives the
+ * DNS name in its sources (source-names.ts), or if it has the trunk's password (`accept/`). The server receives the
  * trunk's name in a header that the peer removes from all other requests (`../rewrite/trusted-headers.ts`). A server calls out by
  * naming a trunk (dialled-trunk.ts) or by a route (outbound-routes.ts), and the request then goes to the trunk's gateways (gateways.ts). OPTIONS probes
  * (gateway-probes.ts) and Retry-After (gateway-pauses.ts) move a gateway to the end of that list (gateway-order.ts).
@@ -89,6 +89,8 @@ export class Trunks {
   readonly pauses: GatewayPauses | undefined;
   /** Whether a trunk has been configured at any time, so that calls on it may still be running. */
   hasBeenUsed = false;
+  /** The same for a trunk with `accept`. */
+  hasAccepted = false;
   #all: readonly Trunk[] = [];
   #byName = new Map<string, Trunk>();
   #bySource = new NetworkMap<Trunk[]>();
@@ -117,6 +119,7 @@ export class Trunks {
   replace(all: readonly Trunk[]): void {
     this.#all = all;
     this.hasBeenUsed ||= all.length > 0;
+    this.hasAccepted ||= all.some(({ accept }) => accept !== undefined);
     this.#byName = new Map(all.map((trunk) => [trunk.name, trunk]));
     this.#bySource = indexOf(all, sourceNetworks);
     this.setResolvedSources(() => []);
@@ -143,8 +146,14 @@ export class Trunks {
 
   /** Returns the trunk to which the source of a request belonged before a recent reload. */
   formerlyFrom(arrival: Arrival, request: SipMessage, nowMs: number): Trunk | undefined {
-    const recent = this.#former.filter(({ untilMs }) => nowMs < untilMs);
-    return recent.map(({ trunks }) => trunks.from(arrival, request)).find((it) => it !== undefined);
+    return this.recent(nowMs)
+      .map((trunks) => trunks.from(arrival, request))
+      .find(Boolean);
+  }
+
+  /** Returns the trunks as they were before each recent reload, the latest first. */
+  recent(nowMs: number): Trunks[] {
+    return this.#former.filter(({ untilMs }) => nowMs < untilMs).map(({ trunks }) => trunks);
   }
 
   /** Replaces the addresses that the DNS names in `sources` stand for. */
@@ -158,8 +167,9 @@ export class Trunks {
   }
 
   /** Returns the trunk from which a request has arrived, or undefined if its source belongs to no trunk. */
-  from({ address, listener }: Arrival, request: SipMessage): Trunk | undefined {
+  from({ address, listener, trunk }: Arrival, request: SipMessage): Trunk | undefined {
     if (this.#all.length === 0 || listener.type === 'internal') return undefined;
+    if (trunk !== undefined) return this.named(trunk);
     const found = this.at(address)
       .flatMap((it) => [it, ...(this.#furtherAccounts.get(it) ?? [])])
       .filter((it) => (it.listener ?? listener.name) === listener.name);

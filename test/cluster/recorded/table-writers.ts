@@ -8,6 +8,7 @@ import { announceLevel } from '../../sim/announce-level.ts';
 import { logIn, PasswordCheck } from '../../sim/site/passwords.ts';
 import { Site, type SiteOptions } from '../../sim/site/site.ts';
 import type { StrictAgent } from '../../sim/site/strict-agent.ts';
+import { platformLogin } from '../../sim/site/trunk-login.ts';
 import { registering, TrunkSite } from '../../sim/site/trunk-site.ts';
 import { RoomClient, RoomServers } from '../../sim/web-rooms.ts';
 import { WebSite } from '../../sim/web-site.ts';
@@ -96,6 +97,14 @@ function largeSequences(seed: number, watch: Watch): void {
   watch(rig.site.cluster);
   rig.servers[0]!.firstSequence = 2 ** 30 - 1;
   rig.establish(rig.callOut());
+}
+
+/** Only the Contact and the credentials of an INVITE name its trunk. */
+function trunkLogin(seed: number, watch: Watch): void {
+  const rig = new TrunkSite({ seed, trunk: { sources: [], accept: platformLogin } });
+  watch(rig.site.cluster);
+  rig.gateways[0]!.login = platformLogin;
+  rig.establish(rig.gateways[0]!.call('sip:100@example.com'));
 }
 
 function registrations(seed: number, watch: Watch): void {
@@ -242,7 +251,7 @@ export function formOf([table, shard, key, version, , value]: WireEntry): string
     .replace(/"call-[\w-]+"/gu, 'CALL-ID')
     .replace(/\bp\d\b/gu, 'PEER')
     .replace(/\bs\d\b/gu, 'SERVER');
-  if (['media-sessions', 'trunk-sequences', 'accepted-byes'].includes(table))
+  if (['media-sessions', 'trunk-sequences', 'trunk-invites', 'accepted-byes'].includes(table))
     return text.replace(key, 'HASH');
   // Nearly all values of these tables are times, tags and addresses, so only the names and the structure count.
   if (['saved-calls', 'recovered-calls', 'unanswered-calls'].includes(table))
@@ -272,6 +281,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     media,
     recovery,
     largeSequences,
+    trunkLogin,
     registrations,
     movedFlow,
     displacedKeys,

@@ -35,7 +35,7 @@ export function publicAddressOf(transport: ClientTransport): string {
 export interface PeerSocketsOptions {
   readonly sendsFromOwnAddress?: boolean | undefined;
   readonly wire: Wire;
-  /** The configured listeners, of which only the keys `media` and `trunksOnly` apply. */
+  /** The configured listeners, of which only the keys `name`, `media` and `trunksOnly` apply. */
   readonly listeners: Config['sip']['listeners'];
   readonly engines: readonly SimulatedEngine[];
   /** The `ip:port` of the server of each instance. */
@@ -74,10 +74,11 @@ export class PeerSockets {
     this.#innerPool = new ChannelPool(wire, this.inner, peer.internal.own);
     const keysOf = (
       transport: string,
-    ): Pick<ListenerNames, 'media' | 'mediaOptions' | 'trunksOnly'> => {
-      const { media, mediaOptions, trunksOnly } =
+    ): Pick<ListenerNames, 'name' | 'media' | 'mediaOptions' | 'trunksOnly'> => {
+      const { name, media, mediaOptions, trunksOnly } =
         options.listeners.find((it) => it.transport === transport.toLowerCase()) ?? {};
       return {
+        ...(name !== undefined && { name }),
         ...(media && { media }),
         ...(mediaOptions && { mediaOptions }),
         ...(trunksOnly === true && { trunksOnly }),

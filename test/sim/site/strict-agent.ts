@@ -10,6 +10,7 @@ import {
   type Timers,
 } from './strict-transactions.ts';
 import { destinationOf, TextMessage, uriOf } from './text-message.ts';
+import { withLogin, type TrunkLogin } from './trunk-login.ts';
 import { ChannelPool, splitAddress, type Channel, type Endpoint, type Transports } from './wire.ts';
 
 /** The reaction of a user agent to a new call. By default it sends 100 and 180, and never answers. */
@@ -123,6 +124,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   readonly proxy: string;
   /** The user in the From of its requests. By default it is its name. */
   user: string | undefined;
+  /** The account with which it answers a 407 outside a dialog. Its Contact has that user. */
+  login: TrunkLogin | undefined;
   readonly transactions: StrictTransactions;
   /** The calls that this user agent has received, except those that it ignored or rejected as merged. */
   readonly received: Dialog[] = [];
@@ -245,7 +248,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     ];
     const destination = [transport, proxy] as const;
     const { to = uri, headers: further = [] } = options;
-    const invite: Request = {
+    let invite: Request = {
       method: 'INVITE',
       uri,
       cseq: challenge === undefined ? this.firstSequence : challenge.cseq + 1,
@@ -256,7 +259,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       source: this.#callingAddress,
     };
     const repeated = [...headers, ...further.filter((line) => line.startsWith('Route:'))];
-    const branch = transactions.newBranch();
+    let branch = transactions.newBranch();
     let isProceeding = false;
     let cancelling: (() => void) | undefined;
     const cancelIfDue = (): void => {
@@ -276,7 +279,12 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       cancelIfDue();
     };
     const call: Call = { callId, hasSentCancel: false, dialogs: new Map(), cancel };
-    transactions.request(invite, branch, (status, response) => {
+    const responded: Responded = (status, response) => {
+      const next = call.hasSentCancel ? undefined : withLogin(invite, response, this.login);
+      if (next !== undefined) {
+        [invite, branch, isProceeding] = [next, transactions.newBranch(), false];
+        return transactions.request(invite, branch, responded);
+      }
       if (status < 200) {
         isProceeding = true;
         if (status > 100) call.hasRung = true;
@@ -287,7 +295,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       if (isFirst) Object.assign(call, { status, response });
       if (status < 300) this.#answered(call, response!, isUnwanted, invite.sdp);
       if (isFirst) call.onFinal?.();
-    });
+    };
+    transactions.request(invite, branch, responded);
     return call;
   }
 
@@ -305,12 +314,17 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const headers = [
       `From: ${isRegister ? to : `<sip:${this.user ?? this.name}@${address}>`};tag=${tag}`,
       `Call-ID: ${method.toLowerCase()}-${tag}`,
-      ...(isRegister ? [this.#contact] : []),
+      ...(isRegister || this.login ? [this.#contact] : []),
       ...(options.headers ?? []),
     ];
     const destination = [transport, proxy] as const;
-    const request = { method, uri, cseq: 1, to, headers, destination };
-    this.transactions.request(request, this.transactions.newBranch(), responded);
+    const start = (request: Request): void =>
+      this.transactions.request(request, this.transactions.newBranch(), (status, response) => {
+        const next = withLogin(request, response, this.login);
+        if (next === undefined) responded(status, response);
+        else start(next);
+      });
+    start({ method, uri, cseq: 1, to, headers, destination });
   }
 
   get #contact(): string {
@@ -324,7 +338,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
 
   #contactAt(address = this.address): string {
     const { transport } = this.#options;
-    return `Contact: <sip:${this.name}@${address};transport=${transport.toLowerCase()}>`;
+    return `Contact: <sip:${this.login?.user ?? this.name}@${address};transport=${transport.toLowerCase()}>`;
   }
 
   #newSdp(protocol?: string): string | undefined {
