@@ -18,6 +18,7 @@ import {
 } from './rig/plan.ts';
 import type { Rig } from './rig/rig.ts';
 import { account } from '../sim/site/account-carrier.ts';
+import { platformLogin } from '../sim/site/trunk-login.ts';
 import { listenerPorts } from '../sim/site/peer-sockets.ts';
 import { mediaKeys } from '../sim/site/simulated-engine.ts';
 import { hiddenTopology } from './invariants/topology.ts';
@@ -260,6 +261,20 @@ const table = {
       },
       excludes: [{ caller: 'phone' }, { transport: 'ws' }],
       invariants: [hiddenTopology],
+    },
+  },
+  knownBy: {
+    source: {},
+    /** The gateways share their port with phones. An account has numbers in From, so only its Contact names the trunk. */
+    password: {
+      plan: (plan) => {
+        plan.login = platformLogin;
+        Object.assign((plan.config['trunks'] as object[])[0]!, { sources: [], accept: plan.login });
+      },
+      excludes: [{ caller: 'phone' }, { transport: 'ws' }],
+      invariants: [
+        requestHeaders((_, to) => (to === 'server' ? { 'Proxy-Authorization': undefined } : {})),
+      ],
     },
   },
   logs: {

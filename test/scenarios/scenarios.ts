@@ -53,6 +53,7 @@ const sipOnly: readonly Partial<Row>[] = [
   { media: 'anchored' },
   { outbound: 'routed' },
   { from: 'account' },
+  { knownBy: 'password' },
   { lostCalls: 'recover' },
 ];
 /** To save time, a costly scenario lets TCP stand for TLS, `only-named` for `named`, and `account` for `trunk`. */
@@ -694,7 +695,7 @@ scenario('burst', async (rig) => {
   }
   const conversations = await rig.establish(placed);
   const hasWaited = rig.journal.exchanges.some(
-    ({ sent, copies }) => sent !== undefined && copies[0]!.atMs - sent.atMs > 400,
+    ({ sent, copies }) => sent && copies[0] && copies[0].atMs - sent.atMs > 400,
   );
   rig.expect(hasWaited, 'no call waited at a peer');
   await rig.expectCallCounts(conversations);

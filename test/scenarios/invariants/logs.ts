@@ -186,7 +186,7 @@ function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
   return {
     status: final?.message.status,
     direction: isIncoming ? 'incoming' : isOutgoing ? 'outgoing' : 'internal',
-    trunk: from.role === 'gateway' || to?.role === 'gateway' ? plan.trunk : lastTrunk,
+    trunk: isFromTrunk(plan, exchange) || to?.role === 'gateway' ? plan.trunk : lastTrunk,
     ...(instance !== undefined && {
       instance:
         drained.length === 0 ? instance : (it: string) => [instance, ...drained].includes(it),
@@ -204,6 +204,12 @@ function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
       source: (it: unknown) => String(it).startsWith(`${from.host}:`),
     }),
   };
+}
+
+/** A request that the peer challenges has not proven its trunk. */
+function isFromTrunk({ login }: Evidence['plan'], { sent, final, copies }: Exchange): boolean {
+  const isChallenged = login !== undefined && final?.message.status === 407 && copies.length === 0;
+  return sent!.party.role === 'gateway' && !isChallenged;
 }
 
 function endOf({ plan }: Evidence, invite: Exchange, bye: Exchange | undefined): Line {

@@ -38,6 +38,8 @@ export interface Plan extends Premises {
   trunk?: string;
   /** Whether the carrier demands an account, national numbers and the advertised name. */
   hasAccount: boolean;
+  /** The account with which the gateways log in at the peers. */
+  login?: { readonly user: string; readonly password: string };
   /** Whether servers may also call a number at the peer's address. */
   hasRoutes?: boolean;
   /** The number of media engines. Only the simulator has them. */

@@ -422,6 +422,8 @@ export class Rig {
       request.tag('to') === undefined
         ? this.rejections.map((reject) => reject(party, request)).find(Boolean)
         : undefined;
+    const { login } = this.plan;
+    if (login && role === 'gateway') Object.assign(agent, { login, user: login.user });
     if (this.plan.hasAccount && role !== 'phone')
       agent.user = role === 'server' ? callerNumbers.server : national(callerNumbers.gateway);
     agent.transactions.headers = headerLines(
