@@ -53,6 +53,7 @@ const sipOnly: readonly Partial<Row>[] = [
   { media: 'anchored' },
   { outbound: 'routed' },
   { from: 'account' },
+  { topology: 'hidden' },
   { knownBy: 'password' },
   { lostCalls: 'recover' },
 ];

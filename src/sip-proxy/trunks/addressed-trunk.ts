@@ -45,6 +45,6 @@ export function addressedTrunk<Trunk extends Addressable>(
   );
 }
 
-export function hostOf(hostPort = ''): string | undefined {
-  return splitHostPort(hostPort)?.host.toLowerCase();
+export function hostOf(hostPort = ''): string {
+  return splitHostPort(hostPort)?.host.toLowerCase() ?? '';
 }

@@ -100,11 +100,25 @@ export function isRelayed({ message }: SipRequest): boolean {
   return message.headers('via').length > 1;
 }
 
-/** Returns what the signed `fe` parameters in our Routes say about the receiver. */
-function farEndsOf(request: SipRequest, stamper: Stamper): FarEnd[] {
-  const { callId, toTag = '' } = request.message;
+/** Returns the trunk with which the sender of an in-dialog request has set up its call, whatever its address is now. */
+export function trunkOfDialog(
+  request: SipRequest,
+  { trunks, stamper }: Pick<PipelineOptions, 'trunks' | 'stamper'>,
+): Trunk | undefined {
+  if (request.sender !== undefined || request.message.toTag === undefined) return undefined;
+  const farEnds = farEndsOf(request, stamper, request.message.fromTag ?? '');
+  return trunks?.named(farEnds.find(({ trunk }) => trunk !== undefined)?.trunk);
+}
+
+/** Returns what the signed `fe` parameters in our Routes say about one party, by default the receiver. */
+function farEndsOf(
+  request: SipRequest,
+  stamper: Stamper,
+  partyTag = request.message.toTag ?? '',
+): FarEnd[] {
+  const { callId } = request.message;
   return ownUris(request).flatMap((uri) =>
-    [toTag, ''].flatMap((tag) => readFarEnd(uri, { callId, tag }, stamper) ?? []),
+    [partyTag, ''].flatMap((tag) => readFarEnd(uri, { callId, tag }, stamper) ?? []),
   );
 }
 

@@ -10,12 +10,12 @@ import {
   type SipMessage,
 } from '../../../sip/index.ts';
 import { followsAnother } from '../../classify.ts';
-import { readFarEnd } from '../../flows/far-end.ts';
 import { answerOptions } from '../../local-response.ts';
 import type { PipelineOptions, TrunkLogins } from '../../ports.ts';
 import { withMessage, type SipRequest } from '../../request.ts';
 import type { SipStage, Verdict } from '../../stage.ts';
 import { edited } from '../translation/edited.ts';
+import { trunkOfDialog } from '../trunk-dialogs.ts';
 import type { Trunk } from '../trunks.ts';
 import { ClaimedTrunks } from './claimed-trunk.ts';
 import { isValidNonce, newNonce } from './nonce.ts';
@@ -73,8 +73,10 @@ export function acceptStage(options: PipelineOptions, logins?: TrunkLogins): Sip
 function identify(request: SipRequest, hasLogin: boolean, parts: Parts): SipRequest | Verdict {
   const { message, recognised } = request;
   const isRegister = message.method === 'REGISTER';
-  if (message.toTag !== undefined && recognised.stamp !== undefined && !isRegister)
-    return onTrunk(request, trunkOfDialog(request, parts), parts);
+  if (message.toTag !== undefined && recognised.stamp !== undefined && !isRegister) {
+    const trunk = trunkOfDialog(request, parts);
+    return onTrunk(request, trunk?.accept && trunk, parts);
+  }
   if (followsAnother(message)) return followInvite(request, parts);
   const isClaimed = hasLogin || (parts.claimed.of(request) ?? parts.claimed.ofContact(request));
   if (!isClaimed || answerOptions(request, parts) !== undefined) return request;
@@ -124,15 +126,6 @@ function followInvite(request: SipRequest, parts: Parts): SipRequest {
   // The trunk stage knows the sources from before a reload.
   if (!trunk || trunks!.formerlyFrom(request.arrival, request.message, now())) return request;
   return onTrunk({ ...request, rejectionIfUnknown: unknownInvite }, trunk, parts);
-}
-
-/** The Route of a call to the trunk was signed before the carrier had chosen its tag. */
-function trunkOfDialog({ message, recognised }: SipRequest, parts: Parts): Trunk | undefined {
-  const { callId, fromTag = '', requestUri } = message;
-  return [...recognised.removed.map(({ text }) => text), requestUri]
-    .flatMap((uri) => [fromTag, ''].map((tag) => readFarEnd(uri, { callId, tag }, parts.stamper)))
-    .map((farEnd) => parts.trunks?.named(farEnd?.trunk))
-    .find((trunk) => trunk?.accept !== undefined);
 }
 
 function onTrunk(request: SipRequest, trunk: Trunk | undefined, { events }: Parts): SipRequest {

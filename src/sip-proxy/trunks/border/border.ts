@@ -9,20 +9,22 @@ import {
   type SipMessage,
 } from '../../../sip/index.ts';
 import type { Arrival } from '../../arrival.ts';
-import { readFarEnd } from '../../flows/far-end.ts';
 import type { FlowId } from '../../flows/flow-id.ts';
 import { pipelineLimits } from '../../limits.ts';
+import { moduleFlow } from '../../module-flow.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { SipRequest } from '../../request.ts';
 import type { SipTarget } from '../../sip-target.ts';
+import { hostOf } from '../addressed-trunk.ts';
 import { advertising } from '../advertised-names.ts';
 import { dialledTrunk, trunkInTo } from '../dialled-trunk.ts';
 import { namesOf } from '../gateways.ts';
-import { hostIn, rangeOf } from '../translation/user-parts.ts';
+import { nameIn, rangeOf } from '../translation/user-parts.ts';
+import { trunkOfDialog } from '../trunk-dialogs.ts';
 import { filtersResponses, withoutHeaders } from '../trunk-headers.ts';
 import type { Trunk } from '../trunks.ts';
 import { hideContacts, hideRecordRoutes, hideVias, type PublicAddress } from './hide.ts';
-import { hideHosts, hostOf, isInside, listsDestinations } from './inside-hosts.ts';
+import { hideHosts, isInside, listsDestinations } from './inside-hosts.ts';
 import { restored } from './restore.ts';
 
 /*
@@ -72,11 +74,14 @@ export function hiddenReceiver<T extends Receiver>(
   const candidates = trunk === undefined ? possibleTrunks(request, target, tools) : [trunk];
   if (!candidates.some((it) => hidesTopology(it, tools))) return undefined;
   const sentBy = withPublicHost(receiver.sentBy, routeInterface.address);
-  const written = hostIn(request.message, ...rangeOf(request.message, HeaderId.from))?.text;
-  if (trunk === undefined || written === undefined || !isInside(written, tools))
-    return { ...receiver, sentBy };
-  const from = { host: hostOf(routeInterface.address), ...trunk.from };
-  return { ...receiver, sentBy, trunk: { ...trunk, from } };
+  const { user, host } = nameIn(request.message, rangeOf(request.message, HeaderId.from));
+  const from = {
+    // By default, an embedded module calls under the name of its instance.
+    ...(user === request.sender && request.arrival.flow === moduleFlow && { user: 'sailring' }),
+    ...(isInside(host, tools) && { host: hostOf(routeInterface.address) }),
+  };
+  if (trunk === undefined || Object.keys(from).length === 0) return { ...receiver, sentBy };
+  return { ...receiver, sentBy, trunk: { ...trunk, from: { ...from, ...trunk.from } } };
 }
 
 /** A host to which a carrier has redirected a call, or an address of several trunks, gets no other setting of a trunk. */
@@ -112,21 +117,6 @@ export function borderParameters(
   if (trunk.hideTopology !== true && !filtersResponses(trunk, 'outgoingHeaders')) return outgoing;
   const { length } = routeValues(request.message, HeaderId.recordRoute);
   return `${outgoing};bi=${trunk.name}~${length}`;
-}
-
-/** A carrier may send in-dialog requests from a machine that it has not listed. */
-function trunkOfDialog(
-  { message, recognised, sender }: SipRequest,
-  { trunks, stamper }: Tools,
-): Trunk | undefined {
-  if (sender !== undefined) return undefined;
-  const { callId, fromTag = '' } = message;
-  const [outer, inner] = recognised.removed.map(({ text }) => text);
-  const farEnd =
-    readFarEnd(inner ?? '', { callId, tag: fromTag }, stamper) ??
-    readFarEnd(outer ?? '', { callId, tag: fromTag }, stamper) ??
-    readFarEnd(outer ?? '', { callId, tag: '' }, stamper);
-  return trunks?.named(farEnd?.trunk);
 }
 
 /** Makes the last edit of a request for a {@link hiddenReceiver}. */

@@ -1,14 +1,9 @@
 import type { ClusterView } from '../../../cluster/view/index.ts';
-import {
-  canonicalName,
-  nameOfLine,
-  splitHostPort,
-  type Edits,
-  type SipMessage,
-} from '../../../sip/index.ts';
+import { canonicalName, nameOfLine, type Edits, type SipMessage } from '../../../sip/index.ts';
 import { withoutBrackets } from '../../flows/client-address.ts';
 import { scopeOf } from '../../flows/hidden-client.ts';
 import type { PipelineOptions } from '../../ports.ts';
+import { hostOf } from '../addressed-trunk.ts';
 import { partyFields } from '../translation/fields.ts';
 
 /* Servers write their own address into the headers that name a party. These do not come back, so they need no seal. */
@@ -20,10 +15,6 @@ const hostInUri = /(\bsips?:(?:[^@<>\s,]{0,256}@)?)([\w.:[\]-]+)/giu;
 const hostInWarning = /(\b\d{3} )[\w.:[\]-]+(?= ")/gu;
 
 const hostsByView = new WeakMap<ClusterView, ReadonlySet<string>>();
-
-export function hostOf(hostPort: string): string {
-  return (splitHostPort(hostPort)?.host ?? hostPort).toLowerCase();
-}
 
 /** Whether a host belongs to a server or a peer, or is a private address. */
 export function isInside(hostPort: string, tools: Tools): boolean {
