@@ -357,6 +357,10 @@ async function failOver(rig: Rig, kill: (server: Party) => void): Promise<void> 
   const { instances, lostCalls } = rig.plan;
   const isLost = ({ to }: Conversation): boolean =>
     dead.includes(to.name) && instances !== 'embedded';
+  // After the loss of a host and of a datagram, a recovery waits for its INVITE's retransmission at 7.5 s.
+  const lost = conversations.filter(isLost);
+  if (lostCalls === 'recover' && lost.length > 0)
+    await outlive(rig, lost[0]!.to, conversations, 3_000);
   const left = conversations.filter((it) => !isLost(it) || it.caller.bye?.standIn === undefined);
   for (const { caller } of left) caller.hangUp();
   await rig.until('the BYEs have a response', () => left.every((it) => it.caller.byeStatus));

@@ -60,13 +60,17 @@ function repairsOf(ofPeers: readonly Exchange[]): string {
     INVITE: isRecovered ? 'recovered' : 'moved',
     BYE: 'hung-up',
   };
-  return ofPeers
-    .filter(
-      ({ message, replies }) =>
-        message.standIn === 'server' && replies.some((it) => it.message.status === 200),
-    )
-    .flatMap(({ method }) => outcomes[method] ?? [])
-    .join();
+  const accepted = ofPeers.filter(
+    ({ message, replies }) =>
+      message.standIn === 'server' && replies.some((it) => it.message.status === 200),
+  );
+  // A browser whose answer has no ICE candidate gets a second re-INVITE in the same recovery.
+  const repairs = Map.groupBy(accepted, (request) =>
+    isRecovered && request.method === 'INVITE'
+      ? ofPeers.findLast((it) => it.isRecovery && it.atMs < request.atMs)
+      : request,
+  );
+  return [...repairs.values()].flatMap(([first]) => outcomes[first!.method] ?? []).join();
 }
 
 export function* accessLog(evidence: Evidence): Iterable<string> {
