@@ -191,6 +191,8 @@ export const featureLevels = {
   directMedia: 7,
   /** `rampUp` applies to remote servers. An older peer would build another ring. */
   serverRampUp: 7,
+  /** A trunk's `callDurationMs` applies. An older peer lacks its tables. */
+  callDuration: 7,
   /** A resume point applies. An older peer would not save a later one, which may restrict the caller. */
   resumePoints: 7,
   /** A trunk with `hideTopology` gets sealed headers, which an older peer could not open. */

@@ -57,6 +57,9 @@ export const trunkConfigLimits = {
   /** The largest values of a trunk's `limits`. */
   callsPerSecondMax: 10_000,
   callsMax: 250_000,
+  callDurationMsMax: 3 * 86_400_000,
+  /** Calls are checked once a second. */
+  callDurationMsMin: 1_000,
   trunksMax: 256,
   /** The maximum number of source networks of one trunk. */
   sourcesMax: 64,

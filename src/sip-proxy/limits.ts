@@ -179,6 +179,8 @@ export const slowLinkLimits = {
 
 /** The times and table sizes with which the `limits` of trunks are enforced. */
 export const trunkCallLimits = {
+  /** The size of the addresses, the Call-ID and the route set in an INVITE with a `callDurationMs`. */
+  dialogBytesMax: 4_096,
   /** The longest time for which a call waits until `callsPerSecond` allows it. */
   pacingMsMax: 300,
   /** The time by which the second is longer for outgoing calls, because the network may bring two INVITEs closer together. */
