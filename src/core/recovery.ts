@@ -6,8 +6,11 @@ import { featureLevels } from '../cluster/features.ts';
 import { poolHealth, poolSettings } from '../config/index.ts';
 import { RepairLog } from '../diagnostics/overview/repair-log.ts';
 import { AcceptedByes } from '../recovery/accepted-byes.ts';
+import { Deadlines } from '../recovery/duration/deadlines.ts';
+import { Recording } from '../recovery/duration/recording.ts';
 import { InstanceWatch, type InstanceWatchParts } from '../recovery/instance-watch.ts';
 import { recoveryLimits } from '../recovery/limits.ts';
+import { isAtLimit } from '../recovery/messages.ts';
 import type { RecoveryParts } from '../recovery/parts.ts';
 import { ProbeResults } from '../recovery/probe-results.ts';
 import { Repairs, type Loss, type RepairParts } from '../recovery/repairs.ts';
@@ -25,6 +28,7 @@ import type { Pipeline } from '../sip-proxy/pipeline.ts';
 import type { StageServices } from '../sip-proxy/ports.ts';
 import type { SipRequest } from '../sip-proxy/request.ts';
 import { recoveredHeader } from '../sip-proxy/rewrite/trusted-headers.ts';
+import { hasCallDuration } from '../sip-proxy/trunks/limits/settings.ts';
 import { hash64 } from '../sip/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { hostProbeOf } from './host-probe.ts';
@@ -46,7 +50,7 @@ const lossMessages: Readonly<Record<Loss, string>> = {
   ended: 'a server has ended a call whose BYE has reached no peer, so the peer sends that BYE',
 };
 
-/** Connects `lostCalls` and `media.recover` to the rest of the peer. `recovery/parts.ts` has the overview. */
+/** Connects `lostCalls`, `media.recover` and `callDurationMs` to the rest of the peer. `recovery/parts.ts` has the overview. */
 export class Recovery implements SipFeature {
   readonly services: StageServices;
   readonly observers: readonly Partial<SipEvents>[];
@@ -62,6 +66,9 @@ export class Recovery implements SipFeature {
   readonly #timer: Timer;
   /** The watches of the instances whose shard this peer owns. */
   readonly #watches = new Map<string, InstanceWatch>();
+  readonly #deadlines: Deadlines;
+  /** Undefined unless a trunk has `callDurationMs`. */
+  #recording: Recording | undefined;
   #watchParts: InstanceWatchParts | undefined;
   #pipeline: Pipeline | undefined;
   #tokenCount = 0;
@@ -84,18 +91,29 @@ export class Recovery implements SipFeature {
     this.#results = new ProbeResults(node.tables, node.world.counters);
     this.#witness = new Witness(this.#senses, clock, node.instance);
     this.#timer = new Timer(clock, () => this.#step());
+    this.#deadlines = this.#createDeadlines();
     this.services = {
       resumePoints: ({ events }) =>
         resumeStage(this.#parts, events, new LimitedLog(world.log, clock.now)),
       recovery: (options) =>
-        this.running && recoveryStages(options, { ...this.#parts, ...this.running }),
+        this.running &&
+        recoveryStages(options, {
+          ...this.#parts,
+          ...this.running,
+          recording: () => this.#recording,
+        }),
     };
     this.observers = [
       {
         sentBy: (instance, message) => this.running?.saving.sentBy(instance, message),
         missedBye: (instance, bye, isStandIn) => {
-          if (!isStandIn) this.running?.saving.end(instance, bye, 'party');
+          if (isStandIn) return;
+          this.running?.saving.end(instance, bye, 'party');
+          this.#recording?.inDialog(bye, 'party');
         },
+        delivering: (request) => this.#recording?.request(request, 'party', request.trunk?.name),
+        sent: (request, _, trunk) => this.#recording?.request(request, 'server', trunk),
+        responded: (response, via) => this.#recording?.responded(response, via),
       },
     ];
     dispatcher.serve(testimonyRequest, this.#witness.testify);
@@ -107,14 +125,19 @@ export class Recovery implements SipFeature {
   }
 
   reload(): void {
-    const { sip, pools = {} } = this.#node.config;
+    const { sip, pools = {}, trunks } = this.#node.config;
+    const isTimed = trunks.some(hasCallDuration);
+    const options = isTimed ? this.#pipeline?.options : undefined;
+    this.#recording =
+      options && new Recording(this.#deadlines.tables, options, this.#parts.clock.unixMs);
     const modes: LostCallMode[] = Object.values(pools).flatMap((it) => it.lostCalls ?? []);
-    const isSet = [sip.lostCalls, ...modes].some((mode) => mode !== 'ignore');
+    const isSet = isTimed || [sip.lostCalls, ...modes].some((mode) => mode !== 'ignore');
     if (isSet || this.#parts.movesMedia() || !this.#parts.translations.isEmpty) this.#run();
   }
 
   stop(): void {
     this.#timer.stop();
+    this.#deadlines.timer.stop();
     this.running?.standIn.stop();
   }
 
@@ -123,6 +146,7 @@ export class Recovery implements SipFeature {
     const lostBy = message.header(recoveredHeader)?.split(';')[0];
     if (lostBy !== undefined) return `recovery of a call that ${lostBy} has lost`;
     const side = `in the name of ${sender ?? 'the other party'}`;
+    if (isAtLimit(message)) return `hang-up after the trunk's callDurationMs, ${side}`;
     if (message.method === 'BYE') return `hang-up ${side}`;
     const party = partyKey(message, sender === undefined ? message.fromTag : message.toTag);
     const known = this.#parts.translations.get(party);
@@ -187,6 +211,20 @@ export class Recovery implements SipFeature {
       else if (tables.isCaughtUp(instance)) this.#timer.noLaterThan(watch.step());
       else this.#timer.noLaterThan(nowMs + recoveryLimits.stepMs);
     }
+  }
+
+  #createDeadlines(): Deadlines {
+    const node = this.#node;
+    return new Deadlines({
+      ...{ ...this.#parts, tables: node.tables },
+      limitOf: (trunk, direction) => this.#recording?.limitOf(trunk, direction),
+      tools: () => {
+        if (node.life.isEnding) return undefined;
+        this.#run();
+        return this.running && { ...this.running, ...this.#watchParts! };
+      },
+      onDefect: (error) => this.#watchParts?.onDefect(error),
+    });
   }
 
   #createWatchParts(standIn: StandIn): InstanceWatchParts {

@@ -22,6 +22,9 @@ export const recoveryLimits = {
   acceptedByeMs: 360_000,
   /** The time for which a server that has gone silent may return and then get a BYE for each of its former calls, and for which the BYE for a party is repeated. */
   returnMs: 3_600_000,
+  /** The time for which the BYEs after a `callDurationMs` are repeated, and for which they wait for a quorum. */
+  durationByesMs: 4 * 3_600_000,
+  quorumWaitMs: 10_000,
   /** The interval at which a server or an engine with saved calls is checked. */
   checkMs: 1_000,
   /** The interval of the steps while a server is in doubt, or while its calls are being repaired. */

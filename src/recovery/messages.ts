@@ -29,6 +29,17 @@ export const standInHosts = {
 /** Q.850 cause 41 is "temporary failure". Carriers copy it into their call records (RFC 3326). */
 export const lossReason: Field = ['Reason', 'Q.850;cause=41;text="Server lost"'];
 
+/** Q.850 cause 16 is "normal call clearing", so no carrier counts the call as failed. */
+export const durationReason: Field = [
+  'Reason',
+  'Q.850;cause=16;text="Maximum call duration reached"',
+];
+
+/** Whether a request is a peer's BYE for a call that has reached its `callDurationMs`. */
+export function isAtLimit(request: SipMessage): boolean {
+  return standInOf(request.topVia) !== undefined && request.header('reason') === durationReason[1];
+}
+
 export const otherSide = { server: 'party', party: 'server' } as const;
 
 export function standInOf(via: Via | undefined): Side | undefined {

@@ -13,6 +13,9 @@ export type Outcome =
   | 'unverified'
   | 'bye-rejected';
 
+/** A call that has reached its `callDurationMs` is reported in the same way, but is no lost call. */
+export type ShownOutcome = Outcome | 'max-duration';
+
 /** The outcomes that every release with `lostCalls` can show. */
 export const basicOutcomes = [
   'recovered',

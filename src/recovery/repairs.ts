@@ -14,7 +14,7 @@ import { recoveryLimits } from './limits.ts';
 import { sessionOf, type MediaParts } from './media-session.ts';
 import { contactOf, otherSide, savedSdp, timerOf } from './messages.ts';
 import { canBeOffered, inherited, readAnswer } from './new-leg.ts';
-import { successOf, warningOf, type Outcome } from './outcomes.ts';
+import { successOf, warningOf, type Outcome, type ShownOutcome } from './outcomes.ts';
 import { inheritedPoint } from './resume-points.ts';
 import { isOutgoing, keyOf, readKey, type Call, type Side, type Task } from './saved-calls.ts';
 import type { StandIn } from './stand-in.ts';
@@ -55,7 +55,12 @@ export interface RepairParts extends MediaParts {
   readonly tracker: Pick<CallTracker, 'of'>;
   readonly log: Log<'info' | 'warn'>;
   /** For `recovered`, it runs when a server has answered, because only that peer knows both instances. */
-  readonly onOutcome: (call: Call, outcome: Outcome, status?: number, newInstance?: string) => void;
+  readonly onOutcome: (
+    call: Call,
+    outcome: ShownOutcome,
+    status?: number,
+    newInstance?: string,
+  ) => void;
   readonly onMoved: (call: Call) => void;
   readonly onCancelled: (instance: string) => void;
 }
@@ -171,6 +176,21 @@ export class Repairs {
       else calls.end(instance, key);
       attempt.end('done');
     });
+  }
+
+  /** Reports a call that has reached its `callDurationMs`, and so is not lost. */
+  reachedLimit(call: Call): void {
+    this.#parts.counters.count('sip_call_duration', 'ended');
+    this.#parts.onOutcome(call, 'max-duration');
+  }
+
+  /** Frees the channel of a call that the peers end, and keeps it from being repaired. */
+  forget(call: Call): void {
+    const { calls, translations } = this.#parts;
+    const { party } = readKey(call.key);
+    this.#stopCounting(call);
+    calls.end(call.instance, call.key);
+    if (translations.get(party)?.serverTag === call.answer.serverTag) translations.end(party);
   }
 
   /** Whether a request for a call's server would go there, and would not fail over. */
@@ -389,7 +409,7 @@ function senderOf(step: number): Side {
   return step % 2 === 0 ? 'party' : 'server';
 }
 
-function isPassing(response: SipMessage | undefined): boolean {
+export function isPassing(response: SipMessage | undefined): boolean {
   return passingStatuses.includes(response?.status ?? 408);
 }
 
@@ -399,7 +419,7 @@ function joinsNewServer({ cause, step }: Task): boolean {
 }
 
 /** Whether the response to a BYE shows that its receiver still has the call. */
-function isRefusal(response: SipMessage | undefined): boolean {
+export function isRefusal(response: SipMessage | undefined): boolean {
   return [401, 403, 407].includes(response?.status ?? 0);
 }
 

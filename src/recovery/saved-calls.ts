@@ -105,7 +105,7 @@ export interface Facts {
 }
 
 /** Of two values of a fact, the one with the higher rank wins. If the ranks are equal, the later one does. */
-type Ranked<Value> = readonly [rank: number, unixMs: number, value: Value];
+export type Ranked<Value> = readonly [rank: number, unixMs: number, value: Value];
 
 /** Different peers see different messages of a call, in any order, so each fact is merged by itself. */
 export type SavedCall = { readonly [Name in keyof Facts]?: Ranked<Facts[Name]> };
@@ -116,6 +116,8 @@ export interface Call extends Partial<Facts> {
   readonly key: string;
   readonly answer: Answer;
   readonly isIncoming: boolean;
+  /** The Routes of a request for the server, if that is a proxy. */
+  readonly innerRoutes?: readonly string[];
 }
 
 /** Whether the party was called. A recovered call is always incoming for its present server. */
@@ -263,7 +265,7 @@ function hasEnded({ endedTag, answerSent, answerReceived }: SavedCall): boolean 
   return [answerSent, answerReceived].some((it) => it && hash64(it[2].serverTag) === endedTag[2]);
 }
 
-function laterOf(
+export function laterOf(
   known: Ranked<unknown> | undefined,
   other: Ranked<unknown> | undefined,
 ): Ranked<unknown> | undefined {

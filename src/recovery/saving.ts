@@ -256,7 +256,7 @@ export class Saving {
 
 type Dialog = Pick<Answer, 'callId' | 'local' | 'remote' | 'routes'>;
 
-function dialogIn(answer: SipMessage, sender: Side): Dialog {
+export function dialogIn(answer: SipMessage, sender: Side): Dialog {
   const valueOf = (name: string): string => own(answer.header(name) ?? '');
   const [callId, from, to] = [valueOf('call-id'), valueOf('from'), valueOf('to')];
   const routes = answer.headers('record-route').map(own);
@@ -283,7 +283,7 @@ function uriHeadersIn(message: SipMessage): SavedCall {
   return hasThem ? { hasUriHeaders: [0, 0, true] } : {};
 }
 
-function isTargetRefresh({ status, cseqMethod }: SipMessage): boolean {
+export function isTargetRefresh({ status, cseqMethod }: SipMessage): boolean {
   return status < 300 && (cseqMethod === 'INVITE' || cseqMethod === 'UPDATE');
 }
 
@@ -293,7 +293,7 @@ function sequenceOf(request: SipMessage, sender: Side): SavedCall {
   return { [`${sender}Sequence`]: [sequence, 0, sequence] };
 }
 
-function tagsOf(message: SipMessage, sender: Side): Record<Side, string> {
+export function tagsOf(message: SipMessage, sender: Side): Record<Side, string> {
   const { isRequest, fromTag = '', toTag = '' } = message;
   const isOfParty = (sender === 'party') === isRequest;
   return isOfParty ? { party: fromTag, server: toTag } : { party: toTag, server: fromTag };

@@ -11,6 +11,7 @@ import { readReturnPath, type ReturnPath } from '../sip-proxy/rewrite/return-pat
 import { handled, type Outcome, type SipResponse, type Verdict } from '../sip-proxy/stage.ts';
 import { dialledTrunk } from '../sip-proxy/trunks/dialled-trunk.ts';
 import { isBadResponse, type SipMessage } from '../sip/index.ts';
+import type { Recording } from './duration/recording.ts';
 import { isOfStandIn, standInOf } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
 import type { Saving } from './saving.ts';
@@ -21,6 +22,7 @@ export interface StageParts extends RecoveryParts {
   readonly edge: ServerEdge;
   readonly saving: Saving;
   readonly standIn: StandIn;
+  readonly recording: () => Recording | undefined;
 }
 
 const callTaken: Verdict = {
@@ -150,14 +152,16 @@ function take(
 }
 
 /** Saves a response at the first peer that it passes. A call between two servers is saved for both. */
-function save(response: SipResponse, path: ReturnPath, { saving }: StageParts): SipResponse {
+function save(response: SipResponse, path: ReturnPath, parts: StageParts): SipResponse {
   const { message, arrival, sender } = response;
   if ((arrival ?? sender) === undefined) return response;
   const { ingressPeer, flow, stamp } = path;
   const ofModule = isApplicationFlow(flow) ? stamp.beroute : undefined;
   const caller = readCallingServer(stamp.beroute, ingressPeer)?.instance ?? ofModule;
-  if (sender !== undefined) saving.response(sender, response.untranslated ?? message, 'server');
-  if (caller !== undefined) saving.response(caller, message, 'party');
+  for (const saving of [parts.saving, parts.recording()]) {
+    if (sender !== undefined) saving?.response(sender, response.untranslated ?? message, 'server');
+    if (caller !== undefined) saving?.response(caller, message, 'party');
+  }
   return response;
 }
 

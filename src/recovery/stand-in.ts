@@ -156,14 +156,17 @@ export class StandIn {
   }
 
   /** Sends a BYE in the name of one side. Only that of the server releases the media session. */
-  hangUp(call: Call, name: Side, responded: Responded): void {
+  hangUp(call: Call, name: Side, responded: Responded, reason: Field = lossReason): void {
     const first = Math.max(highSequence, (call[`${name}Sequence`] ?? 0) + 1);
     const sequence = Math.min(first + (call.byeCount ?? 0) * sequenceStep, 2 ** 31 - sequenceStep);
     const { parts } = requestIn(this.#dialogOf(call, name, sequence), 'BYE');
-    const routes = name === 'party' ? [this.#routeTo(call.instance, digestOf(call), parts)] : [];
+    const stamped = this.#routeTo(call.instance, digestOf(call), parts);
+    // Our Record-Route in a request that a proxy has passed on may have no stamp, which names the sender.
+    const isBare = readRouteUri(call.answer.routes[0]!)?.beroute === undefined;
+    const routes = [stamped, ...(name === 'party' ? (call.innerRoutes ?? []) : routesOf(call))];
     this.#requests[name].send({
       key: digestOf(call),
-      parts: { ...parts, headers: [lossReason], ...(name === 'party' && { routes }) },
+      parts: { ...parts, headers: [reason], ...((name === 'party' || isBare) && { routes }) },
       answered: (response) => responded(response, sequence),
     });
   }

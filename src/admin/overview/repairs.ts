@@ -15,9 +15,11 @@ const words: Readonly<Record<RepairReport['outcome'], readonly [event: string, r
   moved: ['has lost the media engine of %', 'moved'],
   'not-moved': ['has lost the media engine of %', 'left without audio'],
   unreachable: ['had % whose repair failed at the re-INVITE', 'hung up'],
+  'max-duration': ["had % that reached a trunk's callDurationMs", 'hung up'],
 };
 
-const advice =
+const durationAdvice = 'The records of these calls have "end": "max-duration".';
+const repairAdvice =
   'The call records list these calls under "repairs", and "sailring trace" shows each step.';
 
 /** Sums the repairs of all processes, as in "s1 has lost 12 calls: 11 recovered, 1 hung up (20 s ago)". */
@@ -34,6 +36,7 @@ export function repairNotes({ byProcess }: Reports): Note[] {
     });
     const calls = sumOf(rows) === 1 ? '1 call' : `${sumOf(rows)} calls`;
     const age = durationText(Math.min(...rows.map(({ ageMs }) => ageMs)));
+    const advice = rows[0]!.outcome === 'max-duration' ? durationAdvice : repairAdvice;
     return { text: `${event.replace('%', calls)}: ${results.join(', ')} (${age} ago)`, advice };
   });
 }

@@ -14,6 +14,14 @@ const keys = {
     .max(trunkConfigLimits.callsMax)
     .exactOptional()
     .describe('Maximum number of concurrent calls, ringing or answered. No limit by default.'),
+  callDurationMs: z
+    .int()
+    .min(trunkConfigLimits.callDurationMsMin)
+    .max(trunkConfigLimits.callDurationMsMax)
+    .exactOptional()
+    .describe(
+      'Time after its answer at which both parties of a call get a BYE. Emergency calls are exempt. No limit by default.',
+    ),
   status: z
     .int()
     .min(400)

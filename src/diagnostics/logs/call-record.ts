@@ -137,7 +137,9 @@ function repairsOf(reports: readonly Report[]): readonly SeenRepair[] | undefine
 }
 
 function repairMembers(reports: readonly Report[]): object[] | undefined {
-  return repairsOf(reports)?.map(({ atMs, ...repair }) => ({ time: isoTime(atMs), ...repair }));
+  const repairs = repairsOf(reports)?.filter(({ outcome }) => outcome !== 'max-duration') ?? [];
+  if (repairs.length === 0) return undefined;
+  return repairs.map(({ atMs, ...repair }) => ({ time: isoTime(atMs), ...repair }));
 }
 
 interface Ending {
@@ -148,6 +150,8 @@ interface Ending {
 
 /** Names the cause of a BYE that a peer has sent itself. */
 function peersEndOf(reports: readonly Report[]): Ending {
+  if (repairsOf(reports)?.some(({ outcome }) => outcome === 'max-duration'))
+    return { end: 'max-duration', endedBy: 'peer' };
   const isUnreachable = repairsOf(reports)?.at(-1)?.outcome === 'unreachable';
   return { end: isUnreachable ? 'reinvite-failed' : 'server-lost', endedBy: 'peer' };
 }
@@ -212,7 +216,7 @@ function lastBye(
 /**
  * Whether a BYE has ended its call. After a rejection the other party is still in the call, and the sender could use it
  * without a record. A BYE therefore counts only if it was accepted, or if that party or its dialog is gone (RFC 3261
- * section 15.1.1). A peer's own BYE always counts, because the call has no server any more.
+ * section 15.1.1). A peer's own BYE always counts, because the server's side of the call ends with it.
  */
 function endsDialog(report: Report): boolean {
   const final = finalOf(report);

@@ -1,5 +1,5 @@
 import type { Quality } from '../../media/quality.ts';
-import type { Outcome } from '../../recovery/outcomes.ts';
+import type { ShownOutcome } from '../../recovery/outcomes.ts';
 import { recordLimits } from './limits.ts';
 
 /** A request as it entered the cluster. */
@@ -55,7 +55,7 @@ export interface SeenSession extends Quality {
 /** The result of a peer's attempt to recover a call, to move its audio or to hang it up. */
 export interface SeenRepair {
   readonly atMs: number;
-  readonly outcome: Outcome;
+  readonly outcome: ShownOutcome;
   /** The instance that had the call, and the one that has recovered it. */
   readonly instance: string;
   readonly newInstance: string | undefined;

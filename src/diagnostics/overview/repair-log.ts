@@ -1,10 +1,10 @@
-import { basicOutcomes, type Outcome } from '../../recovery/outcomes.ts';
+import { basicOutcomes, type ShownOutcome } from '../../recovery/outcomes.ts';
 import { overviewLimits } from './limits.ts';
 
 /** The number of calls of one instance whose repair had the same outcome, and the time since the latest. */
 export interface RepairReport {
   readonly instance: string;
-  readonly outcome: Outcome;
+  readonly outcome: ShownOutcome;
   readonly calls: number;
   readonly ageMs: number;
 }
@@ -13,7 +13,7 @@ export interface RepairReport {
 export class RepairLog {
   readonly #rows = new Map<string, Omit<RepairReport, 'ageMs'> & { readonly atMs: number }>();
 
-  add(instance: string, outcome: Outcome, atMs: number): void {
+  add(instance: string, outcome: ShownOutcome, atMs: number): void {
     const key = `${instance} ${outcome}`;
     this.#rows.set(key, { instance, outcome, calls: (this.#rows.get(key)?.calls ?? 0) + 1, atMs });
   }

@@ -90,6 +90,16 @@ function recovery(seed: number, watch: Watch): void {
   rig.run(1_000);
 }
 
+function callDuration(seed: number, watch: Watch): void {
+  const rig = new TrunkSite({
+    seed,
+    trunk: { ...registering, limits: { callDurationMs: 12_000 } },
+  });
+  watch(rig.site.cluster);
+  for (const dialog of rig.establish(rig.callOut())) dialog.send('INVITE', [], () => undefined);
+  rig.run(6_000);
+}
+
 /** A dialog's CSeq numbers are about to pass a multiple of 2^29. */
 function largeSequences(seed: number, watch: Watch): void {
   const rig = new TrunkSite({ seed });
@@ -245,7 +255,11 @@ export function formOf([table, shard, key, version, , value]: WireEntry): string
   if (['media-sessions', 'trunk-sequences', 'accepted-byes'].includes(table))
     return text.replace(key, 'HASH');
   // Nearly all values of these tables are times, tags and addresses, so only the names and the structure count.
-  if (['saved-calls', 'recovered-calls', 'unanswered-calls'].includes(table))
+  if (
+    ['saved-calls', 'recovered-calls', 'unanswered-calls', 'timed-invites', 'timed-calls'].includes(
+      table,
+    )
+  )
     return (
       table + JSON.stringify(value, (_, it: unknown) => (typeof it === 'object' ? it : typeof it))
     );
@@ -271,6 +285,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     calls,
     media,
     recovery,
+    callDuration,
     largeSequences,
     registrations,
     movedFlow,

@@ -32,6 +32,8 @@ const binding = recorded['trunk-bindings'].entries[0]!.value;
 const attempt = recorded['trunk-registrants'].entries[0]!.value;
 const saved = recorded['saved-calls'].entries[0]!.value;
 const translation = recorded['recovered-calls'].entries[0]!.value;
+const timed = recorded['timed-calls'].entries[0]!.value.outgoing[2] as object;
+const proxied = [-1, 0, { ...timed, innerRoutes: ['<sip:10.0.2.1;lr>'] }];
 const offer = { uri: 'sip:42@example.com', headers: [['X-Pin', '12']], proof: '0a1b' };
 const numbering = { own: 200_000, after: 7, offset: 199_993, formerOffset: 100_001, base: 2 ** 24 };
 
@@ -67,6 +69,10 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
     { hasUriHeaders: [0, 0, true], task: [0, atMs, { cause: 'server', step: 1, isLate: true }] },
     { isOver: [0, 0, true] },
     { endedTag: [0, atMs, '2a9n7cln8s8lg'] },
+  ],
+  'timed-calls': [
+    { incoming: proxied, outgoing: proxied, flow: [0, atMs, 'fl~p1'] },
+    { isOver: [0, 0, true] },
   ],
   'registered-keys': [['p1', atMs, 600, '', 1_500]],
   'server-tests': ['confirms-all', 'denies-all'],

@@ -12,6 +12,7 @@ import { dialledTrunk, type Dialling } from '../dialled-trunk.ts';
 import { onNextTrunk } from '../outbound-routes.ts';
 import type { Trunk, Trunks } from '../trunks.ts';
 import {
+  hasCallDuration,
   limitsOf,
   type ChannelLimits,
   type LimitName,
@@ -30,6 +31,8 @@ const reasons = {
   callsPerSecond: 'Trunk Rate Limit Reached',
 } as const;
 
+const tooLarge: Rejection = { status: 513, reason: 'Message Too Large', cause: 'trunk-limit' };
+
 const trunkWait: WaitKind = {
   dropReason: 'retransmitted-while-asking',
   messagesMax: trunkCallLimits.waitingMax,
@@ -46,6 +49,7 @@ export function trunkLimitStage(
     name: 'trunk-limits',
     waitsFor: trunkWait,
     request: (request) => {
+      if (isTooLarge(request, options)) return { kind: 'answer', answer: tooLarge };
       const limited = limitedCall(request, options);
       if (limited === undefined) return request;
       if (limited.call.isEmergency) {
@@ -74,6 +78,7 @@ export function admitToTrunk(
   admission: TrunkAdmission | undefined,
   done: (result: SipRequest | Rejection) => void,
 ): void {
+  if (isTooLarge(request, options)) return done(tooLarge);
   const limited = limitedCall(request, options);
   if (limited === undefined || admission === undefined) return done(request);
   admission.admit(limited.call, (exceeded) => {
@@ -96,13 +101,32 @@ function limitedCall(request: SipRequest, options: PipelineOptions): LimitedCall
   if ((limits.callsMax ?? limits.callsPerSecond) === undefined) return undefined;
   const { message } = request;
   const invite = hash64(message.callId, ` ${message.cseqNumber} `, inviteOf(message));
-  // An incoming call to 110 or 112 is usually meant for an extension.
-  const listed = new Set(['911', '999', '000', ...(options.config.sip.emergencyNumbers ?? [])]);
-  const emergencyNumbers = found.direction === 'incoming' ? listed : request.emergencyNumbers;
-  const isEmergency = dialsEmergency({ message, emergencyNumbers });
+  const isEmergency = isExempt(request, found.direction, options);
   const isMarked = hasEmergencyMark(message);
   const call = callName(message.callId);
   return { call: { ...found, call, invite, isEmergency, isMarked }, limits };
+}
+
+/** A caller must not escape `callDurationMs` with a dialog that is too large to be saved. */
+function isTooLarge(request: SipRequest, options: PipelineOptions): boolean {
+  const found =
+    options.trunks?.all.some(hasCallDuration) && trunkOfNewCall(request, options.trunks);
+  if (!found || limitsOf(found.trunk, found.direction).callDurationMs === undefined) return false;
+  const values = ['call-id', 'from', 'to', 'record-route'].map((it) => request.message.headers(it));
+  if (values.join().length <= trunkCallLimits.dialogBytesMax) return false;
+  return !dialsEmergency(request) && !isExempt(request, found.direction, options);
+}
+
+/** Whether a call dials an emergency number to which no limit applies. */
+export function isExempt(
+  request: SipRequest,
+  direction: TrunkDirection,
+  options: PipelineOptions,
+): boolean {
+  // An incoming call to 110 or 112 is usually meant for an extension.
+  const listed = new Set(['911', '999', '000', ...(options.config.sip.emergencyNumbers ?? [])]);
+  const emergencyNumbers = direction === 'incoming' ? listed : request.emergencyNumbers;
+  return dialsEmergency({ message: request.message, emergencyNumbers });
 }
 
 function withReservation(

@@ -5,6 +5,8 @@ export type LimitName = 'callsMax' | 'callsPerSecond';
 /** The limits of one direction of a trunk. */
 export interface ChannelLimits extends Readonly<Partial<Record<LimitName, number>>> {
   readonly status?: number;
+  /** `recovery/duration/` enforces it. */
+  readonly callDurationMs?: number;
 }
 
 /** The `limits` of a trunk. `config/sections/trunk-limits.ts` describes the keys. */
@@ -26,6 +28,14 @@ export function limitsOf(
   return totalMax === undefined
     ? limits
     : { ...limits, callsMax: Math.min(totalMax, limits.callsMax ?? Infinity) };
+}
+
+export function hasCallDuration({ limits }: LimitedTrunk): boolean {
+  return (
+    (limits?.callDurationMs ??
+      limits?.incoming?.callDurationMs ??
+      limits?.outgoing?.callDurationMs) !== undefined
+  );
 }
 
 export const otherDirection = { incoming: 'outgoing', outgoing: 'incoming' } as const;
