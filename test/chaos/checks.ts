@@ -2,6 +2,7 @@ import type { Overview } from '../../src/admin/overview/shape.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { accountTraffic, registeredCalls } from './account-checks.ts';
+import { longCalls, shortCalls } from './duration-checks.ts';
 import type { Evidence, Suspect, Violation } from './evidence.ts';
 import { peerEnds, serverEnds, type FaultKind } from './faults.ts';
 import { liveCalls, lostCalls, wasTaken } from './lost-call-checks.ts';
@@ -29,6 +30,7 @@ const newCallersPerKey = 2;
 /** Runs all checks on a cluster that has been whole for ten seconds. It drains instances and ends all traffic. */
 export async function* check(evidence: Evidence): Violations {
   const { rig, workload, insight } = evidence;
+  yield* longCalls(evidence);
   yield* lostCalls(evidence);
   yield* lostRingingCalls(evidence);
   yield* resumedCalls(evidence);
@@ -65,6 +67,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* drainsEnd(evidence, all);
   yield* sameTables(evidence, longestMs(evidence, ['pause', 'bad-frames']));
   for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
+  yield* shortCalls(evidence);
   yield* liveCalls(evidence);
   yield* liveRingingCalls(evidence);
   yield* resumeTraffic(evidence);

@@ -31,6 +31,7 @@ export type ViolationKind =
   | 'lost-call-silent'
   | 'moved-call-silent'
   | 'repair-late'
+  | 'call-too-long'
   | 'lost-call-rings'
   | 'point-leaks'
   | 'point-ignored'

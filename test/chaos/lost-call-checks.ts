@@ -1,5 +1,6 @@
 import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { transactionLimits } from '../../src/sip/limits.ts';
+import { isAtLimit } from '../scenarios/call-duration.ts';
 import type { Party } from '../scenarios/rig/deployment.ts';
 import type { Exchange } from '../scenarios/rig/journal.ts';
 import { hasAudio } from '../sim/site/simulated-engine.ts';
@@ -89,6 +90,8 @@ export function* liveCalls(evidence: Evidence): Iterable<Violation> {
     const holderAt = (atMs: number): Leg | undefined =>
       liveLegAt(evidence, ends, exchanges.get(callId)!, atMs);
     for (const ended of [party, ...servers].filter(isEndedByPeer)) {
+      // `duration-checks.ts` judges these BYEs.
+      if (isAtLimit(ended.dialog.bye)) continue;
       const atMs = ended.dialog.endedAtMs!;
       const holder = holderAt(atMs);
       // Of two recoveries that have crossed, one must be ended.

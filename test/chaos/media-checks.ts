@@ -1,3 +1,4 @@
+import { trunkAnswers, trunkLimitsOf } from '../scenarios/call-duration.ts';
 import { mediaViolations } from '../scenarios/invariants/media.ts';
 import type { Evidence, Violation } from './evidence.ts';
 
@@ -21,6 +22,11 @@ export function* anchoredMedia({ rig, workload }: Evidence): Iterable<Violation>
   const { deployment, journal } = rig;
   const { engines } = deployment;
   if (engines.length === 0) return;
+  // The limit releases a session even if no BYE gets through.
+  const { callDurationMs } = trunkLimitsOf(rig.plan);
+  for (const [callId, atMs] of callDurationMs === undefined ? [] : trunkAnswers(journal))
+    for (const { name } of deployment.servers)
+      journal.callLosses.push({ instance: name, callId, atMs: atMs + callDurationMs! });
   for (const { kind, text, callId, engine = '', ...period } of mediaViolations(journal, engines)) {
     // The engine's own timeout ends such a session, and no party notices it.
     if (kind === 'session-left') continue;

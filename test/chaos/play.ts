@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
+import { trunkLimitsOf } from '../scenarios/call-duration.ts';
 import { includes, type Choice } from '../scenarios/covering.ts';
 import { nameOf, planOf, rowNamed, rowsWithout } from '../scenarios/options.ts';
 import { rigOf } from '../scenarios/play.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
 import { SimulatedDeployment, simulatedPremises } from '../scenarios/rig/simulated-deployment.ts';
 import { check } from './checks.ts';
+import { chaosDurationMs } from './duration-checks.ts';
 import type { Evidence, Violation, ViolationKind } from './evidence.ts';
 import { excuse } from './exceptions.ts';
 import {
@@ -147,6 +149,7 @@ export async function simulate(history: History): Promise<Outcome> {
   const plan = planOf(row, { ...simulatedPremises, hostCount, isLoopback, serverTransport });
   // The guarantees about calls whose end no peer has seen need probes.
   plan.config['health'] = history.isUnprobed ? {} : { probeCalls: true };
+  trunkLimitsOf(plan).callDurationMs &&= chaosDurationMs;
   // With the default quiet period, every shutdown would end with the second signal.
   Object.assign(plan.config, { shutdown, drainQuietMs: 1_000 });
   const deployment = new SimulatedDeployment(plan, seed, true);

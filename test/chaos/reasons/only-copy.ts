@@ -62,6 +62,14 @@ export const onlyCopy: readonly Consequence[] = [
       insight.wasEntryLost('saved-calls', callName(call!.callId)) === true,
   },
   {
+    // Without its INVITE and its answer, no peer can end a call at its limit.
+    kinds: ['call-too-long'],
+    covers: ({ call }, { insight }) =>
+      ['timed-invites', 'timed-calls'].some((table) =>
+        insight.wasEntryLost(table, callName(call!.callId)),
+      ),
+  },
+  {
     // A peer ended just after it had acknowledged a resume point.
     kinds: ['wrong-point', 'point-ignored'],
     covers: ({ call, fromMs }, evidence) =>

@@ -23,6 +23,13 @@ function finding({ party, message }: Packet, fault: string): Finding {
 
 /** The carrier sees only national numbers and the advertised name. The servers see only E.164 and their own address. */
 export function* ownNumbers(traffic: Traffic): Iterable<Finding> {
+  const requestOf = (it: Packet['message']): string =>
+    `${it.first('call-id')} ${it.cseq} ${it.uri}`;
+  const resumed = new Set(
+    [...delivered(traffic)].flatMap(({ message }) =>
+      pointOfferedBy(message) === 'none' ? [] : requestOf(message),
+    ),
+  );
   for (const packet of delivered(traffic)) {
     const { party, message } = packet;
     if (party.role === 'phone') continue;
@@ -35,8 +42,8 @@ export function* ownNumbers(traffic: Traffic): Iterable<Finding> {
     const [called, dialled] = [userIn(message, 'to'), userOf(message.uri)];
     const isInitial = message.status === 0 && message.tag('to') === undefined;
     const prefix = isCarrier ? dialPrefix : '';
-    // The offer at a resume point goes to the destination that the server has chosen.
-    const isDialled = isInitial && pointOfferedBy(message) === 'none';
+    // The offer at a resume point goes to the destination that the server has chosen, and so does its CANCEL.
+    const isDialled = isInitial && !resumed.has(requestOf(message));
     if (isDialled && /^\+?\d{7}/u.test(called) && message.method !== 'REGISTER')
       if (dialled !== prefix + called) yield finding(packet, `for ${message.uri}`);
     if (!isCarrier && message.uri.includes(advertisedName))

@@ -1,5 +1,6 @@
 import { listenerPorts } from '../../sim/site/peer-sockets.ts';
 import { uriOf } from '../../sim/site/text-message.ts';
+import { isAtLimit } from '../call-duration.ts';
 import type { Exchange } from '../rig/journal.ts';
 import { domain } from '../rig/plan.ts';
 import type { Evidence } from './invariant.ts';
@@ -61,6 +62,7 @@ function repairsOf(ofPeers: readonly Exchange[]): string {
     BYE: 'hung-up',
   };
   return ofPeers
+    .filter(({ message }) => !isAtLimit(message))
     .filter(
       ({ message, replies }) =>
         message.standIn === 'server' && replies.some((it) => it.message.status === 200),
@@ -212,6 +214,7 @@ function endOf({ plan }: Evidence, invite: Exchange, bye: Exchange | undefined):
   if (final.message.status === 487) return { end: 'cancelled', endedBy: 'caller', durationMs: 0 };
   if (bye === undefined)
     return { end: 'rejected', endedBy: receivers.length === 0 ? 'peer' : 'callee', durationMs: 0 };
+  if (isAtLimit(bye.message)) return { end: 'max-duration', endedBy: 'peer' };
   if (bye.message.standIn !== undefined) return { end: 'server-lost', endedBy: 'peer' };
   const answeredMs = invite.replies.find(({ message }) => message.status === 200)!.atMs;
   // The new server of a recovered call has its own tag, but the callee keeps its tag.
