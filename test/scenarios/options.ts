@@ -1,4 +1,5 @@
 import { seededRandom } from '../../src/testing/seeded-random.ts';
+import { duration } from './call-duration.ts';
 import { coveringRows, includes } from './covering.ts';
 import { accountInFrom, accountInvariants, noTrunkHost } from './invariants/account.ts';
 import { requestHeaders, type Invariant } from './invariants/invariant.ts';
@@ -155,6 +156,7 @@ const table = {
       invariants: [...trunk.invariants, accountInvariants],
     },
   },
+  duration,
   attempt: {
     first: {},
     /** The first server that gets a call rejects all calls, and the first gateway rejects all but its probes. */

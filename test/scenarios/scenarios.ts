@@ -53,6 +53,7 @@ const sipOnly: readonly Partial<Row>[] = [
   { media: 'anchored' },
   { outbound: 'routed' },
   { from: 'account' },
+  { duration: 'limited' },
   { lostCalls: 'recover' },
 ];
 /** To save time, a costly scenario lets TCP stand for TLS, `only-named` for `named`, and `account` for `trunk`. */
@@ -96,6 +97,16 @@ scenario('trunk-limit', async (rig) => {
   await rig.hangUp(conversations);
   await rig.hangUp(await rig.establish([...rig.dialIn(2), ...(await rig.dialOut(2))]));
 }).without(...similar, { caller: 'phone' }, { transport: 'ws' }, { key: 'rule' });
+
+scenario('call-duration', async (rig) => {
+  const callDurationMs = 10_000;
+  await rig.deployment.setTrunkLimits({ callDurationMs });
+  const conversations = await rig.establish([...rig.dialIn(3), ...(await rig.dialOut(3))]);
+  await rig.hangUp([conversations[0]!, conversations.at(-1)!]);
+  const dialogs = conversations.flatMap(({ caller, callee }) => [caller, callee]);
+  const haveEnded = (): boolean => dialogs.every(({ state }) => state === 'ended');
+  await rig.until('the limit has ended all calls', haveEnded, callDurationMs + 2_000);
+}).without({ duration: 'unlimited' }, { caller: 'phone' }, { transport: 'ws' }, { pool: 'named' });
 
 // Each peer has its own retry budget, so all calls come on one flow.
 scenario('congested-carrier', async (rig) => {
