@@ -85,11 +85,11 @@ export class Deadlines {
     const nowMs = clock.now();
     if (nowMs - this.#steppedAtMs > 2 * checkMs) this.#resumedAtMs = nowMs;
     this.#steppedAtMs = this.#shards.size > 0 ? nowMs : Infinity;
-    if (this.#shards.size > 0) this.timer.set(nowMs + checkMs);
     // After a pause, the tables lack the latest BYEs.
     const isInformed = nowMs - this.#resumedAtMs >= tableLimits.catchUpMs;
     const tools = isInformed && view().level >= featureLevels.callDuration && this.#parts.tools();
     for (const [shard, calls] of this.#shards) {
+      this.timer.noLaterThan(nowMs + checkMs);
       if (calls.size === 0) this.#shards.delete(shard);
       if (!tools || !tables.owns(shard) || !tables.isCaughtUp(shard)) continue;
       for (const it of calls.values()) if (it.dueMs <= nowMs) this.#tryReview(it, tools);
