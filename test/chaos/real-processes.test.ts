@@ -19,6 +19,7 @@ const choices: Choices = {
     { key: 'none' },
     { media: 'anchored' },
     { server: 'freeswitch' },
+    { duration: 'limited' },
     // On loopback, the inside has the public address.
     { topology: 'hidden' },
   ]),

@@ -132,6 +132,16 @@ for (const [column, layout] of layouts.entries())
     }
   });
 
+for (const [column, layout] of layouts.entries())
+  describe(`one fault loses nothing at the border with ${layout} servers`, () => {
+    const ofPeers = faults.filter(({ kind }) => ['pause', 'cut', ...peerEnds].includes(kind));
+    const client = layout === 'remote' ? 'transport=tcp' : 'sprayer=per-packet';
+    const options = `${client},caller=trunk,duration=limited,topology=hidden,knownBy=password`;
+    for (const fault of bySuite({ quick: [], full: [ofPeers[column]!], release: ofPeers }))
+      it(`${fault.kind} for ${fault.forMs} ms`, () =>
+        losesNothing(historyWith(fault, layout, options, 1 + column)));
+  });
+
 /** The histories in which a fault strikes at a moment that the first seeds miss. */
 const rareMoments: readonly (readonly [name: string, History])[] = [
   ['the first INVITE of a conference waits in a paused peer', longPause(24)],
