@@ -42,6 +42,8 @@ export class TrunkSite {
       ...{ publicSpread: 'random', serverSpread: 'random', sendsFromOwnAddress: true, ...options },
       config: (): ConfigKeys => ({
         ...(this.#trunk && keys),
+        // A reload cannot turn the trace on.
+        ...(keys?.trace === true && { trace: true }),
         sip: { listeners, ...keys?.sip },
         trunks: this.#trunk === undefined ? [] : [{ ...common, ...this.#trunk }, ...others],
       }),

@@ -11,7 +11,6 @@ import {
 import type { Arrival } from '../../arrival.ts';
 import type { FlowId } from '../../flows/flow-id.ts';
 import { pipelineLimits } from '../../limits.ts';
-import { moduleFlow } from '../../module-flow.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { SipRequest } from '../../request.ts';
 import type { SipTarget } from '../../sip-target.ts';
@@ -24,7 +23,7 @@ import { trunkOfDialog } from '../trunk-dialogs.ts';
 import { filtersResponses, withoutHeaders } from '../trunk-headers.ts';
 import type { Trunk } from '../trunks.ts';
 import { hideContacts, hideRecordRoutes, hideVias, type PublicAddress } from './hide.ts';
-import { hideHosts, isInside, listsDestinations } from './inside-hosts.ts';
+import { hideHosts, isInside, listsDestinations, publicUser } from './inside-hosts.ts';
 import { restored } from './restore.ts';
 
 /*
@@ -75,9 +74,9 @@ export function hiddenReceiver<T extends Receiver>(
   if (!candidates.some((it) => hidesTopology(it, tools))) return undefined;
   const sentBy = withPublicHost(receiver.sentBy, routeInterface.address);
   const { user, host } = nameIn(request.message, rangeOf(request.message, HeaderId.from));
+  const shownUser = publicUser(user, tools);
   const from = {
-    // By default, an embedded module calls under the name of its instance.
-    ...(user === request.sender && request.arrival.flow === moduleFlow && { user: 'sailring' }),
+    ...(shownUser !== user && { user: shownUser }),
     ...(isInside(host, tools) && { host: hostOf(routeInterface.address) }),
   };
   if (trunk === undefined || Object.keys(from).length === 0) return { ...receiver, sentBy };
@@ -191,7 +190,7 @@ function hidden(
   const edits = new Edits(message);
   if (message.isRequest) hideVias(edits, message, stamper);
   hideRecordRoutes(edits, message, outsideRouteCount, address, stamper);
-  if (!listsDestinations(message)) hideContacts(edits, message, address, stamper);
+  if (!listsDestinations(message)) hideContacts(edits, message, address, tools);
   hideHosts(edits, message, address.advertised, tools);
   return edits.toBuffer();
 }

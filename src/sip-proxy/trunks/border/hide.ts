@@ -12,8 +12,10 @@ import {
 } from '../../../sip/index.ts';
 import type { ListenerNames } from '../../arrival.ts';
 import { withUri } from '../../flows/registered-contact.ts';
+import type { PipelineOptions } from '../../ports.ts';
 import { routeValue } from '../../rewrite/route-uri.ts';
 import { contactAddress } from '../translation/advertised-contact.ts';
+import { publicUser } from './inside-hosts.ts';
 import { carrierParameters, seal, sealParameter } from './seals.ts';
 
 /* Seals the inside of a message for a carrier. `border.ts` has the overview, and `restore.ts` reverses these edits. */
@@ -73,7 +75,7 @@ export function hideContacts(
   edits: Edits,
   message: SipMessage,
   address: PublicAddress,
-  stamper: Stamper,
+  { stamper, view }: Pick<PipelineOptions, 'stamper' | 'view'>,
 ): void {
   const salt = hash64(message.method === 'REGISTER' ? '' : message.callId).slice(-saltCharacters);
   for (const value of routeValues(message, HeaderId.contact)) {
@@ -81,7 +83,7 @@ export function hideContacts(
     if (uri?.scheme.startsWith('sip') !== true) continue;
     const hidden = uri.hostPort + uri.parameters.replaceAll(carrierParameters, '');
     const sealed = seal([hidden, salt], { kind: 'contact', hostPort: address.advertised }, stamper);
-    const user = uri.user === '' ? '' : `${uri.user}@`;
+    const user = uri.user === '' ? '' : `${publicUser(uri.user, { view })}@`;
     const kept = uri.parameters.match(carrierParameters)?.join('') ?? '';
     const shown = `${uri.scheme}:${user}${contactAddress(address)}${kept};${sealParameter}=${sealed}`;
     const { start, end, text } = withUri(value, uri.uri, shown);

@@ -31,6 +31,13 @@ function isOfSite(hostPort: string, { view, names }: Tools): boolean {
   return hosts.has(hostOf(hostPort));
 }
 
+/** Returns the user of a URI for the carrier. By default, an embedded module calls under the name of its process. */
+export function publicUser(user: string, { view }: Pick<Tools, 'view'>): string {
+  const { instances } = view();
+  const instance = instances.get(user) ?? instances.get(user.replace(/\.\d+$/u, ''));
+  return instance?.applications.length === 0 ? 'sailring' : user;
+}
+
 /** Whether the Contact of a response lists other destinations instead of its sender (RFC 3261 sections 10.3 and 21.3). */
 export function listsDestinations({ status, cseqMethod, isRequest }: SipMessage): boolean {
   return !isRequest && (cseqMethod === 'REGISTER' || (status >= 300 && status < 400));
