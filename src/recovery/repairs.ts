@@ -111,7 +111,7 @@ export class Repairs {
     const translation = this.#translationOf(call);
     // The entries of a recovery may arrive in any order.
     if (translation === undefined) return attempt.end('retry');
-    const numbering = afterOwnRequest(translation[sender], call[`${sender}Sequence`]);
+    const numbering = numberingFor(call, task, translation);
     const moved = call.flow === undefined ? {} : { flow: call.flow };
     translations.set(readKey(call.key).party, { ...translation, ...moved, [sender]: numbering });
     // A former owner may have died before the 2xx, whose sender would end the call without an ACK (RFC 3261 section 13.3.1.4).
@@ -407,6 +407,21 @@ function mayReturn(loss: Loss): boolean {
 
 function senderOf(step: number): Side {
   return step % 2 === 0 ? 'party' : 'server';
+}
+
+/**
+ * A new server may have sent a re-INVITE that this peer does not know yet. A new offset would give its ACK another number,
+ * so the first offer takes the number that the takeover has reserved.
+ */
+function numberingFor(
+  call: Call,
+  task: Task,
+  translation: Translation,
+): ReturnType<typeof afterOwnRequest> {
+  const sender = senderOf(task.step);
+  const isFirst = joinsNewServer(task) && (task.sequence ?? call.serverSequence) === undefined;
+  const reserved = isFirst ? translation.server : undefined;
+  return reserved ?? afterOwnRequest(translation[sender], call[`${sender}Sequence`]);
 }
 
 export function isPassing(response: SipMessage | undefined): boolean {

@@ -70,6 +70,13 @@ export class ServerEdge {
     return parsed(fromServer(request, edits, translation)) ?? request;
   }
 
+  /** Whether a new server's request has overtaken its translation. The `rv` in its Route shows that it needs one. */
+  lacksTranslation(request: SipMessage): boolean {
+    if (hasSequence(request) || standInOf(request.topVia) !== undefined) return false;
+    const own = routeValues(request, HeaderId.route).find(({ text }) => text.includes(';besig='));
+    return own !== undefined && /;rv[;>]/u.test(own.text);
+  }
+
   responseFromServer(response: SipMessage): SipMessage {
     const translation = hasSequence(response)
       ? this.#parts.translations.of(response, response.fromTag)
@@ -242,7 +249,7 @@ function withSavedRoutes(invite: SipMessage, received: SipMessage): SipMessage |
   edits.replace(
     first.start,
     first.end,
-    `<${scheme}:${user}${hostPort}${transport};lr${stamp}${kept}>`,
+    `<${scheme}:${user}${hostPort}${transport};lr${stamp}${kept};rv>`,
   );
   return parsed(edits.toBuffer());
 }

@@ -89,8 +89,14 @@ function fromServer(request: SipRequest, { edge, saving }: StageParts): Outcome<
   if (sender === undefined || message.toTag === undefined) return request;
   const shown = edge.requestFromServer(message);
   if (shown === undefined) return callTaken;
-  if (shown !== message || saving.appliesTo(sender)) saving.requestOfServer(sender, shown);
-  return shown === message ? request : { ...request, message: shown };
+  if (shown !== message) {
+    saving.requestOfServer(sender, shown);
+    return { ...request, message: shown };
+  }
+  if (waitingMethods.has(message.method) && edge.lacksTranslation(message))
+    return arrival.transport === 'UDP' ? waitForInstance : tryLater;
+  if (saving.appliesTo(sender)) saving.requestOfServer(sender, message);
+  return request;
 }
 
 /** Keeps a party's request from failing over while its call waits for recovery, because the 481 would end the call. */

@@ -217,3 +217,37 @@ it('A call gets audio if its engine restarts while the new server rings', () => 
   }
   rig.untilAudio([call], 10_000);
 });
+
+for (const delayMs of [0, 50])
+  it(`a new server's immediate re-INVITE harms no call if the tables take ${delayMs} ms longer`, () => {
+    const rig = new RecoverySite();
+    const calls = [1, 2, 3, 4, 5, 6].flatMap((n) => rig.conference(2, `room${n}`));
+    const { name } = rig.legOf(calls[0]!);
+    const { clock, running } = rig.site.cluster;
+    running[0]!.environment.links.interceptTables = () => [delayMs];
+    const statuses = new Map<string, number>();
+    for (const server of rig.servers.values())
+      server.intercepts = (message) => {
+        const callId = message.first('call-id');
+        if (message.method !== 'ACK' || statuses.has(callId)) return false;
+        statuses.set(callId, 0);
+        const dialog = server.received.findLast((it) => it.callId === callId)!;
+        clock.after(0, () => dialog.send('INVITE', [], (status) => statuses.set(callId, status)));
+        return false;
+      };
+    rig.crash(name);
+    rig.run(45_000);
+    assert.deepEqual(new Set(statuses.values()), new Set([200]));
+    for (const call of calls) {
+      const sequencesOf = (method: string) =>
+        new Set(
+          rig
+            .requestsAt('party', call.callId)
+            .flatMap((it) => (it.method === method ? it.cseq : [])),
+        );
+      for (const request of rig.requestsAt('party', call.callId))
+        assert.equal(request.tag('from'), call.response!.tag('to'));
+      assert.deepEqual(sequencesOf('ACK'), sequencesOf('INVITE'));
+      assert.ok(rig.hasAudio(call));
+    }
+  });
